@@ -53,8 +53,16 @@ func (r *Router) Ask(ctx context.Context, to jid.JID, question string, body []by
 
 // AskTelling is Ask for a question that says whether it was put before: what came of it then may not be done twice.
 func (r *Router) AskTelling(ctx context.Context, to jid.JID, question string, body func(again bool) []byte) ([]byte, error) {
+	return r.askWhile(ctx, to, question, body, func() bool { return true })
+}
+
+// askWhile is AskTelling that gives up with Gone when the question is not wanted any more.
+func (r *Router) askWhile(ctx context.Context, to jid.JID, question string, body func(again bool) []byte, wanted func() bool) ([]byte, error) {
 	to = to.Bare()
 	for again := false; ; again = true {
+		if !wanted() {
+			return nil, fault.New(fault.Gone, "router.ask", to.String(), "who asked goes on elsewhere")
+		}
 		answer := r.askOnce(ctx, to, question, body(again))
 		if !answer.lost {
 			return answer.body, answer.err
@@ -181,12 +189,24 @@ func (a *Actor) askElsewhere() {
 }
 
 // Ask is Router.Ask from an actor: done runs in this actor with the answer. The session's input waits until then.
+// A session's question is not put again when the session goes on elsewhere: its input is handled anew there, and the
+// question would come after what its client has sent since.
 func (c *Ctx) Ask(to jid.JID, question string, body []byte, done func(c *Ctx, answer []byte, err error)) {
 	var answer []byte
 	c.Async(func(ctx context.Context) (err error) {
-		answer, err = c.r.Ask(ctx, to, question, body)
+		answer, err = c.r.askWhile(ctx, to, question, func(bool) []byte { return body }, c.inCharge)
 		return err
 	}, func(c *Ctx, err error) { done(c, answer, err) })
+}
+
+// inCharge reports whether it is still for this actor to handle the session's input. Any goroutine may call it.
+func (c *Ctx) inCharge() bool {
+	if c.Session == nil {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.dead && !c.Session.handedOn.Load()
 }
 
 func (as *asks) add(node uint32, ch chan askAnswer) uint64 {

@@ -1,12 +1,11 @@
 package router
 
 import (
-	"sort"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/hot"
 	"muster/router/stanza"
@@ -49,6 +48,7 @@ type Attached struct {
 	aside      []*stanza.Packet // stanzas held back from the session's node: the session ends, or the link is congested
 	replaced   bool             // its client has another connection now, and sends there again what was not finished here
 	detached   bool             // it moves to another home, which handles the input that is not finished
+	handedOn   atomic.Bool      // replaced or detached, for work outside the actor
 	over       bool             // its node's incarnation is over
 	ending     bool             // its end has arrived; input before it may still wait
 	published  uint64           // presence changes so far
@@ -67,6 +67,9 @@ func (at *Attached) Available() bool { return at.Presence != nil }
 
 // Reattached reports whether the session came here because its home moved: its client knows nothing of it.
 func (at *Attached) Reattached() bool { return at.reattached }
+
+// Repeated reports whether an earlier home may have begun to handle the present input.
+func (at *Attached) Repeated() bool { return at.current != 0 && at.current <= at.sent }
 
 // Claims returns how often the session was resumed at another node.
 func (at *Attached) Claims() uint64 { return at.claims }
@@ -102,24 +105,6 @@ func (at *Attached) Wanted() string { return at.Mark(wantedMark) }
 // Gone reports whether the session is no longer attached here.
 func (at *Attached) Gone() bool { return at.gone }
 
-// Mark returns a mark of the session; "" if it is not set. Marks are what a
-// session carries to a new home: "carbons", "interested", "directed/bob@example.com".
-func (at *Attached) Mark(key string) string { return at.marks.m[key] }
-
-// Marks calls fn for the marks whose key begins with prefix, in order of key.
-func (at *Attached) Marks(prefix string, fn func(key, value string)) {
-	var keys []string
-	for k := range at.marks.m {
-		if strings.HasPrefix(k, prefix) {
-			keys = append(keys, k)
-		}
-	}
-	sort.Strings(keys)
-	for _, k := range keys {
-		fn(k, at.marks.m[k])
-	}
-}
-
 // Data returns what SetData keeps with the session on this home; nil if there is nothing.
 func (at *Attached) Data(key any) any { return at.data[key] }
 
@@ -129,51 +114,6 @@ func (at *Attached) SetData(key, value any) {
 		at.data = map[any]any{}
 	}
 	at.data[key] = value
-}
-
-// marks is a bounded set of names with values.
-type marks struct {
-	m     map[string]string
-	bytes int
-}
-
-func (m *marks) set(key, value string) error {
-	old, had := m.m[key]
-	if value == "" {
-		if had {
-			delete(m.m, key)
-			m.bytes -= len(key) + len(old)
-		}
-		return nil
-	}
-	size := m.bytes + len(value) - len(old)
-	if !had {
-		size += len(key)
-	}
-	if size > MaxMarkBytes || !had && len(m.m) >= MaxMarks {
-		return fault.New(fault.TooLarge, "session.mark", key, "the session has too many marks")
-	}
-	if m.m == nil {
-		m.m = map[string]string{}
-	}
-	m.m[key], m.bytes = value, size
-	return nil
-}
-
-// SetMark sets a mark, or for "" removes it. It returns TooLarge beyond MaxMarks or MaxMarkBytes.
-func (a *Actor) SetMark(at *Attached, key, value string) error {
-	if at.Mark(key) == value {
-		return nil
-	}
-	if err := at.marks.set(key, value); err != nil {
-		return err
-	}
-	if at.session != nil {
-		at.session.mark(key, value)
-		return nil
-	}
-	a.r.toSession(at, kindMark, wire.AppendText(wire.AppendText(nil, key), value))
-	return nil
 }
 
 // Publish makes p the session's presence: the row at the session's node. nil,

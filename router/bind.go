@@ -111,6 +111,7 @@ func (s *Session) attach() {
 	s.attempt++
 	s.state, s.at = attaching, nil
 	home, where := s.r.locate(s.user)
+	s.secondHand = s.secondHand || s.bound == nil && s.home != s.r.node
 	s.moveTo(home.Node, where)
 	s.misled = s.misled || s.r.isolated.Load()
 	if s.bound == nil {
@@ -158,6 +159,9 @@ func (s *Session) moveTo(home uint32, where whereabouts) {
 func (s *Session) age() time.Duration {
 	if s.misled {
 		return hot.RecentFor
+	}
+	if s.secondHand {
+		return time.Since(s.since) + lateNews
 	}
 	return time.Since(s.since)
 }
@@ -237,9 +241,7 @@ func (a *Actor) admitted(req *attachment, resource string) *Attached {
 		began: time.Now().Add(-req.age),
 	}
 	at.refusals.set(req.refusals)
-	for k, v := range req.marks {
-		_ = at.marks.set(k, v) // within the bounds that the earlier home held
-	}
+	at.takeMarks(req.marks)
 	if at.Presence != nil {
 		at.Priority = priority(at.Presence)
 	}
@@ -277,6 +279,7 @@ func (a *Actor) attachAgain(at *Attached, req *attachment) {
 		at.refusals.add(p)
 	}
 	at.sent = max(at.sent, req.sent)
+	a.alignMarks(at, req)
 	at.done = max(at.done, req.done) // what its own node finished with while it was isolated is not to be done again here
 	was := at.Available()
 	if req.published >= at.published {
@@ -377,7 +380,7 @@ func (s *Session) takeHome(attempt uint32, at *Attached, resource string, done u
 	if attempt != s.attempt || s.state != attaching {
 		return 0, false
 	}
-	s.state, s.at = attached, at
+	s.state, s.at, s.unheeded = attached, at, 0
 	if s.bound == nil {
 		s.homed = time.Now()
 		s.r.rehomed.Store(s.homed.UnixNano())
@@ -467,6 +470,7 @@ func (s *Session) retry(attempt uint32) {
 // detach tells a session that the actor has let go of it; it looks for its home anew.
 func (r *Router) detach(at *Attached) {
 	at.gone, at.detached = true, true
+	at.handedOn.Store(true)
 	r.remote.remove(at)
 	r.giveBackAll(at.actor.user, at.aside)
 	at.aside = nil

@@ -113,7 +113,7 @@ func (c *Ctx) ProposeMessage(done func(c *Ctx, res fsm.Result), e *log.Entry) {
 	if at != nil {
 		input = at.current
 	}
-	doubt := input != 0 && input <= at.sent
+	doubt := at != nil && at.Repeated()
 	switch {
 	case a.ReadOnly() && !doubt:
 		done(c, fsm.Result{Err: isolatedFault("message.propose", a.user)})

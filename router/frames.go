@@ -1,6 +1,8 @@
 package router
 
 import (
+	"strings"
+
 	"muster/internal/fault"
 	"muster/router/hot"
 	"muster/router/stanza"
@@ -192,6 +194,8 @@ func (r *Router) fromHome(peer uint32, kind byte, b []byte) error {
 			return err
 		case s != nil && p.Kind == stanza.KindMessage && p.Type == stanza.TypeError && s.isAttachedElsewhere(peer):
 			// what that home refused, the present one was given as well
+		case s != nil && p.Kind == stanza.KindPresence && s.isAttachedElsewhere(peer) && r.retold(s.user, p):
+			// it would undo what the present home has told since
 		case s != nil:
 			s.deliver(p, nil)
 		case p.To.Local != "":
@@ -206,13 +210,13 @@ func (r *Router) fromHome(peer uint32, kind byte, b []byte) error {
 	case kindAttached:
 		return s.takeAnswer(peer, sc)
 	case kindCredit:
-		if n, lasting := sc.Uint64(), sc.Uint64(); !sc.Bad && !s.isAttachedElsewhere(peer) {
+		if n, lasting := sc.Uint64(), sc.Uint64(); !sc.Bad && s.heedsCredit(peer) {
 			s.credit(n, lasting)
 		}
 	case kindPublish:
 		return s.takePublish(peer, sc)
 	case kindMark:
-		if key, value := sc.Text(), sc.Text(); !sc.Bad {
+		if key, value := sc.Text(), sc.Text(); !sc.Bad && s.heedsMark(peer, key, value) {
 			s.mark(key, value)
 		}
 	case kindEnd:
@@ -244,6 +248,27 @@ func (s *Session) isAttachedElsewhere(node uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state == attached && s.home != node
+}
+
+// heedsMark reports whether a node may set a mark of the session: its next home was told the marks as they are.
+// On an isolated node that is still to come, and the client is about to hear that a place has put it out.
+func (s *Session) heedsMark(node uint32, key, value string) bool {
+	if value == "" && strings.HasPrefix(key, PlaceMark) && s.r.isolated.Load() {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.home != node {
+		s.unheeded = node
+	}
+	return s.home == node
+}
+
+// heedsCredit reports whether a node may say that input is finished with. Input whose mark came too late is not.
+func (s *Session) heedsCredit(node uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.home == node || s.state != attached && s.unheeded != node
 }
 
 func (s *Session) takeAnswer(peer uint32, sc *scanner) error {

@@ -27,11 +27,19 @@ type PlaceOrder interface {
 // OrderPlaces registers who puts the messages of places in order.
 func (g *Registry) OrderPlaces(o PlaceOrder) { g.places = o }
 
+// keptByPlace reports whether a message is one that the log has for a place: nothing is left to refuse of it.
+func (r *Router) keptByPlace(p *stanza.Packet) bool {
+	return p.Type == stanza.TypeGroupchat && r.reg.places != nil && r.reg.places.Number(p) != 0
+}
+
 // heard is what a client has of a place: numbers of kept messages.
 type heard struct {
 	place     jid.JID
 	sent      uint64
 	confirmed uint64 // by stream management
+
+	// Messages that wait until this node's log can say what was before them: the first, and the latest. It has those between.
+	first, latest *stanza.Packet
 }
 
 // maxHeard bounds the places of which a session remembers the last message.
@@ -48,8 +56,58 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 		return nil, true
 	}
 	h := s.heardOf(p.From.Bare())
-	before, due, h.sent = o.Follow(s, h.sent, n, p)
+	before, due, up := o.Follow(s, h.sent, n, p)
+	switch {
+	case h.first != nil && up > o.Number(h.first):
+		if n > o.Number(h.latest) {
+			h.latest = p
+		}
+		return nil, false
+	case len(before) == 0 && h.first == nil || up == h.sent:
+	case s.r.lastStored() >= n:
+		before, due, up = o.Follow(s, h.sent, n, p) // the log may have come that far only now
+	default: // the client lacks some, and may lack more than the log has here
+		if h.first == nil {
+			h.first, h.latest = p, p
+			s.awaitLog(h)
+		}
+		return nil, false
+	}
+	h.sent = up
 	return before, due
+}
+
+// logEvery is the time between two looks whether the log has a message that waits for it.
+const logEvery = 20 * time.Millisecond
+
+// awaitLog gives the client the messages of a place that wait, when this node's log has them. The caller holds out.
+func (s *Session) awaitLog(h *heard) {
+	p := h.first
+	time.AfterFunc(logEvery, func() { s.r.guard("heard", func() { s.giveWaiting(h, p) }) })
+}
+
+// giveWaiting gives the client p, the first message that waits, if the log has it by now. Then the latest one is the first.
+func (s *Session) giveWaiting(h *heard, p *stanza.Packet) {
+	s.out.Lock()
+	over := s.closed || s.r.ctx.Err() != nil || s.heardAt[h.place] != h
+	s.out.Unlock()
+	if over {
+		return
+	}
+	there := s.r.lastStored() >= s.r.reg.places.Number(p)
+	if there {
+		s.deliver(p, nil)
+	}
+	s.out.Lock()
+	defer s.out.Unlock()
+	switch {
+	case there && h.latest == p:
+		h.first, h.latest = nil, nil
+		return
+	case there:
+		h.first = h.latest
+	}
+	s.awaitLog(h)
 }
 
 // heardOf returns what the client has of a place, to be changed. The caller holds out.

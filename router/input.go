@@ -251,7 +251,7 @@ func (a *Actor) undelivered(p *stanza.Packet) {
 			return
 		}
 		if p.Type == stanza.TypeGroupchat { // the room hears that the session is gone; one that was resumed goes on with it
-			if o := a.r.reg.places; o != nil && o.Number(p) != 0 {
+			if a.r.keptByPlace(p) {
 				return // the room gives it what it lacks
 			}
 			if at := a.SessionByResource(p.To.Resource); at != nil && !at.ending && at.Mark(PlaceMark+p.From.Bare().String()) != "" {

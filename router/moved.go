@@ -67,3 +67,12 @@ func (r *Router) Unsettled() bool {
 // OnMoved registers fn to run on the node of an available session that was
 // attached to such a home, outside any actor. What happened before its start the home cannot know.
 func (g *Registry) OnMoved(fn func(m *Moved)) { g.onMoved = append(g.onMoved, fn) }
+
+// Retold registers fn to say which presence a user's new home tells a session by itself. Such presence is dropped
+// when it comes from an earlier home after that. fn runs outside any actor.
+func (g *Registry) Retold(fn func(user jid.JID, p *stanza.Packet) bool) { g.retold = fn }
+
+// retold asks that function. An isolated node does not: its sessions may go back to the home that they had.
+func (r *Router) retold(user jid.JID, p *stanza.Packet) bool {
+	return r.reg.retold != nil && !r.isolated.Load() && r.reg.retold(user, p)
+}

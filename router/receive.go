@@ -10,7 +10,7 @@ func (a *Actor) receive(p *stanza.Packet) {
 	c := &a.self
 	own := sameUser(p.From, a.user)
 	if !own {
-		if a.ReadOnly() && p.Kind == stanza.KindMessage && p.Type != stanza.TypeError {
+		if a.ReadOnly() && p.Kind == stanza.KindMessage && p.Type != stanza.TypeError && !a.r.keptByPlace(p) {
 			a.r.bounce(p, stanza.FromFault(isolatedFault("message.receive", a.user)))
 			return
 		}

@@ -85,6 +85,7 @@ type Registry struct {
 	revise       map[Scope][]func([]string) []string
 	bound        []func(user jid.JID) []byte
 	onBind       []func(*Ctx)
+	retold       func(user jid.JID, p *stanza.Packet) bool
 	onMoved      []func(*Moved)
 	onUnbind     []func(*Ctx, bool)
 	screenOut    []func(*Ctx, *stanza.Packet) *stanza.Error

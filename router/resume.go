@@ -226,6 +226,7 @@ func (c *Ctx) ResumedElsewhere() { c.outrun(c.Session) }
 func (a *Actor) displace(old *Attached) {
 	a.remove(old)
 	old.gone, old.replaced = true, true
+	old.handedOn.Store(true)
 }
 
 // outrun lets go of a session whose client has another connection. Frames of its node still find it, so that its end is heard.

@@ -67,19 +67,20 @@ func (r *Router) Asleep(session uint64) bool {
 // Session is a connected client of this node. It keeps all that a new home
 // needs, so that the client does not notice when its user's home moves.
 type Session struct {
-	r         *Router
-	id        uint64
-	user      jid.JID // bare
-	full      jid.JID // set before Bind returns
-	resource  string  // asked for, or bound
-	sink      Sink
-	counter   Counter  // the sink, if it is one
-	gatherer  Gatherer // likewise
-	transport string
-	remote    string
-	since     time.Time // of the binding
-	misled    bool      // it was here while this node was isolated, or seconds before that was known: it may have been shown what had ended before
-	exempt    bool      // bound while this node was isolated: the grace time is over for it
+	r          *Router
+	id         uint64
+	user       jid.JID // bare
+	full       jid.JID // set before Bind returns
+	resource   string  // asked for, or bound
+	sink       Sink
+	counter    Counter  // the sink, if it is one
+	gatherer   Gatherer // likewise
+	transport  string
+	remote     string
+	since      time.Time // of the binding
+	misled     bool      // it was here while this node was isolated, or seconds before that was known: it may have been shown what had ended before
+	secondHand bool      // it had a home on another node, which may have been cut off and have shown what had ended just before
+	exempt     bool      // bound while this node was isolated: the grace time is over for it
 
 	mu        sync.Mutex
 	state     sessionState
@@ -87,6 +88,7 @@ type Session struct {
 	home      uint32     // node that it is, or is being, attached to
 	homed     time.Time  // when it was attached anew
 	left      uint32     // node that may hold it still: the home that this node left when it became isolated; 0: none
+	unheeded  uint32     // earlier home whose mark came too late; 0: none
 	at        *Attached  // if the home is this node
 	bound     chan error // tells Bind; nil once told
 	inflight  []numbered // input that the actor has not finished with

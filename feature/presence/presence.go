@@ -61,6 +61,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnBind(f.bound)
 	reg.OnUnbind(f.unbound)
 	reg.OnMoved(f.moved)
+	reg.Retold(f.repaired)
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)

@@ -191,6 +191,15 @@ func (f *Feature) repair(c *router.Ctx) {
 	}
 }
 
+// repaired reports whether repair tells a user's client what a presence is about.
+func (f *Feature) repaired(user jid.JID, p *stanza.Packet) bool {
+	if p.Type != "" && p.Type != stanza.TypeUnavailable || !f.reg.Router().IsLocalDomain(p.From.Domain) {
+		return false
+	}
+	_, shown := f.audience.shows(p.From.Bare(), user)
+	return shown || p.From.Bare() == user
+}
+
 // sinceBound leaves out what had vanished before the session could see it.
 func sinceBound(at *router.Attached, gone []hot.Gone) []hot.Gone {
 	return slices.DeleteFunc(gone, func(g hot.Gone) bool { return !at.Saw(g) })
