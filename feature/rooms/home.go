@@ -232,8 +232,7 @@ func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byt
 		}
 	}
 	if q.claims >= s.claims { // else it is somewhere else by now
-		s.session, s.node, s.start = q.session, q.node, r.startOf(c, q.node)
-		s.away, s.claims = false, q.claims
+		r.reseat(c, s, q.session, q.claims, q.node)
 	}
 	reply(numberAnswer(s.heard), nil)
 }

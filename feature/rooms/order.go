@@ -23,6 +23,7 @@ const maxMissed = 1000
 type gap struct {
 	after, before uint64
 	missed        []*stanza.Packet
+	partial       bool // this node's log had not come to its end
 }
 
 // gaps are the latest ones, by room.
@@ -124,11 +125,13 @@ func (f *Feature) between(room jid.JID, after, before uint64) []*stanza.Packet {
 	g.mu.Lock()
 	have, ok := g.m[room]
 	g.mu.Unlock()
-	if ok && have.after == after && have.before == before {
+	behind := func() bool { return message.Last(f.r.Messages()) < before }
+	if ok && have.after == after && have.before == before && (!have.partial || behind()) {
 		return have.missed
 	}
+	partial := behind()
 	missed := f.saidAfter(room, after, before)
-	g.note(room, gap{after, before, missed})
+	g.note(room, gap{after, before, missed, partial})
 	return missed
 }
 

@@ -248,7 +248,7 @@ func (r *room) takePresence(c *router.Ctx, q *question) {
 		r.rename(c, s, p)
 	case p.Has(stanza.NSMUC, "x"): // it does not know that it is in
 		s.who.inner = said(p)
-		s.node, s.session, s.claims, s.away, s.start = q.node, q.session, q.claims, false, r.startOf(c, q.node)
+		r.reseat(c, s, q.session, q.claims, q.node)
 		r.welcome(c, s, p, event{})
 	default:
 		s.who.inner = said(p)

@@ -1,10 +1,7 @@
 package rooms
 
 import (
-	"encoding/binary"
-
 	message "muster/feature/message/state"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -92,77 +89,6 @@ func (r *room) bounced(c *router.Ctx, p *stanza.Packet) {
 	if s != nil {
 		r.doubt(c, s)
 	}
-}
-
-// doubt asks a client's home whether it is in the room still, and has it leave if it is not.
-func (r *room) doubt(c *router.Ctx, s *seat) {
-	if s.away || s.doubted {
-		return
-	}
-	s.doubted = true
-	c.Ask(s.jid.Bare(), askSeated, []byte(r.jid.String()+"/"+s.jid.Resource), func(c *router.Ctx, _ []byte, err error) {
-		s.doubted = false
-		if r.seats[s.jid] == s && unknown(err) {
-			r.missed(c, s)
-		}
-	})
-}
-
-// unknown reports whether a user's home says that there is no such session.
-func unknown(err error) bool { return fault.Is(err, fault.Gone) || fault.Is(err, fault.NotFound) }
-
-// missed has somebody leave whose session is not there, or waits if its client may resume it.
-func (r *room) missed(c *router.Ctx, s *seat) {
-	if message.Recorded(c.Messages(), s.session) {
-		s.away = true
-		r.expect(c, s)
-		return
-	}
-	r.leave(c, s, event{codes: []int{isLost}})
-}
-
-// confirmTries is how often a room asks whether who entered is there.
-const confirmTries = 10
-
-// confirm asks after a while whether the session that entered is there: its wish may have been on its way for longer
-// than it lived. before: it was not there the last time either, when its user's home may just have moved.
-func (r *room) confirm(c *router.Ctx, s *seat, try int, before bool) {
-	c.After(lookAfter, func(c *router.Ctx) {
-		if r.seats[s.jid] != s || s.away {
-			return
-		}
-		c.Ask(s.jid.Bare(), askAlive, append(binary.AppendUvarint(nil, s.session), s.jid.Resource...), func(c *router.Ctx, _ []byte, err error) {
-			switch {
-			case r.seats[s.jid] != s || s.away || err == nil || fault.Is(err, fault.NotSupported): // or its node's release cannot say
-			case before && unknown(err):
-				r.missed(c, s)
-			case try < confirmTries:
-				r.confirm(c, s, try+1, unknown(err))
-			}
-		})
-	})
-}
-
-// alive answers in a user's actor whether a session is there. Another one may have its name by now.
-func alive(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	id, n := binary.Uvarint(body)
-	if at := c.SessionByResource(string(body[max(n, 0):])); at != nil && at.ID == id {
-		reply(nil, nil)
-		return
-	}
-	reply(nil, fault.New(fault.Gone, "rooms.alive", "", "there is no such session"))
-}
-
-// seated answers in a user's actor whether a session is there that is in a room.
-func seated(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	j, err := jid.Parse(string(body))
-	if err == nil {
-		if at := c.SessionByResource(j.Resource); at != nil && at.Mark(markKey(j)) != "" {
-			reply(nil, nil)
-			return
-		}
-	}
-	reply(nil, fault.New(fault.Gone, "rooms.seated", string(body), "there is no such session"))
 }
 
 // has reports whether a message of that id is in the room's archive.

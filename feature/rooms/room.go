@@ -131,6 +131,7 @@ type seat struct {
 	jid     jid.JID // full
 	session uint64
 	input   uint64 // of its last presence
+	renewed uint32 // how often its client entered once more, or came back
 	lists   bool   // its client keeps the lists of who is what
 	node    uint32
 	who     *occupant

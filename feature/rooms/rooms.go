@@ -136,7 +136,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askSay, f.asked(f.takeMessage))
 	reg.OnAsk(askBack, f.asked(f.takeBack))
 	reg.OnAsk(askSeated, seated)
-	reg.OnAsk(askAlive, alive)
 	reg.OnAsk(askEnd, f.endRoom)
 	reg.OnAsk(askShow, f.show)
 	reg.OnAsk(askWake, func(c *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
@@ -187,7 +186,6 @@ const (
 	askBack     = "rooms.back"     // a session that was in the room goes on
 	askShow     = "rooms.show"     // who is in the room, for administrators
 	askSeated   = "rooms.seated"   // to a user: is that session in the room?
-	askAlive    = "rooms.alive"    // to a user: is there a session of that number and resource?
 	askWake     = "rooms.wake"     // nothing: the room begins, if it has not
 	askHeard    = "rooms.heard"    // what clients of a node have confirmed
 	askEnd      = "rooms.end"      // the room is to be no more

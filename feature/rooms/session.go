@@ -18,55 +18,6 @@ import (
 // to the room as questions, so that they are handled once and their senders
 // hear if nobody is in charge of the room just now.
 
-// question is a client's stanza with what the room has to know of the session.
-type question struct {
-	session, input uint64
-	node           uint32
-	claims         uint64 // how often the session was resumed at another node
-	mark           string // of the session for this room; "": it is not in
-	ended          bool   // the session has ended
-	packet         *stanza.Packet
-}
-
-func (q *question) encode() []byte {
-	b := binary.AppendUvarint(nil, q.session)
-	b = binary.AppendUvarint(b, q.input)
-	b = binary.AppendUvarint(b, uint64(q.node))
-	ended := uint64(0)
-	if q.ended {
-		ended = 1
-	}
-	b = binary.AppendUvarint(b, ended)
-	b = binary.AppendUvarint(b, q.claims)
-	b = append(binary.AppendUvarint(b, uint64(len(q.mark))), q.mark...)
-	return stanza.AppendBinary(b, q.packet)
-}
-
-func decodeQuestion(b []byte) (*question, error) {
-	var q question
-	var n [6]uint64
-	for i := range n {
-		v, size := binary.Uvarint(b)
-		if size <= 0 {
-			return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
-		}
-		n[i], b = v, b[size:]
-	}
-	if n[5] > uint64(len(b)) {
-		return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
-	}
-	q.session, q.input, q.node, q.ended, q.claims, q.mark = n[0], n[1], uint32(n[2]), n[3] == 1, n[4], string(b[:n[5]])
-	var err error
-	q.packet, err = stanza.DecodeBinary(b[n[5]:])
-	return &q, err
-}
-
-// questionOf is about a stanza of c's session.
-func questionOf(c *router.Ctx, p *stanza.Packet) *question {
-	return &question{session: c.Session.ID, input: c.Session.Input(), node: c.Session.Node, claims: c.Session.Claims(),
-		mark: c.Session.Mark(markKey(p.To)), packet: p}
-}
-
 // asked makes a handler of a question about a client's stanza.
 func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply func([]byte, error))) router.AskHandler {
 	return func(c *router.Ctx, body []byte, reply func([]byte, error)) {
@@ -81,12 +32,12 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 
 func (f *Feature) takePresence(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 	was := r.seats[q.packet.From]
-	if was != nil && q.input != 0 && was.session == q.session && was.input == q.input {
-		reply(nil, nil) // it was put twice
+	if was != nil && q.outdated(was) {
+		reply(nil, nil)
 		return
 	}
 	r.takePresence(c, q)
-	if s := r.seats[q.packet.From]; s != nil {
+	if s := r.seats[q.packet.From]; s != nil && s.session == q.session && s.claims == q.claims {
 		s.input = q.input
 	}
 	if r.seats[q.packet.From] == was {
@@ -144,7 +95,7 @@ func nowCertain(c *router.Ctx, at *router.Attached, room jid.JID, answer []byte)
 func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 	if p.To.IsZero() {
 		if p.Type == stanza.TypeUnavailable {
-			f.leaveAll(c, p.Inner)
+			f.leaveAll(c, c.Session.Input(), p.Inner)
 		}
 		return false
 	}
@@ -152,30 +103,36 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	if c.ReadOnly() {
-		c.Reply(refusal(p, stanza.FromFault(fault.New(fault.NoQuorum, "rooms.presence", p.To.String(), "this server is cut off from the cluster; try again later"))))
+		turnAway(c, p, fault.New(fault.NoQuorum, "rooms.presence", p.To.String(), "this server is cut off from the cluster; try again later"))
 		return true
 	}
-	if all := f.entering(c); p.Type == "" && c.Session.Mark(markKey(p.To)) == "" && len(all) < maxEntering {
-		all[entry{c.Session.ID, p.To.Bare()}] = p.To.Resource
+	switch {
+	case p.Type == stanza.TypeUnavailable:
+		dropWish(c, c.Session, p.To)
+	case c.Session.Mark(markKey(p.To)) == "" || p.Has(stanza.NSMUC, "x"):
+		if c.SetMark(c.Session, wishKey(p.To), p.To.Resource) != nil {
+			turnAway(c, p, fault.New(fault.Overloaded, "rooms.presence", p.To.String(), "this client is in as many rooms as it may be; leave one first"))
+			return true
+		}
 	}
 	f.tellPresence(c, p, questionOf(c, p), 0)
 	return true
 }
 
-// entry is a session on its way into a room. It has no mark until the room's presence comes, and may leave before that.
-type entry struct {
-	session uint64
-	room    jid.JID
+// wishMark begins the mark of a session on its way into a room, which holds the nickname. It has the room's own mark
+// only when the room's presence comes; before that it may leave, or get another home.
+const wishMark = "entering/"
+
+func wishKey(room jid.JID) string { return wishMark + room.Bare().String() }
+
+func dropWish(c *router.Ctx, at *router.Attached, room jid.JID) {
+	_ = c.SetMark(at, wishKey(room), "") // removing a mark cannot fail
 }
 
-// maxEntering is how many rooms a user's sessions may be on their way into and be sure to leave again.
-const maxEntering = 1000
-
-type enteringKey struct{}
-
-// entering returns the rooms that the user's sessions are about to enter, with their nicknames there.
-func (f *Feature) entering(c *router.Ctx) map[entry]string {
-	return *router.Value(c.Actor, enteringKey{}, func() *map[entry]string { return &map[entry]string{} })
+// turnAway refuses a client's presence for a room. Should the room get it all the same, its welcome is not taken.
+func turnAway(c *router.Ctx, p *stanza.Packet, why error) {
+	dropWish(c, c.Session, p.To)
+	c.Reply(refusal(p, stanza.FromFault(why)))
 }
 
 // tellPresence puts a client's presence to the room, again if there is no answer in time: a thousand may be entering.
@@ -187,7 +144,7 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.tellPresence(c, p, q, try+1)
 		case err != nil:
-			c.Reply(refusal(p, stanza.FromFault(err)))
+			turnAway(c, p, err)
 		case c.Session != nil:
 			nowCertain(c, c.Session, p.To, answer)
 		}
@@ -200,14 +157,6 @@ func ended(c *router.Ctx, q *question) bool {
 	return at == nil || at.ID != q.session
 }
 
-// left is the question that tells a room that a session has ended, made of one that told that it is there.
-func (q *question) left() *question {
-	out := *q
-	out.ended, out.input = true, 0 // it is no stanza of the client's
-	out.packet = stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", q.packet.From, q.packet.To, nil)
-	return &out
-}
-
 // eachRoom calls fn for the rooms that a session is in.
 func eachRoom(at *router.Attached, fn func(room jid.JID, value string, m mark)) {
 	at.Marks(router.PlaceMark, func(key, value string) {
@@ -218,20 +167,21 @@ func eachRoom(at *router.Attached, fn func(room jid.JID, value string, m mark)) 
 	})
 }
 
-// leaveAll takes a session out of all rooms. Nothing of it waits for that.
-func (f *Feature) leaveAll(c *router.Ctx, inner []byte) {
-	eachRoom(c.Session, func(room jid.JID, value string, m mark) {
-		p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", c.Session.JID, room.WithResource(m.nick), inner)
-		_ = c.SetMark(c.Session, markKey(room), "") // removing a mark cannot fail
-		f.leaveOne(aside(c), &question{session: c.Session.ID, node: c.Session.Node, mark: value, ended: true, packet: p}, 0)
-	})
-	for e, nick := range f.entering(c) { // order: each is another room
-		if e.session == c.Session.ID {
-			delete(f.entering(c), e)
-			p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", c.Session.JID, e.room.WithResource(nick), inner)
-			f.leaveOne(aside(c), &question{session: e.session, node: c.Session.Node, ended: true, packet: p}, 0)
-		}
+// leaveAll takes a session out of all rooms, as one of its inputs says, or for 0 its end. Nothing of it waits for that.
+func (f *Feature) leaveAll(c *router.Ctx, input uint64, inner []byte) {
+	at := c.Session
+	leave := func(room jid.JID, nick, value string) {
+		dropWish(c, at, room)
+		_ = c.SetMark(at, markKey(room), "") // removing a mark cannot fail
+		p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", at.JID, room.WithResource(nick), inner)
+		f.leaveOne(aside(c), &question{session: at.ID, input: input, node: at.Node, claims: at.Claims(), mark: value, ended: true, packet: p}, 0)
 	}
+	eachRoom(at, func(room jid.JID, value string, m mark) { leave(room, m.nick, value) })
+	at.Marks(wishMark, func(key, nick string) {
+		if room, err := jid.Parse(key[len(wishMark):]); err == nil {
+			leave(room, nick, "")
+		}
+	})
 }
 
 // leaveTries is how often a room is told that a client has left, a second apart: a link may be cut for that long.
@@ -252,7 +202,7 @@ func aside(c *router.Ctx) *router.Ctx { return &router.Ctx{Actor: c.Actor} }
 // unbound has a session that ended leave its rooms. One whose node is gone may go on at another: the room waits for it.
 func (f *Feature) unbound(c *router.Ctx, _ bool) {
 	if !c.Session.NodeOver() || !message.Recorded(c.Messages(), c.Session.ID) {
-		f.leaveAll(c, nil)
+		f.leaveAll(c, 0, nil)
 	}
 }
 
@@ -321,8 +271,8 @@ var selfStatus = []byte(`code="110"`)
 // presenceIn notes in which rooms a session is: the room tells its client.
 func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 	if p.Type == stanza.TypeError && f.isRoom(p.From) {
-		if at := c.SessionByResource(p.To.Resource); at != nil {
-			delete(f.entering(c), entry{at.ID, p.From.Bare()})
+		if at := c.SessionByResource(p.To.Resource); at != nil && at.Mark(wishKey(p.From)) == p.From.Resource {
+			dropWish(c, at, p.From)
 		}
 		return false
 	}
@@ -335,7 +285,6 @@ func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	x, key := p.Element(ch), markKey(p.From)
-	delete(f.entering(c), entry{at.ID, p.From.Bare()})
 	if p.Type == stanza.TypeUnavailable {
 		for _, s := range x.All(stanza.NSMUCUser, "status") {
 			if s.Attr("code") == "303" { // under another nickname it goes on
@@ -345,6 +294,11 @@ func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 		_ = c.SetMark(at, key, "") // removing a mark cannot fail
 		return false
 	}
+	if at.Mark(key) == "" && at.Mark(wishKey(p.From)) == "" { // it answers a wish that was given up, or that of an earlier session
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.UnexpectedRequest, "")))
+		return true
+	}
+	dropWish(c, at, p.From)
 	item := x.Find(stanza.NSMUCUser, "item")
 	as, _ := parseRole(item.Attr("role"))
 	m := mark{role: as, owner: item.Attr("affiliation") == "owner", nick: p.From.Resource}

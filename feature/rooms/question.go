@@ -1,0 +1,92 @@
+package rooms
+
+import (
+	"encoding/binary"
+
+	"muster/internal/fault"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// question is a client's stanza with what the room has to know of the session.
+type question struct {
+	session, input uint64
+	node           uint32
+	claims         uint64 // how often the session was resumed at another node
+	mark           string // of the session for this room; "": it is not in
+	ended          bool   // the session has ended
+	repeated       bool   // an earlier home of its user may have put it, and got the answer
+	packet         *stanza.Packet
+}
+
+// What a question says of itself between nodes. Releases that do not know the last one take it for the first.
+const (
+	plainQuestion = iota
+	endedQuestion
+	repeatedQuestion
+)
+
+func (q *question) encode() []byte {
+	b := binary.AppendUvarint(nil, q.session)
+	b = binary.AppendUvarint(b, q.input)
+	b = binary.AppendUvarint(b, uint64(q.node))
+	kind := uint64(plainQuestion)
+	switch {
+	case q.ended:
+		kind = endedQuestion
+	case q.repeated:
+		kind = repeatedQuestion
+	}
+	b = binary.AppendUvarint(b, kind)
+	b = binary.AppendUvarint(b, q.claims)
+	b = append(binary.AppendUvarint(b, uint64(len(q.mark))), q.mark...)
+	return stanza.AppendBinary(b, q.packet)
+}
+
+func decodeQuestion(b []byte) (*question, error) {
+	var q question
+	var n [6]uint64
+	for i := range n {
+		v, size := binary.Uvarint(b)
+		if size <= 0 {
+			return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
+		}
+		n[i], b = v, b[size:]
+	}
+	if n[5] > uint64(len(b)) {
+		return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
+	}
+	q.session, q.input, q.node, q.claims, q.mark = n[0], n[1], uint32(n[2]), n[4], string(b[:n[5]])
+	q.ended, q.repeated = n[3] == endedQuestion, n[3] == repeatedQuestion
+	var err error
+	q.packet, err = stanza.DecodeBinary(b[n[5]:])
+	return &q, err
+}
+
+// questionOf is about a stanza of c's session.
+func questionOf(c *router.Ctx, p *stanza.Packet) *question {
+	return &question{session: c.Session.ID, input: c.Session.Input(), node: c.Session.Node, claims: c.Session.Claims(),
+		mark: c.Session.Mark(markKey(p.To)), repeated: c.Session.Repeated(), packet: p}
+}
+
+// outdated reports whether the room has had this presence of a client, or a later one. A wish to enter is answered
+// once more if the welcome went to a home that the session has left.
+func (q *question) outdated(s *seat) bool {
+	switch {
+	case q.input == 0 || q.session != s.session:
+		return false
+	case q.claims != s.claims:
+		return q.claims < s.claims
+	case q.input == s.input:
+		return !q.repeated || q.mark != ""
+	}
+	return q.input < s.input
+}
+
+// left is the question that tells a room that a session has ended, made of one that told that it is there.
+func (q *question) left() *question {
+	out := *q
+	out.ended, out.input = true, 0 // it is no stanza of the client's
+	out.packet = stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", q.packet.From, q.packet.To, nil)
+	return &out
+}
