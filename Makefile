@@ -44,7 +44,7 @@ race: ## The core's tests under the race detector (needs a C compiler)
 	.ci/run race
 
 sim: ## Virtual clusters under faults: SEEDS= many
-	$(GO) test ./cmd/musterd -run '^TestSim$$' -count=1 -timeout 0 -args -seeds $(SEEDS)
+	$(GO) test ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout 0 -args -seeds $(SEEDS)
 
 fuzz: ## Each fuzz target for ten seconds: FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/run fuzz

@@ -26,10 +26,16 @@ var (
 var simTiming = replication.Timing{SnapshotInterval: 2 * time.Second, SnapshotThreshold: 48, TrailingLogs: 24, Commit: 20 * time.Millisecond}
 
 // TestSim plays seeded schedules of faults under load on virtual clusters and checks the promises after each.
-// A failing seed is played again with: go test ./cmd/musterd -run TestSim -seed N
-func TestSim(t *testing.T) {
+// A failing seed is played again with: go test ./cmd/musterd -run 'TestSim$' -seed N
+// A seed fixes the faults, not the order in which goroutines run: a failure may need many runs (-count) to come again.
+func TestSim(t *testing.T) { simulateSeeds(t, simnode.Draw) }
+
+// TestSimVisits is TestSim with many who enter a room and leave it just when a fault strikes.
+func TestSimVisits(t *testing.T) { simulateSeeds(t, simnode.DrawVisits) }
+
+func simulateSeeds(t *testing.T, draw func(seed uint64) simnode.Plan) {
 	if *seedFlag != 0 {
-		simulate(t, *seedFlag, true)
+		simulate(t, *seedFlag, draw(*seedFlag), true)
 		return
 	}
 	var all tally
@@ -38,15 +44,14 @@ func TestSim(t *testing.T) {
 			seed := *fromFlag + i
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				all.add(simulate(t, seed, false))
+				all.add(simulate(t, seed, draw(seed), false))
 			})
 		}
 	})
 	t.Log(all.String())
 }
 
-func simulate(t *testing.T, seed uint64, verbose bool) (f simnode.Figures) {
-	plan := simnode.Draw(seed)
+func simulate(t *testing.T, seed uint64, plan simnode.Plan, verbose bool) (f simnode.Figures) {
 	synctest.Test(t, func(t *testing.T) {
 		o := simnode.Options{Seed: seed, Features: features, Cert: simCert(t), Raft: simTiming}
 		if *liveFlag {

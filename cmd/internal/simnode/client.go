@@ -19,6 +19,7 @@ type Client struct {
 	User     jid.JID
 	Resource string
 	rng      *rand.Rand // of the goroutine that drives the client
+	visitor  bool       // under load it enters the room and leaves it, and does nothing else
 
 	mu   sync.Mutex
 	life *life // the present session; nil: offline

@@ -72,6 +72,10 @@ func (ld *Load) drive(cl *Client) {
 		if !busy {
 			continue
 		}
+		if cl.visitor {
+			cl.visit()
+			continue
+		}
 		switch n := cl.rng.IntN(100); {
 		case n < 12:
 			cl.Talk()

@@ -9,8 +9,9 @@ import (
 
 // Plan is a seed's schedule: lines of the language of scripts.
 type Plan struct {
-	Nodes int
-	Steps []string
+	Nodes    int
+	Steps    []string
+	Visitors int // clients that do nothing but enter the room and leave it, in place of the usual ones
 }
 
 // planner writes a plan. It keeps what is off or cut, so that faults end some time.
@@ -31,6 +32,16 @@ func Draw(seed uint64) Plan {
 		p.fault()
 	}
 	p.failovers(seed)
+	return p.plan
+}
+
+// DrawVisits makes a short schedule for visitors of the room. Each fault has a room look who is in it: in a long
+// schedule that mends what the one before left wrong.
+func DrawVisits(seed uint64) Plan {
+	p := &planner{rng: rand.New(rand.NewPCG(seed, 0x76697369)), nodes: 3, plan: Plan{Nodes: 3, Visitors: 18}}
+	for range 1 + p.rng.IntN(3) {
+		p.fault()
+	}
 	return p.plan
 }
 

@@ -88,6 +88,18 @@ func (cl *Client) Talk() {
 	}
 }
 
+// visit is one step of a visitor. Most steps do nothing: what went wrong has to stay so until it is looked at.
+func (cl *Client) visit() {
+	switch n := cl.rng.IntN(100); {
+	case n < 25:
+		cl.Talk()
+	case n < 33 && cl.Online():
+		_ = cl.Show("") // the session may be lost already
+	case n >= 94:
+		cl.Disconnect(cl.rng.IntN(2) == 0)
+	}
+}
+
 func (cl *Client) say(l *life) {
 	h := cl.c.History
 	h.mu.Lock()

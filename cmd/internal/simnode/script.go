@@ -224,12 +224,18 @@ func Simulate(t T, o Options, plan Plan, report func(Figures, *Cluster)) {
 	o.Nodes = plan.Nodes
 	c := New(t, o)
 	defer c.Close()
-	c.AddUsers("alice", "bob", "carol")
+	users := []string{"alice", "bob", "carol"}
+	c.AddUsers(users...)
 	c.OpenHall(User("alice"))
 	c.quickFallback(o.Seed)
-	for _, who := range []string{"alice/phone", "alice/desk", "bob/phone", "carol/phone"} {
-		user, device, _ := strings.Cut(who, "/")
-		c.NewClient(user, device)
+	for i := range plan.Visitors {
+		c.NewClient(users[i%len(users)], fmt.Sprint("v", i)).visitor = true
+	}
+	if plan.Visitors == 0 {
+		for _, who := range []string{"alice/phone", "alice/desk", "bob/phone", "carol/phone"} {
+			user, device, _ := strings.Cut(who, "/")
+			c.NewClient(user, device)
+		}
 	}
 	w := c.watch()
 	defer w.stop()
