@@ -125,6 +125,9 @@ func (s *service) connect(ctx context.Context, run *run, transport, hop string) 
 
 // dial opens a connection. name is what the peer is called; it may be its address.
 func (s *service) dial(run *run, o *opened, transport, name string, at netip.AddrPort) error {
+	if run.connected(transport, at.String()) { // by somebody who was done just after the caller had looked
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(run.ctx, connectTime)
 	defer cancel()
 	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", at.String())

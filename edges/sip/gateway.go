@@ -73,6 +73,7 @@ type line struct {
 	seq     uint32
 	heard   uint32 // number of the last answer
 	until   time.Time
+	recheck time.Time     // when it is renewed at the latest, since its connection has ended; zero: none has
 	least   time.Duration // for which the call manager grants subscriptions
 	ended   bool
 	unknown bool // the call manager does not show it
@@ -340,6 +341,7 @@ func (s *service) askFor(run *run, l *line, at flow) {
 		g.renew(l)
 		l.at, l.flow = at.Source, at
 	}
+	l.recheck = time.Time{}
 	r, callID := s.subscription(run, l, max(askFor, l.least)), l.callID
 	g.mu.Unlock()
 	var res *sip.Response
@@ -385,7 +387,7 @@ func (g *gateways) settle(l *line, h *gatewayHost, res *sip.Response, now time.T
 		}
 		h.refused, l.unknown = "", false
 		l.granted(time.Duration(seconds)*time.Second, now)
-		g.plan(l, renewal(l.until, now))
+		g.plan(l, l.due(now))
 	case code == sip.StatusIntervalToBrief: // RFC 3261 section 21.4.17
 		least, _ := strconv.Atoi(strings.TrimSpace(valueOf(res, "Min-Expires")))
 		if l.least = time.Duration(least) * time.Second; l.least <= askFor || l.least > 24*time.Hour {
@@ -434,6 +436,15 @@ func (g *gateways) renew(l *line) {
 }
 
 func (l *line) granted(d time.Duration, now time.Time) { l.until = now.Add(min(d, 24*time.Hour)) }
+
+// due is when a subscription that was granted is renewed. The grant may be read after the end of its connection.
+func (l *line) due(now time.Time) time.Time {
+	next := renewal(l.until, now)
+	if !l.recheck.IsZero() && l.recheck.Before(next) {
+		return l.recheck
+	}
+	return next
+}
 
 // renewal is when a subscription is renewed: at no certain time, so that those which began together do not stay together.
 func renewal(until, now time.Time) time.Time {
@@ -500,7 +511,10 @@ func (s *service) disconnected(transport string, at netip.AddrPort) {
 			due, h.renewed = now, now
 		}
 		for _, l := range g.lines {
-			if l.at == source && l.index >= 0 && l.next.After(due) {
+			if l.at != source || !l.recheck.IsZero() {
+				continue
+			}
+			if l.recheck = due; l.index >= 0 && l.next.After(due) {
 				g.plan(l, due)
 			}
 		}
@@ -593,7 +607,7 @@ func (s *service) notified(q *request) (*sip.Response, func()) {
 			if n > 0 && !strings.EqualFold(state, "terminated") {
 				l.granted(time.Duration(n)*time.Second, now)
 				if l.index >= 0 {
-					g.plan(l, renewal(l.until, now))
+					g.plan(l, l.due(now))
 				}
 			}
 		}

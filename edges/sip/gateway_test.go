@@ -57,6 +57,22 @@ func TestGatewayAnswers(t *testing.T) {
 	}
 }
 
+// TestGrantReadAfterTheConnectionEnded: the call manager may have forgotten it, and is asked again at once.
+func TestGrantReadAfterTheConnectionEnded(t *testing.T) {
+	g := newGateways()
+	l := &line{user: jid.MustParse("alice@example.com"), planned: planned{index: -1}, at: "192.0.2.7:5060"}
+	g.lines[l.user] = l
+	h := g.host(l.at)
+	at, _ := numericHop(l.at)
+	(&service{gateways: g}).disconnected("TCP", at)
+	res := sip.NewResponse(sip.StatusOK, "OK")
+	res.AppendHeader(&sip.ToHeader{})
+	now := time.Now()
+	if g.settle(l, h, res, now); l.index < 0 || l.next.After(now) {
+		t.Errorf("queued %t, due in %v", l.index >= 0, l.next.Sub(now))
+	}
+}
+
 // TestNamesOfCallManagers: a name without a port stands for those that DNS has for it, in their order; without such records it is one itself.
 func TestNamesOfCallManagers(t *testing.T) {
 	records := map[string][]*net.SRV{
