@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"time"
 
@@ -111,7 +112,6 @@ func (s *Session) attach() {
 	s.attempt++
 	s.state, s.at = attaching, nil
 	home, where := s.r.locate(s.user)
-	s.secondHand = s.secondHand || s.bound == nil && s.home != s.r.node
 	s.moveTo(home.Node, where)
 	s.misled = s.misled || s.r.isolated.Load()
 	if s.bound == nil {
@@ -160,7 +160,7 @@ func (s *Session) age() time.Duration {
 	if s.misled {
 		return hot.RecentFor
 	}
-	if s.secondHand {
+	if slices.ContainsFunc(s.oldNews, func(who jid.JID) bool { return s.r.endedBefore(who, s.since) }) { // else they were back
 		return time.Since(s.since) + lateNews
 	}
 	return time.Since(s.since)

@@ -197,6 +197,7 @@ func (r *Router) fromHome(peer uint32, kind byte, b []byte) error {
 		case s != nil && p.Kind == stanza.KindPresence && s.isAttachedElsewhere(peer) && r.retold(s.user, p):
 			// it would undo what the present home has told since
 		case s != nil:
+			s.noteOldNews(p)
 			s.deliver(p, nil)
 		case p.To.Local != "":
 			r.giveBack(p.To.Bare(), p)

@@ -76,3 +76,33 @@ func (g *Registry) Retold(fn func(user jid.JID, p *stanza.Packet) bool) { g.reto
 func (r *Router) retold(user jid.JID, p *stanza.Packet) bool {
 	return r.reg.retold != nil && !r.isolated.Load() && r.reg.retold(user, p)
 }
+
+// noteOldNews notices that a new session's home shows it a resource whose end this node knows of. That home may be
+// cut off, and the next one would not tell of an end from before the session began.
+func (s *Session) noteOldNews(p *stanza.Packet) {
+	if p.Kind != stanza.KindPresence || p.Type != "" || time.Since(s.since) > lateNews || !s.r.IsLocalDomain(p.From.Domain) {
+		return
+	}
+	for _, row := range s.r.hot.Heads(p.From.Bare()) {
+		if row.Resource == p.From.Resource {
+			return
+		}
+	}
+	if !s.r.endedBefore(p.From, s.since) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.oldNews) < maxGone {
+		s.oldNews = append(s.oldNews, p.From)
+	}
+}
+
+// newsApart is how much sooner than this node another one may hear of a row on sound links.
+const newsApart = 100 * time.Millisecond
+
+// endedBefore reports whether a resource's row vanished before a time, by the news of some node, and is not there again.
+func (r *Router) endedBefore(who jid.JID, t time.Time) bool {
+	t = t.Add(newsApart)
+	return slices.ContainsFunc(r.hot.Recent(who.Bare()), func(g hot.Gone) bool { return g.Resource == who.Resource && g.At.Before(t) })
+}

@@ -67,20 +67,20 @@ func (r *Router) Asleep(session uint64) bool {
 // Session is a connected client of this node. It keeps all that a new home
 // needs, so that the client does not notice when its user's home moves.
 type Session struct {
-	r          *Router
-	id         uint64
-	user       jid.JID // bare
-	full       jid.JID // set before Bind returns
-	resource   string  // asked for, or bound
-	sink       Sink
-	counter    Counter  // the sink, if it is one
-	gatherer   Gatherer // likewise
-	transport  string
-	remote     string
-	since      time.Time // of the binding
-	misled     bool      // it was here while this node was isolated, or seconds before that was known: it may have been shown what had ended before
-	secondHand bool      // it had a home on another node, which may have been cut off and have shown what had ended just before
-	exempt     bool      // bound while this node was isolated: the grace time is over for it
+	r         *Router
+	id        uint64
+	user      jid.JID // bare
+	full      jid.JID // set before Bind returns
+	resource  string  // asked for, or bound
+	sink      Sink
+	counter   Counter  // the sink, if it is one
+	gatherer  Gatherer // likewise
+	transport string
+	remote    string
+	since     time.Time // of the binding
+	misled    bool      // it was here while this node was isolated, or seconds before that was known: it may have been shown what had ended before
+	oldNews   []jid.JID // resources that its home showed it, and that had ended as far as this node knew; under mu
+	exempt    bool      // bound while this node was isolated: the grace time is over for it
 
 	mu        sync.Mutex
 	state     sessionState
