@@ -113,7 +113,7 @@ func (m *Machine) register(mod Module) {
 		since = min(since, info.Since)
 	}
 	for _, t := range mod.Tables {
-		m.since[t] = since
+		m.since[t] = max(since, t.since)
 	}
 	m.addTables(mod.Tables...)
 }

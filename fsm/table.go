@@ -3,6 +3,8 @@ package fsm
 import (
 	"bytes"
 	"strings"
+
+	"muster/log"
 )
 
 // Table is a named set of rows. Its rows are digested together, and a change
@@ -10,6 +12,7 @@ import (
 type Table struct {
 	name   string
 	prefix []byte
+	since  log.ClusterVersion
 }
 
 // NewTable declares a table. The name is stable: it is part of every stored key.
@@ -18,6 +21,13 @@ func NewTable(name string) *Table {
 		panic("fsm: bad table name " + name)
 	}
 	return &Table{name: name, prefix: append([]byte(name), 0)}
+}
+
+// Since declares that the table was added to an existing module in cluster version v. Its digest is compared only from
+// that version on, and handlers must not write to it earlier.
+func (t *Table) Since(v log.ClusterVersion) *Table {
+	t.since = v
+	return t
 }
 
 // Name returns the table's name.

@@ -7,8 +7,8 @@ import (
 	"muster/log"
 )
 
-// firstSettings are the settings that cluster version 1 knows, secondSettings those that came with version 2, and thirdSettings
-// those of version 3. Nothing is added to them: nodes of the releases that know no newer version refuse every other setting, so all nodes have to.
+// firstSettings are the settings that cluster version 1 knows, secondSettings those that came with version 2, and so on.
+// Nothing is added to them: nodes of the releases that know no newer version refuse every other setting, so all nodes have to.
 var firstSettings = strings.Fields(`
 	account.end_sessions_on_password archive.default archive.max_age archive.max_bytes archive.page_size archive.users_choose
 	assign.rebalance_rate blocking.max_blocked c2s.byte_burst c2s.byte_rate c2s.connection_rate c2s.connection_rate_per_address
@@ -48,6 +48,8 @@ var thirdSettings = strings.Fields(`
 	rooms.new_hidden rooms.new_history rooms.new_invites rooms.new_moderated rooms.new_occupants rooms.new_private_messages
 	rooms.new_subject`)
 
+var fourthSettings = strings.Fields(`pubsub.max_contributed_bytes pubsub.max_contributor_bytes register.passwords sip.gateway_tls`)
+
 // since returns the lowest cluster version that knows a setting. Those whose name begins with "test." are tests' own.
 func since(name string) log.ClusterVersion {
 	switch {
@@ -57,6 +59,8 @@ func since(name string) log.ClusterVersion {
 		return 2
 	case slices.Contains(thirdSettings, name):
 		return 3
+	case slices.Contains(fourthSettings, name):
+		return 4
 	}
-	return 4
+	return 5
 }

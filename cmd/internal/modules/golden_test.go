@@ -165,6 +165,8 @@ func script() []line {
 		{false, pubsub.ContributeEntry(alice, "guests", jid.MustParse("carol@example.org"), []pubsub.Given{{Name: pubsub.PublishModel, Values: []string{"open"}}}, []pubsub.Item{{ID: "a", XML: []byte("<x xmlns='urn:x'/>")}}, true)},
 		{false, pubsub.SubscribeWithEntry(alice, "guests", jid.MustParse("carol@example.org/phone"), "subscribed", []pubsub.Given{{Name: pubsub.Expire, Values: []string{"presence"}}})},
 		{false, pubsub.LapseEntry([]pubsub.Lease{{User: alice, Node: "guests", JID: jid.MustParse("carol@example.org/phone"), End: "presence"}})},
+		{true, cluster.StartEntry(2, "muster 0.1", 5)},
+		{true, cluster.VersionEntry(5)},
 	}
 }
 

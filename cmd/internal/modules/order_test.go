@@ -11,7 +11,7 @@ import (
 	"muster/log"
 )
 
-// releasedTables are those that the releases compare, in their order, by cluster version: of 1d35194, of 8735d55, and of ab8aab2.
+// releasedTables are those that the releases compare, in their order, by cluster version: of 1d35194, 8735d55, ab8aab2 and 15eb907.
 var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 	log.Control: {
 		1: `
@@ -35,6 +35,15 @@ var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 			pubsub.guests pubsub.accounts roles.roles roles.ended roles.tokens push.services reports.reports reports.kept reports.contents sync.people
 			sync.about sync.lines sync.reach sync.managers directory.groups directory.people directory.head files.files files.owned files.usages
 			files.trail notify.open notify.events notify.cursors phones.lines phones.owners calendar.people idempotency idempotency-order`,
+		4: `
+			cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.secrets cluster.stopped
+			cluster.overrides cluster.history config.domains config.settings user.users user.counts roster.items roster.rosters roster.removed
+			blocking.lists blocking.counts private.elements private.counts vcard.cards token.clients token.users archive.prefs audit.notes audit.count
+			rooms.rooms rooms.affiliations rooms.users rooms.nicks rooms.counts pubsub.nodes pubsub.items pubsub.order pubsub.retracted pubsub.people
+			pubsub.guests pubsub.accounts roles.roles roles.ended roles.tokens push.services reports.reports reports.kept reports.contents sync.people
+			sync.about sync.lines sync.reach sync.managers directory.groups directory.people directory.head files.files files.owned files.usages
+			files.trail notify.open notify.events notify.cursors phones.lines phones.owners pubsub.contributed pubsub.leases calendar.people idempotency
+			idempotency-order`,
 	},
 	log.Message: {
 		1: `
@@ -44,6 +53,9 @@ var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 			message.messages message.archives message.with message.origins message.inputs message.sessions message.ended message.refusals
 			message.inboxes idempotency idempotency-order`,
 		3: `
+			message.messages message.archives message.with message.origins message.inputs message.sessions message.ended message.refusals
+			message.inboxes message.past message.past-with message.past-ids message.past-times idempotency idempotency-order`,
+		4: `
 			message.messages message.archives message.with message.origins message.inputs message.sessions message.ended message.refusals
 			message.inboxes message.past message.past-with message.past-ids message.past-times idempotency idempotency-order`,
 	},
