@@ -19,6 +19,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/auth"
 	"muster/internal/certs"
 	"muster/internal/operation"
 	"muster/log"
@@ -54,6 +55,7 @@ type Node struct {
 	Live     *config.Live
 	Router   *router.Router
 	Features []router.Feature // an edge finds the feature that it works for by an interface of its own
+	Auth     *auth.Service
 	Certs    *certs.Set
 	Alarms   *monitor.Alarms
 	Logger   *slog.Logger

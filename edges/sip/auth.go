@@ -18,6 +18,7 @@ import (
 	"github.com/icholy/digest"
 
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -149,21 +150,46 @@ func (s *service) login(q *request) *sip.Response {
 	if err != nil {
 		return s.challenge(q.Request, false)
 	}
-	password, err := s.password(u.Bare())
-	if err != nil {
-		return s.challenge(q.Request, false)
-	}
-	want, err := digest.Digest(&digest.Challenge{Realm: c.Realm, Nonce: c.Nonce, QOP: []string{"auth"}},
-		digest.Options{Method: q.Method.String(), URI: c.URI, Username: c.Username, Password: password, Cnonce: c.Cnonce, Count: c.Nc})
 	now := time.Now()
-	switch {
-	case err != nil || subtle.ConstantTimeCompare([]byte(want.Response), []byte(strings.ToLower(c.Response))) != 1:
-		return s.challenge(q.Request, false)
-	case !s.fresh(c.Nonce, now) || !s.nonces.use(c.Nonce+c.Cnonce, c.Nc, now):
+	nonce, tag, _ := strings.Cut(c.Nonce, ".")
+	wrong := s.checkDigest(q, u.Bare(), c)
+	if wrong == nil && (!s.fresh(nonce, now) || !s.nonces.use(c.Nonce+c.Cnonce, c.Nc, now)) {
 		return s.challenge(q.Request, true)
+	}
+	if wrong != nil && q.Transport() == "UDP" && !hmac.Equal([]byte(tag), []byte(s.sourceTag(nonce, q.Request))) {
+		return s.challenge(q.Request, false) // the source address may be forged: do not count the failure against it
+	}
+	err = s.Auth.Admit(auth.Attempt{Credential: auth.SIPPassword, Account: u.Bare().String(), From: q.source.Addr(), Client: "SIP", Mechanism: "Digest", Err: wrong})
+	switch {
+	case fault.Is(err, fault.Overloaded):
+		return s.refuse(q.Request, err)
+	case err != nil:
+		return s.challenge(q.Request, false)
 	}
 	q.sender = u.Bare()
 	return nil
+}
+
+// checkDigest verifies the response in c against u's SIP password.
+func (s *service) checkDigest(q *request, u jid.JID, c *digest.Credentials) error {
+	password, err := s.password(u)
+	if err != nil {
+		return err
+	}
+	want, err := digest.Digest(&digest.Challenge{Realm: c.Realm, Nonce: c.Nonce, QOP: []string{"auth"}},
+		digest.Options{Method: q.Method.String(), URI: c.URI, Username: c.Username, Password: password, Cnonce: c.Cnonce, Count: c.Nc})
+	if err != nil || subtle.ConstantTimeCompare([]byte(want.Response), []byte(strings.ToLower(c.Response))) != 1 {
+		return fault.New(fault.Unauthorized, "sip.login", u.String(), "wrong SIP password")
+	}
+	return nil
+}
+
+// sourceTag is the suffix of a nonce. A client that returns it has received the challenge at its source IP address.
+func (s *service) sourceTag(nonce string, r *sip.Request) string {
+	source, _ := netip.ParseAddrPort(r.Source()) // decide has validated it
+	mac := hmac.New(sha256.New, s.Key)
+	mac.Write([]byte("source\x00" + nonce + "\x00" + source.Addr().Unmap().String()))
+	return hex.EncodeToString(mac.Sum(nil)[:6])
 }
 
 // challenge asks for a login. stale: the password was right, and the nonce too old.
@@ -172,7 +198,8 @@ func (s *service) challenge(r *sip.Request, stale bool) *sip.Response {
 	if from := r.From(); from != nil && s.Router.IsLocalDomain(strings.ToLower(from.Address.Host)) {
 		realm = strings.ToLower(from.Address.Host)
 	}
-	text := `Digest realm="` + realm + `", nonce="` + s.nonce(time.Now()) + `", qop="auth", algorithm=MD5`
+	nonce := s.nonce(time.Now())
+	text := `Digest realm="` + realm + `", nonce="` + nonce + "." + s.sourceTag(nonce, r) + `", qop="auth", algorithm=MD5`
 	if stale {
 		text += ", stale=true"
 	}

@@ -17,6 +17,7 @@ import (
 	"muster/edges"
 	"muster/edges/xmpp/bosh"
 	"muster/fsm/config"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -263,7 +264,7 @@ func requestAddress(q *http.Request) (netip.Addr, net.Addr) {
 	if err != nil {
 		return netip.Addr{}, &net.TCPAddr{}
 	}
-	return countedAddress(remote.Addr()), net.TCPAddrFromAddrPort(remote)
+	return auth.CountedAddress(remote.Addr()), net.TCPAddrFromAddrPort(remote)
 }
 
 // workBound reads what requests brought until there is nothing.

@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -34,8 +35,8 @@ func fuzzRun(tb testing.TB) (*run, *fakeRouter) {
 	fake := &fakeRouter{sessions: map[jid.JID]*fakeSession{}}
 	registrar := &fakeRegistrar{made: map[string]string{}}
 	registrar.open.Store(true)
-	srv, err := New(Options{Node: 1, Certs: source, Router: fake, Registrar: registrar, State: rig.M, Live: config.NewLive(rig.M, 1), Accounts: testAccounts(tb),
-		Key: testKey, Iterations: func(string) int { return testRounds }, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	srv, err := New(withAuth(Options{Node: 1, Certs: source, Router: fake, Registrar: registrar, State: rig.M, Live: config.NewLive(rig.M, 1),
+		Key: testKey, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, testAuth(tb)))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -82,7 +83,7 @@ func FuzzConnection(f *testing.F) {
 	r, fake := fuzzRun(f)
 	f.Fuzz(func(t *testing.T, input []byte, piece uint8) {
 		before := r.srv.counters.panics.Load()
-		r.srv.guard = newGuard(r.srv.knows) // without the delays of many failed logins
+		resetLockout(r.srv) // without the delays of many failed logins
 		st := fuzzStream(r)
 		func() {
 			defer st.contain()
@@ -125,7 +126,7 @@ func FuzzBosh(f *testing.F) {
 	r, _ := fuzzRun(f)
 	f.Fuzz(func(t *testing.T, input string) {
 		before := r.srv.counters.panics.Load()
-		r.srv.guard = newGuard(r.srv.knows)
+		resetLockout(r.srv)
 		var st *stream
 		gone, leave := context.WithCancel(context.Background())
 		leave()
@@ -154,4 +155,10 @@ func FuzzBosh(f *testing.F) {
 			t.Fatal("a panic")
 		}
 	})
+}
+
+func resetLockout(s *Server) {
+	for _, l := range s.o.Auth.Locks() {
+		s.o.Auth.Unlock(cmp.Or(l.Account, l.Address))
+	}
 }

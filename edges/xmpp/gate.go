@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"muster/internal/auth"
 )
 
 // Limits of the gate's memory.
@@ -142,16 +144,5 @@ func clientAddress(a net.Addr) netip.Addr {
 	if !ok {
 		return netip.Addr{}
 	}
-	return countedAddress(tcp.AddrPort().Addr())
-}
-
-func countedAddress(ip netip.Addr) netip.Addr {
-	ip = ip.Unmap().WithZone("")
-	if ip.Is6() {
-		p, err := ip.Prefix(64)
-		if err == nil {
-			return p.Addr()
-		}
-	}
-	return ip
+	return auth.CountedAddress(tcp.AddrPort().Addr())
 }

@@ -15,10 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"muster/edges/xmpp/sasl"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/internal/auth"
+	"muster/internal/auth/sasl"
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -284,6 +285,22 @@ func start(tb testing.TB, settings ...string) *fixture {
 
 func startWith(tb testing.TB, change func(*Options), settings ...string) *fixture {
 	tb.Helper()
+	return startWithAuth(tb, func(o *Options, _ *auth.Options) { change(o) }, settings...)
+}
+
+// withAuth completes o with an authentication service on the same state.
+func withAuth(o Options, a auth.Options) Options {
+	a.State, a.Live, a.Key, a.Logger = o.State, o.Live, o.Key, o.Logger
+	o.Auth = auth.New(a)
+	return o
+}
+
+func testAuth(tb testing.TB) auth.Options {
+	return auth.Options{Accounts: testAccounts(tb), Iterations: func(string) int { return testRounds }}
+}
+
+func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings ...string) *fixture {
+	tb.Helper()
 	ca, err := testCA()
 	if err != nil {
 		tb.Fatal(err)
@@ -303,11 +320,12 @@ func startWith(tb testing.TB, change func(*Options), settings ...string) *fixtur
 	}
 	o := Options{
 		Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: f.router,
-		State: rig.M, Live: f.live, Accounts: testAccounts(tb), Key: testKey, Iterations: func(string) int { return testRounds },
+		State: rig.M, Live: f.live, Key: testKey,
 		Logger: slog.New(slog.NewTextHandler(f.logs, nil)),
 	}
-	change(&o)
-	if f.srv, err = New(o); err != nil {
+	a := testAuth(tb)
+	change(&o, &a)
+	if f.srv, err = New(withAuth(o, a)); err != nil {
 		tb.Fatal(err)
 	}
 	if err := f.srv.Start(context.Background()); err != nil {

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -97,25 +95,6 @@ func TestClientAddress(t *testing.T) {
 	if clientAddress(&net.UnixAddr{}).IsValid() {
 		t.Error("an address that is none")
 	}
-}
-
-func TestNetworks(t *testing.T) {
-	r := fsmtest.New(t, config.Module())
-	live := config.NewLive(r.M, 1)
-	var u unlimited
-	a := netip.MustParseAddr("10.1.2.3")
-	if u.contain(live, a) {
-		t.Error("everybody is free of limits")
-	}
-	r.Must(config.SetEntry("c2s.unlimited_networks", "192.0.2.0/24, 10.0.0.0/8,2001:db8::/32", 1))
-	live.Reload()
-	for s, want := range map[string]bool{"10.1.2.3": true, "11.0.0.1": false, "2001:db8::5": true, "192.0.2.255": true} {
-		if got := u.contain(live, netip.MustParseAddr(s)); got != want {
-			t.Errorf("%s: %v", s, got)
-		}
-	}
-	r.Refused(config.SetEntry("c2s.unlimited_networks", "10.0.0.1", 0), fault.NotAcceptable)
-	r.Refused(config.SetEntry("c2s.unlimited_networks", "everybody", 0), fault.NotAcceptable)
 }
 
 func TestFiveTries(t *testing.T) {

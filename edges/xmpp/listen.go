@@ -67,7 +67,7 @@ func (r *run) accept(l net.Listener, direct bool) {
 func (r *run) admit(c net.Conn, direct bool, shard int) {
 	now := time.Now()
 	addr := clientAddress(c.RemoteAddr())
-	free := addr.IsValid() && r.srv.free.contain(r.srv.o.Live, addr) || !addr.IsValid()
+	free := addr.IsValid() && r.srv.o.Auth.Unlimited(addr) || !addr.IsValid()
 	if takesReserve(c, descriptorLimit()) {
 		r.srv.counters.refuse(refusedFiles)
 		c.Close()

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/edges/xmpp/sasl"
+	"muster/internal/auth/sasl"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -41,6 +41,11 @@ func (st *stream) handleLogin(item *xmltok.Item) {
 	default:
 		st.end(stanza.StreamUnsupportedStanzaType, "", nil)
 	}
+}
+
+// mechanisms returns the password mechanisms to offer on this stream.
+func (st *stream) mechanisms(p sasl.Peer) []string {
+	return st.run.srv.o.Auth.Mechanisms(p, st.neg.from.Bare())
 }
 
 func (st *stream) beginLogin(item *xmltok.Item) {

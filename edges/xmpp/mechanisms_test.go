@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/edges/xmpp/history"
-	"muster/edges/xmpp/sasl"
+	"muster/internal/auth"
+	"muster/internal/auth/history"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -43,7 +44,7 @@ func (familiar) Knows(user, _ string, _ time.Time) bool {
 func TestMechanismsBesideADirectory(t *testing.T) {
 	t.Parallel()
 	wait := make(chan struct{})
-	f := startWith(t, func(o *Options) {
+	f := startWithAuth(t, func(_ *Options, o *auth.Options) {
 		o.Elsewhere, o.History = organisation{wait}, familiar{}
 		dora := jid.MustParse("dora@" + testDomain)
 		o.Accounts.(accounts)[dora.String()] = sasl.Account{User: dora}

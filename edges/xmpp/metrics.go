@@ -12,7 +12,7 @@ import (
 // counters count since the server was made; they survive a restart of the service.
 type counters struct {
 	accepted, tlsFailed, panics, throttled, overflows atomic.Int64
-	logins, tokenLogins, loginsFailed, lockedOut      atomic.Int64
+	logins, tokenLogins                               atomic.Int64
 	tokensIssued                                      atomic.Int64
 	registrations, registrationsRefused               atomic.Int64
 	sessions, hibernated, webSockets, bosh            atomic.Int64
@@ -82,10 +82,11 @@ func (s *Server) carried() (in, out int64) {
 // Figures returns the counters now.
 func (s *Server) Figures() Figures {
 	c := &s.counters
+	consoleLogins, failed, lockedOut := s.o.Auth.PasswordCounts()
 	m := Figures{
 		WebSockets: c.webSockets.Load(), Bosh: c.bosh.Load(), Sessions: c.sessions.Load(), Hibernated: c.hibernated.Load(), Accepted: c.accepted.Load(),
-		TLSFailed: c.tlsFailed.Load(), Logins: c.logins.Load(), TokenLogins: c.tokenLogins.Load(), TokensIssued: c.tokensIssued.Load(),
-		LoginsFailed: c.loginsFailed.Load(), LockedOut: c.lockedOut.Load(),
+		TLSFailed: c.tlsFailed.Load(), Logins: c.logins.Load() + consoleLogins, TokenLogins: c.tokenLogins.Load(), TokensIssued: c.tokensIssued.Load(),
+		LoginsFailed: failed, LockedOut: lockedOut,
 		Registrations: c.registrations.Load(), RegisterRefused: c.registrationsRefused.Load(),
 		Resumed: c.resumed.Load(), ResumeFailed: c.resumeFailed.Load(), ResumePutOff: c.resumePut.Load(), StanzasIn: c.stanzasIn.Load(), StanzasOut: c.stanzasOut.Load(),
 		Throttled: c.throttled.Load(), Overflows: c.overflows.Load(), Panics: c.panics.Load(),

@@ -1,22 +1,18 @@
 package xmpp
 
 import (
-	"bytes"
 	"context"
 
 	"muster/edges"
-	"muster/edges/xmpp/sasl"
 	"muster/fsm/token"
-	"muster/fsm/user"
 	"muster/log"
 )
 
 // Open returns the server of a node, which is not started. o holds what the node adds to that.
 func Open(n *edges.Node, o Options) (*Server, error) {
 	o.Node, o.Certs, o.Router, o.State, o.Live = n.ID, n.Certs, ForRouter(n.Router), n.State, n.Live
-	o.Key, o.Alarms, o.Listen, o.Logger = n.Key, n.Alarms, n.Listen, n.Logger
-	commit := committer{n}
-	o.VoidTokens, o.Complete = commit.voidTokens, commit.completePassword
+	o.Key, o.Auth, o.Listen, o.Logger = n.Key, n.Auth, n.Listen, n.Logger
+	o.VoidTokens = committer{n}.voidTokens
 	return New(o)
 }
 
@@ -30,15 +26,6 @@ func (c committer) voidTokens(ctx context.Context, voids ...token.Void) error {
 		entries[i] = token.VoidEntry(v)
 	}
 	return c.propose(ctx, entries...)
-}
-
-// completePassword implements CompletePassword.
-func (c committer) completePassword(ctx context.Context, a sasl.Account, sha256, sha1 user.Verifier) error {
-	u, ok := user.Get(c.n.State, a.User.String())
-	if !ok || !bytes.Equal(u.SHA256.StoredKey, sha256.StoredKey) || len(u.SHA256.PreparedStoredKey) > 0 {
-		return nil // deleted, changed, or completed by another login
-	}
-	return c.propose(ctx, user.CompleteEntry(u, sha256, sha1))
 }
 
 // propose returns the first fault among the results.

@@ -259,10 +259,7 @@ func (c *holdingConn) release(t *testing.T) {
 // TestResetOfABusyStreamIsNoNews: while a stream is handled, the poller hears of its connection's end at most once.
 func TestResetOfABusyStreamIsNoNews(t *testing.T) {
 	f := start(t)
-	f.srv.guard.now = func() time.Time { return time.Unix(1_800_000_000, 0) }
-	for range accountsAllowance.burst + 2 { // the next failures are answered late
-		f.srv.guard.failed("alice@example.com", "", 0, false)
-	}
+	f.guess(accountLimit + 2) // the next failures are answered late
 	c := f.dialTo(1)
 	held := &holdingConn{Conn: c.conn}
 	secure := tls.Client(held, f.tlsConfig())

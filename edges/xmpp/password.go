@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"time"
 
-	"muster/edges/xmpp/sasl"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/auth/sasl"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -29,11 +29,8 @@ func (s *Server) Changes(changes []fsm.Change) {
 		if c.Table != user.Table || c.Before == nil {
 			continue
 		}
-		name, before, after, _ := user.DecodeChange(c)
-		switch {
-		case after == nil && s.o.History != nil:
-			s.o.History.Forget(name)
-		case after != nil && passwordMark(before.SHA256.StoredKey) != passwordMark(after.SHA256.StoredKey):
+		_, before, after, _ := user.DecodeChange(c)
+		if after != nil && passwordMark(before.SHA256.StoredKey) != passwordMark(after.SHA256.StoredKey) {
 			go s.endOutdated(*after)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/scram"
@@ -96,8 +97,8 @@ func startReal(t *testing.T) *fixture {
 
 func startReally(t *testing.T, rig *fsmtest.Rig, live *config.Live, b Binder, ca *certs.CA, source *certs.Source) *fixture {
 	t.Helper()
-	srv, err := New(Options{Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: b,
-		Registrar: register.NewRegistrar(rig.M, live, onRig{rig}), State: rig.M, Live: live, Key: testKey, Logger: slog.New(slog.DiscardHandler)})
+	srv, err := New(withAuth(Options{Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: b,
+		Registrar: register.NewRegistrar(rig.M, live, onRig{rig}), State: rig.M, Live: live, Key: testKey, Logger: slog.New(slog.DiscardHandler)}, auth.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,9 +26,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/edges/xmpp/sasl"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/auth"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/monitor"
@@ -84,16 +85,11 @@ type Options struct {
 	Router     Binder                                     //
 	State      fsm.Reader                                 // served domains
 	Live       *config.Live                               // settings
-	Accounts   sasl.Directory                             // who may log in; nil: the users in State
-	Elsewhere  sasl.Elsewhere                             // checks the passwords of users who have none here; nil: nobody does
+	Auth       *auth.Service                              // password checks, lockout and login history
 	Registrar  Registrar                                  // makes accounts for clients that have none; nil: nobody does
-	Key        []byte                                     // the cluster's secret: salts of unknown users, resumption ids, resources and tokens derive from it
+	Key        []byte                                     // the cluster's secret: resumption ids, resources and tokens derive from it
 	VoidTokens VoidTokens                                 // nil: no client gets a token (XEP-0484)
-	Complete   CompletePassword                           // nil: verifiers of earlier releases stay as they are
-	History    History                                    // remembers logins; nil: nothing does
-	Alarms     *monitor.Alarms                            // hears of addresses and accounts that are held back; nil: nobody does
 	Closed     func() string                              // why clients are refused while the service is stopped; nil: nobody knows
-	Iterations func(user string) int                      // of the password that an unknown user seems to have; nil: as its neighbour in State
 	Listen     func(address string) (net.Listener, error) // nil: TCP
 	Logger     *slog.Logger                               // nil: slog.Default
 }
@@ -102,7 +98,6 @@ type Options struct {
 type Server struct {
 	o          Options
 	auth       *sasl.Authenticator
-	guard      *guard
 	tokens     *tokens
 	counters   counters
 	workers    *workers
@@ -115,11 +110,6 @@ type Server struct {
 	boshBefore *xmltok.Options // and over BOSH
 	boshAfter  *xmltok.Options
 	redirect   atomic.Pointer[string]
-	free       unlimited
-	completes  chan struct{} // holds one: a password is being completed
-
-	alarmed sync.Mutex
-	alarms  map[string]bool // that are raised; guarded by alarmed
 
 	resumeWait  time.Duration // resumeWait, but in tests
 	partingTime time.Duration // partingTime, but in tests
@@ -153,18 +143,15 @@ type run struct {
 // New returns a server that is not started. The error is a fault with code BadRequest that says what is missing.
 func New(o Options) (*Server, error) {
 	switch {
-	case o.Certs == nil, o.Router == nil, o.State == nil, o.Live == nil:
-		return nil, fault.New(fault.BadRequest, "xmpp.new", "", "certificates, router, state and settings are needed")
+	case o.Certs == nil, o.Router == nil, o.State == nil, o.Live == nil, o.Auth == nil:
+		return nil, fault.New(fault.BadRequest, "xmpp.new", "", "certificates, router, state, settings and authentication are needed")
 	case len(o.Key) < minKey:
 		return nil, fault.New(fault.BadRequest, "xmpp.new", "", "the key has less than 16 bytes")
 	}
 	o.complete()
-	s := &Server{o: o, alarms: map[string]bool{}, workers: newWorkers(), resumeWait: resumeWait, partingTime: partingTime, completes: make(chan struct{}, 1)}
-	s.guard, s.tokens = newGuard(s.knows), newTokens(s)
-	s.auth = sasl.NewAuthenticator(sasl.Options{
-		Directory: o.Accounts, Elsewhere: o.Elsewhere, Guard: gatekeeper{s}, FakeKey: o.Key, Iterations: o.Iterations, Workers: cores(), Tokens: s.tokens,
-		Complete: s.completePassword,
-	})
+	s := &Server{o: o, workers: newWorkers(), resumeWait: resumeWait, partingTime: partingTime}
+	s.tokens = newTokens(s)
+	s.auth = o.Auth.SASL(s.tokens)
 	s.startTLS = s.tlsConfig()
 	s.directTLS = s.tlsConfig("xmpp-client")
 	s.before = xmltok.Options{MaxBytes: xmltok.UnauthenticatedMaxBytes, MaxDepth: maxDepthBefore, MaxElements: maxElementsBefore}.WithDefaults()

@@ -1,12 +1,8 @@
 package xmpp
 
 import (
-	"errors"
 	"log/slog"
-	"net/netip"
 	"runtime"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"muster/fsm/config"
@@ -32,8 +28,6 @@ const (
 
 // The settings of client connections.
 var (
-	setUnlimited = config.String("c2s.unlimited_networks", "", checkNetworks, config.Node,
-		"Networks (CIDR, separated by commas) whose clients are free of connection limits, rate limits and address lock-out: proxies, NAT gateways, load tests.")
 	setPerAddress = config.Int("c2s.unauthenticated_per_address", 100, 1, 1_000_000, config.Node,
 		"Connections of one client address that have not logged in, at once.")
 	setUnauthenticated = config.Int("c2s.unauthenticated", 5_000, 1, 1_000_000, config.Node,
@@ -85,66 +79,7 @@ var (
 		"Stanzas that may come from a client at once.")
 )
 
-// networks is a parsed list of networks with the text that it came from.
-type networks struct {
-	text string
-	list []netip.Prefix
-}
-
-var errNetworks = errors.New("must be networks such as 10.0.0.0/8,2001:db8::/32")
-
-func parseNetworks(text string) (*networks, error) {
-	n := &networks{text: text}
-	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part == "" {
-			continue
-		}
-		p, err := netip.ParsePrefix(part)
-		if err != nil {
-			return nil, errNetworks
-		}
-		n.list = append(n.list, p.Masked())
-	}
-	return n, nil
-}
-
-func checkNetworks(text string) error {
-	_, err := parseNetworks(text)
-	return err
-}
-
-func (n *networks) contain(a netip.Addr) bool {
-	for _, p := range n.list {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
-}
-
-// unlimited tells which addresses are free of limits; it parses the setting again only when it changed.
-type unlimited struct{ parsed atomic.Pointer[networks] }
-
-func (u *unlimited) contain(live *config.Live, a netip.Addr) bool {
-	text := live.String(setUnlimited)
-	n := u.parsed.Load()
-	if n == nil || n.text != text {
-		var err error
-		if n, err = parseNetworks(text); err != nil {
-			n = &networks{text: text} // a value that passed its check in another release
-		}
-		u.parsed.Store(n)
-	}
-	return n.contain(a)
-}
-
 func (o *Options) complete() {
-	if o.Accounts == nil {
-		o.Accounts = Users(o.State)
-	}
-	if o.Iterations == nil {
-		o.Iterations = neighbour(o.State)
-	}
 	if o.Listen == nil {
 		o.Listen = listenTCP
 	}
@@ -153,5 +88,5 @@ func (o *Options) complete() {
 	}
 }
 
-// cores is how many passwords may be hashed at once.
+// cores is the number of CPU cores that the process uses.
 func cores() int { return runtime.GOMAXPROCS(0) }

@@ -34,9 +34,7 @@ func TestStopInTheMiddle(t *testing.T) {
 			f.until("it is in", func() bool { return f.srv.Figures().Connections == 1 })
 		},
 		"a late answer to a failed login": func(f *fixture) {
-			for range accountsAllowance.burst + 5 {
-				f.srv.guard.failed("alice@example.com", "", 0, false)
-			}
+			f.guess(accountLimit + 5)
 			c, _ := f.beforeLogin()
 			c.send(plainLogin("alice", "wrong"))
 			f.until("it waits", func() bool { return f.srv.Figures().LoginsFailed == 1 })

@@ -114,8 +114,6 @@ func (r *run) sweep() {
 			if now.Sub(forgotten) > forgetEvery {
 				forgotten = now
 				r.gate.sweep(now)
-				r.srv.guard.sweep()
-				r.srv.lockAlarms()
 				r.srv.workers.sweep(now)
 			}
 			tick.Reset(r.interval())

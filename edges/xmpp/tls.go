@@ -6,7 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 
-	"muster/edges/xmpp/sasl"
+	"muster/internal/auth/sasl"
 )
 
 // The types of channel binding that are offered.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"muster/edges/xmpp/sasl"
 	"muster/fsm/token"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 )
 

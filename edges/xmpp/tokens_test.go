@@ -18,6 +18,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/fsm/token"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/scram"
@@ -50,8 +51,8 @@ func newTokenSite(t *testing.T, n int) *tokenSite {
 		s.must(createUser(t, name, testPassword, 1))
 	}
 	for i, rig := range s.rigs {
-		f := startWith(t, func(o *Options) {
-			o.Node, o.State, o.Accounts, o.VoidTokens = uint32(i+1), rig.M, Users(rig.M), s.void
+		f := startWithAuth(t, func(o *Options, a *auth.Options) {
+			o.Node, o.State, a.Accounts, o.VoidTokens = uint32(i+1), rig.M, auth.Users(rig.M), s.void
 		}, "c2s.unlimited_networks", "127.0.0.0/8")
 		f.srv.tokens.now = s.now
 		s.nodes = append(s.nodes, f)
@@ -413,13 +414,13 @@ func TestTokensAreNotGuessed(t *testing.T) {
 	h := s.token(0, "alice", agentOne, none)
 	s.token(0, "bob", agentOne, none)
 	wrong := held{mechanism: none, text: "x"}
-	for range pairAllowance.burst + 1 {
+	for range pairLimit + 1 {
 		s.refuses("a guess", "not-authorized", s.use(0, "alice", agentOne, wrong, ""))
 	}
 	if told := s.use(0, "alice", agentOne, h, ""); !accepted(told) { // nobody can guess one, and an old one is no reason to lock its owner out
 		t.Errorf("the right one, after many wrong ones: %s", told)
 	}
-	for i := range addressAllowance.burst { // many clients behind one address, whose tokens became void all at once
+	for i := range addressLimit { // many clients behind one address, whose tokens became void all at once
 		s.refuses("a void token", "not-authorized", s.use(0, fmt.Sprintf("user%d", i), agentOne, wrong, ""))
 	}
 	c, _ := f.secured("")
@@ -518,7 +519,7 @@ func TestFailuresTakeAsLong(t *testing.T) {
 	tokens := s.nodes[0].srv.tokens
 	agent, _ := token.ParseAgent(agentOne)
 	tried := func(name string) (n int) {
-		e := Users(s.rigs[0].M)
+		e := auth.Users(s.rigs[0].M)
 		a, _ := e.Account(jid.MustParse(name + "@" + testDomain))
 		if _, v := tokens.Find(a, agent, none, func([]byte) bool { n++; return false }); v != 0 {
 			t.Errorf("%s: validity %v", name, v)
@@ -534,8 +535,8 @@ func BenchmarkTokenLogin(b *testing.B) {
 	for _, age := range []int{0, 7, 21} {
 		b.Run(fmt.Sprintf("unused for %d days", age), func(b *testing.B) {
 			rig := fsmtest.New(b, cluster.Module(), config.Module(), user.Module(), token.Module())
-			f := startWith(b, func(o *Options) {
-				o.State, o.Accounts, o.VoidTokens = rig.M, Users(rig.M), func(context.Context, ...token.Void) error { return nil }
+			f := startWithAuth(b, func(o *Options, a *auth.Options) {
+				o.State, a.Accounts, o.VoidTokens = rig.M, auth.Users(rig.M), func(context.Context, ...token.Void) error { return nil }
 			})
 			agent, _ := token.ParseAgent(agentOne)
 			a := testAccounts(b)["alice@example.com"]

@@ -2,11 +2,11 @@ package register
 
 import (
 	"context"
-	"crypto/rand"
 	"runtime"
 	"time"
 
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/scram"
 )
@@ -21,8 +21,8 @@ type hasher chan struct{}
 // newHasher returns one that takes at most half of the processors.
 func newHasher() hasher { return make(hasher, max(runtime.GOMAXPROCS(0)/2, 1)) }
 
-// derive makes verifiers with a new salt. Faults: NotAcceptable for a password that no client could repeat, Overloaded.
-func (h hasher) derive(ctx context.Context, name, password string) (sha256, sha1 user.Verifier, err error) {
+// derive makes verifiers with a new salt. Faults: NotAcceptable for a password that the policy rejects, Overloaded.
+func (h hasher) derive(ctx context.Context, policy auth.Policy, name, password string) (sha256, sha1 user.Verifier, err error) {
 	ctx, cancel := context.WithTimeout(ctx, hashWaiting)
 	defer cancel()
 	select {
@@ -31,8 +31,5 @@ func (h hasher) derive(ctx context.Context, name, password string) (sha256, sha1
 	case <-ctx.Done():
 		return sha256, sha1, fault.New(fault.Overloaded, "register.hash", name, "too many new passwords at once: try again in a moment")
 	}
-	salt := make([]byte, scram.SaltSize)
-	rand.Read(salt) // never fails
-	v256, v1, err := scram.Derive(password, salt, scram.DefaultIterations)
-	return user.Verifier(v256), user.Verifier(v1), err
+	return policy.Verifiers(password, scram.DefaultIterations)
 }

@@ -14,6 +14,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -117,8 +118,9 @@ func (f *Feature) changePassword(c *router.Ctx, iq *stanza.Packet, el *stanza.El
 		return
 	}
 	var sha256, sha1 user.Verifier
+	policy := auth.PolicyOf(c.State())
 	c.Async(func(ctx context.Context) (err error) {
-		sha256, sha1, err = f.hash.derive(ctx, c.User().String(), password.Text())
+		sha256, sha1, err = f.hash.derive(ctx, policy, c.User().String(), password.Text())
 		return err
 	}, func(c *router.Ctx, err error) {
 		if err != nil {

@@ -8,9 +8,9 @@ import (
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/scram"
 	"muster/log"
 )
 
@@ -61,7 +61,7 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	case user.Exists(r.state, name):
 		return fault.New(fault.Conflict, "register.create", name, "the name is taken: choose another one")
 	}
-	if err := scram.Check(password); err != nil {
+	if err := auth.PolicyOf(r.state).Check(password); err != nil {
 		return err
 	}
 	now := time.Now()
@@ -78,7 +78,7 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 func (r *Registrar) create(ctx context.Context, name, password string) error {
 	u := user.User{Name: name, IM: true, Presence: true}
 	var err error
-	if u.SHA256, u.SHA1, err = r.hash.derive(ctx, name, password); err != nil {
+	if u.SHA256, u.SHA1, err = r.hash.derive(ctx, auth.PolicyOf(r.state), name, password); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/scram"
@@ -187,11 +188,11 @@ func TestHasherIsBounded(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancel()
-	if _, _, err := h.derive(ctx, "dora", "sesame"); !fault.Is(err, fault.Overloaded) {
+	if _, _, err := h.derive(ctx, auth.Policy{}, "dora", "sesame"); !fault.Is(err, fault.Overloaded) {
 		t.Errorf("without a free worker: %v", err)
 	}
 	<-h
-	if a, b, err := h.derive(context.Background(), "dora", "sesame"); err != nil || a.IsZero() || b.IsZero() {
+	if a, b, err := h.derive(context.Background(), auth.Policy{}, "dora", "sesame"); err != nil || a.IsZero() || b.IsZero() {
 		t.Errorf("with one: %v", err)
 	}
 	if len(h) != cap(h)-1 {

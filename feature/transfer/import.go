@@ -20,6 +20,7 @@ import (
 	vcard "muster/feature/vcard/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/scram"
@@ -64,13 +65,11 @@ func (im *imported) create(ctx context.Context, password string) error {
 		}
 	}
 	if password != "" {
-		salt := make([]byte, scram.SaltSize)
-		_, _ = rand.Read(salt) // never fails
-		v256, v1, err := scram.Derive(password, salt, scram.MinIterations)
+		v256, v1, err := auth.NewVerifiers(im.r, password, scram.MinIterations)
 		if err != nil {
 			return fault.New(fault.BadRequest, "user.import", u.Name, u.Name+": "+fault.Public(err))
 		}
-		u.SHA256, u.SHA1 = user.Verifier(v256), user.Verifier(v1)
+		u.SHA256, u.SHA1 = v256, v1
 	}
 	if el := im.el.Find(stanza.NSVCard, "vCard"); el != nil {
 		u.DisplayName = strings.TrimSpace(el.Find(stanza.NSVCard, "FN").Text())

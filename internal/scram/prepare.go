@@ -46,6 +46,16 @@ func formsOf(password string) (f forms, err error) {
 	return f, nil
 }
 
+// Length returns the number of characters in the shortest form of a password that logs in. The error is that of Check.
+func Length(password string) (int, error) {
+	f, err := formsOf(password)
+	n := utf8.RuneCountInString(f.typed)
+	if f.other != "" {
+		n = min(n, utf8.RuneCountInString(f.other))
+	}
+	return n, err
+}
+
 // Check refuses a password that cannot be one: empty, too long, or with characters that no client
 // can send. The error is a fault with code NotAcceptable.
 func Check(password string) error {

@@ -19,7 +19,10 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/operation", "internal/metric", "internal/pidf", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/plural"}
+var helpers = []string{"internal/fault", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/operation", "internal/metric", "internal/pidf", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/plural", "internal/netlist"}
+
+// authentication is the layer between the state and the edges and features that authenticate or set passwords.
+var authentication = []string{"internal/auth"}
 
 // assembly packages put the parts together and may import all that cmd may.
 var assembly = []string{"cmd/internal", "internal/simnet", "internal/tidy"}
@@ -110,6 +113,10 @@ func refused(f *File, imp string) string {
 			return ""
 		}
 		return "only cmd puts the parts together"
+	case within(imp, authentication) && (from == "cmd" || from == "edges" || from == "feature" && !isState(f.Dir)):
+		return ""
+	case within(f.Dir, authentication) && (within(imp, authentication) || to == "monitor" || to == "fsm" || to == "log"):
+		return ""
 	case f.Dir == "internal/store" && imp == "fsm":
 		return "" // it implements the machine's Store
 	case from == "internal":

@@ -10,15 +10,15 @@ import (
 	"muster/edges/http/chat"
 	"muster/edges/http/console"
 	"muster/edges/http/rest"
-	"muster/edges/xmpp"
 	"muster/feature/backups"
 	"muster/feature/roles"
+	"muster/internal/auth"
 	"muster/internal/fault"
 )
 
 // administrators are who may use the web console: their passwords are those of clients, their roles the feature's.
 type administrators struct {
-	*xmpp.Server
+	*auth.Service
 	*roles.Feature
 }
 
@@ -28,7 +28,7 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, fault.Internal, "node.open", "console key")
 	}
-	who := administrators{Server: n.clients}
+	who := administrators{Service: n.auth}
 	var kept console.Backups
 	for _, f := range n.o.Features {
 		switch f := f.(type) {
@@ -43,7 +43,7 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 		Node: n.identity.Name, Key: key, State: n.machine, People: who, Operator: n.Operator(), Operations: all, Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})
 	n.background.Go(func() { c.Run(n.ctx) })
-	api := rest.New(rest.Options{Release: n.o.Release, Operator: n.Operator(), Operations: all, Tokens: who})
+	api := rest.New(rest.Options{Release: n.o.Release, Operator: n.Operator(), Operations: all, Tokens: who, Auth: n.auth})
 	talk := chat.New(chat.Options{State: n.machine, Release: n.o.Release})
 	return slices.Concat(c.Routes(), api.Routes(), talk.Routes()), nil
 }

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"muster/edges/ldap"
-	"muster/edges/xmpp/sasl"
 	"muster/feature/directory"
 	"muster/feature/search"
 	"muster/feature/vcard"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/person"

@@ -9,24 +9,39 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges"
 	"muster/edges/xmpp"
-	"muster/edges/xmpp/history"
 	"muster/feature/register"
 	"muster/fsm"
+	"muster/internal/auth"
+	"muster/internal/auth/history"
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/monitor"
 )
 
+// clientKeyLabel derives the key for XMPP tokens and for the SCRAM salts of unknown users. It is the same in all releases.
+const clientKeyLabel = "muster client edge"
+
+// openAuth creates the authentication service that all edges share.
+func (n *Node) openAuth() error {
+	parts, err := n.edgeNode(clientKeyLabel, n.logger)
+	if err != nil {
+		return err
+	}
+	n.logins = history.New(n.presence)
+	n.auth = auth.New(auth.Options{State: n.machine, Live: n.live, Key: parts.Key, Logger: n.logger,
+		Elsewhere: n.people, History: n.logins, Alarms: n.alarms, Propose: parts.Propose})
+	return nil
+}
+
 // openClients makes the edge of XMPP clients, which every server has.
 func (n *Node) openClients() (monitor.Service, error) {
-	parts, err := n.edgeNode("muster client edge", n.logger)
+	parts, err := n.edgeNode(clientKeyLabel, n.logger)
 	if err != nil {
 		return nil, err
 	}
-	n.logins = history.New(n.presence)
 	n.clients, err = xmpp.Open(parts, xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
-		History: n.logins, Elsewhere: n.people, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
+		Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
 		Closed: func() string {
 			_, why := n.ready()
 			return why
@@ -72,7 +87,7 @@ func (n *Node) edgeNode(label string, logger *slog.Logger) (*edges.Node, error) 
 	}
 	return &edges.Node{
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
-		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Certs: n.certs, Alarms: n.alarms,
+		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms,
 		Logger: logger, Key: key, Propose: proposer{n}.Propose, Operations: modules.Operations(n.o.Features),
 		Listen: n.o.Listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
 	}, nil
@@ -106,6 +121,9 @@ func (n *Node) routes() (all []edges.Route) {
 
 // tellEdges hands on changes of the control log's tables.
 func (n *Node) tellEdges(changes []fsm.Change) {
+	if n.auth != nil { // nil until the services are opened
+		n.auth.Changes(changes)
+	}
 	for _, s := range n.edges {
 		if h, ok := s.(edges.Hears); ok {
 			h.Changes(changes)
@@ -130,6 +148,7 @@ func partsAs[T any](n *Node) (out []T) {
 
 // partSamples are the figures of edges and features that have some.
 func (n *Node) partSamples() (out []metric.Sample) {
+	out = n.auth.Metrics()
 	for _, m := range partsAs[metric.Source](n) {
 		out = append(out, m.Metrics()...)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/edges/xmpp/history"
+	"muster/internal/auth/history"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -26,9 +26,9 @@ func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte,
 	}
 	out := adminapi.Logins{}
 	if q.Unlock != "" {
-		out.Unlocked = n.clients.Unlock(q.Unlock)
+		out.Unlocked = n.auth.Unlock(q.Unlock)
 	}
-	for _, l := range n.clients.Locks() {
+	for _, l := range n.auth.Locks() {
 		if q.User == "" || l.Account == q.User {
 			out.Locks = append(out.Locks, adminapi.Lock{Account: l.Account, Address: l.Address, Node: n.identity.Name,
 				Failures: l.Failures, Since: l.Since, Last: l.Last, Next: l.Next})

@@ -22,12 +22,13 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http"
 	"muster/edges/xmpp"
-	"muster/edges/xmpp/history"
 	"muster/feature/message"
 	callmanager "muster/feature/sync"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/auth"
+	"muster/internal/auth/history"
 	"muster/internal/certs"
 	"muster/internal/disk"
 	"muster/internal/fault"
@@ -55,6 +56,7 @@ type Node struct {
 	presence  *store.DB
 	router    *router.Router
 	certs     *certs.Set
+	auth      *auth.Service
 	clients   *xmpp.Server
 	logins    *history.Book
 	people    people               // of the company's directory

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"muster/edges/xmpp"
 	callmanager "muster/feature/sync"
 	"muster/fsm/cluster"
+	"muster/internal/auth"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -16,7 +16,7 @@ const maxNotices = 16
 
 // noticed are the alarms of a node's own that every node tells of, by the beginning of their names.
 // What the others see for themselves (a node that is down) is not among them.
-var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmDisk, alarmReplication, alarmMessages, monitor.AlarmHalted, monitor.AlarmStopped, xmpp.AlarmHeld, xmpp.AlarmGuessed, callmanager.AlarmPrefix}
+var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmDisk, alarmReplication, alarmMessages, monitor.AlarmHalted, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, callmanager.AlarmPrefix}
 
 // notices implements replication.Config.Notices.
 func (n *Node) notices() (out []replication.Notice) {

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"encoding/json"
+	"log/slog"
 	nethttp "net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"muster/cmd/internal/node/operate/operatetest"
 	"muster/edges/http"
 	"muster/edges/http/rest"
+	"muster/fsm/config"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -27,7 +30,8 @@ func (d *desk) Program(secret string) (string, operation.Role, error) {
 // api sends a request with a token.
 func (d *desk) api(method, path, token, body string, head ...string) *nethttp.Response {
 	mux := nethttp.NewServeMux()
-	for _, r := range rest.New(rest.Options{Release: "1.0", Operator: d.world.Operator, Operations: d, Tokens: d}).Routes() {
+	logins := auth.New(auth.Options{State: d.world.Rig.M, Live: config.NewLive(d.world.Rig.M, 1), Key: []byte("key"), Logger: slog.New(slog.DiscardHandler)})
+	for _, r := range rest.New(rest.Options{Release: "1.0", Operator: d.world.Operator, Operations: d, Tokens: d, Auth: logins}).Routes() {
 		mux.Handle(r.Pattern, r.Handler)
 	}
 	r := httptest.NewRequest(method, "https://node1"+path, strings.NewReader(body))

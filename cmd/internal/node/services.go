@@ -28,6 +28,9 @@ func (n *Node) openServices() error {
 	if err := n.openFiles(); err != nil {
 		return err
 	}
+	if err := n.openAuth(); err != nil {
+		return err
+	}
 	clients, err := n.openClients()
 	if err != nil {
 		return err
@@ -76,6 +79,7 @@ func (n *Node) routerHealth() monitor.Health {
 
 // serve opens the health pages and the administrative socket; both answer while services wait.
 func (n *Node) serve() error {
+	n.background.Go(func() { n.auth.Run(n.ctx) })
 	if address := n.o.Config.HTTPSListen; address != "" {
 		ln, err := n.o.Listen(address)
 		if err != nil {

@@ -50,7 +50,7 @@ var verb = regexp.MustCompile(`%[+#.0-9]*[a-z]`)
 
 // alarmReasons returns the reasons of all alarms in the sources, with an X for what varies.
 func alarmReasons(t *testing.T) (all []string) {
-	for _, dir := range []string{"cmd", "edges", "feature", "monitor"} {
+	for _, dir := range []string{"cmd", "edges", "feature", "internal/auth", "monitor"} {
 		err := filepath.WalkDir(filepath.Join("../../..", dir), func(path string, f fs.DirEntry, err error) error {
 			if err != nil || f.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 				return err

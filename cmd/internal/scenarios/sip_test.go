@@ -17,6 +17,7 @@ import (
 	"muster/edges/sip"
 	"muster/feature/composed"
 	"muster/fsm/config"
+	"muster/internal/auth"
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/freeport"
@@ -46,6 +47,7 @@ func newOffice(t *testing.T, n uint32) *office {
 		o.at[n.id], o.tlsAt[n.id], o.mutualAt[n.id] = freeport.Address(t), freeport.Address(t), freeport.Address(t)
 		s, err := sip.Edge().Open(&edges.Node{ID: n.id, Name: host(n.id), Addresses: map[string]string{"listen": o.at[n.id], "tls_listen": o.tlsAt[n.id], "mutual_tls_listen": o.mutualAt[n.id]}, State: n.machine, Certs: certs.NewSet(o.certs, "", nil),
 			Live: n.router.Live(), Router: n.router, Features: n.features, Logger: slog.New(slog.DiscardHandler), Key: []byte("key"),
+			Auth:         auth.New(auth.Options{State: n.machine, Live: n.router.Live(), Key: []byte("key"), Logger: slog.New(slog.DiscardHandler)}),
 			Listen:       func(a string) (net.Listener, error) { return net.Listen("tcp", a) },
 			ListenPacket: func(a string) (net.PacketConn, error) { return net.ListenPacket("udp", a) }})
 		if err != nil {

@@ -90,10 +90,10 @@ func login(q *request) error {
 		return again(fault.New(fault.Unauthorized, "console.login", name, q.texts.say("login.wrong")))
 	case err != nil:
 		return again(err)
-	case q.c.o.People.Role(who.String()) == "":
-		return again(fault.New(fault.Forbidden, "console.login", name, q.texts.say("login.norole")))
 	}
-	q.keep(newSession(who.String(), q.c.now()))
+	if err := q.startSession(who); err != nil {
+		return again(err)
+	}
 	return q.leave(inside(q.PostFormValue("next")))
 }
 

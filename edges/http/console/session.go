@@ -13,6 +13,8 @@ import (
 
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // A session is a cookie that every node can check, since all have its key. Its signature covers the account's
@@ -43,6 +45,16 @@ func newSession(name string, now time.Time) session {
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // never fails
 	return session{User: name, ID: id, Begun: now.Unix(), Seen: now.Unix()}
+}
+
+// startSession gives the browser a session for a user who has authenticated by any method.
+// The error is a fault with code Forbidden if the user has no administrative role.
+func (q *request) startSession(who jid.JID) error {
+	if q.c.o.People.Role(who.String()) == "" {
+		return fault.New(fault.Forbidden, "console.login", who.String(), q.texts.say("login.norole"))
+	}
+	q.keep(newSession(who.String(), q.c.now()))
+	return nil
 }
 
 // sign returns the session as a cookie's value; "" if there is no such account.

@@ -13,12 +13,14 @@ import (
 	"context"
 	"encoding/json"
 	nethttp "net/http"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"muster/edges"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -38,6 +40,7 @@ type Options struct {
 	Operator   http.Operator
 	Operations http.Operations
 	Tokens     Tokens
+	Auth       *auth.Service
 }
 
 // API serves the interface.
@@ -110,6 +113,8 @@ func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 	var role operation.Role
 	if strings.EqualFold(kind, "Bearer") {
 		name, role, err = a.o.Tokens.Program(strings.TrimSpace(secret))
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address is never locked out
+		err = a.o.Auth.Admit(auth.Attempt{Credential: auth.APIToken, Account: auth.APIAccount, From: from.Addr(), Client: "REST API", Mechanism: "Bearer", Secret: secret, Err: err})
 	}
 	if err != nil {
 		w.Header().Set("WWW-Authenticate", "Bearer")

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	callmanager "muster/feature/sync/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/scram"
@@ -128,7 +128,7 @@ func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {
 	case u.Password != "" && u.Directory:
 		err = fault.New(fault.BadRequest, "admin.user", u.JID, "a user has a password here or in the directory, not both")
 	case u.Password != "":
-		row.SHA256, row.SHA1, err = derive(u.Password)
+		row.SHA256, row.SHA1, err = auth.NewVerifiers(o.p.State, u.Password, scram.DefaultIterations)
 	case u.Directory:
 		err = o.needDirectory(j.String())
 	case u.SHA256 != nil && u.SHA1 != nil:
@@ -140,14 +140,6 @@ func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {
 		return nil, err
 	}
 	return user.CreateEntry(row), nil
-}
-
-// derive makes the verifiers of a new password with a salt of their own.
-func derive(password string) (v256, v1 user.Verifier, err error) {
-	salt := make([]byte, scram.SaltSize)
-	_, _ = rand.Read(salt) // never fails
-	a, b, err := scram.Derive(password, salt, scram.DefaultIterations)
-	return user.Verifier(a), user.Verifier(b), err
 }
 
 func stored(v adminapi.Verifier) user.Verifier {
@@ -183,7 +175,7 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 	if c.Password != nil || c.Directory {
 		var v256, v1 user.Verifier
 		if !c.Directory {
-			if v256, v1, err = derive(*c.Password); err != nil {
+			if v256, v1, err = auth.NewVerifiers(o.p.State, *c.Password, scram.DefaultIterations); err != nil {
 				return adminapi.Done{}, err
 			}
 		}

@@ -2,7 +2,7 @@
 // went: when, from where, with what client, and why one was refused. Help desks
 // ask it why somebody cannot log in, and lock-out asks it who is known where.
 //
-// The client edge writes to it; the administrative surfaces read it on all
+// Package auth writes to it; the administrative surfaces read it on all
 // nodes. Invariants: what a client can make it hold is bounded, per user and in
 // all; only users who exist have a record of their own; it is kept over a
 // restart but not replicated, and nothing depends on it but answers and lock-out.

@@ -1,4 +1,4 @@
-package xmpp
+package auth
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package xmpp
+package auth
 
 import (
 	"fmt"
@@ -6,8 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/edges/xmpp/history"
-	"muster/edges/xmpp/sasl"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/plural"
 )
@@ -172,7 +171,7 @@ func (g *guard) locks() []Lock {
 // unlock lets an address or an account in again, and returns how many locks that ended.
 func (g *guard) unlock(subject string) (n int) {
 	if a, err := netip.ParseAddr(subject); err == nil {
-		subject = countedAddress(a).String()
+		subject = CountedAddress(a).String()
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -184,45 +183,45 @@ func (g *guard) unlock(subject string) (n int) {
 }
 
 // Locks returns whose logins this node holds back.
-func (s *Server) Locks() []Lock { return s.guard.locks() }
+func (s *Service) Locks() []Lock {
+	var all []Lock
+	for _, g := range s.guards {
+		all = append(all, g.locks()...)
+	}
+	return all
+}
 
 // Unlock forgets the failures of an address or of an account (a bare one) on this node, and returns how many locks that ended.
-func (s *Server) Unlock(subject string) int {
-	n := s.guard.unlock(subject)
+func (s *Service) Unlock(subject string) int {
+	n := 0
+	for _, g := range s.guards {
+		n += g.unlock(subject)
+	}
 	s.lockAlarms()
 	return n
 }
 
-// knows reports whether the account has logged in from that address.
-func (s *Server) knows(account, peer string) bool {
-	return s.o.History != nil && s.o.History.Knows(account, peer, time.Now())
-}
-
-// History is what the server remembers of logins; *history.Book is one.
-type History interface {
-	Entered(v history.Visit)
-	Refused(v history.Visit, exists bool)
-	Knows(user, address string, now time.Time) bool
-	Forget(user string)
-}
-
 // gatekeeper is the guard as package sasl sees it.
-type gatekeeper struct{ srv *Server }
+type gatekeeper struct {
+	srv  *Service
+	kind Credential
+}
 
-var _ sasl.Guard = gatekeeper{}
+// Guard returns the lockout for one credential type.
+func (s *Service) Guard(kind Credential) sasl.Guard { return gatekeeper{s, kind} }
 
 // Check implements sasl.Guard.
 func (g gatekeeper) Check(account, peer string) error {
-	err := g.srv.guard.check(account, peer, g.shared(peer))
+	err := g.srv.guards[g.kind].check(account, peer, g.shared(peer))
 	if err != nil {
-		g.srv.counters.lockedOut.Add(1)
+		g.srv.counters[g.kind].lockedOut.Add(1)
 	}
 	return err
 }
 
 // Failed implements sasl.Guard.
 func (g gatekeeper) Failed(account, peer string, secret uint64) time.Duration {
-	wait, _, address := g.srv.guard.failed(account, peer, secret, g.shared(peer))
+	wait, _, address := g.srv.guards[g.kind].failed(account, peer, secret, g.shared(peer))
 	if address {
 		g.srv.lockAlarms()
 	}
@@ -230,10 +229,10 @@ func (g gatekeeper) Failed(account, peer string, secret uint64) time.Duration {
 }
 
 // Succeeded implements sasl.Guard.
-func (g gatekeeper) Succeeded(account, peer string) { g.srv.guard.succeeded(account, peer) }
+func (g gatekeeper) Succeeded(account, peer string) { g.srv.guards[g.kind].succeeded(account, peer) }
 
 // shared reports whether an address is many people's, as the administrator says.
 func (g gatekeeper) shared(peer string) bool {
 	a, err := netip.ParseAddr(peer)
-	return err == nil && g.srv.free.contain(g.srv.o.Live, a)
+	return err == nil && g.srv.Unlimited(a)
 }

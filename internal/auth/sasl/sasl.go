@@ -117,6 +117,13 @@ func NewAuthenticator(o Options) *Authenticator {
 	return &Authenticator{o: o, plain: newPlainChecker(max(o.Workers, 1))}
 }
 
+// WithTokens returns an authenticator that shares a's workers and lockout and also accepts tokens.
+func (a *Authenticator) WithTokens(tokens Tokens) *Authenticator {
+	with := *a
+	with.o.Tokens = tokens
+	return &with
+}
+
 // Peer is what an exchange knows of its connection.
 type Peer struct {
 	Domain  string                           // the stream's domain: every user of it is looked up there
@@ -127,31 +134,18 @@ type Peer struct {
 	Wait    func()                           // called before the exchange waits for another server; may be nil
 }
 
-// Mechanisms returns the names to offer to a peer, the strongest first.
-func Mechanisms(p Peer) []string {
-	plain := []string{"SCRAM-SHA-256", "SCRAM-SHA-1", "PLAIN"}
-	if len(p.Kinds) == 0 {
-		return plain
-	}
-	return append([]string{"SCRAM-SHA-256-PLUS", "SCRAM-SHA-1-PLUS"}, plain...)
-}
-
 // Exchange is one attempt to log in. Use it from one goroutine.
 type Exchange struct {
-	a       *Authenticator
-	peer    Peer
-	scram   *scram.Exchange
-	hash    scram.Hash
-	plus    bool
-	plain   bool
-	token   string // the mechanism that uses a token; "": another
-	binding string // the channel binding that goes with it
-	account Account
-	exists  bool   // there is such an account
-	known   bool   // and it has a password
-	name    string // the guard's name for the account
-	secret  uint64 // of a wrong password, for the guard
-	step    int
+	a         *Authenticator
+	peer      Peer
+	scram     *scram.Exchange
+	mechanism mechanism
+	account   Account
+	exists    bool   // there is such an account
+	known     bool   // and it has a password
+	name      string // the guard's name for the account
+	secret    uint64 // of a wrong password, for the guard
+	step      int
 }
 
 // New starts an attempt.
@@ -165,30 +159,15 @@ func (e *Exchange) Begin(ctx context.Context, mechanism string, initial []byte) 
 	return s
 }
 
-func (e *Exchange) begin(ctx context.Context, mechanism string, initial []byte) Step {
-	switch mechanism {
-	case "SCRAM-SHA-256-PLUS", "SCRAM-SHA-1-PLUS":
-		if len(e.peer.Kinds) == 0 {
-			return failure(InvalidMechanism, "channel binding is not available on this connection")
-		}
-		e.plus = true
-	case "SCRAM-SHA-256", "SCRAM-SHA-1":
-	case "PLAIN":
-		e.plain = true
-	default:
-		if !e.beginToken(mechanism) {
-			return failure(InvalidMechanism, "this mechanism is not offered")
-		}
+func (e *Exchange) begin(ctx context.Context, name string, initial []byte) Step {
+	m, ok := mechanismNamed(name)
+	switch {
+	case !ok, m.fast && (e.a.o.Tokens == nil || e.peer.Agent == token.Agent{}):
+		return failure(InvalidMechanism, "this mechanism is not offered")
+	case !e.peer.binds(m.binding):
+		return failure(InvalidMechanism, "channel binding is not available on this connection")
 	}
-	if mechanism == "SCRAM-SHA-1" || mechanism == "SCRAM-SHA-1-PLUS" {
-		e.hash = scram.SHA1
-	}
-	if !e.plain && e.token == "" {
-		e.scram = scram.New(scram.Params{
-			Hash: e.hash, Plus: e.plus, PlusOffered: len(e.peer.Kinds) > 0,
-			Binding: e.peer.Binding, Lookup: e.lookup,
-		})
-	}
+	e.mechanism = m
 	if initial == nil {
 		return Step{} // an empty challenge asks for it
 	}
@@ -203,29 +182,39 @@ func (e *Exchange) Continue(ctx context.Context, response []byte) Step {
 }
 
 func (e *Exchange) next(ctx context.Context, response []byte) Step {
-	e.step++
-	switch {
-	case e.plain && e.step == 1:
-		return e.checkPlain(ctx, response)
-	case e.token != "" && e.step == 1:
-		return e.checkToken(response)
-	case e.scram != nil && e.step == 1:
-		if !utf8.Valid(response) {
-			return failure(MalformedRequest, "not UTF-8")
-		}
-		challenge, err := e.scram.First(response)
-		if err != nil {
-			return e.refused(err)
-		}
-		return Step{Data: challenge}
-	case e.scram != nil && e.step == 2:
-		data, err := e.scram.Final(response)
-		if err != nil {
-			return e.refused(err)
-		}
-		return e.proved(e.scram.Authzid(), data)
+	if e.step >= len(e.mechanism.steps) {
+		return failure(MalformedRequest, "no exchange is under way")
 	}
-	return failure(MalformedRequest, "no exchange is under way")
+	handle := e.mechanism.steps[e.step]
+	e.step++
+	s := handle(e, ctx, response)
+	if s.Failure != "" {
+		e.step = len(e.mechanism.steps)
+	}
+	return s
+}
+
+func (e *Exchange) scramFirst(_ context.Context, msg []byte) Step {
+	if !utf8.Valid(msg) {
+		return failure(MalformedRequest, "not UTF-8")
+	}
+	e.scram = scram.New(scram.Params{
+		Hash: e.mechanism.hash, Plus: e.mechanism.binding != "", PlusOffered: len(e.peer.Kinds) > 0,
+		Binding: e.peer.Binding, Lookup: e.lookup,
+	})
+	challenge, err := e.scram.First(msg)
+	if err != nil {
+		return e.refused(err)
+	}
+	return Step{Data: challenge}
+}
+
+func (e *Exchange) scramFinal(_ context.Context, msg []byte) Step {
+	data, err := e.scram.Final(msg)
+	if err != nil {
+		return e.refused(err)
+	}
+	return e.proved(e.scram.Authzid(), data)
 }
 
 // lookup finds the verifier for a name, a fake one if need be.
@@ -233,12 +222,12 @@ func (e *Exchange) lookup(name string) (scram.Verifier, error) {
 	if err := e.find(name); err != nil {
 		return scram.Verifier{}, err
 	}
-	v := scram.Fake(e.a.o.FakeKey, e.hash, e.name, e.a.o.Iterations(e.name))
+	v := scram.Fake(e.a.o.FakeKey, e.mechanism.hash, e.name, e.a.o.Iterations(e.name))
 	own := e.account.SHA256
-	if e.hash == scram.SHA1 {
+	if e.mechanism.hash == scram.SHA1 {
 		own = e.account.SHA1
 	}
-	if e.known = e.known && own.Valid(e.hash); e.known {
+	if e.known = e.known && own.Valid(e.mechanism.hash); e.known {
 		v = own
 	}
 	return v, nil
@@ -254,7 +243,7 @@ func (e *Exchange) find(name string) error {
 	e.name = user.String()
 	e.account, e.exists = e.a.o.Directory.Account(user)
 	e.known = e.exists
-	if e.token != "" {
+	if e.mechanism.fast {
 		return nil // nobody can guess a token
 	}
 	return e.a.o.Guard.Check(e.name, e.peer.Address)
@@ -265,7 +254,6 @@ func (e *Exchange) checkPlain(ctx context.Context, msg []byte) Step {
 	if len(parts) != 3 || len(parts[1]) == 0 || len(parts[2]) == 0 || !utf8.Valid(msg) || len(msg) > 3*scram.MaxPassword+jid.MaxPart {
 		return failure(MalformedRequest, "malformed PLAIN message (RFC 4616)")
 	}
-	e.hash = scram.SHA256
 	v, err := e.lookup(string(parts[1]))
 	if err != nil {
 		return e.refused(err)

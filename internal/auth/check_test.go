@@ -1,4 +1,4 @@
-package xmpp
+package auth
 
 import (
 	"fmt"
@@ -6,19 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"muster/edges/xmpp/history"
-	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 )
 
 // TestPagesCheckPasswordsLikeClients: pages and clients share the accounts, the lock-out and the record of logins.
 func TestPagesCheckPasswordsLikeClients(t *testing.T) {
-	book := history.New(fsmtest.NewStore())
-	f := startWith(t, func(o *Options) { o.History = book })
-	f.set("c2s.unlimited_networks", "")
+	s, book, _ := newService(t)
 	here, there := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::7")
 	check := func(name, password string, from netip.Addr) error {
-		who, err := f.srv.CheckPassword(t.Context(), testDomain, name, password, from, "a page")
+		who, err := s.CheckPassword(t.Context(), testDomain, name, password, from, "a page")
 		if err == nil && who.String() != "alice@"+testDomain {
 			t.Errorf("%s is %s", name, who)
 		}

@@ -1,9 +1,9 @@
-package xmpp
+package auth
 
 import (
-	"muster/edges/xmpp/sasl"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/auth/sasl"
 	"muster/internal/jid"
 	"muster/internal/scram"
 )

@@ -2,21 +2,13 @@ package sasl
 
 import (
 	"bytes"
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"unicode/utf8"
 
 	"muster/fsm/token"
 )
-
-// tokenMechanisms maps the mechanisms that use a token to the channel binding
-// that each needs, the strongest first (draft-schmaus-kitten-sasl-ht). That of
-// tls-unique is missing: TLS 1.3 has no such binding.
-var tokenMechanisms = []struct{ name, binding string }{
-	{"HT-SHA-256-EXPR", "tls-exporter"},
-	{"HT-SHA-256-ENDP", "tls-server-end-point"},
-	{"HT-SHA-256-NONE", ""},
-}
 
 // Validity is what Tokens finds out about a token.
 type Validity uint8
@@ -35,54 +27,19 @@ type Tokens interface {
 	Find(a Account, agent token.Agent, mechanism string, fits func(token []byte) bool) (day uint32, v Validity)
 }
 
-// TokenMechanisms returns the names of the mechanisms that use a token to offer to a peer, the strongest first.
-func TokenMechanisms(p Peer) []string {
-	var all []string
-	for _, m := range tokenMechanisms {
-		if p.binds(m.binding) {
-			all = append(all, m.name)
-		}
-	}
-	return all
-}
-
-// binds reports whether the peer has that channel binding; "" is none, which all have.
-func (p Peer) binds(kind string) bool {
-	for _, k := range p.Kinds {
-		if k == kind {
-			return true
-		}
-	}
-	return kind == ""
-}
-
-// beginToken prepares a login by token; false if the mechanism is not offered.
-func (e *Exchange) beginToken(mechanism string) bool {
-	if e.a.o.Tokens == nil || e.peer.Agent == (token.Agent{}) {
-		return false
-	}
-	for _, m := range tokenMechanisms {
-		if m.name == mechanism && e.peer.binds(m.binding) {
-			e.token, e.binding = mechanism, m.binding
-			return true
-		}
-	}
-	return false
-}
-
 // maxAuthcid is the longest name in a login by token, in bytes.
 const maxAuthcid = 1023
 
 // checkToken takes the only message of the client: its name, NUL, and a code over "Initiator" and the
 // channel binding whose key is the token. The server's answer is the same over "Responder".
-func (e *Exchange) checkToken(msg []byte) Step {
+func (e *Exchange) checkToken(_ context.Context, msg []byte) Step {
 	name, code, ok := bytes.Cut(msg, []byte{0})
 	if !ok || len(name) == 0 || len(name) > maxAuthcid || !utf8.Valid(name) || len(code) != sha256.Size {
 		return failure(MalformedRequest, "malformed message of a login by token")
 	}
 	var binding []byte
-	if e.binding != "" {
-		if binding, ok = e.peer.Binding(e.binding); !ok {
+	if e.mechanism.binding != "" {
+		if binding, ok = e.peer.Binding(e.mechanism.binding); !ok {
 			return failure(InvalidMechanism, "channel binding is not available on this connection")
 		}
 	}
@@ -91,7 +48,7 @@ func (e *Exchange) checkToken(msg []byte) Step {
 	}
 	e.known = e.known && e.account.HasPassword()
 	var answer []byte
-	day, validity := e.a.o.Tokens.Find(e.account, e.peer.Agent, e.token, func(key []byte) bool {
+	day, validity := e.a.o.Tokens.Find(e.account, e.peer.Agent, e.mechanism.name, func(key []byte) bool {
 		if !hmac.Equal(code, tokenCode(key, "Initiator", binding)) {
 			return false
 		}

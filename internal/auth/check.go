@@ -1,12 +1,12 @@
-package xmpp
+package auth
 
 import (
 	"context"
 	"net/netip"
 	"time"
 
-	"muster/edges/xmpp/history"
-	"muster/edges/xmpp/sasl"
+	"muster/internal/auth/history"
+	"muster/internal/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -22,24 +22,19 @@ var checks = map[sasl.Condition]fault.Code{
 
 // CheckPassword tells whose name and password these are. It is a login like that of a client with PLAIN: with the same lock-out,
 // directory and record, where it is called client. The error's text is for whoever logs in.
-func (s *Server) CheckPassword(ctx context.Context, domain, name, password string, from netip.Addr, client string) (jid.JID, error) {
-	v := history.Visit{At: time.Now(), Client: client, Mechanism: "PLAIN"}
-	if from.IsValid() {
-		v.Address = countedAddress(from).String()
-	}
-	step := s.auth.New(sasl.Peer{Domain: domain, Address: v.Address}).Begin(ctx, v.Mechanism, []byte("\x00"+name+"\x00"+password))
+func (s *Service) CheckPassword(ctx context.Context, domain, name, password string, from netip.Addr, client string) (jid.JID, error) {
+	v := history.Visit{At: time.Now(), Address: peerName(from), Client: client, Mechanism: "PLAIN"}
+	step := s.sasl.New(sasl.Peer{Domain: domain, Address: v.Address}).Begin(ctx, v.Mechanism, []byte("\x00"+name+"\x00"+password))
 	v.User = step.Name
 	if step.Done {
-		s.counters.logins.Add(1)
-		if s.o.History != nil {
-			s.o.History.Entered(v)
-		}
+		s.counters[Password].checked.Add(1)
+		s.RecordLogin(v)
 		return step.Account.User, nil
 	}
-	s.noteRefusal(v, step)
+	s.RecordFailure(v, step)
 	select {
 	case <-time.After(min(step.Delay, maxTarpit)):
 	case <-ctx.Done():
 	}
-	return jid.JID{}, fault.New(checks[step.Failure], "xmpp.check", step.Name, step.Text)
+	return jid.JID{}, fault.New(checks[step.Failure], "auth.check", step.Name, step.Text)
 }

@@ -1,0 +1,116 @@
+// Package auth authenticates clients for every interface of a node: XMPP, SIP, the web console and the REST API.
+// It owns password checks, lockout, login history and the policy for new passwords.
+//
+// Callers: cmd/internal/node creates one Service and passes it to the edges; whatever sets a password calls
+// NewVerifiers. Invariants: lockout state and history are bounded, local to the node and not replicated; failures
+// with a SIP password or an API token never lock out an account password; no credential is logged.
+package auth
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"sync"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/auth/sasl"
+	"muster/internal/netlist"
+	"muster/log"
+	"muster/monitor"
+)
+
+// sweepInterval is how often expired failures are dropped and alarms are updated.
+const sweepInterval = 10 * time.Second
+
+// Options configure a Service. State, Live, Key and Logger are required.
+type Options struct {
+	State  fsm.Reader
+	Live   *config.Live
+	Key    []byte // cluster secret from which the SCRAM salts of unknown users derive
+	Logger *slog.Logger
+
+	Accounts   sasl.Directory        // nil: the users in State
+	Elsewhere  sasl.Elsewhere        // checks LDAP passwords; nil: all passwords are local
+	Iterations func(user string) int // SCRAM iterations shown for an unknown user; nil: those of the next user in State
+	History    History               // nil: logins are not recorded
+	Alarms     *monitor.Alarms       // nil: no lockout alarms
+
+	// Propose commits upgraded verifiers of earlier releases. nil: they stay unchanged.
+	Propose func(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error)
+}
+
+// Service is a node's authentication service. It is safe for concurrent use.
+type Service struct {
+	o         Options
+	sasl      *sasl.Authenticator
+	guards    [credentialKinds]*guard
+	counters  [credentialKinds]counters
+	accepted  recent // generated credentials whose use is already in the history
+	rejected  recent // likewise for failures
+	unlimited netlist.Matcher
+	completes chan struct{} // semaphore: one verifier upgrade at a time
+
+	alarmed sync.Mutex
+	alarms  map[string]bool // raised; guarded by alarmed
+}
+
+// New returns a service.
+func New(o Options) *Service {
+	if o.Accounts == nil {
+		o.Accounts = Users(o.State)
+	}
+	if o.Iterations == nil {
+		o.Iterations = neighbour(o.State)
+	}
+	s := &Service{o: o, alarms: map[string]bool{}, completes: make(chan struct{}, 1)}
+	for kind := range s.guards {
+		s.guards[kind] = newGuard(s.knows)
+	}
+	s.sasl = sasl.NewAuthenticator(sasl.Options{
+		Directory: o.Accounts, Elsewhere: o.Elsewhere, Guard: s.Guard(Password), FakeKey: o.Key, Iterations: o.Iterations,
+		Workers: runtime.GOMAXPROCS(0), Complete: s.completePassword,
+	})
+	return s
+}
+
+// SASL returns an authenticator that also accepts the given FAST tokens (XEP-0484).
+// The caller reports each outcome with RecordLogin or RecordFailure.
+func (s *Service) SASL(tokens sasl.Tokens) *sasl.Authenticator { return s.sasl.WithTokens(tokens) }
+
+// Run expires failures and clears lockout alarms until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	tick := time.NewTicker(sweepInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			for _, g := range s.guards {
+				g.sweep()
+			}
+			s.lockAlarms()
+		}
+	}
+}
+
+// Changes deletes the login history and lockouts of deleted users.
+func (s *Service) Changes(changes []fsm.Change) {
+	for _, c := range changes {
+		if c.Table != user.Table || c.Before == nil || c.After != nil {
+			continue
+		}
+		name, _, _, _ := user.DecodeChange(c)
+		for _, g := range s.guards {
+			g.unlock(name)
+		}
+		s.accepted.delete(name)
+		s.rejected.delete(name)
+		if s.o.History != nil {
+			s.o.History.Forget(name)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package auth
+
+import (
+	"strings"
+	"time"
+
+	"muster/fsm/user"
+	"muster/internal/auth/history"
+	"muster/internal/auth/sasl"
+)
+
+// knows reports whether the account has logged in from that address.
+func (s *Service) knows(account, peer string) bool {
+	return s.o.History != nil && s.o.History.Knows(account, peer, time.Now())
+}
+
+// History is what the server remembers of logins; *history.Book is one.
+type History interface {
+	Entered(v history.Visit)
+	Refused(v history.Visit, exists bool)
+	Knows(user, address string, now time.Time) bool
+	Forget(user string)
+}
+
+// RecordLogin adds a successful login to the history.
+func (s *Service) RecordLogin(v history.Visit) {
+	if s.o.History != nil {
+		s.o.History.Entered(v)
+	}
+}
+
+// RecordFailure counts and logs a failed SASL exchange and adds it to the history.
+func (s *Service) RecordFailure(v history.Visit, step sasl.Step) {
+	if step.Failure != sasl.Aborted {
+		s.counters[Password].failed.Add(1)
+		s.logFailure(v, step)
+	}
+}
+
+func (s *Service) logFailure(v history.Visit, step sasl.Step) {
+	if v.Reason = step.Reason; v.Reason == "" {
+		v.Reason, _, _ = strings.Cut(step.Text, ": ") // what follows is advice for the client, and differs each time
+		v.Reason = strings.ReplaceAll(v.Reason, "your address", "this address")
+	}
+	if v.Reason == "" {
+		v.Reason = string(step.Failure)
+	}
+	s.o.Logger.Warn("login_failed", "account", v.User, "address", v.Address, "reason", v.Reason, "condition", string(step.Failure), "mechanism", v.Mechanism, "client", v.Client)
+	if s.o.History != nil && v.User != "" {
+		s.o.History.Refused(v, user.Exists(s.o.State, v.User))
+	}
+}
