@@ -15,6 +15,7 @@ SEEDS   ?= 1000
 help: ## Show this
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 14
 	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS='
+	@echo 'scale takes NODES= USERS= CONTACTS= ROSTERS=ring|scattered DATA= PORTS= ARGS='
 
 run: build ## Three nodes on this machine, with certificates and users, until Ctrl-C; DEMO=1: with life in them
 	@bin/muster demo run --dir $(DIR) --nodes $(NODES) --domain $(DOMAIN) --users $(USERS) --ports $(PORTS) $(if $(DEMO),--people) $(if $(CLEAN),--clean)
@@ -71,6 +72,14 @@ crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 fo
 
 chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that resume; SHORT=1, PEERS=1 for ejabberd beside it
 	$(GO) test -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers)$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+
+scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
+scale: CONTACTS ?= $(if $(SHORT),10,50)
+scale: ROSTERS ?= $(if $(SHORT),scattered,ring)
+scale: DATA ?= $(if $(SHORT),,.cache/scale/$(NODES)-$(USERS)-$(CONTACTS)-$(ROSTERS))
+scale: build ## Failover, fallback and rolling restart at the rated size; SHORT=1 for the short form
+	bin/musterbench scale --nodes $(NODES) --users $(USERS) --contacts $(CONTACTS) --rosters $(ROSTERS) --ports $(PORTS) \
+		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 100 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
 
 check: ## All that CI runs
 	.ci/run

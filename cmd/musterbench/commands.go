@@ -143,7 +143,8 @@ type provisionCommand struct {
 	Users    string `help:"Accounts, such as user%d@example.test:password." required:"" placeholder:"PATTERN"`
 	First    int    `help:"Number of the first account." default:"1"`
 	Accounts int    `help:"How many accounts." default:"100"`
-	Contacts int    `help:"Mutual contacts of each account, on a ring." default:"20"`
+	Contacts int    `help:"Mutual contacts of each account." default:"20"`
+	Rosters  string `help:"Choose contacts among neighbors (ring) or pseudo-randomly (scattered)." enum:"ring,scattered" default:"ring"`
 	Format   string `help:"What to write." enum:"csv,ejabberd,prosody" default:"csv"`
 	Out      string `help:"Folder to write into." required:"" placeholder:"DIR"`
 }
@@ -154,7 +155,11 @@ func (c *provisionCommand) Run() error {
 	if err != nil {
 		return err
 	}
-	return provision.Write(provision.Format(c.Format), c.Out, users, c.Contacts)
+	rosters, err := target.NewRosters(c.Rosters, len(users), c.Contacts)
+	if err != nil {
+		return err
+	}
+	return provision.Write(provision.Format(c.Format), c.Out, users, rosters)
 }
 
 type relayCommand struct {

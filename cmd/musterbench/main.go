@@ -41,6 +41,9 @@ type cli struct {
 	Provision provisionCommand `cmd:"" help:"Write accounts and contacts as files that servers import."`
 	Relay     relayCommand     `cmd:"" help:"Serve as the floor: a TLS relay that does nothing else."`
 	Report    reportCommand    `cmd:"" help:"Make one table of the medians of many results."`
+
+	Scale       scaleCommand       `cmd:"" help:"Test failover, fallback and a rolling restart on a local cluster with all users online."`
+	ScaleWorker scaleWorkerCommand `cmd:"" hidden:"" help:"Hold idle clients as a child process of scale."`
 }
 
 // targetFlags say which server to load.

@@ -95,7 +95,7 @@ func TLSConfig(ca, domain string, transport Transport, postQuantum bool) (*tls.C
 
 // Dial connects and completes the TLS handshake.
 func Dial(ctx context.Context, o Options, domain string) (*Conn, error) {
-	dialer := net.Dialer{}
+	dialer := net.Dialer{KeepAlive: -1} // TCP probes of many idle clients would load the machine
 	if o.Source != nil {
 		dialer.LocalAddr = &net.TCPAddr{IP: o.Source}
 	}

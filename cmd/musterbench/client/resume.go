@@ -36,13 +36,12 @@ func Resume(ctx context.Context, o Options, user target.User, id string, handled
 	if err != nil {
 		return nil, err
 	}
-	resume := `<resume xmlns='urn:xmpp:sm:3' h='` + strconv.FormatUint(uint64(handled), 10) + `' previd='` + id + `'/>`
 	if o.Flow == Token {
-		err = c.resumeByToken(user, o, resume)
+		err = c.resumeByToken(user, o, resumeRequest(id, handled))
 	} else {
 		o.Flow = Unbound
 		if err = c.authenticate(user, o); err == nil {
-			err = c.resume(resume)
+			_, err = c.Resume(id, handled)
 		}
 	}
 	if err != nil {
@@ -53,15 +52,21 @@ func Resume(ctx context.Context, o Options, user target.User, id string, handled
 	return c, nil
 }
 
-func (c *Conn) resume(request string) error {
-	if err := c.Send([]byte(request)); err != nil {
-		return err
+func resumeRequest(id string, handled uint32) string {
+	return `<resume xmlns='urn:xmpp:sm:3' h='` + strconv.FormatUint(uint64(handled), 10) + `' previd='` + id + `'/>`
+}
+
+// Resume resumes a session on an authenticated, unbound stream and returns the server's <resumed/> or <failed/>.
+// After <failed/> (fault NotFound) the stream can still bind a resource.
+func (c *Conn) Resume(id string, handled uint32) ([]byte, error) {
+	if err := c.Send([]byte(resumeRequest(id, handled))); err != nil {
+		return nil, err
 	}
 	answer, err := c.Await(func(frame []byte) bool { return wire.Named(frame, "resumed") || wire.Named(frame, "failed") })
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return resumed(answer)
+	return answer, resumed(answer)
 }
 
 func (c *Conn) resumeByToken(user target.User, o Options, request string) error {

@@ -25,8 +25,6 @@ const (
 	maxHerd    = 100_000
 	probeEvery = 100 * time.Millisecond // a probe writes to itself
 	probeFor   = 3 * time.Second        // before the break, for comparison
-	firstRetry = 250 * time.Millisecond // a client's pause after an attempt that failed; it doubles
-	lastRetry  = 4 * time.Second
 )
 
 // Break is how a herd loses its connections.
@@ -279,7 +277,7 @@ func (run *herd) comeBack(ctx context.Context) {
 
 // again tries the other nodes in turn until client i is back.
 func (run *herd) again(ctx context.Context, i int) {
-	m, anew, wait := &run.members[i], run.Anew, firstRetry
+	m, anew, backoff := &run.members[i], run.Anew, client.Backoff{}
 	for attempt := i; ; attempt++ {
 		conn, err := run.attempt(ctx, i, run.others[attempt%len(run.others)], anew)
 		if err == nil {
@@ -302,11 +300,10 @@ func (run *herd) again(ctx context.Context, i int) {
 			continue
 		}
 		run.book(func(r *Return) { r.Retries++ })
-		if pause(ctx, wait/2+rand.N(wait)) != nil {
+		if pause(ctx, backoff.Next()) != nil {
 			run.book(func(r *Return) { r.Stuck++ })
 			return
 		}
-		wait = min(2*wait, lastRetry)
 	}
 }
 

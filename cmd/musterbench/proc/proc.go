@@ -218,3 +218,9 @@ func kibibytes(text []byte, name string) int64 {
 	}
 	return 0
 }
+
+// Resident returns the RSS of one process in bytes, 0 if it has exited. It is cheap enough for frequent sampling.
+func Resident(pid int) int64 {
+	text, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
+	return kibibytes(text, "VmRSS:")
+}

@@ -41,8 +41,8 @@ const (
 	Prosody  Format = "prosody"
 )
 
-// Write puts the accounts of users, each with the given number of contacts, into the folder dir.
-func Write(format Format, dir string, users []target.User, contacts int) error {
+// Write puts the accounts of users, each with its contacts, into the folder dir.
+func Write(format Format, dir string, users []target.User, contacts target.Rosters) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fault.Wrap(err, fault.Unavailable, "provision.write", dir)
 	}
@@ -79,7 +79,7 @@ func file(path string, fill func(io.Writer) error) error {
 }
 
 // writeCSV writes users.csv (JID, password) and rosters.csv (two JIDs that have each other, each pair once).
-func writeCSV(dir string, users []target.User, contacts int) error {
+func writeCSV(dir string, users []target.User, contacts target.Rosters) error {
 	err := file(filepath.Join(dir, "users.csv"), func(w io.Writer) error {
 		for _, u := range users {
 			if _, err := fmt.Fprintf(w, "%s,%s\n", u.JID(), string(u.Password)); err != nil {
@@ -93,7 +93,7 @@ func writeCSV(dir string, users []target.User, contacts int) error {
 	}
 	return file(filepath.Join(dir, "rosters.csv"), func(w io.Writer) error {
 		for i, u := range users {
-			for _, j := range target.Contacts(i, len(users), contacts) {
+			for _, j := range contacts(i) {
 				if j < i {
 					continue
 				}
@@ -134,7 +134,7 @@ func mac(key []byte, text string) []byte {
 
 // ejabberd writes one Erlang term for each row of its Mnesia tables passwd and
 // roster, for file:consult/1 and mnesia:dirty_write/1 in the running server.
-func ejabberd(w io.Writer, users []target.User, contacts int) error {
+func ejabberd(w io.Writer, users []target.User, contacts target.Rosters) error {
 	base := base64.StdEncoding.EncodeToString
 	known := make(verifiers)
 	for i, u := range users {
@@ -147,7 +147,7 @@ func ejabberd(w io.Writer, users []target.User, contacts int) error {
 			us, base(v.stored), base(v.server), base(salt), iterations); err != nil {
 			return err
 		}
-		for _, j := range target.Contacts(i, len(users), contacts) {
+		for _, j := range contacts(i) {
 			c := users[j]
 			jid := fmt.Sprintf("{<<%q>>,<<%q>>,<<>>}", c.Local, c.Domain)
 			if _, err := fmt.Fprintf(w, "{roster,{<<%q>>,<<%q>>,%s},%s,%s,<<%q>>,both,none,[],<<>>,[]}.\n",
@@ -160,7 +160,7 @@ func ejabberd(w io.Writer, users []target.User, contacts int) error {
 }
 
 // prosody writes accounts/USER.dat and roster/USER.dat under the host's folder.
-func prosody(dir string, users []target.User, contacts int) error {
+func prosody(dir string, users []target.User, contacts target.Rosters) error {
 	known := make(verifiers)
 	for i, u := range users {
 		v, err := known.of(u.Password)
@@ -172,7 +172,7 @@ func prosody(dir string, users []target.User, contacts int) error {
 			return err
 		}
 		roster := func(w io.Writer) error {
-			return prosodyRoster(w, users, target.Contacts(i, len(users), contacts))
+			return prosodyRoster(w, users, contacts(i))
 		}
 		if err := prosodyFile(dir, u, "roster", roster); err != nil {
 			return err

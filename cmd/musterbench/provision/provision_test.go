@@ -34,7 +34,7 @@ func read(t *testing.T, path ...string) string {
 
 func TestCSV(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(CSV, dir, users(t, "user%d@bench.test:secret", 5), 2); err != nil {
+	if err := Write(CSV, dir, users(t, "user%d@bench.test:secret", 5), target.Ring(5, 2)); err != nil {
 		t.Fatal(err)
 	}
 	accounts, err := csv.NewReader(strings.NewReader(read(t, dir, "users.csv"))).ReadAll()
@@ -56,7 +56,7 @@ func TestCSV(t *testing.T) {
 
 func TestEjabberd(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(Ejabberd, dir, users(t, "user%d@bench.test:secret", 3), 2); err != nil {
+	if err := Write(Ejabberd, dir, users(t, "user%d@bench.test:secret", 3), target.Ring(3, 2)); err != nil {
 		t.Fatal(err)
 	}
 	terms := read(t, dir, "ejabberd.terms")
@@ -74,7 +74,7 @@ func TestEjabberd(t *testing.T) {
 
 func TestProsody(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(Prosody, dir, users(t, "the_user-%d@bench.test:secret", 3), 2); err != nil {
+	if err := Write(Prosody, dir, users(t, "the_user-%d@bench.test:secret", 3), target.Ring(3, 2)); err != nil {
 		t.Fatal(err)
 	}
 	host := filepath.Join(dir, "bench%2etest")
@@ -96,7 +96,7 @@ func TestProsody(t *testing.T) {
 // TestProsodyFilesAreLua has a Lua interpreter read what was written, where there is one.
 func TestProsodyFilesAreLua(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(Prosody, dir, users(t, "user%d@bench.test:secret", 3), 2); err != nil {
+	if err := Write(Prosody, dir, users(t, "user%d@bench.test:secret", 3), target.Ring(3, 2)); err != nil {
 		t.Fatal(err)
 	}
 	var interpreter string
@@ -141,7 +141,7 @@ func TestVerifierIsDerivedOncePerPassword(t *testing.T) {
 }
 
 func TestWriteFails(t *testing.T) {
-	if err := Write("xml", t.TempDir(), nil, 0); !fault.Is(err, fault.BadRequest) {
+	if err := Write("xml", t.TempDir(), nil, nil); !fault.Is(err, fault.BadRequest) {
 		t.Errorf("unknown format: %v", err)
 	}
 	file := filepath.Join(t.TempDir(), "file")
@@ -149,7 +149,7 @@ func TestWriteFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, format := range []Format{CSV, Ejabberd, Prosody} {
-		if err := Write(format, file, users(t, "u%d@d:p", 1), 0); !fault.Is(err, fault.Unavailable) {
+		if err := Write(format, file, users(t, "u%d@d:p", 1), target.Ring(1, 0)); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("%s into a file: %v", format, err)
 		}
 	}

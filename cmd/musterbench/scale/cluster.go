@@ -1,0 +1,182 @@
+package scale
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"muster/cmd/musterbench/proc"
+	"muster/cmd/musterbench/target"
+	"muster/edges/http/adminapi"
+	"muster/monitor"
+)
+
+const (
+	clusterFile     = "cluster.json"
+	noNode          = -1
+	replicationGood = 2 // adminapi.Replication.State
+	adminTimeout    = 10 * time.Second
+	sampleEvery     = 100 * time.Millisecond
+)
+
+// node is one cluster member, across restarts.
+type node struct {
+	name, dir, address string
+	admin              *adminapi.Client
+	process            *process
+	earlierCPU         time.Duration // of its previous processes
+	peakRSS            atomic.Int64  // bytes, since the last reset
+}
+
+func (n *node) log() string { return filepath.Join(n.dir, "musterd.log") }
+
+func (n *node) start(bin string) error {
+	p, err := startProcess(n.log(), filepath.Join(bin, "musterd"), "--config", filepath.Join(n.dir, "musterd.yaml"))
+	if err != nil {
+		return err
+	}
+	if n.process != nil {
+		n.earlierCPU = n.cpu()
+	}
+	n.process = p
+	go func() {
+		for ; !p.exited(); time.Sleep(sampleEvery) {
+			if rss := proc.Resident(p.cmd.Process.Pid); rss > n.peakRSS.Load() {
+				n.peakRSS.Store(rss)
+			}
+		}
+	}()
+	return nil
+}
+
+func (n *node) cpu() time.Duration { return n.earlierCPU + n.process.cpu() }
+
+func (n *node) call(ctx context.Context, method, path string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	return n.admin.Call(ctx, method, path, in, out)
+}
+
+// cluster observes the nodes through their administrative sockets.
+type cluster struct {
+	nodes []*node
+	down  int // the node that was stopped on purpose, or noNode
+
+	controlTerm, messageTerm uint64 // the highest Raft terms seen
+}
+
+func openCluster(dir string) (*cluster, error) {
+	t, err := target.Load(filepath.Join(dir, clusterFile))
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{down: noNode}
+	for _, n := range t.Nodes {
+		home := filepath.Join(dir, n.Name)
+		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, admin: adminapi.NewClient(filepath.Join(home, "data"))})
+	}
+	return c, nil
+}
+
+// checkPorts keeps the load away from another server that uses the ports of the cluster in dir.
+func checkPorts(dir string) error {
+	c, err := openCluster(dir)
+	if err != nil {
+		return err
+	}
+	for _, n := range c.nodes {
+		listener, err := net.Listen("tcp", n.address)
+		if err != nil {
+			return fmt.Errorf("%s cannot start; stop the process that uses its port: %w", n.name, err)
+		}
+		listener.Close()
+	}
+	return nil
+}
+
+func (c *cluster) kill() {
+	for _, n := range c.nodes {
+		if n.process != nil {
+			n.process.stop(os.Kill)
+		}
+	}
+}
+
+// crashed returns an error if a node has exited unexpectedly.
+func (c *cluster) crashed() error {
+	for i, n := range c.nodes {
+		if i != c.down && n.process.exited() {
+			return fmt.Errorf("%s exited unexpectedly (%s); see %s", n.name, n.process.cmd.ProcessState, n.log())
+		}
+	}
+	return nil
+}
+
+func (c *cluster) survivor() *node { return c.nodes[(c.down+1)%len(c.nodes)] }
+
+// replication reads the state of both logs and records their terms. leader is that of the message log, or noNode.
+func (c *cluster) replication(ctx context.Context) (state adminapi.Replication, leader int, err error) {
+	leader = noNode
+	err = c.survivor().call(ctx, http.MethodGet, "/replication", nil, &state)
+	for _, n := range state.Nodes {
+		c.controlTerm = max(c.controlTerm, n.Term)
+	}
+	for _, l := range state.Logs {
+		if l.Log != "message" {
+			continue
+		}
+		for _, n := range l.Nodes {
+			c.messageTerm = max(c.messageTerm, n.Term)
+		}
+		for i, n := range c.nodes {
+			if n.name == l.Leader && i != c.down {
+				leader = i
+			}
+		}
+	}
+	return state, leader, err
+}
+
+// unhealthy returns why the cluster has not converged, or "". With a node down, its users must have failed over.
+// Otherwise all users must be on their home nodes, and the cluster must tolerate the loss of any node.
+func (c *cluster) unhealthy(ctx context.Context) string {
+	var ha adminapi.HA
+	if err := c.survivor().call(ctx, http.MethodGet, "/ha", nil, &ha); err != nil {
+		return err.Error()
+	}
+	for _, n := range ha.Nodes {
+		pending := n.State != monitor.HANormal
+		if c.down != noNode {
+			pending = n.Node == c.nodes[c.down].name && (n.State == monitor.HANormal || n.Users > 0 && n.Home > 0)
+		}
+		if pending {
+			return fmt.Sprintf("%s is in state %q and serves %d%% of its users", n.Node, n.State, n.Home)
+		}
+	}
+	state, leader, err := c.replication(ctx)
+	switch {
+	case err != nil:
+		return err.Error()
+	case state.Leader == "" || leader == noNode:
+		return "a log has no leader"
+	case c.down != noNode:
+		return ""
+	case state.State != replicationGood:
+		return fmt.Sprintf("the replication state is %d", state.State)
+	}
+	for _, n := range c.nodes {
+		var status adminapi.Status
+		if err := n.call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+			return err.Error()
+		}
+		if !status.Ready || !status.Complete {
+			return fmt.Sprintf("%s is not ready: %s %s", n.name, status.Reason, status.Missing)
+		}
+	}
+	return ha.OneMore
+}

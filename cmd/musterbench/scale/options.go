@@ -1,0 +1,87 @@
+// Package scale tests failover, fallback and a rolling restart on a local cluster with all users online.
+//
+// The coordinating process runs the nodes and the chatting clients, so that one clock and one ledger cover every
+// message. Idle clients run in child processes, because open files are limited per process. The only caller is
+// `musterbench scale`. Invariant: a run never modifies the prepared data, and signals only its own children.
+package scale
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"muster/cmd/musterbench/target"
+)
+
+const (
+	domain   = "load.test"
+	password = "scale-secret"
+	resource = "bench"
+
+	nodeFiles = 500 // open files that a node needs besides client connections
+)
+
+// Dataset holds the parameters that determine the prepared data.
+type Dataset struct {
+	Nodes    int    `json:"nodes" help:"Run this many nodes (3 to 6)." default:"3"`
+	Users    int    `json:"users" help:"Log in this many users." default:"37500"`
+	Contacts int    `json:"contacts" help:"Give each user this many mutual contacts (an even number)." default:"50"`
+	Rosters  string `json:"rosters" help:"Choose contacts among neighbors (ring) or pseudo-randomly (scattered)." enum:"ring,scattered" default:"ring"`
+}
+
+// Options configures a run. The fields are the flags of `musterbench scale`.
+type Options struct {
+	Dataset
+	Data          string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
+	Bin           string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
+	Ports         int               `help:"Add this offset to all ports when preparing the data."`
+	Phases        []string          `help:"Select phases; logins always runs." enum:"logins,steady,failover,fallback,rolling" default:"steady,failover,fallback,rolling"`
+	Set           map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
+	Chatters      int               `help:"Let this many users chat." default:"400"`
+	Rate          float64           `help:"Send this many messages per second in total." default:"200"`
+	PresenceRate  float64           `help:"Send this many presence updates per second in total." default:"5"`
+	Logins        int               `help:"Limit concurrent initial logins." default:"40"`
+	Reconnects    int               `help:"Limit concurrent reconnections of idle clients. 0: no limit."`
+	Steady        time.Duration     `help:"Measure the steady state for this long." default:"20s"`
+	Settle        time.Duration     `help:"Extend the other phases by this long to include background work." default:"5s"`
+	FallbackDelay time.Duration     `help:"Set ha.fallback_delay." default:"3s"`
+	Timeout       time.Duration     `help:"Fail if a condition of a phase is not met within this time." default:"10m"`
+	Drain         time.Duration     `help:"Wait at most this long for outstanding messages, pings and presence." default:"60s"`
+	MaxLatency    time.Duration     `help:"Fail if a message takes longer. 0: no limit."`
+}
+
+func (o Options) selected(phase string) bool { return slices.Contains(o.Phases, phase) }
+
+func (o Options) check() error {
+	switch {
+	case o.Nodes < 3 || o.Nodes > 6:
+		return errors.New("--nodes must be 3 to 6: the cluster needs a quorum with one node down")
+	case o.Contacts < 0 || o.Contacts%2 != 0 || o.Contacts >= o.Users:
+		return errors.New("--contacts must be even and less than --users")
+	case o.Chatters < 2 || o.Chatters > min(o.Users, clientsPerWorker):
+		return fmt.Errorf("--chatters must be 2 to %d", min(o.Users, clientsPerWorker))
+	case o.Rate <= 0 || o.Logins < 1 || o.PresenceRate < 0 || o.Reconnects < 0:
+		return errors.New("--rate and --logins must be positive; --presence-rate and --reconnects must not be negative")
+	case o.selected("fallback") && !o.selected("failover"):
+		return errors.New("--phases: fallback requires failover")
+	case o.selected("failover") && o.selected("rolling") && !o.selected("fallback"):
+		return errors.New("--phases: rolling after failover requires fallback")
+	}
+	serving := o.Nodes
+	if o.selected("failover") || o.selected("rolling") {
+		serving--
+	}
+	var limit syscall.Rlimit
+	need := max(o.Users/serving, min(o.Users, clientsPerWorker)) + nodeFiles
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil && uint64(limit.Max) < uint64(need) {
+		return fmt.Errorf("a process needs %d open files but the hard limit is %d; raise it, add nodes or reduce --users", need, limit.Max)
+	}
+	return nil
+}
+
+func account(user int) target.User {
+	return target.User{Local: "u" + strconv.Itoa(user), Domain: domain, Password: password}
+}

@@ -1,0 +1,97 @@
+package scale
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+)
+
+// phases runs the selected phases until one fails.
+func (r *run) phases(ctx context.Context) error {
+	err := r.measure(ctx, "logins", r.Settle, r.logins)
+	if err == nil && r.selected("steady") {
+		err = r.measure(ctx, "steady", r.Steady)
+	}
+	if err == nil && r.selected("failover") {
+		err = r.measure(ctx, "failover", r.Settle, r.killLeader)
+	}
+	killed := r.cluster.down
+	if err == nil && r.selected("fallback") {
+		err = r.measure(ctx, "fallback", r.Settle, r.restartNode)
+	}
+	// The killed node has no clients, so it restarts last.
+	for turn := 1; err == nil && r.selected("rolling") && turn <= r.Nodes; turn++ {
+		i := (killed + turn) % r.Nodes
+		stop := func(ctx context.Context) error { return r.stopNode(ctx, i, syscall.SIGTERM) }
+		err = r.measure(ctx, "rolling "+r.cluster.nodes[i].name, r.Settle, stop, r.restartNode)
+	}
+	return err
+}
+
+// logins starts the chatting clients and their traffic, then the idle clients.
+func (r *run) logins(ctx context.Context) error {
+	go r.chatters.login(ctx)
+	if err := r.awaitOnline(ctx, r.Chatters); err != nil {
+		return err
+	}
+	r.stopTraffic = r.chatters.startTraffic(ctx, r.Rate, r.PresenceRate)
+	// At least two workers, so that small runs exercise the same code as large ones.
+	workers := max(2, divideUp(len(r.idle), clientsPerWorker))
+	for i := range workers {
+		config := r.chatters.config
+		config.Members = r.idle[i*len(r.idle)/workers : (i+1)*len(r.idle)/workers]
+		config.Logins, config.Reconnects = divideUp(r.Logins, workers), divideUp(r.Reconnects, workers)
+		w, err := startWorker(config)
+		if err != nil {
+			return err
+		}
+		r.workers = append(r.workers, w)
+	}
+	return r.awaitOnline(ctx, r.Users)
+}
+
+func divideUp(a, b int) int { return (a + b - 1) / b }
+
+func (r *run) killLeader(ctx context.Context) error {
+	state, leader, err := r.cluster.replication(ctx)
+	if leader == noNode {
+		return errors.Join(errors.New("the message log has no leader before the kill"), err)
+	}
+	r.report.Killed = r.cluster.nodes[leader].name
+	r.logf("%s leads the message log, %s the control log", r.report.Killed, state.Leader)
+	return r.stopNode(ctx, leader, os.Kill)
+}
+
+// stopNode removes a node from load balancing, signals it, and waits until its clients are back and its users have failed over.
+func (r *run) stopNode(ctx context.Context, i int, signal os.Signal) error {
+	n := r.cluster.nodes[i]
+	r.cluster.down = i
+	if err := r.poll(request{}); err != nil {
+		return err
+	}
+	if err := n.process.cmd.Process.Signal(signal); err != nil {
+		return err
+	}
+	r.logf("%s %s with %d clients", signal, n.name, r.Users-r.clients.Online)
+	if err := r.awaitOnline(ctx, r.Users); err != nil {
+		return err
+	}
+	err := r.await(ctx, r.Timeout, func() (string, error) { return unless(n.process.exited(), "%s has not exited", n.name), nil })
+	if err != nil {
+		return err
+	}
+	if state := n.process.cmd.ProcessState; signal != os.Kill && !state.Success() {
+		r.report.Failures = append(r.report.Failures, n.name+" did not shut down cleanly: "+state.String())
+	}
+	return r.awaitHealthy(ctx)
+}
+
+// restartNode starts the node that is down and waits for the automatic fallback.
+func (r *run) restartNode(ctx context.Context) error {
+	if err := r.startNode(r.cluster.nodes[r.cluster.down]); err != nil {
+		return err
+	}
+	r.cluster.down = noNode
+	return r.awaitHealthy(ctx)
+}

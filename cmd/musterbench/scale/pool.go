@@ -1,0 +1,192 @@
+package scale
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/proc"
+	"muster/cmd/musterbench/target"
+)
+
+const (
+	sampleSize = 1000 // approximate number of clients that track their contacts' presence
+	sourceIPs  = 250  // loopback addresses, so that ephemeral ports do not run out
+)
+
+// poolConfig describes the clients of one process.
+type poolConfig struct {
+	Dataset
+	Members            []int    // user numbers
+	Addresses          []string // by node
+	Logins, Reconnects int      // concurrency limits; 0: none
+}
+
+// request polls a pool.
+type request struct {
+	Down   int          // the node to avoid, or noNode
+	Ping   bool         // send the final ping from every client
+	Verify *expectation // check every client
+}
+
+// poolStatus is the state of one pool, or the sum of several. Counters are cumulative.
+type poolStatus struct {
+	Online                  int // excluding clients still connected to the node that is down
+	Resumed, Logins, Failed int
+	LastOnline              time.Time
+	LastError, Violation    string
+	CPU                     time.Duration
+	RSS                     int64
+	Verification            Verification
+}
+
+func (s *poolStatus) add(o poolStatus) {
+	s.Online += o.Online
+	s.Resumed += o.Resumed
+	s.Logins += o.Logins
+	s.Failed += o.Failed
+	s.CPU += o.CPU
+	s.RSS += o.RSS
+	if o.LastOnline.After(s.LastOnline) {
+		s.LastOnline = o.LastOnline
+	}
+	s.LastError, s.Violation = cmp.Or(o.LastError, s.LastError), cmp.Or(s.Violation, o.Violation)
+	s.Verification.add(o.Verification)
+}
+
+// limiter bounds concurrency; with capacity 0 there is no limit.
+type limiter chan struct{}
+
+func (l limiter) acquire() (release func()) {
+	if cap(l) == 0 {
+		return func() {}
+	}
+	l <- struct{}{}
+	return func() { <-l }
+}
+
+// pool runs the clients of one process and acts as their least-connections load balancer.
+type pool struct {
+	config     poolConfig
+	tls        *tls.Config
+	rosters    target.Rosters
+	ledger     *ledger
+	sessions   []*session
+	reconnects limiter
+
+	mu       sync.Mutex // acquired after a session's
+	down     int
+	reserved []int // connections and attempts, by node
+	online   []int // by node
+	status   poolStatus
+}
+
+func newPool(c poolConfig) (p *pool, err error) {
+	p = &pool{config: c, ledger: newLedger(), reconnects: make(limiter, c.Reconnects), down: noNode,
+		reserved: make([]int, c.Nodes), online: make([]int, c.Nodes)}
+	if p.rosters, err = target.NewRosters(c.Rosters, c.Users, c.Contacts); err != nil {
+		return nil, err
+	}
+	for _, user := range c.Members {
+		s := &session{pool: p, user: user}
+		if user%max(1, c.Users/sampleSize) == 0 {
+			s.view = map[string]string{}
+		}
+		p.sessions = append(p.sessions, s)
+	}
+	p.tls, err = client.TLSConfig("", domain, client.Direct, false)
+	return p, err
+}
+
+// login starts all sessions.
+func (p *pool) login(ctx context.Context) {
+	logins := make(limiter, p.config.Logins)
+	for _, s := range p.sessions {
+		go s.run(ctx, logins.acquire())
+	}
+}
+
+func (p *pool) options(user, node int) client.Options {
+	return client.Options{Address: p.config.Addresses[node], Transport: client.Direct, TLS: p.tls, Mechanism: "SCRAM-SHA-1",
+		Flow: client.Unbound, Timeout: loginTimeout, Source: net.IPv4(127, 0, 20, byte(1+user%sourceIPs))}
+}
+
+// reserve picks the least loaded node. Attempts count too, so no node ever exceeds its share with one node down.
+func (p *pool) reserve() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	best := noNode
+	for node, n := range p.reserved {
+		if node != p.down && (best == noNode || n < p.reserved[best]) {
+			best = node
+		}
+	}
+	p.reserved[best]++
+	return best
+}
+
+func (p *pool) connected(node int, resumed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.online[node]++
+	p.status.LastOnline = time.Now()
+	if resumed {
+		p.status.Resumed++
+	} else {
+		p.status.Logins++
+	}
+}
+
+// disconnected releases a reservation.
+func (p *pool) disconnected(node int, wasOnline bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.reserved[node]--
+	if wasOnline {
+		p.online[node]--
+		return
+	}
+	p.status.Failed++
+	p.status.LastError = err.Error()
+}
+
+// violation records the first impossible acknowledgement.
+func (p *pool) violation(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.status.Violation = cmp.Or(p.status.Violation, text)
+}
+
+func (p *pool) poll(q request) poolStatus {
+	p.mu.Lock()
+	p.down = q.Down
+	status := p.status
+	for node, n := range p.online {
+		if node != p.down {
+			status.Online += n
+		}
+	}
+	p.mu.Unlock()
+	if q.Ping {
+		for _, s := range p.sessions {
+			s.ifOnline(func(s *session) {
+				s.pinging = true
+				s.send([]byte(ping))
+			})
+		}
+	}
+	if q.Verify != nil {
+		for _, s := range p.sessions {
+			status.Verification.add(s.verify(q.Verify))
+		}
+	}
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // cannot fail with these arguments
+	status.CPU, status.RSS = time.Duration(usage.Utime.Nano()+usage.Stime.Nano()), proc.Resident(syscall.Getpid())
+	return status
+}

@@ -1,0 +1,167 @@
+package scale
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"muster/edges/http/adminapi"
+	"muster/internal/fault"
+)
+
+// run is the coordinator's state.
+type run struct {
+	Options
+	progress    io.Writer
+	cluster     *cluster
+	chatters    *pool
+	idle        []int // user numbers
+	workers     []*worker
+	clients     poolStatus // of all pools, at the last poll
+	stopTraffic func()
+	last        reading // at the end of the previous phase
+	report      Report
+}
+
+// Run runs the test. It returns a report once the cluster has started, and an error unless the test passed.
+func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, err error) {
+	if err := o.check(); err != nil {
+		return nil, err
+	}
+	if o.Bin == "" {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, err
+		}
+		o.Bin = filepath.Dir(self)
+	}
+	if o.Bin, err = filepath.Abs(o.Bin); err != nil {
+		return nil, err
+	}
+	if o.Data == "" {
+		if o.Data, err = os.MkdirTemp("", "scale"); err != nil {
+			return nil, err
+		}
+		defer func() {
+			if err == nil { // a failed run keeps its logs
+				err = os.RemoveAll(o.Data)
+			}
+		}()
+	}
+	lock, err := lockData(o.Data)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	r := &run{Options: o, progress: progress, stopTraffic: func() {},
+		report: Report{Dataset: o.Dataset, Rate: o.Rate, PresenceRate: o.PresenceRate}}
+	return r.execute(ctx, filepath.Join(o.Data, "run"))
+}
+
+func (r *run) execute(ctx context.Context, dir string) (_ *Report, err error) {
+	if err := r.copyPrepared(ctx, dir); err != nil {
+		return nil, err
+	}
+	if r.cluster, err = openCluster(dir); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		r.cluster.kill()
+		for _, w := range r.workers {
+			w.kill()
+		}
+	}()
+	if err := r.start(ctx); err != nil {
+		return nil, err
+	}
+	err = r.phases(ctx)
+	r.stopTraffic()
+	if ignoreTimeout(err) == nil {
+		err = errors.Join(err, r.verify(ctx))
+	}
+	if err != nil {
+		r.report.Failures = append(r.report.Failures, "run incomplete: "+err.Error())
+	}
+	if r.clients.Violation != "" {
+		r.report.Failures = append(r.report.Failures, "invalid acknowledgement: "+r.clients.Violation)
+	}
+	r.report.finish(r.chatters.ledger, r.MaxLatency)
+	var text bytes.Buffer
+	if err = r.report.WriteJSON(&text); err == nil {
+		err = os.WriteFile(filepath.Join(dir, "report.json"), text.Bytes(), 0o600)
+	}
+	if len(r.report.Failures) > 0 {
+		err = errors.Join(err, fmt.Errorf("%s (logs and data: %s)", strings.Join(r.report.Failures, "; "), dir))
+	}
+	return &r.report, err
+}
+
+// start brings up the cluster and chooses the chatting users.
+func (r *run) start(ctx context.Context) (err error) {
+	// A shuffle makes the choice independent of home nodes and rosters.
+	users := rand.New(rand.NewPCG(3, 4)).Perm(r.Users)
+	config := poolConfig{Dataset: r.Dataset, Members: users[:r.Chatters], Logins: r.Logins}
+	r.idle = users[r.Chatters:]
+	for _, n := range r.cluster.nodes {
+		config.Addresses = append(config.Addresses, n.address)
+		if err := r.startNode(n); err != nil {
+			return err
+		}
+	}
+	if r.chatters, err = newPool(config); err != nil {
+		return err
+	}
+	settings := map[string]string{"c2s.unlimited_networks": "127.0.0.0/8", "ha.fallback_delay": r.FallbackDelay.String()}
+	maps.Copy(settings, r.Set)
+	for name, value := range settings {
+		err := r.await(ctx, r.Timeout, func() (string, error) {
+			err := r.cluster.survivor().call(ctx, http.MethodPut, "/settings/"+name, adminapi.SettingChange{Value: value}, nil)
+			if fault.Is(err, fault.NotFound) || fault.Is(err, fault.BadRequest) || fault.Is(err, fault.NotAcceptable) {
+				return "", err
+			}
+			return unless(err == nil, "setting %s: %v", name, err), r.cluster.crashed()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := r.awaitHealthy(ctx); err != nil {
+		return err
+	}
+	r.last, err = r.read(ctx)
+	r.report.Startup = r.last.nodes
+	return err
+}
+
+func (r *run) startNode(n *node) error {
+	if err := n.start(r.Bin); err != nil {
+		return err
+	}
+	r.logf("started %s (PID %d)", n.name, n.process.cmd.Process.Pid)
+	return nil
+}
+
+// poll tells all pools which node is down and updates r.clients. It fails if a worker or node has crashed.
+func (r *run) poll(q request) error {
+	q.Down = r.cluster.down
+	sum := r.chatters.poll(q)
+	for _, w := range r.workers {
+		status, err := w.poll(q)
+		if err != nil {
+			return fmt.Errorf("client process %d failed: %w", w.cmd.Process.Pid, err)
+		}
+		sum.add(status)
+	}
+	r.clients = sum
+	return r.cluster.crashed()
+}

@@ -1,0 +1,137 @@
+package scale
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAccounting(t *testing.T) {
+	l, at := newLedger(), func(s int64) time.Time { return time.Unix(s, 0) }
+	var ids [5][]byte
+	for i := range ids {
+		ids[i] = l.send(1, 2, at(0))
+	}
+	for _, id := range ids[:4] {
+		l.acknowledge(id)
+	}
+	l.deliver(ids[0], 2, at(1))
+	l.connect(2, at(2))
+	l.deliver(ids[1], 2, at(3))
+	l.deliver(ids[0], 2, at(9))
+	l.bounce(ids[2], 1, "<error/>")
+	l.deliver(ids[3], 7, at(1)) // wrong recipient
+	l.bounce(ids[3], 7, "<error/>")
+	for _, id := range []string{"", "3", "scale-5", "scale--1", "scale-x"} {
+		l.deliver([]byte(id), 2, at(1))
+	}
+	got := l.summarize(0, 5)
+	want := Messages{Sent: 5, Acknowledged: 4, Delivered: 2, Bounced: 1, Missing: 1, Unanswered: 1, Duplicates: 1,
+		P99: 3000, Slowest: 3000, SlowestConnected: 1000, Examples: got.Examples}
+	if !reflect.DeepEqual(got, want) || l.outstanding(0, 5) != 2 || !strings.HasPrefix(got.Examples[0], "scale-3 from u1@") {
+		t.Errorf("got %+v", got)
+	}
+	r := Report{Phases: []Phase{{Name: "a"}, {Name: "b", firstMessage: 3}}, Clients: Verification{Stuck: 2, Wrong: 1, Sampled: 9}}
+	r.finish(l, 2*time.Second)
+	if !slices.Equal(r.Failures, []string{"a: the slowest message took 3000 ms (limit 2s)", "b: 1 acknowledged messages missing",
+		"b: 1 messages neither acknowledged nor delivered", "2 clients stuck", "1 of 9 sampled clients have wrong presence"}) {
+		t.Errorf("failures: %q", r.Failures)
+	}
+}
+
+func testPool(t *testing.T) *pool {
+	p, err := newPool(poolConfig{Dataset: Dataset{Nodes: 3, Users: 5, Contacts: 2, Rosters: "ring"}, Members: []int{1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestNewSessionRetransmitsOnlyUnacknowledgedMessages(t *testing.T) {
+	p := testPool(t)
+	s := p.sessions[0]
+	s.reset()
+	for range 3 {
+		s.send([]byte("<message id='" + string(p.ledger.send(1, 2, time.Now())) + "'/>"))
+	}
+	s.send(s.presence())
+	s.handle([]byte("<a h='3'/>"))
+	s.acknowledge([]byte("<failed h='4'/>"))
+	s.reset()
+	if got := string(slices.Concat(s.unacked...)); got != rosterGet+"<presence/><message id='scale-2'/>" {
+		t.Errorf("queue: %s", got)
+	}
+	if n := p.ledger.summarize(0, 3).Acknowledged; n != 2 || p.status.Violation != "" {
+		t.Errorf("%d acknowledged, violation %q", n, p.status.Violation)
+	}
+	if s.handle([]byte("<a h='4'/>")); p.status.Violation == "" {
+		t.Error("acknowledgement of an unsent stanza accepted")
+	}
+}
+
+func TestVerification(t *testing.T) {
+	s := testPool(t).sessions[0]
+	s.online, s.pinging = true, true
+	want := &expectation{Status: map[int]string{0: "new", 2: unavailable}}
+	for _, step := range []struct {
+		frame        string
+		stuck, wrong int
+	}{
+		{"<iq type='error' id='final-ping'/>", 1, 0},
+		{"<iq type='result' id='final-ping'/>", 0, 1},
+		{"<presence from='u0@load.test/bench'><status>old</status></presence>", 0, 1},
+		{"<presence from='u0@load.test/bench'><status>new</status></presence>", 0, 0},
+		{"<presence from='u2@load.test/bench'/>", 0, 1},
+		{"<presence from='u2@load.test/bench' type='unavailable'/>", 0, 0},
+	} {
+		s.handle([]byte(step.frame))
+		if v := s.verify(want); v.Stuck != step.stuck || v.Wrong != step.wrong {
+			t.Errorf("after %s: %+v", step.frame, v)
+		}
+	}
+}
+
+func TestRollingRestartKeepsNodesAtTheirShare(t *testing.T) {
+	p := testPool(t)
+	for range 37500 {
+		p.connected(p.reserve(), false)
+	}
+	for _, down := range []int{0, 1, 2, 0} {
+		for range 37500 - p.poll(request{Down: down}).Online {
+			p.disconnected(down, true, nil)
+			p.connected(p.reserve(), true)
+		}
+		if p.online[down] != 0 || slices.Max(p.online) != 18750 {
+			t.Fatalf("node %d down: %v", down, p.online)
+		}
+	}
+}
+
+func TestDataDirectory(t *testing.T) {
+	dir, d := t.TempDir(), Dataset{Nodes: 3, Users: 9, Contacts: 2, Rosters: "ring"}
+	lock, err := lockData(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	if _, err := lockData(dir); err == nil {
+		t.Error("locked twice")
+	}
+	if _, err := lockData(filepath.Dir(dir)); err == nil {
+		t.Error("claimed a directory with other files")
+	}
+	if err := os.WriteFile(filepath.Join(dir, datasetFile), []byte(`{"nodes":3,"users":9,"contacts":2,"rosters":"ring"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if ok, err := d.preparedIn(dir); !ok {
+		t.Errorf("not reused: %v", err)
+	}
+	d.Rosters = "scattered"
+	if _, err := d.preparedIn(dir); err == nil {
+		t.Error("reused with other parameters")
+	}
+}

@@ -1,0 +1,56 @@
+package scale
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// startTraffic sends messages and presence updates at the given rates per second until stop is called.
+func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var senders sync.WaitGroup
+	senders.Go(func() {
+		body := strings.Repeat("x", 100)
+		p.pace(ctx, messages, func(s *session) {
+			to := s.user
+			for to == s.user {
+				to = p.sessions[rand.N(len(p.sessions))].user
+			}
+			id := p.ledger.send(s.user, to, time.Now())
+			s.send(fmt.Appendf(nil, `<message type='chat' id='%s' to='%s'><body>%s %s</body></message>`, id, account(to).JID(), id, body))
+		})
+	})
+	senders.Go(func() {
+		sequence := 0
+		p.pace(ctx, updates, func(s *session) {
+			sequence++
+			s.status = "update " + strconv.Itoa(sequence)
+			s.send(s.presence())
+		})
+	})
+	return func() {
+		cancel()
+		senders.Wait()
+	}
+}
+
+// pace lets the online clients act in turn. The loop is open: a slow server does not lower the rate.
+func (p *pool) pace(ctx context.Context, rate float64, act func(*session)) {
+	if rate == 0 {
+		return
+	}
+	interval, turn := time.Duration(float64(time.Second)/rate), 0
+	for due := time.Now(); sleep(ctx, time.Until(due)) == nil; due = due.Add(interval) {
+		for range p.sessions {
+			turn = (turn + 1) % len(p.sessions)
+			if p.sessions[turn].ifOnline(act) {
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package scale
+
+import (
+	"context"
+	"fmt"
+)
+
+// Verification is the final state of the clients.
+type Verification struct {
+	Stuck    int      `json:"stuck"` // offline, or the final ping is unanswered
+	Sampled  int      `json:"presence_sampled"`
+	Wrong    int      `json:"presence_wrong"` // sampled clients with a wrong view of a contact
+	Examples []string `json:"examples,omitempty"`
+}
+
+func (v *Verification) add(o Verification) {
+	v.Stuck += o.Stuck
+	v.Sampled += o.Sampled
+	v.Wrong += o.Wrong
+	v.Examples = append(v.Examples, o.Examples[:min(len(o.Examples), maxExamples-len(v.Examples))]...)
+}
+
+// expectation is the true presence. Users not listed are available without a status.
+type expectation struct{ Status map[int]string }
+
+// unavailable stands for the status of a user who is logged out.
+const unavailable = "(unavailable)"
+
+func (s *session) verify(want *expectation) Verification {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.loggedOut:
+		return Verification{}
+	case !s.online || s.pinging:
+		return Verification{Stuck: 1, Examples: []string{fmt.Sprintf("%s is stuck (online: %t)", account(s.user).JID(), s.online)}}
+	case s.view == nil:
+		return Verification{}
+	}
+	for _, contact := range s.pool.rosters(s.user) {
+		jid := account(contact).JID()
+		got, ok := s.view[jid+"/"+resource]
+		if !ok {
+			got = unavailable
+		}
+		if got != want.Status[contact] {
+			return Verification{Sampled: 1, Wrong: 1,
+				Examples: []string{fmt.Sprintf("%s sees %s with status %q instead of %q", account(s.user).JID(), jid, got, want.Status[contact])}}
+		}
+	}
+	return Verification{Sampled: 1}
+}
+
+// verify runs after the traffic has stopped. It logs out every tenth chatting user, so that stale available
+// presence is detected as well as lost presence.
+func (r *run) verify(ctx context.Context) error {
+	r.logf("== verifying messages, sessions and presence")
+	if err := r.drain(ctx, 0); err != nil {
+		return err
+	}
+	if err := r.poll(request{Ping: true}); err != nil {
+		return err
+	}
+	want := &expectation{Status: map[int]string{}}
+	for i, s := range r.chatters.sessions {
+		if i%10 == 0 {
+			s.ifOnline(func(s *session) {
+				s.loggedOut, s.status = true, unavailable
+				s.write(fmt.Appendf(nil, `<a xmlns='urn:xmpp:sm:3' h='%d'/></stream:stream>`, s.handled))
+			})
+		}
+		want.Status[s.user] = s.status
+	}
+	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
+		err := r.poll(request{Verify: want})
+		v := r.clients.Verification
+		r.report.Clients = v
+		return unless(v.Stuck+v.Wrong == 0, "%d clients stuck, %d with wrong presence", v.Stuck, v.Wrong), err
+	}))
+}

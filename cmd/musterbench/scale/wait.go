@@ -1,0 +1,84 @@
+package scale
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	progressEvery = 5 * time.Second
+	clockFormat   = "15:04:05.000"
+)
+
+var errTimeout = errors.New("timed out")
+
+func ignoreTimeout(err error) error {
+	if errors.Is(err, errTimeout) {
+		return nil
+	}
+	return err
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}
+
+// unless returns "" if the condition holds, and otherwise the formatted reason.
+func unless(holds bool, format string, args ...any) string {
+	if holds {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+func (r *run) logf(format string, args ...any) {
+	fmt.Fprintln(r.progress, time.Now().Format(clockFormat), fmt.Sprintf(format, args...))
+}
+
+// await polls until pending returns no reason to wait, and shows that reason as progress. Long waits poll less often.
+func (r *run) await(ctx context.Context, limit time.Duration, pending func() (string, error)) error {
+	start := time.Now()
+	for shown := start; ; {
+		reason, err := pending()
+		switch {
+		case err != nil || reason == "":
+			return err
+		case time.Since(start) > limit:
+			return fmt.Errorf("%w after %s: %s", errTimeout, limit, reason)
+		case time.Since(shown) >= progressEvery:
+			shown = time.Now()
+			r.logf("   %s", reason)
+		}
+		if err := sleep(ctx, min(100*time.Millisecond+time.Since(start)/20, time.Second)); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *run) awaitHealthy(ctx context.Context) error {
+	return r.await(ctx, r.Timeout, func() (string, error) { return r.cluster.unhealthy(ctx), r.cluster.crashed() })
+}
+
+func (r *run) awaitOnline(ctx context.Context, want int) error {
+	return r.await(ctx, r.Timeout, func() (string, error) {
+		err := r.poll(request{})
+		l := r.chatters.ledger
+		return unless(r.clients.Online == want, "%d of %d clients online, %d failed attempts so far, %d messages outstanding",
+			r.clients.Online, want, r.clients.Failed, l.outstanding(0, l.count())), err
+	})
+}
+
+// drain waits for the messages from number first up to now. Those that do not arrive appear in the report.
+func (r *run) drain(ctx context.Context, first int) error {
+	end := r.chatters.ledger.count()
+	return ignoreTimeout(r.await(ctx, r.Drain, func() (string, error) {
+		n := r.chatters.ledger.outstanding(first, end)
+		return unless(n == 0, "%d messages outstanding", n), r.cluster.crashed()
+	}))
+}
