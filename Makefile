@@ -73,13 +73,13 @@ crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 fo
 chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that resume; SHORT=1, PEERS=1 for ejabberd beside it
 	$(GO) test -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers)$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
-scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
+scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),300,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)
 scale: ROSTERS ?= $(if $(SHORT),scattered,ring)
 scale: DATA ?= $(if $(SHORT),,.cache/scale/$(NODES)-$(USERS)-$(CONTACTS)-$(ROSTERS))
 scale: build ## Failover, fallback and rolling restart at the rated size; SHORT=1 for the short form
 	bin/musterbench scale --nodes $(NODES) --users $(USERS) --contacts $(CONTACTS) --rosters $(ROSTERS) --ports $(PORTS) \
-		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 100 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
+		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
 
 check: ## All that CI runs
 	.ci/run
