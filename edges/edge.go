@@ -21,7 +21,6 @@ import (
 	"muster/fsm/config"
 	"muster/internal/auth"
 	"muster/internal/certs"
-	"muster/internal/operation"
 	"muster/log"
 	"muster/monitor"
 	"muster/router"
@@ -61,8 +60,6 @@ type Node struct {
 	Logger   *slog.Logger
 	Key      []byte // a secret that this edge has on every node of the cluster
 	Propose  func(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error)
-
-	Operations []operation.Operation
 
 	Listen       func(address string) (net.Listener, error)
 	ListenPacket func(address string) (net.PacketConn, error)

@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/log"
@@ -14,35 +15,50 @@ import (
 // noteTime is for the log to take a note for the audit log.
 const noteTime = 5 * time.Second
 
-// Do runs an operation in the name of the context's caller, and notes in the audit log what it changed or was refused.
-func (r *Router) Do(ctx context.Context, o operation.Operation, in any) (out any, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			r.logger.Error("operation_panicked", "operation", o.Name, "panic", v)
-			out, err = nil, fault.New(fault.Internal, o.Name, "", "")
+// newExecutor returns the executor of the features' operations, which audits to the control log.
+func (r *Router) newExecutor(features []Feature) *operation.Executor {
+	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, Record: r.recordAudit, Logger: r.logger}
+	for _, f := range features {
+		if d, ok := f.(operation.Declarer); ok {
+			x.Add(d.Operations()...)
 		}
-		if o.Changes && !o.Often {
-			r.Note(ctx, o.Name, o.Subject(in), err)
+		if g, ok := f.(operation.Grantor); ok {
+			x.Grantors = append(x.Grantors, g)
 		}
-	}()
-	return o.Do(ctx, in)
+	}
+	return x
 }
 
-// Note writes to the audit log what the context's caller did, or was refused.
-// The control log's own entries name who proposed them as well; the note says it in words.
+// Executor returns this node's executor of administrative operations.
+func (r *Router) Executor() *operation.Executor { return r.executor }
+
+// Do runs an operation from inside the node: a context without a caller has all rights. Interfaces use Executor.
+func (r *Router) Do(ctx context.Context, o operation.Operation, in any) (any, error) {
+	if operation.CallerOf(ctx) == (operation.Caller{}) {
+		ctx = operation.As(ctx, operation.Caller{Role: operation.Administrator})
+	}
+	return r.executor.Do(ctx, o, in)
+}
+
+// Note writes an audit entry for the result of background work or of a frequent operation.
 func (r *Router) Note(ctx context.Context, what, subject string, outcome error) {
-	n, came := audit.Note{Operation: what, Subject: subject}, "done"
+	_ = r.executor.Audit(ctx, what, subject, outcome) // logged there
+}
+
+func (r *Router) recordAudit(ctx context.Context, what, subject string, outcome error) error {
+	n := audit.Note{Operation: what, Subject: subject}
+	if info, _ := cluster.Get(r.State()); info.Version >= 5 {
+		n.From = operation.CallerOf(ctx).IP()
+	}
 	if outcome != nil {
 		n.Code, n.Text = fault.CodeOf(outcome), fault.Public(outcome)
-		came = n.Code.String()
 	}
-	by := operation.CallerOf(ctx)
-	r.logger.Info("operation", "what", what, "subject", subject, "by", by.Name, "through", by.Surface, "outcome", came)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTime)
 	defer cancel()
-	if err := r.Propose(ctx, audit.Entry(n)); err != nil && !fault.Is(err, fault.NotSupported) {
-		r.logger.Warn("audit_note_lost", "what", what, "subject", subject, "by", by.Name, "error", err)
+	if err := r.Propose(ctx, audit.Entry(n)); !fault.Is(err, fault.NotSupported) { // cluster version 1 has no audit log
+		return err
 	}
+	return nil
 }
 
 // Propose writes entries to the control log in the name of the context's caller.

@@ -26,6 +26,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/log"
 	"muster/router/homes"
 	"muster/router/hot"
@@ -77,6 +78,7 @@ type Router struct {
 	reg        *Registry
 	links      *link.Manager
 	logger     *slog.Logger
+	executor   *operation.Executor
 	onFenced   func()
 	startInc   func() uint64
 
@@ -146,6 +148,7 @@ func New(o Options) (*Router, error) {
 	r.writes, r.runnable = newWrites(r), make(chan runner)
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
 	r.reg = newRegistry(r)
+	r.executor = r.newExecutor(o.Features)
 	var first [8]byte
 	_, _ = rand.Read(first[:]) // never fails
 	r.nextSession.Store(binary.BigEndian.Uint64(first[:]))

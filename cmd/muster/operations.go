@@ -184,8 +184,8 @@ func failed(result reflect.Value) error {
 func (a *app) printResult(v reflect.Value) error {
 	t := newTable(a.out)
 	var lists []reflect.Value
-	for i := range v.NumField() {
-		f, value := v.Type().Field(i), v.Field(i)
+	for _, f := range shownFields(v.Type()) {
+		value := v.FieldByIndex(f.Index)
 		switch {
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
 			lists = append(lists, value)
@@ -210,20 +210,25 @@ func (a *app) printResult(v reflect.Value) error {
 }
 
 func (a *app) printList(list reflect.Value) error {
-	of := list.Type().Elem()
+	fields := shownFields(list.Type().Elem())
 	var head []string
-	for i := range of.NumField() {
-		head = append(head, strings.ToUpper(label(of.Field(i))))
+	for _, f := range fields {
+		head = append(head, strings.ToUpper(label(f)))
 	}
 	t := newTable(a.out, head...)
 	for i := range list.Len() {
 		var cells []string
-		for j := range of.NumField() {
-			cells = append(cells, orDash(cell(list.Index(i).Field(j))))
+		for _, f := range fields {
+			cells = append(cells, orDash(cell(list.Index(i).FieldByIndex(f.Index))))
 		}
 		t.row(cells...)
 	}
 	return t.flush()
+}
+
+// shownFields returns the fields of a struct that its JSON has.
+func shownFields(t reflect.Type) []reflect.StructField {
+	return slices.DeleteFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return !f.IsExported() || f.Tag.Get("json") == "-" })
 }
 
 func label(f reflect.StructField) string {

@@ -3,6 +3,8 @@ package http
 import (
 	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	nethttp "net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,15 +14,21 @@ import (
 	"muster/internal/operation"
 )
 
-// notes is an Operations that records what it is to note.
+// notes records audit entries.
 type notes struct{ all []string }
 
-func (*notes) Operations() []operation.Operation { return nil }
-func (*notes) Do(context.Context, operation.Operation, any) (any, error) {
-	return nil, nil
+// handler serves op as the administrative socket does.
+func (n *notes) handler(op Operator) nethttp.Handler {
+	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler), Record: func(_ context.Context, what, subject string, outcome error) error {
+		n.all = append(n.all, fmt.Sprintf("%s: %s (%v)", what, subject, fault.CodeOf(outcome)))
+		return nil
+	}}
+	Register(x, op)
+	return Admin(x, nil)
 }
-func (n *notes) Note(_ context.Context, what, subject string, outcome error) {
-	n.all = append(n.all, fmt.Sprintf("%s: %s (%v)", what, subject, fault.CodeOf(outcome)))
+
+func adminRequest(method, path string, body io.Reader) *nethttp.Request {
+	return httptest.NewRequestWithContext(operation.As(context.Background(), operation.Caller{Role: operation.Administrator}), method, path, body)
 }
 
 // TestChangesAreNoted: the audit log says in words what was changed, by which right, and never a password.
@@ -41,24 +49,9 @@ func TestChangesAreNoted(t *testing.T) {
 		if tt.refuse != 0 {
 			op.err = fault.New(tt.refuse, "x", "", "no")
 		}
-		Admin(op, n).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(tt.method, tt.path, strings.NewReader(tt.body)))
+		n.handler(op).ServeHTTP(httptest.NewRecorder(), adminRequest(tt.method, tt.path, strings.NewReader(tt.body)))
 		if got := strings.Join(n.all, "; "); got != tt.want {
 			t.Errorf("%s %s: noted %q, want %q", tt.method, tt.path, got, tt.want)
-		}
-	}
-}
-
-// TestNamesHaveRoutes: no name of the audit log is left behind by a route that is gone.
-func TestNamesHaveRoutes(t *testing.T) {
-	mux, ok := Admin(&operator{}, &notes{}).(*nethttp.ServeMux)
-	if !ok {
-		t.Fatal("the handler is no mux")
-	}
-	for pattern := range actions {
-		method, path, _ := strings.Cut(pattern, " ")
-		path = strings.NewReplacer("{", "", "}", "").Replace(path)
-		if _, got := mux.Handler(httptest.NewRequest(method, path, nil)); got != pattern {
-			t.Errorf("%s is a name for a route that is not there (%q)", pattern, got)
 		}
 	}
 }

@@ -330,9 +330,9 @@ func TestAdminRoutes(t *testing.T) {
 		name := tc.method + " " + tc.path
 		t.Run(name[:min(len(name), 60)], func(t *testing.T) {
 			op := &operator{}
-			h := contain(Admin(op, nil), slog.New(slog.DiscardHandler))
+			h := contain(new(notes).handler(op), slog.New(slog.DiscardHandler))
 			w := httptest.NewRecorder()
-			h.ServeHTTP(w, httptest.NewRequest(tc.method, tc.path, strings.NewReader(tc.body)))
+			h.ServeHTTP(w, adminRequest(tc.method, tc.path, strings.NewReader(tc.body)))
 			if w.Code != tc.status {
 				t.Errorf("status %d, want %d: %s", w.Code, tc.status, w.Body)
 			}
@@ -347,7 +347,7 @@ func TestAdminPassesFaultsOn(t *testing.T) {
 	for _, code := range fault.Codes() {
 		op := &operator{err: fault.New(code, "op", "subject", "what to do")}
 		w := httptest.NewRecorder()
-		Admin(op, nil).ServeHTTP(w, httptest.NewRequest("GET", "/admin/users/a@b", nil))
+		new(notes).handler(op).ServeHTTP(w, adminRequest("GET", "/admin/users/a@b", nil))
 		var e adminapi.Error
 		if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || w.Code != Status(code) || e.Code != code.String() || e.Text != "what to do" {
 			t.Errorf("%s: %d %+v %v", code, w.Code, e, err)
@@ -366,7 +366,7 @@ func socket(t *testing.T, op Operator) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(ln, Admin(op, nil), nil, slog.New(slog.DiscardHandler))
+	s := Serve(ln, new(notes).handler(op), nil, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() {
 		if err := s.Stop(context.Background()); err != nil {
 			t.Error(err)

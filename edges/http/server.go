@@ -56,6 +56,9 @@ func Serve(ln net.Listener, h nethttp.Handler, tlsConfig *tls.Config, logger *sl
 		ErrorLog: slog.NewLogLogger(logger.With("part", "http").Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			ctx = context.WithValue(ctx, closingKey{}, (<-chan struct{})(closing))
+			if tlsConfig != nil { // no rights until a handler has authenticated the caller
+				return operation.As(ctx, operation.Caller{Surface: "https"})
+			}
 			return operation.As(ctx, operation.Caller{Name: cmp.Or(peerOf(c), "local"), Surface: "cli", Role: operation.Administrator})
 		},
 	}

@@ -59,6 +59,7 @@ type Note struct {
 	Operation string    `json:"operation"`
 	Subject   string    `json:"subject"`
 	Outcome   string    `json:"outcome"`
+	From      string    `json:"from,omitempty"` // client IP address
 }
 
 const (
@@ -85,11 +86,11 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 		if n.Time.Before(since) || len(out.Notes) == limit {
 			return false
 		}
-		one := Note{Time: n.Time, Who: n.Actor, Through: n.Surface, Node: names[n.Node], Operation: n.Operation, Subject: n.Subject, Outcome: "done"}
+		one := Note{Time: n.Time, Who: n.Actor, Through: n.Surface, Node: names[n.Node], Operation: n.Operation, Subject: n.Subject, Outcome: "done", From: n.From}
 		if n.Code != 0 {
 			one.Outcome = "refused: " + n.Text
 		}
-		if q.Text == "" || strings.Contains(strings.ToLower(strings.Join([]string{one.Who, one.Operation, one.Subject, one.Outcome}, "\n")), strings.ToLower(q.Text)) {
+		if q.Text == "" || strings.Contains(strings.ToLower(strings.Join([]string{one.Who, one.Operation, one.Subject, one.Outcome, one.From}, "\n")), strings.ToLower(q.Text)) {
 			out.Notes = append(out.Notes, one)
 		}
 		return true

@@ -195,7 +195,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 
 // Query says how far to go.
 type Query struct {
-	User string `json:"user" arg:"" optional:"" help:"Whose calendar to read; without a user the test ends before that."`
+	User string `json:"user" arg:"" optional:"" account:"short" help:"Whose calendar to read; without a user the test ends before that."`
 }
 
 // Report is how the way to the server went.
@@ -263,7 +263,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 
 // Choice is what is wanted for somebody.
 type Choice struct {
-	User     string `json:"user" arg:"" help:"Address of the user."`
+	User     string `json:"user" arg:"" account:"short" help:"Address of the user."`
 	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"off: the calendar is not read, and says nothing of the user's presence."`
 	Mailbox  string `json:"mailbox" help:"Address of the user's mailbox, where calendar.mailbox does not give the right one."`
 }

@@ -1,19 +1,16 @@
 package commands
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 
-	"muster/fsm"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/scram"
-	"muster/log"
-	"muster/router"
-	"muster/router/stanza"
+	"muster/internal/operation"
 )
 
 var (
@@ -25,7 +22,7 @@ var (
 // accountCommands are those that change accounts (XEP-0133 sections 4.1 to 4.6).
 func accountCommands() []command {
 	return []command{
-		{node: "add-user", name: "Add User", ask: "Fill in this form to add a user.", run: addUser, form: []field{
+		{node: "add-user", name: "Add User", ask: "Fill in this form to add a user.", operation: "user.create", run: addUser, form: []field{
 			oneAccount, newPassword,
 			{name: "password-verify", kind: textPrivate, label: "The password again", required: true},
 			{name: "email", kind: textSingle, label: "E-mail address"},
@@ -33,121 +30,98 @@ func accountCommands() []command {
 			{name: "surname", kind: textSingle, label: "Family name"},
 		}},
 		{node: "delete-user", name: "Delete User", ask: "Delete accounts with all that is stored for them.",
-			run: onAccounts("deleted", func(name string) *log.Entry { return user.DeleteEntry(name) }), form: []field{manyAccounts}},
+			operation: "user.delete", run: onAccounts("deleted", func(user string) object { return object{"user": user} }), form: []field{manyAccounts}},
 		{node: "disable-user", name: "Disable User", ask: "Log accounts out and keep them out; their data stays.",
-			run: onAccounts("disabled", enable(false)), form: []field{manyAccounts}},
+			operation: "user.change", run: onAccounts("disabled", enable(false)), form: []field{manyAccounts}},
 		{node: "reenable-user", name: "Re-Enable User", ask: "Let disabled accounts log in again.",
-			run: onAccounts("enabled", enable(true)), form: []field{manyAccounts}},
+			operation: "user.change", run: onAccounts("enabled", enable(true)), form: []field{manyAccounts}},
 		{node: "end-user-session", name: "End User Session", ask: "End a session (full address), or all of an account (bare address).",
-			run: endSessions, form: []field{manyAccounts}},
+			operation: "sessions.end", run: endSessions, form: []field{manyAccounts}},
 		{node: "change-user-password", name: "Change User Password", ask: "Give an account a new password.",
-			run: changePassword, form: []field{oneAccount, newPassword}},
+			operation: "user.change", run: changePassword, form: []field{oneAccount, newPassword}},
 	}
 }
 
-// propose writes entries and finishes with note, or with the first error.
-func propose(c *router.Ctx, note string, finish finish, entries ...*log.Entry) {
-	c.Propose(func(c *router.Ctx, res fsm.Result) { finish(c, outcome{err: res.Err, note: note}) }, entries...)
-}
+// object is the JSON input of a built-in operation.
+type object = map[string]any
 
-func addUser(c *router.Ctx, in values, finish finish) {
-	account, err := in.account("accountjid")
-	if err == nil && in.one("password") != in.one("password-verify") {
-		err = fault.New(fault.BadRequest, "user.create", account.String(), "the two passwords differ")
+func addUser(ctx context.Context, r request) outcome {
+	account, err := r.account("accountjid")
+	if err == nil && r.one("password") != r.one("password-verify") {
+		err = fault.New(fault.BadRequest, r.operation, account.String(), "the two passwords differ")
 	}
 	if err != nil {
-		finish(c, outcome{err: err})
-		return
+		return outcome{err: err}
 	}
-	u := user.User{
-		Name: account.String(), IM: true, Presence: true, Email: in.one("email"),
-		DisplayName: strings.TrimSpace(in.one("given_name") + " " + in.one("surname")),
+	u := object{"jid": account.String(), "password": r.one("password"), "email": r.one("email"),
+		"display_name": strings.TrimSpace(r.one("given_name") + " " + r.one("surname"))}
+	var results []struct{ Code, Text string }
+	if err = r.call(ctx, object{"body": []object{u}}, &results); err == nil && results[0].Code != "" {
+		err = fault.New(operation.FaultCode(results[0].Code), r.operation, account.String(), results[0].Text)
 	}
-	derive(c, in.one("password"), finish, func(c *router.Ctx, sha256, sha1 user.Verifier) {
-		u.SHA256, u.SHA1 = sha256, sha1
-		propose(c, "The account was added.", finish, user.CreateEntry(u))
-	})
+	return outcome{err: err, note: "The account was added."}
 }
 
-func changePassword(c *router.Ctx, in values, finish finish) {
-	account, err := in.account("accountjid")
+func changePassword(ctx context.Context, r request) outcome {
+	account, err := r.account("accountjid")
 	if err != nil {
-		finish(c, outcome{err: err})
-		return
+		return outcome{err: err}
 	}
-	derive(c, in.one("password"), finish, func(c *router.Ctx, sha256, sha1 user.Verifier) {
-		note := "The password was changed."
-		if n := len(c.Router().Hot().Rows(account)); n > 0 {
-			note = fmt.Sprintf("The password was changed; clients of %s that were online: %d. They have to log in again.", account, n)
-		}
-		propose(c, note, finish, user.PasswordEntryKeeping(account.String(), sha256, sha1, ownSession(c, account)))
-	})
+	var done struct {
+		Sessions int
+		Kept     bool
+	}
+	err = r.call(ctx, object{"user": account.String(), "body": object{"password": r.one("password")}}, &done)
+	note := "The password was changed."
+	if done.Sessions > 0 && !done.Kept {
+		note = fmt.Sprintf("The password was changed; clients of %s that were online: %d. They have to log in again.", account, done.Sessions)
+	}
+	return outcome{err: err, note: note}
 }
 
-// ownSession keeps administrators who change their own password logged in where they do so.
-func ownSession(c *router.Ctx, account jid.JID) user.Kept {
-	if account != c.User() {
-		return user.Kept{}
-	}
-	return user.Kept{Resource: c.Session.JID.Resource}
-}
-
-// derive makes the verifiers of a password outside the actor, since that takes milliseconds, and goes on with then.
-func derive(c *router.Ctx, password string, finish finish, then func(c *router.Ctx, sha256, sha1 user.Verifier)) {
-	var sha256, sha1 user.Verifier
-	work := func(context.Context) error {
-		salt := make([]byte, scram.SaltSize)
-		rand.Read(salt) // never fails
-		v256, v1, err := scram.Derive(password, salt, scram.DefaultIterations)
-		sha256, sha1 = user.Verifier(v256), user.Verifier(v1)
-		return err
-	}
-	c.Async(work, func(c *router.Ctx, err error) {
+// onAccounts runs the operation for each account of the form. Callers cannot lock themselves out.
+func onAccounts(done string, input func(user string) object) func(context.Context, request) outcome {
+	return func(ctx context.Context, r request) outcome {
+		list, err := r.addresses("accountjids")
 		if err != nil {
-			finish(c, outcome{err: err})
-			return
+			return outcome{err: err}
 		}
-		then(c, sha256, sha1)
-	})
-}
-
-// onAccounts makes one entry for each account of the form.
-func onAccounts(done string, entry func(name string) *log.Entry) func(*router.Ctx, values, finish) {
-	return func(c *router.Ctx, in values, finish finish) {
-		list, err := in.addresses("accountjids")
-		if err == nil {
-			err = spareSelf(c, list)
+		if slices.ContainsFunc(list, func(j jid.JID) bool { return j.Bare() == r.user }) {
+			return outcome{err: fault.New(fault.NotAllowed, "command.run", r.user.String(), "leave your own account to another administrator")}
 		}
-		if err != nil {
-			finish(c, outcome{err: err})
-			return
-		}
-		entries := make([]*log.Entry, len(list))
-		for i, j := range list {
-			entries[i] = entry(j.Bare().String())
-		}
-		propose(c, "The accounts were "+done+".", finish, entries...)
+		err = r.callEach(ctx, list, func(j jid.JID) object { return input(j.Bare().String()) })
+		return outcome{err: err, note: "The accounts were " + done + "."}
 	}
 }
 
-// spareSelf keeps administrators from locking themselves out.
-func spareSelf(c *router.Ctx, list []jid.JID) error {
-	for _, j := range list {
-		if j.Bare() == c.User() {
-			return fault.New(fault.NotAllowed, "command.run", j.String(), "leave your own account to another administrator")
+func enable(on bool) func(string) object {
+	return func(user string) object { return object{"user": user, "body": object{"im": on, "presence": on}} }
+}
+
+func endSessions(ctx context.Context, r request) outcome {
+	list, err := r.addresses("accountjids")
+	if err == nil {
+		err = r.callEach(ctx, list, func(j jid.JID) object { return object{"address": j.String()} })
+	}
+	return outcome{err: err, note: "The sessions were ended."}
+}
+
+// concurrentCalls lets the calls for a long list share log commits, so that they finish within the command's deadline.
+const concurrentCalls = 64
+
+// callEach runs the operation for every JID and returns the first error.
+func (r request) callEach(ctx context.Context, list []jid.JID, input func(jid.JID) object) (first error) {
+	for part := range slices.Chunk(list, concurrentCalls) {
+		if err := ctx.Err(); err != nil {
+			return cmp.Or(first, fault.Wrap(err, fault.Timeout, r.operation, ""))
 		}
+		errs := make([]error, len(part))
+		var calls sync.WaitGroup
+		for i, j := range part {
+			calls.Go(func() { errs[i] = r.call(ctx, input(j), nil) })
+		}
+		calls.Wait()
+		first = cmp.Or(first, cmp.Or(errs...))
 	}
-	return nil
-}
-
-func enable(on bool) func(string) *log.Entry {
-	return func(name string) *log.Entry { return user.UpdateEntry(name, user.Update{IM: &on}) }
-}
-
-func endSessions(c *router.Ctx, in values, finish finish) {
-	list, err := in.addresses("accountjids")
-	for _, j := range list {
-		c.Router().EndSessions(j.Bare(), j.Resource, stanza.StreamPolicyViolation, "ended by an administrator")
-	}
-	finish(c, outcome{err: err, note: "The sessions were ended."})
+	return first
 }

@@ -3,17 +3,15 @@
 // administration (XEP-0133). cmd/musterd hands it to the router, and to
 // service discovery as the tree of command nodes.
 //
-// Invariants: only an administrator (user.User.Admin, asked at each step) can
-// run or see a command, but for those with which people choose something for
-// themselves; every change goes through the log with the
-// administrator's name; a password can be set but never read; a command that
-// is left half done is forgotten.
+// Invariants: a command only presents an operation, which the executor authorizes
+// and audits; a user sees the commands of their role, which is read at each step;
+// a command that is left half done is forgotten.
 package commands
 
 import (
 	"cmp"
+	"context"
 
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/router"
@@ -22,17 +20,28 @@ import (
 
 // command is one row of the table of commands.
 type command struct {
-	space string // "": NSAdmin
-	node  string // its name below space: "add-user"
-	name  string // for people
-	ask   string // what the form is for; "" if the command needs none
-	form  []field
-	run   func(c *router.Ctx, in values, finish finish)
-	own   func() bool // not nil: everybody may run it, and it is about who does; true while it is listed
+	space     string // "": NSAdmin
+	node      string // its name below space: "add-user"
+	name      string // for people
+	ask       string // what the form is for; "" if the command needs none
+	form      []field
+	operation string                                       // the name of the operation that it presents
+	run       func(ctx context.Context, r request) outcome // outside the actor
+	own       func() bool                                  // not nil: everybody may run it, and it is about who does; true while it is listed
 }
 
-// finish ends a command, in the actor. A command calls it exactly once.
-type finish func(c *router.Ctx, out outcome)
+// request is a submitted command.
+type request struct {
+	values
+	x         *operation.Executor
+	operation string
+	user      jid.JID // who submitted it
+}
+
+// call runs the command's operation, converting its input and output through JSON.
+func (r request) call(ctx context.Context, in, out any) error {
+	return r.x.Call(ctx, r.operation, in, out)
+}
 
 // outcome is what a command has to say at its end.
 type outcome struct {
@@ -44,7 +53,8 @@ type outcome struct {
 
 // Feature runs commands.
 type Feature struct {
-	reg    *router.Registry
+	router *router.Router
+	roleOf func(user string) operation.Role
 	all    []*command // in order of the list that clients see
 	byNode map[string]*command
 }
@@ -52,8 +62,9 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature, with a command for each operation that is declared elsewhere.
-func New(operations ...operation.Operation) *Feature {
-	f := &Feature{byNode: map[string]*command{}}
+// roleOf returns the role that a user can exercise now.
+func New(roleOf func(user string) operation.Role, operations ...operation.Operation) *Feature {
+	f := &Feature{roleOf: roleOf, byNode: map[string]*command{}}
 	var others []command
 	for _, o := range operations {
 		others = append(others, declared(o))
@@ -71,6 +82,7 @@ func New(operations ...operation.Operation) *Feature {
 // (operation.CallerOf). They are listed while listed says so.
 func (f *Feature) Personal(listed func() bool, operations ...operation.Operation) *Feature {
 	for _, o := range operations {
+		o.Role = operation.Anyone
 		cmd := declared(o)
 		cmd.own = listed
 		f.all = append(f.all, &cmd)
@@ -86,16 +98,29 @@ func (*Feature) Name() string { return "commands" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.reg = reg
+	f.router = reg.Router()
+	f.router.Executor().Add(f.operations()...)
 	reg.HandleIQ(router.Domain, stanza.NSCommands, "command", f.handle)
 	reg.Advertise(router.Domain, stanza.NSCommands)
 	return nil
 }
 
-// isAdmin reports whether the actor's user may administer the cluster.
-func isAdmin(c *router.Ctx) bool {
-	u, ok := user.Get(c.State(), c.User().String())
-	return ok && u.Admin
+// caller returns the actor's user as the caller of operations.
+func (f *Feature) caller(c *router.Ctx) operation.Caller {
+	by := operation.Caller{Name: c.User().String(), Surface: "xmpp", Role: f.roleOf(c.User().String())}
+	if c.Session != nil {
+		by.Resource, by.From = c.Session.JID.Resource, c.Session.Remote
+	}
+	return by
+}
+
+// allows reports whether a command is offered to the caller.
+func (f *Feature) allows(by operation.Caller, cmd *command) bool {
+	if cmd.own != nil {
+		return true
+	}
+	o, err := f.router.Executor().Lookup(cmd.operation)
+	return err == nil && by.May(o.Role)
 }
 
 // Info describes the list of commands, and each command to those who may run it.
@@ -107,7 +132,7 @@ func (f *Feature) Info(c *router.Ctx, node string) (router.Disco, bool) {
 		}, true
 	}
 	cmd := f.byNode[node]
-	if cmd == nil || cmd.own == nil && !isAdmin(c) {
+	if cmd == nil || !f.allows(f.caller(c), cmd) {
 		return router.Disco{}, false
 	}
 	return router.Disco{
@@ -119,12 +144,12 @@ func (f *Feature) Info(c *router.Ctx, node string) (router.Disco, bool) {
 // Items lists the commands that the asking user may run.
 func (f *Feature) Items(c *router.Ctx, node string) ([]router.Item, bool) {
 	if cmd := f.byNode[node]; node != stanza.NSCommands {
-		return nil, cmd != nil && (cmd.own != nil || isAdmin(c))
+		return nil, cmd != nil && f.allows(f.caller(c), cmd)
 	}
-	admin := isAdmin(c)
+	by := f.caller(c)
 	var items []router.Item
 	for _, cmd := range f.all {
-		if cmd.own == nil && admin || cmd.own != nil && cmd.own() {
+		if f.allows(by, cmd) && (cmd.own == nil || cmd.own()) {
 			items = append(items, router.Item{JID: jid.JID{Domain: c.User().Domain}, Node: cmd.fullNode(), Name: cmd.name})
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // TestTable: every command can be found, asked for and run, and none gives passwords away.
 func TestTable(t *testing.T) {
-	f := New()
+	f := New(nil)
 	wanted := []string{
 		"add-user", "delete-user", "disable-user", "reenable-user", "end-user-session", "change-user-password",
 		"get-user-roster", "get-user-lastlogin", "user-stats", "get-registered-users-num", "get-registered-users-list",
@@ -28,7 +28,7 @@ func TestTable(t *testing.T) {
 		t.Error("two commands have one name")
 	}
 	for _, cmd := range f.all {
-		if cmd.run == nil || cmd.name == "" || (cmd.ask == "") != (len(cmd.form) == 0) {
+		if cmd.run == nil || cmd.operation == "" || cmd.name == "" || (cmd.ask == "") != (len(cmd.form) == 0) {
 			t.Errorf("%s is not complete", cmd.node)
 		}
 		if strings.Contains(cmd.node, "get-user-password") {
@@ -148,7 +148,7 @@ func TestOpens(t *testing.T) {
 func FuzzSubmitted(f *testing.F) {
 	f.Add("<x xmlns='jabber:x:data' type='submit'><field var='accountjid'><value>a@b</value></field></x>")
 	f.Add("<x xmlns='jabber:x:data' type='submit'><field><value/></field><field var='a'/></x>")
-	all := New().all
+	all := New(nil).all
 	f.Fuzz(func(t *testing.T, inside string) {
 		el, err := stanza.ParseElement([]byte("<command xmlns='http://jabber.org/protocol/commands'>" + inside + "</command>"))
 		if err != nil {

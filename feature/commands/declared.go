@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"muster/internal/operation"
-	"muster/router"
 )
 
 // NSOperations begins the nodes of commands that come from a feature's declaration.
@@ -17,7 +16,7 @@ const NSOperations = "urn:muster:operations"
 
 // declared makes a command of an operation: its fields are the form, its output is the result.
 func declared(o operation.Operation) command {
-	cmd := command{space: NSOperations, node: o.Name, name: strings.TrimSuffix(o.Help, ".")}
+	cmd := command{space: NSOperations, node: o.Name, operation: o.Name, name: strings.TrimSuffix(o.Help, ".")}
 	for _, f := range o.Fields() {
 		kind := textSingle
 		switch {
@@ -35,27 +34,13 @@ func declared(o operation.Operation) command {
 	if len(cmd.form) > 0 {
 		cmd.ask = o.Help
 	}
-	cmd.run = func(c *router.Ctx, in values, finish finish) {
-		input, err := o.Fill(in)
+	cmd.run = func(ctx context.Context, r request) outcome {
+		input, err := o.Fill(r.values)
 		if err != nil {
-			finish(c, outcome{err: err})
-			return
+			return outcome{err: r.x.Reject(ctx, o, "", err)}
 		}
-		var out any
-		r, by := c.Router(), operation.Caller{Name: c.User().String(), Surface: "xmpp", Role: operation.Administrator} // nobody else has commands,
-		if !isAdmin(c) {
-			by.Role = "" // but for personal ones
-		}
-		c.Async(func(ctx context.Context) (err error) {
-			out, err = r.Do(operation.As(ctx, by), o, input)
-			return err
-		}, func(c *router.Ctx, err error) {
-			if err != nil {
-				finish(c, outcome{err: err})
-				return
-			}
-			finish(c, outcome{note: o.Name + " is done.", fields: fieldsOf(out)})
-		})
+		out, err := r.x.Do(ctx, o, input)
+		return outcome{err: err, note: o.Name + " is done.", fields: fieldsOf(out)}
 	}
 	return cmd
 }

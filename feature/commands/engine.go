@@ -1,9 +1,11 @@
 package commands
 
 import (
+	"context"
 	"crypto/rand"
 	"time"
 
+	"muster/internal/operation"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -63,16 +65,30 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	cmd := f.byNode[el.Attr("node")]
+	by := f.caller(c)
 	switch {
 	case iq.Type != stanza.TypeSet:
 		refuse(c, iq, stanza.BadRequest, "", "commands are run by a set")
-	case (cmd == nil || cmd.own == nil) && !isAdmin(c):
+	case (cmd == nil || cmd.own == nil) && by.Role == "":
 		refuse(c, iq, stanza.Forbidden, "", "this is for administrators")
 	case cmd == nil:
 		refuse(c, iq, stanza.ItemNotFound, "", "no such command")
+	case !f.allows(by, cmd):
+		f.reject(c, iq, cmd, by)
 	default:
 		f.step(c, iq, el, cmd)
 	}
+}
+
+// reject has the executor refuse and audit a command that the caller's role does not allow.
+func (f *Feature) reject(c *router.Ctx, iq *stanza.Packet, cmd *command, by operation.Caller) {
+	c.Async(func(ctx context.Context) error {
+		o, err := f.router.Executor().Lookup(cmd.operation)
+		if err != nil {
+			return err
+		}
+		return f.router.Executor().Reject(operation.As(ctx, by), o, "", nil)
+	}, func(c *router.Ctx, err error) { c.Reply(iq.ErrorReply(stanza.FromFault(err))) })
 }
 
 func (f *Feature) step(c *router.Ctx, iq *stanza.Packet, el *stanza.Element, cmd *command) {
@@ -123,9 +139,14 @@ func (f *Feature) proceed(c *router.Ctx, iq *stanza.Packet, el *stanza.Element, 
 }
 
 func (f *Feature) run(c *router.Ctx, iq *stanza.Packet, cmd *command, session string, in values) {
-	cmd.run(c, in, func(c *router.Ctx, out outcome) {
-		if out.err != nil {
-			c.Reply(iq.ErrorReply(stanza.FromFault(out.err)))
+	by, r := f.caller(c), request{in, f.router.Executor(), cmd.operation, c.User()}
+	var out outcome
+	c.Async(func(ctx context.Context) error {
+		out = cmd.run(operation.As(ctx, by), r)
+		return out.err
+	}, func(c *router.Ctx, err error) {
+		if err != nil {
+			c.Reply(iq.ErrorReply(stanza.FromFault(err)))
 			return
 		}
 		c.Reply(iq.Result(render(cmd, session, "completed", func(b *stanza.Builder) {

@@ -25,18 +25,17 @@ var howMany = field{name: "max_items", kind: listSingle, label: "How many to sho
 func listCommands() []command {
 	kinds := []struct {
 		node, name, count, list, label string
-		collect                        func(*router.Ctx) []string
 	}{
-		{"registered-users", "Registered Users", "registeredusersnum", "registereduserjids", "registered accounts", registered},
-		{"disabled-users", "Disabled Users", "disabledusersnum", "disableduserjids", "disabled accounts", disabled},
-		{"online-users", "Online Users", "onlineusersnum", "onlineuserjids", "users online", online},
-		{"active-users", "Active Users", "activeusersnum", "activeuserjids", "users online and not away", active},
-		{"idle-users", "Idle Users", "idleusersnum", "idleuserjids", "users online and away", idle},
+		{"registered-users", "Registered Users", "registeredusersnum", "registereduserjids", "registered accounts"},
+		{"disabled-users", "Disabled Users", "disabledusersnum", "disableduserjids", "disabled accounts"},
+		{"online-users", "Online Users", "onlineusersnum", "onlineuserjids", "users online"},
+		{"active-users", "Active Users", "activeusersnum", "activeuserjids", "users online and not away"},
+		{"idle-users", "Idle Users", "idleusersnum", "idleuserjids", "users online and away"},
 	}
 	var all []command
 	for _, k := range kinds {
 		all = append(all, command{node: "get-" + k.node + "-num", name: "Get Number of " + k.name,
-			run: counted(k.count, "Number of "+k.label, k.collect)})
+			operation: opSelect, run: counted(k.count, "Number of "+k.label, k.node)})
 	}
 	for _, k := range kinds {
 		node := "get-" + k.node + "-list"
@@ -44,48 +43,44 @@ func listCommands() []command {
 			node = "get-" + k.node // as XEP-0133 names them
 		}
 		all = append(all, command{node: node, name: "Get List of " + k.name, ask: "How many should be shown?",
-			form: []field{howMany}, run: listed(k.list, "The "+k.label, k.collect)})
+			form: []field{howMany}, operation: opSelect, run: listed(k.list, "The "+k.label, k.node)})
 	}
 	return all
 }
 
-// counted finishes with the number of what collect finds.
-func counted(name, label string, collect func(*router.Ctx) []string) func(*router.Ctx, values, finish) {
-	return gathered(collect, func(_ values, found []string) resultField {
-		return resultField{name, textSingle, label, []string{strconv.Itoa(len(found))}}
-	})
-}
-
-// listed finishes with the first of what collect finds.
-func listed(name, label string, collect func(*router.Ctx) []string) func(*router.Ctx, values, finish) {
-	return gathered(collect, func(in values, found []string) resultField {
-		most, err := strconv.Atoi(in.one("max_items"))
-		if err != nil || most <= 0 || most > maxListed {
-			most = maxListed
-		}
-		return resultField{name, jidMulti, label, found[:min(most, len(found))]}
-	})
-}
-
-// gathered collects outside the actor: there may be many thousands.
-func gathered(collect func(*router.Ctx) []string, show func(values, []string) resultField) func(*router.Ctx, values, finish) {
-	return func(c *router.Ctx, in values, finish finish) {
-		var found []string
-		c.Async(func(context.Context) error {
-			found = collect(c)
-			return nil
-		}, func(c *router.Ctx, err error) {
-			finish(c, outcome{err: err, fields: []resultField{show(in, found)}})
-		})
+// counted answers with the number of users in a set.
+func counted(name, label, set string) func(context.Context, request) outcome {
+	return func(ctx context.Context, r request) outcome {
+		var found selected
+		err := r.call(ctx, selection{Set: set}, &found)
+		return outcome{err: err, fields: []resultField{{name, textSingle, label, []string{strconv.Itoa(found.Count)}}}}
 	}
 }
 
-func registered(c *router.Ctx) []string {
-	return accounts(c.State(), func(user.User) bool { return true })
+// listed answers with the first users of a set.
+func listed(name, label, set string) func(context.Context, request) outcome {
+	return func(ctx context.Context, r request) outcome {
+		most, err := strconv.Atoi(r.one("max_items"))
+		if err != nil || most <= 0 || most > maxListed {
+			most = maxListed
+		}
+		var found selected
+		err = r.call(ctx, selection{set, most}, &found)
+		return outcome{err: err, fields: []resultField{{name, jidMulti, label, found.Users}}}
+	}
 }
 
-func disabled(c *router.Ctx) []string {
-	return accounts(c.State(), func(u user.User) bool { return !u.IM })
+// userSets are the sets of users that XEP-0133 counts and lists.
+var userSets = map[string]func(*router.Router) []string{
+	"registered-users": registered, "disabled-users": disabled, "online-users": online, "active-users": active, "idle-users": idle,
+}
+
+func registered(r *router.Router) []string {
+	return accounts(r.State(), func(user.User) bool { return true })
+}
+
+func disabled(r *router.Router) []string {
+	return accounts(r.State(), func(u user.User) bool { return !u.IM })
 }
 
 func accounts(r fsm.Reader, want func(user.User) bool) []string {
@@ -100,10 +95,10 @@ func accounts(r fsm.Reader, want func(user.User) bool) []string {
 }
 
 // present returns the users who have a row in the hot store, in order of address.
-func present(c *router.Ctx) []jid.JID {
+func present(r *router.Router) []jid.JID {
 	seen := map[jid.JID]bool{}
-	for _, n := range cluster.Nodes(c.State()) {
-		c.Router().Hot().Each(n.ID, func(row hot.Row) bool {
+	for _, n := range cluster.Nodes(r.State()) {
+		r.Hot().Each(n.ID, func(row hot.Row) bool {
 			seen[row.User] = true
 			return true
 		})
@@ -116,7 +111,7 @@ func present(c *router.Ctx) []jid.JID {
 	return users
 }
 
-func online(c *router.Ctx) []string { return names(present(c)) }
+func online(r *router.Router) []string { return names(present(r)) }
 
 func names(users []jid.JID) []string {
 	out := make([]string, len(users))
@@ -126,17 +121,17 @@ func names(users []jid.JID) []string {
 	return out
 }
 
-func active(c *router.Ctx) []string {
-	return names(slices.DeleteFunc(present(c), func(j jid.JID) bool { return away(c, j) }))
+func active(r *router.Router) []string {
+	return names(slices.DeleteFunc(present(r), func(j jid.JID) bool { return away(r, j) }))
 }
 
-func idle(c *router.Ctx) []string {
-	return names(slices.DeleteFunc(present(c), func(j jid.JID) bool { return !away(c, j) }))
+func idle(r *router.Router) []string {
+	return names(slices.DeleteFunc(present(r), func(j jid.JID) bool { return !away(r, j) }))
 }
 
 // away reports whether every client of the user says away or extended away.
-func away(c *router.Ctx, j jid.JID) bool {
-	for _, row := range c.Router().Hot().Rows(j) {
+func away(r *router.Router, j jid.JID) bool {
+	for _, row := range r.Hot().Rows(j) {
 		p, err := stanza.ParsePacket(row.Presence)
 		if err != nil {
 			return false

@@ -21,7 +21,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"any" help:"Address of the user."`
 }
 
 // Explained is a user's presence and where it comes from.
@@ -68,7 +68,7 @@ func (f *Feature) explain(_ context.Context, in *Who) (*Explained, error) {
 
 // Chosen is a presence set by hand.
 type Chosen struct {
-	User    string `json:"user" arg:"" help:"Address of the user."`
+	User    string `json:"user" arg:"" account:"any" help:"Address of the user."`
 	State   string `json:"state" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,away,available" help:"What contacts see; automatic: what clients and phones say."`
 	Note    string `json:"note" help:"A line of text that contacts see with it."`
 	Minutes int    `json:"minutes" help:"For how long (default: eight hours)."`

@@ -87,9 +87,12 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Query says how far to go.
 type Query struct {
-	User     string `json:"user" arg:"" optional:"" help:"Whom to look for: a user name, or an address where the cluster has several domains."`
+	User     string `json:"user" arg:"" optional:"" account:"short" help:"Whom to look for: a user name, or an address where the cluster has several domains."`
 	Password string `json:"password" secret:"" help:"Try this password of the user as well."`
 }
+
+// Audited implements operation.Auditable: trying a password bypasses the lockout.
+func (q *Query) Audited() bool { return q.Password != "" }
 
 // Report is how it went.
 type Report struct {

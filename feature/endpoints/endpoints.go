@@ -83,7 +83,7 @@ const (
 
 // Said is what a program says of a user.
 type Said struct {
-	User     string `json:"user" arg:"" help:"Address of the user."`
+	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
 	Endpoint string `json:"endpoint" arg:"" help:"What tells it, in a word of yours: badge, ward-3. Each has a presence of its own."`
 	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,away,available,offline" help:"What the user is doing; offline: nothing that this endpoint knows of."`
 	Note     string `json:"note" help:"A line of text that contacts see with it."`
@@ -92,13 +92,13 @@ type Said struct {
 
 // Endpoint names what a program has said of a user.
 type Endpoint struct {
-	User     string `json:"user" arg:"" help:"Address of the user."`
+	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
 	Endpoint string `json:"endpoint" arg:"" help:"The name under which it was said."`
 }
 
 // Renewal names what goes on to count.
 type Renewal struct {
-	User     string `json:"user" arg:"" help:"Address of the user."`
+	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
 	Endpoint string `json:"endpoint" arg:"" help:"The name under which it was said."`
 	Seconds  int    `json:"seconds" help:"For how long from now: 10 to 86400 (default: an hour)."`
 }

@@ -232,7 +232,7 @@ type ComponentList struct {
 }
 
 func (f *Feature) componentList() operation.Operation {
-	return operation.New("component.list", operation.Administrator, "Show the programs that have a domain (setting components.domains), their secrets, and where they are connected.", f.opComponents)
+	return operation.Sensitive("component.list", operation.Administrator, "Show the programs that have a domain (setting components.domains), their secrets, and where they are connected.", f.opComponents)
 }
 
 func (f *Feature) opComponents(ctx context.Context, _ *Nothing) (*ComponentList, error) {

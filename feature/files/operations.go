@@ -23,7 +23,7 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("file.list", operation.HelpDesk, "List the files that people have on the server, the largest first.", f.opList),
 		operation.New("file.show", operation.HelpDesk, "Show a file: whose it is, and which nodes, or which object in the bucket, have it.", f.opShow),
-		operation.New("file.log", operation.Auditor, "Show who sent which file to whom, and who fetched it, the latest first.", f.opLog),
+		operation.Sensitive("file.log", operation.Auditor, "Show who sent which file to whom, and who fetched it, the latest first.", f.opLog),
 		operation.Change("file.release", operation.Administrator, "Let people have a file that the check of files holds back.", f.opRelease),
 		operation.Change("file.test", operation.Administrator, "Try out the bucket in which files are kept, and the file server that gets copies, from this node, and show each step.", f.opTest),
 		operation.Change("file.secret", operation.Administrator, "Set the secret of the bucket, or of the file server that gets copies.", f.opSecret),
@@ -38,7 +38,7 @@ const maxListed = 1000
 
 // Whose says whose files are listed.
 type Whose struct {
-	User string `json:"user" arg:"" optional:"" help:"Address of a user; without one the files of all."`
+	User string `json:"user" arg:"" optional:"" account:"any" help:"Address of a user; without one the files of all."`
 }
 
 // Listed are the files that were asked for.
@@ -148,7 +148,7 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 // Doomed says what is to be deleted.
 type Doomed struct {
 	Files []string `json:"files" arg:"" optional:"" help:"Ids of the files, or the addresses that people have."`
-	User  string   `json:"user" help:"Delete all files of this user."`
+	User  string   `json:"user" account:"any" help:"Delete all files of this user."`
 }
 
 // Deleted says what was deleted.

@@ -264,7 +264,7 @@ func (f *Feature) forget(ctx context.Context) {
 
 // LogQuery says which part of the trail is wanted.
 type LogQuery struct {
-	User string `json:"user" arg:"" optional:"" help:"Address of a user who sent or got files; without one what all did."`
+	User string `json:"user" arg:"" optional:"" account:"any" help:"Address of a user who sent or got files; without one what all did."`
 	File string `json:"file" help:"Only this file: its id, or the address that people have."`
 	Days int    `json:"days" help:"Only the last days."`
 }

@@ -20,12 +20,12 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Owner names a user.
 type Owner struct {
-	User string `json:"user" arg:"" help:"The user, as in alice@example.com."`
+	User string `json:"user" arg:"" account:"" help:"The user, as in alice@example.com."`
 }
 
 // NodeName names a user's node.
 type NodeName struct {
-	User string `json:"user" arg:"" help:"The user, as in alice@example.com."`
+	User string `json:"user" arg:"" account:"" help:"The user, as in alice@example.com."`
 	Node string `json:"node" arg:"" help:"The node, as the list shows it."`
 }
 

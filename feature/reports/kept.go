@@ -145,6 +145,9 @@ type Wanted struct {
 	Keep bool   `json:"keep" help:"Keep it on all nodes, to read it again and to compare it."`
 }
 
+// Audited implements operation.Auditable.
+func (w *Wanted) Audited() bool { return w.Keep }
+
 // Named names a stored report.
 type Named struct {
 	ID string `json:"id" arg:"" help:"Name of the report, as muster report saved lists it."`
@@ -175,8 +178,10 @@ type Differences struct {
 }
 
 func (f *Feature) keptOperations() []operation.Operation {
+	create := operation.New("report.make", operation.Reader, "Make a report of how things are now.", f.make)
+	create.AuditName = "report.keep"
 	return []operation.Operation{
-		operation.New("report.make", operation.Reader, "Make a report of how things are now.", f.make),
+		create,
 		operation.New("report.saved", operation.Reader, "List the reports that are kept.", withShelf(f, func(ctx context.Context, s *Shelf, in *Listed) (*Heads, error) {
 			return &Heads{s.Kept(ctx, in.Kind)}, nil
 		})),

@@ -49,7 +49,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.keptOperations(),
-		operation.New("report.list", operation.Administrator, "Show whom users have reported for spam or abuse, with the messages that they reported.", f.list),
+		operation.Sensitive("report.list", operation.Administrator, "Show whom users have reported for spam or abuse, with the messages that they reported.", f.list),
 		operation.Change("report.close", operation.Administrator, "Forget a report that is dealt with.", f.close),
 	)
 }

@@ -54,7 +54,7 @@ type AttendanceQuery struct {
 }
 
 func (f *Feature) attendance() operation.Operation {
-	return operation.New("room.attendance", operation.Compliance, "Show who entered a room and left it, if that is kept (setting rooms.archive_joins).", f.opAttendance)
+	return operation.Sensitive("room.attendance", operation.Compliance, "Show who entered a room and left it, if that is kept (setting rooms.archive_joins).", f.opAttendance)
 }
 
 func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendance, error) {

@@ -19,7 +19,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Query says whose contacts are wanted.
 type Query struct {
-	User string `json:"user" arg:"" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"" help:"Address of the user."`
 }
 
 // Contacts are those of a user.

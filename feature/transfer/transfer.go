@@ -53,14 +53,14 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("user.export", operation.Administrator, "Read a part of what an account holds, as XML (XEP-0227).", f.export),
+		operation.Sensitive("user.export", operation.Administrator, "Read a part of what an account holds, as XML (XEP-0227).", f.export),
 		operation.Change("user.import", operation.Administrator, "Add to an account what another server exported of it (XEP-0227); it is made if need be.", f.take),
 	}
 }
 
 // Place is where an export goes on.
 type Place struct {
-	User  string `json:"user" arg:"" help:"The account."`
+	User  string `json:"user" arg:"" account:"" help:"The account."`
 	After string `json:"after" help:"The next of the part before; empty: from the beginning."`
 }
 
@@ -70,20 +70,17 @@ type Part struct {
 	Next string `json:"next"` // "" for the last part
 }
 
-func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
+func (f *Feature) export(_ context.Context, in *Place) (*Part, error) {
 	u, ok := user.Get(f.r.State(), in.User)
 	if !ok {
 		return nil, fault.New(fault.NotFound, "user.export", in.User, "there is no user "+in.User)
-	}
-	if in.After == "" { // once for an account: it holds what others can log in with
-		f.r.Note(ctx, "user.export", u.Name, nil)
 	}
 	return f.part(jid.MustParse(u.Name), &u, in.After)
 }
 
 // Piece is a part of an account that comes from elsewhere.
 type Piece struct {
-	User     string `json:"user" arg:"" help:"The account."`
+	User     string `json:"user" arg:"" account:"" help:"The account."`
 	Password string `json:"password" secret:"" help:"Its password, if the account is to be made."`
 	XML      string `json:"xml" secret:"" help:"Children of the user element."`
 }

@@ -1,9 +1,8 @@
 // Package audit is the replicated record of what administrators did, and of what
 // they were refused.
 //
-// Callers: package node writes a note for each operation that changes something,
-// and for each request that the administrative interface was asked to change
-// something by; the audit feature shows them. Invariants: notes are only ever
+// Callers: the operation executor writes an entry for each change and each
+// sensitive read; the audit feature shows them. Invariants: notes are only ever
 // added, by the order of the log; the oldest go when there are more than audit.max_notes;
 // no note holds a password.
 package audit
@@ -46,6 +45,7 @@ type Note struct {
 	Time      time.Time
 	Actor     string // who
 	Surface   string // through what
+	From      string // client IP address; "" if unknown
 	Node      uint32 // that was asked
 	Operation string
 	Subject   string
@@ -55,7 +55,7 @@ type Note struct {
 
 // Entry writes a note; its time, actor, surface and node are the entry's.
 func Entry(n Note) *log.Entry {
-	return log.New(log.AuditNote, &auditpb.Note{Operation: short(n.Operation), Subject: short(n.Subject), Code: uint32(n.Code), Text: short(n.Text)})
+	return log.New(log.AuditNote, &auditpb.Note{Operation: short(n.Operation), Subject: short(n.Subject), Code: uint32(n.Code), Text: short(n.Text), From: short(n.From)})
 }
 
 // short is a text as a note may hold it.
@@ -104,7 +104,7 @@ func Back(r fsm.Reader, before uint64, fn func(n Note) bool) {
 		fsm.Decode(Notes, v, &row)
 		return fn(Note{
 			Number: binary.BigEndian.Uint64(k), Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
-			Operation: row.Note.GetOperation(), Subject: row.Note.GetSubject(), Code: fault.Code(row.Note.GetCode()), Text: row.Note.GetText(),
+			Operation: row.Note.GetOperation(), Subject: row.Note.GetSubject(), Code: fault.Code(row.Note.GetCode()), Text: row.Note.GetText(), From: row.Note.GetFrom(),
 		})
 	})
 }

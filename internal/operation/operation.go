@@ -9,7 +9,7 @@
 // has an exit status for scripts.
 //
 // Callers: features declare (New), package node binds them to a running node,
-// the surfaces read Fields and call Run. Invariants: a declaration is complete
+// the interfaces read Fields and call the Executor. Invariants: a declaration is complete
 // without a running node, so that the command line can show it; names, and the
 // JSON names of fields, are for ever.
 package operation
@@ -19,6 +19,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/netip"
 	"reflect"
 	"regexp"
 	"slices"
@@ -40,6 +41,9 @@ const (
 	Reader        Role = "reader"     // sees how the cluster is
 )
 
+// Anyone is the requirement of a self-service operation, which needs no role.
+const Anyone Role = "anyone"
+
 // Operation is one thing that can be done.
 type Operation struct {
 	Name    string // "room.create": muster room create
@@ -48,6 +52,13 @@ type Operation struct {
 	Changes bool // it is written to the audit log
 	Often   bool // programs run it all the time, and the feature itself notes what of it is worth a line there
 
+	Sensitive bool   // it reveals content, credentials or who communicated, so every call is audited
+	AuditName string // its name in the audit log, if that is not Name
+	Custom    bool   // it has no Fields: each interface that offers it has its own presentation
+	Route     string // of a custom operation in the REST API, such as "PATCH /users/{user}"; "": none
+	MediaType string // of the route's response, if that is not JSON
+
+	targets        []targetField
 	in, out, event reflect.Type
 	run            func(ctx context.Context, in any) (any, error)
 	follow         func(ctx context.Context, in any) (Follower, error)
@@ -66,10 +77,23 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z-]*\.[a-z][a-z-]*$`)
 // New declares an operation that changes nothing. In and Out are structs. A
 // field of In has a JSON name and a help tag; arg:"" makes it a positional
 // argument of the command line, optional:"" lets it be left out, enum:"a,b"
-// lists its values, secret:"" keeps it out of the audit log. It panics if the
+// lists its values, secret:"" keeps it out of the audit log, account:"" marks
+// the target account (see authorize.go). It panics if the
 // declaration is wrong: every start of every program checks it.
 func New[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
-	o := Operation{Name: name, Help: help, Role: role, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
+	o := Custom(name, role, help, run)
+	if o.out.Kind() != reflect.Struct {
+		panic("operation: bad declaration of " + name)
+	}
+	o.Custom = false
+	o.Fields()
+	return o
+}
+
+// Custom declares an operation for which no command or form is generated, so In may be any struct
+// and Out any type. If it is audited, In should implement Described.
+func Custom[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
+	o := Operation{Name: name, Help: help, Role: role, Custom: true, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
 		run: func(ctx context.Context, in any) (any, error) {
 			out, err := run(ctx, in.(*In))
 			if err != nil {
@@ -77,12 +101,22 @@ func New[In, Out any](name string, role Role, help string, run func(ctx context.
 			}
 			return out, nil
 		}}
-	if !namePattern.MatchString(name) || help == "" || o.in.Kind() != reflect.Struct || o.out.Kind() != reflect.Struct {
+	if !namePattern.MatchString(name) || help == "" || o.in.Kind() != reflect.Struct {
 		panic("operation: bad declaration of " + name)
 	}
-	o.Fields()
+	o.targets = targetFields(name, o.in)
 	return o
 }
+
+// Sensitive declares a read that reveals content, credentials or who communicated with whom.
+func Sensitive[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
+	o := New(name, role, help, run)
+	o.Sensitive = true
+	return o
+}
+
+// Audited reports whether every call is written to the audit log.
+func (o Operation) Audited() bool { return o.Changes && !o.Often || o.Sensitive }
 
 // Change declares an operation that changes something.
 func Change[In, Out any](name string, role Role, help string, run func(ctx context.Context, in *In) (*Out, error)) Operation {
@@ -100,10 +134,16 @@ func Frequent[In, Out any](name string, role Role, help string, run func(ctx con
 
 // Followed lets an operation's answer be followed, as events of a type.
 func Followed[In, Event any](o Operation, follow func(ctx context.Context, in *In) (Follower, error)) Operation {
-	if o.Changes || o.in != reflect.TypeFor[In]() {
+	if o.Changes || o.Sensitive || o.in != reflect.TypeFor[In]() {
 		panic("operation: bad declaration of the events of " + o.Name)
 	}
 	o.event, o.follow = reflect.TypeFor[Event](), func(ctx context.Context, in any) (Follower, error) { return follow(ctx, in.(*In)) }
+	return o
+}
+
+// WithHandler returns the same declaration with another implementation, for tests of the interfaces.
+func (o Operation) WithHandler(run func(ctx context.Context, in any) (any, error)) Operation {
+	o.run = run
 	return o
 }
 
@@ -121,6 +161,9 @@ type Field struct {
 
 // Fields returns what goes in, in the order of the declaration.
 func (o Operation) Fields() []Field {
+	if o.Custom {
+		return nil
+	}
 	var all []Field
 	for i := range o.in.NumField() {
 		f := o.in.Field(i)
@@ -168,7 +211,7 @@ func (o Operation) Follow(ctx context.Context, in any) (Follower, error) {
 	return o.follow(ctx, in)
 }
 
-// Do runs the operation. in is a pointer to its input.
+// Do runs the operation without authorization or audit; interfaces call Executor.Do. in is a pointer to its input.
 func (o Operation) Do(ctx context.Context, in any) (any, error) {
 	if err := o.check(in); err != nil {
 		return nil, err
@@ -232,6 +275,9 @@ const maxNamed = 10
 
 // Subject says in a line what an input is about, without secrets: for the audit log.
 func (o Operation) Subject(in any) string {
+	if d, ok := in.(Described); ok {
+		return d.AuditSubject()
+	}
 	var parts []string
 	v := reflect.ValueOf(in).Elem()
 	for _, f := range o.Fields() {
@@ -271,13 +317,23 @@ func Sorted(all []Operation) []Operation {
 type Caller struct {
 	Name    string // "alice@example.com", "local:0"
 	Surface string // "cli", "https", "xmpp", "web"
-	Role    Role   // "": not known, which is no more than a Reader
+	Role    Role   // "": none
 	From    string // network address; "" if that is not known or says nothing
+
+	Resource string // of the XMPP session that sent the request
+}
+
+// IP returns the caller's IP address without the port; "" if it is unknown.
+func (c Caller) IP() string {
+	if from, err := netip.ParseAddrPort(c.From); err == nil {
+		return from.Addr().String()
+	}
+	return c.From
 }
 
 // May reports whether the caller may see or do what needs a role: for operations that show more to some.
 func (c Caller) May(need Role) bool {
-	return need == Reader || c.Role == need || c.Role == Administrator
+	return need == Anyone || c.Role != "" && (need == Reader || c.Role == need || c.Role == Administrator)
 }
 
 type callerKey struct{}

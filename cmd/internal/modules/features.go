@@ -51,7 +51,7 @@ import (
 // release is the software's, which clients may ask for.
 func Features(release string) []router.Feature {
 	marks, pictures := bookmarks.New(), avatar.New()
-	people := search.New()
+	people, staff := search.New(), roles.New()
 	cards := vcard.New(pictures, people)
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
 	presences := composed.New()
@@ -95,10 +95,10 @@ func Features(release string) []router.Feature {
 		backups.New(),
 		directory.New(),
 		callmanager.New(),
-		roles.New(),
+		staff,
 		federation.New(messages.KeepFrom, groups.TakeFrom).Contacts(roster.Told).Heard(nodes.FromAbroad), // last of those with addresses: what no other has may be another server's
 	}
-	admin := commands.New(Operations(all)...).Personal(meetings.On, meetings.Personal()...)
+	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
 	return append(all, admin, disco.New(admin).Account(waiting, nodes)) // last: they show what the others can do
 }
 

@@ -83,7 +83,7 @@ func (p *phoned) do(name string, in any) any {
 	p.t.Helper()
 	for _, o := range modules.Operations(p.o.Features) {
 		if o.Name == name {
-			out, err := p.router.Do(operation.As(p.t.Context(), operation.Caller{Name: "test", Surface: "cli"}), o, in)
+			out, err := p.router.Do(operation.As(p.t.Context(), operation.Caller{Name: "test", Surface: "cli", Role: operation.Administrator}), o, in)
 			if err != nil {
 				p.t.Fatal(err)
 			}

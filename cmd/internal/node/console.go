@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"muster/cmd/internal/modules"
 	"muster/edges"
 	"muster/edges/http/chat"
 	"muster/edges/http/console"
@@ -38,12 +37,11 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 			kept = f
 		}
 	}
-	all := operations{n.router, modules.Operations(n.o.Features)}
 	c := console.New(console.Options{
-		Node: n.identity.Name, Key: key, State: n.machine, People: who, Operator: n.Operator(), Operations: all, Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
+		Node: n.identity.Name, Key: key, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})
 	n.background.Go(func() { c.Run(n.ctx) })
-	api := rest.New(rest.Options{Release: n.o.Release, Operator: n.Operator(), Operations: all, Tokens: who, Auth: n.auth})
+	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth})
 	talk := chat.New(chat.Options{State: n.machine, Release: n.o.Release})
 	return slices.Concat(c.Routes(), api.Routes(), talk.Routes()), nil
 }

@@ -27,6 +27,7 @@ import (
 	"muster/cmd/internal/node/operate/operatetest"
 	"muster/edges/http/adminapi"
 	"muster/edges/http/console"
+	"muster/feature/backups"
 	"muster/feature/reports"
 	roles "muster/feature/roles/state"
 	"muster/fsm/cluster"
@@ -81,7 +82,7 @@ var everyRole = []operation.Role{operation.Administrator, operation.HelpDesk, op
 
 // open makes the console anew, as another node would have it.
 func (d *desk) open() {
-	c := console.New(console.Options{Node: "node1", Key: []byte(d.key), State: d.world.Rig.M, People: d, Operator: d.world.Operator, Operations: d, Reports: d.shelf(), Backups: &d.kept,
+	c := console.New(console.Options{Node: "node1", Key: []byte(d.key), State: d.world.Rig.M, People: d, Executor: d.executor(), Reports: d.shelf(), Backups: &d.kept,
 		Figures: func(context.Context) []adminapi.Figures { return nil }, Logger: slog.New(slog.DiscardHandler)})
 	d.mux = nethttp.NewServeMux()
 	d.patterns = nil
@@ -128,15 +129,6 @@ func (k *keeper) Kept(name string) (*os.File, error) {
 	return nil, fault.New(fault.NotFound, "test", name, "")
 }
 
-// WriteNow implements console.Backups.
-func (k *keeper) WriteNow(string) error { return nil }
-
-// SetPassphrase implements console.Backups.
-func (k *keeper) SetPassphrase(_ context.Context, passphrase string) error {
-	k.secret = passphrase
-	return nil
-}
-
 // HasPassphrase implements console.Backups.
 func (k *keeper) HasPassphrase() bool { return k.secret != "" }
 
@@ -179,20 +171,42 @@ func (d *desk) Ended(session []byte, until time.Time) bool {
 	return roles.Ended(d.world.Rig.M, session, until)
 }
 
-// Operations implements http.Operations.
+// Operations returns what the features declare.
 func (d *desk) Operations() []operation.Operation { return modules.Operations(modules.Features("")) }
 
-// Do implements http.Operations: no operation runs, since there is no router.
-func (d *desk) Do(_ context.Context, o operation.Operation, _ any) (any, error) {
-	return reflect.New(o.Output()).Interface(), nil
+// Privileged implements operation.Grantor.
+func (d *desk) Privileged(account jid.JID) bool { return d.Role(account.String()) != "" }
+
+// executor has the real built-in and report operations. The others do nothing, since there is no router.
+func (d *desk) executor() *operation.Executor {
+	x := d.world.Executor()
+	x.Record, x.Grantors = d.record, []operation.Grantor{d}
+	features := modules.Features("")
+	for _, f := range features {
+		if f, ok := f.(*reports.Feature); ok {
+			f.Use(d.shelf())
+		}
+	}
+	for _, o := range modules.Operations(features) {
+		if !slices.Contains([]string{"report.make", "report.delete"}, o.Name) {
+			o = o.WithHandler(func(_ context.Context, in any) (any, error) {
+				if s, ok := in.(*backups.Secret); ok {
+					d.kept.secret = s.Passphrase
+				}
+				return reflect.New(o.Output()).Interface(), nil
+			})
+		}
+		x.Add(o)
+	}
+	return x
 }
 
-// Note implements http.Operations.
-func (d *desk) Note(ctx context.Context, what, subject string, outcome error) {
+func (d *desk) record(ctx context.Context, what, subject string, outcome error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	by := operation.CallerOf(ctx)
 	d.notes = append(d.notes, strings.Join([]string{by.Name, by.Surface, what, subject, fault.CodeOf(outcome).String()}, " "))
+	return nil
 }
 
 // ask sends a request with a cookie; form nil: GET.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	nethttp "net/http"
 	"os"
 	"runtime"
@@ -18,6 +19,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 const (
@@ -132,9 +134,29 @@ func (n *Node) profile(ctx context.Context, f *diagnosis.File, d time.Duration) 
 func (n *Node) answerDiagnosis(w nethttp.ResponseWriter, r *nethttp.Request) {
 	profile, _ := time.ParseDuration(r.URL.Query().Get("profile"))                                      // none: 0
 	_ = nethttp.NewResponseController(w).SetWriteDeadline(time.Now().Add(2*diagnosisTime + maxProfile)) // a profile takes its time
-	ctx, cancel := context.WithTimeout(r.Context(), diagnosisTime+min(profile, maxProfile))
+	w.Header().Set("Content-Type", "application/zip")
+	if _, err := n.router.Executor().Do(r.Context(), n.diagnoseOperation(), &diagnoseInput{profile, w}); err != nil {
+		n.logger.Warn("diagnosis_broken_off", "error", err)
+		panic(nethttp.ErrAbortHandler) // the client must not take a part for the whole
+	}
+}
+
+type diagnoseInput struct {
+	profile time.Duration
+	to      io.Writer
+}
+
+// diagnoseOperation has no REST route: only the administrative socket offers it.
+func (n *Node) diagnoseOperation() operation.Operation {
+	o := operation.Custom("cluster.diagnose", operation.Administrator, "Collect state, logs and profiles from all nodes.", n.collectDiagnosis)
+	o.Sensitive = true
+	return o
+}
+
+func (n *Node) collectDiagnosis(ctx context.Context, in *diagnoseInput) (*struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, diagnosisTime+min(in.profile, maxProfile))
 	defer cancel()
-	request, _ := json.Marshal(diagnosisQuery{profile}) // a number always can be
+	request, _ := json.Marshal(diagnosisQuery{in.profile}) // a number always can be
 	var (
 		mu    sync.Mutex
 		asked sync.WaitGroup
@@ -154,16 +176,12 @@ func (n *Node) answerDiagnosis(w nethttp.ResponseWriter, r *nethttp.Request) {
 		})
 	}
 	asked.Wait()
-	w.Header().Set("Content-Type", "application/zip")
-	f := diagnosis.New(w, n.secrets()...)
+	f := diagnosis.New(in.to, n.secrets()...)
 	for name, archive := range all {
 		f.Include(name+"/", archive)
 	}
 	for name, why := range fails {
 		f.Text(name+"/no-answer.txt", []byte(why+"\n"))
 	}
-	if err := f.Close(); err != nil {
-		n.logger.Warn("diagnosis_broken_off", "error", err)
-		panic(nethttp.ErrAbortHandler) // the client must not take a part for the whole
-	}
+	return &struct{}{}, f.Close()
 }

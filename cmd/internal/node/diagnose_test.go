@@ -78,7 +78,7 @@ func TestDiagnosisHoldsNoSecrets(t *testing.T) {
 	}
 
 	w := httptest.NewRecorder()
-	n.answerDiagnosis(w, httptest.NewRequest("GET", "/admin/diagnosis?profile=10ms", nil))
+	n.answerDiagnosis(w, httptest.NewRequestWithContext(operation.As(t.Context(), operation.Caller{Role: operation.Administrator}), "GET", "/admin/diagnosis?profile=10ms", nil))
 	files := unpack(t, w.Body.Bytes())
 	for _, want := range []string{"version.txt", "status.json", "replication.json", "services.json", "alarms.json", "ha.json", "settings.json", "digests-control.json", "digests-message.json",
 		"metrics.txt", "log.txt", "goroutines.txt", "heap.pprof", "cpu.pprof"} {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 
-	"muster/cmd/internal/modules"
 	"muster/edges"
 	"muster/edges/xmpp"
 	"muster/feature/register"
@@ -88,7 +87,7 @@ func (n *Node) edgeNode(label string, logger *slog.Logger) (*edges.Node, error) 
 	return &edges.Node{
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
 		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms,
-		Logger: logger, Key: key, Propose: proposer{n}.Propose, Operations: modules.Operations(n.o.Features),
+		Logger: logger, Key: key, Propose: proposer{n}.Propose,
 		Listen: n.o.Listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
 	}, nil
 }

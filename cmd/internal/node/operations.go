@@ -1,18 +1,15 @@
 package node
 
 import (
+	"context"
+
 	"muster/edges/http"
-	"muster/internal/operation"
-	"muster/router"
 )
 
-// operations are what the features of this node declare, carried out by its router.
-type operations struct {
-	*router.Router
-	all []operation.Operation
+// registerOperations adds the node's own operations to those of the features. The logs must be open.
+func (n *Node) registerOperations() {
+	x := n.router.Executor()
+	x.Barrier = func(ctx context.Context) error { return reach(ctx, n.group) }
+	http.Register(x, n.Operator())
+	x.Add(n.diagnoseOperation())
 }
-
-var _ http.Operations = operations{}
-
-// Operations implements http.Operations.
-func (o operations) Operations() []operation.Operation { return o.all }

@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	nethttp "net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	"muster/cmd/internal/node/operate/operatetest"
-	"muster/edges/http"
 	"muster/edges/http/rest"
 	"muster/fsm/config"
 	"muster/internal/auth"
@@ -31,7 +31,7 @@ func (d *desk) Program(secret string) (string, operation.Role, error) {
 func (d *desk) api(method, path, token, body string, head ...string) *nethttp.Response {
 	mux := nethttp.NewServeMux()
 	logins := auth.New(auth.Options{State: d.world.Rig.M, Live: config.NewLive(d.world.Rig.M, 1), Key: []byte("key"), Logger: slog.New(slog.DiscardHandler)})
-	for _, r := range rest.New(rest.Options{Release: "1.0", Operator: d.world.Operator, Operations: d, Tokens: d, Auth: logins}).Routes() {
+	for _, r := range rest.New(rest.Options{Release: "1.0", Executor: d.executor(), State: d.world.Rig.M, Tokens: d, Auth: logins}).Routes() {
 		mux.Handle(r.Pattern, r.Handler)
 	}
 	r := httptest.NewRequest(method, "https://node1"+path, strings.NewReader(body))
@@ -60,10 +60,10 @@ func TestInterfaceIsDescribed(t *testing.T) {
 		t.Fatal(err)
 	}
 	described := 0
-	for _, pattern := range http.AdminPatterns(d.world.Operator, d) {
-		method, path, _ := strings.Cut(pattern, " /admin")
-		if path == "/operations/{name}" {
-			continue // each has a path of its own
+	for _, o := range d.executor().All() {
+		method, path, ok := strings.Cut(o.Route, " ")
+		if !ok {
+			continue
 		}
 		if len(doc.Paths[path][strings.ToLower(method)].Responses) == 0 {
 			t.Errorf("%s %s is not described", method, path)
@@ -154,7 +154,8 @@ func TestInterfaceByRole(t *testing.T) {
 			t.Errorf("%s %s: no problem of RFC 9457: %s", tt.method, tt.path, body)
 		}
 	}
-	if first := d.notes[0]; first != "token:administrator https domain.add new.test "+fault.CodeOf(nil).String() {
-		t.Errorf("noted %q", first)
+	want := []string{"token:help-desk https domain.add new.test forbidden", "token:administrator https domain.add new.test " + fault.CodeOf(nil).String()}
+	if !slices.Equal(d.notes[:2], want) {
+		t.Errorf("audited %q", d.notes)
 	}
 }

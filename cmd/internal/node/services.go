@@ -6,7 +6,6 @@ import (
 	"errors"
 	nethttp "net/http"
 
-	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node/operate"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
@@ -79,6 +78,7 @@ func (n *Node) routerHealth() monitor.Health {
 
 // serve opens the health pages and the administrative socket; both answer while services wait.
 func (n *Node) serve() error {
+	n.registerOperations()
 	n.background.Go(func() { n.auth.Run(n.ctx) })
 	if address := n.o.Config.HTTPSListen; address != "" {
 		ln, err := n.o.Listen(address)
@@ -103,7 +103,7 @@ func (n *Node) serve() error {
 		return err
 	}
 	socket := nethttp.NewServeMux()
-	socket.Handle("/", http.Admin(n.Operator(), operations{n.router, modules.Operations(n.o.Features)}))
+	socket.Handle("/", http.Admin(n.router.Executor(), n.machine))
 	socket.HandleFunc("GET /admin/diagnosis", n.answerDiagnosis) // only here: who can open the socket has the data folder as well
 	n.servers = append(n.servers, http.Serve(ln, socket, nil, n.logger))
 	return nil

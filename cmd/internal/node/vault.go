@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node/operate"
 	"muster/feature/backups"
 	"muster/feature/calendar"
@@ -11,7 +10,6 @@ import (
 	"muster/feature/notify"
 	"muster/feature/reports"
 	"muster/fsm/cluster"
-	"muster/internal/fault"
 	"muster/internal/report"
 	"muster/replication/pki"
 )
@@ -41,16 +39,15 @@ func (n *Node) openVault() {
 
 // run carries an operation out that needs no input.
 func (n *Node) run(ctx context.Context, name string) (any, error) {
-	for _, o := range modules.Operations(n.o.Features) {
-		if o.Name == name {
-			in, err := o.Fill(nil)
-			if err != nil {
-				return nil, err
-			}
-			return n.router.Do(ctx, o, in)
-		}
+	o, err := n.router.Executor().Lookup(name)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fault.New(fault.NotFound, "node.run", name, "this release has no operation "+name)
+	in, err := o.Fill(nil)
+	if err != nil {
+		return nil, err
+	}
+	return n.router.Do(ctx, o, in)
 }
 
 // shelf makes and keeps reports.

@@ -134,6 +134,7 @@ func (w *world) newNode(id uint32) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.registerBuiltins()
 	return n
 }
 

@@ -3,6 +3,8 @@ package console
 import (
 	"slices"
 
+	"muster/edges/http"
+	"muster/edges/http/adminapi"
 	"muster/monitor"
 )
 
@@ -20,7 +22,7 @@ type endedAlarm struct {
 }
 
 func showAlarms(q *request) error {
-	a, err := q.c.o.Operator.Alarms(q.Context())
+	a, err := execute(q, http.AlarmList, adminapi.None{})
 	if err != nil {
 		return err
 	}

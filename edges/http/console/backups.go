@@ -30,9 +30,6 @@ type Backups interface {
 	CheckHanded(ctx context.Context, name string, r io.Reader, passphrase string) (done <-chan struct{}, err error)
 	// Kept opens a backup of this node's folder.
 	Kept(name string) (*os.File, error)
-	// WriteNow begins to write a backup into this node's folder; without a passphrase, with that of daily backups.
-	WriteNow(passphrase string) error
-	SetPassphrase(ctx context.Context, passphrase string) error
 	HasPassphrase() bool
 }
 
@@ -59,21 +56,17 @@ func makeBackup(q *request) error {
 	}
 	info, _ := cluster.Get(q.c.o.State)
 	q.w.Header().Set("Content-Disposition", `attachment; filename="`+backupfile.Name(info.Name, q.c.now())+`"`)
-	begun, err := http.SendBackup(q.w, q.Request, q.c.o.Operator, adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == ""})
-	q.note("backup.create", "", err)
-	switch {
-	case err == nil:
-		return nil
-	case begun:
-		panic(nethttp.ErrAbortHandler) // nobody takes a part for the whole
+	file := http.NewDownload(q.w)
+	_, err := execute(q, http.BackupCreate, adminapi.CreateBackup{To: file, Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == ""}})
+	if file.Finish(err) != nil {
+		return q.again(showBackups, err)
 	}
-	q.w.Header().Del("Content-Disposition")
-	return q.again(showBackups, err)
+	return nil
 }
 
 // writeBackup has this node write a backup into its folder.
 func writeBackup(q *request) error {
-	if err := q.note("backup.write", "", q.c.o.Backups.WriteNow("")); err != nil {
+	if err := q.call("backup.write", nil, nil); err != nil {
 		return q.again(showBackups, err)
 	}
 	return q.done(Root+"backups", "backup.begun", q.c.o.Node)
@@ -86,7 +79,7 @@ func setDaily(q *request) error {
 		daily = ""
 	}
 	err := q.setDaily(daily, keep, passphrase)
-	if q.note("backup.daily", daily, err) != nil {
+	if err != nil {
 		return q.again(showBackups, err)
 	}
 	if daily == "" {
@@ -102,7 +95,7 @@ func (q *request) setDaily(daily, keep, passphrase string) error {
 	case daily != "" && passphrase == "" && !q.c.o.Backups.HasPassphrase():
 		return fault.New(fault.BadRequest, "backup.daily", "", q.texts.say("backup.needs"))
 	case passphrase != "":
-		if err := q.c.o.Backups.SetPassphrase(q.Context(), passphrase); err != nil {
+		if err := q.call("backup.passphrase", map[string]any{"passphrase": passphrase}, nil); err != nil {
 			return err
 		}
 	}
@@ -110,7 +103,7 @@ func (q *request) setDaily(daily, keep, passphrase string) error {
 		if have, _, _ := config.Effective(q.c.o.State, name, 0); have == value || name == "backup.keep" && daily == "" {
 			continue
 		}
-		if _, err := q.c.o.Operator.SetSetting(q.Context(), name, adminapi.SettingChange{Value: value}); err != nil {
+		if err := q.setSetting(name, value, ""); err != nil {
 			return err
 		}
 	}
@@ -164,7 +157,7 @@ func (q *request) hand() (name string, err error) {
 			passphrase = string(text)
 		case part.FormName() == "file" && part.FileName() != "":
 			arriving.Reader = part
-			_, err := q.c.o.Backups.CheckHanded(q.Context(), part.FileName(), arriving, passphrase)
+			_, err := execute(q, backupUpload, backupInput{name: part.FileName(), from: arriving, passphrase: passphrase})
 			return part.FileName(), err
 		}
 	}
@@ -225,7 +218,7 @@ func showBackup(q *request) error {
 
 // checkBackup has the node that keeps a backup check it.
 func checkBackup(q *request) error {
-	if err := q.c.o.Backups.Check(q.Context(), q.PathValue("node"), q.PathValue("name"), q.PostFormValue("passphrase")); err != nil {
+	if _, err := execute(q, backupStartCheck, backupInput{node: q.PathValue("node"), name: q.PathValue("name"), passphrase: q.PostFormValue("passphrase")}); err != nil {
 		return q.again(showBackup, err)
 	}
 	return q.leave(q.URL.Path)
@@ -236,19 +229,8 @@ func sendBackup(q *request) error {
 	if q.PathValue("node") != q.c.o.Node {
 		return notFound(q)
 	}
-	f, err := q.c.o.Backups.Kept(q.PathValue("name"))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return fault.Wrap(err, fault.Internal, "backup.send", q.PathValue("name"))
-	}
-	q.note("backup.send", info.Name(), nil)
-	q.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": info.Name()}))
-	if http.SendFile(q.w, f, info.Size()) != nil {
-		panic(nethttp.ErrAbortHandler) // nobody takes a part for the whole
-	}
-	return nil
+	q.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": q.PathValue("name")}))
+	file := http.NewDownload(q.w)
+	_, err := execute(q, backupSend, backupInput{name: q.PathValue("name"), to: file})
+	return file.Finish(err)
 }

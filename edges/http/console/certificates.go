@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
@@ -59,18 +60,18 @@ func showCertificates(q *request) error {
 }
 
 func reloadCertificates(q *request) error {
-	_, err := q.c.o.Operator.ReloadCertificates(q.Context())
+	_, err := execute(q, http.CertsReload, adminapi.None{})
 	q.c.watch.renew()
-	if q.note("certs.reload", "", err) != nil {
+	if err != nil {
 		return q.again(showCertificates, err)
 	}
 	return q.done(Root+"certificates", "certs.reloaded", q.c.o.Node)
 }
 
 func forgetCertificate(q *request) error {
-	_, err := q.c.o.Operator.ForgetCertificate(q.Context(), "")
+	_, err := execute(q, http.CertsForget, adminapi.OnNode{})
 	q.c.watch.renew()
-	if q.note("certs.forget", "", err) != nil {
+	if err != nil {
 		return q.again(showCertificates, err)
 	}
 	return q.done(Root+"certificates", "certs.forgotten")
@@ -152,7 +153,7 @@ func uploadCertificate(q *request) error {
 	}
 	var checked adminapi.CheckedCertificate
 	if err == nil {
-		checked, err = q.c.o.Operator.CheckCertificate(q.Context(), c)
+		checked, err = execute(q, http.CertsCheck, adminapi.Body[adminapi.NewCertificate]{Body: c})
 	}
 	if err != nil {
 		return q.again(newCertificate, err)
@@ -201,13 +202,9 @@ func installCertificate(q *request) error {
 		return showHanded(q)
 	}
 	one.New.Anyway = q.PostFormValue("anyway") != ""
-	_, err := q.c.o.Operator.InstallCertificate(q.Context(), one.New)
+	_, err := execute(q, http.CertsInstall, adminapi.Body[adminapi.NewCertificate]{Body: one.New})
 	q.c.watch.renew()
-	subject := one.New.File
-	if one.New.Node != "" {
-		subject += " on " + one.New.Node
-	}
-	if q.note("certs.install", subject, err) != nil {
+	if err != nil {
 		return q.again(showHanded, err)
 	}
 	q.c.handed.drop(one.ID)

@@ -161,7 +161,7 @@ func (q *request) userFindings() []finding {
 		if len(who) > 0 {
 			f.Title = bad
 			f.Level, f.Problem, f.Cause, f.Fix = l, q.texts.count("check."+name+"problem", len(who)), strings.Join(who[:min(len(who), checkedUsers)], ", "), say("check."+name+"fix")
-			if !may(q.role, operation.HelpDesk) { // names are for those who look after people
+			if !q.may(operation.HelpDesk) { // names are for those who look after people
 				f.Cause = ""
 				return f
 			}

@@ -3,7 +3,7 @@
 //
 // Callers: cmd/internal/node makes one and serves its routes. Invariants: pages
 // show what the server knows and nothing else; what comes from users stays text;
-// each route says which role it needs; every change goes the way that the command
+// each route names the operation that it presents; every change goes the way that the command
 // line's goes, in the administrator's name, and stands in the audit log; a page
 // needs neither scripts nor anything from outside the node.
 package console
@@ -43,17 +43,16 @@ type People interface {
 
 // Options are what a console works with.
 type Options struct {
-	Node       string // the name of the one that serves the pages
-	Key        []byte // a secret that the console has on every node of the cluster
-	State      fsm.Reader
-	People     People
-	Operator   http.Operator
-	Operations http.Operations
-	Reports    Reports
-	Backups    Backups
-	Network    Network                                      // nil: the troubleshooter does not try where clients connect
-	Figures    func(ctx context.Context) []adminapi.Figures // of the nodes that answer
-	Logger     *slog.Logger
+	Node     string // the name of the one that serves the pages
+	Key      []byte // a secret that the console has on every node of the cluster
+	State    fsm.Reader
+	People   People
+	Executor *operation.Executor
+	Reports  Reports
+	Backups  Backups
+	Network  Network                                      // nil: the troubleshooter does not try where clients connect
+	Figures  func(ctx context.Context) []adminapi.Figures // of the nodes that answer
+	Logger   *slog.Logger
 }
 
 // Console serves the pages.
@@ -67,8 +66,9 @@ type Console struct {
 	now     func() time.Time
 }
 
-// New returns a console. Run keeps its figures.
+// New returns a console and registers its own operations with the executor. Run keeps its figures.
 func New(o Options) *Console {
+	o.Executor.Add(backupOperations(o.Backups)...)
 	tasks := newBackground()
 	return &Console{o: o, tasks: tasks, watch: newWatch(o, tasks), imports: newImports(), cross: nethttp.NewCrossOriginProtection(), now: time.Now}
 }
@@ -79,11 +79,11 @@ func (c *Console) Run(ctx context.Context) {
 	c.tasks.end()
 }
 
-// route is a page or a change. role is what its caller needs to be; Reader: everybody who has a role.
+// route is a page or a change. It requires the role of the operation that it presents.
 type route struct {
-	pattern string
-	role    operation.Role
-	do      func(*request) error
+	pattern   string
+	operation string
+	do        func(*request) error
 }
 
 // Routes returns all that the console answers.
@@ -93,7 +93,7 @@ func (c *Console) Routes() []edges.Route {
 		{Pattern: "GET " + Root + "static/{file}", Handler: nethttp.HandlerFunc(serveStatic)},
 		{Pattern: "GET " + Root + "login", Handler: c.open(showLogin)},
 		{Pattern: "POST " + Root + "login", Handler: c.open(login)},
-		{Pattern: Root, Handler: c.guarded(route{role: operation.Reader, do: notFound})},
+		{Pattern: Root, Handler: c.guarded(route{operation: anyRole, do: notFound})},
 	}
 	for _, r := range all {
 		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup})
@@ -144,18 +144,34 @@ func (c *Console) guarded(rt route) nethttp.Handler {
 			}
 			return q.leave(Root + "login?next=" + url.QueryEscape(q.URL.RequestURI()))
 		}
-		if !may(q.role, rt.role) {
-			return fault.New(fault.Forbidden, "console.serve", q.URL.Path, q.texts.say("error.role", q.texts.word("role", string(rt.role))))
+		q.Request = q.WithContext(operation.As(q.Context(), operation.Caller{Name: q.who.User, Surface: "web", Role: q.role, From: q.RemoteAddr}))
+		if rt.operation != anyRole {
+			o, err := c.o.Executor.Lookup(rt.operation)
+			if err == nil {
+				err = q.admit(o)
+			}
+			if err != nil {
+				return err
+			}
 		}
-		q.Request = q.WithContext(operation.As(q.Context(), operation.Caller{Name: q.who.User, Surface: "web", Role: q.role}))
 		return rt.do(q)
 	})
 }
 
-// may reports whether somebody with a role may do what needs another.
-func may(have, need operation.Role) bool {
-	return have != "" && (have == need || have == operation.Administrator || need == operation.Reader)
+// admit refuses a page to a role that cannot run its operation. Opening a form is not audited; submitting it is.
+func (q *request) admit(o operation.Operation) error {
+	if q.may(o.Role) {
+		return nil
+	}
+	err := fault.New(fault.Forbidden, "console.serve", q.URL.Path, q.texts.say("error.role", q.texts.word("role", string(o.Role))))
+	if q.Method == nethttp.MethodPost || o.Sensitive {
+		_ = q.c.o.Executor.Reject(q.Context(), o, q.URL.Path, err) // the page shows the translated text
+	}
+	return err
 }
+
+// may reports whether the logged-in user has the rights of a role.
+func (q *request) may(need operation.Role) bool { return operation.Caller{Role: q.role}.May(need) }
 
 // live reports whether a page asks for its latest figures, and not a person.
 func (q *request) live() bool { return q.Header.Get("Muster-Live") != "" }
@@ -172,12 +188,14 @@ func (q *request) done(to, what string, args ...any) error {
 	return q.leave(to)
 }
 
-// note writes to the audit log what was asked for and what came of it. It returns err.
-func (q *request) note(what, subject string, err error) error {
-	if q.c.o.Operations != nil {
-		q.c.o.Operations.Note(q.Context(), what, subject, err)
-	}
-	return err
+// execute runs a built-in operation as the logged-in user.
+func execute[In, Out any](q *request, o http.Builtin[In, Out], in In) (Out, error) {
+	return o.Do(q.Context(), q.c.o.Executor, in)
+}
+
+// call runs a feature's operation as the logged-in user. out may be nil.
+func (q *request) call(name string, in map[string]any, out any) error {
+	return q.c.o.Executor.Call(q.Context(), name, in, out)
 }
 
 // failed answers with a page that says what is wrong.

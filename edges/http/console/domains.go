@@ -3,6 +3,8 @@ package console
 import (
 	"strings"
 
+	"muster/edges/http"
+	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/fsm/user"
 )
@@ -22,8 +24,8 @@ func showDomains(q *request) error {
 
 func addDomain(q *request) error {
 	name := strings.TrimSpace(q.PostFormValue("name"))
-	_, err := q.c.o.Operator.AddDomain(q.Context(), name)
-	if q.note("domain.add", name, err) != nil {
+	_, err := execute(q, http.DomainAdd, adminapi.ByName{Name: name})
+	if err != nil {
 		return q.again(showDomains, err)
 	}
 	return q.done(Root+"domains", "domains.added", name)
@@ -31,8 +33,8 @@ func addDomain(q *request) error {
 
 func removeDomain(q *request) error {
 	name := q.PostFormValue("domain")
-	_, err := q.c.o.Operator.RemoveDomain(q.Context(), name)
-	if q.note("domain.remove", name, err) != nil {
+	_, err := execute(q, http.DomainRemove, adminapi.ByName{Name: name})
+	if err != nil {
 		return q.again(showDomains, err)
 	}
 	return q.done(Root+"domains", "domains.removed", name)

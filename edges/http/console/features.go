@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/fsm/user"
-	"muster/internal/fault"
 	"muster/internal/operation"
 )
 
@@ -33,12 +32,9 @@ var featureIcons = map[string]string{"room": "chat", "directory": "book", "pubsu
 
 // features returns those with something that the reader may do.
 func (q *request) features() (all []feature) {
-	if q.c.o.Operations == nil {
-		return nil
-	}
-	for _, o := range q.c.o.Operations.Operations() {
+	for _, o := range q.c.o.Executor.Generic() {
 		name, _, _ := strings.Cut(o.Name, ".")
-		if !may(q.role, o.Role) || slices.Contains(ownPages, name) || slices.Contains(ownOperations, o.Name) {
+		if !q.may(o.Role) || slices.Contains(ownPages, name) || slices.Contains(ownOperations, o.Name) {
 			continue
 		}
 		if n := len(all); n == 0 || all[n-1].Name != name {
@@ -160,8 +156,8 @@ func (q *request) operationPage() (page operationPage, err error) {
 	if err != nil {
 		return page, err
 	}
-	if !may(q.role, o.Role) {
-		return page, fault.New(fault.Forbidden, "console.operation", o.Name, q.texts.say("error.role", q.texts.word("role", string(o.Role))))
+	if err := q.admit(o); err != nil {
+		return page, err
 	}
 	page.operationView = q.view(o, nil)
 	name, _, _ := strings.Cut(o.Name, ".")
@@ -219,7 +215,7 @@ func (q *request) run(v *operationView) error {
 	if err != nil {
 		return err
 	}
-	out, err := q.c.o.Operations.Do(q.Context(), v.Operation, in)
+	out, err := q.c.o.Executor.Do(q.Context(), v.Operation, in)
 	if err != nil {
 		return err
 	}
@@ -273,7 +269,7 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 	b := block{Title: q.field(name)}
 	group, _, _ := strings.Cut(o.Name, ".")
 	show, err := q.operation(group + ".show")
-	link := err == nil && may(q.role, show.Role) && show.Name != o.Name && len(show.Fields()) > 0
+	link := err == nil && q.may(show.Role) && show.Name != o.Name && len(show.Fields()) > 0
 	for _, raw := range rows {
 		pairs := pairsOf(raw)
 		if pairs == nil {
@@ -324,7 +320,7 @@ func (q *request) cell(p pair) cell {
 		if at, err := time.Parse(time.RFC3339, v); err == nil {
 			return cell{Text: q.texts.moment(at.In(q.zone), q.c.now().In(q.zone))}
 		}
-		if strings.Contains(v, "@") && may(q.role, operation.HelpDesk) && user.Exists(q.c.o.State, v) {
+		if strings.Contains(v, "@") && q.may(operation.HelpDesk) && user.Exists(q.c.o.State, v) {
 			return cell{v, userURL(v)}
 		}
 		if slices.Contains(saidByServer, p.name) {

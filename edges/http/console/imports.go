@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/sheet"
@@ -165,7 +166,7 @@ func (q *request) readTable() (*job, error) {
 	}
 	for start := 0; start < len(users); start += adminapi.MaxBatch {
 		part := users[start:min(start+adminapi.MaxBatch, len(users))]
-		out, err := q.c.o.Operator.CheckUsers(q.Context(), part)
+		out, err := execute(q, http.UserCreateCheck, adminapi.Body[[]adminapi.NewUser]{Body: part})
 		if err != nil {
 			return nil, err
 		}
@@ -224,7 +225,7 @@ func (c *Console) create(ctx context.Context, j *job) {
 	}
 	subject := fmt.Sprintf("%s: %d created, %d existed, %d refused", j.File, j.created, j.existed, len(j.problems)+j.more)
 	j.mu.Unlock()
-	c.o.Operations.Note(ctx, "user.import", subject, err)
+	_ = c.o.Executor.Audit(ctx, "user.import", subject, err) // logged there
 }
 
 func (c *Console) createAll(ctx context.Context, j *job) (err error) {
@@ -242,7 +243,7 @@ func (c *Console) createAll(ctx context.Context, j *job) (err error) {
 			return nil
 		}
 		step, cancel := context.WithTimeout(ctx, time.Minute)
-		out, err := c.o.Operator.CreateUsers(step, part)
+		out, err := http.UserCreate.Do(step, c.o.Executor, adminapi.Body[[]adminapi.NewUser]{Body: part})
 		cancel()
 		if err != nil {
 			return err

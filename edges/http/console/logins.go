@@ -1,12 +1,13 @@
 package console
 
 import (
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/user"
 )
 
 func showLogins(q *request) error {
-	l, err := q.c.o.Operator.Logins(q.Context())
+	l, err := execute(q, http.LoginList, adminapi.None{})
 	if err != nil {
 		return err
 	}
@@ -19,8 +20,8 @@ func showLogins(q *request) error {
 // unlock lets an address or a user in again.
 func unlock(q *request) error {
 	subject := q.PostFormValue("subject")
-	done, err := q.c.o.Operator.Unlock(q.Context(), subject)
-	if q.note("login.unlock", "subject "+subject, err) != nil {
+	done, err := execute(q, http.LoginUnlock, adminapi.Unlock{Subject: subject})
+	if err != nil {
 		return q.again(showLogins, err)
 	}
 	if done.Unlocked == 0 {

@@ -2,11 +2,11 @@ package console
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -41,7 +41,7 @@ func showNodes(q *request) error {
 	page := nodesPage{picture: p, Mode: p.Status.Mode, Modes: modes, GroupSet: p.Status.Groups, Rows: rowsOf(p)}
 	page.Groups, page.Full = groupsOf(p)
 	page.Plan = q.plan(p, q.FormValue("plan"))
-	page.Version, _ = q.c.o.Operator.Version(q.Context()) // without it the page says nothing of versions
+	page.Version, _ = execute(q, http.ClusterVersions, adminapi.None{}) // without it the page says nothing of versions
 	return q.page("nodes", page)
 }
 
@@ -169,7 +169,7 @@ func showNode(q *request) error {
 func nodeChange(what, done string, do func(q *request, node string) error) func(*request) error {
 	return func(q *request) error {
 		node := cmp.Or(q.PathValue("node"), q.PostFormValue("node"))
-		err := q.note(what, node, do(q, node))
+		err := do(q, node)
 		q.c.watch.renew()
 		if err != nil {
 			if q.PathValue("node") == "" {
@@ -186,12 +186,12 @@ func nodeChange(what, done string, do func(q *request, node string) error) func(
 }
 
 func failover(q *request, node string) error {
-	_, err := q.c.o.Operator.Failover(q.Context(), node)
+	_, err := execute(q, http.HAFailover, adminapi.ByNode{Node: node})
 	return err
 }
 
 func fallback(q *request, node string) error {
-	_, err := q.c.o.Operator.Fallback(q.Context(), node)
+	_, err := execute(q, http.HAFallback, adminapi.ByNode{Node: node})
 	return err
 }
 
@@ -199,25 +199,25 @@ func removeNode(q *request, node string) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != node {
 		return fault.New(fault.BadRequest, "node.remove", node, q.texts.say("node.confirm", node))
 	}
-	_, err := q.c.o.Operator.RemoveNode(q.Context(), node)
+	_, err := execute(q, http.NodeRemove, adminapi.ByName{Name: node})
 	return err
 }
 
 func movePublisher(q *request, node string) error {
-	_, err := q.c.o.Operator.MovePublisher(q.Context(), node)
+	_, err := execute(q, http.PublisherMove, adminapi.ByName{Name: node})
 	return err
 }
 
 // setService starts or stops a service of a node.
 func setService(q *request) error {
 	node, name, run := q.PathValue("node"), q.PostFormValue("service"), q.PostFormValue("run") == "yes"
-	what, done := "services.stop", "node.stopped"
+	op, done := http.ServicesStop, "node.stopped"
 	if run {
-		what, done = "services.start", "node.starts"
+		op, done = http.ServicesStart, "node.starts"
 	}
-	_, err := q.c.o.Operator.SetService(q.Context(), name, node, run)
+	_, err := execute(q, op, adminapi.NameOnNode{Name: name, Node: node})
 	q.c.watch.renew()
-	if q.note(what, name+" node "+node, err) != nil {
+	if err != nil {
 		return q.again(showNode, err)
 	}
 	return q.done(Root+"nodes/"+node, done, name)
@@ -227,8 +227,8 @@ func setService(q *request) error {
 func override(q *request) error {
 	const life = 15 * time.Minute
 	node, reason := q.PathValue("node"), strings.TrimSpace(q.PostFormValue("reason"))
-	_, err := q.c.o.Operator.Override(q.Context(), node, reason, life)
-	if q.note("override.set", "node "+node+" reason "+reason, err) != nil {
+	_, err := execute(q, http.OverrideSet, adminapi.Override{Node: node, Reason: reason, For: life})
+	if err != nil {
 		return q.again(showNode, err)
 	}
 	return q.done(Root+"nodes/"+node, "node.forced", node)
@@ -242,8 +242,8 @@ func invite(q *request) error {
 	}
 	if q.PostForm.Has("make") {
 		const life = 24 * time.Hour
-		token, err := q.c.o.Operator.NewToken(q.Context(), life)
-		if q.note("node.token", "for "+fmt.Sprint(life), err) != nil {
+		token, err := execute(q, http.NodeToken, adminapi.NewToken{For: life})
+		if err != nil {
 			q.problem = err
 		} else {
 			page.Token = &token
@@ -263,13 +263,13 @@ func makeInvitation(q *request) error {
 // rebalance orders users to be spread evenly, or calls that off.
 func rebalance(q *request) error {
 	stop := q.PostFormValue("stop") != ""
-	what, done := "assign.rebalance", "nodes.rebalancing"
+	op, done := http.AssignRebalance, "nodes.rebalancing"
 	if stop {
-		what, done = "assign.rebalance stop", "nodes.stopped"
+		op, done = http.AssignStop, "nodes.stopped"
 	}
-	got, err := q.c.o.Operator.Rebalance(q.Context(), stop)
+	got, err := execute(q, op, adminapi.None{})
 	q.c.watch.renew()
-	if q.note(what, "", err) != nil {
+	if err != nil {
 		return q.again(showNodes, err)
 	}
 	if !stop && got.Count == 0 {
@@ -284,24 +284,21 @@ func putGroup(q *request) error {
 		return err
 	}
 	g := adminapi.Group{Name: strings.TrimSpace(q.PostFormValue("name")), Nodes: q.PostForm["nodes"], HA: q.PostFormValue("ha") != ""}
-	subject := fmt.Sprintf("%s nodes %s, high availability %v", g.Name, strings.Join(g.Nodes, ", "), g.HA)
 	var err error
-	what := "group.put"
 	if len(g.Nodes) == 0 {
-		what, subject = "group.remove", g.Name
-		_, err = q.c.o.Operator.RemoveGroup(q.Context(), g.Name)
+		_, err = execute(q, http.GroupRemove, adminapi.ByName{Name: g.Name})
 	} else {
-		_, err = q.c.o.Operator.PutGroup(q.Context(), g)
+		_, err = execute(q, http.GroupPut, adminapi.PutGroup{Name: g.Name, Body: g})
 	}
 	q.c.watch.renew()
-	if q.note(what, subject, err) != nil {
+	if err != nil {
 		return q.again(showGroups, err)
 	}
 	return q.done(Root+"nodes", "groups.saved", g.Name)
 }
 
 func showGroups(q *request) error {
-	groups, err := q.c.o.Operator.Groups(q.Context())
+	groups, err := execute(q, http.GroupList, adminapi.None{})
 	if err != nil {
 		return err
 	}
@@ -311,9 +308,9 @@ func showGroups(q *request) error {
 
 func setMode(q *request) error {
 	mode := q.PostFormValue("mode")
-	_, err := q.c.o.Operator.SetMode(q.Context(), mode)
+	_, err := execute(q, http.AssignMode, adminapi.SetMode{Mode: mode})
 	q.c.watch.renew()
-	if q.note("assign.mode", mode, err) != nil {
+	if err != nil {
 		return q.again(showGroups, err)
 	}
 	return q.done(Root+"groups", "groups.modeset")
@@ -321,8 +318,8 @@ func setMode(q *request) error {
 
 // raiseVersion lets the cluster use what its release brings.
 func raiseVersion(q *request) error {
-	v, err := q.c.o.Operator.RaiseVersion(q.Context())
-	if q.note("cluster.version", fmt.Sprint(v.Version), err) != nil {
+	v, err := execute(q, http.ClusterVersion, adminapi.None{})
+	if err != nil {
 		return q.again(showNodes, err)
 	}
 	return q.done(Root+"nodes", "nodes.raised", int(v.Version))

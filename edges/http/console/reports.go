@@ -10,16 +10,14 @@ import (
 	"muster/internal/report"
 )
 
-// Reports makes tables of how things are, keeps them, and compares them. Who may not see a kind gets none of it.
+// Reports makes tables of how things are, reads saved ones, and compares them. Who may not see a kind gets none of it.
 type Reports interface {
 	Visible(ctx context.Context) []report.Kind
 	New(ctx context.Context, kind string) (report.Report, error)
-	Keep(ctx context.Context, kind string) (report.Report, error)
 	Kept(ctx context.Context, kind string) []report.Head
 	Get(ctx context.Context, id string) (report.Report, error)
 	// Compare returns the earlier report first. after "": how things are now.
 	Compare(ctx context.Context, before, after string) (a, b report.Report, all []report.Difference, err error)
-	Drop(ctx context.Context, id string) error
 }
 
 // shownRows is how many rows of a report a page has; its files have all.
@@ -36,8 +34,9 @@ func showReports(q *request) error {
 
 // keepReport makes a report and keeps it.
 func keepReport(q *request) error {
-	r, err := q.c.o.Reports.Keep(q.Context(), q.PostFormValue("kind"))
-	if q.note("report.keep", r.ID, err) != nil {
+	var r struct{ ID string }
+	err := q.call("report.make", map[string]any{"kind": q.PostFormValue("kind"), "keep": true}, &r)
+	if err != nil {
 		return q.again(showReports, err)
 	}
 	return q.done(Root+"reports/saved/"+r.ID, "reports.kept")
@@ -45,7 +44,7 @@ func keepReport(q *request) error {
 
 func dropReport(q *request) error {
 	id := q.PathValue("id")
-	if err := q.note("report.delete", id, q.c.o.Reports.Drop(q.Context(), id)); err != nil {
+	if err := q.call("report.delete", map[string]any{"id": id}, nil); err != nil {
 		return err
 	}
 	return q.done(Root+"reports", "reports.dropped")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
@@ -72,7 +73,7 @@ const historyLooked = 5000 // notes that are looked through for changes of setti
 
 func showSettings(q *request) error {
 	node := q.FormValue("node")
-	list, err := q.c.o.Operator.Settings(q.Context(), node)
+	list, err := execute(q, http.SettingsList, adminapi.OnNode{Node: node})
 	if err != nil {
 		return err
 	}
@@ -165,7 +166,7 @@ func saveSettings(q *request) error {
 		return showSettings(q)
 	}
 	node := q.PostFormValue("node")
-	list, err := q.c.o.Operator.Settings(q.Context(), node)
+	list, err := execute(q, http.SettingsList, adminapi.OnNode{Node: node})
 	if err != nil {
 		return err
 	}
@@ -197,12 +198,8 @@ func settingsURL(node string) string {
 }
 
 func (q *request) setSetting(name, value, node string) error {
-	_, err := q.c.o.Operator.SetSetting(q.Context(), name, adminapi.SettingChange{Value: value, Node: node})
-	subject := name + " = " + value
-	if node != "" {
-		subject += " on " + node
-	}
-	return q.note("settings.set", subject, err)
+	_, err := execute(q, http.SettingsSet, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: value, Node: node}})
+	return err
 }
 
 // revertSetting gives a setting the value that it had before, or its default.
@@ -210,12 +207,7 @@ func revertSetting(q *request) error {
 	name, node := q.PostFormValue("name"), q.PostFormValue("node")
 	var err error
 	if q.PostFormValue("reset") != "" {
-		_, err = q.c.o.Operator.ResetSetting(q.Context(), name, node)
-		subject := name
-		if node != "" {
-			subject += " node " + node
-		}
-		err = q.note("settings.reset", subject, err)
+		_, err = execute(q, http.SettingsReset, adminapi.NameOnNode{Name: name, Node: node})
 	} else {
 		err = q.setSetting(name, q.PostFormValue("value"), node)
 	}

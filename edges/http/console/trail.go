@@ -22,7 +22,7 @@ func showAudit(q *request) error {
 	before, _ := strconv.ParseUint(q.FormValue("before"), 10, 64) // 0: from the latest
 	wanted := strings.ToLower(page.Search)
 	audit.Back(q.c.o.State, before, func(n audit.Note) bool {
-		if wanted != "" && !strings.Contains(strings.ToLower(strings.Join([]string{n.Actor, n.Operation, n.Subject, n.Text}, "\n")), wanted) {
+		if wanted != "" && !strings.Contains(strings.ToLower(strings.Join([]string{n.Actor, n.Operation, n.Subject, n.Text, n.From}, "\n")), wanted) {
 			return true
 		}
 		if len(page.Notes) == notesPerPage {

@@ -3,12 +3,12 @@ package console
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -49,7 +49,7 @@ func listUsers(q *request) error {
 	page := usersPage{Which: q.FormValue("which"), Search: strings.TrimSpace(q.FormValue("search")), All: user.Count(q.c.o.State), Domain: q.domain(), Import: q.c.imports.latest()}
 	after := q.FormValue("after")
 	page.First, page.Searched = after == "", page.Search != ""
-	sessions, err := q.c.o.Operator.Sessions(q.Context(), "", countedSessions)
+	sessions, err := execute(q, http.SessionsList, adminapi.ListSessions{Limit: countedSessions})
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func matches(u user.User, wanted string) bool {
 func (q *request) among(u user.User, which string) bool {
 	switch which {
 	case "online":
-		s, err := q.c.o.Operator.Sessions(q.Context(), u.Name, 1)
+		s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
 		return err == nil && len(s.Sessions) > 0
 	case "disabled":
 		return !u.IM
@@ -105,7 +105,7 @@ func bareOf(full string) string {
 func (q *request) person(u user.User, nodes map[uint32]string) person {
 	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin}, Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
-	if s, err := q.c.o.Operator.Sessions(q.Context(), u.Name, 100); err == nil {
+	if s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
 		p.Count, p.Shown = len(s.Sessions), shown(s.Sessions)
 	}
 	return p
@@ -182,11 +182,11 @@ type limit struct {
 }
 
 func showUser(q *request) error {
-	u, err := q.c.o.Operator.ShowUser(q.Context(), q.PathValue("user"))
+	u, err := execute(q, http.UserShow, adminapi.ByUser{User: q.PathValue("user")})
 	if err != nil {
 		return err
 	}
-	page := userPage{User: u, Role: q.c.o.People.Role(u.JID), Shown: shown(u.Sessions), Mine: q.mayChange(u.JID) == nil, Roles: givenRoles}
+	page := userPage{User: u, Role: q.c.o.People.Role(u.JID), Shown: shown(u.Sessions), Mine: q.mayChange(u) == nil, Roles: givenRoles}
 	_, page.On = homeOf(q.c.o.State, u.JID, q.nodeNames())
 	if one, ok := user.Get(q.c.o.State, u.JID); ok {
 		page.Last = user.IsLastAdmin(q.c.o.State, one)
@@ -199,19 +199,19 @@ func showUser(q *request) error {
 		}
 	}
 	var list struct{ Contacts []contact }
-	if err := q.ask("roster.list", map[string]string{"user": u.JID}, &list); err != nil {
+	if err := q.call("roster.list", map[string]any{"user": u.JID}, &list); err != nil {
 		return err
 	}
 	for i := range list.Contacts {
 		c := &list.Contacts[i]
 		if c.Ours = user.Exists(q.c.o.State, c.Contact); c.Ours {
-			if s, err := q.c.o.Operator.Sessions(q.Context(), c.Contact, 100); err == nil {
+			if s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: c.Contact, Limit: 100}); err == nil {
 				c.Shown = shown(s.Sessions)
 			}
 		}
 	}
 	page.Contacts = list.Contacts
-	_ = q.ask("presence.explain", map[string]string{"user": u.JID}, &page.One) // without it the page says the rest
+	_ = q.call("presence.explain", map[string]any{"user": u.JID}, &page.One) // without it the page says the rest
 	page.Limits = []limit{{"sessions", "session.max_per_user", len(page.Open), q.setting("session.max_per_user")}}
 	if most := q.setting("roster.max_contacts"); most > 0 {
 		page.Limits = append(page.Limits, limit{"contacts", "roster.max_contacts", len(page.Contacts), most})
@@ -242,46 +242,18 @@ func (q *request) setting(name string) (n int) {
 	return n
 }
 
-// ask runs an operation that changes nothing and reads its answer.
-func (q *request) ask(name string, fields map[string]string, into any) error {
-	o, err := q.operation(name)
-	if err != nil {
-		return err
-	}
-	values := map[string][]string{}
-	for k, v := range fields {
-		values[k] = []string{v}
-	}
-	in, err := o.Fill(values)
-	if err != nil {
-		return err
-	}
-	out, err := q.c.o.Operations.Do(q.Context(), o, in)
-	if err != nil {
-		return err
-	}
-	text, err := json.Marshal(out)
-	if err != nil {
-		return fault.Wrap(err, fault.Internal, "console.ask", name)
-	}
-	return fault.Wrap(json.Unmarshal(text, into), fault.Internal, "console.ask", name)
-}
-
+// operation returns an operation that has a generated page.
 func (q *request) operation(name string) (operation.Operation, error) {
-	for _, o := range q.c.o.Operations.Operations() {
-		if o.Name == name {
-			return o, nil
-		}
+	o, err := q.c.o.Executor.Lookup(name)
+	if err != nil || o.Custom {
+		return o, fault.New(fault.NotFound, "console.operation", name, q.texts.say("error.page"))
 	}
-	return operation.Operation{}, fault.New(fault.NotFound, "console.operation", name, q.texts.say("error.page"))
+	return o, nil
 }
 
-// mayChange refuses to let a help desk take the account of somebody who may do more than it.
-func (q *request) mayChange(name string) error {
-	if q.role == operation.Administrator || q.c.o.People.Role(name) == "" || name == q.who.User {
-		return nil
-	}
-	return fault.New(fault.Forbidden, "console.user", name, q.texts.say("user.above", name))
+// mayChange tells a page whether the executor would accept changes to an existing account.
+func (q *request) mayChange(u adminapi.User) error {
+	return q.c.o.Executor.CheckTarget(q.Context(), jid.MustParse(u.JID))
 }
 
 func newUser(q *request) error {
@@ -313,11 +285,11 @@ func createUser(q *request) error {
 		address += "@" + cmp.Or(q.PostFormValue("domain"), q.domain())
 	}
 	u := adminapi.NewUser{JID: address, Password: q.PostFormValue("password"), DisplayName: strings.TrimSpace(q.PostFormValue("display")), Email: strings.TrimSpace(q.PostFormValue("email"))}
-	out, err := q.c.o.Operator.CreateUsers(q.Context(), []adminapi.NewUser{u})
+	out, err := execute(q, http.UserCreate, adminapi.Body[[]adminapi.NewUser]{Body: []adminapi.NewUser{u}})
 	if err == nil && out[0].Code != "" {
 		err = fault.New(fault.NotAcceptable, "user.create", address, out[0].Text)
 	}
-	if q.note("user.create", address, err) != nil {
+	if err != nil {
 		return q.again(newUser, err)
 	}
 	return q.done(userURL(address), "user.isnew", cmp.Or(u.DisplayName, address))
@@ -330,25 +302,20 @@ func userURL(address string) string {
 // userForm shows a page about one user that has a form.
 func userForm(page string) func(*request) error {
 	return func(q *request) error {
-		u, err := q.c.o.Operator.ShowUser(q.Context(), q.PathValue("user"))
+		u, err := execute(q, http.UserShow, adminapi.ByUser{User: q.PathValue("user")})
 		if err != nil {
 			return err
 		}
-		if err := q.mayChange(u.JID); err != nil {
+		if err := q.mayChange(u); err != nil {
 			return err
 		}
 		return q.page(page, map[string]any{"User": u, "Password": madePassword(), "Name": cmp.Or(u.DisplayName, u.JID)})
 	}
 }
 
-// changeUser changes an account and notes it.
-func (q *request) changeUser(what string, c adminapi.UserChange) (adminapi.Done, error) {
-	name := q.PathValue("user")
-	if err := q.mayChange(name); err != nil {
-		return adminapi.Done{}, q.note("user.change", name+" "+what, err)
-	}
-	done, err := q.c.o.Operator.ChangeUser(q.Context(), name, c)
-	return done, q.note("user.change", name+" "+what, err)
+// changeUser changes the account that the path names.
+func (q *request) changeUser(c adminapi.UserChange) (adminapi.Done, error) {
+	return execute(q, http.UserChange, adminapi.ChangeUser{User: q.PathValue("user"), Body: c})
 }
 
 func setPassword(q *request) error {
@@ -356,10 +323,10 @@ func setPassword(q *request) error {
 	if password == "" {
 		return q.again(userForm("password"), fault.New(fault.BadRequest, "user.password", "", q.texts.say("user.nopassword")))
 	}
-	if _, err := q.changeUser("new password", adminapi.UserChange{Password: &password, KeepSessions: q.PostFormValue("end") == ""}); err != nil {
+	if _, err := q.changeUser(adminapi.UserChange{Password: &password, KeepSessions: q.PostFormValue("end") == ""}); err != nil {
 		return q.again(userForm("password"), err)
 	}
-	if q.PathValue("user") == q.who.User { // the password signs the session
+	if bareOf(q.PathValue("user")) == q.who.User { // the password signs the session
 		q.keep(q.who)
 	}
 	return q.done(userURL(q.PathValue("user")), "user.passwordset")
@@ -367,7 +334,7 @@ func setPassword(q *request) error {
 
 func editUser(q *request) error {
 	name, mail := strings.TrimSpace(q.PostFormValue("display")), strings.TrimSpace(q.PostFormValue("email"))
-	if _, err := q.changeUser("name "+name+", e-mail "+mail, adminapi.UserChange{DisplayName: &name, Email: &mail}); err != nil {
+	if _, err := q.changeUser(adminapi.UserChange{DisplayName: &name, Email: &mail}); err != nil {
 		return q.again(userForm("edituser"), err)
 	}
 	return q.done(userURL(q.PathValue("user")), "user.saved")
@@ -376,15 +343,11 @@ func editUser(q *request) error {
 // setAccess lets a user log in, or does not. Who may not loses their sessions too.
 func setAccess(q *request) error {
 	may := q.PostFormValue("allow") == "yes"
-	what := map[bool]string{true: "+IM, +presence", false: "-IM, -presence"}[may]
-	if _, err := q.changeUser(what, adminapi.UserChange{IM: &may, Presence: &may}); err != nil {
+	if _, err := q.changeUser(adminapi.UserChange{IM: &may, Presence: &may}); err != nil {
 		return q.again(showUser, err)
 	}
 	if may {
 		return q.done(userURL(q.PathValue("user")), "user.enabled")
-	}
-	if _, err := q.c.o.Operator.EndSessions(q.Context(), q.PathValue("user")); err != nil {
-		return q.again(showUser, err)
 	}
 	return q.done(userURL(q.PathValue("user")), "user.disabled")
 }
@@ -394,11 +357,8 @@ func endSessions(q *request) error {
 	if resource := q.PostFormValue("resource"); resource != "" {
 		address += "/" + resource
 	}
-	err := q.mayChange(q.PathValue("user"))
-	if err == nil {
-		_, err = q.c.o.Operator.EndSessions(q.Context(), address)
-	}
-	if q.note("sessions.end", "address "+address, err) != nil {
+	_, err := execute(q, http.SessionsEnd, adminapi.EndSessions{Address: address})
+	if err != nil {
 		return q.again(showUser, err)
 	}
 	return q.done(userURL(q.PathValue("user")), "user.ended")
@@ -409,8 +369,8 @@ func deleteUser(q *request) error {
 	if local, _, _ := strings.Cut(name, "@"); strings.TrimSpace(q.PostFormValue("confirm")) != local {
 		return q.again(userForm("deleteuser"), fault.New(fault.BadRequest, "user.delete", name, q.texts.say("user.confirm", local)))
 	}
-	_, err := q.c.o.Operator.DeleteUser(q.Context(), name)
-	if q.note("user.delete", name, err) != nil {
+	_, err := execute(q, http.UserDelete, adminapi.ByUser{User: name})
+	if err != nil {
 		return q.again(userForm("deleteuser"), err)
 	}
 	return q.done(Root+"users", "user.deleted", name)
@@ -419,18 +379,17 @@ func deleteUser(q *request) error {
 // givenRoles are those that a user can be given, as the operation role.set calls them.
 var givenRoles = []string{"none", "reader", "auditor", "compliance", "help-desk", "administrator"}
 
-// setRole makes a user an administrator, or gives another role by the feature's operation, which notes it itself.
+// setRole makes a user an administrator, or gives another role by the feature's operation.
 func setRole(q *request) error {
 	name, role := q.PathValue("user"), q.PostFormValue("role")
 	admin := role == "administrator"
-	if was := q.c.o.People.Role(name) == operation.Administrator; was != admin {
-		if _, err := q.changeUser(map[bool]string{true: "+administrator", false: "-administrator"}[admin], adminapi.UserChange{Admin: &admin}); err != nil {
+	if u, _ := user.Get(q.c.o.State, bareOf(name)); u.Admin != admin {
+		if _, err := q.changeUser(adminapi.UserChange{Admin: &admin}); err != nil {
 			return q.again(showUser, err)
 		}
 	}
 	if !admin {
-		var given struct{}
-		if err := q.ask("role.set", map[string]string{"user": name, "role": role}, &given); err != nil {
+		if err := q.call("role.set", map[string]any{"user": name, "role": role}, nil); err != nil {
 			return q.again(showUser, err)
 		}
 	}

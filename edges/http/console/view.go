@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -150,7 +151,7 @@ func (v *view) Form(name string, first ...string) string {
 }
 
 // May reports whether the reader may do what a role is for.
-func (v *view) May(role string) bool { return may(v.q.role, operation.Role(role)) }
+func (v *view) May(role string) bool { return v.q.may(operation.Role(role)) }
 
 // Inside reports whether somebody is logged in.
 func (v *view) Inside() bool { return v.q.role != "" && v.q.who.User != "" }
@@ -177,7 +178,7 @@ func (v *view) Cluster() string {
 
 // Alarms is how many are active.
 func (v *view) Alarms() int {
-	a, err := v.q.c.o.Operator.Alarms(v.q.Context())
+	a, err := execute(v.q, http.AlarmList, adminapi.None{})
 	if err != nil {
 		return 0
 	}

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/internal/operation"
 )
 
 // Times of what is watched.
@@ -128,11 +130,12 @@ func (w *watch) renew() {
 func (w *watch) ask(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
+	ctx = operation.As(ctx, operation.Caller{Surface: "web", Role: operation.Reader}) // every role sees the picture
 	p := &picture{}
 	var all sync.WaitGroup
-	all.Go(func() { p.Status, _ = w.o.Operator.Status(ctx) }) // these three read what this node has, and do not fail
-	all.Go(func() { p.HA, _ = w.o.Operator.HA(ctx) })
-	all.Go(func() { p.Nodes, _ = w.o.Operator.Nodes(ctx) })
+	all.Go(func() { p.Status, _ = http.ClusterStatus.Do(ctx, w.o.Executor, adminapi.None{}) }) // these three read what this node has, and do not fail
+	all.Go(func() { p.HA, _ = http.HAStatus.Do(ctx, w.o.Executor, adminapi.None{}) })
+	all.Go(func() { p.Nodes, _ = http.NodeList.Do(ctx, w.o.Executor, adminapi.None{}) })
 	all.Go(func() { p.Figures = w.o.Figures(ctx) })
 	all.Go(func() { p.Places = placesOf(w.o.State, nil) })
 	all.Wait()

@@ -26,11 +26,15 @@ func document(o Options) []byte {
 		}
 		all[at].(object)[strings.ToLower(method)] = describe(method, at, role, help, values, in, out, kind)
 	}
-	for _, p := range paths {
-		add(p.pattern, p.role, p.help, p.query, s.body(p.in, true), s.body(p.out, false), p.kind)
-	}
-	for _, op := range o.Operations.Operations() {
-		add("POST /operations/"+op.Name, op.Role, op.Help, nil, s.input(op), s.body(op.Output(), false), "")
+	for _, op := range o.Executor.All() {
+		call, events := http.Routes(op)
+		switch {
+		case !op.Custom:
+			add(call, op.Role, op.Help, nil, s.input(op), s.body(op.Output(), false), "")
+		case call != "":
+			values, in, out := signature(op)
+			add(call, op.Role, op.Help, values, s.body(in, true), s.body(out, false), op.MediaType)
+		}
 		if op.Event() == nil {
 			continue
 		}
@@ -39,7 +43,7 @@ func document(o Options) []byte {
 			values = append(values, query{f.Name, f.Type, f.Help})
 		}
 		s.body(op.Event(), false)
-		add("GET /operations/"+op.Name+"/events", op.Role, "Follow it as server-sent events: each is a "+nameOf(op.Event())+" that has changed, at first all of them. Connect again when the stream ends.", values, nil, nil, "text/event-stream")
+		add(events, op.Role, "Follow it as server-sent events: each is a "+nameOf(op.Event())+" that has changed, at first all of them. Connect again when the stream ends.", values, nil, nil, http.EventStream)
 	}
 	s.of(reflect.TypeFor[problem](), false)
 	doc, _ := json.MarshalIndent(object{ // texts and numbers always can be
@@ -51,6 +55,29 @@ func document(o Options) []byte {
 		"components": object{"schemas": s.known, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
 	}, "", " ")
 	return doc
+}
+
+// query is a query parameter.
+type query struct{ name, kind, help string }
+
+// signature returns the query parameters and the JSON bodies of a built-in operation; nil for no JSON body.
+func signature(o operation.Operation) (values []query, in, out reflect.Type) {
+	for f := range o.Input().Fields() {
+		if _, ok := f.Tag.Lookup("body"); ok {
+			in = f.Type
+		}
+		if name, ok := f.Tag.Lookup("query"); ok {
+			kind := "string"
+			if f.Type.Kind() == reflect.Int {
+				kind = "integer"
+			}
+			values = append(values, query{name, kind, f.Tag.Get("help")})
+		}
+	}
+	if o.MediaType == "" {
+		out = o.Output()
+	}
+	return values, in, out
 }
 
 var inPath = regexp.MustCompile(`\{(\w+)\}`)

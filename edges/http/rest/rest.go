@@ -3,14 +3,13 @@
 // document /api/openapi.json describes it, made from the same declarations.
 //
 // Callers: cmd/internal/node makes one and serves its routes. Invariants: nothing
-// but the document is answered without a token; each path says which role it
-// needs; every change goes the way that the command line's goes, and stands in
+// but the document is answered without a token; the executor checks its
+// role; every change goes the way that the command line's goes, and stands in
 // the audit log with the token's name; an error is a problem of RFC 9457.
 package rest
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	nethttp "net/http"
 	"net/netip"
@@ -20,6 +19,7 @@ import (
 	"muster/edges"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/fsm"
 	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -36,11 +36,11 @@ type Tokens interface {
 
 // Options are what the interface works with.
 type Options struct {
-	Release    string
-	Operator   http.Operator
-	Operations http.Operations
-	Tokens     Tokens
-	Auth       *auth.Service
+	Release  string
+	Executor *operation.Executor
+	State    fsm.Reader // for ETags
+	Tokens   Tokens
+	Auth     *auth.Service
 }
 
 // API serves the interface.
@@ -53,14 +53,13 @@ type API struct {
 
 // New returns the interface.
 func New(o Options) *API {
-	a := &API{o: o, admin: http.Admin(o.Operator, o.Operations), mux: nethttp.NewServeMux(), doc: document(o)}
-	for _, p := range paths {
-		a.on(p.pattern, p.role)
-	}
-	for _, op := range o.Operations.Operations() {
-		a.on("POST /operations/"+op.Name, op.Role)
-		if op.Event() != nil {
-			a.on("GET /operations/"+op.Name+"/events", op.Role)
+	a := &API{o: o, admin: http.Admin(o.Executor, o.State), mux: nethttp.NewServeMux(), doc: document(o)}
+	for _, op := range o.Executor.All() {
+		call, events := http.Routes(op)
+		for _, pattern := range []string{call, events} {
+			if pattern != "" {
+				a.on(pattern)
+			}
 		}
 	}
 	return a
@@ -79,14 +78,10 @@ func (a *API) describe(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	_, _ = w.Write(a.doc) // the program went away: nobody is left to tell
 }
 
-// on hands requests of those who may to the handler of the administrative socket.
-func (a *API) on(pattern string, need operation.Role) {
+// on hands authenticated requests to the handler of the administrative socket.
+func (a *API) on(pattern string) {
 	method, path, _ := strings.Cut(pattern, " ")
 	a.mux.HandleFunc(method+" "+strings.TrimSuffix(Root, "/")+path, func(w nethttp.ResponseWriter, r *nethttp.Request) {
-		if have := roleOf(r.Context()); have != operation.Administrator && have != need && need != operation.Reader {
-			refuse(w, fault.New(fault.Forbidden, "api.serve", r.URL.Path, "this needs a token for the role "+string(need)))
-			return
-		}
 		out := &problems{ResponseWriter: w}
 		inner := r.Clone(r.Context())
 		inner.URL.Path, inner.URL.RawPath = "/admin/"+strings.TrimPrefix(r.URL.Path, Root), ""
@@ -96,13 +91,6 @@ func (a *API) on(pattern string, need operation.Role) {
 		a.admin.ServeHTTP(out, inner)
 		out.finish()
 	})
-}
-
-type roleKey struct{}
-
-func roleOf(ctx context.Context) operation.Role {
-	role, _ := ctx.Value(roleKey{}).(operation.Role)
-	return role
 }
 
 // serve finds out who asks, and for what.
@@ -125,7 +113,7 @@ func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 		missing(w, r, allowed)
 		return
 	}
-	ctx := operation.As(context.WithValue(r.Context(), roleKey{}, role), operation.Caller{Name: name, Surface: "https", Role: role})
+	ctx := operation.As(r.Context(), operation.Caller{Name: name, Surface: "https", Role: role, From: r.RemoteAddr})
 	a.mux.ServeHTTP(w, r.WithContext(ctx))
 }
 

@@ -30,6 +30,7 @@ type Note struct {
 	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`     // "bob@example.com"
 	Code          uint32                 `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`          // fault code of what was refused; 0: done
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`           // why it was refused
+	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`           // client IP address; written from cluster version 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +89,13 @@ func (x *Note) GetCode() uint32 {
 func (x *Note) GetText() string {
 	if x != nil {
 		return x.Text
+	}
+	return ""
+}
+
+func (x *Note) GetFrom() string {
+	if x != nil {
+		return x.From
 	}
 	return ""
 }
@@ -224,12 +232,13 @@ var File_fsm_audit_auditpb_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"f\n" +
+	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"z\n" +
 	"\x04Note\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"\x8d\x01\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x12\n" +
+	"\x04from\x18\x05 \x01(\tR\x04from\"\x8d\x01\n" +
 	"\aNoteRow\x12*\n" +
 	"\x04note\x18\x01 \x01(\v2\x16.muster.fsm.audit.NoteR\x04note\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x18\n" +

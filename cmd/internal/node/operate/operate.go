@@ -112,9 +112,6 @@ var _ http.Operator = (*Operator)(nil)
 // New returns an Operator.
 func New(p Parts) *Operator { return &Operator{p} }
 
-// State implements http.Stored.
-func (o *Operator) State() fsm.Reader { return o.p.State }
-
 // propose writes entries; the log names the request's sender. What the sender demands of the state counts when they are applied.
 func (o *Operator) propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	if c, ok := http.ConditionOf(ctx); ok {

@@ -14,6 +14,7 @@ import (
 	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/scram"
 	"muster/log"
 	"muster/router/stanza"
@@ -180,6 +181,9 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 			}
 		}
 		var keep user.Kept
+		if by := operation.CallerOf(ctx); by.Name == u.Name {
+			keep.Resource = by.Resource // the XMPP session that changes its own password stays open
+		}
 		if c.KeepSessions && !c.Directory {
 			keep = user.Kept{Sessions: true, Tokens: u.TokenKeys()}
 		}

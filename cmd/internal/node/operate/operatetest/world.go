@@ -142,6 +142,14 @@ func member(name, host string) cluster.Member {
 	return cluster.Member{Name: name, ClusterAddr: host + ":7400", Addrs: map[string]string{"client": host + ":5222"}, Software: "1.0", NewestVersion: log.NewestVersion}
 }
 
+// Executor returns a new executor of the built-in operations that discards audit entries.
+func (w *World) Executor() *operation.Executor {
+	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler), Domains: func() []string { return config.Domains(w.Rig.M) },
+		Record: func(context.Context, string, string, error) error { return nil }}
+	http.Register(x, w.Operator)
+	return x
+}
+
 // Serve opens the administrative socket and returns its data folder.
 func (w *World) Serve(tb testing.TB) string {
 	tb.Helper()
@@ -153,7 +161,7 @@ func (w *World) Serve(tb testing.TB) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	srv := http.Serve(ln, http.Admin(w.Operator, nil), nil, slog.New(slog.DiscardHandler))
+	srv := http.Serve(ln, http.Admin(w.Executor(), w.Rig.M), nil, slog.New(slog.DiscardHandler))
 	tb.Cleanup(func() {
 		_ = srv.Stop(context.Background()) // a test's end
 		_ = os.RemoveAll(dir)

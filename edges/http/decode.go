@@ -1,0 +1,67 @@
+package http
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	nethttp "net/http"
+	"reflect"
+	"strconv"
+	"time"
+
+	"muster/edges/http/adminapi"
+	"muster/internal/fault"
+)
+
+// MaxPage is the largest page of users or sessions that may be asked for.
+const MaxPage = 10_000
+
+// decode fills the input of a built-in operation from a request, as the tags of its fields declare.
+func decode(r *nethttp.Request, in any, to *Download) (err error) {
+	v := reflect.ValueOf(in).Elem()
+	for i := 0; i < v.NumField() && err == nil; i++ {
+		tag, field := v.Type().Field(i).Tag, v.Field(i).Addr().Interface()
+		if name, ok := tag.Lookup("path"); ok {
+			v.Field(i).SetString(r.PathValue(name))
+		} else if name, ok := tag.Lookup("query"); ok {
+			err = decodeQuery(name, cmp.Or(r.URL.Query().Get(name), tag.Get("default")), tag, field)
+		} else if _, ok := tag.Lookup("body"); ok {
+			err = decodeBody(r, field)
+		} else if d, ok := field.(*adminapi.Download); ok {
+			*d = to
+		}
+	}
+	return err
+}
+
+func decodeQuery(name, text string, tag reflect.StructTag, field any) (err error) {
+	switch field := field.(type) {
+	case *string:
+		*field = text
+	case *int:
+		if *field, err = strconv.Atoi(text); err != nil || *field < 1 || *field > MaxPage {
+			return fault.New(fault.BadRequest, "admin.read", name, name+": must be a number from 1 to "+strconv.Itoa(MaxPage))
+		}
+	case *time.Duration:
+		most, _ := time.ParseDuration(tag.Get("max")) // without a valid tag every value is refused
+		if *field, err = time.ParseDuration(text); err != nil || *field <= 0 || *field > most {
+			return fault.New(fault.BadRequest, "admin.read", name, name+": must be a duration such as 10m, at most "+most.String())
+		}
+	}
+	return nil
+}
+
+// decodeBody refuses unknown fields.
+func decodeBody(r *nethttp.Request, v any) error {
+	dec := json.NewDecoder(r.Body)
+	dec.DisallowUnknownFields()
+	err := dec.Decode(v)
+	var large *nethttp.MaxBytesError
+	switch {
+	case errors.As(err, &large):
+		return fault.New(fault.TooLarge, "admin.read", r.URL.Path, "the request is too large; send it in parts")
+	case err != nil:
+		return &fault.Error{Code: fault.BadRequest, Op: "admin.read", Subject: r.URL.Path, Text: "the body is not the JSON wanted: " + err.Error(), Err: err}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	rosterstate "muster/feature/roster/state"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/router/stanza"
+)
+
+// The operations that only XEP-0133 presents.
+const (
+	opSelect   = "user.select"
+	opSummary  = "user.summary"
+	opStats    = "cluster.statistics"
+	opAnnounce = "message.announce"
+)
+
+func (f *Feature) operations() []operation.Operation {
+	broadcast := operation.Custom(opAnnounce, operation.Administrator, "Send an announcement to all online users.", f.broadcast)
+	broadcast.Changes = true
+	return []operation.Operation{
+		operation.Custom(opSelect, operation.HelpDesk, "Count and list registered, disabled, online, active or idle users.", f.selectUsers),
+		operation.Custom(opSummary, operation.HelpDesk, "Show a user's roster, online resources and last activity.", f.summarize),
+		operation.Custom(opStats, operation.Reader, "Count users, sessions and nodes.", f.count),
+		broadcast,
+	}
+}
+
+type selection struct {
+	Set   string // a key of userSets
+	Limit int
+}
+
+type selected struct {
+	Count int
+	Users []string
+}
+
+func (f *Feature) selectUsers(_ context.Context, in *selection) (*selected, error) {
+	all := userSets[in.Set](f.router)
+	return &selected{len(all), all[:min(in.Limit, len(all))]}, nil
+}
+
+type oneUser struct {
+	User string `account:""`
+}
+
+type userSummary struct {
+	User      string
+	Roster    []rosterItem
+	Resources []string
+	LastSeen  time.Time
+}
+
+type rosterItem struct {
+	JID, Name, Subscription string
+	Groups                  []string
+}
+
+func (f *Feature) summarize(_ context.Context, in *oneUser) (*userSummary, error) {
+	if !user.Exists(f.router.State(), in.User) {
+		return nil, fault.New(fault.NotFound, opSummary, in.User, "no such account")
+	}
+	account, out := jid.MustParse(in.User), &userSummary{User: in.User}
+	for _, item := range rosterstate.Items(f.router.State(), account) {
+		out.Roster = append(out.Roster, rosterItem{item.Contact.String(), item.Name, item.Sub.String(), item.Groups})
+	}
+	if at, _, ok := f.router.Hot().LastSeen(account); ok {
+		out.LastSeen = at
+	}
+	for _, row := range f.router.Hot().Rows(account) {
+		out.Resources, out.LastSeen = append(out.Resources, fmt.Sprintf("%s (node %d)", row.Resource, row.Node)), row.Since
+	}
+	return out, nil
+}
+
+type statistics struct{ Users, Sessions, Nodes int }
+
+func (f *Feature) count(context.Context, *struct{}) (*statistics, error) {
+	return &statistics{user.Count(f.router.State()), f.router.Hot().Count(), len(cluster.Nodes(f.router.State()))}, nil
+}
+
+type announcement struct{ Domain, Subject, Body string }
+
+// AuditSubject implements operation.Described.
+func (a *announcement) AuditSubject() string { return a.Subject }
+
+// broadcast sends a headline to every online user and returns their number.
+func (f *Feature) broadcast(ctx context.Context, in *announcement) (*int, error) {
+	b := stanza.NewBuilder("")
+	if in.Subject != "" {
+		b.TextElement("subject", "", in.Subject)
+	}
+	inner, sent := b.TextElement("body", "", in.Body).Bytes(), 0
+	for _, to := range present(f.router) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		f.router.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", jid.JID{Domain: in.Domain}, to, inner))
+		sent++
+	}
+	return &sent, nil
+}

@@ -1,0 +1,145 @@
+package operation
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+// Grantor is a feature that gives some accounts more rights than ordinary users have.
+type Grantor interface {
+	// Privileged reports whether the account holds such a right, even if it cannot use it now
+	// because it is disabled, locked out or deprovisioned.
+	Privileged(account jid.JID) bool
+}
+
+// Values of the struct tag `account`, which marks the input fields (string or []string) that name
+// target accounts. Only administrators may run a change or a sensitive read on another privileged account.
+const (
+	targetJID   = ""      // a JID
+	targetShort = "short" // a JID whose domain may be omitted if the cluster has only one
+	targetOrIP  = "or-ip" // a JID or an IP address
+	targetAny   = "any"   // a JID that needs no protection: the operation cannot affect access to the account
+)
+
+type targetField struct {
+	index int
+	kind  string
+}
+
+func targetFields(name string, in reflect.Type) (all []targetField) {
+	for i := range in.NumField() {
+		f := in.Field(i)
+		kind, ok := f.Tag.Lookup("account")
+		if !ok {
+			continue
+		}
+		if !slices.Contains([]string{targetJID, targetShort, targetOrIP, targetAny}, kind) || f.Type != reflect.TypeFor[string]() && f.Type != reflect.TypeFor[[]string]() {
+			panic("operation: bad account tag on " + f.Name + " of " + name)
+		}
+		all = append(all, targetField{i, kind})
+	}
+	return all
+}
+
+// ProtectsTarget reports whether only administrators may run the operation on another privileged account.
+func (o Operation) ProtectsTarget() bool {
+	return (o.Changes || o.Sensitive) && slices.ContainsFunc(o.targets, func(f targetField) bool { return f.kind != targetAny })
+}
+
+func requireRole(by Caller, need Role) error {
+	if by.May(need) {
+		return nil
+	}
+	return fault.New(fault.Forbidden, "operation.authorize", by.Name, "this operation requires the role "+string(need))
+}
+
+func (x *Executor) authorize(ctx context.Context, o Operation, in any) error {
+	by := CallerOf(ctx)
+	accounts, malformed := x.normalize(o, in)
+	if err := requireRole(by, o.Role); err != nil {
+		return err
+	}
+	if r, ok := in.(Restricted); ok {
+		if err := requireRole(by, r.RequiredRole()); err != nil {
+			return err
+		}
+	}
+	if !o.ProtectsTarget() || by.May(Administrator) {
+		return nil
+	}
+	if malformed != nil { // the operation might still resolve it to an account
+		return malformed
+	}
+	if len(accounts) > 0 && x.Barrier != nil { // a role may just have been granted on another node
+		if err := x.Barrier(ctx); err != nil {
+			return err
+		}
+	}
+	for _, account := range accounts {
+		if err := x.CheckTarget(ctx, account); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckTarget returns an error if the context's caller may not change the account.
+// Do applies it; interfaces call it only to decide what to offer.
+func (x *Executor) CheckTarget(ctx context.Context, account jid.JID) error {
+	by, name := CallerOf(ctx), account.Bare().String()
+	if by.May(Administrator) || by.Name == name || !slices.ContainsFunc(x.Grantors, func(g Grantor) bool { return g.Privileged(account.Bare()) }) {
+		return nil
+	}
+	return fault.New(fault.Forbidden, "operation.authorize", name, "the account "+name+" has administrative rights; only an administrator may manage it")
+}
+
+// normalize rewrites the target fields to canonical JIDs, so that the check, the operation and
+// the audit entry all see the same account. It returns the accounts to protect.
+func (x *Executor) normalize(o Operation, in any) (accounts []jid.JID, malformed error) {
+	one := func(v reflect.Value, kind string) {
+		text := v.String()
+		if text == "" || kind == targetOrIP && !strings.Contains(text, "@") {
+			return
+		}
+		if kind == targetShort && !strings.Contains(text, "@") {
+			if domains := x.Domains(); len(domains) == 1 {
+				text += "@" + domains[0]
+			}
+		}
+		account, ok := canonical(text)
+		if !ok {
+			malformed = fault.New(fault.BadRequest, o.Name, text, jid.ExplainUser(text))
+			return
+		}
+		v.SetString(account.String())
+		if kind != targetAny {
+			accounts = append(accounts, account)
+		}
+	}
+	for _, f := range o.targets {
+		v := reflect.ValueOf(in).Elem().Field(f.index)
+		if v.Kind() == reflect.String {
+			one(v, f.kind)
+			continue
+		}
+		for i := range v.Len() {
+			one(v.Index(i), f.kind)
+		}
+	}
+	return accounts, malformed
+}
+
+// canonical parses a user's JID. Operations parse the result again, which must not change it.
+func canonical(text string) (jid.JID, bool) {
+	j, err := jid.Parse(text)
+	if err != nil || j.Local == "" {
+		return j, false
+	}
+	again, err := jid.Parse(j.String())
+	return j, err == nil && again == j
+}

@@ -1,0 +1,171 @@
+package operation
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"muster/internal/fault"
+)
+
+// Executor is the only path by which an interface runs an operation. It normalizes the target
+// accounts, authorizes the caller's role and the targets, runs the operation and audits it.
+// Set its fields and call Add before the first request; it is then safe for concurrent use.
+type Executor struct {
+	// Grantors know which accounts have more rights than ordinary users.
+	Grantors []Grantor
+	// Domains returns the cluster's IM domains.
+	Domains func() []string
+	// Barrier waits until this node has applied every committed change. Nil if it never lags.
+	Barrier func(ctx context.Context) error
+	// Record appends an entry to the audit log in the name of the context's caller.
+	Record func(ctx context.Context, what, subject string, outcome error) error
+	Logger *slog.Logger
+
+	all []Operation // sorted by name
+}
+
+// Optional methods of an operation's input and output.
+type (
+	// Restricted is an input that can require another role in addition to the operation's.
+	Restricted interface{ RequiredRole() Role }
+	// Auditable is an input that decides whether this call is treated as Sensitive.
+	Auditable interface{ Audited() bool }
+	// Described is an input that provides its own audit subject, which must not contain secrets.
+	Described interface{ AuditSubject() string }
+	// Batch is an output whose items fail individually. The detail is appended to the audit
+	// subject; an error marks the entry as refused.
+	Batch interface {
+		AuditOutcome() (detail string, err error)
+	}
+)
+
+// Add registers operations. It panics on a duplicate name.
+func (x *Executor) Add(ops ...Operation) { x.all = Sorted(slices.Concat(x.all, ops)) }
+
+// All returns every registered operation, sorted by name. The caller must not modify the slice.
+func (x *Executor) All() []Operation { return x.all }
+
+// Generic returns the operations whose commands, forms and routes are generated from their fields.
+func (x *Executor) Generic() []Operation {
+	return slices.DeleteFunc(slices.Clone(x.all), func(o Operation) bool { return o.Custom })
+}
+
+// Lookup returns the named operation.
+func (x *Executor) Lookup(name string) (Operation, error) {
+	i, ok := slices.BinarySearchFunc(x.all, name, func(o Operation, name string) int { return strings.Compare(o.Name, name) })
+	if !ok {
+		return Operation{}, fault.New(fault.NotFound, "admin.operation", name, "this node's release has no operation "+name)
+	}
+	return x.all[i], nil
+}
+
+// Do runs an operation as the context's caller. in is a pointer to its input and is normalized in place.
+func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
+	if a, ok := in.(Auditable); ok && a.Audited() {
+		o.Sensitive = true
+	}
+	out, err := x.run(ctx, o, in)
+	if !o.Audited() {
+		return out, err
+	}
+	subject, outcome := o.Subject(in), err
+	if b, ok := out.(Batch); ok {
+		var detail string
+		detail, outcome = b.AuditOutcome()
+		subject += detail
+	}
+	lost := x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, outcome)
+	// Administrators must be able to rescue data from a cluster without quorum; the node's log has the entry.
+	if lost != nil && err == nil && o.Sensitive && !CallerOf(ctx).May(Administrator) {
+		return nil, &fault.Error{Code: fault.Unavailable, Op: o.Name, Err: lost,
+			Text: "the audit log cannot be written, so the result is withheld; retry when the cluster has quorum"}
+	}
+	return out, err
+}
+
+func (x *Executor) run(ctx context.Context, o Operation, in any) (out any, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			x.Logger.Error("operation_panicked", "operation", o.Name, "panic", v)
+			out, err = nil, fault.New(fault.Internal, o.Name, "", "")
+		}
+	}()
+	if err := x.authorize(ctx, o, in); err != nil {
+		return nil, err
+	}
+	return o.Do(ctx, in)
+}
+
+// Follow subscribes the context's caller to the events of an operation.
+func (x *Executor) Follow(ctx context.Context, o Operation, in any) (Follower, error) {
+	if err := x.authorize(ctx, o, in); err != nil {
+		return nil, err
+	}
+	return o.Follow(ctx, in)
+}
+
+// Call runs the named operation for a package that cannot import its types: in and out are
+// converted through JSON. out may be nil.
+func (x *Executor) Call(ctx context.Context, name string, in, out any) error {
+	o, err := x.Lookup(name)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(in)
+	if err != nil {
+		return fault.Wrap(err, fault.Internal, name, "")
+	}
+	input, err := o.Read(bytes.NewReader(text))
+	if err != nil {
+		return err
+	}
+	result, err := x.Do(ctx, o, input)
+	if err != nil || out == nil {
+		return err
+	}
+	if text, err = json.Marshal(result); err == nil {
+		err = json.Unmarshal(text, out)
+	}
+	return fault.Wrap(err, fault.Internal, name, "")
+}
+
+// Reject audits a request that an interface ends before it has an input for Do, and returns the
+// error to present. A caller without the required role learns only that, whatever the cause.
+func (x *Executor) Reject(ctx context.Context, o Operation, subject string, cause error) error {
+	by := CallerOf(ctx)
+	err := cmp.Or(requireRole(by, o.Role), cause)
+	if o.Audited() && by.Role != "" { // ordinary users must not be able to fill the audit log
+		_ = x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, err) // logged there
+	}
+	return err
+}
+
+// Audit writes an entry to the node's log and to the audit log. Do calls it; others call it only
+// to record the result of background work.
+func (x *Executor) Audit(ctx context.Context, what, subject string, outcome error) error {
+	by, result := CallerOf(ctx), "done"
+	if outcome != nil {
+		result = fault.CodeOf(outcome).String()
+	}
+	x.Logger.Info("operation", "what", what, "subject", subject, "by", by.Name, "through", by.Surface, "outcome", result, "from", by.IP())
+	err := x.Record(ctx, what, subject, outcome)
+	if err != nil {
+		x.Logger.Warn("audit_note_lost", "what", what, "subject", subject, "by", by.Name, "error", err)
+	}
+	return err
+}
+
+// FaultCode returns the code that a batch item's outcome names; Internal for an unknown name.
+func FaultCode(name string) fault.Code {
+	for _, c := range fault.Codes() {
+		if c.String() == name {
+			return c
+		}
+	}
+	return fault.Internal
+}
