@@ -38,7 +38,16 @@ type Module struct {
 
 	// What the module does within an entry that deletes a user, or that takes from one the right to log in; nil: nothing.
 	UserDeleted, UserDisabled func(tx *Tx, user string) error
+	// UserRevoked deletes the rows that a user obtained with rights that the entry revokes; nil: there are none.
+	UserRevoked RevokeHook
 }
+
+// Rights is a set of rights of an account; fsm/user defines them.
+type Rights uint8
+
+// RevokeHook runs within an entry that revokes rights, from cluster version 5. keep, if not empty, is the resource of
+// the session that changed the password and is exempt.
+type RevokeHook func(tx *Tx, user string, lost Rights, keep string)
 
 // Result is the outcome of one entry.
 type Result struct {

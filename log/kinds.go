@@ -41,6 +41,9 @@ func Changes() []Change {
 		{3, "A publication costs the same when its node is full."},
 		{4, "Settings with trusted authorities, and with partners of the federation, may be 64 KiB long; it was 4 KiB."},
 		{4, "Users may let others publish in their nodes."},
+		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
+		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
+		{5, "Deleting a user removes the JID from rooms.administrators."},
 	}
 }
 
@@ -130,6 +133,8 @@ const (
 	PastPut           Kind = 220
 	PastRemove        Kind = 221
 	FileCopied        Kind = 225
+	UserRotateSIP     Kind = 240
+	UserDirectory     Kind = 241
 )
 
 // KindInfo is a row of the kind table.
@@ -228,6 +233,8 @@ var kinds = []KindInfo{
 	{PastPut, "past.put", "feature/message/state", Message, 3, false, true},
 	{PastRemove, "past.remove", "feature/message/state", Message, 3, false, true},
 	{FileCopied, "file.copied", "feature/files/state", Control, 3, false, true},
+	{UserRotateSIP, "user.rotate-sip", "fsm/user", Control, 5, false, false},
+	{UserDirectory, "user.directory", "fsm/user", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

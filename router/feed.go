@@ -77,6 +77,7 @@ func (r *Router) Reload() {
 		r.homes.ReloadDomains()
 		r.homes.ReloadNodes()
 		r.nodesChanged(before)
+		r.revoke(func(e *Revocation) { e.All, e.Trust = true, true })
 	}})
 }
 
@@ -98,6 +99,7 @@ func (r *Router) dispatch() {
 			}
 			for _, c := range it.changes {
 				r.tellWatchers(c)
+				r.noteRevocation(c)
 			}
 		}
 		r.unpark()

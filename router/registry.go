@@ -108,6 +108,7 @@ type Registry struct {
 	asks         map[string]AskHandler
 	nodeAsks     map[string]NodeQuestion
 	onRehome     []func()
+	revocations  revocations
 	onHeard      []func(jid.JID, map[jid.JID]uint64)
 	places       PlaceOrder
 }

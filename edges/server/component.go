@@ -87,6 +87,7 @@ func openComponents(n *edges.Node) (*components, error) {
 	if s.fed == nil {
 		return nil, fault.New(fault.Internal, "component.open", "", "no feature takes programs")
 	}
+	n.Router.Registry().OnRevoke(s.server.grants.revoked)
 	s.fed.Connect(router.Components{Carry: s.carry, Since: s.since, Secret: s.secret})
 	return s, nil
 }
@@ -207,6 +208,7 @@ const nsComponent = "jabber:component:accept"
 
 // serve is one program's connection.
 func (s *components) serve(ctx context.Context, st *stream) {
+	defer s.server.grants.release(st)
 	p, err := s.login(st)
 	if err == nil {
 		s.server.n.Logger.Info("component_connected", "domain", p.domain)
@@ -256,6 +258,12 @@ func (s *components) login(st *stream) (*program, error) {
 	if item.Local != "handshake" || subtle.ConstantTimeCompare([]byte(hex.EncodeToString(sum[:])), []byte(strings.ToLower(textOf(&item)))) != 1 {
 		return nil, &streamEnd{stanza.StreamNotAuthorized, "this is not the secret of " + domain + " (muster component list)"}
 	}
+	s.server.grants.add(st, func() *streamEnd {
+		if strings.EqualFold(s.fed.Component(domain), entry) {
+			return nil
+		}
+		return &streamEnd{stanza.StreamNotAuthorized, "the component was removed or its secret was replaced (setting components.domains)"}
+	})
 	answer := []byte("<handshake/>")
 	for _, own := range s.server.n.Router.IMDomains() {
 		answer = append(answer, s.fed.Greeting(own, domain)...)
@@ -290,8 +298,6 @@ func (s *components) hear(ctx context.Context, from *program) error {
 		switch {
 		case p == nil:
 			return &streamEnd{stanza.StreamUnsupportedStanzaType, "this is no stanza"}
-		case s.fed.Component(from.domain) == "":
-			return &streamEnd{stanza.StreamNotAuthorized, "the program may not have its domain any more"}
 		case err != nil || p.From.Domain != from.domain:
 			return &streamEnd{stanza.StreamInvalidFrom, "what a program sends is from an address of its domain, " + from.domain}
 		}

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"io"
@@ -48,16 +47,6 @@ func (in *incoming) pairs() []pair {
 		all = append(all, p)
 	}
 	return all
-}
-
-// welcome reports whether the cluster still talks to all for whom the stream speaks.
-func (in *incoming) welcome() bool {
-	for _, p := range in.pairs() {
-		if !in.s.fed.Talks(p.remote) {
-			return false
-		}
-	}
-	return true
 }
 
 func (in *incoming) leave(cond stanza.StreamCondition, text string) {
@@ -180,7 +169,7 @@ func (in *incoming) features() []byte {
 	case !in.secure:
 		b = append(b, "<starttls xmlns='"+stanza.NSTLS+"'><required/></starttls>"...)
 	case len(in.pairs()) == 0:
-		if in.from != "" && in.s.judge(in.certificates(), in.from) == nil {
+		if in.from != "" && in.s.judge(in.stream.peerChain(), in.from) == nil {
 			b = append(b, "<mechanisms xmlns='"+stanza.NSSASL+"'><mechanism>EXTERNAL</mechanism></mechanisms>"...)
 		}
 		fallthrough
@@ -193,10 +182,6 @@ func (in *incoming) features() []byte {
 		b = append(b, "<dialback xmlns='"+nsOffer+"'><errors/></dialback><sm xmlns='"+stanza.NSSM+"'/>"...)
 	}
 	return append(b, "</stream:features>"...)
-}
-
-func (in *incoming) certificates() []*x509.Certificate {
-	return in.stream.conn.(*tls.Conn).ConnectionState().PeerCertificates
 }
 
 // listen handles what comes until the stream ends.
@@ -244,7 +229,7 @@ func (in *incoming) login(item *xmltok.Item) error {
 		}
 		name = strings.ToLower(string(raw))
 	}
-	if item.Attr("mechanism") != "EXTERNAL" || name == "" || name != in.from || in.s.judge(in.certificates(), name) != nil {
+	if item.Attr("mechanism") != "EXTERNAL" || name == "" || name != in.from || in.s.judge(in.stream.peerChain(), name) != nil {
 		return in.stream.write([]byte("<failure xmlns='" + stanza.NSSASL + "'><not-authorized/></failure>"))
 	}
 	if err := in.s.crowded(in, name); err != nil {
@@ -253,19 +238,23 @@ func (in *incoming) login(item *xmltok.Item) error {
 	if err := in.stream.write([]byte("<success xmlns='" + stanza.NSSASL + "'/>")); err != nil {
 		return err
 	}
-	in.prove(pair{in.to, name})
+	in.prove(pair{in.to, name}, false)
 	in.stream.restart(in.stream.conn)
 	return in.open()
 }
 
-func (in *incoming) prove(p pair) {
+func (in *incoming) prove(p pair, viaDNS bool) {
 	counted := in.s.peer(p.remote)
 	in.mu.Lock()
 	if len(in.proved) == 0 {
 		in.peer = counted
 	}
+	known := in.proved[p]
 	in.proved[p] = true
 	in.mu.Unlock()
+	if !known {
+		in.s.grantDomain(in.stream, p.remote, viaDNS)
+	}
 	in.stream.wait = patience
 	in.s.seen(p.remote)
 }
@@ -317,9 +306,9 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 	if err := in.s.crowded(in, from); err != nil {
 		return err
 	}
-	bad := in.s.judge(in.certificates(), from)
+	bad := in.s.judge(in.stream.peerChain(), from)
 	if bad == nil {
-		in.prove(pair{to, from}) // the certificate says it already
+		in.prove(pair{to, from}, false) // the certificate says it already
 		return answer("valid")
 	}
 	if in.s.n.Live.String(setTrust) == trustCertificate {
@@ -334,7 +323,7 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 			_ = answer("invalid")
 			return
 		}
-		in.prove(pair{to, from})
+		in.prove(pair{to, from}, true)
 		_ = answer("valid")
 	})
 	return nil

@@ -175,6 +175,8 @@ func (l *link) connect(ctx context.Context) error {
 		return err
 	}
 	defer st.conn.Close()
+	l.s.grantDomain(st, l.key.remote, true)
+	defer l.s.grants.release(st)
 	stop := context.AfterFunc(opening, func() { st.conn.Close() })
 	if l.bidi.Store(f.bidi); f.bidi {
 		if err = st.write([]byte("<bidi xmlns='" + nsBidi + "'/>")); err != nil {
@@ -374,8 +376,6 @@ func (l *link) take(ctx context.Context, item *xmltok.Item) error {
 		return &streamEnd{stanza.StreamImproperAddressing, "a stanza between servers needs both addresses"}
 	case p.From.Domain != l.key.remote || p.To.Domain != l.key.local:
 		return &streamEnd{stanza.StreamInvalidFrom, "this stream is for " + l.key.remote + " and " + l.key.local}
-	case !l.s.fed.Talks(l.key.remote):
-		return &streamEnd{stanza.StreamPolicyViolation, "this server does not talk to yours any more"}
 	}
 	l.heard.Store(time.Now().UnixNano())
 	l.s.count.in.Add(1)

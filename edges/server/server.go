@@ -65,6 +65,7 @@ type Server struct {
 	n        *edges.Node
 	fed      Federation
 	resolver resolver
+	grants   grants
 
 	mu        sync.Mutex
 	ctx       context.Context // of the service while it runs
@@ -95,6 +96,7 @@ func open(n *edges.Node) (*Server, error) {
 	if s.fed == nil {
 		return nil, fault.New(fault.Internal, "server.open", "", "nothing here federates")
 	}
+	n.Router.Registry().OnRevoke(s.grants.revoked)
 	s.fed.Federate(router.Abroad{Carry: s.carry, Seen: s.retry, Probe: s.probe, Links: s.eachLink})
 	return s, nil
 }
@@ -182,11 +184,6 @@ func (s *Server) tend(ctx context.Context) {
 		case !wanted && len(s.listeners) > 0:
 			s.closeListeners()
 		}
-		for in := range s.incoming {
-			if !in.welcome() {
-				in.leave(stanza.StreamPolicyViolation, "this server does not talk to yours any more")
-			}
-		}
 		s.forgetSessions(time.Now())
 		s.forgetPeers(time.Now())
 		s.mu.Unlock()
@@ -244,6 +241,7 @@ func (s *Server) accept(ctx context.Context, ln net.Listener, direct bool) {
 		s.work.Go(func() {
 			defer func() {
 				conn.Close()
+				s.grants.release(in.stream)
 				s.mu.Lock()
 				delete(s.incoming, in)
 				s.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/internal/fault"
@@ -40,6 +41,9 @@ func options(content string) *xmltok.Options {
 
 // stream is one connection with another server, as both directions need it.
 type stream struct {
+	revoked  atomic.Pointer[streamEnd] // why the peer is no longer authorized; nil: it is
+	released bool                      // guarded by grants.mu
+
 	conn net.Conn // TLS after the start
 	dec  *xmltok.Decoder
 	buf  []byte
@@ -91,7 +95,9 @@ func (st *stream) next() (xmltok.Item, error) {
 // element is next for something that has to be an element.
 func (st *stream) element() (xmltok.Item, error) {
 	item, err := st.next()
-	switch {
+	switch why := st.revoked.Load(); {
+	case why != nil:
+		return item, why
 	case err != nil:
 		return item, err
 	case item.Kind == xmltok.StreamClose:

@@ -69,22 +69,23 @@ func (t *trunks) has(text string, ip netip.Addr) bool {
 // mayLogIn reports whether a user exists and is not disabled: a trunk speaks for nobody else either.
 func (s *service) mayLogIn(u jid.JID) bool {
 	account, ok := user.Get(s.State, u.String())
-	return ok && account.IM
+	return ok && account.Active()
 }
 
 // password returns a user's password for phones. Digest needs the password
 // itself or a hash that is as good as it, and the log holds neither. So this one
 // is derived from a secret of the cluster: nothing is stored, it opens nothing
-// but SIP, and it changes with the account's own password.
+// but SIP, and it changes with the account's own password and with each revocation.
 func (s *service) password(u jid.JID) (string, error) {
 	account, ok := user.Get(s.State, u.String())
-	if !ok || !account.IM {
+	if !ok || !account.Active() {
 		return "", fault.New(fault.NotFound, "phone.password", u.String(), "there is no user "+u.String()+" who may log in")
 	}
 	mac := hmac.New(sha256.New, s.Key)
 	mac.Write([]byte("phone password\x00" + u.String() + "\x00"))
 	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(account.Created.UnixNano())))
 	mac.Write(account.SHA256.StoredKey)
+	mac.Write(user.EpochSalt(account.Epochs.SIP))
 	return strings.ToLower(base32.StdEncoding.EncodeToString(mac.Sum(nil)[:15])), nil // 120 bits: no hash of it can be guessed
 }
 
@@ -170,7 +171,7 @@ func (s *service) login(q *request) *sip.Response {
 	return nil
 }
 
-// checkDigest verifies the response in c against u's SIP password.
+// checkDigest verifies the response in c against u's SIP password and sets q.grant.
 func (s *service) checkDigest(q *request, u jid.JID, c *digest.Credentials) error {
 	password, err := s.password(u)
 	if err != nil {
@@ -181,6 +182,7 @@ func (s *service) checkDigest(q *request, u jid.JID, c *digest.Credentials) erro
 	if err != nil || subtle.ConstantTimeCompare([]byte(want.Response), []byte(strings.ToLower(c.Response))) != 1 {
 		return fault.New(fault.Unauthorized, "sip.login", u.String(), "wrong SIP password")
 	}
+	q.grant = passwordGrant(password)
 	return nil
 }
 

@@ -44,6 +44,7 @@ type flow struct {
 	Contact   string   `json:"contact"` // where it wants requests
 	Routes    []string `json:"routes,omitempty"`
 	Trusted   bool     `json:"trusted,omitempty"`
+	Grant     string   `json:"grant,omitempty"`
 }
 
 func flowOf(q *request) (flow, error) {
@@ -54,7 +55,7 @@ func flowOf(q *request) (flow, error) {
 	if strings.ContainsAny(c.Address.String(), " \t") {
 		return flow{}, fault.New(fault.BadRequest, "sip.contact", "", "the Contact has a blank")
 	}
-	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: c.Address.String(), Trusted: q.trusted}
+	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: c.Address.String(), Trusted: q.trusted, Grant: q.grant}
 	for _, h := range q.GetHeaders("Record-Route") {
 		f.Routes = append(f.Routes, h.Value())
 	}

@@ -23,6 +23,7 @@ type request struct {
 	source  netip.AddrPort
 	trusted bool    // it comes from a trunk, which speaks for everybody
 	sender  jid.JID // of one that is not trusted: who has logged in
+	grant   string  // the credential that authorized it; see revoke.go
 }
 
 // may reports whether the sender speaks for a user.
@@ -112,7 +113,9 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h handler) (r
 		return respond(r, sip.StatusBadRequest, "Unknown Source"), nil
 	}
 	q := &request{Request: r, tx: tx, source: netip.AddrPortFrom(source.Addr().Unmap(), source.Port())}
-	q.trusted = s.trunks.has(s.Live.String(setTrunks), q.source.Addr()) || r.Transport() == "TLS" && s.peers.certified(q.source, s.Live.String(setTrunkNames))
+	defer s.recheck(q, s.State.Index())
+	q.grant = s.trunkGrant(r.Transport(), q.source)
+	q.trusted = q.grant != ""
 	if !q.trusted && r.Method != sip.NOTIFY { // whom we asked knows the subscription
 		if res := s.login(q); res != nil {
 			return res, nil

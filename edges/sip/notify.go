@@ -110,6 +110,10 @@ func (s *service) goOn(k watchKey) {
 		s.forget(k, nil)
 		return
 	}
+	if s.isRevoked(d.Watcher, d.Grant) { // while no node served it
+		s.last(k, d, "rejected")
+		return
+	}
 	d.Turn++
 	if s.keep(k.user, k.resource, row.Session, d, row.Since) == nil {
 		s.wake(k, true, nil)

@@ -1,8 +1,11 @@
 package sip
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -32,7 +35,44 @@ func checkAuthorities(text string) error {
 // connections apart by the other end's address alone: a second one from the same address is turned away.
 type peers struct {
 	mu  sync.Mutex
-	all map[netip.AddrPort]*x509.Certificate
+	all map[netip.AddrPort]tlsPeer
+}
+
+// tlsPeer is a TLS connection.
+type tlsPeer struct {
+	conn   net.Conn
+	leaf   *x509.Certificate // nil: it presented none
+	anchor string            // the trust anchor that verified leaf; see anchorOf
+}
+
+// systemAnchor stands for every CA of the system trust store.
+const systemAnchor = "system"
+
+// anchorOf identifies a CA by its public key, which stays the same when its certificate is renewed.
+func anchorOf(ca *x509.Certificate) string {
+	sum := sha256.Sum256(ca.RawSubjectPublicKeyInfo)
+	return hex.EncodeToString(sum[:12])
+}
+
+// anchorSet is sip.authorities, parsed.
+type anchorSet struct {
+	text string
+	all  map[string]bool
+}
+
+// trusts reports whether a trust anchor is still trusted.
+func (s *service) trusts(anchor string) bool {
+	set, text := s.anchors.Load(), s.Live.String(setAuthorities)
+	if set == nil || set.text != text {
+		set = &anchorSet{text, map[string]bool{systemAnchor: true}}
+		for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+			if ca, err := x509.ParseCertificate(block.Bytes); err == nil {
+				set.all[anchorOf(ca)] = true
+			}
+		}
+		s.anchors.Store(set)
+	}
+	return set.all[anchor]
 }
 
 func remoteOf(c net.Conn) netip.AddrPort {
@@ -47,7 +87,7 @@ func (p *peers) enter(c net.Conn) bool {
 	if _, taken := p.all[remoteOf(c)]; taken {
 		return false
 	}
-	p.all[remoteOf(c)] = nil
+	p.all[remoteOf(c)] = tlsPeer{conn: c}
 	return true
 }
 
@@ -57,12 +97,23 @@ func (p *peers) leave(c net.Conn) {
 	delete(p.all, remoteOf(c))
 }
 
-// certified reports whether the connection from an address has a certificate with one of several names.
-func (p *peers) certified(at netip.AddrPort, names string) bool {
+// at returns the connection from an address; the zero tlsPeer if there is none.
+func (p *peers) at(address netip.AddrPort) tlsPeer {
 	p.mu.Lock()
-	leaf := p.all[at]
-	p.mu.Unlock()
-	return leaf != nil && hasName(leaf, strings.Fields(names)...)
+	defer p.mu.Unlock()
+	return p.all[address]
+}
+
+// untrusted returns the connections whose certificate was verified by a CA that is no longer trusted.
+func (p *peers) untrusted(trusts func(anchor string) bool) (all []net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, one := range p.all { // order: independent
+		if one.leaf != nil && !trusts(one.anchor) {
+			all = append(all, one.conn)
+		}
+	}
+	return all
 }
 
 // hasName reports whether a certificate is for one of several names.
@@ -73,11 +124,11 @@ func hasName(leaf *x509.Certificate, names ...string) bool {
 }
 
 // note keeps the certificate of a connection that is open.
-func (p *peers) note(at netip.AddrPort, leaf *x509.Certificate) {
+func (p *peers) note(at netip.AddrPort, leaf *x509.Certificate, anchor string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, open := p.all[at]; open {
-		p.all[at] = leaf
+	if known, open := p.all[at]; open {
+		p.all[at] = tlsPeer{known.conn, leaf, anchor}
 	}
 }
 
@@ -89,11 +140,12 @@ func (s *service) mutualTLS() *tls.Config {
 		own := conf.Clone()
 		own.GetConfigForClient = nil
 		own.VerifyConnection = func(state tls.ConnectionState) error {
-			if _, err := s.judge(state.PeerCertificates); err != nil {
+			anchor, err := s.judge(state.PeerCertificates)
+			if err != nil {
 				s.Logger.Warn("sip_certificate_refused", "from", at, "error", err)
 				return err
 			}
-			s.peers.note(at, state.PeerCertificates[0])
+			s.peers.note(at, state.PeerCertificates[0], anchor)
 			return nil
 		}
 		return own, nil
@@ -116,25 +168,25 @@ func (s *service) towards(name string, at netip.AddrPort) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.Certs.Certificate(), nil },
 		InsecureSkipVerify:   true, // the following does it
 		VerifyConnection: func(state tls.ConnectionState) error {
-			vouched, err := s.judge(state.PeerCertificates)
+			anchor, err := s.judge(state.PeerCertificates)
 			if err != nil {
 				return err
 			}
 			leaf := state.PeerCertificates[0]
-			if !isFor(leaf, name, strings.Fields(s.Live.String(setTrunkNames)), vouched) {
+			if !isFor(leaf, name, strings.Fields(s.Live.String(setTrunkNames)), anchor != systemAnchor) {
 				return fmt.Errorf("its certificate is for %s %v, not for %s: add a name that it has to the setting sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
 			}
-			s.peers.note(at, leaf)
+			s.peers.note(at, leaf, anchor)
 			return nil
 		},
 	}
 }
 
 // judge says whether a certificate is from somebody who is trusted. What it was made for does not matter: call managers have
-// one for all. vouched: by sip.authorities, not by an authority that everybody trusts.
-func (s *service) judge(chain []*x509.Certificate) (vouched bool, err error) {
+// one for all. anchor is the CA of sip.authorities that verified it, or systemAnchor.
+func (s *service) judge(chain []*x509.Certificate) (anchor string, err error) {
 	if len(chain) == 0 {
-		return false, errors.New("there is no certificate")
+		return "", errors.New("there is no certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -142,12 +194,13 @@ func (s *service) judge(chain []*x509.Certificate) (vouched bool, err error) {
 	}
 	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	options.Roots.AppendCertsFromPEM([]byte(s.Live.String(setAuthorities)))
-	if _, err = chain[0].Verify(options); err == nil {
-		return true, nil
+	paths, err := chain[0].Verify(options)
+	if err == nil {
+		return anchorOf(paths[0][len(paths[0])-1]), nil
 	}
 	if roots, none := x509.SystemCertPool(); none == nil {
 		options.Roots = roots
 		_, err = chain[0].Verify(options)
 	}
-	return false, err
+	return systemAnchor, err
 }

@@ -55,7 +55,7 @@ func (s *service) publish(q *request) (*sip.Response, func()) {
 		return res, nil
 	}
 	if d != nil {
-		d.Publisher = publisher(q)
+		d.Publisher, d.Grant = publisher(q), q.grant
 	}
 	home := s.homeOf(people[0], r.Transport())
 	if home != "" && tag == "" && s.Live.String(setHomeHint) == "redirect" {

@@ -75,6 +75,8 @@ func (r *recordReader) dialog(d *dialog) bool {
 			d.Contact = r.text()
 		case "trusted":
 			d.Trusted = r.truth()
+		case "grant":
+			d.Grant = r.text()
 		case "contacts":
 			d.Contacts = r.truth()
 		case "list":

@@ -93,7 +93,7 @@ func (s *service) registered(u jid.JID) (all []*client) {
 
 // enrol begins, prolongs or ends one registration; it returns a client that is new.
 func (s *service) enrol(q *request, u jid.JID, contact *sip.ContactHeader, expires time.Duration) (begun *client, err error) {
-	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: contact.Address.String(), Trusted: q.trusted}
+	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: contact.Address.String(), Trusted: q.trusted, Grant: q.grant}
 	k := clientKey{u, f.Contact}
 	if instance, ok := contact.Params.Get("+sip.instance"); ok { // the same phone after a restart (RFC 5626 section 4.1)
 		k.contact = instance

@@ -11,7 +11,6 @@ package sip
 
 import (
 	"context"
-	"crypto/x509"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -77,6 +76,8 @@ type Presence interface {
 	// Report takes in what somebody says who was asked for a user's phones. It replaces what the same source said before.
 	// Without a document that holds for the given time; 0 ends it.
 	Report(ctx context.Context, u jid.JID, source string, d *pidf.Document, expires time.Duration) error
+	// Withdraw removes this node's publications whose grant is revoked.
+	Withdraw(revoked func(u jid.JID, grant string) bool)
 	// Shows reports whether a user lets another one see its presence.
 	Shows(u, watcher jid.JID) bool
 	// Document returns a user's presence as everything together makes it.
@@ -109,7 +110,9 @@ type service struct {
 	peers    peers
 	run      atomic.Pointer[run] // nil: it does not run
 
-	renderings atomic.Uint64 // of what watchers are shown
+	renderings   atomic.Uint64 // of what watchers are shown
+	anchors      atomic.Pointer[anchorSet]
+	checkedTrust string // the trunk settings at the last revocation event
 }
 
 func init() {
@@ -121,7 +124,7 @@ func init() {
 
 func open(n *edges.Node) (monitor.Service, error) {
 	s := &service{Node: n, watches: watches{all: map[watchKey]*watch{}, lists: map[jid.JID]map[watchKey]bool{}}, clients: clients{all: map[clientKey]*client{}}, talks: talks{all: map[string]*talk{}}, gateways: newGateways(),
-		peers: peers{all: map[netip.AddrPort]*x509.Certificate{}}}
+		peers: peers{all: map[netip.AddrPort]tlsPeer{}}}
 	s.pending = pending{byID: map[uint64]*outgoing{}, mark: markOf(n.Key), room: s.goOnTelling, send: func(b []byte, to netip.AddrPort) error {
 		if r := s.run.Load(); r != nil {
 			return r.datagrams.send(b, to)
@@ -149,8 +152,10 @@ func open(n *edges.Node) (monitor.Service, error) {
 	s.presence.Watch(s.presenceChanged)
 	s.contacts.WatchContacts(s.contactsChanged)
 	n.Router.Soft().OnChange(s.rowChanged)
+	n.Router.Registry().OnRevoke(s.revoked)
 	n.Router.Registry().OnRehome(func() {
 		s.inherited()
+		s.jobs.enqueue(s.guard, func() { s.presence.Withdraw(s.isRevoked) })
 		s.gateways.changed()
 	})
 	return s, nil

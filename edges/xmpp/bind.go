@@ -92,11 +92,11 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 // live makes s the stream's session.
 func (st *stream) live(s *session) {
 	st.noteLogin(s)
-	s.password.Store(st.password) // before others can see the session
+	s.grant.Store(st.grant) // before others can see the session
 	st.sess.Store(s)
 	st.phase, st.neg = phaseLive, nil
 	st.graduate()
-	s.endIfChanged()
+	s.recheckGrant()
 	if due := st.deadline.Load(); !st.ending.Load() {
 		st.deadline.CompareAndSwap(due, 0) // not the deadline of an end that begins just now
 	}

@@ -91,6 +91,7 @@ func (c *comeback) run(previd string) {
 	defer cancel()
 	for {
 		c.s = newSession(c.st)
+		c.s.grant.Store(c.st.grant)
 		c.s.sm = &management{id: previd, acked: c.h}
 		c.q.Sink = c.s
 		c.bound, c.at, c.err = run.srv.o.Router.Resume(ctx, c.q)

@@ -127,7 +127,7 @@ func (st *stream) loggedIn(step sasl.Step) {
 func (st *stream) enter(a sasl.Account) {
 	st.run.srv.counters.logins.Add(1)
 	st.user = a.User
-	st.markPassword(a)
+	st.noteGrant(a.Created, a.SHA256.StoredKey)
 	st.neg.exchange, st.neg.request = nil, nil
 	st.admitted()
 	if !st.unlimited && !a.Admin {

@@ -13,7 +13,11 @@ func Open(n *edges.Node, o Options) (*Server, error) {
 	o.Node, o.Certs, o.Router, o.State, o.Live = n.ID, n.Certs, ForRouter(n.Router), n.State, n.Live
 	o.Key, o.Auth, o.Listen, o.Logger = n.Key, n.Auth, n.Listen, n.Logger
 	o.VoidTokens = committer{n}.voidTokens
-	return New(o)
+	s, err := New(o)
+	if err == nil {
+		n.Router.Registry().OnRevoke(s.revoked)
+	}
+	return s, err
 }
 
 // committer writes to the control log what logins change.

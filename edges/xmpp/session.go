@@ -25,9 +25,9 @@ type session struct {
 	full  jid.JID
 	bound Session
 
-	direct   bool          // the stream that it began on had TLS from the first byte
-	web      bool          // or was one over WebSocket or BOSH
-	password atomic.Uint64 // a mark of the one that its client logged in with
+	direct bool                  // the stream that it began on had TLS from the first byte
+	web    bool                  // or was one over WebSocket or BOSH
+	grant  atomic.Pointer[grant] // the credential that its client logged in with
 
 	input sync.Mutex // held while a stanza of the client is handed to the router
 

@@ -66,9 +66,6 @@ var (
 		"Time that a token for logging in again without the password is good (XEP-0484), from the end of the day (UTC) on which it was given; 0 turns tokens off.")
 	setTokenRenewal = config.Duration("c2s.token_renewal", 14*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
 		"A client that logs in with a token that is good for less than this gets a new one.")
-	// EndOnPassword is what a new password does to sessions that it does not keep by itself.
-	EndOnPassword = config.Bool("account.end_sessions_on_password", true, config.Cluster,
-		"A new password ends the sessions that were opened with the old one.")
 	setByteRate = config.Int("c2s.byte_rate", 20<<10, 1<<10, 1<<30, config.Cluster,
 		"Bytes per second that are read from a client that is not an administrator.")
 	setByteBurst = config.Int("c2s.byte_burst", 128<<10, 4<<10, 1<<30, config.Cluster,

@@ -57,7 +57,7 @@ type stream struct {
 	domain    string     // of the first stream header: it cannot change
 	lang      string     // of the last stream header: stanzas without a language have this one
 	user      jid.JID    // bare, after login
-	password  uint64     // a mark of the account's password at login
+	grant     *grant     // the credential of the login
 	began     time.Time
 	index     int   // in the set of streams
 	shard     int   // of the set

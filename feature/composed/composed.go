@@ -90,6 +90,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.lookAtAll() })
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)
+	reg.OnRevoke(f.revoked)
 	reg.OnAsk(askPublish, f.published)
 	return nil
 }
@@ -168,7 +169,8 @@ type record struct {
 	Since time.Time `json:"since"`
 	Tag   string    `json:"tag,omitempty"` // of the last publication
 	Rings bool      `json:"rings,omitempty"`
-	Of    string    `json:"of,omitempty"` // which phone of which publisher it is; "": not known
+	Of    string    `json:"of,omitempty"`    // which phone of which publisher it is; "": not known
+	Grant string    `json:"grant,omitempty"` // see pidf.Document.Grant
 }
 
 // Inputs returns all that is known of a user.

@@ -123,7 +123,7 @@ func errStale(u jid.JID) error {
 
 // phoneInput is what a document says of somebody, as one input.
 func phoneInput(d *pidf.Document) record {
-	in := record{Kind: Phone, Name: d.Entity, Note: d.Note, Since: time.Now()}
+	in := record{Kind: Phone, Name: d.Entity, Note: d.Note, Since: time.Now(), Grant: d.Grant}
 	all, open := slices.Clone(d.Activities), len(d.Tuples) == 0
 	for _, t := range d.Tuples {
 		all, open = append(all, t.Activities...), open || t.Open

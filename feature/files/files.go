@@ -206,6 +206,7 @@ func (f *Feature) request(c *router.Ctx, iq *stanza.Packet) {
 	}
 	s := slot{ID: f.newID(), Owner: owner.String(), Size: size, Type: blob.CleanType(el.Attr("content-type")), Until: time.Now().Add(slotTime).Unix()}
 	get := base + Path + s.ID + "/" + url.PathEscape(blob.CleanName(el.Attr("filename")))
+	s.Login, _ = f.loginMark(s.Owner)
 	b := stanza.NewBuilder("").Open("slot", stanza.NSUpload)
 	b.Leaf("put", "", "url", get+"?slot="+f.seal(s)).Leaf("get", "", "url", get)
 	c.Reply(iq.Result(b.Bytes()))

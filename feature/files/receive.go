@@ -23,7 +23,7 @@ const (
 // and on another node, if one is there, and every node can find it. What is
 // refused or breaks off leaves nothing. A file that was taken already is taken again if it is the same.
 func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length int64, body io.Reader) error {
-	s, err := f.unseal(id, slotText)
+	s, err := f.validSlot(id, slotText)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length
 		f.arrived(id, owner)
 		return err
 	}
-	return f.fillPart(ctx, p, body)
+	return f.fillPart(ctx, p, &revocableBody{body: body, f: f, slot: s})
 }
 
 // add writes a file that is here to the log.

@@ -171,7 +171,7 @@ func (f *Feature) store(p *part) (err error) {
 
 // Arrived returns how much of a file the cluster has, for a client whose connection broke; whole says that it need not go on.
 func (f *Feature) Arrived(id, slotText string) (got int64, whole bool, err error) {
-	s, err := f.unseal(id, slotText)
+	s, err := f.validSlot(id, slotText)
 	if err != nil {
 		return 0, false, err
 	}
@@ -207,10 +207,11 @@ func (f *Feature) arrivedHere(s slot) (got int64) {
 
 // Continue takes the rest of a file, from where it broke off, whichever node has the beginning.
 func (f *Feature) Continue(ctx context.Context, id, name, slotText string, from, length int64, body io.Reader) error {
-	s, err := f.unseal(id, slotText)
+	s, err := f.validSlot(id, slotText)
 	if err != nil {
 		return err
 	}
+	body = &revocableBody{body: body, f: f, slot: s}
 	if f.arrivedHere(s) > 0 {
 		return f.continueHere(ctx, s, name, from, length, body)
 	}

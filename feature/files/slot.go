@@ -23,6 +23,8 @@ type slot struct {
 	Size  int64  `json:"s"`
 	Type  string `json:"t"`
 	Until int64  `json:"u"` // Unix seconds
+
+	Login string `json:"l,omitempty"` // see loginMark; empty in slots of earlier releases
 }
 
 var (

@@ -9,6 +9,7 @@ import (
 	"muster/feature/phones/state"
 	callmanager "muster/feature/sync/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -91,6 +92,7 @@ func (f *Feature) UsePhonePasswords(password func(u jid.JID) (string, error)) { 
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Change("phone.password", operation.HelpDesk, "Show what to type into a user's SIP phone. The password changes with the account's own.", f.show),
+		operation.Change("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
 		operation.Change("phone.line", operation.HelpDesk, "Say which number a user's line has at the call manager; without a number, that it has none.", f.line),
 	}
 }
@@ -134,4 +136,15 @@ func (f *Feature) show(_ context.Context, in *Who) (*Login, error) {
 		return nil, err
 	}
 	return &Login{User: u.Local, Domain: u.Domain, Password: password}, nil
+}
+
+func (f *Feature) rotate(ctx context.Context, in *Who) (*Login, error) {
+	old, err := f.show(ctx, in) // refuses users whose new password could not be shown
+	if err != nil {
+		return nil, err
+	}
+	if err := f.router.Propose(ctx, user.RotateSIPEntry(old.User+"@"+old.Domain)); err != nil {
+		return nil, err
+	}
+	return f.show(ctx, in)
 }

@@ -40,7 +40,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Role(name string) operation.Role {
 	u, ok := user.Get(f.router.State(), name)
 	switch {
-	case !ok || !u.IM: // who may not log in may do nothing
+	case !ok || !u.Active(): // who may not log in may do nothing
 		return ""
 	case u.Admin:
 		return operation.Administrator

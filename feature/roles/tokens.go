@@ -3,6 +3,7 @@ package roles
 import (
 	"context"
 	"crypto/rand"
+	"strings"
 	"time"
 
 	"muster/feature/roles/state"
@@ -13,6 +14,8 @@ import (
 const (
 	day       = 24 * time.Hour
 	tokenDays = 365 // that a token lasts if nobody says otherwise
+
+	tokenCaller = "token:" // prefix of the caller name of an API client
 )
 
 // Program returns who uses the interface with a token, and in which role: the token's, as long as its maker may give it. The error is a
@@ -28,7 +31,7 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 	if local := len(t.Owner) > 6 && t.Owner[:6] == "local:"; !local && f.Role(t.Owner) != operation.Administrator {
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was made by "+t.Owner+", who is no administrator any more")
 	}
-	return "token:" + t.Name, t.Role, nil
+	return tokenCaller + t.Name, t.Role, nil
 }
 
 func (f *Feature) tokenOperations() []operation.Operation {
@@ -64,12 +67,36 @@ func (f *Feature) createToken(ctx context.Context, in *NewToken) (*MadeToken, er
 	if in.Days <= 0 {
 		in.Days = tokenDays
 	}
+	owner, err := f.ownerFor(operation.CallerOf(ctx).Name)
+	if err != nil {
+		return nil, err
+	}
 	secret, until := "muster_"+rand.Text()+rand.Text(), time.Now().Add(time.Duration(min(in.Days, 10_000))*day).UTC().Truncate(time.Second)
-	t := state.Token{Hash: state.HashToken(secret), Name: in.Name, Owner: operation.CallerOf(ctx).Name, Role: role, Expires: until}
+	t := state.Token{Hash: state.HashToken(secret), Name: in.Name, Owner: owner, Role: role, Expires: until}
 	if err := f.router.Propose(ctx, state.TokenEntry(t)); err != nil {
 		return nil, err
 	}
 	return &MadeToken{secret, t.Name, string(role), until}, nil
+}
+
+// ownerFor returns the owner of a token that caller creates. A token created with another token has the same owner:
+// it outlives the rotation of its parent, but not the owner's rights.
+func (f *Feature) ownerFor(caller string) (string, error) {
+	parent, ok := strings.CutPrefix(caller, tokenCaller)
+	if !ok {
+		return caller, nil
+	}
+	owner := ""
+	state.Tokens(f.router.State(), func(t state.Token) bool {
+		if t.Name == parent {
+			owner = t.Owner
+		}
+		return owner == ""
+	})
+	if owner == "" {
+		return "", fault.New(fault.Unauthorized, "token.create", parent, "the token "+parent+" was revoked")
+	}
+	return owner, nil
 }
 
 // TokenName names a token.

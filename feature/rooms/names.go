@@ -17,7 +17,7 @@ var nodeNames = config.Bool("rooms.node_names", false, config.Cluster,
 	"Whether there are also rooms at a name of each node, as in conference-2-4f1c09ab.example.com: clients that another product set up look for them there.")
 
 var admins = config.String("rooms.administrators", "", checkAdmins, config.Cluster,
-	"Addresses of users who own every room and may make rooms where rooms.create leaves it to administrators, separated by blanks. Administrators of the cluster may do so anyway.")
+	"Addresses of users who own every room and may make rooms where rooms.create leaves it to administrators, separated by blanks. Administrators of the cluster may do so anyway.").Users()
 
 // maxAdmins bounds the list: it is looked through whenever somebody enters.
 const maxAdmins = 100

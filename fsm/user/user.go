@@ -45,8 +45,9 @@ type Hook = func(tx *fsm.Tx, user string) error
 
 // Hooks run in order, within the entry.
 type Hooks struct {
-	Delete  []Hook // when a user is deleted
-	Disable []Hook // when a user who might log in may no longer
+	Delete  []Hook           // when a user is deleted
+	Disable []Hook           // when a user who might log in may no longer
+	Revoke  []fsm.RevokeHook // when a user loses rights
 }
 
 // Module returns the module of users with hooks for deletion only.
@@ -58,10 +59,12 @@ func ModuleWith(h Hooks) fsm.Module {
 		Name:   "fsm/user",
 		Tables: []*fsm.Table{Table, countTable},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.UserCreate:   create,
-			log.UserUpdate:   func(tx *fsm.Tx, e *log.Entry) error { return update(tx, e, h.Disable) },
-			log.UserPassword: setPassword,
-			log.UserDelete:   func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
+			log.UserCreate:    create,
+			log.UserUpdate:    h.update,
+			log.UserPassword:  h.setPassword,
+			log.UserRotateSIP: h.rotateSIP,
+			log.UserDirectory: h.setDirectory,
+			log.UserDelete:    func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
 		},
 	}
 }
@@ -86,6 +89,8 @@ type User struct {
 	SHA256      Verifier // SCRAM-SHA-256
 	SHA1        Verifier // SCRAM-SHA-1
 	Kept        Kept
+	Epochs      Epochs
+	Directory   Directory
 	Created     time.Time
 	Revision    uint64 // log index of the last change
 }
@@ -208,6 +213,7 @@ func decode(name string, b []byte) User {
 		Name: name, IM: row.Im, Presence: row.Presence, Admin: row.Admin, DisplayName: row.DisplayName, Email: row.Email,
 		SHA256: decodeVerifier(row.Sha256), SHA1: decodeVerifier(row.Sha1), Kept: decodeKept(row.Sha256, row.Sha1),
 		Created: time.Unix(0, row.Created).UTC(), Revision: row.Revision,
+		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory),
 	}
 }
 
@@ -279,7 +285,7 @@ func load(tx *fsm.Tx, e *log.Entry, name string) (*userpb.UserRow, error) {
 	return &row, fsm.CheckRevision(e, row.Revision)
 }
 
-func update(tx *fsm.Tx, e *log.Entry, onDisable []Hook) error {
+func (h Hooks) update(tx *fsm.Tx, e *log.Entry) error {
 	var body userpb.Update
 	if err := e.Unmarshal(&body); err != nil {
 		return err
@@ -288,7 +294,7 @@ func update(tx *fsm.Tx, e *log.Entry, onDisable []Hook) error {
 	if err != nil {
 		return err
 	}
-	could := row.Im
+	could, wasAdmin := row.Im, row.Admin
 	if body.Im != nil && !*body.Im || body.Admin != nil && !*body.Admin {
 		if err := spareLastAdmin(tx, e, body.Name); err != nil {
 			return err
@@ -302,10 +308,18 @@ func update(tx *fsm.Tx, e *log.Entry, onDisable []Hook) error {
 	if err := checkTexts("user.update", row, body.Name); err != nil {
 		return err
 	}
-	row.Revision = tx.Index()
-	tx.Save(Table, []byte(body.Name), row)
+	var lost fsm.Rights
+	switch {
+	case could && !row.Im, !could && row.Im && row.LoginEpoch == 0: // the latter may have been disabled before SinceEpochs
+		lost = AllRights
+	case wasAdmin && !row.Admin:
+		lost = RightRole
+	case !wasAdmin && row.Admin: // likewise: rows of an earlier term as administrator must not become valid again
+		h.revoke(tx, body.Name, RightRole, "")
+	}
+	h.save(tx, body.Name, row, lost, "")
 	if could && !row.Im {
-		return run(tx, body.Name, onDisable)
+		return run(tx, body.Name, h.Disable)
 	}
 	return nil
 }
@@ -316,7 +330,7 @@ func set[T any](field *T, value *T) {
 	}
 }
 
-func setPassword(tx *fsm.Tx, e *log.Entry) error {
+func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry) error {
 	var body userpb.Password
 	if err := e.Unmarshal(&body); err != nil {
 		return err
@@ -328,8 +342,11 @@ func setPassword(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkVerifiers("user.password", body.Name, body.Sha256, body.Sha1); err != nil {
 		return err
 	}
-	row.Sha256, row.Sha1, row.Revision = body.Sha256, body.Sha1, tx.Index()
-	tx.Save(Table, []byte(body.Name), row)
+	lost := lostByPassword(tx, row, &body)
+	if row.Sha256, row.Sha1 = body.Sha256, body.Sha1; lost != 0 {
+		row.Directory = nil
+	}
+	h.save(tx, body.Name, row, lost, body.Sha256.GetKeepResource())
 	return nil
 }
 
@@ -354,5 +371,8 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 	tx.Delete(Table, []byte(body.Name))
 	addCount(tx, j.Domain, -1)
 	cluster.Unassign(tx, body.Name)
+	if tx.Version() >= SinceEpochs {
+		config.RemoveUser(tx, body.Name)
+	}
 	return nil
 }

@@ -194,7 +194,7 @@ func TestDomainWithUsersStays(t *testing.T) {
 }
 
 func TestGarbageBodiesAreRejected(t *testing.T) {
-	r := rig(t)
+	r := rigAt(t, log.NewestVersion)
 	for kind := range user.Module().Handlers {
 		r.Refused(&log.Entry{Kind: kind, Body: []byte{0xff}}, fault.BadRequest)
 	}

@@ -19,7 +19,7 @@ func (d users) Account(j jid.JID) (sasl.Account, bool) {
 	if !ok {
 		return sasl.Account{}, false
 	}
-	return sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Created: u.Created, Disabled: !u.IM, Admin: u.Admin}, true
+	return sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Created: u.Created, Disabled: !u.Active(), Admin: u.Admin}, true
 }
 
 // maxNeighbours is how many users are looked at for one who has a password.

@@ -46,6 +46,7 @@ type Document struct {
 	Tuples     []Tuple
 
 	Publisher string // who published it, as its receiver tells publishers apart; "": not known. It stands in no document
+	Grant     string // the credential that authorized the publication; likewise not part of the XML
 }
 
 // Tuple is one way to reach somebody, or a phone's line.

@@ -35,6 +35,9 @@ func Control() []fsm.Module {
 		if m.UserDeleted != nil {
 			hooks.Delete = append(hooks.Delete, m.UserDeleted)
 		}
+		if m.UserRevoked != nil {
+			hooks.Revoke = append(hooks.Revoke, m.UserRevoked)
+		}
 		if m.UserDisabled != nil {
 			hooks.Disable = append(hooks.Disable, m.UserDisabled)
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // A session is a cookie that every node can check, since all have its key. Its signature covers the account's
-// password, so that it ends on all nodes when that changes; one that is ended by hand stands in the log.
+// password and role epoch, so that it ends on all nodes when either changes; one that is ended by hand stands in the log.
 
 // Limits of sessions.
 const (
@@ -78,6 +78,7 @@ func (c *Console) mac(name string, body []byte) ([]byte, bool) {
 		m.Write(binary.BigEndian.AppendUint32(nil, uint32(len(part))))
 		m.Write(part)
 	}
+	m.Write(user.EpochSalt(u.Epochs.Role))
 	return m.Sum(nil), true
 }
 

@@ -32,6 +32,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Services},
 		Handlers:    map[log.Kind]fsm.Handler{log.PushSet: set},
 		UserDeleted: forget,
+		UserRevoked: revoked,
 	}
 }
 
@@ -115,4 +116,16 @@ func forget(tx *fsm.Tx, name string) error {
 		tx.Delete(Services, fsm.Key(name, s.JID.String(), s.Node))
 	}
 	return nil
+}
+
+// revoked deletes the push registrations of the clients whose login was revoked.
+func revoked(tx *fsm.Tx, name string, lost fsm.Rights, keep string) {
+	if lost&user.RightLogin == 0 {
+		return
+	}
+	for _, s := range list(tx, name) {
+		if keep == "" || s.Resource != keep {
+			tx.Delete(Services, fsm.Key(name, s.JID.String(), s.Node))
+		}
+	}
 }

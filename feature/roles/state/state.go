@@ -38,6 +38,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{roles, ended, tokens},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: set, log.ConsoleEnd: end, log.APIToken: putToken, log.APITokenRevoke: revokeToken},
 		UserDeleted: forget,
+		UserRevoked: revoked,
 	}
 }
 
@@ -76,6 +77,11 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	var body rolespb.Set
 	if err := e.Unmarshal(&body); err != nil {
 		return err
+	}
+	if old := Get(tx, body.User); old != "" && old != operation.Role(body.Role) {
+		if err := user.RevokeRole(tx, body.User); err != nil {
+			return err
+		}
 	}
 	switch operation.Role(body.Role) {
 	case operation.Reader, operation.Auditor, operation.Compliance, operation.HelpDesk:
@@ -122,4 +128,11 @@ func forget(tx *fsm.Tx, name string) error {
 	tx.Delete(roles, []byte(name))
 	dropTokens(tx, func(t Token) bool { return t.Owner == name })
 	return nil
+}
+
+// revoked deletes the API tokens of a user who lost the right to hold them.
+func revoked(tx *fsm.Tx, name string, lost fsm.Rights, _ string) {
+	if lost&user.RightRole != 0 {
+		dropTokens(tx, func(t Token) bool { return t.Owner == name })
+	}
 }

@@ -423,16 +423,21 @@ func (x *Delete) GetName() string {
 }
 
 type UserRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Im            bool                   `protobuf:"varint,1,opt,name=im,proto3" json:"im,omitempty"`
-	Presence      bool                   `protobuf:"varint,2,opt,name=presence,proto3" json:"presence,omitempty"`
-	Admin         bool                   `protobuf:"varint,3,opt,name=admin,proto3" json:"admin,omitempty"`
-	DisplayName   string                 `protobuf:"bytes,4,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Email         string                 `protobuf:"bytes,5,opt,name=email,proto3" json:"email,omitempty"`
-	Sha256        *Verifier              `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Sha1          *Verifier              `protobuf:"bytes,7,opt,name=sha1,proto3" json:"sha1,omitempty"`
-	Created       int64                  `protobuf:"varint,8,opt,name=created,proto3" json:"created,omitempty"`
-	Revision      uint64                 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Im          bool                   `protobuf:"varint,1,opt,name=im,proto3" json:"im,omitempty"`
+	Presence    bool                   `protobuf:"varint,2,opt,name=presence,proto3" json:"presence,omitempty"`
+	Admin       bool                   `protobuf:"varint,3,opt,name=admin,proto3" json:"admin,omitempty"`
+	DisplayName string                 `protobuf:"bytes,4,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Email       string                 `protobuf:"bytes,5,opt,name=email,proto3" json:"email,omitempty"`
+	Sha256      *Verifier              `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha1        *Verifier              `protobuf:"bytes,7,opt,name=sha1,proto3" json:"sha1,omitempty"`
+	Created     int64                  `protobuf:"varint,8,opt,name=created,proto3" json:"created,omitempty"`
+	Revision    uint64                 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
+	// From cluster version 5.
+	LoginEpoch    uint64     `protobuf:"varint,10,opt,name=login_epoch,json=loginEpoch,proto3" json:"login_epoch,omitempty"` // how often the right was revoked
+	SipEpoch      uint64     `protobuf:"varint,11,opt,name=sip_epoch,json=sipEpoch,proto3" json:"sip_epoch,omitempty"`
+	RoleEpoch     uint64     `protobuf:"varint,12,opt,name=role_epoch,json=roleEpoch,proto3" json:"role_epoch,omitempty"`
+	Directory     *Directory `protobuf:"bytes,13,opt,name=directory,proto3" json:"directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +535,191 @@ func (x *UserRow) GetRevision() uint64 {
 	return 0
 }
 
+func (x *UserRow) GetLoginEpoch() uint64 {
+	if x != nil {
+		return x.LoginEpoch
+	}
+	return 0
+}
+
+func (x *UserRow) GetSipEpoch() uint64 {
+	if x != nil {
+		return x.SipEpoch
+	}
+	return 0
+}
+
+func (x *UserRow) GetRoleEpoch() uint64 {
+	if x != nil {
+		return x.RoleEpoch
+	}
+	return 0
+}
+
+func (x *UserRow) GetDirectory() *Directory {
+	if x != nil {
+		return x.Directory
+	}
+	return nil
+}
+
+type RotateSIP struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateSIP) Reset() {
+	*x = RotateSIP{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateSIP) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateSIP) ProtoMessage() {}
+
+func (x *RotateSIP) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateSIP.ProtoReflect.Descriptor instead.
+func (*RotateSIP) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RotateSIP) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// Directory is the last recorded state of a user's LDAP entry.
+type Directory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        uint32                 `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	PasswordSet   int64                  `protobuf:"varint,3,opt,name=password_set,json=passwordSet,proto3" json:"password_set,omitempty"` // Unix seconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Directory) Reset() {
+	*x = Directory{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Directory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Directory) ProtoMessage() {}
+
+func (x *Directory) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Directory.ProtoReflect.Descriptor instead.
+func (*Directory) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Directory) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *Directory) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Directory) GetPasswordSet() int64 {
+	if x != nil {
+		return x.PasswordSet
+	}
+	return 0
+}
+
+type SetDirectory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Directory     *Directory             `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDirectory) Reset() {
+	*x = SetDirectory{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDirectory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDirectory) ProtoMessage() {}
+
+func (x *SetDirectory) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDirectory.ProtoReflect.Descriptor instead.
+func (*SetDirectory) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SetDirectory) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetDirectory) GetDirectory() *Directory {
+	if x != nil {
+		return x.Directory
+	}
+	return nil
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -575,7 +765,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
 	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\x1c\n" +
 	"\x06Delete\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x9c\x02\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xb3\x03\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -585,7 +775,23 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x06sha256\x18\x06 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
 	"\x04sha1\x18\a \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\x12\x18\n" +
 	"\acreated\x18\b \x01(\x03R\acreated\x12\x1a\n" +
-	"\brevision\x18\t \x01(\x04R\brevisionB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\brevision\x18\t \x01(\x04R\brevision\x12\x1f\n" +
+	"\vlogin_epoch\x18\n" +
+	" \x01(\x04R\n" +
+	"loginEpoch\x12\x1b\n" +
+	"\tsip_epoch\x18\v \x01(\x04R\bsipEpoch\x12\x1d\n" +
+	"\n" +
+	"role_epoch\x18\f \x01(\x04R\troleEpoch\x128\n" +
+	"\tdirectory\x18\r \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"\x1f\n" +
+	"\tRotateSIP\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
+	"\tDirectory\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\rR\x06status\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
+	"\fpassword_set\x18\x03 \x01(\x03R\vpasswordSet\"\\\n" +
+	"\fSetDirectory\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
+	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectoryB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -599,14 +805,17 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
-	(*Verifier)(nil), // 0: muster.fsm.user.Verifier
-	(*Create)(nil),   // 1: muster.fsm.user.Create
-	(*Update)(nil),   // 2: muster.fsm.user.Update
-	(*Password)(nil), // 3: muster.fsm.user.Password
-	(*Delete)(nil),   // 4: muster.fsm.user.Delete
-	(*UserRow)(nil),  // 5: muster.fsm.user.UserRow
+	(*Verifier)(nil),     // 0: muster.fsm.user.Verifier
+	(*Create)(nil),       // 1: muster.fsm.user.Create
+	(*Update)(nil),       // 2: muster.fsm.user.Update
+	(*Password)(nil),     // 3: muster.fsm.user.Password
+	(*Delete)(nil),       // 4: muster.fsm.user.Delete
+	(*UserRow)(nil),      // 5: muster.fsm.user.UserRow
+	(*RotateSIP)(nil),    // 6: muster.fsm.user.RotateSIP
+	(*Directory)(nil),    // 7: muster.fsm.user.Directory
+	(*SetDirectory)(nil), // 8: muster.fsm.user.SetDirectory
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0, // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
@@ -615,11 +824,13 @@ var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0, // 3: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
 	0, // 4: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
 	0, // 5: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7, // 6: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
+	7, // 7: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_fsm_user_userpb_user_proto_init() }
@@ -634,7 +845,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

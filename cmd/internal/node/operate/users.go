@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/edges/xmpp"
 	roster "muster/feature/roster/state"
 	callmanager "muster/feature/sync/state"
 	"muster/fsm/cluster"
@@ -189,7 +188,7 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 		}
 		before := o.p.Logins(ctx, adminapi.LoginQuery{User: u.Name})
 		done.Sessions, done.Uncounted = before.Sessions, before.Missing
-		done.Kept = c.KeepSessions && !c.Directory || !xmpp.EndOnPassword.Get(o.p.State, o.p.Self)
+		done.Kept = c.KeepSessions && !c.Directory || !user.EndOnPassword.Get(o.p.State, o.p.Self)
 		entries = append(entries, user.PasswordEntryKeeping(u.Name, v256, v1, keep))
 	}
 	if len(entries) == 0 {

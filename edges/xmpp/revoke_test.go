@@ -6,6 +6,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/router"
 )
 
 // TestNewPasswordEndsSessions: those of the old one, connected or not, but what the new one keeps.
@@ -40,7 +41,7 @@ func TestNewPasswordEndsSessions(t *testing.T) {
 			u, _ := user.Get(s.rigs[0].M, alice)
 			a, b := verifiers(t, "another password", 2)
 			s.must(tt.entry(a, b, u))
-			f.srv.Changes(s.rigs[0].Changes)
+			f.srv.revoked(router.Revocation{All: true})
 			want := map[string]bool{}
 			for resource, goesOn := range map[string]bool{"desk": tt.desk, "phone": tt.phone} {
 				if goesOn {
@@ -73,7 +74,7 @@ func TestPasswordChangedDuringLogin(t *testing.T) {
 	c.welcomed()
 	a, b := verifiers(t, "another password", 2)
 	s.must(user.PasswordEntry("alice@"+testDomain, a, b))
-	f.srv.Changes(s.rigs[0].Changes)
+	f.srv.revoked(router.Revocation{All: true})
 	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
 	c.expect(`<stream:error><not-authorized [^>]*/><text [^>]*>the password was changed`)
 }

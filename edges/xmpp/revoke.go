@@ -1,0 +1,84 @@
+package xmpp
+
+import (
+	"encoding/binary"
+	"time"
+
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// Each node ends its own sessions on revocation, connected or awaiting resumption, because only it knows
+// the credential that each was opened with. FAST tokens need no action: they derive from the password.
+
+// grant identifies the credential that a client logged in with.
+type grant struct {
+	created  int64  // of the account, in Unix nanoseconds
+	epoch    uint64 // the account's login epoch
+	password uint64 // see passwordMark
+}
+
+// passwordMark tells the passwords of an account apart.
+func passwordMark(storedKey []byte) uint64 {
+	if len(storedKey) < 8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(storedKey)
+}
+
+// noteGrant records the account and password that the stream's user just authenticated against.
+func (st *stream) noteGrant(created time.Time, storedKey []byte) {
+	u, _ := user.Get(st.run.srv.o.State, st.user.String())
+	st.grant = &grant{created.UnixNano(), u.Epochs.Login, passwordMark(storedKey)}
+}
+
+// revoked handles the revocation event.
+func (s *Server) revoked(e router.Revocation) {
+	if !e.All && len(e.Accounts) == 0 {
+		return
+	}
+	for _, one := range s.sessionsWhere(func(account jid.JID) bool { return e.Affects(account, user.RightLogin) }) {
+		if u, ok := user.Get(s.o.State, one.user.String()); ok {
+			one.endIfRevoked(u)
+		} else {
+			one.End(stanza.StreamNotAuthorized, user.CauseDeleted.String())
+		}
+	}
+}
+
+// recheckGrant ends a new session whose login was revoked between authentication and binding.
+func (s *session) recheckGrant() {
+	if u, ok := user.Get(s.run.srv.o.State, s.user.String()); ok && (!u.Active() || *s.grant.Load() != grantOf(u)) {
+		go s.endIfRevoked(u)
+	}
+}
+
+func grantOf(u user.User) grant {
+	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.SHA256.StoredKey)}
+}
+
+func (s *session) endIfRevoked(u user.User) {
+	s.mu.Lock()
+	resource := s.full.Resource
+	s.mu.Unlock()
+	had, now := s.grant.Load(), grantOf(u)
+	var cause user.Cause
+	switch {
+	case had == nil:
+		return
+	case had.created != now.created:
+		cause = user.CauseDeleted
+	case !u.Active():
+		cause = user.CauseDisabled
+	case had.password != now.password && resource != "" && resource == u.Kept.Resource: // it set the password
+		s.grant.Store(&now)
+		return
+	case had.epoch < now.epoch, had.password != now.password && !u.Kept.Sessions && s.run.srv.o.Live.Bool(user.EndOnPassword):
+		cause = user.CausePassword
+	default:
+		return
+	}
+	s.End(stanza.StreamNotAuthorized, cause.String())
+}

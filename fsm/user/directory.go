@@ -1,0 +1,86 @@
+package user
+
+import (
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// MaxDirectoryID is the maximum length of Directory.ID in bytes.
+const MaxDirectoryID = 128
+
+// DirectoryStatus is the status of a user's LDAP entry. The values are stored.
+type DirectoryStatus uint32
+
+// The statuses. All but DirectoryActive suspend the account.
+const (
+	DirectoryActive   DirectoryStatus = iota
+	DirectoryDisabled                 // disabled or expired
+	DirectoryMissing                  // deleted, or no longer matched by the search base and filter
+	DirectoryReplaced                 // was missing, and another entry now has the name: an administrator must decide
+)
+
+// String returns the status as administrators see it.
+func (s DirectoryStatus) String() string {
+	return [...]string{"active", "disabled", "missing", "replaced"}[s]
+}
+
+// Directory is the last recorded state of the LDAP entry of a user without a local password.
+type Directory struct {
+	Status      DirectoryStatus
+	ID          string // identifies the entry; empty: the entry was never read
+	PasswordSet int64  // time of the last password change in Unix seconds; 0: unknown
+}
+
+// Observe returns the state to record after the directory reported seen.
+func (d Directory) Observe(seen Directory) Directory {
+	switch {
+	case d.Status == DirectoryReplaced && seen.ID != d.ID:
+	case seen.Status == DirectoryMissing && d.ID == "": // never was an LDAP user, such as a CUCM user with only a phone
+	case seen.ID == "":
+		d.Status = seen.Status
+	case d.Status == DirectoryMissing && seen.ID != d.ID:
+		d.Status = DirectoryReplaced
+	default: // a lagging replica may report an older password
+		d = Directory{seen.Status, seen.ID, max(d.PasswordSet, seen.PasswordSet)}
+	}
+	return d
+}
+
+// DirectoryEntry records the state of u's LDAP entry. It is refused as Stale if u changed since it was read.
+func DirectoryEntry(u User, d Directory) *log.Entry {
+	e := log.New(log.UserDirectory, &userpb.SetDirectory{Name: fsm.Text(u.Name),
+		Directory: &userpb.Directory{Status: uint32(d.Status), Id: fsm.Text(d.ID), PasswordSet: d.PasswordSet}})
+	e.Expect = u.Revision
+	return e
+}
+
+func decodeDirectory(d *userpb.Directory) Directory {
+	return Directory{DirectoryStatus(d.GetStatus()), d.GetId(), d.GetPasswordSet()}
+}
+
+func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.SetDirectory
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row, err := load(tx, e, body.Name)
+	if err != nil {
+		return err
+	}
+	before, after := decodeDirectory(row.Directory), decodeDirectory(body.Directory)
+	var lost fsm.Rights
+	switch {
+	case after.Status > DirectoryReplaced || len(after.ID) > MaxDirectoryID:
+		return fault.New(fault.BadRequest, "user.directory", body.Name, "malformed LDAP account state")
+	case row.Sha256 != nil || row.Sha1 != nil:
+		return fault.New(fault.Stale, "user.directory", body.Name, "the user has a local password")
+	case before.Status == DirectoryActive && after.Status != DirectoryActive,
+		before.PasswordSet != 0 && after.PasswordSet > before.PasswordSet && EndOnPassword.Get(tx, 0):
+		lost = AllRights
+	}
+	row.Directory = body.Directory
+	h.save(tx, body.Name, row, lost, "")
+	return nil
+}

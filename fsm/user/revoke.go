@@ -1,0 +1,170 @@
+package user
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Revocation has two halves. The user's row counts how often each right was revoked (Epochs), and credentials are
+// bound to that count, so they stay invalid after the account is enabled again. Whatever is stored or open is ended
+// by its owner: table rows by fsm.Module.UserRevoked, everything else by router.Registry.OnRevoke.
+
+// SinceEpochs is the cluster version from which revocations are recorded in the user's row.
+const SinceEpochs log.ClusterVersion = 5
+
+// EndOnPassword decides whether a password change revokes the sessions of the old password.
+var EndOnPassword = config.Bool("account.end_sessions_on_password", true, config.Cluster,
+	"A new password ends the sessions that were opened with the old one.")
+
+// The rights of an account.
+const (
+	RightLogin fsm.Rights = 1 << iota // XMPP sessions, push registrations, upload slots
+	RightSIP                          // the SIP password, and the registrations, subscriptions and publications made with it
+	RightRole                         // console sessions, API tokens
+
+	AllRights = RightLogin | RightSIP | RightRole
+)
+
+// Cause is why rights were revoked. A higher cause includes the effects of the lower ones.
+type Cause uint8
+
+// The causes.
+const (
+	CauseRotated  Cause = iota + 1 // the SIP password was rotated
+	CauseRole                      // a role was removed or replaced
+	CausePassword                  // the password changed, locally or in the LDAP directory
+	CauseDisabled                  // locally, in the LDAP directory or in CUCM
+	CauseDeleted
+)
+
+// String describes the cause to the affected user.
+func (c Cause) String() string {
+	return [...]string{"", "the SIP password was rotated", "the role was changed", "the password was changed",
+		"the account was disabled", "the account was deleted"}[c]
+}
+
+// Revocation describes the rights that an account lost.
+type Revocation struct {
+	User   string // bare JID
+	Cause  Cause
+	Rights fsm.Rights
+}
+
+// Epochs counts the revocations of each right. All are zero before SinceEpochs.
+type Epochs struct{ Login, SIP, Role uint64 }
+
+// EpochSalt returns the bytes that bind a derived credential to an epoch. It is empty for epoch 0, so that credentials
+// of earlier releases remain valid until the first revocation.
+func EpochSalt(epoch uint64) []byte {
+	if epoch == 0 {
+		return nil
+	}
+	return binary.BigEndian.AppendUint64(nil, epoch)
+}
+
+// Active reports whether the account is enabled, both locally and in the LDAP directory.
+func (u User) Active() bool { return u.IM && u.Directory.Status == DirectoryActive }
+
+// HasPassword reports whether the account has a local password.
+func (u User) HasPassword() bool { return !u.SHA256.IsZero() || !u.SHA1.IsZero() }
+
+// RevocationOf returns the revocation that a row change implies, at any cluster version. ok is false if there is none.
+func RevocationOf(c fsm.Change) (r Revocation, ok bool) {
+	if c.Table != Table || c.Before == nil {
+		return r, false
+	}
+	name, before, after, _ := DecodeChange(c)
+	r.User = name
+	add := func(applies bool, cause Cause, rights fsm.Rights) {
+		if applies {
+			r.Cause, r.Rights = max(r.Cause, cause), r.Rights|rights
+		}
+	}
+	if after == nil || !after.Created.Equal(before.Created) {
+		return Revocation{name, CauseDeleted, AllRights}, true
+	}
+	password := !bytes.Equal(before.SHA256.StoredKey, after.SHA256.StoredKey)
+	add(before.Active() && !after.Active(), CauseDisabled, AllRights)
+	add(password && !after.Kept.Sessions || before.Epochs.Login != after.Epochs.Login, CausePassword, AllRights)
+	add(before.Admin && !after.Admin || before.Epochs.Role != after.Epochs.Role, CauseRole, RightRole)
+	add(password || before.Epochs.SIP != after.Epochs.SIP, CauseRotated, RightSIP)
+	return r, r.Rights != 0
+}
+
+// RotateSIPEntry replaces a user's SIP password and leaves all other credentials valid.
+func RotateSIPEntry(name string) *log.Entry {
+	return log.New(log.UserRotateSIP, &userpb.RotateSIP{Name: fsm.Text(name)})
+}
+
+func (h Hooks) rotateSIP(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.RotateSIP
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row, err := load(tx, e, body.Name)
+	if err != nil {
+		return err
+	}
+	h.save(tx, body.Name, row, RightSIP, "")
+	return nil
+}
+
+// RevokeRole records, within another module's entry, that a user lost a role below administrator. It runs no hooks.
+func RevokeRole(tx *fsm.Tx, name string) error {
+	var row userpb.UserRow
+	if tx.Version() < SinceEpochs {
+		return nil
+	}
+	if !fsm.Load(tx, Table, []byte(name), &row) {
+		return fault.New(fault.NotFound, "role.set", name, "no such user")
+	}
+	if !row.Admin {
+		Hooks{}.save(tx, name, &row, RightRole, "")
+	}
+	return nil
+}
+
+// save writes a changed row and revokes the lost rights. keep is the resource of a session that is exempt.
+func (h Hooks) save(tx *fsm.Tx, name string, row *userpb.UserRow, lost fsm.Rights, keep string) {
+	if tx.Version() < SinceEpochs {
+		lost = 0
+	}
+	if lost&RightLogin != 0 {
+		row.LoginEpoch++
+	}
+	if lost&RightSIP != 0 {
+		row.SipEpoch++
+	}
+	if lost&RightRole != 0 {
+		row.RoleEpoch++
+	}
+	row.Revision = tx.Index()
+	tx.Save(Table, []byte(name), row)
+	h.revoke(tx, name, lost, keep)
+}
+
+func (h Hooks) revoke(tx *fsm.Tx, name string, lost fsm.Rights, keep string) {
+	if lost == 0 || tx.Version() < SinceEpochs {
+		return
+	}
+	for _, fn := range h.Revoke {
+		fn(tx, name, lost, keep)
+	}
+}
+
+// lostByPassword returns the rights that a password entry revokes.
+func lostByPassword(tx *fsm.Tx, row *userpb.UserRow, body *userpb.Password) fsm.Rights {
+	switch {
+	case bytes.Equal(row.Sha256.GetStoredKey(), body.Sha256.GetStoredKey()) && bytes.Equal(row.Sha1.GetStoredKey(), body.Sha1.GetStoredKey()):
+		return 0
+	case body.Sha256.GetKeepSessions() || !EndOnPassword.Get(tx, 0):
+		return RightSIP // the SIP password derives from the account's password
+	}
+	return AllRights
+}
