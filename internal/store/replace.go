@@ -16,6 +16,7 @@ import (
 type generation struct {
 	pebble *pebble.DB
 	path   string
+	blocks *blockCache
 	rows   *rows
 	writes sync.Mutex     // one batch at a time
 	users  sync.WaitGroup // reads, writes and snapshots under way

@@ -22,7 +22,7 @@ import (
 // that is full it becomes the old one, and the old one is dropped.
 type rows struct {
 	seq    atomic.Uint64
-	half   int // bytes of a shard's half
+	limit  atomic.Int64 // bytes of all shards
 	shards [rowShards]rowShard
 }
 
@@ -47,7 +47,17 @@ type foundRow struct {
 
 func (f foundRow) cost(key []byte) int { return len(key) + len(f.value) + rowCost }
 
-func newRows(bytes int) *rows { return &rows{half: bytes / rowShards / 2} }
+func newRows(bytes int) *rows {
+	r := &rows{}
+	r.resize(bytes)
+	return r
+}
+
+// resize sets the limit; a shard above it shrinks as rows are added.
+func (r *rows) resize(bytes int) { r.limit.Store(int64(bytes)) }
+
+// half returns the size of a shard's half in bytes.
+func (r *rows) half() int { return int(r.limit.Load()) / rowShards / 2 }
 
 func (r *rows) shard(key []byte) *rowShard { return &r.shards[xxhash.Sum64(key)%rowShards] }
 
@@ -67,7 +77,7 @@ func (r *rows) find(key []byte) (row foundRow, known bool, state uint64) {
 	}
 	s.mu.RUnlock()
 	if late {
-		row, known = s.renew(key, r.half)
+		row, known = s.renew(key, r.half())
 	}
 	return row, known || got != nil, state
 }
@@ -121,7 +131,7 @@ func (r *rows) remember(key []byte, row foundRow, state uint64) {
 	}
 	if s.young[string(key)] == nil {
 		delete(s.old, string(key))
-		s.put(key, &row, r.half)
+		s.put(key, &row, r.half())
 	}
 }
 
@@ -144,16 +154,16 @@ func (r *rows) replace(key []byte, row foundRow) {
 		}
 		delete(s.old, string(key))
 		*have = row
-		s.put(key, have, r.half)
+		s.put(key, have, r.half())
 		return
 	}
 	s.bytes += len(row.value) - len(have.value)
 	*have = row
 	switch size := row.cost(key); {
-	case size > r.half/rowPart:
+	case size > r.half()/rowPart:
 		delete(s.young, string(key))
 		s.bytes -= size
-	case s.bytes > r.half:
+	case s.bytes > r.half():
 		s.turn()
 	}
 }

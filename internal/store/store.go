@@ -46,11 +46,12 @@ const markerName = "generation" // names the subdirectory that is in force
 
 // Options say how to open a store. The zero value is a writable store on disk.
 type Options struct {
-	FS         vfs.FS       // nil: the disk
-	CacheBytes int64        // block cache; 0: DefaultCache
-	MemTable   uint64       // bytes gathered in memory for one table: more is less to compact; it grows to that under load. 0: 4 MiB
-	ReadOnly   bool         // refuse writes; the directory is left as it is
-	Logger     *slog.Logger // nil: errors only go to the default logger
+	FS            vfs.FS       // nil: the disk
+	CacheBytes    int64        // block cache; 0: DefaultCache
+	MaxCacheBytes int64        // to which SetCacheBytes can grow the block cache; 0: CacheBytes
+	MemTable      uint64       // bytes gathered in memory for one table: more is less to compact; it grows to that under load. 0: 4 MiB
+	ReadOnly      bool         // refuse writes; the directory is left as it is
+	Logger        *slog.Logger // nil: errors only go to the default logger
 
 	// Fatal hears that the store cannot go on: a file is damaged, or a write
 	// failed. It comes from any goroutine, Pebble's own too, and should end the
@@ -168,10 +169,11 @@ func (d *DB) openAt(path string) (g *generation, err error) {
 			err = fmt.Errorf("%w: %v", errDamaged, p)
 		}
 	}()
-	cache := pebble.NewCache(d.opts.CacheBytes)
+	cache := &blockCache{Cache: pebble.NewCache(max(d.opts.CacheBytes, d.opts.MaxCacheBytes))}
+	cache.resize(d.opts.CacheBytes)
 	defer cache.Unref()
 	po := &pebble.Options{
-		FS: d.opts.FS, Cache: cache, ReadOnly: d.opts.ReadOnly, Logger: d.quiet(), EventListener: d.listener(path),
+		FS: d.opts.FS, Cache: cache.Cache, ReadOnly: d.opts.ReadOnly, Logger: d.quiet(), EventListener: d.listener(path),
 		MemTableSize: d.opts.MemTable, MaxOpenFiles: maxOpenFiles,
 		FormatMajorVersion: format,
 	}
@@ -184,7 +186,7 @@ func (d *DB) openAt(path string) (g *generation, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &generation{pebble: p, path: path, rows: newRows(rowBytes)}, nil
+	return &generation{pebble: p, path: path, blocks: cache, rows: newRows(rowBytes)}, nil
 }
 
 // use returns the generation in force; the caller must release it.
