@@ -21,13 +21,15 @@ type Actor struct {
 	scope Scope        // of host
 	busy  atomic.Int32 // sessions, outstanding work and parked events: not to be evicted
 
-	mu      sync.Mutex
-	queue   []event
-	stanzas int  // routed stanzas that are queued or parked
-	running bool // a goroutine drains the queue
-	dead    bool // evicted or moved: nothing is taken any more
-	overrun bool // a call had to be refused
-	idle    int  // sweeps since the last event
+	mu       sync.Mutex
+	queue    []event
+	stanzas  int  // routed stanzas that are queued or parked
+	running  bool // a goroutine drains the queue
+	live     bool // a live event is queued or parked
+	deferred bool // it is in the background queue
+	dead     bool // evicted or moved: nothing is taken any more
+	overrun  bool // a call had to be refused
+	idle     int  // sweeps since the last event
 
 	// What follows belongs to the goroutine that drains the queue.
 	spare           []event
@@ -54,6 +56,7 @@ type Actor struct {
 	together        *[]*write // what is being proposed goes into one record (Together); nil: each goes by itself
 	begun           bool
 	asked           map[*asking]struct{} // questions that have no answer yet
+	resuming        []*attachment        // resumptions whose claim is being committed
 	tookOver        time.Time            // when a session came here from an earlier home
 	pending         int                  // proposals and other work under way
 }
@@ -69,14 +72,15 @@ const (
 
 // event is one thing for an actor to do.
 type event struct {
-	kind  eventKind
-	hops  uint8
-	epoch uint64 // log index that must be applied here first
-	seq   uint64 // of an input; of a stanza: the number of the kept message that it follows
-	at    *Attached
-	p     *stanza.Packet
-	end   *unbinding // of an input: the session's end in place of a stanza
-	call  func(a *Actor)
+	kind       eventKind
+	hops       uint8
+	background bool   // it does not start the actor at once (scheduler.go)
+	epoch      uint64 // log index that must be applied here first
+	seq        uint64 // of an input; of a stanza: the number of the kept message that it follows
+	at         *Attached
+	p          *stanza.Packet
+	end        *unbinding // of an input: the session's end in place of a stanza
+	call       func(a *Actor)
 }
 
 // unbinding is the end of a session; it waits behind the session's input.
@@ -119,11 +123,8 @@ func (a *Actor) enqueue(e event) (p posting, start bool) {
 	case e.kind == eventRouted:
 		a.stanzas++
 	}
-	a.queue = append(a.queue, e)
 	a.idle = 0
-	start = !a.running
-	a.running = true
-	return posted, start
+	return posted, a.schedule(e)
 }
 
 // run drains the queue and ends.
@@ -182,6 +183,7 @@ func (a *Actor) drain(v *Volley) (more bool, next *Actor) {
 	a.stanzas -= a.handled
 	a.handled = 0
 	a.running = len(a.queue) > 0 || a.overrun
+	a.live = a.live && (a.running || len(a.parked) > 0)
 	return a.running, next
 }
 
@@ -193,30 +195,6 @@ func (a *Actor) wakes(woken *Actor) {
 		return
 	}
 	woken.r.start(woken)
-}
-
-// runner is an actor, or a volley.
-type runner interface{ run() }
-
-// start has an actor run: by a worker that is idle, whose stack has grown already, or else by a goroutine of its own.
-func (r *Router) start(a runner) {
-	select {
-	case r.runnable <- a:
-	default:
-		go a.run()
-	}
-}
-
-// work runs actors until the router stops.
-func (r *Router) work() {
-	for {
-		select {
-		case a := <-r.runnable:
-			a.run()
-		case <-r.ctx.Done():
-			return
-		}
-	}
 }
 
 // handle runs one event. A panic ends the session that caused it; the actor goes on.
@@ -307,7 +285,7 @@ func (a *Actor) begin() {
 	}
 	if a.awaited != nil {
 		a.busy.Add(1)
-		time.AfterFunc(settleFor, func() { a.post(event{call: func(a *Actor) { a.busy.Add(-1); a.settled() }}) })
+		time.AfterFunc(settleFor, func() { a.post(event{background: true, call: func(a *Actor) { a.busy.Add(-1); a.settled() }}) })
 	}
 }
 
@@ -376,6 +354,7 @@ func (a *Actor) leave() {
 	a.moved = true
 	a.r.actors.remove(a)
 	a.askElsewhere()
+	a.redirectResumptions()
 	sessions := a.sessions
 	a.sessions, a.values = nil, nil
 	for _, at := range sessions {

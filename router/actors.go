@@ -38,7 +38,7 @@ func (as *actors) get(user jid.JID) *Actor {
 }
 
 // need returns the user's actor, made if need be; a new one begins when the log
-// is applied here up to epoch.
+// is applied here up to epoch. The caller must post an event, which decides the priority that it starts with.
 func (as *actors) need(r *Router, user jid.JID, epoch uint64) *Actor {
 	if a := as.get(user); a != nil {
 		return a
@@ -49,12 +49,11 @@ func (as *actors) need(r *Router, user jid.JID, epoch uint64) *Actor {
 	if a := sh.m[user]; a != nil {
 		return a
 	}
-	a := &Actor{r: r, user: user}
+	a := &Actor{r: r, user: user, queue: []event{{call: (*Actor).begin, epoch: epoch}}}
 	a.host, a.scope = r.hostOf(user.Domain)
 	a.self.Actor = a
 	sh.m[user] = a
 	as.count.Add(1)
-	a.post(event{call: (*Actor).begin, epoch: epoch})
 	return a
 }
 

@@ -57,6 +57,7 @@ type Attached struct {
 	stored     uint64           // number of the last message of this session that was kept
 	live       map[uint32]bool  // nodes that were sent stanzas over links since the last kept message
 	offered    uint64           // up to which kept messages were offered to it
+	resendFrom uint64           // first persisted message that the link refused; 0: none
 	given      map[uint64]bool  // kept messages that it got although it was not ready
 	single     singles          // kept messages to one resource that it got
 	refusals   refusals         // of its messages, that its client is not known to have
@@ -218,6 +219,10 @@ func priority(p *stanza.Packet) int8 {
 func (a *Actor) Deliver(at *Attached, p *stanza.Packet) {
 	if at.ending && len(at.aside) < MaxMailbox {
 		at.aside = append(at.aside, p) // to give it to the session would bring it back here, again and again
+		return
+	}
+	if p.Number != 0 && at.resendFrom != 0 {
+		a.redeliverLater(at, p)
 		return
 	}
 	a.r.count.delivered[p.Kind&3].Add(1)

@@ -50,8 +50,12 @@ func (r *Router) Bind(ctx context.Context, b BindRequest) (*Session, error) {
 			_ = s.marks.set(m.Key, m.Value) // far from the bounds: a new session has no others
 		}
 	}
-	if b.Archive && r.messages != nil {
-		_ = s.marks.set(ArchiveMark, strconv.FormatUint(r.lastStored(), 16))
+	if r.messages != nil {
+		last := strconv.FormatUint(r.lastStored(), 16)
+		_ = s.marks.set(HadMark, last)
+		if b.Archive {
+			_ = s.marks.set(ArchiveMark, last)
+		}
 	}
 	if b.Passing {
 		_ = s.marks.set(passingMark, "yes")
@@ -177,7 +181,7 @@ func cloneMarks(m map[string]string) map[string]string {
 func (r *Router) attachHere(req *attachment, epoch uint64) {
 	for {
 		a := r.actors.need(r, req.user, epoch)
-		switch a.post(event{epoch: epoch, call: func(a *Actor) { a.attach(req) }}) {
+		switch a.post(event{epoch: epoch, background: r.canDefer(req), call: func(a *Actor) { a.attach(req) }}) {
 		case posted:
 			return
 		case refused:
@@ -291,30 +295,31 @@ func (a *Actor) attachAgain(at *Attached, req *attachment) {
 	a.r.answerAttach(req, at, nil)
 	a.attachedOrGone(req.id)
 	a.publishAgain(at, req.published)
-	if !was && at.Available() {
-		a.appeared(at, req)
-	}
 	if aside := at.aside; !at.ending {
 		at.aside = nil
 		for _, p := range aside {
 			a.Deliver(at, p)
 		}
 	}
+	if at.Available() && !at.ending {
+		a.resynchronize(at, req, was)
+	}
 }
 
-// appeared makes up for a session that became available at its own node, while
-// that was isolated, and was attached here before: by a request that lay on a
-// link that was cut. Its client has heard nothing from here.
-func (a *Actor) appeared(at *Attached, req *attachment) {
-	for k, v := range req.marks {
-		_ = at.marks.set(k, v) // within the bounds that its node held
-	}
+// resynchronize treats a session that returns to its home like one that is taken over: its client may have missed
+// presence and messages while its node was isolated or the link overflowed.
+func (a *Actor) resynchronize(at *Attached, req *attachment, wasAvailable bool) {
 	if began := time.Now().Add(-req.age); began.Before(at.began) {
 		at.began = began
 	}
+	if !wasAvailable { // it became available at its isolated node
+		for k, v := range req.marks {
+			_ = at.marks.set(k, v) // within the bounds that its node held
+		}
+		a.bound++
+		at.number, a.tookOver = a.bound, time.Now()
+	}
 	at.reattached, at.offered = true, max(at.offered, req.offered)
-	a.bound++
-	at.number, a.tookOver = a.bound, time.Now()
 	a.settleIn(at, req)
 }
 

@@ -209,10 +209,7 @@ func (a *Actor) insist(e event) (start bool) {
 	if a.dead && !a.running {
 		return false
 	}
-	a.queue = append(a.queue, e)
-	start = !a.running
-	a.running = true
-	return start
+	return a.schedule(e)
 }
 
 func (a *Actor) finished(c *Ctx, from jid.JID, done func(*Ctx, error), err error) {

@@ -76,10 +76,17 @@ func (r *Router) Reload() {
 		r.homes.ForgetAll()
 		r.homes.ReloadDomains()
 		r.homes.ReloadNodes()
+		for _, fn := range r.reg.onReload {
+			r.guard("reload", fn)
+		}
 		r.nodesChanged(before)
 		r.revoke(func(e *Revocation) { e.All, e.Trust = true, true })
 	}})
 }
+
+// OnReload registers fn to run after a snapshot replaced the control log's state. Watchers see none of its changes,
+// so whatever they cache must be dropped.
+func (g *Registry) OnReload(fn func()) { g.onReload = append(g.onReload, fn) }
 
 // dispatch hands the feed on until the router stops.
 func (r *Router) dispatch() {
@@ -153,7 +160,7 @@ func (r *Router) unpark() {
 	r.parked.m = map[*Actor]struct{}{}
 	r.parked.mu.Unlock()
 	for a := range waiting {
-		if a.insist(event{kind: eventWake}) {
+		if a.insist(event{kind: eventWake, background: true}) {
 			r.start(a)
 		}
 	}

@@ -53,6 +53,8 @@ func (r *Router) Frame(peer uint32, kind byte, payload []byte) {
 		err = r.takeRoute(payload)
 	case kindAttach:
 		err = r.takeAttach(peer, payload)
+	case kindPromote:
+		err = r.takePromote(payload)
 	case kindEndUser:
 		r.endUser(payload)
 	case kindReturn:

@@ -17,7 +17,7 @@ import (
 // there, and which sessions were offered what, stands in offered.go.
 
 // Keeper is the feature that knows the message log: what is written there, and how it is read. The router asks it
-// along the way of each message, in the order of these methods. All but Arrived and Taken run in an actor.
+// along the way of each message, in the order of these methods. All but Arrived, Taken and Pending run in an actor.
 type Keeper interface {
 	// Entry returns what is written of a message, or nil if it is only of the moment. The sender's home asks first (c.Own());
 	// where that one leaves a message to the recipient's home, this one asks again.
@@ -40,6 +40,8 @@ type Keeper interface {
 	// Missed offers c's session what was kept after c.Session.Offered(): its home moved here, the message log was
 	// replaced by a snapshot, or the client has confirmed a part of a backlog (BacklogMark).
 	Missed(c *Ctx)
+	// Pending reports whether the user's offline queue holds a message with a number above after.
+	Pending(user jid.JID, after uint64) bool
 }
 
 // KeepMessages registers the feature that keeps messages; without one all are only of the moment.
@@ -95,7 +97,7 @@ func (r *Router) MessageChanges(index uint64, changes []fsm.Change) {
 func (r *Router) ReloadMessages() {
 	r.stored.put(feedItem{index: r.messages.Index(), call: func() {
 		for _, a := range r.actors.all() {
-			a.post(event{call: (*Actor).offerMissed})
+			a.post(event{background: true, call: (*Actor).offerMissed})
 		}
 	}})
 }

@@ -53,6 +53,7 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 
 // nodesChanged follows the nodes' starts and ends.
 func (r *Router) nodesChanged(before map[uint32]cluster.Node) {
+	defer r.pauseBackground()() // live traffic of the moved users waits for this function
 	now := r.homes.Nodes()
 	peers := make([]uint32, 0, len(now))
 	for id, n := range now {
@@ -110,7 +111,7 @@ func away(n cluster.Node) int {
 func (r *Router) nodeOver(node uint32, incarnation uint64) {
 	r.logger.Info("node_over", "node", node, "incarnation", incarnation)
 	for _, at := range r.remote.of(node) {
-		at.actor.post(event{call: func(a *Actor) { a.nodeOver(at, incarnation) }})
+		at.actor.post(event{background: true, call: func(a *Actor) { a.nodeOver(at, incarnation) }})
 	}
 	r.hot.DropNode(node, incarnation, r.live.Duration(settingLinger))
 	r.soft.DropNode(node, incarnation, softLinger)

@@ -131,8 +131,8 @@ func (a *Actor) missed(at *Attached) {
 // message by itself. Its value is that message's number, hexadecimal.
 const ArchiveMark = "archive"
 
-// HadMark is the mark of a session that was resumed at another node while
-// earlier messages waited: up to the number that it holds, hexadecimal, its client has what does not wait.
+// HadMark holds a message number in hexadecimal, up to which the session is offered only the offline queue and not the
+// archive: the last message before its login, or the last that it confirmed before resuming at another node.
 const HadMark = "had"
 
 // lastStored returns a number that no kept message that this node knows exceeds, and every later one does.

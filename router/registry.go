@@ -107,6 +107,7 @@ type Registry struct {
 	jobs         []*running
 	asks         map[string]AskHandler
 	nodeAsks     map[string]NodeQuestion
+	onReload     []func()
 	onRehome     []func()
 	revocations  revocations
 	onHeard      []func(jid.JID, map[jid.JID]uint64)

@@ -69,7 +69,7 @@ func (r *Router) toSession(at *Attached, kind byte, body []byte) {
 	b := append(wire.AppendUint64(make([]byte, 0, 8+len(body)), at.ID), body...)
 	if err := r.hand(at.Node, kind, b, true); err != nil {
 		r.logger.Debug("session_frame_lost", "session", at.JID, "error", err) // the link is reset: the session attaches again
-		if kind == kindDeliver {
+		if kind == kindDeliver && !fault.Is(err, fault.TooLarge) {
 			at.keep(body)
 		}
 	}
@@ -80,6 +80,8 @@ func (at *Attached) keep(packet []byte) {
 	p, err := stanza.DecodeBinary(packet)
 	switch {
 	case err != nil:
+	case p.Number != 0:
+		at.actor.redeliverLater(at, p)
 	case len(at.aside) < MaxMailbox:
 		at.aside = append(at.aside, p)
 	default:
@@ -240,7 +242,9 @@ func (r *Router) redeliver(peer uint32, id uint64, f link.Frame, packet []byte) 
 	at := r.remote.get(id)
 	switch {
 	case at != nil && r.lives(peer):
-		_ = r.links.Send(peer, f.Kind, f.Payload, true)
+		if r.links.Resend(peer, f) != nil {
+			at.actor.finish(func(*Actor) { at.keep(packet) })
+		}
 	case at != nil:
 		r.returned(at.actor.user, packet)
 	default:

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -158,7 +159,9 @@ func (a *Actor) resume(req *attachment) {
 		a.r.answerAttach(req, nil, isolatedFault("session.resume", a.user))
 		return
 	}
+	a.resuming = append(a.resuming, req)
 	rec.Claim(&a.self, req.id, req.resume, req.node, req.incarnation, func(got Recorded, err error) {
+		a.resuming = slices.DeleteFunc(a.resuming, func(other *attachment) bool { return other == req })
 		if err == nil {
 			err = a.takeUp(req, &got)
 		}
@@ -166,6 +169,14 @@ func (a *Actor) resume(req *attachment) {
 			a.r.answerAttach(req, nil, err)
 		}
 	})
+}
+
+// redirectResumptions sends pending resumptions to the next home: an actor that has left gets no results from the log.
+func (a *Actor) redirectResumptions() {
+	for _, req := range a.resuming {
+		a.r.answerAttach(req, nil, fault.New(fault.Stale, "session.resume", a.user.String(), "this node is not the user's home"))
+	}
+	a.resuming = nil
 }
 
 // takeUp attaches a session that was claimed.

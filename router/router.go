@@ -86,25 +86,27 @@ type Router struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	homes     *homes.Homes
-	actors    *actors
-	sessions  *sessions
-	remote    remotes
-	feed      *feed
-	stored    *feed // of the message log
-	parked    parkings
-	births    births
-	greeted   greetings
-	asked     asks
-	marked    marked
-	confirmed confirmed
-	order     ordering
-	writes    *writes
-	runnable  chan runner // for workers
-	later     latecomers
-	tokens    tokens
-	backs     backs
-	count     counters
+	homes      *homes.Homes
+	actors     *actors
+	sessions   *sessions
+	remote     remotes
+	feed       *feed
+	stored     *feed // of the message log
+	parked     parkings
+	births     births
+	greeted    greetings
+	asked      asks
+	marked     marked
+	confirmed  confirmed
+	order      ordering
+	writes     *writes
+	runnable   chan runner      // for workers
+	overflow   runQueue[*Actor] // live actors that found no idle worker
+	background runQueue[backgroundTask]
+	later      latecomers
+	tokens     tokens
+	backs      backs
+	count      counters
 
 	nextSession atomic.Uint64
 	incarnation atomic.Uint64
@@ -146,6 +148,8 @@ func New(o Options) (*Router, error) {
 	r.hurried, r.hurry = context.WithCancel(context.Background())
 	r.ended = make(chan struct{})
 	r.writes, r.runnable = newWrites(r), make(chan runner)
+	cores := runtime.GOMAXPROCS(0)
+	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
 	r.reg = newRegistry(r)
 	r.executor = r.newExecutor(o.Features)
@@ -157,6 +161,7 @@ func New(o Options) (*Router, error) {
 			return nil, fault.Wrap(err, fault.CodeOf(err), "router.setup", f.Name())
 		}
 	}
+	o.Hot.DeferWith(r.Background)
 	o.Hot.OnChange(func(c hot.Change) {
 		r.count.rowChanges.Add(1)
 		for _, fn := range r.reg.onRow {

@@ -177,6 +177,8 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 		}
 	case s.state == attached:
 		s.forward(in)
+	case s.state == attaching:
+		s.promoteAttach()
 	}
 	s.mu.Unlock()
 	woken.runHere(nil)

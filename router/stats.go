@@ -41,6 +41,7 @@ type Stats struct {
 	Sessions          int    // of this node
 	Attached          int    // to actors of this node
 	Actors            int
+	BackgroundTasks   int   // queued: takeover, presence fan-out, session expiry
 	Rows              int   // of the hot store
 	RowBytes          int64 // presence held in memory
 }
@@ -58,7 +59,8 @@ func (r *Router) Stats() Stats {
 		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Screened: c.screened.Load(), Overloaded: c.overloaded.Load(),
 		Forwarded: c.forwarded.Load(), Stale: c.stale.Load(), Panics: c.panics.Load(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesTaken: taken, RowChanges: c.rowChanges.Load(),
-		Sessions: r.sessions.count(), Attached: attached, Actors: int(r.actors.count.Load()), Rows: r.hot.Count(), RowBytes: r.hot.ResidentBytes(),
+		BackgroundTasks: r.background.len(),
+		Sessions:        r.sessions.count(), Attached: attached, Actors: int(r.actors.count.Load()), Rows: r.hot.Count(), RowBytes: r.hot.ResidentBytes(),
 	}
 }
 

@@ -28,6 +28,8 @@ type Volley struct {
 	actors []*Actor   // that are still to run
 	due    []Gatherer // that are still to be written to
 	late   bool       // they may be written to a little later
+
+	background bool // it is a worker of the background queue; under mu
 }
 
 // worthAnother is how many actors are worth one more goroutine.
@@ -49,10 +51,16 @@ func (v *Volley) run() {
 			out.Write(v)
 		case a != nil:
 			a.runHere(v)
-		default:
+		case !v.isBackground() || !v.r.runBackground(v):
 			return
 		}
 	}
+}
+
+func (v *Volley) isBackground() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.background
 }
 
 // next takes what is to be done next; nothing is left if it returns nothing.
@@ -88,10 +96,10 @@ func (v *Volley) add(out Gatherer) {
 // Wait says that the volley's goroutine has to wait for a client: another one goes on with the rest.
 func (v *Volley) Wait() {
 	v.mu.Lock()
-	rest := &Volley{r: v.r, late: v.late, actors: v.actors, due: v.due}
-	v.actors, v.due = nil, nil
+	rest := &Volley{r: v.r, late: v.late, actors: v.actors, due: v.due, background: v.background}
+	v.actors, v.due, v.background = nil, nil, false
 	v.mu.Unlock()
-	if len(rest.actors) > 0 || len(rest.due) > 0 {
+	if len(rest.actors) > 0 || len(rest.due) > 0 || rest.background {
 		v.r.start(rest)
 	}
 }

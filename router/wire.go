@@ -42,6 +42,7 @@ const (
 	kindMany                                // place → home: epoch, number of recipients, their full addresses, packet
 	kindSoft                                // soft state: operations of the sender's rows
 	kindAll                                 // place → home: epoch, full address of one client, packets with their lengths
+	kindPromote                             // session → home: user whose pending attach request is now urgent
 )
 
 // scanner takes a payload apart.

@@ -1,10 +1,11 @@
 package message
 
 import (
-	"slices"
+	"iter"
 	"strconv"
 
 	"muster/feature/message/state"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -45,6 +46,12 @@ func (f *Feature) Missed(c *router.Ctx) {
 	f.offer(c, mode)
 }
 
+// Pending implements router.Keeper.
+func (f *Feature) Pending(user jid.JID, after uint64) bool {
+	queued := state.Inbox(f.r.Messages(), user.String())
+	return len(queued) > 0 && queued[len(queued)-1] > after
+}
+
 // A portion of a backlog: the next one follows when the client has confirmed some of it.
 const (
 	portion      = 200       // messages
@@ -57,8 +64,11 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 	last, read := state.Last(r), numberMark(at, router.ArchiveMark)
 	var reads []uint64
 	given, size, more := 0, 0, false
-	for _, n := range due(c, mode) {
-		if n <= at.Offered() || n > last || at.Holds(n) {
+	for n := range due(c, mode) {
+		if n > last {
+			break
+		}
+		if n <= at.Offered() || at.Holds(n) {
 			continue
 		}
 		if n <= read && state.Archived(r, owner, n) { // XEP-0386 section 3.2
@@ -90,19 +100,27 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 	_ = c.SetMark(at, backlog, mode) // a few bytes: there is room
 }
 
-// due returns what a session was not offered yet, in order; of much, the first part.
-func due(c *router.Ctx, mode string) []uint64 {
+// due yields the messages that a session may not have been offered yet, in order. It reads the archive page by page,
+// because the caller may skip any number of them.
+func due(c *router.Ctx, mode string) iter.Seq[uint64] {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
-	waiting := state.Inbox(r, owner)
-	if mode == backlogInbox {
-		return waiting
+	return func(yield func(uint64) bool) {
+		after := max(numberMark(at, router.HadMark), at.Offered())
+		for _, n := range state.Inbox(r, owner) {
+			if (mode == backlogInbox || n <= after) && !yield(n) {
+				return
+			}
+		}
+		for more := mode != backlogInbox; more; {
+			page := state.ReceivedSince(r, owner, after, portion)
+			for _, after = range page {
+				if !yield(after) {
+					return
+				}
+			}
+			more = len(page) == portion
+		}
 	}
-	had := numberMark(at, router.HadMark)
-	if had <= at.Offered() {
-		return state.ReceivedSince(r, owner, at.Offered(), portion+1)
-	}
-	waiting = slices.DeleteFunc(waiting, func(n uint64) bool { return n <= at.Offered() || n > had })
-	return append(waiting, state.ReceivedSince(r, owner, had, portion+1)...)
 }
 
 // numberMark returns the number that a mark of the session holds; 0 for none.

@@ -18,8 +18,8 @@ import (
 	"muster/internal/jid"
 )
 
-// maxKept bounds the assignments in memory.
-const maxKept = 1 << 16
+// maxKept bounds the assignments in memory: more than the largest cluster has users.
+const maxKept = 1 << 17
 
 // Homes answers who is in charge of a user without reading the store each
 // time. The feed of changes keeps it current; an answer may be as old as a

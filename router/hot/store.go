@@ -27,6 +27,7 @@ type Store struct {
 	own      own
 	origins  origins
 	watchers []func(Change)
+	schedule func(task func())
 	gate     sync.RWMutex // held for reading while the database is used
 	closed   bool         // under gate
 }
@@ -45,18 +46,13 @@ type shard struct {
 	emit  sync.Mutex
 	mu    sync.RWMutex
 	users map[jid.JID][]*slot // rows in order of arrival
-	gone  []tombstone         // oldest first
+	gone  tombstones
 }
 
 // slot is a row in memory. Its Presence is nil while the stanza is only in the database.
 type slot struct {
 	Row
 	size int // bytes of the presence stanza
-}
-
-type tombstone struct {
-	user jid.JID
-	Gone
 }
 
 // Open opens the store and removes this node's own rows: their sessions went
@@ -213,11 +209,10 @@ func (s *Store) Recent(user jid.JID) []Gone {
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
 	var out []Gone
-	since := time.Now().Add(-RecentFor)
-	for _, t := range sh.gone {
-		if t.user == user && t.At.After(since) && visible(sh.users[user], t.Resource) == nil {
+	for _, t := range sh.gone.byUser[user] {
+		if time.Since(t.At) < RecentFor && visible(sh.users[user], t.Resource) == nil {
 			out = without(out, t.Resource)
-			out = append(out, t.Gone)
+			out = append(out, t)
 		}
 	}
 	return out

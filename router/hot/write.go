@@ -94,26 +94,35 @@ func (s *Store) Delete(user jid.JID, resource string, session uint64, farewell [
 // DropNode removes all rows that node wrote up to incarnation, and keeps late
 // ones out. Those that linger stay for that long, so that nobody is told of an
 // end while their clients go on at other nodes, whose rows take their place.
+// Beyond maxInlineExpiry rows the removal continues after DropNode returns.
 func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) {
 	s.origins.drop(node, incarnation)
-	left := false
-	s.eachShard(func(sh *shard) {
-		s.removeIf(sh, node, func(sl *slot) bool {
-			if sl.Incarnation > incarnation {
-				return false
-			}
-			stays := sl.Lingers && linger > 0
-			left = left || stays
-			return !stays
-		})
-	})
-	if left {
+	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && (!sl.Lingers || linger == 0) })
+	if linger > 0 {
 		time.AfterFunc(linger, func() {
-			s.eachShard(func(sh *shard) {
-				s.removeIf(sh, node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
-			})
+			s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
 		})
 	}
+}
+
+// maxInlineExpiry is about how many rows expire handles before it returns. Notifying the watchers of a whole node's
+// rows takes seconds, and the takeover of its users must not wait for that.
+const maxInlineExpiry = 256
+
+// DeferWith sets the function that schedules the rest of a mass removal. Without one, all rows are removed at once.
+// Call it before the first write.
+func (s *Store) DeferWith(schedule func(task func())) { s.schedule = schedule }
+
+// expire removes one origin's rows from all shards.
+func (s *Store) expire(node uint32, cond func(*slot) bool) {
+	inspected := 0
+	s.eachShard(func(sh *shard) {
+		if inspected >= maxInlineExpiry && s.schedule != nil {
+			s.schedule(func() { s.removeIf(sh, node, cond) })
+			return
+		}
+		s.removeIf(sh, node, func(sl *slot) bool { inspected++; return cond(sl) })
+	})
 }
 
 // Retain removes the rows of every other origin for which alive is false; for the start, before links bring new ones.
@@ -191,7 +200,7 @@ func (s *Store) remove(sh *shard, victim *slot, op *operation) (Change, bool) {
 	if now := visible(sh.users[victim.User], victim.Resource); now != nil {
 		c.After, c.Farewell = &now.Row, nil
 	} else {
-		sh.bury(tombstone{victim.User, Gone{victim.Resource, op.row.Since, op.lost}})
+		sh.gone.add(victim.User, Gone{victim.Resource, op.row.Since, op.lost})
 	}
 	return c, true
 }
@@ -237,20 +246,6 @@ func (sh *shard) unlink(s *Store, victim *slot) {
 		}
 		return
 	}
-}
-
-func (sh *shard) bury(t tombstone) {
-	if len(sh.gone) == maxRecent {
-		sh.gone = append(sh.gone[:0], sh.gone[maxRecent/8:]...)
-	}
-	old := 0
-	for old < len(sh.gone) && t.At.Sub(sh.gone[old].At) > RecentFor {
-		old++
-	}
-	if old == len(sh.gone) {
-		sh.gone = nil // gives the memory of a mass removal back
-	}
-	sh.gone = append(sh.gone[min(old, len(sh.gone)):], t)
 }
 
 // find returns the slot of one origin for a resource, or nil.

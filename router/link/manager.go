@@ -160,7 +160,39 @@ func (m *Manager) Full(peer uint32) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.queue) >= softFrames/4 || l.bytes >= softBytes/4
+	return l.full()
+}
+
+// Resend queues a frame that Handler.Lost returned. It leaves a quarter of the queue free and returns Overloaded
+// beyond that: a queue refilled to its limit would overflow with the next frame and be reset forever.
+func (m *Manager) Resend(peer uint32, f Frame) error {
+	if l := m.link(peer); l != nil {
+		l.mu.Lock()
+		full := len(l.queue) >= hardFrames/4*3 || l.bytes >= hardBytes/4*3
+		l.mu.Unlock()
+		if full {
+			return fault.New(fault.Overloaded, "link.resend", "", "the link to the other node is congested; try again")
+		}
+	}
+	return m.Send(peer, f.Kind, f.Payload, true)
+}
+
+// full is Full. The caller holds mu.
+func (l *Link) full() bool { return len(l.queue) >= softFrames/4 || l.bytes >= softBytes/4 }
+
+// Congested reports whether the link to any connected peer is Full.
+func (m *Manager) Congested() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, l := range m.links {
+		l.mu.Lock()
+		congested := l.connected && l.full()
+		l.mu.Unlock()
+		if congested {
+			return true
+		}
+	}
+	return false
 }
 
 // Reset begins a new channel with a peer. The handler gets back what was not acknowledged.

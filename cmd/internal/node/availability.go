@@ -116,7 +116,7 @@ type leading struct {
 
 func (n *Node) leading() *leading { return &leading{n, time.Now(), time.Now()} }
 
-// now is to be called every dutyStep.
+// now is to be called at least every dutyStep.
 func (l *leading) now() bool {
 	now := time.Now()
 	if now.Sub(l.looked) > 2*dutyStep || !l.n.group.IsLeader() || l.n.group.LeaderContact() != 0 {

@@ -179,7 +179,7 @@ func (n *Node) reportContact() {
 // declareSilent has the control log's leader declare nodes down that it does not hear.
 func (n *Node) declareSilent() {
 	leads := n.leading()
-	for n.pause(dutyStep) {
+	for n.pause(contactStep) {
 		if !leads.now() {
 			continue
 		}

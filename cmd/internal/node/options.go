@@ -51,8 +51,8 @@ type Options struct {
 
 // Timing of a node's own duties.
 const (
-	contactStep = 200 * time.Millisecond // between reports of the leader's contact to the router; it needs two a second
-	dutyStep    = 500 * time.Millisecond // between looks of the control log's leader for silent nodes
+	contactStep = 200 * time.Millisecond // between reports of the leader's contact to the router, which needs two a second, and between checks for silent nodes
+	dutyStep    = 500 * time.Millisecond // between rounds of periodic duties such as fallback steps
 	healthStep  = 2 * time.Second        // between questions to the other nodes about their health
 	retryStep   = 500 * time.Millisecond // between attempts of what the cluster cannot take just now
 	killTime    = 10 * time.Second       // for the parts of a killed node to end

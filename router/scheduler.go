@@ -1,0 +1,208 @@
+package router
+
+import (
+	"runtime"
+	"sync"
+	"time"
+
+	"muster/internal/jid"
+)
+
+// The Go scheduler has no priorities: Raft's goroutines wait behind every other runnable one. The router therefore
+// bounds how many goroutines run actors, and has two classes of work.
+//
+// Live work (stanzas, logins, log results) starts at once. Background work (takeover, presence fan-out, session
+// expiry) waits in a queue that at most half of the cores serve. The class only decides when an actor starts, never
+// the order of its events: a live event promotes the actor together with the background events ahead of it.
+
+const (
+	overflowPerCPU = 16 // goroutines that run live actors while all workers are busy
+
+	// Background work slows down while a node link is congested, so that it neither overflows the link nor delays
+	// live frames. It never stops, since one unresponsive peer must not hold up presence for everyone.
+	congestionPause  = time.Millisecond
+	congestionPauses = 5 // before each task, at most
+)
+
+// runner is an actor, a fan-out, or blocking work outside an actor.
+type runner interface{ run() }
+
+// runQueue is a FIFO queue served by a bounded number of goroutines, which exist only while it has items.
+type runQueue[T any] struct {
+	limit int // of workers
+
+	mu      sync.Mutex
+	items   []T
+	workers int
+	paused  bool
+}
+
+// push appends an item and reports whether the caller must start a worker.
+func (q *runQueue[T]) push(item T) (startWorker bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.items = append(q.items, item)
+	if q.paused || q.workers >= q.limit {
+		return false
+	}
+	q.workers++
+	return true
+}
+
+// pop removes the oldest item. If there is none, or the queue is paused, the calling worker must exit.
+func (q *runQueue[T]) pop() (item T, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.items) == 0 {
+		q.items = nil
+	}
+	if len(q.items) == 0 || q.paused {
+		q.workers--
+		return item, false
+	}
+	item, q.items[0] = q.items[0], item
+	q.items = q.items[1:]
+	return item, true
+}
+
+func (q *runQueue[T]) pause() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.paused = true
+}
+
+// resume ends a pause and returns how many workers the caller must start.
+func (q *runQueue[T]) resume() (startWorkers int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.paused = false
+	startWorkers = min(len(q.items), q.limit-q.workers)
+	q.workers += startWorkers
+	return startWorkers
+}
+
+func (q *runQueue[T]) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.items)
+}
+
+// start runs live work, on an idle worker if there is one, since its stack has already grown. Otherwise an actor is
+// queued. Other work can block and is bounded by its source, so it gets its own goroutine.
+func (r *Router) start(work runner) {
+	select {
+	case r.runnable <- work:
+		return
+	default:
+	}
+	a, isActor := work.(*Actor)
+	switch {
+	case !isActor:
+		go work.run()
+	case r.overflow.push(a):
+		go r.runOverflow()
+	}
+}
+
+// work runs live work until the router stops.
+func (r *Router) work() {
+	for {
+		select {
+		case a := <-r.runnable:
+			a.run()
+		case <-r.ctx.Done():
+			return
+		}
+	}
+}
+
+func (r *Router) runOverflow() {
+	for a, ok := r.overflow.pop(); ok; a, ok = r.overflow.pop() {
+		a.runHere(nil)
+		runtime.Gosched() // otherwise each of these goroutines holds a core for a full time slice
+	}
+}
+
+// backgroundTask is an actor with background events, or a function.
+type backgroundTask struct {
+	actor *Actor
+	fn    func()
+}
+
+// Background runs fn at background priority, outside any actor. fn must not block.
+func (r *Router) Background(fn func()) { r.queueBackground(backgroundTask{fn: fn}) }
+
+// ActiveBackground is Active at background priority, for work that can arise for thousands of users at once.
+// fn keeps its position among the actor's events.
+func (r *Router) ActiveBackground(user jid.JID, fn func(c *Ctx)) {
+	if a := r.actors.get(user.Bare()); a != nil {
+		a.post(event{background: true, call: func(a *Actor) { a.serve(fn) }})
+	}
+}
+
+// queueBackground queues a task. A background worker is a Volley, so all that a task sends to a client takes one write.
+func (r *Router) queueBackground(t backgroundTask) {
+	if r.background.push(t) {
+		r.start(&Volley{r: r, background: true})
+	}
+}
+
+// pauseBackground suspends background work until the returned function is called.
+func (r *Router) pauseBackground() (resume func()) {
+	r.background.pause()
+	return func() {
+		for range r.background.resume() {
+			r.start(&Volley{r: r, background: true})
+		}
+	}
+}
+
+// runBackground runs the oldest background task on v and reports whether there was one.
+func (r *Router) runBackground(v *Volley) bool {
+	t, ok := r.background.pop()
+	if !ok {
+		return false
+	}
+	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
+		time.Sleep(congestionPause)
+	}
+	switch {
+	case r.ctx.Err() != nil: // the stores may be closed
+	case t.fn != nil:
+		r.guard("background", t.fn)
+	case t.actor.claim():
+		t.actor.runHere(v)
+	}
+	return true
+}
+
+// schedule appends an event and reports whether the caller must run the actor. The caller holds mu.
+func (a *Actor) schedule(e event) (start bool) {
+	a.queue = append(a.queue, e)
+	a.live = a.live || !e.background
+	switch {
+	case a.running:
+	case a.live:
+		a.running = true
+		return true
+	case !a.deferred:
+		a.deferred = true
+		a.r.queueBackground(backgroundTask{actor: a})
+	}
+	return false
+}
+
+// claim reports whether a background worker must run the actor: a live event may have promoted it meanwhile.
+func (a *Actor) claim() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.deferred = false
+	if a.running || len(a.queue) == 0 {
+		return false
+	}
+	a.running = true
+	return true
+}
+
+// promote runs a user's pending background events at live priority.
+func (r *Router) promote(user jid.JID) { r.Active(user, func(*Ctx) {}) }

@@ -1,0 +1,89 @@
+package router
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"muster/router/stanza"
+)
+
+// crowd binds sessions of n users whose home is node 1, at the given node.
+func (g *rig) crowd(n int, node uint32) (clients []*client) {
+	for i := range n {
+		name := fmt.Sprint("user", i)
+		g.users(1, name)
+		clients = append(clients, g.login(node, name+"/desk"))
+	}
+	synctest.Wait()
+	return clients
+}
+
+func TestActorConcurrencyIsBounded(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	for class, limit := range map[string]int32{"live": 2 * (workersPerCPU + overflowPerCPU), "background": 1} {
+		simulate(t, 1, func(g *rig) {
+			post := g.nodes[1].r.Active
+			if class == "background" {
+				post = g.nodes[1].r.ActiveBackground
+			}
+			var started atomic.Int32
+			release := make(chan struct{})
+			for _, c := range g.crowd(150, 1) {
+				post(c.s.JID(), func(*Ctx) { started.Add(1); <-release })
+			}
+			synctest.Wait()
+			if got := started.Load(); got != limit {
+				g.t.Errorf("%d %s actors run at once, want %d", got, class, limit)
+			}
+			close(release)
+			synctest.Wait()
+			if got := started.Load(); got != 150 {
+				g.t.Errorf("%d of 150 %s actors ran", got, class)
+			}
+		})
+	}
+}
+
+func TestPromotionPreservesEventOrder(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	simulate(t, 1, func(g *rig) {
+		r, user := g.nodes[1].r, g.crowd(1, 1)[0].s.JID()
+		release := make(chan struct{})
+		defer close(release)
+		r.Background(func() { <-release })
+		var order []string
+		r.ActiveBackground(user, func(*Ctx) { order = append(order, "background") })
+		synctest.Wait()
+		order = append(order, "queued")
+		r.Active(user, func(*Ctx) { order = append(order, "live") })
+		synctest.Wait()
+		if want := []string{"queued", "background", "live"}; !slices.Equal(order, want) {
+			g.t.Errorf("order %v, want %v", order, want)
+		}
+	})
+}
+
+// stalledWriter is a client whose connection blocks until release is closed.
+type stalledWriter struct{ release chan struct{} }
+
+func (stalledWriter) Gather(*stanza.Packet) error { return nil }
+func (s stalledWriter) Write(v *Volley)           { v.Wait(); <-s.release }
+
+func TestStalledClientDoesNotBlockBackgroundWork(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	simulate(t, 1, func(g *rig) {
+		clients, stalled := g.crowd(2, 1), stalledWriter{make(chan struct{})}
+		defer close(stalled.release)
+		clients[0].s.gatherer = stalled
+		for _, c := range clients {
+			g.nodes[1].r.ActiveBackground(c.s.JID(), func(c *Ctx) { c.Deliver(c.Sessions()[0], presence("", 0)) })
+		}
+		if got := clients[1].take(); len(got) != 1 {
+			g.t.Errorf("the second client received %v", got)
+		}
+	})
+}
