@@ -14,17 +14,22 @@ import (
 	"muster/router/hot"
 )
 
-// maxCached bounds the watchers that all cached audiences of a node hold
-// together; at about 80 bytes each that is 40 MiB.
-const maxCached = 500_000
+// defaultCacheBytes bounds the cached circles until the node sets a size.
+const defaultCacheBytes = 16 << 20
 
 // source is where audiences are read from.
 type source = fsm.Reader
 
 // circle is who watches one subject.
 type circle struct {
-	watchers []jid.JID // bare; without those blocked as a whole
-	blocked  []jid.JID // the subject's blocking list, for single resources of watchers
+	watchers watcherSet // bare; without those blocked as a whole
+	blocked  []jid.JID  // the subject's blocking list, for single resources of watchers
+}
+
+// bytes estimates the memory of a cached circle.
+func (c *circle) bytes() int {
+	const overhead, perBlocked = 200, 80
+	return overhead + c.watchers.bytes() + perBlocked*len(c.blocked)
 }
 
 // audience knows the watchers of the subjects whose presence changed lately.
@@ -40,7 +45,8 @@ type audience struct {
 
 	mu      sync.Mutex
 	cached  map[jid.JID]*circle
-	total   int
+	total   int // bytes
+	limit   int // bytes
 	parted  map[jid.JID][]parting
 	cleaned time.Time
 }
@@ -56,7 +62,7 @@ type parting struct {
 const memory = 5 * time.Second
 
 func newAudience(from func() source) *audience {
-	return &audience{source: from, cached: map[jid.JID]*circle{}, parted: map[jid.JID][]parting{}}
+	return &audience{source: from, limit: defaultCacheBytes, cached: map[jid.JID]*circle{}, parted: map[jid.JID][]parting{}}
 }
 
 // part notes that a circle is told of a resource's end.
@@ -79,7 +85,7 @@ func (a *audience) unheard(subject, watcher jid.JID, gone []hot.Gone) []string {
 	var out []string
 	for _, g := range gone {
 		heard := slices.ContainsFunc(a.parted[subject], func(p parting) bool {
-			return p.resource == g.Resource && slices.Contains(p.told.watchers, watcher)
+			return p.resource == g.Resource && p.told.watchers.contains(watcher)
 		})
 		if !heard && time.Since(g.At) < memory {
 			out = append(out, g.Resource)
@@ -95,10 +101,15 @@ func (a *audience) tell(subject jid.JID, fn func(*circle)) {
 	fn(a.of(subject))
 }
 
-func (a *audience) of(subject jid.JID) *circle {
+// lookup returns the subject's circle if it is cached.
+func (a *audience) lookup(subject jid.JID) *circle {
 	a.mu.Lock()
-	c := a.cached[subject]
-	a.mu.Unlock()
+	defer a.mu.Unlock()
+	return a.cached[subject]
+}
+
+func (a *audience) of(subject jid.JID) *circle {
+	c := a.lookup(subject)
 	if c != nil {
 		return c
 	}
@@ -106,21 +117,21 @@ func (a *audience) of(subject jid.JID) *circle {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.cached[subject] == nil {
-		a.makeRoom(len(c.watchers) + 1)
+		a.makeRoom(c.bytes())
 		a.cached[subject] = c
-		a.total += len(c.watchers) + 1
+		a.total += c.bytes()
 	}
 	return c
 }
 
-// makeRoom drops arbitrary circles until n more fit.
+// makeRoom drops arbitrary circles until n more bytes fit.
 func (a *audience) makeRoom(n int) {
 	for subject, c := range a.cached {
-		if a.total+n <= maxCached {
+		if a.total+n <= a.limit {
 			return
 		}
 		delete(a.cached, subject)
-		a.total -= len(c.watchers) + 1
+		a.total -= c.bytes()
 	}
 }
 
@@ -132,26 +143,68 @@ func (a *audience) forget(subject jid.JID) {
 	defer a.mu.Unlock()
 	if c := a.cached[subject]; c != nil {
 		delete(a.cached, subject)
-		a.total -= len(c.watchers) + 1
+		a.total -= c.bytes()
 	}
+}
+
+// forgetAll is forget for every subject.
+func (a *audience) forgetAll() {
+	a.hold.Lock()
+	defer a.hold.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	clear(a.cached)
+	a.total = 0
+}
+
+// SetCacheBytes limits the memory of the cached watcher sets.
+func (f *Feature) SetCacheBytes(bytes int64) {
+	a := f.audience
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.limit = int(bytes)
+	a.makeRoom(0)
+}
+
+// privacy returns the subject's blocklist, and whether the subject has presence at all.
+func privacy(r fsm.Reader, subject jid.JID) (blocked []jid.JID, enabled bool) {
+	if u, ok := user.Get(r, subject.String()); !ok || !u.Presence {
+		return nil, false
+	}
+	if state.Any(r, subject) {
+		blocked = state.List(r, subject)
+	}
+	return blocked, true
+}
+
+// authorized reports whether a contact in the subject's roster may see the subject's presence.
+func authorized(item *rosterstate.Item, blocked []jid.JID) bool {
+	return item.Sub.HasFrom() && !state.Blocked(blocked, item.Contact)
 }
 
 func load(r fsm.Reader, subject jid.JID) *circle {
-	c := &circle{}
-	if u, ok := user.Get(r, subject.String()); !ok || !u.Presence {
-		return c // nobody may watch
+	blocked, enabled := privacy(r, subject)
+	if !enabled {
+		return &circle{}
 	}
-	c.blocked = state.List(r, subject)
-	for _, item := range rosterstate.Items(r, subject) {
-		if item.Sub.HasFrom() && !state.Blocked(c.blocked, item.Contact) {
-			c.watchers = append(c.watchers, item.Contact)
+	items := rosterstate.Items(r, subject)
+	watchers := make([]jid.JID, 0, len(items))
+	for i := range items {
+		if authorized(&items[i], blocked) {
+			watchers = append(watchers, items[i].Contact)
 		}
 	}
-	return c
+	return &circle{watchers: newWatcherSet(subject.Domain, watchers), blocked: blocked}
 }
 
-// shows returns the subject's circle if it lets the watcher see its presence.
-func (a *audience) shows(subject, watcher jid.JID) (c *circle, ok bool) {
-	a.tell(subject, func(all *circle) { c = all })
-	return c, slices.Contains(c.watchers, watcher)
+// shows reports whether the watcher may see the subject's presence, and returns the subject's blocklist. A login or
+// takeover calls it for every contact, so a cache miss reads one roster item and never the subject's whole roster.
+func (a *audience) shows(subject, watcher jid.JID) (blocked []jid.JID, ok bool) {
+	if c := a.lookup(subject); c != nil {
+		return c.blocked, c.watchers.contains(watcher)
+	}
+	r := a.source()
+	blocked, enabled := privacy(r, subject)
+	item, _ := rosterstate.Get(r, subject, watcher)
+	return blocked, enabled && authorized(&item, blocked)
 }

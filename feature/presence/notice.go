@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"slices"
 	"time"
 
 	"muster/feature/blocking/state"
@@ -48,7 +49,7 @@ func (f *Feature) rowChanged(ch hot.Change) {
 	if ch.Before != nil {
 		n.session = ch.Before.Session
 	}
-	r.Active(ch.User, func(c *router.Ctx) { f.tellOwn(c, n) })
+	r.ActiveBackground(ch.User, func(c *router.Ctx) { f.tellOwn(c, n) })
 	f.audience.tell(ch.User, func(circle *circle) {
 		n.blocked = circle.blocked
 		if ch.After == nil {
@@ -56,12 +57,12 @@ func (f *Feature) rowChanged(ch hot.Change) {
 			f.makeUp(ch.User, ch.Resource, circle)
 		}
 		show := func(c *router.Ctx) { f.show(c, n) }
-		for _, watcher := range circle.watchers {
+		for watcher := range circle.watchers.all() {
 			if isAbroad(r, watcher) {
 				tellAbroad(r, watcher, n)
 				continue
 			}
-			r.Active(watcher, show)
+			r.ActiveBackground(watcher, show)
 		}
 	})
 }
@@ -80,18 +81,19 @@ func (f *Feature) makeUp(subject jid.JID, resource string, circle *circle) {
 		return
 	}
 	ended, from := time.Now(), subject.WithResource(resource)
-	time.AfterFunc(makeUpAfter, func() {
+	repeat := func() {
 		if _, back := r.Hot().Row(subject, resource); back {
 			return
 		}
-		for _, watcher := range append([]jid.JID{subject}, circle.watchers...) {
+		for _, watcher := range slices.AppendSeq([]jid.JID{subject}, circle.watchers.all()) {
 			r.EachUnsettled(watcher, ended, func(m *router.Moved) {
 				if m.Session() != from && !m.Shown(from, ended) && !state.Blocked(circle.blocked, m.Session()) {
 					m.Deliver(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", from, watcher, nil))
 				}
 			})
 		}
-	})
+	}
+	time.AfterFunc(makeUpAfter, func() { r.Background(repeat) })
 }
 
 // tellOwn gives a change to all of the user's available clients, the one it is

@@ -62,6 +62,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnUnbind(f.unbound)
 	reg.OnMoved(f.moved)
 	reg.Retold(f.repaired)
+	reg.OnReload(f.audience.forgetAll)
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -119,7 +120,7 @@ func TestAudience(t *testing.T) {
 	a := newAudience(func() source { reads++; return rig.M })
 	circleOf := func(subject jid.JID) []jid.JID {
 		var got []jid.JID
-		a.tell(subject, func(c *circle) { got = c.watchers })
+		a.tell(subject, func(c *circle) { got = slices.Collect(c.watchers.all()) })
 		return got
 	}
 	want := func(subject jid.JID, watchers ...jid.JID) {
@@ -152,13 +153,14 @@ func TestAudience(t *testing.T) {
 
 func TestAudienceIsBounded(t *testing.T) {
 	a := newAudience(func() source { return nil })
-	crowd := &circle{watchers: make([]jid.JID, maxCached/4)}
+	crowd := &circle{watchers: newWatcherSet("", make([]jid.JID, 1000))}
+	a.limit = 4*crowd.bytes() - 1
 	for i := range 10 {
 		subject := jid.JID{Local: fmt.Sprint("s", i), Domain: "example.com"}
-		a.makeRoom(len(crowd.watchers) + 1)
+		a.makeRoom(crowd.bytes())
 		a.cached[subject] = crowd
-		a.total += len(crowd.watchers) + 1
-		if a.total > maxCached {
+		a.total += crowd.bytes()
+		if a.total > a.limit {
 			t.Fatalf("%d watchers are kept", a.total)
 		}
 	}
@@ -174,7 +176,7 @@ func TestUnheard(t *testing.T) {
 	a := newAudience(func() source { return nil })
 	now := time.Now()
 	gone := []hot.Gone{{Resource: "phone", At: now}, {Resource: "desk", At: now}, {Resource: "old", At: now.Add(-2 * memory)}}
-	a.part(alice, "phone", &circle{watchers: []jid.JID{bob}})
+	a.part(alice, "phone", &circle{watchers: newWatcherSet(alice.Domain, []jid.JID{bob})})
 	a.part(alice, "desk", &circle{})
 	if got := fmt.Sprint(a.unheard(alice, bob, gone)); got != "[desk]" {
 		t.Errorf("bob did not hear of %s", got)

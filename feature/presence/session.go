@@ -104,16 +104,16 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 	first := !c.Session.Available()
 	c.Publish(c.Session, p)
 	if first {
-		f.greet(c)
+		f.greet(c, rosterstate.Items(c.State(), c.User()))
 	}
 }
 
 // greet gives a client that became available the presence of the user's other
 // clients and of its contacts, and the requests that wait for an answer
 // (RFC 6121 sections 4.2.2 and 3.1.3).
-func (f *Feature) greet(c *router.Ctx) {
+func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
 	f.showOwn(c)
-	f.showContacts(c)
+	f.showContacts(c, roster)
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
 		c.Deliver(c.Session, request(item, c.User()))
 	}
@@ -133,9 +133,9 @@ func (f *Feature) showOwn(c *router.Ctx) {
 	}
 }
 
-func (f *Feature) showContacts(c *router.Ctx) {
+func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 	store := c.Router().Hot()
-	for _, item := range rosterstate.Items(c.State(), c.User()) {
+	for _, item := range roster {
 		if isAbroad(c.Router(), item.Contact) {
 			askAbroad(c, item)
 			continue
@@ -146,8 +146,8 @@ func (f *Feature) showContacts(c *router.Ctx) {
 		if !item.Sub.HasTo() || !store.Online(item.Contact) {
 			continue
 		}
-		if circle, ok := f.audience.shows(item.Contact, c.User()); ok {
-			introduce(c, c.Session, circle, store.Rows(item.Contact))
+		if blocked, ok := f.audience.shows(item.Contact, c.User()); ok {
+			introduce(c, c.Session, blocked, store.Rows(item.Contact))
 		}
 	}
 }
@@ -171,16 +171,18 @@ func (f *Feature) bound(c *router.Ctx) {
 }
 
 func (f *Feature) repair(c *router.Ctx) {
-	f.greet(c)
+	roster := rosterstate.Items(c.State(), c.User())
+	f.greet(c, roster)
 	store := c.Router().Hot()
-	for _, item := range rosterstate.Items(c.State(), c.User()) {
-		if !item.Sub.HasTo() {
+	for _, item := range roster {
+		ended := sinceBound(c.Session, store.Recent(item.Contact))
+		if !item.Sub.HasTo() || len(ended) == 0 {
 			continue
 		}
 		if _, ok := f.audience.shows(item.Contact, c.User()); !ok {
 			continue
 		}
-		for _, gone := range sinceBound(c.Session, store.Recent(item.Contact)) {
+		for _, gone := range ended {
 			if !blocks(c, item.Contact.WithResource(gone.Resource)) {
 				f.hideOnce(c, item.Contact, gone.Resource)
 			}

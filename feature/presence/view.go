@@ -124,8 +124,8 @@ func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 	store := c.Router().Hot()
 	rows := store.Rows(subject)
 	if shown {
-		if circle, ok := f.audience.shows(subject, c.User()); ok {
-			forAvailable(c, func(at *router.Attached) { introduce(c, at, circle, rows) })
+		if blocked, ok := f.audience.shows(subject, c.User()); ok {
+			forAvailable(c, func(at *router.Attached) { introduce(c, at, blocked, rows) })
 		}
 		return
 	}
@@ -149,10 +149,10 @@ func forAvailable(c *router.Ctx, fn func(at *router.Attached)) {
 }
 
 // introduce gives one client the present rows of a subject that shows itself to it.
-func introduce(c *router.Ctx, at *router.Attached, circle *circle, rows []hot.Row) {
+func introduce(c *router.Ctx, at *router.Attached, blocked []jid.JID, rows []hot.Row) {
 	for i := range rows {
 		from := rows[i].User.WithResource(rows[i].Resource)
-		if !blocks(c, from) && !state.Blocked(circle.blocked, at.JID) {
+		if !blocks(c, from) && !state.Blocked(blocked, at.JID) {
 			c.Deliver(at, current(&rows[i], at.JID))
 		}
 	}

@@ -180,7 +180,7 @@ func deliver(c *router.Ctx, at *router.Attached, p *stanza.Packet) {
 
 // rowChanged looks what a client of this node's users wants when it becomes available, or says something new of itself.
 func (f *Feature) rowChanged(ch hot.Change) {
-	f.reg.Router().Active(ch.User, func(c *router.Ctx) {
+	f.reg.Router().ActiveBackground(ch.User, func(c *router.Ctx) {
 		if at := c.SessionByResource(ch.Resource); at != nil {
 			f.look(c, at, time.Time{})
 		}
