@@ -32,7 +32,7 @@ const batchBytes = 256 << 10
 // synced by two of three; a fifth voter would only make it wait for more disks (ADR 12).
 const messageVoters = 3
 
-// messageCache is the block cache of the message log's state, in bytes, with
+// messageCache is the minimum block cache of the message log's state, in bytes, with
 // Pebble's memtables in it as with stateCache. A page of history is some 20 KiB
 // in a handful of blocks: 32 MiB beside a memtable keep the newest pages of about a
 // thousand conversations, and the filter and index blocks of some gigabytes of older ones.
@@ -127,7 +127,7 @@ func (p *progress) facts(m *fsm.Machine) monitor.LogFacts {
 func (n *Node) openMessageState() (err error) {
 	fs, data := n.o.FS, n.o.Config.Data
 	n.messageState, err = store.Open(replication.StateDir(data, replication.MessageLog), store.Options{
-		FS: fs, Logger: n.logger, CacheBytes: messageCache, MemTable: messageTable, Fatal: n.storeFailed, Late: runtime.Goexit})
+		FS: fs, Logger: n.logger, CacheBytes: messageCache, MaxCacheBytes: maxCacheBytes, MemTable: messageTable, Fatal: n.storeFailed, Late: runtime.Goexit})
 	if err != nil {
 		return err
 	}

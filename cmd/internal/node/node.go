@@ -71,6 +71,8 @@ type Node struct {
 	spaceLive atomic.Pointer[config.Live] // nil until the state is open
 	gaveUp    atomic.Bool                 // a store failed
 
+	cacheBytes atomic.Int64 // the cache budget in effect
+
 	state   *store.DB // of the control log
 	machine *fsm.Machine
 	live    *config.Live
@@ -140,7 +142,7 @@ func (n *Node) openIdentity() (err error) {
 // hotDir is the folder of presence below the data folder; the logs' are package replication's.
 const hotDir = "hot"
 
-// stateCache is the block cache of the replicated state, in bytes. Pebble takes
+// stateCache is the minimum block cache of the replicated state, in bytes. Pebble takes
 // its memtables (twice 4 MiB) out of it; with 8 MiB nothing was left and a
 // created user cost 260 µs instead of 60.
 const stateCache = 16 << 20
@@ -150,7 +152,7 @@ func (n *Node) openState() (err error) {
 	if err = backup.Sweep(data); err != nil {
 		return err
 	}
-	if n.state, err = store.Open(replication.StateDir(data, replication.ControlLog), store.Options{FS: fs, Logger: n.logger, CacheBytes: stateCache, Fatal: n.storeFailed, Late: runtime.Goexit}); err != nil {
+	if n.state, err = store.Open(replication.StateDir(data, replication.ControlLog), store.Options{FS: fs, Logger: n.logger, CacheBytes: stateCache, MaxCacheBytes: maxCacheBytes, Fatal: n.storeFailed, Late: runtime.Goexit}); err != nil {
 		return err
 	}
 	if n.machine, err = fsm.New(n.state, log.Control, modules.Control()...); err != nil {
@@ -257,6 +259,7 @@ func (n *Node) start() (err error) {
 	for _, duty := range []func(){n.reportContact, n.watchReady, n.declareSilent, n.keepAvailable, n.pollHealth, n.renewStart, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
 		n.background.Go(duty)
 	}
+	n.background.Go(n.sizeCaches)
 	n.runner.Start()
 	return nil
 }

@@ -47,6 +47,7 @@ func samplesOf(g *replication.Group) []metric.Sample {
 func (n *Node) clusterSamples() []metric.Sample {
 	out := []metric.Sample{
 		metric.Gauge("muster_users", "Users of the cluster.", float64(user.Count(n.machine))),
+		metric.Gauge("muster_cache_limit_bytes", "Memory limit of the database and presence caches (cache.size).", float64(n.cacheBytes.Load())),
 		metric.Gauge("muster_presence_rows", "Available sessions of the cluster, as this node knows.", float64(n.hot.Count())),
 		metric.Gauge("muster_presence_resident_bytes", "Presence stanzas kept in memory.", float64(n.hot.ResidentBytes())),
 		metric.Gauge("muster_certificate_expiry_seconds", "Unix time at which the certificate expires.", float64(n.certs.Certificate().Leaf.NotAfter.Unix())),
@@ -92,6 +93,7 @@ func (n *Node) routerSamples() []metric.Sample {
 		metric.Gauge("muster_sessions", "Sessions of this node.", float64(s.Sessions)),
 		metric.Gauge("muster_sessions_attached", "Sessions attached to actors of this node.", float64(s.Attached)),
 		metric.Gauge("muster_actors", "Active users whose home is this node.", float64(s.Actors)),
+		metric.Gauge("muster_background_tasks", "Queued background tasks: takeover, presence fan-out and session expiry.", float64(s.BackgroundTasks)),
 		metric.Gauge("muster_isolated", "1 while this node acts as nobody's home.", metric.Flag(n.router.Status().Isolated)),
 	}
 }
