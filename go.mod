@@ -12,6 +12,7 @@ require (
 	// raft v1.8.0 and raft-boltdb v2.3.1 disagree on go-metrics: v1.7.3 with go-metrics v0.5.4 builds
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
+	github.com/pires/go-proxyproto v0.15.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/xdg-go/stringprep v1.0.5
 	go.etcd.io/bbolt v1.5.0

@@ -76,7 +76,7 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 	s := newSession(st)
 	st.yield()
 	bound, err := st.run.srv.o.Router.Bind(ctx, BindRequest{
-		User: st.user, Resource: resource, Sink: s, Transport: st.transport(), Remote: st.wire.RemoteAddr().String(),
+		User: st.user, Resource: resource, Sink: s, Transport: st.transport(), Remote: st.remote(),
 	})
 	if err != nil {
 		st.refuseBind(p, bindError(err))

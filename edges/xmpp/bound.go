@@ -97,7 +97,11 @@ func (r *run) serveBosh(l net.Listener) {
 	for _, route := range r.srv.boshRoutes() {
 		mux.Handle(route.Pattern, route.Handler)
 	}
-	w := &http.Server{Handler: r.containBosh(mux), MaxHeaderBytes: boshMaxHead, ReadHeaderTimeout: boshHeadTime, ReadTimeout: boshReadTime, IdleTimeout: boshReadTime,
+	var handler http.Handler = mux
+	if wrap := r.srv.o.WrapHTTP; wrap != nil {
+		handler = wrap(mux)
+	}
+	w := &http.Server{Handler: r.containBosh(handler), MaxHeaderBytes: boshMaxHead, ReadHeaderTimeout: boshHeadTime, ReadTimeout: boshReadTime, IdleTimeout: boshReadTime,
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: r.srv.o.Certs.GetCertificate},
 		ErrorLog:  slog.NewLogLogger(r.srv.o.Logger.Handler(), slog.LevelDebug)}
 	r.web = append(r.web, w)

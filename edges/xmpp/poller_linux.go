@@ -3,7 +3,6 @@ package xmpp
 import (
 	"cmp"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -79,7 +78,7 @@ func (p *poller) follow() (err error) {
 
 // add makes the stream's connection parkable if it is a TCP connection. Call it after the handshake.
 func (p *poller) add(st *stream) {
-	tcp, ok := st.wire.Conn.(*net.TCPConn)
+	tcp, ok := st.wire.Conn.(syscall.Conn)
 	if p == nil || !ok {
 		return
 	}
@@ -195,7 +194,7 @@ func (p *poller) closeFiles() {
 
 // hungUp reports whether the client has closed the connection, without reading from it.
 func (w *wire) hungUp() bool {
-	tcp, ok := w.Conn.(*net.TCPConn)
+	tcp, ok := w.Conn.(syscall.Conn)
 	if !ok {
 		return false
 	}

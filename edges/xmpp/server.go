@@ -91,6 +91,7 @@ type Options struct {
 	VoidTokens VoidTokens                                 // nil: no client gets a token (XEP-0484)
 	Closed     func() string                              // why clients are refused while the service is stopped; nil: nobody knows
 	Listen     func(address string) (net.Listener, error) // nil: TCP
+	WrapHTTP   func(http.Handler) http.Handler            // middleware for the BOSH port; nil: none
 	Logger     *slog.Logger                               // nil: slog.Default
 }
 

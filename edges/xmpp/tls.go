@@ -62,6 +62,14 @@ func (st *stream) peer() sasl.Peer {
 	return p
 }
 
+// remote returns the client's IP address and port.
+func (st *stream) remote() string {
+	if st.web != nil {
+		return st.web.remote
+	}
+	return st.wire.RemoteAddr().String()
+}
+
 // lockAddress is what lock-out counts, and what lists of logins show; "" for what is no TCP connection.
 func (st *stream) lockAddress() string {
 	if !st.addr.IsValid() {

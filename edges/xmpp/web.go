@@ -19,6 +19,7 @@ import (
 // frames what is written.
 type web struct {
 	*tls.Conn
+	remote   string // client address from the HTTP request; behind a reverse proxy it differs from the socket peer
 	decoder  websocket.Decoder
 	elements int           // in the message that arrives
 	why      atomic.Uint32 // the connection is closed; 0: for no reason that WebSocket knows

@@ -40,7 +40,7 @@ func (n *Node) openClients() (monitor.Service, error) {
 	}
 	n.clients, err = xmpp.Open(parts, xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
-		Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
+		WrapHTTP: n.proxies.Handler, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
 		Closed: func() string {
 			_, why := n.ready()
 			return why
@@ -88,8 +88,17 @@ func (n *Node) edgeNode(label string, logger *slog.Logger) (*edges.Node, error) 
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
 		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms,
 		Logger: logger, Key: key, Propose: proposer{n}.Propose,
-		Listen: n.o.Listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
+		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
 	}, nil
+}
+
+// listen opens a client-facing TCP listener, which accepts the PROXY protocol from configured load balancers.
+func (n *Node) listen(address string) (net.Listener, error) {
+	ln, err := n.o.Listen(address)
+	if err != nil {
+		return nil, err
+	}
+	return n.proxies.Listener(ln), nil
 }
 
 // gated is an edge's service: it runs while the router does.
@@ -130,8 +139,13 @@ func (n *Node) tellEdges(changes []fsm.Change) {
 	}
 }
 
-// partsAs returns the edges and features that can do something.
+// partsAs returns the edges, their shared services and the features that can do something.
 func partsAs[T any](n *Node) (out []T) {
+	for _, shared := range []any{n.auth, n.proxies} {
+		if p, ok := shared.(T); ok {
+			out = append(out, p)
+		}
+	}
 	for _, s := range n.edges {
 		if p, ok := s.(T); ok {
 			out = append(out, p)
@@ -147,7 +161,6 @@ func partsAs[T any](n *Node) (out []T) {
 
 // partSamples are the figures of edges and features that have some.
 func (n *Node) partSamples() (out []metric.Sample) {
-	out = n.auth.Metrics()
 	for _, m := range partsAs[metric.Source](n) {
 		out = append(out, m.Metrics()...)
 	}

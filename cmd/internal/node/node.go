@@ -21,6 +21,7 @@ import (
 
 	"muster/cmd/internal/modules"
 	"muster/edges/http"
+	"muster/edges/proxy"
 	"muster/edges/xmpp"
 	"muster/feature/message"
 	callmanager "muster/feature/sync"
@@ -57,6 +58,7 @@ type Node struct {
 	router    *router.Router
 	certs     *certs.Set
 	auth      *auth.Service
+	proxies   *proxy.Trust
 	clients   *xmpp.Server
 	logins    *history.Book
 	people    people               // of the company's directory

@@ -9,6 +9,7 @@ import (
 	"muster/cmd/internal/node/operate"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/edges/proxy"
 	"muster/edges/xmpp"
 	"muster/internal/fault"
 	"muster/log"
@@ -21,6 +22,7 @@ const routerService = operate.Essential
 
 // openServices makes the edges and the runner that decides when they run.
 func (n *Node) openServices() error {
+	n.proxies = proxy.New(n.live, n.logger)
 	n.openDirectory()
 	n.openVault()
 	n.openCallManager()
@@ -81,7 +83,7 @@ func (n *Node) serve() error {
 	n.registerOperations()
 	n.background.Go(func() { n.auth.Run(n.ctx) })
 	if address := n.o.Config.HTTPSListen; address != "" {
-		ln, err := n.o.Listen(address)
+		ln, err := n.listen(address)
 		if err != nil {
 			return &fault.Error{Code: fault.Unavailable, Op: "node.start", Subject: address,
 				Text: "cannot listen on " + address + " (https.listen): is another server there?", Err: err}
@@ -90,7 +92,8 @@ func (n *Node) serve() error {
 		if err != nil {
 			return err
 		}
-		n.servers = append(n.servers, http.Serve(xmpp.ForWeb(ln), http.Public(pages{n}, n.samples, append(n.routes(), console...)...), &tls.Config{
+		public := http.Public(pages{n}, n.samples, append(n.routes(), console...)...)
+		n.servers = append(n.servers, http.Serve(xmpp.ForWeb(ln), n.proxies.Handler(public), &tls.Config{
 			MinVersion: tls.VersionTLS12, GetCertificate: n.certs.GetCertificate,
 			DynamicRecordSizingDisabled: true, // a batch of stanzas is one record
 		}, n.logger))
