@@ -147,7 +147,7 @@ func (f *Feature) did(ctx context.Context, err error) error {
 	defer s.mu.Unlock()
 	if err == nil {
 		if s.err != nil {
-			f.r.Logger().Info("files_bucket_back", "after", time.Since(s.since))
+			f.logger().Info("files_bucket_back", "after", time.Since(s.since))
 		}
 		s.err = nil
 		return nil
@@ -155,7 +155,7 @@ func (f *Feature) did(ctx context.Context, err error) error {
 	s.failures.Add(1)
 	if s.err == nil {
 		s.since = time.Now()
-		f.r.Logger().Warn("files_bucket_failed", "error", err)
+		f.logger().Warn("files_bucket_failed", "error", err)
 	}
 	s.err = err
 	return &fault.Error{Code: errBucket.Code, Op: errBucket.Op, Text: errBucket.Text, Err: err}
@@ -237,7 +237,7 @@ func (f *Feature) probe(ctx context.Context) bool {
 
 func (f *Feature) recovered() {
 	if v := recover(); v != nil {
-		f.r.Logger().Error("files_bucket_panicked", "panic", v)
+		f.logger().Error("files_bucket_panicked", "panic", v)
 	}
 }
 
@@ -318,7 +318,7 @@ func (f *Feature) sweepOnce(ctx context.Context) bool {
 		return ok && file.Object == object
 	})
 	if n > 0 {
-		f.r.Logger().Info("files_bucket_swept", "objects", n)
+		f.logger().Info("files_bucket_swept", "objects", n)
 	}
 	return f.did(ctx, err) == nil
 }

@@ -62,7 +62,7 @@ func (f *Feature) judge(ctx context.Context, file state.File) (verdict, error) {
 	defer cancel()
 	v, err := f.ask(asking, file)
 	for err != nil && asking.Err() == nil {
-		f.r.Logger().Warn("file_not_judged", "file", file.ID, "error", err)
+		f.logger().Warn("file_not_judged", "file", file.ID, "error", err)
 		select {
 		case <-time.After(checkPause):
 			v, err = f.ask(asking, file)
@@ -152,7 +152,7 @@ func (f *Feature) settle(ctx context.Context, file state.File) error {
 	go func() {
 		defer func() {
 			if p := recover(); p != nil {
-				f.r.Logger().Error("file_check_panicked", "file", file.ID, "panic", p) // another node asks again
+				f.logger().Error("file_check_panicked", "file", file.ID, "panic", p) // another node asks again
 			}
 		}()
 		v, err := f.judge(context.WithoutCancel(ctx), file)
@@ -223,13 +223,13 @@ func (f *Feature) overdue(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, proposeTime)
 		defer cancel()
 		if err := f.r.Propose(ctx, state.RemoveEntry(old...)); err != nil {
-			f.r.Logger().Info("refused_files_not_removed", "files", len(old), "error", err)
+			f.logger().Info("refused_files_not_removed", "files", len(old), "error", err)
 		}
 	}
 }
 
 func (f *Feature) opRelease(ctx context.Context, in *Which) (*Shown, error) {
-	file, ok := state.Get(f.r.State(), idIn(in.File))
+	file, ok := f.lookup(in.File)
 	switch {
 	case !ok:
 		return nil, fault.New(fault.NotFound, "file.release", in.File, "there is no such file; muster file list shows which there are")

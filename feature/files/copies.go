@@ -13,6 +13,7 @@ import (
 	"muster/feature/files/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/internal/fileserver"
 	"muster/internal/metric"
 	"muster/monitor"
@@ -53,7 +54,7 @@ func (f *Feature) copyOut(ctx context.Context) {
 		if f.r.Live().String(state.CopyTo) == "" {
 			f.outside.did(nil)
 		} else if err := f.copyAll(ctx); err != nil && ctx.Err() == nil {
-			f.r.Logger().Warn("files_not_copied", "error", err)
+			f.logger().Warn("files_not_copied", "error", err)
 			f.outside.did(err)
 			pause = retryEvery
 		} else {
@@ -188,7 +189,7 @@ func (f *Feature) outsideAlarms() []monitor.Alarm {
 		return nil
 	}
 	return []monitor.Alarm{{Name: "files-copies", Severity: monitor.Warning, Since: s.since,
-		Reason: fmt.Sprintf("copies of people's files cannot be written to the file server: %s; they wait, and muster file test copies shows each step", fault.Public(s.err))}}
+		Reason: fmt.Sprintf("copies of people's files cannot be written to the file server: %s; they wait, and muster file test copies shows each step", fileid.Redact(fault.Public(s.err)))}}
 }
 
 func (f *Feature) outsideMetrics() []metric.Sample {

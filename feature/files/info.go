@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/files/state"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/internal/jid"
 	"muster/internal/metric"
 	"muster/internal/plural"
@@ -78,7 +79,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 		warn("files-check", "the service that checks people's files does not answer in time; see to it that files.check leads to one that does (muster settings get files.check)")
 	}
 	if since, err := f.bucket.failing(); err != nil {
-		all = append(all, monitor.Alarm{Name: "files-bucket", Severity: monitor.Warning, Since: since, Reason: fmt.Sprintf("this node cannot use the bucket of people's files: %s; who sends or fetches one there is told to come back, and muster file test shows each step", fault.Public(err))})
+		all = append(all, monitor.Alarm{Name: "files-bucket", Severity: monitor.Warning, Since: since, Reason: fmt.Sprintf("this node cannot use the bucket of people's files: %s; who sends or fetches one there is told to come back, and muster file test shows each step", fileid.Redact(fault.Public(err)))})
 	}
 	if n := f.count.missing.Load(); n > 0 {
 		warn("files-missing", "this node lacks "+plural.Count(n, "file", "files")+" that it should have; it fetches them when the nodes that have them can be reached (muster status)")

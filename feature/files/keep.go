@@ -87,11 +87,11 @@ func (f *Feature) fill(ctx context.Context) bool {
 			f.count.missing.Add(-1)
 			f.count.refilled.Add(1)
 		default:
-			f.r.Logger().Warn("file_not_filled", "file", file.ID, "error", err)
+			f.logger().Warn("file_not_filled", "file", file.ID, "error", err)
 		}
 	}
 	if n := len(missing); n > 0 {
-		f.r.Logger().Info("files_filled", "files", int64(n)-f.count.missing.Load(), "missing", f.count.missing.Load())
+		f.logger().Info("files_filled", "files", int64(n)-f.count.missing.Load(), "missing", f.count.missing.Load())
 	}
 	return f.count.missing.Load() == 0
 }
@@ -155,13 +155,13 @@ func (f *Feature) clear(ctx context.Context, strays map[string]time.Time) {
 		case now.Sub(strays[name]) < strayTime:
 			there[name] = true
 		default:
-			f.r.Logger().Info("stray_file_removed", "name", name)
+			f.logger().Info("stray_file_removed", "name", name)
 			_ = shelf.Remove(name) // else the next time
 		}
 		return ctx.Err() == nil
 	})
 	if err != nil {
-		f.r.Logger().Warn("files_not_listed", "error", err)
+		f.logger().Warn("files_not_listed", "error", err)
 	}
 	for name := range strays {
 		if !there[name] {
@@ -196,7 +196,7 @@ func (f *Feature) place(ctx context.Context, changed ...state.File) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTime)
 	defer cancel()
 	if err := f.r.Propose(ctx, state.HoldEntry(changed...)); err != nil {
-		f.r.Logger().Info("files_not_placed", "files", len(changed), "error", err)
+		f.logger().Info("files_not_placed", "files", len(changed), "error", err)
 	}
 }
 
@@ -233,12 +233,12 @@ func (f *Feature) expire(ctx context.Context) {
 		err := f.r.Propose(ctx, state.RemoveEntry(some...))
 		cancel()
 		if err != nil {
-			f.r.Logger().Info("files_not_expired", "files", len(old), "error", err)
+			f.logger().Info("files_not_expired", "files", len(old), "error", err)
 			return
 		}
 	}
 	if len(old) > 0 {
-		f.r.Logger().Info("files_expired", "files", len(old))
+		f.logger().Info("files_expired", "files", len(old))
 	}
 }
 

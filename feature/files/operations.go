@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"muster/feature/files/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/plural"
@@ -78,7 +78,7 @@ func (f *Feature) opList(_ context.Context, in *Whose) (*Listed, error) {
 	number, bytes := state.Usage(f.r.State(), owner)
 	out := &Listed{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB", Files: []Row{}}
 	for _, file := range largest(all) {
-		out.Files = append(out.Files, Row{file.ID, file.Owner, file.Name, megabytes(file.Size), file.Time.UTC().Truncate(time.Second)})
+		out.Files = append(out.Files, Row{fileid.Public(file.ID), file.Owner, file.Name, megabytes(file.Size), file.Time.UTC().Truncate(time.Second)})
 	}
 	if int64(len(out.Files)) < number {
 		out.Text += fmt.Sprintf("; the %d largest are shown", len(out.Files))
@@ -113,28 +113,20 @@ type Shown struct {
 	Object  string    `json:"object,omitempty"`
 }
 
-// idIn returns the id in what somebody copied: the id itself, or a file's address.
-func idIn(text string) string {
-	if u, err := url.Parse(text); err == nil && strings.HasPrefix(u.Path, Path) {
-		text, _, _ = strings.Cut(strings.TrimPrefix(u.Path, Path), "/")
-	}
-	return text
-}
-
 func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
-	file, ok := state.Get(f.r.State(), idIn(in.File))
+	file, ok := f.lookup(in.File)
 	if !ok {
 		return nil, fault.New(fault.NotFound, "file.show", in.File, "there is no such file; muster file list shows which there are")
 	}
-	out := &Shown{ID: file.ID, Owner: file.Owner, Name: file.Name, Type: file.Type, MB: megabytes(file.Size), Digest: fmt.Sprintf("%x", file.Digest),
+	out := &Shown{ID: fileid.Public(file.ID), Owner: file.Owner, Name: file.Name, Type: file.Type, MB: megabytes(file.Size), Digest: fmt.Sprintf("%x", file.Digest),
 		Added: file.Time.UTC().Truncate(time.Second), Expires: file.Time.Add(f.r.Live().Duration(expiry)).UTC().Truncate(time.Second)}
 	switch file.Verdict {
 	case state.Awaited:
 		out.Held = "until it is checked"
 	case state.Refused:
-		out.Held = "back: " + file.Reason
+		out.Held = "back: " + fileid.Redact(file.Reason)
 	}
-	out.Object = file.Object
+	out.Object = strings.ReplaceAll(file.Object, file.ID, out.ID+"*")
 	for _, id := range file.Holders {
 		name := fmt.Sprint("node ", id, ", which is no member any more")
 		if n, ok := cluster.NodeByID(f.r.State(), id); ok {
@@ -159,11 +151,11 @@ type Deleted struct {
 func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	ids := map[string]bool{}
 	for _, text := range in.Files {
-		id := idIn(text)
-		if _, ok := state.Get(f.r.State(), id); !ok {
+		file, ok := f.lookup(text)
+		if !ok {
 			return nil, fault.New(fault.NotFound, "file.delete", text, "there is no file "+text+"; muster file list shows which there are")
 		}
-		ids[id] = true
+		ids[file.ID] = true
 	}
 	if in.User != "" {
 		owner, err := jid.Parse(in.User)

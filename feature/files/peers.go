@@ -104,7 +104,7 @@ func (f *Feature) second(ctx context.Context, draft *blob.Draft, file state.File
 		if ctx.Err() != nil {
 			break
 		}
-		f.r.Logger().Warn("file_copy_failed", "file", file.ID, "node", node, "error", err)
+		f.logger().Warn("file_copy_failed", "file", file.ID, "node", node, "error", err)
 	}
 	return held{}
 }
@@ -210,7 +210,7 @@ func (p *patient) Close() error {
 func (f *Feature) serve() {
 	server := &http.Server{Handler: http.HandlerFunc(f.answer), ReadHeaderTimeout: time.Minute, IdleTimeout: time.Minute}
 	err := server.Serve(accepting{f.means.Listen()})
-	f.r.Logger().Debug("file_links_closed", "error", err)
+	f.logger().Debug("file_links_closed", "error", err)
 }
 
 // accepting is a Listener of the standard library's kind.
@@ -230,7 +230,7 @@ func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if v := recover(); v != nil {
 			if v != http.ErrAbortHandler {
-				f.r.Logger().Error("file_link_panicked", "panic", v, "stack", string(debug.Stack()))
+				f.logger().Error("file_link_panicked", "panic", v, "stack", string(debug.Stack()))
 			}
 			panic(http.ErrAbortHandler)
 		}

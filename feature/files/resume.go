@@ -160,9 +160,9 @@ func (f *Feature) store(p *part) (err error) {
 	p.file.Holders = []uint32{f.r.Node()}
 	switch other := <-p.second; {
 	case other.node == 0:
-		f.r.Logger().Warn("file_has_one_copy", "file", p.file.ID, "remedy", "a second one is made when another node has room")
+		f.logger().Warn("file_has_one_copy", "file", p.file.ID, "remedy", "a second one is made when another node has room")
 	case !bytes.Equal(other.digest, p.file.Digest):
-		f.r.Logger().Error("file_copied_wrongly", "file", p.file.ID, "node", other.node)
+		f.logger().Error("file_copied_wrongly", "file", p.file.ID, "node", other.node)
 	default:
 		p.file.Holders = append(p.file.Holders, other.node)
 	}

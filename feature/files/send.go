@@ -106,7 +106,7 @@ func (r *reader) connect() (err error) {
 			return nil
 		}
 		r.from = nil
-		r.f.r.Logger().Debug("file_source_failed", "file", r.file.ID, "node", node, "error", err)
+		r.f.logger().Debug("file_source_failed", "file", r.file.ID, "node", node, "error", err)
 	}
 	return unreachable(r.file, err)
 }

@@ -13,6 +13,7 @@ import (
 	"muster/feature/files/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -134,7 +135,7 @@ func (f *Feature) write(limit time.Duration) {
 	defer f.trail.writes.Unlock()
 	defer func() {
 		if v := recover(); v != nil {
-			f.r.Logger().Error("file_log_panicked", "panic", v)
+			f.logger().Error("file_log_panicked", "panic", v)
 		}
 	}()
 	c := &f.trail
@@ -157,9 +158,9 @@ func (f *Feature) write(limit time.Duration) {
 	}
 	switch {
 	case err != nil:
-		f.r.Logger().Info("file_log_waits", "events", len(c.waiting), "error", err)
+		f.logger().Info("file_log_waits", "events", len(c.waiting), "error", err)
 	case lost > 0:
-		f.r.Logger().Warn("file_log_incomplete", "events", lost)
+		f.logger().Warn("file_log_incomplete", "events", lost)
 	}
 	if c.writing = len(c.waiting) > 0 && f.running.Load(); c.writing {
 		time.AfterFunc(gatherTime, func() { f.write(proposeTime) })
@@ -256,7 +257,7 @@ func (f *Feature) forget(ctx context.Context) {
 		err := f.r.Propose(ctx, state.ForgetEntry(before))
 		cancel()
 		if err != nil {
-			f.r.Logger().Info("file_log_not_shortened", "error", err)
+			f.logger().Info("file_log_not_shortened", "error", err)
 			return
 		}
 	}
@@ -306,11 +307,11 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 		if e.Time.Before(since) {
 			return false
 		}
-		if user != "" && e.Who != user && e.To != user && e.Owner != user || id != "" && e.File != id {
+		if user != "" && e.Who != user && e.To != user && e.Owner != user || id != "" && !fileid.Matches(e.File, id) {
 			return true
 		}
 		if more = len(out.Events) == maxListed; !more {
-			out.Events = append(out.Events, LogLine{e.Time.UTC().Truncate(time.Second), e.What, e.Who, e.To, e.Name, megabytes(e.Size), e.From, e.File})
+			out.Events = append(out.Events, LogLine{e.Time.UTC().Truncate(time.Second), e.What, e.Who, e.To, e.Name, megabytes(e.Size), e.From, fileid.Public(e.File)})
 		}
 		return !more
 	})

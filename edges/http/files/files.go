@@ -11,6 +11,7 @@ import (
 	"context"
 	"encoding/hex"
 	"io"
+	"log/slog"
 	"mime"
 	"net/http"
 	"strconv"
@@ -21,6 +22,8 @@ import (
 	"muster/edges"
 	"muster/internal/blob"
 	"muster/internal/fault"
+	"muster/internal/fileid"
+	"muster/internal/logging"
 	"muster/internal/operation"
 	"muster/monitor"
 )
@@ -100,7 +103,7 @@ func (s *service) keep(ctx context.Context) {
 		func() {
 			defer func() {
 				if v := recover(); v != nil {
-					s.n.Logger.Error("files_panicked", "panic", v)
+					s.logger().Error("files_panicked", "panic", v)
 				}
 			}()
 			s.files.Keep(ctx)
@@ -227,7 +230,7 @@ func (s *service) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		status = http.StatusInsufficientStorage
 	case !ok:
 		status = http.StatusInternalServerError
-		s.n.Logger.Error("file_failed", "method", r.Method, "error", err)
+		s.logger().Error("file_failed", "method", r.Method, "error", err)
 	}
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "5")
@@ -305,3 +308,6 @@ func (p patient) Write(b []byte) (int, error) {
 	_ = p.c.SetWriteDeadline(time.Now().Add(stallTime))
 	return p.ResponseWriter.Write(b)
 }
+
+// logger redacts download keys.
+func (s *service) logger() *slog.Logger { return logging.Redacting(s.n.Logger, fileid.Redact) }

@@ -1,0 +1,40 @@
+// Package fileid separates the public ID of an uploaded file from its download key.
+//
+// The key is the 32 base32 characters in the file's URL, and the file's name in the state and in storage.
+// The public ID is the first 12. That leaves 100 bits secret, needs no index, and works for files of all releases.
+//
+// Callers: whatever shows a file in a list, log or alarm. Invariants: nothing is looked up by a longer prefix
+// than the public ID, since the answers would reveal a key character by character.
+package fileid
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Lengths in characters.
+const (
+	KeyLength    = 32
+	PublicLength = 12
+)
+
+// Public returns the public ID of a download key.
+func Public(key string) string { return key[:min(len(key), PublicLength)] }
+
+// Matches reports whether id is the key or its public ID.
+func Matches(key, id string) bool { return id == key || id == Public(key) }
+
+// word matches candidates for a key, with the suffix that marks a JID or a truncated text.
+var word = regexp.MustCompile(`[a-z0-9]{13,}[@…]?`)
+
+// Redact replaces each download key in a text with its public ID, also one that was truncated with "…".
+// It recognizes keys by their form, so it is meant for texts about files.
+func Redact(text string) string {
+	return word.ReplaceAllStringFunc(text, func(w string) string {
+		key, truncated := strings.CutSuffix(w, "…")
+		if strings.ContainsAny(key, "0189@") || len(key) < KeyLength && !truncated {
+			return w
+		}
+		return Public(key) + w[len(key):]
+	})
+}
