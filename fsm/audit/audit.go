@@ -15,6 +15,7 @@ import (
 	"muster/fsm/audit/auditpb"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/log"
 )
 
@@ -102,9 +103,11 @@ func Back(r fsm.Reader, before uint64, fn func(n Note) bool) {
 	r.ScanBack(Notes, nil, upper, func(k, v []byte) bool {
 		var row auditpb.NoteRow
 		fsm.Decode(Notes, v, &row)
+		op := row.Note.GetOperation() // stored entries of file operations can contain download keys
 		return fn(Note{
 			Number: binary.BigEndian.Uint64(k), Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
-			Operation: row.Note.GetOperation(), Subject: row.Note.GetSubject(), Code: fault.Code(row.Note.GetCode()), Text: row.Note.GetText(), From: row.Note.GetFrom(),
+			Operation: op, Subject: fileid.RedactAudit(op, row.Note.GetSubject()), Code: fault.Code(row.Note.GetCode()),
+			Text: fileid.RedactAudit(op, row.Note.GetText()), From: row.Note.GetFrom(),
 		})
 	})
 }

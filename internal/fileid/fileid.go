@@ -25,16 +25,25 @@ func Public(key string) string { return key[:min(len(key), PublicLength)] }
 func Matches(key, id string) bool { return id == key || id == Public(key) }
 
 // word matches candidates for a key, with the suffix that marks a JID or a truncated text.
-var word = regexp.MustCompile(`[a-z0-9]{13,}[@…]?`)
+var word = regexp.MustCompile(`[a-z0-9]{13,}(@|…|\.\.\.)?`)
 
-// Redact replaces each download key in a text with its public ID, also one that was truncated with "…".
+// Redact replaces each download key in a text with its public ID, also one that was truncated with an ellipsis.
 // It recognizes keys by their form, so it is meant for texts about files.
 func Redact(text string) string {
 	return word.ReplaceAllStringFunc(text, func(w string) string {
-		key, truncated := strings.CutSuffix(w, "…")
+		key := strings.TrimRight(w, ".…")
+		truncated := key != w
 		if strings.ContainsAny(key, "0189@") || len(key) < KeyLength && !truncated {
 			return w
 		}
 		return Public(key) + w[len(key):]
 	})
+}
+
+// RedactAudit redacts a text of an audit entry if it belongs to a file operation, which accepts keys and URLs as input.
+func RedactAudit(operation, text string) string {
+	if !strings.HasPrefix(operation, "file.") {
+		return text
+	}
+	return Redact(text)
 }

@@ -16,7 +16,7 @@ func TestRedact(t *testing.T) {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
-	if got := Redact(key[:30] + "…"); got != "abcdefghijkl…" {
+	if got := Redact(key[:30] + "..."); got != "abcdefghijkl..." {
 		t.Errorf("truncated key: %s", got)
 	}
 }

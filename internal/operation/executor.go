@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/internal/fault"
+	"muster/internal/fileid"
 )
 
 // Executor is the only path by which an interface runs an operation. It normalizes the target
@@ -148,6 +149,7 @@ func (x *Executor) Reject(ctx context.Context, o Operation, subject string, caus
 // Audit writes an entry to the node's log and to the audit log. Do calls it; others call it only
 // to record the result of background work.
 func (x *Executor) Audit(ctx context.Context, what, subject string, outcome error) error {
+	subject = fileid.RedactAudit(what, subject)
 	by, result := CallerOf(ctx), "done"
 	if outcome != nil {
 		result = fault.CodeOf(outcome).String()
