@@ -441,7 +441,7 @@ func TestReadSecretLimits(t *testing.T) {
 	if s, err := readLine(strings.NewReader("a b \r\nc")); err != nil || s != "a b " {
 		t.Errorf("got %q, %v", s, err)
 	}
-	a, b := newPassword(), newPassword()
+	a, b := newPassword(0), newPassword(0)
 	if a == b || len(a) != 17 {
 		t.Errorf("passwords are %s and %s", a, b)
 	}

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/text"
 )
@@ -17,11 +19,11 @@ import (
 // maxSecret bounds a password or passphrase line, in bytes; SCRAM allows 1,024.
 const maxSecret = 1024
 
-// newPassword makes a random password of about 77 bits that can be read out and typed.
-func newPassword() string {
+// newPassword generates a password of at least 75 bits and minLength characters that is easy to read out and type.
+func newPassword(minLength int) string {
 	const letters = "abcdefghijkmnpqrstuvwxyz23456789" // 32, without l, o, 0, 1
-	var b [15]byte
-	_, _ = rand.Read(b[:]) // never fails
+	b := make([]byte, 5*max(3, minLength/6+1))         // groups of five, joined by hyphens
+	_, _ = rand.Read(b)                                // never fails
 	var out strings.Builder
 	for i, c := range b {
 		if i > 0 && i%5 == 0 {
@@ -30,6 +32,17 @@ func newPassword() string {
 		out.WriteByte(letters[c%32])
 	}
 	return out.String()
+}
+
+// passwordPolicy fetches the cluster's policy, for passwords that the CLI generates or hashes itself.
+func (a *app) passwordPolicy() (p auth.Policy, err error) {
+	settings, err := a.settings("")
+	for _, s := range settings {
+		if s.Name == auth.MinPasswordLength.Name() {
+			p.MinLength, err = strconv.Atoi(s.Value)
+		}
+	}
+	return p, err
 }
 
 // readSecret asks for a secret: from the terminal without echo, else the first line of the input.

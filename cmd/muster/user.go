@@ -39,7 +39,8 @@ type secretFlags struct {
 // read returns the password and whether it was made here and must be shown.
 func (s secretFlags) read(a *app, generate bool) (password string, made bool, err error) {
 	if s.Generate || generate && !s.Stdin && !s.Ask {
-		return newPassword(), true, nil
+		policy, err := a.passwordPolicy()
+		return newPassword(policy.MinLength), true, err
 	}
 	password, err = a.readSecret("password")
 	return password, false, err

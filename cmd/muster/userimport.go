@@ -1,12 +1,13 @@
 package main
 
 import (
-	"crypto/rand"
 	"fmt"
 	"strings"
 	"unicode"
 
 	"muster/edges/http/adminapi"
+	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/scram"
@@ -39,6 +40,10 @@ func (c *userImportCmd) Run(a *app) error {
 	if c.Names {
 		return c.setNames(a)
 	}
+	policy, err := a.passwordPolicy()
+	if err != nil {
+		return err
+	}
 	user := sheet.User
 	user.Instead = sheet.Email.Name
 	im := &importer[newcomer]{app: a, tableFlags: c.tableFlags, file: c.File, what: "users", done: "created", same: "existed already", path: "/users",
@@ -51,12 +56,12 @@ func (c *userImportCmd) Run(a *app) error {
 		if n.JID, err = complete(values[user.Name]); err != nil {
 			return n, err
 		}
-		if err := scram.Check(n.secret); err != nil {
+		if err := policy.Check(n.secret); err != nil {
 			return n, fault.New(fault.BadRequest, "user.import", n.JID, n.JID+": "+fault.Public(err))
 		}
 		return n, once(seen, n.JID)
 	}
-	im.prepare = func(n *newcomer) error { return n.derive(c.Iterations) }
+	im.prepare = func(n *newcomer) error { return n.derive(policy, c.Iterations) }
 	return im.run()
 }
 
@@ -92,10 +97,8 @@ func once(seen map[string]bool, address string) error {
 }
 
 // derive makes both verifiers of the password.
-func (n *newcomer) derive(iterations int) error {
-	salt := make([]byte, scram.SaltSize)
-	_, _ = rand.Read(salt) // never fails
-	v256, v1, err := scram.Derive(n.secret, salt, iterations)
+func (n *newcomer) derive(policy auth.Policy, iterations int) error {
+	v256, v1, err := policy.Verifiers(n.secret, iterations)
 	if err != nil {
 		return fault.New(fault.BadRequest, "user.import", n.JID, n.JID+": "+fault.Public(err))
 	}
@@ -103,7 +106,7 @@ func (n *newcomer) derive(iterations int) error {
 	return nil
 }
 
-func verifier(v scram.Verifier) *adminapi.Verifier {
+func verifier(v user.Verifier) *adminapi.Verifier {
 	return &adminapi.Verifier{Iterations: v.Iterations, Salt: v.Salt, StoredKey: v.StoredKey, ServerKey: v.ServerKey,
 		PreparedStoredKey: v.PreparedStoredKey, PreparedServerKey: v.PreparedServerKey}
 }

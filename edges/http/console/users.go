@@ -12,6 +12,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -257,7 +258,16 @@ func (q *request) mayChange(u adminapi.User) error {
 }
 
 func newUser(q *request) error {
-	return q.page("newuser", map[string]any{"Domain": q.domain(), "Domains": config.Domains(q.c.o.State), "Password": madePassword()})
+	return q.page("newuser", map[string]any{"Domain": q.domain(), "Domains": config.Domains(q.c.o.State), "Password": q.suggestPassword()})
+}
+
+// suggestPassword generates a password that meets the policy.
+func (q *request) suggestPassword() string {
+	password := madePassword()
+	for len(password) < auth.PolicyOf(q.c.o.State).MinLength {
+		password += "-" + madePassword()
+	}
+	return password
 }
 
 // madePassword makes a password of 57 bits that people can read out.
@@ -309,7 +319,7 @@ func userForm(page string) func(*request) error {
 		if err := q.mayChange(u); err != nil {
 			return err
 		}
-		return q.page(page, map[string]any{"User": u, "Password": madePassword(), "Name": cmp.Or(u.DisplayName, u.JID)})
+		return q.page(page, map[string]any{"User": u, "Password": q.suggestPassword(), "Name": cmp.Or(u.DisplayName, u.JID)})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/auth"
 	"muster/internal/fault"
 )
 
@@ -11,6 +12,11 @@ import (
 func (o *Operator) CheckUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
 	o.current(ctx)
 	return check(users, func(u adminapi.NewUser) (string, error) {
+		if u.Password != "" {
+			if err := auth.PolicyOf(o.p.State).Check(u.Password); err != nil {
+				return u.JID, err
+			}
+		}
 		u.Password, u.SHA256, u.SHA1 = "", &adminapi.Verifier{}, &adminapi.Verifier{} // whoever asks keeps the passwords
 		e, err := o.createEntry(u)
 		if err == nil {
