@@ -37,7 +37,7 @@ const release = "../../testdata/release"
 
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
-	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat} {
+	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat} {
 		folder := filepath.Join(release, format)
 		t.Run(format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
 		t.Run(format+"/backup", func(t *testing.T) { check(t, restore(t, filepath.Join(folder, "backup.mbk"))) })
@@ -178,4 +178,17 @@ func checkThirdFormat(t *testing.T, r *rig) {
 		t.Errorf("the archive that dora brought from another server is %+v: %v", page.Messages, err)
 	}
 	checkSecondFormat(t, r)
+}
+
+// checkFourthFormat also checks the data of cluster version 4.
+func checkFourthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s := r.nodes[0].State()
+	if got, _, _ := config.Effective(s, "pubsub.max_contributor_bytes", 0); got != "4096" {
+		t.Errorf("pubsub.max_contributor_bytes is %s", got)
+	}
+	if item, ok := pubsub.GetItem(s, jid.MustParse("alice@"+domain), "wall", "note"); !ok || item.Author != "bob@"+domain {
+		t.Errorf("bob's item in alice's node is %+v", item)
+	}
+	checkThirdFormat(t, r)
 }

@@ -4,6 +4,7 @@ Needs Python's standard library and openssl. A node of its own on 127.0.0.1 gets
 were read and messages that wait, and what else that release can keep: rooms, published items, files, roles; then it is backed up, stopped, and its data folder packed."""
 import base64, json, os, re, shutil, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
 import xml.etree.ElementTree as ET
+from collections.abc import Callable
 
 BIN, TARGET = os.path.abspath(os.environ.get('BIN', 'bin')), os.path.abspath(sys.argv[1])
 PASSPHRASE = 'open sesame'
@@ -106,6 +107,19 @@ def fill_third(port, muster):
     muster('user', 'import', '-q', '--format', 'xep0227', 'accounts.xml')
 
 
+def fill_fourth(port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 4: a setting, and an item published in another user's PEP node."""
+    muster('settings', 'set', 'pubsub.max_contributor_bytes', '4096')
+    alice, bob = Client(port, 'alice'), Client(port, 'bob')
+    alice.ask("<iq type='set' id='c'><pubsub xmlns='http://jabber.org/protocol/pubsub'><create node='wall'/><configure><x xmlns='jabber:x:data' type='submit'>"
+              "<field var='FORM_TYPE'><value>http://jabber.org/protocol/pubsub#node_config</value></field>"
+              "<field var='pubsub#publish_model'><value>open</value></field></x></configure></pubsub></iq>", 'iq')
+    bob.ask("<iq type='set' id='p' to='alice@example.test'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='wall'>"
+            "<item id='note'><note xmlns='urn:example:wall'/></item></publish></pubsub></iq>", 'iq')
+    alice.leave()
+    bob.leave()
+
+
 def main():
     home = tempfile.mkdtemp(prefix='release-')
     os.chdir(home)
@@ -132,6 +146,8 @@ def main():
             fill_second(port, muster)
         if subprocess.run([BIN + '/muster', 'calendar', '--help'], capture_output=True).returncode == 0:
             fill_third(port, muster)
+        if 'pubsub.max_contributor_bytes' in muster('settings', 'list', '--json'):
+            fill_fourth(port, muster)
         os.makedirs(TARGET, exist_ok=True)
         muster('backup', '-q', 'backup.mbk')
         shutil.move('backup.mbk', TARGET + '/backup.mbk')

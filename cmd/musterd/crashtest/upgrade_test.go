@@ -25,9 +25,13 @@ const travellers = 8
 // TestUpgrade replaces the nodes of a released cluster one by one while people
 // chat and everything is changed that can be, through old and new nodes alike.
 // One node goes back to the release and forward again; then the cluster version is raised.
-// It does so for the release of each format that docs/releases.md lists.
+// It does so for the release of each format that docs/releases.md lists; the short form for the oldest and the two newest.
 func TestUpgrade(t *testing.T) {
-	for _, r := range releases(t) {
+	all := releases(t)
+	if testing.Short() && len(all) > 3 {
+		all = slices.Delete(all, 1, len(all)-2)
+	}
+	for _, r := range all {
 		t.Run("format "+r.format, func(t *testing.T) { upgradeFrom(t, r) })
 	}
 }
