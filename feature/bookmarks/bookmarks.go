@@ -90,7 +90,7 @@ func (*Feature) Read(r fsm.Reader, owner jid.JID) ([]byte, bool) {
 
 // Write returns the entries that make the items say what the element says. They
 // are to be written in turn, so that nothing is taken out of one place before it is in the other. They
-// are always three, one for each thing to do: a client's request that is handled again has the same
+// always end with the same three, one for each thing to do: a client's request that is handled again has the same
 // entries under the same keys. nil: the cluster has no nodes yet, and the element is to be stored as it is.
 func (*Feature) Write(r fsm.Reader, owner jid.JID, storage *stanza.Element) []*log.Entry {
 	if !state.Usable(r) {
@@ -98,7 +98,7 @@ func (*Feature) Write(r fsm.Reader, owner jid.JID, storage *stanza.Element) []*l
 	}
 	options := private
 	if _, ok := state.GetNode(r, owner, node); ok {
-		options = nil // however it is configured
+		options = nil // no preconditions
 	}
 	rest := &stanza.Element{Space: storageNS, Local: "storage"}
 	var items []state.Item
@@ -129,17 +129,13 @@ func (*Feature) Write(r fsm.Reader, owner jid.JID, storage *stanza.Element) []*l
 	if len(rest.Children) > 0 {
 		others = rest.Append(nil)
 	}
-	return []*log.Entry{
-		state.PublishEntry(owner, node, options, items...),
+	return append(state.PublishEntries(r, owner, node, options, items...),
 		state.RetractEntry(owner, node, true, gone...),
-		privatestate.SetEntry(owner, "storage", storageNS, others),
-	}
+		privatestate.SetEntry(owner, "storage", storageNS, others))
 }
 
-// private is the configuration of the node (XEP-0402 section 3.3).
+// private is the configuration of the node (XEP-0402 section 3.3), besides the enforced options.
 var private = []state.Given{
-	{Name: state.AccessModel, Values: []string{"whitelist"}},
-	{Name: state.MaxItems, Values: []string{"max"}},
 	{Name: state.SendLast, Values: []string{"never"}},
 }
 

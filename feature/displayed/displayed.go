@@ -32,10 +32,8 @@ func (*Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// private is the configuration of a node that is made by a mark (XEP-0490 section 3.2).
+// private is the configuration of a node that is made by a mark (XEP-0490 section 3.2), besides the enforced options.
 var private = []state.Given{
-	{Name: state.AccessModel, Values: []string{"whitelist"}},
-	{Name: state.MaxItems, Values: []string{"max"}},
 	{Name: state.SendLast, Values: []string{"never"}},
 }
 
@@ -50,8 +48,8 @@ func take(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 		if _, there := state.GetNode(c.State(), c.User(), node); there {
 			options = nil
 		}
-		entry := state.PublishEntry(c.User(), node, options, state.Item{ID: p.To.String(), XML: el.Append(nil)})
-		c.Propose(func(*router.Ctx, fsm.Result) {}, entry) // the next mark says more than this one
+		entries := state.PublishEntries(c.State(), c.User(), node, options, state.Item{ID: p.To.String(), XML: el.Append(nil)})
+		c.Propose(func(*router.Ctx, fsm.Result) {}, entries...) // the next mark says more than this one
 	}
 	return p.Without(func(child *stanza.Child) bool { return child.Space == node })
 }

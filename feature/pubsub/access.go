@@ -41,6 +41,8 @@ func refusalFor(r fsm.Reader, owner jid.JID, n state.Node, who jid.JID) *stanza.
 	listed := state.GetPerson(r, owner, n.Name, who)
 	item, isContact := contact(r, owner, who)
 	switch model := n.Config.Get(state.AccessModel); {
+	case state.Private(n.Name):
+		return special(stanza.NotAllowed, "only the owner may read this node", "closed-node")
 	case listed.Affiliation == "outcast":
 		return stanza.NewError(stanza.Forbidden, "you may not read this node")
 	case listed.Affiliation == "member", listed.Affiliation == "publisher", model == "open":
@@ -76,6 +78,7 @@ func shares(have, allowed []string) bool {
 // contactsWho tells which of those who see the owner's presence may read a node; nil: none of them.
 func contactsWho(r fsm.Reader, owner jid.JID, n state.Node, listed bool) func(*rosterstate.Item) bool {
 	switch model := n.Config.Get(state.AccessModel); {
+	case state.Private(n.Name):
 	case listed:
 		return func(item *rosterstate.Item) bool { return refusalFor(r, owner, n, item.Contact) == nil }
 	case model == "open", model == "presence":

@@ -63,6 +63,9 @@ func (f *Feature) list(_ context.Context, in *Owner) (*NodeList, error) {
 	r, out := f.reg.Router().State(), &NodeList{Nodes: []NodeLine{}}
 	for _, n := range state.List(r, owner) {
 		line := NodeLine{Node: n.Name, Readers: n.Config.Get(state.AccessModel), Items: n.Items}
+		if state.Private(n.Name) {
+			line.Readers = "whitelist"
+		}
 		state.Newest(r, owner, n.Name, 0, func(it state.Item) bool {
 			if line.Changed == "" {
 				line.Changed = it.Time.Format("2006-01-02 15:04:05")

@@ -67,7 +67,7 @@ func (q *request) configure() *stanza.Error {
 	if refusal != nil {
 		return refusal
 	}
-	return q.propose(nil, state.ConfigureEntry(q.c.User(), q.node, options))
+	return q.propose(nil, state.ConfigureEntry(q.c.User(), q.node, state.Enforce(q.node, options)))
 }
 
 // create handles XEP-0060 section 8.1.
@@ -81,7 +81,7 @@ func (q *request) create() *stanza.Error {
 	}
 	return q.propose(func([]byte) func(*stanza.Builder) {
 		return func(b *stanza.Builder) { b.Leaf("create", "", "node", q.node) }
-	}, state.CreateEntry(q.c.User(), q.node, options))
+	}, state.CreateEntry(q.c.User(), q.node, state.Enforce(q.node, options)))
 }
 
 // removal handles XEP-0060 sections 8.4 and 8.5.

@@ -35,7 +35,7 @@ func (q *request) subscribe() *stanza.Error {
 	kind := "subscribed"
 	if refusal := refusalFor(q.c.State(), q.c.User(), n, q.asker); refusal != nil {
 		outcast := state.GetPerson(q.c.State(), q.c.User(), n.Name, q.asker).Affiliation == "outcast"
-		if n.Config.Get(state.AccessModel) != "authorize" || outcast || !isContact(q.c.State(), q.c.User(), q.asker) {
+		if n.Config.Get(state.AccessModel) != "authorize" || outcast || state.Private(n.Name) || !isContact(q.c.State(), q.c.User(), q.asker) {
 			return q.hide(refusal)
 		}
 		kind = "pending" // until the user grants it

@@ -312,7 +312,7 @@ func (im *imported) nodes(el *stanza.Element) {
 				}
 			}
 		}
-		im.add("node "+node, pubsub.CreateEntry(im.who, node, given))
+		im.add("node "+node, pubsub.CreateEntry(im.who, node, pubsub.Enforce(node, given)))
 	}
 	for _, list := range el.All(stanza.NSPubSubOwner, "affiliations") {
 		for _, a := range list.All(stanza.NSPubSubOwner, "affiliation") {
@@ -346,7 +346,7 @@ func (im *imported) items(el *stanza.Element) {
 		author, err := jid.Parse(item.Attr("publisher"))
 		switch {
 		case err != nil || author.Bare() == im.who:
-			im.add("item of "+node, pubsub.PublishEntry(im.who, node, nil, it))
+			im.add("item of "+node, pubsub.PublishEntries(im.r, im.who, node, nil, it)...)
 		case pubsub.OthersPublish(im.r):
 			im.add("item of "+author.Bare().String()+" in "+node, pubsub.ContributeEntry(im.who, node, author, nil, []pubsub.Item{it}, false))
 		default:
