@@ -4,8 +4,9 @@
 //
 // Invariants: only its owner's clients read an archive; a page's messages come
 // in order, from one consistent view and before the answer that ends it; they
-// are what was archived, byte by byte, with the archive's id added. Reading
-// happens outside the actor, and its work and its size are bounded.
+// are what was archived, byte by byte, with the archive's id added, except
+// for tombstones of moderated messages. Reading happens outside the actor. Its work
+// and size are bounded, apart from one scan for retractions per actor.
 package archive
 
 import (
@@ -124,8 +125,9 @@ func query(c *router.Ctx, iq *stanza.Packet) {
 		return
 	}
 	var page message.Page
-	read(c, iq, func(r fsm.Reader) (err error) {
-		page, err = message.Read(r, req.Query)
+	index, room := router.Value(c.Actor, retractionsKey{}, func() *retractions { return &retractions{owner: req.Owner} }), !c.Own()
+	read(c, iq, func(ctx context.Context, r fsm.Reader) (err error) {
+		page, err = index.read(ctx, r, req, room)
 		return err
 	}, func(c *router.Ctx) {
 		for _, p := range results(&page, req, c.User(), iq.From) {
@@ -149,7 +151,7 @@ func metadata(c *router.Ctx, iq *stanza.Packet) {
 		ok          bool
 	)
 	owner := c.User().String()
-	read(c, iq, func(r fsm.Reader) error {
+	read(c, iq, func(_ context.Context, r fsm.Reader) error {
 		first, last, ok = message.Ends(r, owner)
 		return nil
 	}, func(c *router.Ctx) {
@@ -169,9 +171,9 @@ func ends(owner string, first, last message.Message, ok bool) []byte {
 
 // read runs work on one view of the message log, outside the actor: the disk
 // may be slow. done runs if it succeeded; if not, the request is refused.
-func read(c *router.Ctx, iq *stanza.Packet, work func(r fsm.Reader) error, done func(c *router.Ctx)) {
+func read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.Context, r fsm.Reader) error, done func(c *router.Ctx)) {
 	messages := c.Messages()
-	c.Async(func(context.Context) (err error) {
+	c.Async(func(ctx context.Context) (err error) {
 		r, release, err := fsm.Consistent(messages)
 		if err != nil {
 			return err
@@ -181,7 +183,7 @@ func read(c *router.Ctx, iq *stanza.Packet, work func(r fsm.Reader) error, done 
 				err = late
 			}
 		}()
-		return work(r)
+		return work(ctx, r)
 	}, func(c *router.Ctx, err error) {
 		if err != nil {
 			c.Reply(iq.ErrorReply(stanza.FromFault(err)))

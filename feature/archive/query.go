@@ -17,8 +17,9 @@ import (
 // request is what a client asks for.
 type request struct {
 	message.Query
-	id   string // of the query, which comes back in each result
-	flip bool   // the page's messages are sent in reverse order
+	id     string // of the query, which comes back in each result
+	flip   bool   // the page's messages are sent in reverse order
+	search bool   // it is a full-text search
 }
 
 // nsText is the search for words in an archive (XEP-0431), and fieldText its field.
@@ -179,6 +180,7 @@ func (req *request) setText(value string) *stanza.Error {
 	case len(words) == 0:
 		return nil
 	}
+	req.search = true
 	req.must(func(p *stanza.Packet) bool {
 		c, ok := p.Child(stanza.NSClient, "body")
 		if !ok {

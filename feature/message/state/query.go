@@ -74,6 +74,13 @@ func Ends(r fsm.Reader, owner string) (first, last Message, ok bool) {
 	return first, last, ok
 }
 
+// Each calls fn for the messages of an archive with numbers in [lo, hi), in order or in reverse, until fn returns false.
+// Imported messages have no number and are left out.
+func Each(r fsm.Reader, owner string, lo, hi uint64, reverse bool, fn func(m *Message) bool) {
+	s := source{r: r, q: &Query{Owner: owner}}
+	s.walk(span{lo: lo, hi: hi}, reverse, fn)
+}
+
 // span is a stretch of an archive: of the messages that were acknowledged here the numbers from lo on and below hi, and of those
 // from another server the places from old on and before end. Together they are in the order of their times; at the same time
 // the latter come first.
