@@ -131,6 +131,26 @@ try {
     await reads("You took this message back.");
     client.off("stanza", look);
   });
+  await step("only the author or the room retracts a message, also in a room that strips nothing", async () => {
+    const texts = await page.evaluate(async () => {
+      const { Talks } = await import(new URL("talks.js", document.querySelector("script[type=module]").src));
+      const { parse } = await import(new URL("xml.js", document.querySelector("script[type=module]").src));
+      const retract = (inner = "") => `<retract xmlns='urn:xmpp:message-retract:1' id='s0'>${inner}</retract>`;
+      const moderated = retract("<moderated xmlns='urn:xmpp:message-moderate:1'/>");
+      const after = (...stanzas) => {
+        const talks = new Talks({ me: "me@x.test", store: new Map(), rooms: { isMe: () => false, mentions: () => false } });
+        [["/ann", "<body>hello</body>"], ...stanzas].forEach(([nick, inner, id = "a"], i) =>
+          talks.take(parse(`<message xmlns='jabber:client' type='groupchat' id='${id}' from='r@muc.test${nick}'>${inner}</message>`), { sid: `s${i}` }));
+        return talks.get("r@muc.test").messages[0].text;
+      };
+      return {
+        other: after(["/eve", retract()]), forged: after(["/eve", moderated]), author: after(["/ann", retract()]), room: after(["", moderated]),
+        shadowed: after(["/ann", "<body>decoy</body>", "s0"], ["", moderated]),
+        corrected: after(["", moderated], ["/ann", "<body>again</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>", "b"]),
+      };
+    });
+    assert.deepEqual(texts, { other: "hello", forged: "hello", author: "", room: "", shadowed: "", corrected: "" });
+  });
   await step("links can be pressed, and marked words stand out", async () => {
     await write("*Ten* it is: www.example.test/plan_b (or ask anna@example.test)\n> _really_?\n```\nmake run\n```");
     await reads("make run");

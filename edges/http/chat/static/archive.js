@@ -8,7 +8,7 @@ const fulltext = '{urn:xmpp:fulltext:0}fulltext'; // XEP-0431
 export class Archive {
   constructor(session) {
     this.session = session;
-    this.pages = new Map(); // query → its results so far
+    this.pages = new Map(); // query → {owner, results}
   }
 
   /** Takes a result that belongs to a page; false if it is none. */
@@ -17,7 +17,8 @@ export class Archive {
     if (!result) return false;
     const forwarded = child(result, 'forwarded', ns.forward);
     const message = child(forwarded, 'message');
-    if (message) this.pages.get(result.getAttribute('queryid'))?.push({ sid: result.getAttribute('id'), time: stamp(forwarded), el: message });
+    const page = this.pages.get(result.getAttribute('queryid'));
+    if (message && page?.owner === (el.getAttribute('from') ?? this.session.me)) page.results.push({ sid: result.getAttribute('id'), time: stamp(forwarded), el: message });
     return true;
   }
 
@@ -27,14 +28,14 @@ export class Archive {
    */
   async page({ room, person, text, before, after, max = 50 }) {
     const query = this.session.stream.id();
-    this.pages.set(query, []);
+    this.pages.set(query, { owner: room ?? this.session.me, results: [] });
     const fields = [person && ['with', person], text && [fulltext, text]].filter(Boolean);
     try {
       const answer = await this.session.stream.set(xml`<query xmlns='${ns.mam}' queryid='${query}'>${
         fields.length > 0 && xml`<x xmlns='${ns.data}' type='submit'><field var='FORM_TYPE' type='hidden'><value>${ns.mam}</value></field>${fields.map(([name, value]) => xml`<field var='${name}'><value>${value}</value></field>`)}</x>`}
         <set xmlns='${ns.rsm}'><max>${max}</max>${before !== undefined && xml`<before>${before}</before>`}${after && xml`<after>${after}</after>`}</set></query>`, room);
       const fin = child(answer, 'fin', ns.mam);
-      return { results: this.pages.get(query), complete: fin?.getAttribute('complete') === 'true', first: textOf(child(fin, 'set', ns.rsm), 'first'), last: textOf(child(fin, 'set', ns.rsm), 'last') };
+      return { results: this.pages.get(query).results, complete: fin?.getAttribute('complete') === 'true', first: textOf(child(fin, 'set', ns.rsm), 'first'), last: textOf(child(fin, 'set', ns.rsm), 'last') };
     } finally {
       this.pages.delete(query);
     }

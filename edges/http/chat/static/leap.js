@@ -107,8 +107,11 @@ export class Leap {
           f.done = complete || (!first && f.before !== first);
           f.before = first;
           found.back = Math.min(found.back ?? Infinity, results[0]?.time ?? Infinity);
-          for (const r of results) {
+          const talk = session.talks.all.get(f.place.room); // a federated room may return retracted messages
+          for (const r of results.toReversed()) {
             const m = read(r.el);
+            if (m.retracts) (f.retractions ??= []).push(m);
+            if (talk && (talk.find(r.sid)?.gone || f.retractions?.some((x) => x.retracts === r.sid && talk.mayRetract(x, m)))) continue;
             if (m.text && !m.retracts && wanted.every((w) => fold(m.text).includes(w))) found.hits.push({ ...m, sid: r.sid, time: r.time, room: f.place.room });
           }
         }));

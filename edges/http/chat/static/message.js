@@ -23,7 +23,7 @@ export function read(el) {
       case `${ns.markers} displayed`: m.displayed = id; break;
       case `${ns.reply} reply`: m.reply = { id, to: c.getAttribute('to') }; break;
       case `${ns.correct} replace`: m.replaces = id; break;
-      case `${ns.retract} retract`: m.retracts = id; m.by = textOf(c, 'reason') || undefined; m.moderated = !!child(c, 'moderated'); break;
+      case `${ns.retract} retract`: m.retracts = id; m.by = textOf(c, 'reason') || undefined; m.moderated = !!child(c, 'moderated') && m.type === 'groupchat' && !resource(m.from); break;
       case `${ns.retract} retracted`: m.gone = true; break;
       case `${ns.reactions} reactions`: m.reacts = { id, with: [...new Set(children(c, 'reaction').map((r) => r.textContent).filter((r) => r.length < 32))] }; break;
       case `${ns.oob} x`: m.file = { ...m.file, url: textOf(c, 'url') }; break;
@@ -33,6 +33,7 @@ export function read(el) {
       case `${ns.invite} x`: m.invites = { room: c.getAttribute('jid'), reason: c.getAttribute('reason'), password: c.getAttribute('password') ?? undefined }; break;
     }
   }
+  if (m.gone) Object.assign(m, { text: '', file: undefined });
   const quote = children(el, 'fallback', ns.fallback).find((f) => f.getAttribute('for') === ns.reply);
   if (quote && m.text !== undefined) m.text = without(m.text, child(quote, 'body'));
   if (m.file && !safe(m.file.url)) m.file = undefined;

@@ -13,6 +13,8 @@ const retryTime = 5000; // until a message is sent again that the server could n
 /** What an acknowledgement is for: the server also has those that it sends back, and they go out anew. */
 const mark = (entry) => `${entry.id} ${entry.tries ?? 0}`;
 
+const erase = (m) => Object.assign(m, { gone: true, text: '', file: undefined, reactions: undefined });
+
 /** A conversation with a person, or in a room. */
 export class Talk {
   constructor(jid, room) {
@@ -28,7 +30,23 @@ export class Talk {
 
   find(id) { return this.ids.get(id); }
 
-  index(m) { for (const id of [m.id, m.origin, m.sid]) if (id) this.ids.set(id, m); }
+  /** Senders choose id and origin-id, so these never displace an archive ID or another author's message. */
+  index(m) {
+    for (const id of [m.id, m.origin]) {
+      const other = id && this.ids.get(id);
+      if (id && (!other || (other.sid !== id && this.sameAuthor(other, m)))) this.ids.set(id, m);
+      if (id) this.ids.set(this.key(m, id), m);
+    }
+    if (m.sid) this.ids.set(m.sid, m);
+  }
+
+  /** The index key of an ID as the author of m uses it. */
+  key(m, id) { return `${m.mine ? '' : this.author(m)}\0${id}`; }
+
+  sameAuthor(a, b) { return a.mine || b.mine ? !!a.mine === !!b.mine : this.author(a) === this.author(b); }
+
+  /** Whether the retraction m applies to target: it must come from the author, or from the room itself (XEP-0425). */
+  mayRetract(m, target) { return m.moderated ? this.room : this.sameAuthor(m, target); }
 }
 
 export class Talks {
@@ -69,23 +87,25 @@ export class Talks {
     if (m.type === 'error') return this.#bounced(el, m, jid);
     if (m.subject !== undefined && m.text === undefined && group) { this.session.rooms.subject(jid, m); return null; }
     const talk = this.get(jid, group);
+    if (group && !talk.room) return null; // a contact cannot pose as a room
     m.sid = sid ?? [...el.children].find((c) => c.localName === 'stanza-id' && c.namespaceURI === ns.sid && c.getAttribute('by') === (group ? jid : me))?.getAttribute('id');
     m.mine = mine || (group && this.session.rooms.isMe(jid, m));
     m.time = time ?? stamp(el) ?? Date.now();
     if (m.sid && !into) { if (group) talk.last = m.sid; else this.archived = m.sid; }
     if (m.state && !m.mine && !sid) this.#typing(talk, m);
     if (m.received || m.displayed) { this.#reached(talk, m); if (m.text === undefined) return null; }
-    const known = (m.sid && talk.find(m.sid)) || (m.mine && talk.find(m.origin || m.id));
+    const known = (m.sid && talk.find(m.sid)) || (m.mine && talk.find(talk.key(m, m.origin || m.id)));
     if (known) {
+      if (m.gone && sid) erase(known);
       if (m.sid) { known.sid = m.sid; talk.index(known); }
       if (known.state === 'waiting' || known.state === 'failed') known.state = 'sent';
       return null;
     }
-    if (m.retracts) return this.#alter(talk, m.retracts, (target) => { if (m.moderated || talk.author(target) === talk.author(m)) Object.assign(target, { gone: true, text: '', file: undefined, reactions: undefined }); });
+    if (m.retracts) return this.#alter(talk, m.retracts, (target) => talk.mayRetract(m, target) && erase(target), m);
     if (m.reacts) return this.#alter(talk, m.reacts.id, (target) => { (target.reactions ??= new Map()).set(m.mine ? 'me' : talk.author(m), m.reacts.with); });
     if (m.replaces && m.text !== undefined) return this.#alter(talk, m.replaces, (target) => {
-      if (talk.author(target) === talk.author(m)) { Object.assign(target, { text: m.text, edited: true }); if (m.sid) talk.ids.set(m.sid, target); }
-    });
+      if (talk.sameAuthor(m, target) && !target.gone) { Object.assign(target, { text: m.text, edited: true }); if (m.sid) talk.ids.set(m.sid, target); }
+    }, m);
     if (m.invites && !m.mine && !sid) this.session.rooms.invited({ ...m.invites, by: bare(m.from) });
     if (m.text === undefined && !m.file && !m.gone) return null;
     if (!m.text && !m.file && !m.gone) return null;
@@ -110,14 +130,14 @@ export class Talks {
       talk.shown++; // what one reads stays where it is
     }
     for (const id of [m.id, m.origin, m.sid]) {
-      for (const change of talk.late.get(id) ?? []) change(m);
-      talk.late.delete(id);
+      const refused = (talk.late.get(id) ?? []).filter((change) => change(m) === false); // meant for another author's message
+      if (refused.length) talk.late.set(id, refused); else talk.late.delete(id);
     }
   }
 
-  /** Changes a message, now or when it is loaded. */
-  #alter(talk, id, change) {
-    const target = talk.find(id);
+  /** Changes a message, now or when it is loaded. If several have that ID, the one by the author of `by` is meant. */
+  #alter(talk, id, change, by) {
+    const target = (by && talk.find(talk.key(by, id))) ?? talk.find(id);
     if (target) change(target); else talk.late.set(id, [...(talk.late.get(id) ?? []), change]);
     return null;
   }
@@ -294,9 +314,9 @@ export class Talks {
   #own(talk, id, stanza) {
     const el = parse(stanza.replace('<message ', `<message xmlns='${ns.client}' `));
     const m = { ...read(el), id, origin: id, from: talk.room ? `${talk.jid}/${this.session.rooms.nick(talk.jid)}` : this.session.me, mine: true, time: Date.now(), state: 'waiting', sent: stanza };
-    if (m.retracts) this.#alter(talk, m.retracts, (t) => Object.assign(t, { gone: true, text: '', file: undefined, reactions: undefined }));
+    if (m.retracts) this.#alter(talk, m.retracts, erase, m);
     else if (m.reacts) this.#alter(talk, m.reacts.id, (t) => (t.reactions ??= new Map()).set('me', m.reacts.with));
-    else if (m.replaces) this.#alter(talk, m.replaces, (t) => Object.assign(t, { text: m.text, edited: true }));
+    else if (m.replaces) this.#alter(talk, m.replaces, (t) => Object.assign(t, { text: m.text, edited: true }), m);
     else { this.#place(talk, m); this.count(talk); return; }
     talk.index(m); // what comes back of it is known
   }
