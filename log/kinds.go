@@ -44,6 +44,8 @@ func Changes() []Change {
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
 		{5, "Deleting a user removes the JID from rooms.administrators."},
+		{5, "MUC rooms can be opened to federation and store invitations of federated users."},
+		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
 	}
 }
 

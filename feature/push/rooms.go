@@ -96,6 +96,10 @@ func (f *Feature) said(m *message.Message, room jid.JID) {
 	if err != nil || p.MessageType() != stanza.TypeGroupchat || !readable(p) {
 		return
 	}
+	shown := p
+	if stored, _ := rooms.Get(f.r.State(), room); stored.Config.GetPassword() != "" { // absent members may not know the password
+		shown = p.Without(func(ch *stanza.Child) bool { return ch.Local == "body" })
+	}
 	for _, who := range members {
 		home, ok := f.r.HomeOf(who)
 		if !ok || home.Node != f.r.Node() || who.String() == m.From || !f.r.ScreenStored(who, p).Passes() || !f.concerns(f.r.State(), p, who, "") {
@@ -104,7 +108,7 @@ func (f *Feature) said(m *message.Message, room jid.JID) {
 		_ = f.r.Summon(who, func(c *router.Ctx) { // else the next message wakes them
 			for _, s := range state.List(c.State(), c.User()) {
 				if c.SessionByResource(s.Resource) == nil {
-					f.tell(c, s, note{p, m.Number})
+					f.tell(c, s, note{shown, m.Number})
 				}
 			}
 		})

@@ -8,7 +8,6 @@ import (
 
 	"muster/feature/rooms/state"
 	"muster/fsm"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -209,28 +208,16 @@ func (f *Feature) personChanged(ch fsm.Change) {
 }
 
 func (r *room) personChanged(c *router.Ctx, p state.Person) {
-	r.row = true
+	if _, ok := c.State().Get(state.Rooms, []byte(r.jid.String())); !ok {
+		return // the affiliations of a destroyed room
+	}
+	if !r.row {
+		r.reconfigured(c)
+	}
 	defer r.listsChanged(c, p)
 	for _, o := range slices.Clone(r.occupants) {
-		if o.user.String() != p.JID && o.user.Domain != p.JID {
-			continue
-		}
-		now := r.person(c, o.user)
-		if now.Affiliation == o.is {
-			continue
-		}
-		was := o.is
-		o.is = now.Affiliation
-		switch {
-		case o.is == state.Outcast:
-			r.expel(c, o, event{codes: []int{isBanned}, reason: p.Reason})
-		case o.is == state.None && r.config.MembersOnly:
-			r.expel(c, o, event{codes: []int{lostRight}})
-		default:
-			if o.is >= state.Admin || was >= state.Admin || o.role == visitor {
-				o.role = r.roleFor(o.is)
-			}
-			r.show(c, o, event{reason: p.Reason}, nil)
+		if o.user.String() == p.JID || o.user.Domain == p.JID {
+			r.review(c, o, p.Reason)
 		}
 	}
 }
@@ -263,6 +250,14 @@ func (r *room) reconfigured(c *router.Ctx) {
 	if r.subject.Time.Before(subject.Time) {
 		r.subject = subject
 	}
+	// An administrator may have created the room while its founder was still configuring it.
+	takenOver := r.locked && r.personal(c, r.founder) != state.Owner
+	r.locked = r.locked && !takenOver
+	for _, o := range slices.Clone(r.occupants) {
+		if takenOver || o.seats[0].abroad() && r.lostInvitation(c, o) {
+			r.review(c, o, "")
+		}
+	}
 	if proto.Equal(old, r.config) {
 		return
 	}
@@ -275,7 +270,7 @@ func (r *room) reconfigured(c *router.Ctx) {
 	}
 	for _, o := range slices.Clone(r.occupants) {
 		switch {
-		case r.config.MembersOnly && o.is < state.Member:
+		case !r.occupantAccess(o).may(toStay):
 			r.expel(c, o, event{codes: []int{membersOnly}})
 		case r.config.Moderated != old.Moderated && o.is < state.Member && o.role < moderator && o.role != r.roleFor(o.is):
 			o.role = r.roleFor(o.is)
@@ -314,21 +309,4 @@ func (r *room) announce(c *router.Ctx, codes []int) {
 	}
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid, jid.JID{}, b.Bytes())
 	r.spread(c, r.everybody(), p)
-}
-
-// destroyRow removes what the log has of the room.
-func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error)) {
-	if !r.row {
-		done(c, nil)
-		return
-	}
-	r.held++ // whoever comes meanwhile finds the old room, or a new one
-	c.Propose(func(c *router.Ctx, res fsm.Result) {
-		if fault.Is(res.Err, fault.NotFound) {
-			res.Err = nil
-		}
-		r.row = res.Err != nil
-		done(c, res.Err)
-		r.release(c)
-	}, state.DestroyEntry(r.jid))
 }

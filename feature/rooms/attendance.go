@@ -25,7 +25,7 @@ const nsAttendance = "urn:muster:attendance"
 // attend keeps that somebody came or went.
 func (r *room) attend(c *router.Ctx, o *occupant, what string) {
 	vanishes := len(r.occupants) == 0 && !(r.row && r.config.Persistent) // with its archive
-	if vanishes || !r.f.r.Live().Bool(archiveJoins) {
+	if vanishes || r.ending || !r.f.r.Live().Bool(archiveJoins) {
 		return
 	}
 	// The address stands beside the message: who reads the archive of an anonymous room does not see it.
@@ -80,7 +80,13 @@ func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendan
 }
 
 // attends reports whether a message of a room's archive is somebody's coming or going.
-func attends(m *message.Message) bool { return bytes.Contains(m.XML, []byte(nsAttendance)) }
+func attends(m *message.Message) bool {
+	if !bytes.Contains(m.XML, []byte(nsAttendance)) {
+		return false
+	}
+	_, ok := attendanceOf(m) // the namespace may just be quoted in a body
+	return ok
+}
 
 // spoken reports whether it is none.
 func spoken(m *message.Message) bool { return !attends(m) }

@@ -41,7 +41,7 @@ const (
 func (r *room) hats(who jid.JID) []byte {
 	var b *stanza.Builder
 	for _, h := range r.config.Hats {
-		if h.Jid == who.Bare().String() {
+		if h.Jid == who.Bare().String() && !r.orphaned(h) {
 			if b == nil {
 				b = stanza.NewBuilder("").Open("hats", nsHats)
 			}
@@ -52,6 +52,11 @@ func (r *room) hats(who jid.JID) []byte {
 		return nil
 	}
 	return b.Bytes()
+}
+
+// orphaned reports whether a hat was given to an account that has been deleted since.
+func (r *room) orphaned(h *state.Hat) bool {
+	return h.Jid != "" && h.Generation != state.Generation(r.f.r.State(), h.Jid)
 }
 
 // roomCommand is one that a room has.
@@ -77,7 +82,9 @@ func commandOf(node string) roomCommand {
 
 func (r *room) mayRun(c *router.Ctx, cmd roomCommand, who jid.JID) bool {
 	hidden := cmd.node == listAssigned && r.config.Anonymous
-	return r.exists() && (r.person(c, who).Affiliation >= state.Owner || cmd.all && !hidden && r.mayLook(c, who))
+	a := r.access(c, who)
+	a.locked = false // like disco#info, the list commands work while the room is being created
+	return r.exists() && (a.affiliation >= state.Owner || cmd.all && !hidden && a.may(toRead))
 }
 
 // listCommands shows somebody the commands that are there for them (XEP-0050 section 2.2).
@@ -166,7 +173,7 @@ func (r *room) hatTable(node string) []byte {
 	columns, all := []string{"hats#title", "hats#uri", "hats#hue"}, r.hatList()
 	if node == listAssigned {
 		columns = append([]string{"hats#jid"}, columns...)
-		all = slices.DeleteFunc(slices.Clone(r.config.Hats), func(h *state.Hat) bool { return h.Jid == "" })
+		all = slices.DeleteFunc(slices.Clone(r.config.Hats), func(h *state.Hat) bool { return h.Jid == "" || r.orphaned(h) })
 	}
 	b.Open("reported", "")
 	for _, name := range columns {
@@ -235,8 +242,10 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 			return
 		}
 		hat.Jid = who.Bare().String()
+		hat.Generation = state.Generation(c.State(), hat.Jid)
 	}
 	cfg := proto.Clone(r.config).(*state.Config)
+	cfg.Hats = slices.DeleteFunc(cfg.Hats, r.orphaned)
 	if !turnHats(cfg, node, hat, hatIn(r.hatList(), hat.Uri)) {
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such hat; make it first"))
 		return
@@ -291,7 +300,7 @@ func turnHats(cfg *state.Config, node string, hat, known *state.Hat) bool {
 func (r *room) hatsChanged(c *router.Ctx, old *state.Config) {
 	of := func(cfg *state.Config, o *occupant) (all []string) {
 		for _, h := range cfg.Hats {
-			if h.Jid == o.user.String() {
+			if h.Jid == o.user.String() && !r.orphaned(h) {
 				all = append(all, h.Uri, h.Title, h.Hue)
 			}
 		}

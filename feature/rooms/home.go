@@ -98,6 +98,9 @@ func (f *Feature) begin(c *router.Ctx) {
 func (f *Feature) left(c *router.Ctx) {
 	if c.User().Local != "" {
 		f.count(c.User(), 0, false)
+		for _, o := range f.room(c).occupants {
+			f.track(o.user, c.User(), false)
+		}
 		f.handOver(f.room(c))
 	}
 }
@@ -105,11 +108,17 @@ func (f *Feature) left(c *router.Ctx) {
 // seat puts those into the room who were in it at its last home, and gives them what they missed.
 func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 	slices.SortFunc(found, func(a, b guest) int { return cmp.Or(cmp.Compare(a.Mark, b.Mark), cmp.Compare(a.Session, b.Session)) })
+	stored, _ := state.Get(c.State(), r.jid)
 	for _, g := range found {
 		who, err := jid.Parse(g.JID)
 		m, ok := parseMark(g.Mark)
 		if err != nil || !ok || r.seats[who] != nil {
 			continue
+		}
+		if g.Away {
+			if n, ok := cluster.NodeByID(c.State(), g.Node); ok && !n.Up && n.Since.Before(stored.Created) {
+				continue // the session was lost before this room was created
+			}
 		}
 		if m.owner && !r.row && r.founder.IsZero() {
 			r.founder = who.Bare()
@@ -118,12 +127,21 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 			continue // two took the name while the room had no home; this one hears so when it speaks
 		}
 		s := &seat{jid: who, session: g.Session, node: g.Node, away: g.Away, claims: g.Claims, heard: max(m.since, g.Heard, heard[g.JID])}
-		o := r.add(c, s, m.nick, r.person(c, who).Affiliation, m.role)
+		is := r.person(c, who).Affiliation
+		if m.owner && r.row {
+			is = state.Owner // as last announced; reviewed below
+		}
+		o := r.add(c, s, m.nick, is, m.role)
 		if len(g.Presence) > 0 {
-			o.inner = g.Presence
+			o.inner = r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
 		}
 		if s.away {
 			r.expect(c, s)
+		}
+	}
+	if r.row { // rights may have changed while the room had no home
+		for _, o := range slices.Clone(r.occupants) {
+			r.review(c, o, "")
 		}
 	}
 	if len(r.seats) == 0 {
@@ -132,6 +150,7 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 	if !r.row {
 		r.findSubject(c)
 	}
+	r.moved = time.Now()
 	r.again(c)
 	r.lookLater(c)
 }
@@ -243,24 +262,36 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 	if !ok || q.ended {
 		return nil
 	}
-	who := r.person(c, q.packet.From)
-	o := r.nicks[m.nick]
-	if who.Affiliation == state.Outcast || r.config.MembersOnly && who.Affiliation < state.Member || o != nil && o.user != q.packet.From.Bare() {
-		return nil
-	}
 	if m.owner && !r.exists() {
 		r.founder = q.packet.From.Bare()
-		who.Affiliation = state.Owner
+	}
+	who := r.access(c, q.packet.From)
+	o := r.nicks[m.nick]
+	if !who.may(toStay) || o != nil && o.user != q.packet.From.Bare() {
+		return nil
+	}
+	// Right after a move, a session that the room missed is treated like those it found. At other times the mark may
+	// predate a kick, or belong to an earlier room of this name, so it grants no more than a join without a password.
+	if time.Since(r.moved) < againFor && (!m.owner || who.affiliation == state.Owner) {
+		who.role = m.role
+	} else {
+		who.role = min(m.role, r.joinRole(who))
+		if !who.may(toJoin) || r.exists() && !who.may(toReadArchive) { // catching up would bypass the history limit
+			return nil
+		}
 	}
 	s := &seat{jid: q.packet.From, session: q.session, node: q.node, claims: q.claims, heard: m.since, start: r.startOf(c, q.node)}
 	known := o != nil
-	o = r.add(c, s, m.nick, who.Affiliation, m.role)
+	o = r.add(c, s, m.nick, who.affiliation, who.role)
 	r.lookLater(c)
 	if q.packet.Kind == stanza.KindPresence {
-		o.inner = said(q.packet)
+		o.inner = r.sanitize(q.packet).Inner
 	}
 	if !known {
 		r.show(c, o, event{}, s)
+	}
+	if o.role != m.role {
+		r.send(c, s, r.selfView(o, s, event{}))
 	}
 	return s
 }
@@ -281,15 +312,7 @@ func (r *room) startOf(c *router.Ctx, node uint32) uint64 {
 // nodeChanged follows the log: a node went, or started anew.
 func (f *Feature) nodeChanged(fsm.Change) {
 	f.labels.forget()
-	f.mu.Lock()
-	rooms := make([]jid.JID, 0, len(f.open))
-	for room := range f.open {
-		rooms = append(rooms, room)
-	}
-	f.mu.Unlock()
-	for _, where := range rooms {
-		f.r.Active(where, func(c *router.Ctx) { f.in(c, func(c *router.Ctx, r *room) { r.followNodes(c) }) })
-	}
+	f.eachOpen(func(c *router.Ctx, r *room) { r.followNodes(c) })
 }
 
 // heard notes what clients have, as a node reports it.

@@ -130,6 +130,9 @@ func (f *Feature) importRow(ctx context.Context, row *RoomRow, domain string, ch
 	if check {
 		return nil
 	}
+	if change.Create {
+		return f.create(ctx, change)
+	}
 	return f.r.Propose(ctx, state.SetEntry(change))
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/feature/archive"
 	message "muster/feature/message/state"
 	"muster/feature/rooms/state"
 	"muster/internal/jid"
@@ -18,11 +19,12 @@ import (
 // maxListed is how many rooms service discovery lists: clients show no more, and a stanza holds no more.
 const maxListed = 1000
 
-// items lists the rooms that everybody may see, to whoever asks.
+// items lists the rooms that the requester may find.
 func (f *Feature) items(c *router.Ctx) []router.Item {
 	var all []router.Item
+	listed := f.lister(c.State(), c.From())
 	state.Scan(c.State(), "", func(r state.Room) bool {
-		if r.JID.Domain == c.User().Domain && !r.Config.Hidden {
+		if r.JID.Domain == c.User().Domain && listed(&r) {
 			all = append(all, router.Item{JID: r.JID, Name: title(&r)})
 		}
 		return len(all) < maxListed
@@ -57,7 +59,13 @@ func (f *Feature) receive(c *router.Ctx, p *stanza.Packet) {
 		case p.Type == stanza.TypeError && p.Kind != stanza.KindIQ:
 			r.bounced(c, p)
 		case p.Kind == stanza.KindPresence:
-			r.takePresence(c, &question{packet: p})
+			r.whenClean(c, func(c *router.Ctx, err error) {
+				if err != nil {
+					r.refuse(c, p, stanza.FromFault(err))
+					return
+				}
+				r.takePresence(c, &question{packet: p})
+			})
 		case p.Kind == stanza.KindIQ && p.To.Resource != "":
 			r.between(c, p)
 		case p.Kind == stanza.KindIQ:
@@ -109,20 +117,14 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 	}
 }
 
-// mayLook reports whether somebody may see what is said in the room and who is there.
-func (r *room) mayLook(c *router.Ctx, who jid.JID) bool {
-	p := r.person(c, who)
-	return r.seats[who] != nil || p.Affiliation >= state.Member || p.Affiliation != state.Outcast && !r.config.MembersOnly && !r.config.Hidden && r.config.Password == ""
-}
-
 // history reads the room's archive (XEP-0313).
 func (r *room) history(c *router.Ctx, iq *stanza.Packet) {
-	switch {
+	switch refusal := r.access(c, iq.From).decide(toReadArchive); {
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
-	case r.config.Unlogged && r.person(c, iq.From).Affiliation < state.Owner || !r.mayLook(c, iq.From):
-		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "you may not read this room's archive"))
-	case !r.f.archive(c, iq):
+	case refusal != nil:
+		r.refuse(c, iq, refusal)
+	case !archive.Serve(c, iq):
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 }
@@ -137,17 +139,19 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 		c.Reply(iq.Result(b.Bytes()))
 		return
 	}
-	if r.exists() && node != "" {
+	who := r.access(c, iq.From)
+	visible := r.exists() && (who.may(toDescribe) || who.may(toStay)) // clients ask for the features before they join
+	if visible && node != "" {
 		r.commandInfo(c, iq, node)
 		return
 	}
-	if !r.exists() {
+	if !visible {
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 		return
 	}
 	cfg := r.config
 	name := cfg.Name
-	if name == "" {
+	if name == "" || !who.may(toDescribe) {
 		name = r.jid.Local
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoInfo).Leaf("identity", "", "category", "conference", "type", "text", "name", name)
@@ -168,11 +172,24 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	for _, f := range features {
 		b.Leaf("feature", "", "var", f)
 	}
+	if who.may(toDescribe) {
+		r.infoForm(c, b, who)
+	}
+	c.Reply(iq.Result(b.Bytes()))
+}
+
+// infoForm adds the extended room information that a user may see.
+func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
+	cfg := r.config
 	b.Open("x", stanza.NSData, "type", "result")
 	field(b, "hidden", "FORM_TYPE", "", nsRoomInfo)
 	field(b, "text-single", "muc#roominfo_description", "Description", cfg.Description)
-	field(b, "text-single", "muc#roominfo_subject", "Subject", r.subject.Text)
-	field(b, "text-single", "muc#roominfo_occupants", "Number of occupants", strconv.Itoa(len(r.occupants)))
+	if who.may(toRead) {
+		field(b, "text-single", "muc#roominfo_subject", "Subject", r.subject.Text)
+	}
+	if who.may(toRead) || who.may(toList) {
+		field(b, "text-single", "muc#roominfo_occupants", "Number of occupants", strconv.Itoa(len(r.occupants)))
+	}
 	field(b, "text-single", "muc#roominfo_lang", "Language", cfg.Lang)
 	field(b, "boolean", "muc#roomconfig_changesubject", "Participants may change the subject", boolean(cfg.OpenSubject))
 	field(b, "boolean", "muc#roominfo_subjectmod", "Participants may change the subject", boolean(cfg.OpenSubject))
@@ -180,7 +197,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if cfg.Pubsub != "" {
 		field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room", cfg.Pubsub)
 	}
-	if !cfg.Anonymous && r.mayLook(c, iq.From) {
+	if !cfg.Anonymous && who.may(toRead) {
 		field(b, "jid-multi", "muc#roominfo_contactjid", "Owners", r.holders(c, state.Owner)...)
 	}
 	if hash := r.hatsHash(); hash != "" {
@@ -189,13 +206,13 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if hash := r.avatarHash(c); hash != "" {
 		field(b, "text-multi", "muc#roominfo_avatarhash", "Avatar hash", hash)
 	}
-	c.Reply(iq.Result(b.Bytes()))
 }
 
 // items lists who is in the room, to those who may know (XEP-0045 section 6.5), or the room's commands.
 func (r *room) items(c *router.Ctx, iq *stanza.Packet, node string) {
+	who := r.access(c, iq.From)
 	switch {
-	case !r.exists():
+	case !r.exists() || !who.may(toDescribe):
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 		return
 	case node == stanza.NSCommands:
@@ -206,9 +223,11 @@ func (r *room) items(c *router.Ctx, iq *stanza.Packet, node string) {
 		return
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoItems)
-	if r.mayLook(c, iq.From) {
+	if who.may(toRead) {
 		for _, o := range r.occupants {
-			b.Leaf("item", "", "jid", r.jid.WithResource(o.nick).String())
+			if r.told(o) || who.role == moderator {
+				b.Leaf("item", "", "jid", r.jid.WithResource(o.nick).String())
+			}
 		}
 	}
 	c.Reply(iq.Result(b.Bytes()))
@@ -218,7 +237,7 @@ func (r *room) items(c *router.Ctx, iq *stanza.Packet, node string) {
 func (r *room) avatar(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	if iq.Type == stanza.TypeGet {
 		have, _ := state.Get(c.State(), r.jid)
-		if len(have.Avatar) == 0 {
+		if len(have.Avatar) == 0 || !r.access(c, iq.From).may(toDescribe) {
 			r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no avatar"))
 			return
 		}
@@ -264,14 +283,14 @@ func (r *room) avatarHash(c *router.Ctx) string {
 
 // register gives somebody a nickname for good, and with it makes them a member (XEP-0045 section 7.10).
 func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
-	who := r.person(c, iq.From)
+	who := r.access(c, iq.From)
 	reserved := state.PersonOf(c.State(), r.jid, iq.From).Nick
 	x := el.Find(stanza.NSData, "x")
 	switch {
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
-	case who.Affiliation == state.Outcast || r.config.MembersOnly && who.Affiliation < state.Member:
-		r.refuse(c, iq, stanza.NewError(stanza.NotAllowed, "ask an owner of the room to make you a member"))
+	case !who.may(toRegister):
+		r.refuse(c, iq, who.decide(toRegister))
 	case iq.Type == stanza.TypeGet && reserved != "":
 		c.Reply(iq.Result(stanza.NewBuilder("").Open("query", stanza.NSRegister).Leaf("registered", "").TextElement("username", "", reserved).Bytes()))
 	case iq.Type == stanza.TypeGet:
@@ -295,7 +314,7 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 			r.refuse(c, iq, stanza.NewError(stanza.Conflict, "somebody else has this nickname"))
 			return
 		}
-		r.reserve(c, iq, state.Person{JID: iq.From.Bare().String(), Affiliation: max(who.Affiliation, state.Member), Nick: nick.Resource})
+		r.reserve(c, iq, state.Person{JID: iq.From.Bare().String(), Affiliation: max(who.personal, state.Member), Nick: nick.Resource})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/feature/rooms/state"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -23,6 +24,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("room.create", operation.Administrator, "Create a room that stays when nobody is in it.", f.opCreate),
 		operation.Change("room.destroy", operation.Administrator, "End a room for good, with all that was said in it.", f.opDestroy),
 		operation.Change("room.affiliation", operation.Administrator, "Make somebody owner, admin, member or outcast of a room, or none of these.", f.opAffiliation),
+		operation.Change("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
 	}
 }
 
@@ -112,6 +114,8 @@ type RoomDetails struct {
 	Moderated    bool         `json:"moderated"`
 	Password     bool         `json:"password"`
 	Anonymous    bool         `json:"anonymous"`
+	Federated    bool         `json:"federated"`
+	Invited      []string     `json:"invited,omitempty"` // federated users
 	Created      time.Time    `json:"created"`
 	Affiliations []RoomPerson `json:"affiliations"`
 }
@@ -134,7 +138,7 @@ func (f *Feature) opShow(_ context.Context, q *RoomName) (*RoomDetails, error) {
 	}
 	out := &RoomDetails{Room: q.Room, Name: r.Config.Name, Description: r.Config.Description, Subject: r.Subject.Text, Persistent: r.Config.Persistent,
 		Public: !r.Config.Hidden, MembersOnly: r.Config.MembersOnly, Moderated: r.Config.Moderated, Password: r.Config.Password != "",
-		Anonymous: r.Config.Anonymous, Created: r.Created, Affiliations: []RoomPerson{}}
+		Anonymous: r.Config.Anonymous, Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []RoomPerson{}}
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, RoomPerson{p.JID, p.Affiliation.String(), p.Nick})
 	}
@@ -213,8 +217,8 @@ func (f *Feature) opCreate(ctx context.Context, q *RoomNew) (*Done, error) {
 	cfg := newConfig(f.r.Live())
 	cfg.Name, cfg.Description, cfg.Persistent = q.Name, q.Description, true
 	cfg.MembersOnly, cfg.Moderated, cfg.Hidden = cfg.MembersOnly || q.MembersOnly, cfg.Moderated || q.Moderated, cfg.Hidden || q.Hidden
-	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Config: cfg, Create: true, Limit: int(f.r.Live().Int(maxPersistent)),
-		People: []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}}))
+	return &Done{}, f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)),
+		People: []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}})
 }
 
 func (f *Feature) opDestroy(ctx context.Context, q *RoomName) (*Done, error) {
@@ -265,4 +269,22 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 	}
 	is, _ := state.ParseAffiliation(q.Affiliation) // checked by the declaration
 	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
+}
+
+// RoomFederation is the input of room.federation.
+type RoomFederation struct {
+	Room   string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
+	Access string `json:"access" arg:"" enum:"open,closed" help:"open: federated users find and read the room like local users. closed: only its occupants, members and invitees do."`
+}
+
+func (f *Feature) opFederation(ctx context.Context, q *RoomFederation) (*Done, error) {
+	room, err := f.named("room.federation", q.Room)
+	if err != nil {
+		return nil, err
+	}
+	if info, _ := cluster.Get(f.r.State()); info.Version < state.AccessSince {
+		return nil, fault.New(fault.NotAcceptable, "room.federation", q.Room, "opening a room to federation requires cluster version 5; run muster cluster version raise")
+	}
+	open := q.Access == "open"
+	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Federated: &open}))
 }

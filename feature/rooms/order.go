@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"muster/feature/archive"
 	message "muster/feature/message/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -147,14 +148,18 @@ func (g *gaps) note(room jid.JID, latest gap) {
 // saidAfter returns the messages of a room after one number and before another, as occupants get them.
 func (f *Feature) saidAfter(room jid.JID, after, before uint64) (all []*stanza.Packet) {
 	log := f.r.Messages()
+	var list []message.Message
 	for _, n := range message.ReceivedSince(log, room.String(), after, maxMissed) {
 		if n >= before {
 			break
 		}
 		if m, ok := message.ByNumber(log, n); ok && spoken(&m) {
-			if p := asSaid(room, &m); p != nil {
-				all = append(all, p)
-			}
+			list = append(list, m)
+		}
+	}
+	for _, m := range archive.WithoutModerated(log, room.String(), list) {
+		if p := asSaid(room, &m); p != nil {
+			all = append(all, p)
 		}
 	}
 	return all

@@ -30,7 +30,8 @@ func (r *room) owner(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "the form is missing"))
 	case x.Attr("type") == "cancel":
 		if r.locked { // XEP-0045 section 10.1.3: then there is to be no room
-			r.end(c, event{extra: destroyElement("", "", "")})
+			r.destroy(c, iq, nil)
+			return
 		}
 		c.Reply(iq.Result(nil))
 	default:
@@ -205,7 +206,7 @@ func (r *room) readPeople(c *router.Ctx, form values, by jid.JID) (people []stat
 				return nil, stanza.NewError(stanza.JIDMalformed, "the address "+v+" is malformed")
 			}
 			listed[j.Bare().String()] = true
-			if r.person(c, j).Affiliation != l.is {
+			if r.personal(c, j) != l.is {
 				people = append(people, state.Person{JID: j.Bare().String(), Affiliation: l.is})
 			}
 		}

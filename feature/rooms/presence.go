@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"strconv"
+	"time"
 
 	"muster/feature/rooms/state"
 	"muster/fsm/cluster"
@@ -215,6 +216,7 @@ func (r *room) leave(c *router.Ctx, s *seat, e event) {
 
 // expel takes an occupant out with all clients.
 func (r *room) expel(c *router.Ctx, o *occupant, e event) {
+	r.moved = time.Time{}
 	was := append([]*seat(nil), o.seats...)
 	for _, s := range was {
 		r.remove(c, s)
@@ -237,7 +239,7 @@ func (r *room) takePresence(c *router.Ctx, q *question) {
 		if q.ended && q.session != s.session { // another session of the same client is in by now
 			return
 		}
-		s.who.inner = said(p)
+		s.who.inner = r.sanitize(p).Inner
 		r.leave(c, s, event{})
 	case p.Type != "": // probes and subscriptions are nothing to a room
 	case p.To.Resource == "":
@@ -247,20 +249,13 @@ func (r *room) takePresence(c *router.Ctx, q *question) {
 	case p.To.Resource != s.who.nick:
 		r.rename(c, s, p)
 	case p.Has(stanza.NSMUC, "x"): // it does not know that it is in
-		s.who.inner = said(p)
+		s.who.inner = r.sanitize(p).Inner
 		r.reseat(c, s, q.session, q.claims, q.node)
 		r.welcome(c, s, p, event{})
 	default:
-		s.who.inner = said(p)
+		s.who.inner = r.sanitize(p).Inner
 		r.show(c, s.who, event{}, nil)
 	}
-}
-
-// said is what of a client's presence the others get.
-func said(p *stanza.Packet) []byte {
-	return p.Without(func(ch *stanza.Child) bool {
-		return ch.Space == stanza.NSMUC || ch.Space == stanza.NSMUCUser || ch.Space == nsOccupantID || ch.Space == nsHats
-	}).Inner
 }
 
 // refuse answers a stanza with an error of the room.
@@ -290,18 +285,18 @@ func (r *room) enter(c *router.Ctx, q *question) {
 		}
 		e.codes = append(e.codes, isCreated)
 	}
-	who := r.person(c, p.From)
+	who := r.access(c, p.From)
 	if refusal := r.admit(c, p, who); refusal != nil {
 		r.refuse(c, p, refusal)
 		return
 	}
-	as := r.roleFor(who.Affiliation)
+	as := r.joinRole(who)
 	if have := r.nicks[nick]; have != nil {
 		as = have.role
 	}
 	s := &seat{jid: p.From, session: q.session, node: q.node, claims: q.claims, heard: r.delivered}
-	o := r.add(c, s, nick, who.Affiliation, as)
-	o.inner = said(p)
+	o := r.add(c, s, nick, who.affiliation, as)
+	o.inner = r.sanitize(p).Inner
 	r.f.figures.entered.Add(1)
 	if len(o.seats) == 1 {
 		r.show(c, o, event{}, s)
@@ -336,25 +331,21 @@ func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 const roomsSince = 2
 
 // admit says why somebody may not enter; nil if they may.
-func (r *room) admit(c *router.Ctx, p *stanza.Packet, who state.Person) *stanza.Error {
+func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error {
 	nick := p.To.Resource
 	holder, reserved := state.Holder(c.State(), r.jid, nick)
 	have := r.nicks[nick]
 	x, _ := p.Child(stanza.NSMUC, "x")
+	who.password = p.Element(x).Find(stanza.NSMUC, "password").Text()
+	if refusal := who.decide(toJoin); refusal != nil {
+		return refusal
+	}
 	switch {
-	case r.locked && p.From.Bare() != r.founder:
-		return stanza.NewError(stanza.ItemNotFound, "the room is being set up")
-	case who.Affiliation == state.Outcast:
-		return stanza.NewError(stanza.Forbidden, "you are banned from this room")
-	case r.config.MembersOnly && who.Affiliation < state.Member:
-		return stanza.NewError(stanza.RegistrationRequired, "this room is for its members")
-	case r.config.Password != "" && who.Affiliation < state.Admin && p.Element(x).Find(stanza.NSMUC, "password").Text() != r.config.Password:
-		return stanza.NewError(stanza.NotAuthorized, "this room wants a password")
 	case r.taken(nick, p.From.Bare()) || reserved && holder != p.From.Bare().String():
 		return stanza.NewError(stanza.Conflict, "somebody else has this nickname")
 	case badNick(nick):
 		return stanza.NewError(stanza.NotAcceptable, "a nickname has to have visible characters, at most "+strconv.Itoa(maxNick)+" bytes")
-	case have == nil && len(r.occupants) >= r.capacity() && who.Affiliation < state.Admin:
+	case have == nil && len(r.occupants) >= r.capacity() && who.affiliation < state.Admin:
 		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
 	}
 	return nil
@@ -410,7 +401,7 @@ func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
 	}
 	r.gone(c, o, o.seats, event{codes: []int{newNick}, nick: nick}, true)
 	r.unname(o)
-	o.nick, o.inner = nick, said(p)
+	o.nick, o.inner = nick, r.sanitize(p).Inner
 	r.nicks[nick], r.looks[alike(nick)] = o, o
 	for _, s := range o.seats {
 		r.note(c, s.jid, nick)

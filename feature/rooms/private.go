@@ -1,9 +1,11 @@
 package rooms
 
 import (
+	"slices"
 	"strings"
 
 	"muster/feature/rooms/state"
+	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -27,12 +29,12 @@ func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
 		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 	case o == nil:
 		r.refuse(c, p, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
-	case !r.mayWhisper(s.who):
-		r.refuse(c, p, stanza.NewError(stanza.Forbidden, "you may not send private messages in this room"))
+	case !r.occupantAccess(s.who).may(toWhisper):
+		r.refuse(c, p, r.occupantAccess(s.who).decide(toWhisper))
 	case r.open(o) && !c.Router().ScreenStored(o.user, p).Passes(): // where people do not see who somebody is, an answer would tell who blocks
 		r.refuse(c, p, stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
-		p = p.Without(func(ch *stanza.Child) bool { return ch.Space == nsOccupantID || ch.Space == stanza.NSMUCUser })
+		p = r.sanitize(p)
 		out := p.With(append(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes(), r.idElement(s.who)...)).Clone()
 		out.From = r.jid.WithResource(s.who.nick)
 		for _, to := range o.seats {
@@ -40,18 +42,6 @@ func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
 			r.send(c, to, out)
 		}
 	}
-}
-
-func (r *room) mayWhisper(o *occupant) bool {
-	switch r.config.PrivateMessages {
-	case pmAnyone:
-		return true
-	case pmVoice:
-		return o.role >= participant
-	case pmModerators:
-		return o.role == moderator
-	}
-	return false
 }
 
 // toRoom handles a message to the room that is not for everybody to read:
@@ -95,8 +85,10 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 		return nil, stanza.NewError(stanza.JIDMalformed, "say whom to invite")
 	case r.f.serves(to.Domain):
 		return nil, stanza.NewError(stanza.NotAcceptable, "a room cannot be invited")
-	case r.config.MembersOnly && s.who.is < state.Admin && !(r.config.OpenInvites && s.who.is == state.Member):
-		return nil, stanza.NewError(stanza.Forbidden, "you may not invite to this room")
+	case !r.occupantAccess(s.who).may(toInvite):
+		return nil, r.occupantAccess(s.who).decide(toInvite)
+	case r.person(c, to).Affiliation == state.Outcast: // the invitation would carry the password
+		return nil, stanza.NewError(stanza.Forbidden, "this user is banned from the room")
 	case !c.Router().ScreenStored(to.Bare(), p).Passes(): // whoever blocks somebody is not invited by them, either
 		return nil, stanza.NewError(stanza.ServiceUnavailable, "")
 	}
@@ -117,18 +109,41 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	}
 	b.Close().Leaf("x", nsConference, "jid", r.jid.String(), "reason", reason, "password", r.config.Password)
 	out := stanza.WithInner(stanza.KindMessage, "", p.ID, r.jid, to, b.Bytes())
-	if !r.config.MembersOnly || r.person(c, to).Affiliation != state.None {
-		return func() { c.Route(out) }, nil
+	send := func(c *router.Ctx) {
+		r.noteInvitation(r.occupantID(c, to), p.From.Bare())
+		c.Route(out)
+	}
+	var ch state.Change
+	info, _ := cluster.Get(c.State())
+	switch {
+	case state.PersonOf(c.State(), r.jid, to).Affiliation != state.None || to.Bare() == p.From.Bare():
+		return func() { send(c) }, nil
+	case r.config.MembersOnly:
+		ch.People = []state.Person{{JID: to.Bare().String(), Affiliation: state.Member}}
+	case r.f.isRemote(to) && (!r.f.isRemote(p.From) || s.who.is >= state.Member) && info.Version >= state.AccessSince: // a federated guest cannot extend access
+		ch.Invite = to.Bare().String()
+	default:
+		return func() { send(c) }, nil
 	}
 	return func() {
-		r.change(c, state.Change{People: []state.Person{{JID: to.Bare().String(), Affiliation: state.Member}}}, func(c *router.Ctx, err error) {
+		r.change(c, ch, func(c *router.Ctx, err error) {
 			if err != nil {
 				r.refuse(c, p, stanza.FromFault(err))
 				return
 			}
-			c.Route(out)
+			send(c)
 		})
 	}, nil
+}
+
+// noteInvitation lets the invitee send one decline to the inviter.
+func (r *room) noteInvitation(invitee string, inviter jid.JID) {
+	if r.invitations == nil || len(r.invitations) >= maxRelayed {
+		r.invitations = map[string][]jid.JID{}
+	}
+	if !slices.Contains(r.invitations[invitee], inviter) {
+		r.invitations[invitee] = append(r.invitations[invitee], inviter)
+	}
 }
 
 // decline tells who invited somebody that they will not come.
@@ -152,6 +167,16 @@ func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) {
 			}
 		}
 	}
+	if len(seats) == 0 {
+		return
+	}
+	// No error is returned: it would reveal who is in the room, or who blocks the sender.
+	invitee, inviter := r.occupantID(c, p.From), seats[0].who.user
+	i := slices.Index(r.invitations[invitee], inviter)
+	if i < 0 || !r.access(c, p.From).may(toStay) || !c.Router().ScreenStored(inviter, p).Passes() {
+		return
+	}
+	r.invitations[invitee] = slices.Delete(r.invitations[invitee], i, i+1)
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Open("decline", "", "from", p.From.Bare().String())
 	if reason := d.Find(stanza.NSMUCUser, "reason").Text(); reason != "" {
 		b.TextElement("reason", "", reason)

@@ -49,8 +49,10 @@ func (r *room) between(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(nil))
 	case o == nil:
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
-	case !r.mayWhisper(s.who):
+	case !r.occupantAccess(s.who).may(toWhisper):
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "you may not send requests to others in this room"))
+	case r.open(o) && !c.Router().ScreenStored(o.user, iq).Passes(): // blocking applies as for private messages
+		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
 		out := iq.Clone()
 		out.From, out.To = r.jid.WithResource(s.who.nick), o.seats[0].jid

@@ -13,7 +13,6 @@ import (
 
 	"muster/feature/rooms/state"
 	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -49,6 +48,12 @@ type room struct {
 	staying   bool              // the actor is kept
 	looking   bool              // it will look whether all are there who seem to be
 	lookTwice bool              // and once more after that
+
+	invitations map[string][]jid.JID // occupant ID of the invitee → bare JIDs of the inviters; until declined
+	moved       time.Time            // when the room arrived here with occupants; zero once one was removed
+	recording   int                  // proposals of messages in flight
+	ending      bool                 // the room is being destroyed
+	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
 }
 
 type roomKey struct{}
@@ -124,6 +129,8 @@ type occupant struct {
 	seats []*seat
 	inner []byte            // what the client says in its presence
 	shown [2]*stanza.Packet // the presence without and with the real address, as others get it
+
+	borrowed bool // owner only as a service administrator
 }
 
 // seat is one client in the room.
@@ -154,24 +161,6 @@ func (r *room) load(c *router.Ctx) {
 	}
 }
 
-// person returns what somebody is to the room.
-func (r *room) person(c *router.Ctx, who jid.JID) state.Person {
-	p := state.PersonOf(c.State(), r.jid, who)
-	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && isAdmin(c, who) {
-		p.JID, p.Affiliation = who.Bare().String(), state.Owner
-	}
-	return p
-}
-
-// isAdmin reports whether somebody administers the cluster, or all its rooms.
-func isAdmin(c *router.Ctx, who jid.JID) bool {
-	if slices.Contains(strings.Fields(c.Router().Live().String(admins)), who.Bare().String()) {
-		return true
-	}
-	u, ok := user.Get(c.State(), who.Bare().String())
-	return ok && u.Admin
-}
-
 // roleFor is the role with which somebody begins (XEP-0045 section 5.1.2).
 func (r *room) roleFor(is state.Affiliation) role {
 	switch {
@@ -188,6 +177,9 @@ func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
 	secret, _ := cluster.Secret(c.State(), "auth.fake-salt")
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("occupant\x00" + r.jid.String() + "\x00" + who.Bare().String()))
+	if n := state.Generation(c.State(), who.Bare().String()); n > 0 {
+		mac.Write([]byte("\x00" + strconv.FormatUint(n, 10)))
+	}
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18])
 }
 
@@ -196,8 +188,10 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 	o := r.nicks[nick]
 	if o == nil {
 		o = &occupant{nick: nick, user: s.jid.Bare(), is: is, role: as, id: r.occupantID(c, s.jid)}
+		o.borrowed = is == state.Owner && r.personal(c, s.jid) != state.Owner
 		r.nicks[nick], r.looks[alike(nick)] = o, o
 		r.occupants = append(r.occupants, o)
+		r.f.track(o.user, r.jid, true)
 	}
 	s.who, s.start = o, r.startOf(c, s.node)
 	o.seats = append(o.seats, s)
@@ -236,6 +230,7 @@ func (r *room) remove(c *router.Ctx, s *seat) (last bool) {
 	o.seats = slices.DeleteFunc(o.seats, func(have *seat) bool { return have == s })
 	if last = len(o.seats) == 0; last {
 		r.unname(o)
+		r.f.track(o.user, r.jid, false)
 		r.occupants = slices.DeleteFunc(r.occupants, func(have *occupant) bool { return have == o })
 	}
 	r.keep(c)

@@ -70,21 +70,25 @@ func (e nameError) Error() string { return string(e) }
 
 const errNames = nameError("give 1 to 20 names as in conference.example.com, of a-z, 0-9 and -, separated by blanks")
 
-// Archive answers a request for the archive of the actor's address (XEP-0313); false if it is no such request.
-type Archive func(c *router.Ctx, iq *stanza.Packet) bool
+// Components identifies external components (XEP-0114).
+type Components interface {
+	// Component returns "" unless the domain is a component's.
+	Component(domain string) string
+}
 
 // Feature serves rooms.
 type Feature struct {
-	reg     *router.Registry
-	r       *router.Router
-	archive Archive
-	serves  func(domain string) bool // whether a domain holds rooms
-	domains func() []string          // where clients look for rooms
-	lost    lostSessions
+	reg        *router.Registry
+	r          *router.Router
+	components Components
+	serves     func(domain string) bool // whether a domain holds rooms
+	domains    func() []string          // where clients look for rooms
+	lost       lostSessions
 
-	mu    sync.Mutex
-	open  map[jid.JID]int      // the rooms that have their actor on this node → how many are in it
-	brief map[jid.JID]struct{} // those of them that vanish with their last occupant
+	mu     sync.Mutex
+	open   map[jid.JID]int       // the rooms that have their actor on this node → how many are in it
+	brief  map[jid.JID]struct{}  // those of them that vanish with their last occupant
+	joined map[jid.JID][]jid.JID // user → those of them that the user is in, once per nickname
 
 	known  atomic.Pointer[string]       // a domain that holds rooms, or did: each delivery asks
 	copies map[string]map[string]copied // of rooms whose backup this node is, by client; under mu
@@ -101,9 +105,12 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(archive Archive) *Feature {
-	return &Feature{archive: archive, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{}}
+func New() *Feature {
+	return &Feature{joined: map[jid.JID][]jid.JID{}, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{}}
 }
+
+// UseComponents lets rooms tell external components from federated domains. Call it before Setup.
+func (f *Feature) UseComponents(components Components) { f.components = components }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "rooms" }
@@ -137,6 +144,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askBack, f.asked(f.takeBack))
 	reg.OnAsk(askSeated, seated)
 	reg.OnAsk(askEnd, f.endRoom)
+	reg.OnAsk(askClean, f.clean)
 	reg.OnAsk(askShow, f.show)
 	reg.OnAsk(askWake, func(c *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
 	reg.OnAskNode(askHere, f.here)
@@ -149,6 +157,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Rooms, f.roomChanged)
 	reg.Watch(state.Affiliations, f.personChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
+	reg.OnRevoke(f.revoked)
 	reg.Once(router.Job{Name: "rooms", Run: f.tidy})
 	return nil
 }
@@ -189,6 +198,7 @@ const (
 	askWake     = "rooms.wake"     // nothing: the room begins, if it has not
 	askHeard    = "rooms.heard"    // what clients of a node have confirmed
 	askEnd      = "rooms.end"      // the room is to be no more
+	askClean    = "rooms.clean"    // delete the messages of a destroyed room of this name
 	askHere     = "rooms.here"     // to a node: which of its sessions are in the room
 	askCopy     = "rooms.copy"     // to a room's backup: who is in it
 	askCounts   = "rooms.counts"   // to a node: its rooms, and how many are in them

@@ -9,12 +9,13 @@ import (
 	"strings"
 
 	"muster/feature/rooms/state"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
 
 // People look for rooms by what they are called and for: with XEP-0433, or by the
-// older way that XEP-0055 has for directories. Only rooms that everybody may see are found.
+// older way that XEP-0055 has for directories. They find the rooms that service discovery lists for them.
 
 const (
 	nsSearch       = "urn:xmpp:channel-search:0:search"
@@ -90,7 +91,7 @@ func (w *wish) fits(r *state.Room) bool {
 }
 
 // look finds the rooms of a domain.
-func (f *Feature) look(ctx context.Context, domain string, w *wish) []found {
+func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish) []found {
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
 	users := map[string]int{}
@@ -98,8 +99,9 @@ func (f *Feature) look(ctx context.Context, domain string, w *wish) []found {
 		_ = json.Unmarshal(answer, &users) // a node that cannot say has none
 	}
 	var all []found
+	listed := f.lister(f.r.State(), who)
 	state.Scan(f.r.State(), "", func(r state.Room) bool {
-		if n := users[r.JID.String()]; r.JID.Domain == domain && !r.Config.Hidden && n >= w.least && w.fits(&r) {
+		if n := users[r.JID.String()]; r.JID.Domain == domain && n >= w.least && w.fits(&r) && listed(&r) {
 			all = append(all, found{r, n})
 		}
 		return true
@@ -136,7 +138,7 @@ func (f *Feature) search(c *router.Ctx, iq *stanza.Packet) {
 	after := set.Find(stanza.NSRSM, "after").Text()
 	var all []found
 	c.Async(func(ctx context.Context) error {
-		all = f.look(ctx, iq.To.Domain, &w)
+		all = f.look(ctx, iq.To.Domain, iq.From, &w)
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		begin := 0
@@ -205,7 +207,7 @@ func (f *Feature) oldSearch(c *router.Ctx, iq *stanza.Packet) {
 	w := wish{words: strings.Fields(strings.ToLower(form.one("q"))), name: true, description: true, address: true}
 	var all []found
 	c.Async(func(ctx context.Context) error {
-		all = f.look(ctx, iq.To.Domain, &w)
+		all = f.look(ctx, iq.To.Domain, iq.From, &w)
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		b := stanza.NewBuilder("").Open("query", nsOldSearch).Open("x", stanza.NSData, "type", "result")

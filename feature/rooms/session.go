@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	message "muster/feature/message/state"
@@ -26,7 +27,19 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 			reply(nil, err)
 			return
 		}
-		f.in(c, func(c *router.Ctx, r *room) { take(c, r, q, reply) })
+		f.in(c, func(c *router.Ctx, r *room) {
+			if q.packet.Type == stanza.TypeUnavailable { // creates no room
+				take(c, r, q, reply)
+				return
+			}
+			r.whenClean(c, func(c *router.Ctx, err error) {
+				if err != nil {
+					reply(nil, err)
+					return
+				}
+				take(c, r, q, reply)
+			})
+		})
 	}
 }
 
@@ -268,6 +281,10 @@ func lately(c *router.Ctx, node uint32) bool {
 
 var selfStatus = []byte(`code="110"`)
 
+func hasStatus(x *stanza.Element, code string) bool {
+	return slices.ContainsFunc(x.All(stanza.NSMUCUser, "status"), func(s *stanza.Element) bool { return s.Attr("code") == code })
+}
+
 // presenceIn notes in which rooms a session is: the room tells its client.
 func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 	if p.Type == stanza.TypeError && f.isRoom(p.From) {
@@ -285,11 +302,12 @@ func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	x, key := p.Element(ch), markKey(p.From)
+	if !hasStatus(x, "110") { // another occupant's presence contains the same text
+		return false
+	}
 	if p.Type == stanza.TypeUnavailable {
-		for _, s := range x.All(stanza.NSMUCUser, "status") {
-			if s.Attr("code") == "303" { // under another nickname it goes on
-				return false
-			}
+		if hasStatus(x, "303") { // under another nickname it goes on
+			return false
 		}
 		_ = c.SetMark(at, key, "") // removing a mark cannot fail
 		return false

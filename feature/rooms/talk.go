@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"muster/feature/archive"
 	message "muster/feature/message/state"
 	"muster/feature/rooms/state"
 	"muster/fsm"
@@ -81,7 +81,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 		return
 	}
 	out := r.said(s.who, p)
-	if !lasts(p) {
+	if !lasts(out) {
 		r.spread(c, r.everybody(), out)
 		done(nil)
 		return
@@ -94,20 +94,15 @@ func (r *room) maySay(o *occupant, p *stanza.Packet) *stanza.Error {
 	switch {
 	case p.To.Resource != "":
 		return stanza.NewError(stanza.BadRequest, "what is for one person is no message of type groupchat")
-	case subject && o.role != moderator && !(r.config.OpenSubject && o.role == participant):
-		return stanza.NewError(stanza.Forbidden, "only moderators may change the subject")
-	case o.role < participant:
-		return stanza.NewError(stanza.Forbidden, "you have no voice in this room")
+	case subject:
+		return r.occupantAccess(o).decide(toSetSubject)
 	}
-	return nil
+	return r.occupantAccess(o).decide(toSpeak)
 }
 
 // said is a message as all get it.
 func (r *room) said(o *occupant, p *stanza.Packet) *stanza.Packet {
-	p = p.Without(func(ch *stanza.Child) bool {
-		return ch.Space == nsOccupantID || ch.Space == stanza.NSMUCUser || ch.Space == stanza.NSStanzaID && ch.Local == "stanza-id" ||
-			ch.Space == stanza.NSDelay && isHistory(p, r.jid) // only the room repeats what was said
-	})
+	p = r.sanitize(p)
 	inner := append(append(make([]byte, 0, len(p.Inner)+80), p.Inner...), r.idElement(o)...)
 	out := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, p.ID, r.jid.WithResource(o.nick), r.jid, inner)
 	out.Lang = p.Lang
@@ -138,7 +133,10 @@ func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin mess
 	_, _ = rand.Read(id[:]) // never fails
 	entry := message.PutEntry(message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin,
 		SenderID: binary.BigEndian.Uint64(id[:8]), RecipientID: binary.BigEndian.Uint64(id[8:]), KeepReceived: true})
-	c.ProposeMessage(func(_ *router.Ctx, res fsm.Result) {
+	r.recording++
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		r.recording--
+		defer r.written(c)
 		number, repeat := message.PutResult(res.Value)
 		if res.Err != nil || repeat != message.New || number <= r.delivered {
 			done(res.Err)
@@ -210,7 +208,7 @@ func (r *room) wanted(p *stanza.Packet, now time.Time) wanted {
 		return int(n), err == nil
 	}
 	if n, ok := number("maxstanzas"); ok {
-		w.messages = min(n, maxHistory)
+		w.messages = n
 	}
 	if n, ok := number("maxchars"); ok {
 		w.bytes = n
@@ -227,6 +225,9 @@ func (r *room) wanted(p *stanza.Packet, now time.Time) wanted {
 // saidBefore returns the last of what was said, as a client gets it that enters with the presence p.
 func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet) {
 	w := r.wanted(p, time.Now())
+	if w.messages > 0 {
+		w.messages = min(w.messages, r.historyLimit(r.access(c, p.From)))
+	}
 	if w.messages == 0 || w.bytes == 0 {
 		return nil
 	}
@@ -235,41 +236,19 @@ func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet
 	if err != nil {
 		return nil
 	}
-	list := page.Messages
+	list := archive.WithoutModerated(c.Messages(), r.jid.String(), page.Messages)
 	for size := 0; w.bytes > 0 && len(list) > 0; {
 		if size = weight(list); size <= w.bytes {
 			break
 		}
 		list = list[1:]
 	}
-	taken := takenBack(list)
 	for i := range list {
-		if taken[list[i].ID(r.jid.String())] {
-			continue
-		}
 		if q := r.replay(&list[i]); q != nil {
 			all = append(all, q)
 		}
 	}
 	return all
-}
-
-// takenBack returns the ids of messages that a moderator took back: they are not spread any further (XEP-0425 section 6).
-func takenBack(list []message.Message) map[string]bool {
-	out := map[string]bool{}
-	for i := range list {
-		if !bytes.Contains(list[i].XML, []byte(nsModerate)) {
-			continue
-		}
-		p, err := stanza.ParsePacket(list[i].XML)
-		if err != nil || p.From.Resource != "" { // else somebody only says so
-			continue
-		}
-		if ch, ok := p.Child(nsRetract, "retract"); ok {
-			out[p.Element(ch).Attr("id")] = true
-		}
-	}
-	return out
 }
 
 func weight(list []message.Message) (n int) {
@@ -316,6 +295,7 @@ func (r *room) change(c *router.Ctx, ch state.Change, done func(c *router.Ctx, e
 			r.row = true
 		}
 		done(c, res.Err)
+		r.written(c)
 		r.emptied(c)
 	}, state.SetEntry(ch))
 }
@@ -327,34 +307,4 @@ func contains(all []state.Person, name string) bool {
 		}
 	}
 	return false
-}
-
-// emptied lets a room go that nobody is in, and that is not to stay.
-func (r *room) emptied(c *router.Ctx) {
-	if len(r.occupants) > 0 || r.writing > 0 || !r.row && r.founder.IsZero() || r.row && r.config.Persistent {
-		return
-	}
-	r.destroyRow(c, func(c *router.Ctx, err error) {
-		if err == nil {
-			r.forget(c)
-		}
-	})
-}
-
-// forget removes what was said: who makes a room of the same name is not to read it.
-func (r *room) forget(c *router.Ctx) {
-	r.config, r.founder, r.subject, r.locked = nil, jid.JID{}, state.Subject{}, false
-	r.load(c)
-	r.purge(c, message.Last(c.Messages())+1)
-}
-
-func (r *room) purge(c *router.Ctx, before uint64) {
-	if _, _, any := message.Ends(c.Messages(), r.jid.String()); !any {
-		return
-	}
-	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
-		if res.Err == nil && message.More(res.Value) {
-			r.purge(c, before)
-		}
-	}, message.PurgeEntry(r.jid.String(), before))
 }

@@ -59,6 +59,7 @@ feature/pubsub -> feature/directory/state: colleagues of a company's group see w
 feature/roster -> feature/blocking/state: a subscription to a blocked contact is refused
 feature/archive -> feature/roster/state: users may have archived what they exchange with contacts
 feature/archive -> feature/message/state: an archive is read from the message log
+feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history
 feature/rooms -> feature/message/state: what is said in rooms is in the message log
 feature/offline -> feature/message/state: what waits is in the message log
 feature/push -> feature/message/state: clients are woken for what waits

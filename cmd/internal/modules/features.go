@@ -56,7 +56,9 @@ func Features(release string) []router.Feature {
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
 	presences := composed.New()
 	meetings := calendar.New(presences)
-	messages, groups := message.New(archive.Keeps), rooms.New(archive.Serve)
+	messages, groups := message.New(archive.Keeps), rooms.New()
+	remote := federation.New(messages.KeepFrom, groups.TakeFrom).Contacts(roster.Told).Heard(nodes.FromAbroad)
+	groups.UseComponents(remote)
 	all := []router.Feature{
 		blocking.New(), // first: what it refuses, nobody else sees
 		account.New(),
@@ -96,7 +98,7 @@ func Features(release string) []router.Feature {
 		directory.New(),
 		callmanager.New(),
 		staff,
-		federation.New(messages.KeepFrom, groups.TakeFrom).Contacts(roster.Told).Heard(nodes.FromAbroad), // last of those with addresses: what no other has may be another server's
+		remote, // last of those with addresses: what no other has may be another server's
 	}
 	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
 	return append(all, admin, disco.New(admin).Account(waiting, nodes)) // last: they show what the others can do

@@ -26,6 +26,7 @@ type partner struct {
 	got   []string // kind, sender, and body or type
 	seen  int      // how often nodes were told that it is there
 	last  *stanza.Packet
+	xml   []byte // everything it received
 }
 
 func (p *partner) carry(s *stanza.Packet, done func(error)) {
@@ -36,7 +37,7 @@ func (p *partner) carry(s *stanza.Packet, done func(error)) {
 		if body, ok := s.Child(stanza.NSClient, "body"); ok {
 			what = s.Element(body).Text()
 		}
-		p.last = s
+		p.last, p.xml = s, s.AppendTo(p.xml)
 		p.got = append(p.got, strings.TrimSpace(s.Kind.String()+" "+s.From.Local+" "+what))
 	}
 	p.mu.Unlock()

@@ -6,7 +6,7 @@
 //
 // Invariants: a room that had an owner keeps one, unless the account of the last
 // one is deleted; counters equal the rows; nothing is left of a room that was
-// destroyed, nor of a user who was deleted.
+// destroyed, and a deleted user keeps no affiliation.
 package state
 
 import (
@@ -28,7 +28,11 @@ const (
 	MaxAvatar       = 256 << 10 // bytes of the vCard that holds it
 	MaxAffiliations = 20_000    // of one room
 	MaxHats         = 500       // of one room
+	MaxInvited      = 500       // invitations of federated users per room; the oldest expires first
 )
+
+// AccessSince is the cluster version that stores federation access, invitations and account generations.
+const AccessSince = 5
 
 // Tables of this module.
 var (
@@ -37,6 +41,8 @@ var (
 	byUser       = fsm.NewTable("rooms.users")        // bare address or domain, room → empty
 	nicks        = fsm.NewTable("rooms.nicks")        // room, nickname → bare address that it is reserved for
 	counts       = fsm.NewTable("rooms.counts")       // "persistent" → number of them
+
+	generations = fsm.NewTable("rooms.generations").Since(AccessSince) // SHA-256 of a bare JID → CountRow: deleted accounts of that name
 )
 
 const persistentCount = "persistent"
@@ -45,7 +51,7 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/rooms/state",
-		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts},
+		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, generations},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted: deleteUser,
 	}
@@ -107,12 +113,17 @@ type Change struct {
 	Avatar  []byte   // a canonical vCard; empty but not nil: none
 	Limit   int      // how many persistent rooms there may be; 0: no limit
 	Create  bool     // refuse it if the room has been configured before
+
+	// From AccessSince on.
+	Federated *bool  // open the room to federation, or close it
+	Invite    string // bare JID of a federated user who was invited
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
 // or is to be created and exists; TooLarge; BadRequest.
 func SetEntry(c Change) *log.Entry {
-	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create}
+	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
+		Federated: c.Federated, Invite: fsm.Text(c.Invite)}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -174,6 +185,12 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	if body.Avatar != nil {
 		row.Avatar = body.Avatar
 	}
+	if tx.Version() >= AccessSince {
+		if !have && body.Config == nil && (body.Federated != nil || body.Invite != "") {
+			return refuse(fault.NotFound, "there is no such room")
+		}
+		setRemoteAccess(&row, &body)
+	}
 	had := row.Owners
 	for _, a := range body.Affiliations {
 		if err := affiliate(tx, body.Room, &row, a); err != nil {
@@ -186,6 +203,19 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	row.Revision = tx.Index()
 	tx.Save(Rooms, []byte(body.Room), &row)
 	return nil
+}
+
+// setRemoteAccess updates which federated users have access. Setting an affiliation, also "none", ends that user's invitation.
+func setRemoteAccess(row *roomspb.RoomRow, body *roomspb.Set) {
+	if body.Federated != nil {
+		row.Federated = *body.Federated
+	}
+	row.Invited = slices.DeleteFunc(row.Invited, func(who string) bool {
+		return who == body.Invite || slices.ContainsFunc(body.Affiliations, func(a *roomspb.Affiliation) bool { return a.Jid == who })
+	})
+	if body.Invite != "" {
+		row.Invited = append(row.Invited[max(0, len(row.Invited)+1-MaxInvited):], body.Invite)
+	}
 }
 
 // tooLong says which text is over its limit; "" if none is.
@@ -305,6 +335,9 @@ func destroy(tx *fsm.Tx, e *log.Entry) error {
 
 // deleteUser takes a user off the lists of all rooms.
 func deleteUser(tx *fsm.Tx, name string) error {
+	if tx.Version() >= AccessSince {
+		tx.Save(generations, generationKey(name), &roomspb.CountRow{Count: uint32(Generation(tx, name)) + 1})
+	}
 	for _, room := range roomsOf(tx, name) {
 		var row roomspb.RoomRow
 		var a roomspb.Affiliation

@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -21,10 +22,12 @@ var (
 	bob   = jid.MustParse("bob@example.com")
 )
 
-func rig(tb testing.TB) *fsmtest.Rig {
+func rig(tb testing.TB) *fsmtest.Rig { return rigAt(tb, log.NewestVersion) }
+
+func rigAt(tb testing.TB, version log.ClusterVersion) *fsmtest.Rig {
 	m := state.Module()
 	r := fsmtest.New(tb, cluster.Module(), config.Module(), user.Module(m.UserDeleted), m)
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", Version: version, CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
 	r.Must(config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice.String()}), user.CreateEntry(user.User{Name: bob.String()}))
 	return r
 }
@@ -104,4 +107,27 @@ func TestRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) { r.Refused(tt.entry, tt.code) })
 	}
 	nothingLeft(t, r)
+}
+
+// TestAccessNeedsItsVersion: below AccessSince the rows stay as nodes of the previous release write them.
+func TestAccessNeedsItsVersion(t *testing.T) {
+	for version, want := range map[log.ClusterVersion]string{state.AccessSince - 1: "false [] 0", state.AccessSince: "true [dan@partner.example] 1"} {
+		r, open := rigAt(t, version), true
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{}, Federated: &open, Invite: "dan@partner.example"}), user.DeleteEntry(bob.String()))
+		room, _ := state.Get(r.M, lobby)
+		if got := fmt.Sprint(room.Federated, room.Invited, state.Generation(r.M, bob.String())); got != want {
+			t.Errorf("version %d: got %s, want %s", version, got, want)
+		}
+	}
+}
+
+func TestOldestInvitationExpires(t *testing.T) {
+	r := rig(t)
+	r.Refused(state.SetEntry(state.Change{Room: lobby, Invite: "dan@partner.example"}), fault.NotFound)
+	for i := range state.MaxInvited + 1 {
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{}, Invite: fmt.Sprint(i, "@partner.example")}))
+	}
+	if room, _ := state.Get(r.M, lobby); len(room.Invited) != state.MaxInvited || room.Invited[0] != "1@partner.example" {
+		t.Errorf("invitations: %v", room.Invited)
+	}
 }

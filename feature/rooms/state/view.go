@@ -1,6 +1,7 @@
 package state
 
 import (
+	"crypto/sha256"
 	"strings"
 	"time"
 
@@ -18,7 +19,9 @@ type Room struct {
 	Created      time.Time
 	Owners       int
 	Affiliations int
-	Revision     uint64 // log index of the last change
+	Revision     uint64   // log index of the last change
+	Federated    bool     // federated users have the access of local users
+	Invited      []string // bare JIDs of invited federated users
 }
 
 // Get returns a room; false if the log has nothing of it.
@@ -32,7 +35,7 @@ func Get(r fsm.Reader, room jid.JID) (Room, bool) {
 
 func decode(room jid.JID, row *roomspb.RoomRow) Room {
 	out := Room{JID: room, Config: row.Config, Avatar: row.Avatar, Created: time.Unix(0, row.Created).UTC(),
-		Owners: int(row.Owners), Affiliations: int(row.Affiliations), Revision: row.Revision}
+		Owners: int(row.Owners), Affiliations: int(row.Affiliations), Revision: row.Revision, Federated: row.Federated, Invited: row.Invited}
 	if s := row.Subject; s != nil {
 		out.Subject = Subject{Text: s.Text, Nick: s.Nick, Time: time.Unix(0, s.Time).UTC()}
 	}
@@ -121,4 +124,16 @@ func DecodePerson(c fsm.Change) (room jid.JID, p Person, ok bool) {
 	var a roomspb.Affiliation
 	fsm.Decode(Affiliations, c.After, &a)
 	return jid.MustParse(parts[0]), person(&a), true
+}
+
+// Generation distinguishes successive accounts with the same JID: it counts the deleted ones. Occupant IDs and hats depend on it.
+func Generation(r fsm.Reader, name string) uint64 {
+	var row roomspb.CountRow
+	fsm.Load(r, generations, generationKey(name), &row)
+	return uint64(row.Count)
+}
+
+func generationKey(name string) []byte {
+	sum := sha256.Sum256([]byte(name))
+	return sum[:]
 }

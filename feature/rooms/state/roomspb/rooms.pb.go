@@ -216,7 +216,8 @@ type Hat struct {
 	Jid           string                 `protobuf:"bytes,1,opt,name=jid,proto3" json:"jid,omitempty"` // who wears it; empty: the hat is there to choose from
 	Uri           string                 `protobuf:"bytes,2,opt,name=uri,proto3" json:"uri,omitempty"`
 	Title         string                 `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
-	Hue           string                 `protobuf:"bytes,4,opt,name=hue,proto3" json:"hue,omitempty"` // the colour that its owner wants for it, in degrees; empty: none
+	Hue           string                 `protobuf:"bytes,4,opt,name=hue,proto3" json:"hue,omitempty"`                // the colour that its owner wants for it, in degrees; empty: none
+	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"` // of the account that it was given to
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +278,13 @@ func (x *Hat) GetHue() string {
 		return x.Hue
 	}
 	return ""
+}
+
+func (x *Hat) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
 }
 
 type Subject struct {
@@ -408,14 +416,17 @@ func (x *Affiliation) GetReason() string {
 }
 
 type Set struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Config        *Config                `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`             // absent: unchanged
-	Subject       *Subject               `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`           // absent: unchanged
-	Affiliations  []*Affiliation         `protobuf:"bytes,4,rep,name=affiliations,proto3" json:"affiliations,omitempty"` // absent ones are unchanged
-	Avatar        []byte                 `protobuf:"bytes,5,opt,name=avatar,proto3,oneof" json:"avatar,omitempty"`       // a vCard; absent: unchanged
-	Limit         uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`              // how many persistent rooms there may be
-	Create        bool                   `protobuf:"varint,7,opt,name=create,proto3" json:"create,omitempty"`            // refuse it if the room has a row
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Room         string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Config       *Config                `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`             // absent: unchanged
+	Subject      *Subject               `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`           // absent: unchanged
+	Affiliations []*Affiliation         `protobuf:"bytes,4,rep,name=affiliations,proto3" json:"affiliations,omitempty"` // absent ones are unchanged
+	Avatar       []byte                 `protobuf:"bytes,5,opt,name=avatar,proto3,oneof" json:"avatar,omitempty"`       // a vCard; absent: unchanged
+	Limit        uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`              // how many persistent rooms there may be
+	Create       bool                   `protobuf:"varint,7,opt,name=create,proto3" json:"create,omitempty"`            // refuse it if the room has a row
+	// From cluster version 5.
+	Federated     *bool  `protobuf:"varint,8,opt,name=federated,proto3,oneof" json:"federated,omitempty"` // absent: unchanged
+	Invite        string `protobuf:"bytes,9,opt,name=invite,proto3" json:"invite,omitempty"`              // bare JID of a federated user who was invited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +510,20 @@ func (x *Set) GetCreate() bool {
 	return false
 }
 
+func (x *Set) GetFederated() bool {
+	if x != nil && x.Federated != nil {
+		return *x.Federated
+	}
+	return false
+}
+
+func (x *Set) GetInvite() string {
+	if x != nil {
+		return x.Invite
+	}
+	return ""
+}
+
 type Destroy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -552,6 +577,8 @@ type RoomRow struct {
 	Owners        uint32                 `protobuf:"varint,5,opt,name=owners,proto3" json:"owners,omitempty"`
 	Affiliations  uint32                 `protobuf:"varint,6,opt,name=affiliations,proto3" json:"affiliations,omitempty"`
 	Revision      uint64                 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	Federated     bool                   `protobuf:"varint,8,opt,name=federated,proto3" json:"federated,omitempty"` // federated users have the access of local users
+	Invited       []string               `protobuf:"bytes,9,rep,name=invited,proto3" json:"invited,omitempty"`      // federated users, oldest invitation first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +662,20 @@ func (x *RoomRow) GetRevision() uint64 {
 	return 0
 }
 
+func (x *RoomRow) GetFederated() bool {
+	if x != nil {
+		return x.Federated
+	}
+	return false
+}
+
+func (x *RoomRow) GetInvited() []string {
+	if x != nil {
+		return x.Invited
+	}
+	return nil
+}
+
 type CountRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
@@ -707,12 +748,15 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"memberList\x12\x1a\n" +
 	"\bunlogged\x18\x11 \x01(\bR\bunlogged\x12-\n" +
 	"\x04hats\x18\x12 \x03(\v2\x19.muster.feature.rooms.HatR\x04hats\x12\x16\n" +
-	"\x06pubsub\x18\x13 \x01(\tR\x06pubsub\"Q\n" +
+	"\x06pubsub\x18\x13 \x01(\tR\x06pubsub\"q\n" +
 	"\x03Hat\x12\x10\n" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12\x10\n" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x14\n" +
 	"\x05title\x18\x03 \x01(\tR\x05title\x12\x10\n" +
-	"\x03hue\x18\x04 \x01(\tR\x03hue\"E\n" +
+	"\x03hue\x18\x04 \x01(\tR\x03hue\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x04R\n" +
+	"generation\"E\n" +
 	"\aSubject\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04nick\x18\x02 \x01(\tR\x04nick\x12\x12\n" +
@@ -721,7 +765,7 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa5\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xee\x02\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -729,10 +773,14 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\faffiliations\x18\x04 \x03(\v2!.muster.feature.rooms.AffiliationR\faffiliations\x12\x1b\n" +
 	"\x06avatar\x18\x05 \x01(\fH\x00R\x06avatar\x88\x01\x01\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
-	"\x06create\x18\a \x01(\bR\x06createB\t\n" +
-	"\a_avatar\"\x1d\n" +
+	"\x06create\x18\a \x01(\bR\x06create\x12!\n" +
+	"\tfederated\x18\b \x01(\bH\x01R\tfederated\x88\x01\x01\x12\x16\n" +
+	"\x06invite\x18\t \x01(\tR\x06inviteB\t\n" +
+	"\a_avatarB\f\n" +
+	"\n" +
+	"_federated\"\x1d\n" +
 	"\aDestroy\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\x82\x02\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xba\x02\n" +
 	"\aRoomRow\x124\n" +
 	"\x06config\x18\x01 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
 	"\asubject\x18\x02 \x01(\v2\x1d.muster.feature.rooms.SubjectR\asubject\x12\x16\n" +
@@ -740,7 +788,9 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\acreated\x18\x04 \x01(\x03R\acreated\x12\x16\n" +
 	"\x06owners\x18\x05 \x01(\rR\x06owners\x12\"\n" +
 	"\faffiliations\x18\x06 \x01(\rR\faffiliations\x12\x1a\n" +
-	"\brevision\x18\a \x01(\x04R\brevision\" \n" +
+	"\brevision\x18\a \x01(\x04R\brevision\x12\x1c\n" +
+	"\tfederated\x18\b \x01(\bR\tfederated\x12\x18\n" +
+	"\ainvited\x18\t \x03(\tR\ainvited\" \n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05countB$Z\"muster/feature/rooms/state/roomspbb\x06proto3"
 

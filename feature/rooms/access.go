@@ -1,0 +1,202 @@
+package rooms
+
+import (
+	"crypto/subtle"
+	"slices"
+	"strings"
+
+	"muster/feature/rooms/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+var remoteJoin = config.Enum("rooms.remote_join", "anyone", []string{"anyone", "invited"}, config.Cluster,
+	"Which federated users may join an open MUC room: anyone who knows its JID, or only members and invited users. Rooms opened with muster room federation admit all federated users.")
+
+// right is something that a user may be allowed to do with a room.
+type right uint8
+
+const (
+	toList        right = iota // find it in disco#items and in searches
+	toDescribe                 // get its name, description and avatar
+	toStay                     // be an occupant, leaving the password aside
+	toJoin                     // become an occupant
+	toRegister                 // reserve a nickname, which grants membership
+	toRead                     // get its subject, occupants and join history
+	toReadArchive              // query and search its archive (MAM)
+	toSpeak                    // send a message to all occupants
+	toSetSubject
+	toWhisper // send private messages and IQs to occupants
+	toInvite
+)
+
+// access holds the facts about one user and one room that rights depend on.
+type access struct {
+	config      *state.Config
+	affiliation state.Affiliation // effective: includes the domain's, and ownership as a service administrator
+	personal    state.Affiliation // granted to this JID itself
+	role        role              // noRole: not an occupant
+	password    string            // supplied with the request
+	locked      bool              // another user is still creating the room
+	invited     bool              // a federated user with a stored invitation
+	outsider    bool              // a federated user, and the room is not opened to federation
+	inviteOnly  bool              // outsiders need an invitation or membership to join
+}
+
+func (a access) may(do right) bool { return a.decide(do) == nil }
+
+// decide is the only place that grants access to a room. It returns the error for the user, or nil.
+func (a access) decide(do right) *stanza.Error {
+	cfg := a.config
+	member, admin, present := a.affiliation >= state.Member, a.affiliation >= state.Admin, a.role != noRole
+	known := a.affiliation != state.Outcast && (member || present || a.invited)
+	require := func(ok bool, condition stanza.Condition, text string) *stanza.Error {
+		if ok {
+			return nil
+		}
+		return stanza.NewError(condition, text)
+	}
+	switch do {
+	case toList:
+		return require(!cfg.Hidden && a.may(toDescribe), stanza.ItemNotFound, "there is no such room")
+	case toDescribe:
+		return require(!a.outsider || known, stanza.ItemNotFound, "there is no such room")
+	case toStay:
+		switch {
+		case a.locked:
+			return stanza.NewError(stanza.ItemNotFound, "the room is being set up")
+		case a.affiliation == state.Outcast:
+			return stanza.NewError(stanza.Forbidden, "you are banned from this room")
+		case cfg.MembersOnly && !member:
+			return stanza.NewError(stanza.RegistrationRequired, "this room is for its members")
+		}
+		return require(!a.outsider || !a.inviteOnly || member || a.invited, stanza.RegistrationRequired, "federated users need an invitation to join this room")
+	case toJoin:
+		if refusal := a.decide(toStay); refusal != nil {
+			return refusal
+		}
+		return require(cfg.Password == "" || admin || subtle.ConstantTimeCompare([]byte(a.password), []byte(cfg.Password)) == 1,
+			stanza.NotAuthorized, "this room wants a password")
+	case toRegister:
+		// Membership is permanent and includes voice, so it must not be derived from a right that can be taken away.
+		gains := cfg.MembersOnly || cfg.Moderated || a.role == visitor
+		return require(a.personal >= state.Member || a.personal == state.None && !gains && a.admitted(), stanza.NotAllowed, "ask an owner of the room to make you a member")
+	case toRead:
+		return require(a.admitted() && (known || !cfg.Hidden), stanza.Forbidden, "join the room first")
+	case toReadArchive:
+		return require(a.may(toRead) && (!cfg.Unlogged || a.affiliation == state.Owner), stanza.Forbidden, "you may not read this room's archive")
+	case toSpeak:
+		return require(a.role >= participant, stanza.Forbidden, "you have no voice in this room")
+	case toSetSubject:
+		return require(a.role == moderator || cfg.OpenSubject && a.role == participant, stanza.Forbidden, "only moderators may change the subject")
+	case toWhisper:
+		pm := cfg.PrivateMessages
+		return require(pm == pmAnyone && present || pm == pmVoice && a.role >= participant || pm == pmModerators && a.role == moderator,
+			stanza.Forbidden, "you may not send private messages in this room")
+	case toInvite:
+		return require(present && (!cfg.MembersOnly || admin || cfg.OpenInvites && member), stanza.Forbidden, "you may not invite to this room")
+	}
+	return stanza.NewError(stanza.Forbidden, "")
+}
+
+// admitted reports whether the user is rightfully in the room, or can see it and could join without further proof.
+func (a access) admitted() bool {
+	if a.role != noRole {
+		return a.may(toStay)
+	}
+	return a.may(toJoin) && a.may(toDescribe)
+}
+
+// access collects the facts about a user. Any joined client of the account counts as presence in the room.
+func (r *room) access(c *router.Ctx, who jid.JID) access {
+	bare := who.Bare()
+	a := access{config: r.config, affiliation: r.person(c, who).Affiliation, personal: r.personal(c, who),
+		locked: r.locked && bare != r.founder}
+	if s := r.seats[who]; s != nil {
+		a.role = s.who.role
+	} else if i := slices.IndexFunc(r.occupants, func(o *occupant) bool { return o.user == bare }); i >= 0 {
+		a.role = r.occupants[i].role
+	}
+	if r.f.isRemote(who) {
+		stored, _ := state.Get(c.State(), r.jid)
+		a.outsider, a.inviteOnly = !stored.Federated, r.f.r.Live().String(remoteJoin) == "invited"
+		a.invited = slices.Contains(stored.Invited, bare.String())
+	}
+	return a
+}
+
+// occupantAccess is access for the rights that follow from an occupant's role. It reads no state: it runs for every message.
+func (r *room) occupantAccess(o *occupant) access {
+	return access{config: r.config, affiliation: o.is, role: o.role}
+}
+
+// lister returns the filter for the rooms that a user finds in lists and searches.
+func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
+	remote := f.isRemote(who)
+	return func(room *state.Room) bool {
+		a := access{config: room.Config, affiliation: state.None, outsider: remote && !room.Federated}
+		if a.outsider {
+			a.affiliation = state.PersonOf(r, room.JID, who).Affiliation
+			a.invited = slices.Contains(room.Invited, who.Bare().String())
+		}
+		return a.may(toList)
+	}
+}
+
+// isRemote reports whether a JID belongs to a federated domain. External components count as local.
+func (f *Feature) isRemote(who jid.JID) bool {
+	return !f.r.Serves(who.Domain) && f.components.Component(who.Domain) == ""
+}
+
+// person returns a user's effective affiliation.
+func (r *room) person(c *router.Ctx, who jid.JID) state.Person {
+	p := state.PersonOf(c.State(), r.jid, who)
+	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && isAdmin(c, who) {
+		p.JID, p.Affiliation = who.Bare().String(), state.Owner
+	}
+	return p
+}
+
+// personal returns the affiliation granted to the JID itself. Changes to the affiliation lists start from this one.
+func (r *room) personal(c *router.Ctx, who jid.JID) state.Affiliation {
+	if who.Bare() == r.founder && !r.row {
+		return state.Owner
+	}
+	if p := state.PersonOf(c.State(), r.jid, who); p.JID == who.Bare().String() {
+		return p.Affiliation
+	}
+	return state.None
+}
+
+// isAdmin reports whether a user is a service administrator, who acts as owner of every room.
+func isAdmin(c *router.Ctx, who jid.JID) bool {
+	if slices.Contains(strings.Fields(c.Router().Live().String(admins)), who.Bare().String()) {
+		return true
+	}
+	u, ok := user.Get(c.State(), who.Bare().String())
+	return ok && u.Admin
+}
+
+// joinRole returns the role of a joining user. A muted occupant gets no voice by joining under a second nickname.
+func (r *room) joinRole(a access) role {
+	if a.role == visitor && a.affiliation < state.Admin {
+		return visitor
+	}
+	return r.roleFor(a.affiliation)
+}
+
+// historyLimit returns the maximum number of history messages on join. A client may exceed
+// the server's default only if the owner set no limit and the archive is readable anyway.
+func (r *room) historyLimit(a access) int {
+	switch {
+	case !a.may(toRead):
+		return 0
+	case r.config.History > 0 || !a.may(toReadArchive):
+		return r.historySize()
+	}
+	return maxHistory
+}

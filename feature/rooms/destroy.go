@@ -1,0 +1,128 @@
+package rooms
+
+import (
+	"context"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/feature/rooms/state"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router"
+)
+
+// A room's row and its messages are in different logs, so they cannot be deleted atomically. The row goes first.
+// Every path that creates a room deletes leftover messages beforehand, which also covers a crash between the two steps.
+
+// emptied destroys a temporary room that has no occupants.
+func (r *room) emptied(c *router.Ctx) {
+	if len(r.occupants) > 0 || r.writing > 0 || r.ending || !r.row && r.founder.IsZero() || r.row && r.config.Persistent {
+		return
+	}
+	r.destroyRow(c, func(c *router.Ctx, err error) {
+		if err == nil {
+			r.forget(c)
+		}
+	})
+}
+
+// destroyRow deletes the room from the control log. It waits for writes in flight, which would otherwise reach the next room of this name.
+func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error)) {
+	if !r.row && r.writing+r.recording == 0 {
+		done(c, nil)
+		return
+	}
+	r.held++ // requests see either the old room or none
+	r.ending = true
+	r.afterWrites = func(c *router.Ctx) {
+		c.Propose(func(c *router.Ctx, res fsm.Result) {
+			if fault.Is(res.Err, fault.NotFound) {
+				res.Err = nil
+			}
+			r.row, r.ending = r.row && res.Err != nil, false
+			done(c, res.Err)
+			r.release(c)
+		}, state.DestroyEntry(r.jid))
+	}
+	r.written(c)
+}
+
+// written runs afterWrites once no write is in flight.
+func (r *room) written(c *router.Ctx) {
+	if next := r.afterWrites; next != nil && r.writing+r.recording == 0 {
+		r.afterWrites = nil
+		next(c)
+	}
+}
+
+// forget resets the actor of a destroyed room and starts deleting the messages.
+func (r *room) forget(c *router.Ctx) {
+	r.config, r.founder, r.subject, r.locked = nil, jid.JID{}, state.Subject{}, false
+	r.invitations, r.relayed, r.listed, r.moved = nil, nil, "", time.Time{}
+	r.delivered, r.latest = max(r.delivered, message.Last(c.Messages())), 0 // queued messages are not for the next occupants
+	for number, done := range r.due {
+		delete(r.due, number)
+		done()
+	}
+	r.load(c)
+	r.purge(c, r.delivered+1, func(*router.Ctx, error) {}) // repeated before the name is used again
+}
+
+// whenClean runs a request that may create the room, once no message of a predecessor is left.
+func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
+	if !r.exists() {
+		r.load(c) // an administrator may just have created it
+	}
+	if r.exists() {
+		run(c, nil)
+		return
+	}
+	_, last, left := message.Ends(c.Messages(), r.jid.String())
+	if !left {
+		run(c, nil)
+		return
+	}
+	r.held++
+	r.delivered = max(r.delivered, last.Number)
+	r.purge(c, last.Number+1, func(c *router.Ctx, err error) {
+		run(c, err)
+		r.release(c)
+	})
+}
+
+// purge deletes the room's messages below a number.
+func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err error)) {
+	if _, _, left := message.Ends(c.Messages(), r.jid.String()); !left {
+		done(c, nil)
+		return
+	}
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		if res.Err == nil && message.More(res.Value) {
+			r.purge(c, before, done)
+			return
+		}
+		done(c, res.Err)
+	}, message.PurgeEntry(r.jid.String(), before))
+}
+
+// cleanTime bounds an administrator's wait for the deletion of a predecessor's messages.
+const cleanTime = 30 * time.Second
+
+// create writes a new room for an administrator. Only the room's actor knows whether messages under that name are leftovers.
+func (f *Feature) create(ctx context.Context, ch state.Change) error {
+	if _, _, left := message.Ends(f.r.Messages(), ch.Room.String()); left {
+		wait, cancel := context.WithTimeout(ctx, cleanTime)
+		defer cancel()
+		if _, err := f.r.Ask(wait, ch.Room, askClean, nil); err != nil && !fault.Is(err, fault.NotSupported) { // a node of an older release
+			return err
+		}
+	}
+	ch.Create = true
+	return f.r.Propose(ctx, state.SetEntry(ch))
+}
+
+// clean answers askClean.
+func (f *Feature) clean(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+	f.in(c, func(c *router.Ctx, r *room) { r.whenClean(c, func(_ *router.Ctx, err error) { reply(nil, err) }) })
+}

@@ -1,0 +1,37 @@
+package rooms
+
+import (
+	"slices"
+
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// Namespaces of XEP-0425 before version 0.3, which clients still act on.
+const (
+	nsOldModerate = "urn:xmpp:message-moderate:0"
+	nsOldRetract  = "urn:xmpp:message-retract:0"
+	nsFasten      = "urn:xmpp:fasten:0"
+)
+
+// sanitize removes the elements that only the room may send from an occupant's message or presence.
+func (r *room) sanitize(p *stanza.Packet) *stanza.Packet {
+	return p.Without(func(ch *stanza.Child) bool {
+		switch ch.Space {
+		case stanza.NSMUC, stanza.NSMUCUser, stanza.NSMAM, nsOccupantID, nsHats, nsVersions, nsAttendance, nsModerate, nsOldModerate:
+			return true
+		case stanza.NSStanzaID:
+			return ch.Local == "stanza-id"
+		case stanza.NSDelay, stanza.NSDelayLegacy:
+			from, err := jid.Parse(p.Element(*ch).Attr("from"))
+			return err == nil && from.Domain == r.jid.Domain
+		case nsRetract, nsOldRetract, nsFasten:
+			return ch.Local == "retracted" || slices.ContainsFunc(p.Element(*ch).Elements(), func(e *stanza.Element) bool { return e.Local == "moderated" })
+		case stanza.NSAddresses: // the sender's real JID in history
+			return slices.ContainsFunc(p.Element(*ch).Elements(), func(e *stanza.Element) bool { return e.Attr("type") == "ofrom" })
+		case stanza.NSData: // the voice request that moderators get
+			return slices.ContainsFunc(p.Element(*ch).All(stanza.NSData, "field"), func(e *stanza.Element) bool { return e.Attr("var") == "muc#request_allow" })
+		}
+		return false
+	})
+}
