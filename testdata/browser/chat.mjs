@@ -133,20 +133,28 @@ try {
   });
   await step("only the author or the room retracts a message, also in a room that strips nothing", async () => {
     const texts = await page.evaluate(async () => {
+      trustedTypes.createPolicy = (_, rules) => rules; // the page's bundle has taken the only allowed policy name
       const { Talks } = await import(new URL("talks.js", document.querySelector("script[type=module]").src));
-      const { parse } = await import(new URL("xml.js", document.querySelector("script[type=module]").src));
-      const retract = (inner = "") => `<retract xmlns='urn:xmpp:message-retract:1' id='s0'>${inner}</retract>`;
-      const moderated = retract("<moderated xmlns='urn:xmpp:message-moderate:1'/>");
+      delete trustedTypes.createPolicy;
+      const element = (ns, name, attributes, ...children) => {
+        const el = document.createElementNS(ns, name);
+        for (const pair of Object.entries(attributes)) el.setAttribute(...pair);
+        el.append(...children.map((c) => c.cloneNode?.(true) ?? c));
+        return el;
+      };
+      const body = (text) => element("jabber:client", "body", {}, text);
+      const retract = (...inner) => element("urn:xmpp:message-retract:1", "retract", { id: "s0" }, ...inner);
+      const moderated = retract(element("urn:xmpp:message-moderate:1", "moderated", {}));
       const after = (...stanzas) => {
         const talks = new Talks({ me: "me@x.test", store: new Map(), rooms: { isMe: () => false, mentions: () => false } });
-        [["/ann", "<body>hello</body>"], ...stanzas].forEach(([nick, inner, id = "a"], i) =>
-          talks.take(parse(`<message xmlns='jabber:client' type='groupchat' id='${id}' from='r@muc.test${nick}'>${inner}</message>`), { sid: `s${i}` }));
+        [["/ann", body("hello")], ...stanzas].forEach(([nick, inner, id = "a"], i) =>
+          talks.take(element("jabber:client", "message", { type: "groupchat", id, from: `r@muc.test${nick}` }, ...[inner].flat()), { sid: `s${i}` }));
         return talks.get("r@muc.test").messages[0].text;
       };
       return {
         other: after(["/eve", retract()]), forged: after(["/eve", moderated]), author: after(["/ann", retract()]), room: after(["", moderated]),
-        shadowed: after(["/ann", "<body>decoy</body>", "s0"], ["", moderated]),
-        corrected: after(["", moderated], ["/ann", "<body>again</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>", "b"]),
+        shadowed: after(["/ann", body("decoy"), "s0"], ["", moderated]),
+        corrected: after(["", moderated], ["/ann", [body("again"), element("urn:xmpp:message-correct:0", "replace", { id: "a" })], "b"]),
       };
     });
     assert.deepEqual(texts, { other: "hello", forged: "hello", author: "", room: "", shadowed: "", corrected: "" });
