@@ -147,6 +147,7 @@ func (r *Router) fromSession(peer uint32, kind byte, b []byte) error {
 	switch kind {
 	case kindUnbind:
 		e.end = &unbinding{clean: s.Byte() == 1}
+		e.background = !e.end.clean
 		if len(s.B) > 0 {
 			e.end.elsewhere, e.end.done = true, s.Uint64()
 		}

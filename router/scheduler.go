@@ -16,7 +16,8 @@ import (
 // the order of its events: a live event promotes the actor together with the background events ahead of it.
 
 const (
-	overflowPerCPU = 16 // goroutines that run live actors while all workers are busy
+	overflowPerCPU  = 16                   // goroutines that run live actors while all workers are busy
+	backgroundSlice = 2 * time.Millisecond // a background worker runs this long before it yields
 
 	// Background work slows down while a node link is congested, so that it neither overflows the link nor delays
 	// live frames. It never stops, since one unresponsive peer must not hold up presence for everyone.
@@ -162,6 +163,12 @@ func (r *Router) runBackground(v *Volley) bool {
 	t, ok := r.background.pop()
 	if !ok {
 		return false
+	}
+	if v.yielded.IsZero() {
+		v.yielded = time.Now()
+	} else if time.Since(v.yielded) > backgroundSlice {
+		runtime.Gosched()
+		v.yielded = time.Now()
 	}
 	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
 		time.Sleep(congestionPause)

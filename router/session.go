@@ -279,7 +279,7 @@ func (s *Session) doubted(input uint64) time.Time {
 // forwardEnd tells the home that the session has ended. The caller holds mu.
 func (s *Session) forwardEnd() {
 	if s.at != nil {
-		s.at.actor.post(event{kind: eventInput, at: s.at, end: s.ending})
+		s.at.actor.post(event{kind: eventInput, at: s.at, end: s.ending, background: !s.ending.clean})
 		return
 	}
 	id := wire.AppendUint64(nil, s.id)

@@ -29,7 +29,8 @@ type Volley struct {
 	due    []Gatherer // that are still to be written to
 	late   bool       // they may be written to a little later
 
-	background bool // it is a worker of the background queue; under mu
+	background bool      // it is a worker of the background queue; under mu
+	yielded    time.Time // when that worker last let other goroutines run
 }
 
 // worthAnother is how many actors are worth one more goroutine.

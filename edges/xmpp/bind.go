@@ -71,10 +71,10 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 		resource = full.Resource
 	}
 	st.neg.client = resource
+	defer st.acquireBindSlot()()
 	ctx, cancel := context.WithTimeout(st.run.ctx, bindTimeout)
 	defer cancel()
 	s := newSession(st)
-	st.yield()
 	bound, err := st.run.srv.o.Router.Bind(ctx, BindRequest{
 		User: st.user, Resource: resource, Sink: s, Transport: st.transport(), Remote: st.remote(),
 	})

@@ -41,6 +41,7 @@ func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []b
 	if !ok {
 		return nil, fault.New(fault.NotFound, "xmpp.resume", st.user.String(), "not an id of this user")
 	}
+	defer st.acquireBindSlot()()
 	c := &comeback{st: st, h: h, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{}), q: router.ResumeRequest{
 		User: st.user, ID: id, Key: key, Handled: h, Transport: st.transport(), Remote: st.remote()}}
 	go c.run(previd)

@@ -142,7 +142,7 @@ func (r *run) sweepOnce(now time.Time) {
 	r.streams.each(func(st *stream) { st.check(p) })
 	for _, s := range r.resumable.all() {
 		if s.expired(now) {
-			go s.end(false)
+			s.end(false)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"runtime"
 	"sync"
 	"time"
 )
@@ -21,6 +22,9 @@ type turns struct {
 	fresh   []*waiting // whose handshake has not begun, the longest waiting first
 	queued  int        // of fresh: those that have not given up
 	stopped bool
+
+	slots     int             // bind slots in use
+	slotQueue []chan struct{} // streams that wait for one
 }
 
 // waiting is a stream that waits for its turn.
@@ -53,7 +57,7 @@ func (t *turns) enter(first bool, l turnLimits) turnOutcome {
 	case t.stopped:
 		t.mu.Unlock()
 		return turnStopped
-	case t.busy < l.turns && len(t.begun) == 0 && (!first || t.queued == 0):
+	case t.busy < l.turns && len(t.begun) == 0 && (!first || t.queued == 0 && len(t.slotQueue) == 0):
 		t.busy++
 		t.mu.Unlock()
 		return turnGranted
@@ -78,6 +82,8 @@ func (t *turns) enter(first bool, l turnLimits) turnOutcome {
 func (t *turns) await(w *waiting, expired <-chan time.Time) turnOutcome {
 	select {
 	case <-w.granted:
+		// A woken goroutine runs ahead of all others, so a chain of turns would starve Raft and established sessions.
+		runtime.Gosched()
 	case <-expired:
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -106,6 +112,11 @@ func (t *turns) leave(most int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.busy--
+	t.grant(most)
+}
+
+// grant hands out free turns. mu is held.
+func (t *turns) grant(most int) {
 	for t.busy < most {
 		w := t.next()
 		if w == nil {
@@ -122,7 +133,7 @@ func (t *turns) next() (w *waiting) {
 		w, t.begun = t.begun[0], t.begun[1:]
 		return w
 	}
-	for len(t.fresh) > 0 {
+	for len(t.fresh) > 0 && len(t.slotQueue) == 0 {
 		if w, t.fresh = t.fresh[0], t.fresh[1:]; !w.gone {
 			t.queued--
 			return w
@@ -136,6 +147,10 @@ func (t *turns) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stopped = true
+	for _, granted := range t.slotQueue {
+		close(granted)
+	}
+	t.slotQueue = nil
 	for w := t.next(); w != nil; w = t.next() {
 		close(w.granted)
 	}
