@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -39,7 +38,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 		q.Since, q.Until = at.Add(-15*time.Minute), at.Add(15*time.Minute)
 	}
 	var got adminapi.Traces
-	path := "/messages/trace?of=" + url.QueryEscape(c.Of) // the audit log shows it
+	path := "/messages/trace"
 	if err := a.node.Call(a.ctx, http.MethodPost, path, q, &got); err != nil {
 		return err
 	}

@@ -328,6 +328,19 @@ func TestOperationsByRole(t *testing.T) {
 	}
 }
 
+// TestRefreshDoesNotRepeatAuditedReads: an open page must not fill the audit log.
+func TestRefreshDoesNotRepeatAuditedReads(t *testing.T) {
+	d := newDesk(t)
+	session := d.logIn("administrator")
+	for i, page := range []string{"do/report.list", "features/component"} {
+		d.ask(console.Root+page, session, nil)
+		r := d.ask(console.Root+page, session, nil, func(r *nethttp.Request) { r.Header.Set("Muster-Live", "1") })
+		if r.StatusCode != nethttp.StatusOK || len(d.notes) != i+1 {
+			t.Errorf("%s: %d, audited %q", page, r.StatusCode, d.notes)
+		}
+	}
+}
+
 func TestHelpDeskCannotRise(t *testing.T) {
 	d := newDesk(t)
 	session := d.logIn("helpdesk")

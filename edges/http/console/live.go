@@ -34,6 +34,17 @@ func follow(q *request) error {
 	})
 }
 
+// snapshot marks a page of which only the frame is live. A refresh must not run its operation
+// again: an audited read changes the state, which would trigger the next refresh.
+func snapshot(page func(*request) error) func(*request) error {
+	return func(q *request) error {
+		if q.live() {
+			return showFeatures(q)
+		}
+		return page(q)
+	}
+}
+
 // mark differs when something that pages show has changed.
 func (p *picture) mark(index uint64) uint64 {
 	h := fnv.New64a()

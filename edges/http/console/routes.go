@@ -54,8 +54,8 @@ func init() { // the handlers show links to one another
 		{"GET " + Root + "checks", "cluster.status", showChecks},
 		{"GET " + Root + "reports", "report.saved", showReports},
 		{"POST " + Root + "reports", "report.make", keepReport}, // each kind says which role it needs
-		{"GET " + Root + "reports/{name}", "report.make", showReport},
-		{"GET " + Root + "reports/compare", "report.compare", compareReports},
+		{"GET " + Root + "reports/{name}", "report.make", snapshot(showReport)},
+		{"GET " + Root + "reports/compare", "report.compare", snapshot(compareReports)},
 		{"GET " + Root + "reports/saved/{id}", "report.get", showKept},
 		{"POST " + Root + "reports/saved/{id}/delete", "report.delete", dropReport},
 		{"GET " + Root + "audit", "audit.list", showAudit},
@@ -84,8 +84,8 @@ func init() { // the handlers show links to one another
 
 		// An operation says itself which role it needs.
 		{"GET " + Root + "features", anyRole, showFeatures},
-		{"GET " + Root + "features/{name}", anyRole, showFeature},
-		{"GET " + Root + "do/{name}", anyRole, showOperation},
+		{"GET " + Root + "features/{name}", anyRole, snapshot(showFeature)},
+		{"GET " + Root + "do/{name}", anyRole, snapshot(showOperation)},
 		{"POST " + Root + "do/{name}", anyRole, doOperation},
 	}
 }

@@ -1,0 +1,290 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	files "muster/feature/files/state"
+	pubsub "muster/feature/pubsub/state"
+	reports "muster/feature/reports/state"
+	"muster/internal/backupfile"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// accessCase is one input of an operation. Requests for generic operations and REST routes are
+// derived from the declaration; cli, web and xmpp are needed only for hand-written presentations.
+type accessCase struct {
+	in             object
+	cli, web, xmpp string
+
+	prepare  func(*accessCase) // puts the node into a state in which the operation has an effect
+	shows    string            // text that the answer contains
+	effect   func() bool       // holds after a change that is not in the control log
+	noop     bool              // a change that has no observable effect on this node
+	fails    string            // the error on a single node without outside systems
+	unstable string            // a table that the leader changes in the background afterwards
+	repeats  bool              // a page or command runs the operation more than once
+}
+
+// accessCases seeds the node and returns the cases by operation. An operation that needs no input
+// and changes nothing may be left out.
+func (r *accessRig) accessCases() map[string][]accessCase {
+	const lobby, carol, fileID = "lobby@conference.x.test", "carol@x.test", "abcdefghijklmnopqrstuvwx"
+	type prepare = func(*accessCase)
+	// Preparations may find their work already done. If one fails, the operation has no effect, which the test reports.
+	first := func(name string, in object) prepare { return func(*accessCase) { _, _ = r.try(name, in) } }
+	write := func(entry func() *log.Entry) prepare {
+		return func(*accessCase) { _ = r.node.Router().Propose(context.Background(), entry()) }
+	}
+	both := func(a, b prepare) prepare { return func(c *accessCase) { a(c); b(c) } }
+	has := func(name string, in object, text string, want bool) func() bool {
+		return func() bool { out, _ := r.try(name, in); return strings.Contains(string(out), text) == want }
+	}
+	cucm := httptest.NewServer(http.NotFoundHandler())
+	r.t.Cleanup(cucm.Close)
+	var alarmed atomic.Bool
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		var alarm struct{ Name string }
+		if json.NewDecoder(req.Body).Decode(&alarm) == nil && alarm.Name == "test" {
+			alarmed.Store(true)
+		}
+	}))
+	r.t.Cleanup(webhook.Close)
+	certPEM, err := os.ReadFile(r.config.Cert)
+	r.check(err)
+	keyPEM, err := os.ReadFile(r.config.Key)
+	r.check(err)
+
+	var (
+		ofAlice, ofCarol, ofLobby = object{"user": alice}, object{"user": carol}, object{"room": lobby}
+		newCarol                  = object{"body": []object{{"jid": carol, "password": testSecret}}}
+		noCarol, withCarol        = first("user.delete", ofCarol), first("user.create", newCarol)
+		freshCarol                = both(noCarol, withCarol)
+		names                     = object{"body": []object{{"jid": carol, "display_name": "Carol"}}}
+		pair                      = object{"body": []object{{"user": carol, "contact": bob}}}
+		off, on                   = object{"user": carol, "body": object{"im": false, "presence": false}}, object{"user": carol, "body": object{"im": true, "presence": true}}
+		rate, newRate             = object{"name": "ha.fallback_rate"}, object{"name": "ha.fallback_rate", "body": object{"value": "700"}}
+		domain, service           = object{"name": "y.test"}, object{"name": "client-connections", "node": "n1"}
+		group                     = r.must("cluster.status", nil)["groups"].([]any)[0].(object)["name"].(string)
+		cert                      = object{"body": object{"file": "cert.pem", "certificate": certPEM, "key": keyPEM}}
+		certFiles, uploadCert     = r.config.Cert + " " + r.config.Key, "UPLOAD certificates/new?cert=" + r.config.Cert + "&key=" + r.config.Key
+		team, newTeam             = object{"room": "team@conference.x.test"}, object{"room": "team@conference.x.test", "owner": bob}
+		badge, busy               = object{"user": alice, "endpoint": "badge"}, object{"user": alice, "endpoint": "badge", "state": "busy"}
+		password, passphrase      = object{"password": testSecret}, object{"passphrase": testSecret}
+		berlin                    = object{"name": "berlin", "servers": cucm.Listener.Addr().String(), "user": "axl"}
+		usersCSV, namesCSV        = r.file("users.csv", "user,password\n"+carol+","+testSecret+"\n"), r.file("names.csv", "user,name\n"+carol+",Carol\n")
+		pairsCSV                  = r.file("pairs.csv", "user,contact\n"+carol+","+bob+"\n")
+		backup                    = backupfile.Name("test", time.Now().Add(-time.Hour))
+		backupPath                = r.file("data-backups/"+backup, "not a backup")
+		victim                    *xmppSession
+		headlines                 int64
+	)
+	withFile := write(func() *log.Entry {
+		return files.PutEntry(files.File{ID: fileID, Owner: bob, Name: "plan.txt", Size: 4, Digest: make([]byte, 32), Copy: fileID, Object: fileID})
+	})
+	withNode := write(func() *log.Entry { return pubsub.CreateEntry(jid.MustParse(alice), "urn:test:notes", nil) })
+	withReport := write(func() *log.Entry {
+		return reports.PutEntry(reports.Report{Reporter: jid.MustParse(alice), Reported: jid.MustParse(bob), Reason: "urn:xmpp:reporting:spam", Text: "sells pills"})
+	})
+	saveReport := func() string { return r.must("report.make", object{"kind": "overview", "keep": true})["id"].(string) }
+	canCheck := both(first("backup.passphrase", passphrase), func(*accessCase) {
+		r.await("the last check to end", has("backup.list", nil, fmt.Sprintf("%q", backupfile.Running), false))
+	})
+
+	r.createUser(alice, "")
+	r.createUser(bob, "")
+	r.set("components.domains", "tickets.x.test")
+	r.set("federation.refused", "partner.test")
+	r.set("rooms.archive_joins", "true")
+	r.must("roster.import", object{"body": []object{{"user": alice, "contact": bob}}})
+	r.must("room.create", object{"room": lobby, "owner": bob})
+	online := r.bind(alice)
+	r.send(online, "<presence/>")
+	r.send(online, "<presence to='"+lobby+"/Ally'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+	r.send(online, "<message type='chat' id='m1' to='"+bob+"'><body>"+privateText+"</body></message>")
+	r.await("the join", has("room.attendance", ofLobby, "Ally", true))
+	r.await("the message", has("message.trace", object{"body": ofAlice}, bob, true))
+	saved := saveReport()
+
+	return map[string][]accessCase{
+		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
+		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
+		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
+		"alarm.test":   {{prepare: func(*accessCase) { r.set("notify.webhook", webhook.URL); alarmed.Store(false) }, effect: alarmed.Load}},
+
+		"assign.mode":      {{in: object{"mode": "balanced"}, cli: "assign mode balanced", web: "POST groups/mode?mode=balanced", prepare: first("assign.mode", object{"mode": "manual"})}},
+		"assign.rebalance": {{cli: "assign rebalance", web: "POST rebalance", noop: true, unstable: "cluster.info"}},
+		"assign.stop":      {{cli: "assign rebalance --stop", web: "POST rebalance?stop=1", noop: true, unstable: "cluster.info"}},
+		"assign.user": {{in: object{"body": object{"users": []string{carol}, "node": "n1"}}, cli: "assign user --node n1 " + carol,
+			prepare: both(withCarol, first("assign.user", object{"body": object{"users": []string{carol}, "unassign": true}}))}},
+		"audit.list": {{in: object{"text": "room.create"}, web: "GET audit?search=room.create", shows: "conference.x.test"}},
+
+		"backup.check":       {{in: object{"name": backup}, prepare: canCheck, shows: "no backup that this release can read"}},
+		"backup.create":      {{in: object{"body": passphrase}, cli: "backup create - --passphrase-file " + r.file("passphrase", testSecret), web: "POST backups?passphrase=" + testSecret + "&again=" + testSecret}},
+		"backup.forget":      {{prepare: first("backup.passphrase", passphrase)}},
+		"backup.list":        {{web: "GET backups", shows: backup}},
+		"backup.passphrase":  {{in: passphrase}},
+		"backup.send":        {{web: "GET backups/n1/" + backup + "/file", shows: "not a backup"}},
+		"backup.start-check": {{web: "POST backups/n1/" + backup, prepare: canCheck}},
+		"backup.upload":      {{web: "UPLOAD backups/hand?file=" + backupPath, prepare: canCheck}},
+		"backup.write":       {{web: "POST backups/write", prepare: first("backup.forget", nil), fails: "no passphrase"}},
+
+		"calendar.password": {{in: password}},
+		"calendar.person":   {{in: object{"user": alice, "calendar": "off"}, prepare: first("calendar.person", object{"user": alice, "calendar": "on"})}},
+		"calls.secret":      {{in: object{"secret": testSecret}}},
+
+		"certs.check":  {{in: cert, cli: "certs check " + certFiles, web: uploadCert}},
+		"certs.forget": {{cli: "certs forget", web: "POST certificates/forget", prepare: first("certs.install", cert)}},
+		"certs.install": {{in: cert, cli: "certs install " + certFiles, prepare: func(c *accessCase) {
+			resp, err := r.browse(r.actors[0], uploadCert)
+			r.check(err)
+			resp.Body.Close()
+			c.web = "POST " + strings.TrimPrefix(resp.Header.Get("Location"), "/console/")
+		}}},
+		"certs.list":   {{cli: "certs list", web: "GET certificates", shows: "x.test"}},
+		"certs.reload": {{cli: "certs reload", web: "POST certificates", noop: true}},
+
+		"cluster.diagnose":   {{cli: "diagnose " + r.config.Data + ".zip"}},
+		"cluster.events":     {{web: "GET live", shows: "event:"}},
+		"cluster.statistics": {{xmpp: "get-server-stats", shows: "nodesnum"}},
+		"cluster.status":     {{cli: "status", web: "GET ", shows: "n1"}},
+		"cluster.version":    {{cli: "cluster version raise", web: "POST version", fails: "knows no newer one"}},
+		"cluster.versions":   {{cli: "cluster version", shows: "n1"}},
+		"component.list":     {{shows: "tickets.x.test"}},
+
+		"directory.accept":   {{in: ofAlice, fails: "was not replaced"}},
+		"directory.poll":     {{fails: "requires cluster version 5"}},
+		"directory.password": {{in: password}},
+		"directory.sync":     {{fails: "groups are to be read"}},
+		"domain.add":         {{in: domain, cli: "domain add y.test", web: "POST domains?name=y.test", prepare: first("domain.remove", domain)}},
+		"domain.list":        {{cli: "domain list", web: "GET domains", shows: "x.test"}},
+		"domain.remove":      {{in: domain, cli: "domain remove y.test", web: "POST domains/remove?domain=y.test", prepare: first("domain.add", domain)}},
+
+		"endpoint.end":    {{in: badge, prepare: first("endpoint.set", busy), effect: has("presence.explain", ofAlice, "badge", false)}},
+		"endpoint.renew":  {{in: badge, prepare: first("endpoint.set", busy), noop: true}},
+		"endpoint.set":    {{in: busy, prepare: first("endpoint.end", badge), effect: has("presence.explain", ofAlice, "badge", true)}},
+		"federation.test": {{in: object{"domain": "partner.test"}, shows: "federation.refused"}},
+
+		"file.delete":  {{in: object{"user": bob}, prepare: withFile}},
+		"file.forget":  {{in: object{"of": "copies"}, prepare: first("file.secret", object{"of": "copies", "secret": testSecret})}},
+		"file.list":    {{prepare: withFile, shows: "plan.txt"}},
+		"file.release": {{in: object{"file": fileID}, prepare: both(withFile, write(func() *log.Entry { return files.JudgeEntry(fileID, files.Refused, "virus") }))}},
+		"file.secret":  {{in: object{"of": "copies", "secret": testSecret}}},
+		"file.show":    {{in: object{"file": fileID}, prepare: withFile, shows: "plan.txt"}},
+		"file.test":    {{fails: "nowhere else"}},
+
+		"group.list": {{cli: "group list", web: "GET groups", shows: group}},
+		"group.put": {{in: object{"name": group, "body": object{"nodes": []string{"n1"}, "ha": true}}, cli: "group put " + group + " n1", web: "POST groups?nodes=n1&ha=1&name=" + group,
+			prepare: first("group.put", object{"name": group, "body": object{"nodes": []string{"n1"}}})}},
+		"group.remove": {{in: object{"name": "spare"}, cli: "group remove spare", web: "POST groups?name=spare", prepare: first("group.put", object{"name": "spare"})}},
+		"group.show":   {{in: object{"name": group}, shows: "n1"}},
+		"ha.failover":  {{in: object{"node": "n1"}, cli: "ha failover n1", web: "POST nodes/n1/failover", fails: "no other node"}},
+		"ha.fallback":  {{in: object{"node": "n1"}, cli: "ha fallback n1", web: "POST nodes/n1/fallback", fails: "nothing to do"}},
+		"ha.status":    {{cli: "ha status", shows: "n1"}},
+
+		"login.list":   {{cli: "login list", web: "GET logins"}},
+		"login.unlock": {{in: object{"subject": alice}, cli: "login unlock " + alice, web: "POST logins?subject=" + alice, noop: true}},
+		"message.announce": {{xmpp: "announce?subject=Tonight&announcement=Restart", prepare: func(*accessCase) { headlines = online.headlines.Load() },
+			effect: func() bool { return online.headlines.Load() > headlines }}},
+		"message.trace": {{in: object{"body": ofAlice}, cli: "message trace " + alice, shows: bob}},
+
+		"node.list":      {{cli: "node list", web: "GET nodes", shows: "n1"}},
+		"node.remove":    {{in: object{"name": "n1"}, cli: "node remove n1", web: "POST nodes/n1/remove?confirm=n1", fails: "cannot be removed"}},
+		"node.token":     {{cli: "node token", web: "POST invite"}},
+		"operation.list": {{shows: "room.create"}},
+		"override.end":   {{cli: "override --end", prepare: first("override.set", object{"reason": "drill", "for": time.Minute})}},
+		"override.set":   {{in: object{"node": "n1", "reason": "drill"}, cli: "override --node n1 --reason drill", web: "POST nodes/n1/override?reason=drill", prepare: first("override.end", nil)}},
+
+		"phone.line":       {{in: object{"user": alice, "number": "8001"}, prepare: first("phone.line", ofAlice)}},
+		"phone.password":   {{in: ofAlice, noop: true, shows: r.must("phone.password", ofAlice)["password"].(string)}},
+		"phone.rotate":     {{in: ofCarol, prepare: freshCarol}},
+		"presence.explain": {{in: ofAlice, shows: "desk"}},
+		"presence.list":    {{shows: alice}},
+		"presence.override": {{in: object{"user": alice, "state": "away", "note": "dentist"}, prepare: first("presence.override", object{"user": alice, "state": "automatic"}),
+			effect: has("presence.explain", ofAlice, "dentist", true)}},
+		"publisher.move": {{in: object{"name": "n1"}, cli: "publisher move n1", web: "POST nodes/n1/publisher", noop: true}},
+		"pubsub.delete":  {{in: object{"user": alice, "node": "urn:test:notes"}, prepare: withNode}},
+		"pubsub.list":    {{in: ofAlice, prepare: withNode, shows: "urn:test:notes"}},
+
+		"replication.compare": {{cli: "replication status"}},
+		"replication.status":  {{cli: "replication runtimestate", shows: "n1"}},
+		"report.close":        {{in: object{"by": alice, "reported": bob}, prepare: withReport}},
+		"report.compare":      {{in: object{"before": saved}}},
+		"report.delete": {{in: object{"id": "old"}, web: "POST reports/saved/old/delete", prepare: write(func() *log.Entry {
+			content, _ := reports.Content(r.node.State(), saved)
+			return reports.KeepEntry("old", "overview", "test", 1, content)
+		})}},
+		"report.get":   {{in: object{"id": saved}, web: "GET reports/saved/" + saved, shows: "x.test"}},
+		"report.list":  {{prepare: withReport, shows: "sells pills"}},
+		"report.make":  {{in: object{"kind": "overview"}, web: "GET reports/overview", shows: "x.test"}},
+		"report.saved": {{web: "GET reports", shows: saved}},
+		"role.list":    {{shows: "role-reader@x.test"}},
+		"role.set":     {{in: object{"user": carol, "role": "reader"}, web: "POST users/" + carol + "/role?role=reader", prepare: freshCarol}},
+
+		"room.affiliation": {{in: object{"room": lobby, "jid": carol, "affiliation": "member"}, prepare: freshCarol}},
+		"room.attendance":  {{in: ofLobby, shows: "Ally"}},
+		"room.create":      {{in: newTeam, prepare: first("room.destroy", team)}},
+		"room.destroy":     {{in: team, prepare: first("room.create", newTeam)}},
+		"room.import": {{in: object{"rows": []string{`{"room":"team","owners":"bob"}`}, "domain": "x.test"},
+			cli: "room import --domain x.test " + r.file("rooms.csv", "room,owner\nteam,bob\n"), prepare: first("room.destroy", team)}},
+		"room.federation":     {{in: object{"room": lobby, "access": "open"}, prepare: first("room.federation", object{"room": lobby, "access": "closed"})}},
+		"room.list":           {{shows: lobby}},
+		"room.occupants":      {{in: ofLobby, shows: "Ally"}},
+		"room.show":           {{in: ofLobby, shows: bob}},
+		"roster.import":       {{in: pair, cli: "roster import " + pairsCSV, prepare: freshCarol}},
+		"roster.import-check": {{in: pair, cli: "roster import --dry-run " + pairsCSV, prepare: freshCarol}},
+		"roster.list":         {{in: ofAlice, shows: bob}},
+
+		"services.list":  {{cli: "services list", shows: "router"}},
+		"services.start": {{in: service, cli: "services start client-connections --node n1", web: "POST nodes/n1/service?run=yes&service=client-connections", prepare: first("services.stop", service)}},
+		"services.stop":  {{in: service, cli: "services stop client-connections --node n1", web: "POST nodes/n1/service?service=client-connections", prepare: first("services.start", service)}},
+		"sessions.end": {{in: object{"address": bob}, cli: "sessions end " + bob, web: "POST users/" + bob + "/end", xmpp: "end-user-session?accountjids=" + bob,
+			prepare: func(*accessCase) { victim = r.bind(bob) }, effect: func() bool { return victim.ended.Load() }}},
+		"sessions.list":  {{cli: "sessions list", shows: alice + "/desk"}},
+		"settings.get":   {{in: object{"name": "components.domains"}, cli: "settings get components.domains", shows: "tickets.x.test"}},
+		"settings.list":  {{cli: "settings list", web: "GET settings?search=components", shows: "tickets.x.test"}},
+		"settings.reset": {{in: rate, cli: "settings reset ha.fallback_rate", web: "POST settings/revert?reset=1&name=ha.fallback_rate", prepare: first("settings.set", newRate)}},
+		"settings.set":   {{in: newRate, cli: "settings set ha.fallback_rate 700", web: "POST settings?confirm=1&ha.fallback_rate=700", prepare: first("settings.reset", rate)}},
+
+		"sync.confirm":    {{fails: "for a confirmation"}},
+		"sync.connect":    {{in: berlin, prepare: first("sync.disconnect", object{"name": "berlin"})}},
+		"sync.disconnect": {{in: object{"name": "berlin"}, prepare: first("sync.connect", berlin)}},
+		"sync.forget":     {{in: object{"days": 30}, noop: true}},
+		"sync.now":        {{cli: "sync now --no-wait", fails: "no call manager"}},
+		"sync.password":   {{in: password}},
+		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "see muster sync status"}},
+		"token.create":    {{in: object{"name": "probe"}, prepare: first("token.revoke", object{"name": "probe"}), shows: "muster_"}},
+		"token.list":      {{shows: "role-reader"}},
+		"token.revoke":    {{in: object{"name": "probe"}, prepare: first("token.create", object{"name": "probe"})}},
+
+		"user.change": {
+			{in: object{"user": carol, "body": password}, cli: "user passwd --stdin " + carol, web: "POST users/" + carol + "/password?end=1&password=" + testSecret,
+				xmpp: "change-user-password?accountjid=" + carol + "&password=" + testSecret, prepare: freshCarol},
+			{in: off, cli: "user disable " + carol, web: "POST users/" + carol + "/access", xmpp: "disable-user?accountjids=" + carol,
+				prepare: freshCarol, effect: has("user.show", ofCarol, `"im":false,"presence":false`, true)},
+			{in: on, cli: "user enable " + carol, web: "POST users/" + carol + "/access?allow=yes", xmpp: "reenable-user?accountjids=" + carol,
+				prepare: both(withCarol, first("user.change", off)), effect: has("user.show", ofCarol, `"im":true,"presence":true`, true)},
+		},
+		"user.create": {{in: newCarol, cli: "user create --stdin " + carol, web: "POST users/new?name=" + carol + "&password=" + testSecret,
+			xmpp: "add-user?accountjid=" + carol + "&password=" + testSecret + "&password-verify=" + testSecret, prepare: noCarol}},
+		"user.create-check": {{in: newCarol, cli: "user import --dry-run " + usersCSV, web: "UPLOAD import?file=" + usersCSV, prepare: noCarol}},
+		"user.delete":       {{in: ofCarol, cli: "user delete --yes " + carol, web: "POST users/" + carol + "/delete?confirm=carol", xmpp: "delete-user?accountjids=" + carol, prepare: freshCarol}},
+		"user.export":       {{in: ofAlice, cli: "user export --prefix alice -", shows: "scram-credentials", repeats: true}},
+		"user.import": {{in: object{"user": carol, "password": testSecret}, prepare: noCarol,
+			cli: "user import --format xep0227 " + r.file("carol.xml", "<server-data xmlns='urn:xmpp:pie:0'><host jid='x.test'><user name='carol' password='"+testSecret+"'/></host></server-data>")}},
+		"user.list":       {{cli: "user list", web: "GET users", shows: bob}},
+		"user.name":       {{in: names, cli: "user import --names " + namesCSV, prepare: freshCarol}},
+		"user.name-check": {{in: names, cli: "user import --names --dry-run " + namesCSV, prepare: freshCarol}},
+		"user.select":     {{xmpp: "get-online-users-list", shows: alice}},
+		"user.show":       {{in: ofAlice, cli: "user show " + alice, web: "GET users/" + alice, shows: alice}},
+		"user.summary":    {{xmpp: "get-user-roster?accountjids=" + alice, shows: bob}},
+	}
+}
