@@ -14,6 +14,7 @@ import (
 
 	"muster/feature/rooms/state"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -56,7 +57,7 @@ func (r *room) hats(who jid.JID) []byte {
 
 // orphaned reports whether a hat was given to an account that has been deleted since.
 func (r *room) orphaned(h *state.Hat) bool {
-	return h.Jid != "" && h.Generation != state.Generation(r.f.r.State(), h.Jid)
+	return h.Jid != "" && h.Generation != user.Generation(r.f.r.State(), h.Jid)
 }
 
 // roomCommand is one that a room has.
@@ -242,7 +243,7 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 			return
 		}
 		hat.Jid = who.Bare().String()
-		hat.Generation = state.Generation(c.State(), hat.Jid)
+		hat.Generation = user.Generation(c.State(), hat.Jid)
 	}
 	cfg := proto.Clone(r.config).(*state.Config)
 	cfg.Hats = slices.DeleteFunc(cfg.Hats, r.orphaned)

@@ -13,6 +13,7 @@ import (
 
 	"muster/feature/rooms/state"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -177,7 +178,7 @@ func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
 	secret, _ := cluster.Secret(c.State(), "auth.fake-salt")
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("occupant\x00" + r.jid.String() + "\x00" + who.Bare().String()))
-	if n := state.Generation(c.State(), who.Bare().String()); n > 0 {
+	if n := user.Generation(c.State(), who.Bare().String()); n > 0 {
 		mac.Write([]byte("\x00" + strconv.FormatUint(n, 10)))
 	}
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18])

@@ -264,6 +264,9 @@ func create(tx *fsm.Tx, e *log.Entry) error {
 		Im: body.Im, Presence: body.Presence, Admin: body.Admin, DisplayName: body.DisplayName, Email: body.Email,
 		Sha256: body.Sha256, Sha1: body.Sha1, Created: tx.Time().UnixNano(), Revision: tx.Index(),
 	}
+	if tx.Version() >= SinceEpochs {
+		row.Generation = tx.Index()
+	}
 	if err := checkTexts("user.create", row, body.Name); err != nil {
 		return err
 	}
@@ -274,6 +277,14 @@ func create(tx *fsm.Tx, e *log.Entry) error {
 	addCount(tx, j.Domain, 1)
 	cluster.AssignNew(tx, body.Name)
 	return nil
+}
+
+// Generation distinguishes successive accounts with the same JID. It is 0 without an account, and for one
+// created before SinceEpochs, so that identifiers derived from its JID alone stay valid.
+func Generation(r fsm.Reader, name string) uint64 {
+	var row userpb.UserRow
+	fsm.Load(r, Table, []byte(name), &row)
+	return row.Generation
 }
 
 // load reads a user for a change of it and checks the revision that the entry expects.

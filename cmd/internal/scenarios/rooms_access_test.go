@@ -314,6 +314,8 @@ func TestRecreatedRoomIsEmpty(t *testing.T) {
 		got += m.received("bob") + m.iq("bob", "set", mamQuery)
 		m.has(got, `code="201"`, "<fin")
 		m.lacks(got, "figures", "unavailable")
+		m.commit = 0
+		time.Sleep(2 * time.Second) // no slow write may outlive the cluster
 	})
 }
 

@@ -31,7 +31,7 @@ const (
 	MaxInvited      = 500       // invitations of federated users per room; the oldest expires first
 )
 
-// AccessSince is the cluster version that stores federation access, invitations and account generations.
+// AccessSince is the cluster version that stores federation access and invitations.
 const AccessSince = 5
 
 // Tables of this module.
@@ -41,8 +41,6 @@ var (
 	byUser       = fsm.NewTable("rooms.users")        // bare address or domain, room → empty
 	nicks        = fsm.NewTable("rooms.nicks")        // room, nickname → bare address that it is reserved for
 	counts       = fsm.NewTable("rooms.counts")       // "persistent" → number of them
-
-	generations = fsm.NewTable("rooms.generations").Since(AccessSince) // SHA-256 of a bare JID → CountRow: deleted accounts of that name
 )
 
 const persistentCount = "persistent"
@@ -51,7 +49,7 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/rooms/state",
-		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, generations},
+		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted: deleteUser,
 	}
@@ -335,9 +333,6 @@ func destroy(tx *fsm.Tx, e *log.Entry) error {
 
 // deleteUser takes a user off the lists of all rooms.
 func deleteUser(tx *fsm.Tx, name string) error {
-	if tx.Version() >= AccessSince {
-		tx.Save(generations, generationKey(name), &roomspb.CountRow{Count: uint32(Generation(tx, name)) + 1})
-	}
 	for _, room := range roomsOf(tx, name) {
 		var row roomspb.RoomRow
 		var a roomspb.Affiliation

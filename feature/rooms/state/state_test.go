@@ -111,11 +111,11 @@ func TestRefused(t *testing.T) {
 
 // TestAccessNeedsItsVersion: below AccessSince the rows stay as nodes of the previous release write them.
 func TestAccessNeedsItsVersion(t *testing.T) {
-	for version, want := range map[log.ClusterVersion]string{state.AccessSince - 1: "false [] 0", state.AccessSince: "true [dan@partner.example] 1"} {
+	for version, want := range map[log.ClusterVersion]string{state.AccessSince - 1: "false [] false", state.AccessSince: "true [dan@partner.example] true"} {
 		r, open := rigAt(t, version), true
-		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{}, Federated: &open, Invite: "dan@partner.example"}), user.DeleteEntry(bob.String()))
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{}, Federated: &open, Invite: "dan@partner.example"}))
 		room, _ := state.Get(r.M, lobby)
-		if got := fmt.Sprint(room.Federated, room.Invited, state.Generation(r.M, bob.String())); got != want {
+		if got := fmt.Sprint(room.Federated, room.Invited, user.Generation(r.M, bob.String()) > 0); got != want {
 			t.Errorf("version %d: got %s, want %s", version, got, want)
 		}
 	}

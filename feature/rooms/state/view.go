@@ -1,7 +1,6 @@
 package state
 
 import (
-	"crypto/sha256"
 	"strings"
 	"time"
 
@@ -124,16 +123,4 @@ func DecodePerson(c fsm.Change) (room jid.JID, p Person, ok bool) {
 	var a roomspb.Affiliation
 	fsm.Decode(Affiliations, c.After, &a)
 	return jid.MustParse(parts[0]), person(&a), true
-}
-
-// Generation distinguishes successive accounts with the same JID: it counts the deleted ones. Occupant IDs and hats depend on it.
-func Generation(r fsm.Reader, name string) uint64 {
-	var row roomspb.CountRow
-	fsm.Load(r, generations, generationKey(name), &row)
-	return uint64(row.Count)
-}
-
-func generationKey(name string) []byte {
-	sum := sha256.Sum256([]byte(name))
-	return sum[:]
 }

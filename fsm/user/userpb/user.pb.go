@@ -438,6 +438,7 @@ type UserRow struct {
 	SipEpoch      uint64     `protobuf:"varint,11,opt,name=sip_epoch,json=sipEpoch,proto3" json:"sip_epoch,omitempty"`
 	RoleEpoch     uint64     `protobuf:"varint,12,opt,name=role_epoch,json=roleEpoch,proto3" json:"role_epoch,omitempty"`
 	Directory     *Directory `protobuf:"bytes,13,opt,name=directory,proto3" json:"directory,omitempty"`
+	Generation    uint64     `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"` // log index of the creation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -561,6 +562,13 @@ func (x *UserRow) GetDirectory() *Directory {
 		return x.Directory
 	}
 	return nil
+}
+
+func (x *UserRow) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
 }
 
 type RotateSIP struct {
@@ -765,7 +773,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
 	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\x1c\n" +
 	"\x06Delete\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xb3\x03\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xd3\x03\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -782,7 +790,10 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\tsip_epoch\x18\v \x01(\x04R\bsipEpoch\x12\x1d\n" +
 	"\n" +
 	"role_epoch\x18\f \x01(\x04R\troleEpoch\x128\n" +
-	"\tdirectory\x18\r \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"\x1f\n" +
+	"\tdirectory\x18\r \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x14 \x01(\x04R\n" +
+	"generation\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\tDirectory\x12\x16\n" +
