@@ -43,9 +43,10 @@ func Changes() []Change {
 		{4, "Users may let others publish in their nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
-		{5, "Deleting a user removes the JID from rooms.administrators."},
 		{5, "MUC rooms can be opened to federation and store invitations of federated users."},
 		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
+		{5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once."},
+		{5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval)."},
 	}
 }
 
@@ -137,6 +138,7 @@ const (
 	FileCopied        Kind = 225
 	UserRotateSIP     Kind = 240
 	UserDirectory     Kind = 241
+	UserPurged        Kind = 242
 )
 
 // KindInfo is a row of the kind table.
@@ -237,6 +239,7 @@ var kinds = []KindInfo{
 	{FileCopied, "file.copied", "feature/files/state", Control, 3, false, true},
 	{UserRotateSIP, "user.rotate-sip", "fsm/user", Control, 5, false, false},
 	{UserDirectory, "user.directory", "fsm/user", Control, 5, false, false},
+	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -110,6 +110,7 @@ type Registry struct {
 	onReload     []func()
 	onRehome     []func()
 	revocations  revocations
+	domainReply  []func(*stanza.Packet)
 	onHeard      []func(jid.JID, map[jid.JID]uint64)
 	places       PlaceOrder
 }
@@ -253,4 +254,9 @@ func (g *Registry) OnRow(fn func(c hot.Change)) { g.onRow = append(g.onRow, fn) 
 // It runs on the router's own goroutine, not the machine's; fn must not block: it posts to actors.
 func (g *Registry) Watch(t *fsm.Table, fn func(c fsm.Change)) {
 	g.watches[t] = append(g.watches[t], fn)
+}
+
+// OnDomainReply registers fn for IQ results and errors that are routed to an IM domain itself. It must not block.
+func (g *Registry) OnDomainReply(fn func(p *stanza.Packet)) {
+	g.domainReply = append(g.domainReply, fn)
 }

@@ -40,6 +40,10 @@ func (r *Router) routeAfter(p *stanza.Packet, hops uint8, after dependency, via 
 		r.toActor(p, hops, after, via)
 	case owner == Hosted:
 		r.routeToUser(p, hops, after, via)
+	case p.To.Local == "" && p.Kind == stanza.KindIQ && !p.IsRequest():
+		for _, fn := range r.reg.domainReply {
+			fn(p)
+		}
 	case p.To.Local == "":
 		r.refuse(p, stanza.ServiceUnavailable) // requests to the domain were handled in the sender's actor
 	default:

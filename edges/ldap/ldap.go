@@ -22,6 +22,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/monitor"
@@ -43,6 +44,11 @@ type Options struct {
 	Secret func() (string, error) // the password of the account that searches; "": none is set
 	Alarms *monitor.Alarms        // hears of servers that do not answer; nil: nobody does
 	Logger *slog.Logger           // nil: slog.Default
+
+	// Epoch returns a value that changes when a user's login is revoked, which invalidates cached results; may be nil.
+	Epoch func(who jid.JID) uint64
+	// Observe receives the account state that a login revealed, before Check returns; may be nil.
+	Observe func(ctx context.Context, who jid.JID, seen user.Directory)
 }
 
 // Directory is a company's directory as the settings describe it. While they name no server it does nothing.
@@ -69,7 +75,10 @@ func New(o Options) *Directory {
 }
 
 // Person is what the directory tells of somebody; either may be empty.
-type Person struct{ Name, Email string }
+type Person struct {
+	Name, Email string
+	account     user.Directory
+}
 
 // plan returns what the settings say now.
 func (d *Directory) plan() *plan {
@@ -101,7 +110,11 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 		return Person{}, fault.New(fault.Unauthorized, "directory.check", who.String(), "the password is empty")
 	}
 	p := d.plan()
-	tag := d.memory.tag(who, password)
+	var epoch uint64
+	if d.o.Epoch != nil {
+		epoch = d.o.Epoch(who)
+	}
+	tag := d.memory.tag(who, epoch, password)
 	if person, err, ok := d.memory.recall(tag); ok {
 		return person, err
 	}
@@ -119,6 +132,7 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 	if err == nil {
 		err = p.ask(ctx, nil, func(l *link) error { return l.Bind(name, password) })
 		err = judge(who, err)
+		d.observe(ctx, p, who, person.account, err)
 	}
 	if err != nil && !fault.Is(err, fault.Unauthorized) && !fault.Is(err, fault.Gone) && !fault.Is(err, fault.Forbidden) {
 		d.o.Logger.Warn("directory_failed", "account", who.String(), "error", err)
@@ -162,7 +176,7 @@ func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string,
 		return "", Person{}, unknown(who)
 	}
 	e := found.Entries[0]
-	person := Person{Name: e.GetEqualFoldAttributeValue("displayName"), Email: e.GetEqualFoldAttributeValue("mail")}
+	person := Person{Name: e.GetEqualFoldAttributeValue("displayName"), Email: e.GetEqualFoldAttributeValue("mail"), account: statusOf(e, time.Now())}
 	if person.Name == "" {
 		person.Name = e.GetEqualFoldAttributeValue("cn")
 	}

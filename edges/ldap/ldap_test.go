@@ -95,7 +95,7 @@ func TestPasswords(t *testing.T) {
 				t.Errorf("%s %s with %q: %v", scheme, tt.user, tt.password, err)
 			}
 		}
-		if p, _ := w.check("alice", "wonder land"); p != (Person{"Alice Liddell", "alice@corp.test"}) {
+		if p, _ := w.check("alice", "wonder land"); p.Name != "Alice Liddell" || p.Email != "alice@corp.test" {
 			t.Errorf("alice is %+v", p)
 		}
 		if n := f.tried(aliceDN); n != 2 {

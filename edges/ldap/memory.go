@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/binary"
 	"sync"
 	"time"
 
@@ -36,8 +37,9 @@ func newMemory() memory {
 	return m
 }
 
-func (m *memory) tag(who jid.JID, password string) (tag [32]byte) {
+func (m *memory) tag(who jid.JID, epoch uint64, password string) (tag [32]byte) {
 	h := hmac.New(sha256.New, m.key[:])
+	h.Write(binary.BigEndian.AppendUint64(nil, epoch))
 	h.Write([]byte(who.String() + "\x00" + password)) // an address holds no NUL
 	h.Sum(tag[:0])
 	return tag

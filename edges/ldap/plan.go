@@ -82,7 +82,7 @@ func fill(text string, who jid.JID, escape func(string) string) string {
 
 // search returns the request that finds a person.
 func (p *plan) search(who jid.JID) *ldap.SearchRequest {
-	attributes := []string{"displayName", "cn", "mail"}
+	attributes := append([]string{"displayName", "cn", "mail"}, statusAttributes...)
 	if p.name != "" {
 		attributes = append(attributes, p.name)
 	}

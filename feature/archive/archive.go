@@ -17,6 +17,7 @@ import (
 	roster "muster/feature/roster/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -119,6 +120,9 @@ func query(c *router.Ctx, iq *stanza.Packet) {
 	if refusal != nil {
 		c.Reply(iq.ErrorReply(refusal))
 		return
+	}
+	if since := user.MessagesSince(c.State(), req.Owner); since.After(req.Start) {
+		req.Start = since
 	}
 	if !c.Own() && req.With != "" { // whose message it is may be a secret of the room
 		c.Reply(iq.ErrorReply(badRequest("name a person of the room by the nickname, as in " + c.User().String() + "/nickname")))

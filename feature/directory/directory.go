@@ -44,6 +44,8 @@ type Feature struct {
 	router    *router.Router
 	client    Client
 	reading   reading
+	accounts  AccountReader
+	polling   polling
 	newcomers atomic.Bool // there are accounts that the last reading did not know
 }
 
@@ -66,6 +68,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.Once(router.Job{Name: "directory", Run: f.follow})
+	reg.Once(router.Job{Name: "directory-accounts", Run: f.followAccounts})
 	reg.OnAskNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.reading.look() })
@@ -81,6 +84,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("directory.test", operation.HelpDesk, "Go the way of a log-in to the company's directory, and say what works and how long it takes.", f.test),
 		operation.New("directory.groups", operation.HelpDesk, "Show the company's groups that are in contact lists, and how reading them goes.", f.groups),
 		operation.Change("directory.sync", operation.Administrator, "Read the directory's groups now.", f.sync),
+		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
+		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
+		operation.Change("directory.accept", operation.Administrator, "Link a suspended account, with its data and role, to the new LDAP entry that has its name.", f.accept),
 		operation.Change("directory.password", operation.Administrator, "Set the password of the account that searches the directory (directory.bind_dn).", f.password),
 	}
 }

@@ -277,8 +277,7 @@ func (f *Feature) accountChanged(ch fsm.Change) {
 	}
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+func (f *Feature) groupAlarms() []monitor.Alarm {
 	f.reading.mu.Lock()
 	defer f.reading.mu.Unlock()
 	if !f.reading.here || f.reading.Problem == "" || time.Since(f.reading.Since) < tryAgain {

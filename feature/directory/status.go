@@ -97,8 +97,8 @@ func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	return &Done{"The groups are being read. muster directory groups shows how far that is."}, nil
 }
 
-// Metrics implements metric.Source. Only the node that reads the groups knows how old they are.
-func (f *Feature) Metrics() []metric.Sample {
+// groupMetrics returns the metrics of groups. Only the node that reads the groups knows how old they are.
+func (f *Feature) groupMetrics() []metric.Sample {
 	f.reading.mu.Lock()
 	defer f.reading.mu.Unlock()
 	if !f.reading.here || f.reading.State == off || f.reading.Last.IsZero() {

@@ -106,7 +106,7 @@ func due(c *router.Ctx, mode string) iter.Seq[uint64] {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
 	return func(yield func(uint64) bool) {
 		after := max(numberMark(at, router.HadMark), at.Offered())
-		for _, n := range state.Inbox(r, owner) {
+		for _, n := range state.OwnInbox(c.State(), r, owner) {
 			if (mode == backlogInbox || n <= after) && !yield(n) {
 				return
 			}

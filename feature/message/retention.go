@@ -39,6 +39,9 @@ const (
 
 // RetentionConfig says what a Retention works with. All fields are required.
 type RetentionConfig struct {
+	Control    fsm.Reader      // the control log's machine
+	ControlLog router.Proposer // writes to the control log
+
 	Messages fsm.Reader      // the message log's machine
 	Live     *config.Live    // settings
 	Keeper   router.Proposer // writes to the message log
@@ -156,6 +159,9 @@ func (t *Retention) round(ctx context.Context) error {
 
 // purge removes the messages of users who are deleted.
 func (t *Retention) purge(ctx context.Context) error {
+	if err := t.purgeTombstones(ctx); err != nil {
+		return err
+	}
 	if err := t.findOrphans(ctx); err != nil {
 		return err
 	}
@@ -164,25 +170,13 @@ func (t *Retention) purge(ctx context.Context) error {
 		if !ok {
 			return nil
 		}
-		before, since := noted, time.Time{}
+		var since time.Time
 		if from, held := t.Holder(owner); held { // somebody new has the name: what came since is theirs
 			since = from.Add(-clockSlack)
-			before = min(before, state.FirstSince(t.Messages, since))
 		}
-		if err := t.steps(ctx, func() *log.Entry { return state.PurgeEntry(owner, before) }); err != nil {
+		if err := t.purgeOwner(ctx, owner, noted, since); err != nil {
 			return err
 		}
-		if state.HasPast(t.Messages, owner) {
-			if err := t.steps(ctx, func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
-				return err
-			}
-		}
-		t.Logger.Info("messages_purged", "owner", owner)
-		t.mu.Lock()
-		if t.deleted[owner] == noted { // else deleted once more
-			delete(t.deleted, owner)
-		}
-		t.mu.Unlock()
 	}
 }
 

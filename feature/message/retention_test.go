@@ -54,6 +54,7 @@ func prepare(t *testing.T, test func(k *keeping)) {
 		k.must(config.AddDomainEntry("example.com"))
 		live := config.NewLive(k.control.M, 1)
 		k.r = NewRetention(RetentionConfig{
+			Control: k.control.M, ControlLog: controlLog{k},
 			Messages: k.messages.M, Live: live, Keeper: k, Leads: k.leads.Load, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
 				return time.Unix(0, k.died.Load()), node == deadNode && k.died.Load() > 0
 			}, Logger: slog.New(slog.DiscardHandler),
@@ -343,6 +344,38 @@ func TestANewLeaderLooksThroughAllOwners(t *testing.T) {
 		k.wait(lookEvery * 2)
 		k.want("bob")
 		k.want("carol", carols...)
+	})
+}
+
+type controlLog struct{ k *keeping }
+
+// Propose implements router.Proposer.
+func (c controlLog) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	return c.k.control.Apply(entries...), nil
+}
+
+// TestNameReusedBeforePurge: the old messages are hidden at once, and purged by a leader that did not see the deletion.
+func TestNameReusedBeforePurge(t *testing.T) {
+	keep(t, func(k *keeping) {
+		const bob = "bob@example.com"
+		k.leads.Store(false)
+		k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+		k.users("alice", "bob")
+		k.put(3, bob)
+		k.wait(time.Second)
+		k.must(user.DeleteEntry(bob))
+		k.users("bob")
+		mine := k.put(2, bob)
+		if got := state.OwnInbox(k.control.M, k.messages.M, bob); !slices.Equal(got, mine) {
+			t.Errorf("inbox %v, want %v", got, mine)
+		}
+		k.wait(lookEvery * 2)
+		k.leads.Store(true)
+		k.wait(lookEvery * 2)
+		k.want("bob", mine...)
+		if left := user.Tombstones(k.control.M, 1); len(left) > 0 {
+			t.Errorf("tombstones left: %v", left)
+		}
 	})
 }
 

@@ -6,7 +6,7 @@
 // successor would not send with the next message. A service gets one notification at a time; what comes
 // meanwhile is in the next one.
 //
-// Invariants: a service is asked in its user's name, never in the server's; it learns
+// Invariants: a service outside the cluster is addressed from the user's domain (sender.go); it learns
 // of senders and texts only if a setting allows that; one that refuses is asked no more.
 package push
 
@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	rooms "muster/feature/rooms/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/metric"
 	"muster/router"
@@ -48,6 +50,8 @@ type Feature struct {
 	r                          *router.Router
 	followed                   followed
 	sent, refused, switchedOff atomic.Uint64
+	requests                   sync.Map // ID → request
+	forwarding                 atomic.Int64
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -82,6 +86,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, stanza.NSPush)
 	}
 	reg.OnAskNode(askAsleep, f.asleepHere)
+	reg.OnAskNode(askReply, f.takeReply)
+	reg.OnDomainReply(f.forwardReply)
 	reg.ScreenIn(f.answered)
 	reg.Watch(message.Messages, f.arrived)
 	reg.OnMessageIn(f.heard)
@@ -255,6 +261,9 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
 		l.next = &n
 		return
 	}
+	if u, _ := user.Get(c.State(), c.User().String()); !u.Active() || !state.Registered(c.State(), c.User(), s) {
+		return // revoked while the notification was queued
+	}
 	now := time.Now()
 	l.asked = now
 	c.After(answerTime, func(c *router.Ctx) {
@@ -266,7 +275,8 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
 	f.sent.Add(1)
 	live := f.r.Live()
 	inner := notification(s, len(message.Inbox(c.Messages(), c.User().String())), n.p, live.Bool(tellsSender), live.Bool(tellsText))
-	c.Route(stanza.WithInner(stanza.KindIQ, stanza.TypeSet, idOf(s), c.User(), s.JID, inner))
+	from, id := f.sender(c.User(), s)
+	c.Route(stanza.WithInner(stanza.KindIQ, stanza.TypeSet, id, from, s.JID, inner))
 }
 
 // ready notes that a service has answered, or will not, and tells it what came meanwhile.

@@ -66,6 +66,7 @@ type plan struct {
 	enabled map[string]int // people who are users here
 	pairs   []state.Pair
 	refused []refusal
+	claims  []claim
 	chosen  map[string]Person // who is a user, by address
 }
 
@@ -92,6 +93,7 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 	state.Each(r, func(address string, p state.Person) { known[address] = p })
 	out := &plan{users: map[string]int{}, gone: map[string]int{}, enabled: map[string]int{}}
 	out.chosen = out.choose(domain, c, known)
+	out.holdReused(known)
 	for address, p := range out.chosen { // order: sorted below
 		out.enabled[p.Source]++
 		if s, ok := wanted(r, address, p, known); ok {

@@ -174,12 +174,23 @@ func TestTwoWithOneAddress(t *testing.T) {
 		t.Errorf("%+v of %+v", pl.pairs, first)
 	}
 	delete(tr.people, first.UUID)
-	tr.want("~ada")
-	if p, _ := state.Get(tr.rig.M, "ada@x.test"); p.UserID != "ada" {
-		t.Errorf("the next one is %+v, want whose user id is the address", p)
+	if pl := tr.want("-ada"); len(pl.claims) != 1 || pl.claims[0].UUID != "0" {
+		t.Errorf("claims %+v, want that of the user whose ID is the JID", pl.claims)
 	}
-	if !tr.user("ada").IM {
-		t.Error("the user was disabled in between")
+}
+
+func TestSamePerson(t *testing.T) {
+	p := Person{UUID: "new", Source: "berlin", Email: "Ada@example.com"}
+	for was, want := range map[state.Person]bool{
+		{UUID: "NEW", Source: "berlin"}:                              true,
+		{UUID: "old", Source: "berlin", Email: p.Email}:              false,
+		{UUID: "old", Email: "ada@example.com", Gone: goneElsewhere}: true,
+		{UUID: "old", Email: p.Email, Gone: goneRemoved}:             false,
+		{UUID: "old", Email: "other@example.com"}:                    false,
+	} {
+		if samePerson(was, p) != want {
+			t.Errorf("%+v: want %v", was, want)
+		}
 	}
 }
 

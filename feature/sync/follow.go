@@ -245,7 +245,7 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 	}
 	was, _ := state.GetStatus(f.r.State(), f.name)
 	alone := len(f.cm.All()) == 1 // else what changed at another one may concern people of this one
-	if alone && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
+	if alone && !f.anyDecided() && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
 		return at, nil
 	}
 	return at, f.write(ctx, src, b)
@@ -312,6 +312,7 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 	f.book = b
 	known := f.census(b)
 	pl := decide(f.r.State(), domain, known)
+	f.claims.Store(&pl.claims)
 	s := state.Status{Source: f.name, Read: len(b.people), Enabled: pl.enabled[f.name], Disabled: pl.gone[f.name]}
 	s.Server, s.Release, s.Schema = src.About()
 	steps := pl.steps

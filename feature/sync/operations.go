@@ -23,6 +23,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sync.status", operation.Reader, "Show how far the synchronisation with the call manager is, and what it came to.", f.status),
 		operation.Change("sync.now", operation.HelpDesk, "Read all people of the call manager again now.", f.now),
 		operation.Change("sync.confirm", operation.Administrator, "Disable the many users who are none at the call manager any more.", f.confirm),
+		operation.Change("sync.resolve", operation.Administrator, "Decide whether a CUCM user ID that returned with a new UUID keeps its old account.", f.resolve),
 		operation.Change("sync.forget", operation.Administrator, "List, or delete with all data, users who have long been none at the call manager.", f.forget),
 		operation.Change("sync.password", operation.Administrator, "Set the password of the call manager's user (callmanager.user).", f.password),
 		operation.Change("sync.connect", operation.Administrator, "Add a further call manager, or change it, where the cluster serves the people of several.", f.connect),

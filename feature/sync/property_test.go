@@ -18,7 +18,7 @@ func TestUsersFollowThePeople(t *testing.T) {
 		tr := newTrial(t)
 		ids := rapid.SampledFrom([]string{"ada", "Ada", "ADA", "bob", "o'brien", "O'Brien", "a@b", " ada"})
 		uuids := rapid.SampledFrom([]string{"1", "2", "3", "4"})
-		had := map[string]bool{}
+		had, owners := map[string]bool{}, map[string]string{}
 		for range rapid.IntRange(1, 12).Draw(r, "rounds") {
 			for range rapid.IntRange(0, 3).Draw(r, "changes") {
 				id := uuids.Draw(r, "uuid")
@@ -30,13 +30,17 @@ func TestUsersFollowThePeople(t *testing.T) {
 					Enabled: rapid.Bool().Draw(r, "enabled"), Home: rapid.Bool().Draw(r, "home"), Active: true}
 			}
 			tr.sync()
-			if pl, again := tr.sync(); again != "" || len(pl.refused) > 0 {
+			if pl, again := tr.sync(); again != "" || len(pl.refused) != len(pl.claims) {
 				r.Fatalf("a repetition does %q, refused %v", again, pl.refused)
 			}
 			want := map[string]bool{}
 			for _, p := range tr.people {
-				if p.gone() == "" {
-					want[jid.MustParse(jid.Escape(p.UserID)+"@x.test").String()] = true
+				address := jid.MustParse(jid.Escape(p.UserID) + "@x.test").String()
+				if said, ok := state.Get(tr.rig.M, address); ok && owners[address] == "" {
+					owners[address] = said.UUID
+				}
+				if p.gone() == "" { // an account stays with its first UUID
+					want[address] = want[address] || owners[address] == p.UUID
 				}
 			}
 			for address := range want {

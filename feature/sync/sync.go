@@ -15,6 +15,7 @@ package sync
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/feature/sync/state"
@@ -106,7 +107,8 @@ type Feature struct {
 	mu      sync.Mutex
 	running map[string]*follower // by call manager, while this node synchronises
 
-	deciding sync.Mutex // guards the people of followers, who decide one after the other
+	deciding sync.Mutex              // guards the people of followers, who decide one after the other
+	claims   atomic.Pointer[[]claim] // of the last plan
 }
 
 // follower synchronises with one call manager.
@@ -139,6 +141,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.OnAskNode(askProgress, f.tellProgress)
+	reg.OnAskNode(askReused, f.pendingClaims)
 	reg.OnAskNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
 	return nil
 }

@@ -169,7 +169,7 @@ const stampFormat = "2006-01-02T15:04:05.000000Z"
 // writeArchive renders messages after one, and behind the last of them those that wait for the user.
 func (f *Feature) writeArchive(b *stanza.Builder, who jid.JID, after string) (next string, err error) {
 	r, owner := f.r.Messages(), who.String()
-	page, err := message.Read(r, message.Query{Owner: owner, After: after, Max: partMessages, MaxBytes: partBytes})
+	page, err := message.Read(r, message.Query{Owner: owner, Start: user.MessagesSince(f.r.State(), owner), After: after, Max: partMessages, MaxBytes: partBytes})
 	if err != nil {
 		return "", err
 	}
@@ -187,7 +187,7 @@ func (f *Feature) writeArchive(b *stanza.Builder, who jid.JID, after string) (ne
 		return "archive:" + page.Last, nil
 	}
 	b.Open("offline-messages", "")
-	for _, n := range message.Inbox(r, owner) {
+	for _, n := range message.OwnInbox(f.r.State(), r, owner) {
 		m, ok := message.ByNumber(r, n)
 		if !ok {
 			continue

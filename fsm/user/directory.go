@@ -10,6 +10,9 @@ import (
 // MaxDirectoryID is the maximum length of Directory.ID in bytes.
 const MaxDirectoryID = 128
 
+// MustChangePassword is the Directory.PasswordSet of a password that was reset and must be changed at the next logon.
+const MustChangePassword = -1
+
 // DirectoryStatus is the status of a user's LDAP entry. The values are stored.
 type DirectoryStatus uint32
 
@@ -42,6 +45,8 @@ func (d Directory) Observe(seen Directory) Directory {
 		d.Status = seen.Status
 	case d.Status == DirectoryMissing && seen.ID != d.ID:
 		d.Status = DirectoryReplaced
+	case seen.PasswordSet == MustChangePassword:
+		d = seen
 	default: // a lagging replica may report an older password
 		d = Directory{seen.Status, seen.ID, max(d.PasswordSet, seen.PasswordSet)}
 	}
@@ -77,8 +82,11 @@ func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry) error {
 	case row.Sha256 != nil || row.Sha1 != nil:
 		return fault.New(fault.Stale, "user.directory", body.Name, "the user has a local password")
 	case before.Status == DirectoryActive && after.Status != DirectoryActive,
-		before.PasswordSet != 0 && after.PasswordSet > before.PasswordSet && EndOnPassword.Get(tx, 0):
+		before.PasswordSet != 0 && after.PasswordSet != 0 && after.PasswordSet != before.PasswordSet && EndOnPassword.Get(tx, 0):
 		lost = AllRights
+	}
+	if after.ID != "" && after.PasswordSet == 0 { // OpenLDAP may record no time until the first change
+		body.Directory.PasswordSet = tx.Time().Unix()
 	}
 	row.Directory = body.Directory
 	h.save(tx, body.Name, row, lost, "")

@@ -57,13 +57,14 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable},
+		Tables: []*fsm.Table{Table, countTable, tombstones},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:    create,
 			log.UserUpdate:    h.update,
 			log.UserPassword:  h.setPassword,
 			log.UserRotateSIP: h.rotateSIP,
 			log.UserDirectory: h.setDirectory,
+			log.UserPurged:    purged,
 			log.UserDelete:    func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
 		},
 	}
@@ -384,6 +385,7 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 	cluster.Unassign(tx, body.Name)
 	if tx.Version() >= SinceEpochs {
 		config.RemoveUser(tx, body.Name)
+		tx.Put(tombstones, []byte(body.Name), binary.BigEndian.AppendUint64(nil, tx.Index()))
 	}
 	return nil
 }

@@ -167,6 +167,7 @@ func script() []line {
 		{false, pubsub.LapseEntry([]pubsub.Lease{{User: alice, Node: "guests", JID: jid.MustParse("carol@example.org/phone"), End: "presence"}})},
 		{true, cluster.StartEntry(2, "muster 0.1", 5)},
 		{true, cluster.VersionEntry(5)},
+		{false, user.PurgedEntry(user.Tombstone{Name: bob.String(), Index: 7})},
 		{false, user.RotateSIPEntry(alice.String())},
 		{true, user.CreateEntry(user.User{Name: "lea@" + alice.Domain, IM: true})},
 		{false, user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})},

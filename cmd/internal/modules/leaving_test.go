@@ -50,7 +50,7 @@ func TestDeletedUsersAreGone(t *testing.T) {
 		}
 	}
 	r.Must(user.CreateEntry(user.User{Name: "zoe@" + alice.Domain, IM: true, Admin: true})) // the last administrator stays
-	r.Must(user.DeleteEntry(gone))
+	r.Must(user.PurgedEntry(user.Tombstone{Name: gone, Index: r.Must(user.DeleteEntry(gone)).Index}))
 	for table, key := range about() {
 		t.Errorf("%s still has %q", table, key)
 	}

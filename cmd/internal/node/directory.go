@@ -32,11 +32,19 @@ var (
 
 // openDirectory makes the directory that the settings describe.
 func (n *Node) openDirectory() {
-	n.people = people{n, ldap.New(ldap.Options{Live: n.live, Secret: n.directorySecret, Alarms: n.alarms, Logger: n.logger})}
+	o := ldap.Options{Live: n.live, Secret: n.directorySecret, Alarms: n.alarms, Logger: n.logger, Epoch: func(who jid.JID) uint64 {
+		u, _ := user.Get(n.machine, who.String())
+		return uint64(u.Created.Unix())<<24 + u.Epochs.Login // also differs for a new account with the same name
+	}}
+	for _, f := range partsAs[*directory.Feature](n) {
+		o.Observe = f.Observe
+	}
+	n.people = people{n, ldap.New(o)}
 	for _, f := range n.o.Features {
 		switch f := f.(type) {
 		case *directory.Feature:
 			f.Use(n.people)
+			f.UseAccounts(n.people)
 		case *search.Feature:
 			f.Use(n.people)
 		case *vcard.Feature:

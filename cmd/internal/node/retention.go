@@ -14,6 +14,7 @@ import (
 // openRetention sets up what removes messages and lost sessions; it works where the message log's leader is.
 func (n *Node) openRetention() error {
 	n.retention = message.NewRetention(message.RetentionConfig{
+		Control: n.machine, ControlLog: proposer{n},
 		Messages: n.messageMachine, Live: n.live, Keeper: keeper{n}, Logger: n.logger,
 		Leads: func() bool { return n.messages != nil && n.messages.IsLeader() },
 		Holder: func(owner string) (since time.Time, ok bool) {

@@ -114,6 +114,11 @@ func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 		return
 	}
 	ctx := operation.As(r.Context(), operation.Caller{Name: name, Surface: "https", Role: role, From: r.RemoteAddr})
+	if r.Method == nethttp.MethodGet { // a change completes even if it revokes its own token
+		valid, cancel := a.whileValid(ctx, strings.TrimSpace(secret))
+		defer cancel()
+		ctx = valid
+	}
 	a.mux.ServeHTTP(w, r.WithContext(ctx))
 }
 

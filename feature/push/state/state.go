@@ -65,6 +65,12 @@ func DisableEntry(u, service jid.JID, node string) *log.Entry {
 // List returns a user's services in order of address and node.
 func List(r fsm.Reader, u jid.JID) (all []Service) { return list(r, u.Bare().String()) }
 
+// Registered reports whether a user's registration still exists.
+func Registered(r fsm.Reader, u jid.JID, s Service) bool {
+	_, ok := r.Get(Services, fsm.Key(u.Bare().String(), s.JID.String(), s.Node))
+	return ok
+}
+
 func list(r fsm.Reader, name string) (all []Service) {
 	r.Scan(Services, fsm.Prefix(name), nil, func(k, v []byte) bool {
 		var row pushpb.Row

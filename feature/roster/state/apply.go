@@ -269,6 +269,7 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	f := &flow{tx: tx}
 	for _, i := range collect(tx, owner, func(*Item) bool { return true }) {
 		tx.Delete(Rosters, itemKey(owner, i.Contact))
+		indexApproval(tx, owner, i.Contact, i.Approved, false)
 		if tx.Version() >= 2 && f.local(i.Contact) {
 			if theirs, ok := Own(tx, i.Contact, owner); ok {
 				openBook(tx, i.Contact).drop(theirs)
@@ -277,6 +278,7 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 			return err
 		}
 	}
+	dropApprovals(tx, owner)
 	tx.Delete(rosterTable, rosterKey(owner))
 	var removed [][]byte
 	tx.Scan(removedTable, rosterPrefix(owner), nil, func(k, _ []byte) bool {

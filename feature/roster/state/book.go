@@ -50,6 +50,7 @@ func (b *book) put(old, next Item) error {
 	if !next.Hidden && (!wasVisible || differs(old, next)) {
 		next.Revision = b.bump()
 	}
+	indexApproval(b.tx, b.user, next.Contact, old.Approved, next.Approved)
 	b.tx.Save(Rosters, itemKey(b.user, next.Contact), encodeItem(next))
 	b.save()
 	return nil
@@ -66,6 +67,7 @@ func maxContacts(tx *fsm.Tx) int64 {
 // drop removes an item and leaves a tombstone if the user could see it.
 func (b *book) drop(old Item) {
 	b.countRequest(old.PendingIn, false)
+	indexApproval(b.tx, b.user, old.Contact, old.Approved, false)
 	b.tx.Delete(Rosters, itemKey(b.user, old.Contact))
 	if old.Hidden {
 		b.row.Hidden--

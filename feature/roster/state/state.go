@@ -49,7 +49,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/roster/state",
-		Tables: []*fsm.Table{Rosters, rosterTable, removedTable},
+		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.RosterSet:    setItem,
 			log.RosterRemove: removeItem,

@@ -728,6 +728,58 @@ func (x *SetDirectory) GetDirectory() *Directory {
 	return nil
 }
 
+type Purged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // of the deletion
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Purged) Reset() {
+	*x = Purged{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Purged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Purged) ProtoMessage() {}
+
+func (x *Purged) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Purged.ProtoReflect.Descriptor instead.
+func (*Purged) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Purged) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Purged) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -802,7 +854,10 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\fpassword_set\x18\x03 \x01(\x03R\vpasswordSet\"\\\n" +
 	"\fSetDirectory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
-	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectoryB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"2\n" +
+	"\x06Purged\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05indexB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -816,7 +871,7 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),     // 0: muster.fsm.user.Verifier
 	(*Create)(nil),       // 1: muster.fsm.user.Create
@@ -827,6 +882,7 @@ var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*RotateSIP)(nil),    // 6: muster.fsm.user.RotateSIP
 	(*Directory)(nil),    // 7: muster.fsm.user.Directory
 	(*SetDirectory)(nil), // 8: muster.fsm.user.SetDirectory
+	(*Purged)(nil),       // 9: muster.fsm.user.Purged
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0, // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
@@ -856,7 +912,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

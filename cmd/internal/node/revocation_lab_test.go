@@ -1,0 +1,471 @@
+package node
+
+import (
+	"crypto/rand"
+	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	nethttp "net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	ber "github.com/go-asn1-ber/asn1-ber"
+	"github.com/go-ldap/ldap/v3"
+	"github.com/icholy/digest"
+
+	"muster/cmd/internal/callmanager"
+	"muster/cmd/internal/modules"
+	"muster/feature/phones"
+	roles "muster/feature/roles/state"
+	cucm "muster/feature/sync"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/auth"
+	"muster/internal/freeport"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/log"
+	"muster/router/hot"
+)
+
+const labPassword = "correct-horse"
+
+var labUser = jid.MustParse("lea@x.test")
+
+// lab is a node with all listeners on the loopback interface, and the peers that the revocation tests simulate.
+type lab struct {
+	*phoned
+	tls      *tls.Config // of every simulated peer, as client and as server
+	web      *nethttp.Transport
+	partner  net.Listener
+	ldap     *sync.Map // attributes of the user's LDAP entry; nil without a directory
+	settings map[string]string
+}
+
+func newLab(t *testing.T, account string) *lab {
+	c, ca := founded(t)
+	c.ClientTLSListen = freeport.Address(t)
+	for _, listeners := range c.Edges {
+		for i := range listeners {
+			listeners[i].Address = freeport.Address(t)
+		}
+	}
+	l := &lab{phoned: &phoned{t: t}}
+	source, err := ca.IssueSource(time.Now(), "peer.test", "127.0.0.1")
+	l.check(err)
+	l.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "x.test", Certificates: []tls.Certificate{*source.Certificate()}}
+	l.tls.RootCAs.AppendCertsFromPEM(ca.PEM())
+	l.web, l.partner = &nethttp.Transport{TLSClientConfig: l.tls.Clone(), DisableKeepAlives: true}, l.listen()
+	l.start(Options{Config: c, Logger: quiet(), Edges: modules.Edges()})
+	l.await("the node is never ready", l.isReady)
+	l.settings = map[string]string{
+		"c2s.unlimited_networks": "127.0.0.0/8", "components.domains": "bot.x.test", "files.address": "https://" + l.HTTPS(),
+		"sip.trunks": "127.0.0.2", "sip.trunk_names": "peer.test", "sip.authorities": string(ca.PEM()),
+		"federation.policy": "partners", "federation.partners": "peer.test", "federation.authorities": string(ca.PEM()),
+		"federation.hosts": "peer.test=" + l.partner.Addr().String(), "directory.authorities": string(ca.PEM()),
+		"directory.kind": "active-directory", "directory.base": "dc=test", "directory.accounts_interval": "1s",
+	}
+	bob := user.User{Name: "bob@x.test", IM: true, Presence: true, Admin: true}
+	bob.SHA256, bob.SHA1 = l.verifiers(labPassword)
+	entries := []*log.Entry{user.CreateEntry(bob), user.CreateEntry(user.User{Name: labUser.String(), IM: true, Presence: true, Admin: account != "help-desk"})}
+	for name, value := range l.settings {
+		entries = append(entries, config.SetEntry(name, value, 0))
+	}
+	l.commit(entries...)
+	switch account {
+	case "ldap":
+		l.startLDAP()
+		return l
+	case "cucm":
+		l.startCUCM()
+	case "help-desk":
+		l.commit(roles.SetEntry(labUser.String(), operation.HelpDesk))
+	}
+	l.setPassword(labPassword)
+	return l
+}
+
+func (l *lab) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *lab) commit(entries ...*log.Entry) { l.check(l.router.Propose(l.t.Context(), entries...)) }
+
+func (l *lab) user() user.User {
+	u, _ := user.Get(l.State(), labUser.String())
+	return u
+}
+
+func (l *lab) verifiers(password string) (a, b user.Verifier) {
+	a, b, err := auth.NewVerifiers(l.State(), password, 4096)
+	l.check(err)
+	return a, b
+}
+
+func (l *lab) setPassword(password string) {
+	a, b := l.verifiers(password)
+	l.commit(user.PasswordEntry(labUser.String(), a, b))
+}
+
+func (l *lab) listen() net.Listener {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	l.check(err)
+	l.t.Cleanup(func() { ln.Close() })
+	return ln
+}
+
+func (l *lab) startCUCM() {
+	cm, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{Named: []string{"lea"}, People: 2, Password: "secret"})
+	l.check(err)
+	l.cm = cm
+	l.t.Cleanup(func() { cm.Close() })
+	l.do("sync.password", &cucm.Secret{Password: "secret"})
+	l.set("callmanager.user", "muster")
+	l.set("callmanager.certificate", string(cm.Certificate))
+	l.set("callmanager.servers", cm.Address)
+	l.await("CUCM is never read", func() bool { return l.status().State == cucm.StateGood })
+}
+
+func (l *lab) changeCUCM(changes ...string) {
+	for _, what := range changes {
+		l.cm.Change(what, "lea")
+	}
+	l.wake()
+}
+
+// startLDAP serves a directory that accepts every bind and answers every search with its one entry.
+func (l *lab) startLDAP() {
+	l.ldap = &sync.Map{}
+	for name, value := range map[string]string{"sAMAccountName": "lea", "objectGUID": "first", "userAccountControl": "512",
+		"accountExpires": "9223372036854775807", "pwdLastSet": "133000000000000000"} {
+		l.ldap.Store(name, value)
+	}
+	ln := tls.NewListener(l.listen(), l.tls)
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			go l.serveLDAP(c)
+		}
+	}()
+	l.set("directory.servers", "ldaps://"+ln.Addr().String())
+}
+
+func (l *lab) serveLDAP(c net.Conn) {
+	defer c.Close()
+	text := func(s any) *ber.Packet {
+		return ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, s.(string), "")
+	}
+	group := func(class ber.Class, tag ber.Tag, children ...*ber.Packet) *ber.Packet {
+		p := ber.Encode(class, ber.TypeConstructed, tag, nil, "")
+		for _, child := range children {
+			p.AppendChild(child)
+		}
+		return p
+	}
+	for p, err := ber.ReadPacket(c); err == nil; p, err = ber.ReadPacket(c) {
+		send := func(tag ber.Tag, children ...*ber.Packet) {
+			_, _ = c.Write(group(ber.ClassUniversal, ber.TagSequence, p.Children[0], group(ber.ClassApplication, tag, children...)).Bytes())
+		}
+		done := ber.Tag(ldap.ApplicationBindResponse)
+		if p.Children[1].Tag == ldap.ApplicationSearchRequest {
+			attributes := ber.NewSequence("")
+			for name, value := range l.ldap.Range {
+				attributes.AppendChild(group(ber.ClassUniversal, ber.TagSequence, text(name), group(ber.ClassUniversal, ber.TagSet, text(value))))
+			}
+			send(ldap.ApplicationSearchResultEntry, text("cn=lea,dc=test"), attributes)
+			done = ldap.ApplicationSearchResultDone
+		}
+		send(done, ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagEnumerated, 0, ""), text(""), text(""))
+	}
+}
+
+// labConn is a peer's end of a text protocol.
+type labConn struct {
+	net.Conn
+	l      *lab
+	unread string
+}
+
+// dial connects from the loopback address 127.0.0.host.
+func (l *lab) dial(address string, host byte, secure bool) *labConn {
+	var c net.Conn
+	l.await(address+" is not open", func() bool {
+		var err error
+		c, err = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", address)
+		return err == nil
+	})
+	if secure {
+		c = tls.Client(c, l.tls)
+	}
+	l.t.Cleanup(func() { c.Close() })
+	return &labConn{Conn: c, l: l}
+}
+
+func submatch(pattern, text string) string {
+	if m := regexp.MustCompile(pattern).FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// try sends text, reads up to a match of pattern and returns its last group. ok is false if the connection ends first.
+func (c *labConn) try(text, pattern string) (group string, ok bool) {
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	defer c.SetDeadline(time.Time{})
+	_, _ = io.WriteString(c, text) // a failure shows when reading
+	re, buf := regexp.MustCompile("(?s)"+pattern), make([]byte, 4096)
+	for {
+		if m := re.FindStringSubmatchIndex(c.unread); m != nil {
+			group, c.unread = c.unread[m[len(m)-2]:m[len(m)-1]], c.unread[m[1]:]
+			return group, true
+		}
+		n, _ := c.Read(buf)
+		if c.unread += string(buf[:n]); n == 0 {
+			return "", false
+		}
+	}
+}
+
+func (c *labConn) exchange(text, pattern string) string {
+	c.l.t.Helper()
+	group, ok := c.try(text, pattern)
+	if !ok {
+		c.l.t.Fatalf("sent %s, want %s, got %s", text, pattern, c.unread)
+	}
+	return group
+}
+
+// staysOpen probes whether the server has closed a stream whose reader ignores stream errors.
+func staysOpen(r io.Reader) func() bool {
+	var closed atomic.Bool
+	go func() {
+		_, _ = io.Copy(io.Discard, r)
+		closed.Store(true)
+	}()
+	return func() bool { return !closed.Load() }
+}
+
+func streamHeader(namespace, attributes string) string {
+	return "<stream:stream xmlns='jabber:" + namespace + "' xmlns:stream='http://etherx.jabber.org/streams' xmlns:db='jabber:server:dialback' version='1.0' " + attributes + ">"
+}
+
+func sasl2(mechanism, response, more string) string {
+	return "<authenticate xmlns='urn:xmpp:sasl:2' mechanism='" + mechanism + "'><initial-response>" + base64.StdEncoding.EncodeToString([]byte(response)) +
+		"</initial-response><user-agent id='d4565fa7-4d72-4749-b3d3-740edbf87770'/>" + more + "</authenticate>"
+}
+
+func (l *lab) stream() *labConn { return l.streamOf("lea") }
+
+func (l *lab) streamOf(name string) *labConn {
+	c := l.dial(l.o.Config.ClientTLSListen, 1, true)
+	c.exchange(streamHeader("client", "to='x.test' from='"+name+"@x.test'"), "</stream:features>")
+	return c
+}
+
+func (l *lab) session(resource string) *labConn { return l.sessionOf("lea", resource) }
+
+func (l *lab) sessionOf(name, resource string) *labConn {
+	c := l.streamOf(name)
+	c.exchange(sasl2("PLAIN", "\x00"+name+"\x00"+labPassword, ""), "</stream:features>")
+	c.exchange("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>"+resource+"</resource></bind></iq>", "</jid>.*?</iq>")
+	return c
+}
+
+func (c *labConn) pings() bool {
+	got, _ := c.try("<iq type='get' id='pong' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", "pong|<stream:error")
+	return got == "pong"
+}
+
+func (l *lab) component() *labConn {
+	list := l.post("component.list", l.tokenOf("bob@x.test", "components"), "{}")
+	c := l.dial(l.o.Config.Addresses("component")["listen"], 1, false)
+	id := c.exchange(streamHeader("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
+	c.exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+submatch(`"secret": ?"(.*?)"`, list)))), "<handshake/>")
+	return c
+}
+
+var partnerHeader = streamHeader("server", "from='peer.test' to='x.test' id='1'")
+
+func (l *lab) inbound() *labConn {
+	c := l.dial(l.o.Config.Addresses("server")["tls_listen"], 1, true)
+	c.exchange(partnerHeader, "</stream:features>")
+	c.exchange("<db:result from='peer.test' to='x.test'>key</db:result>", `['"]valid`)
+	return c
+}
+
+func (l *lab) outbound() *labConn {
+	l.sessionOf("bob", "desk").exchange("<message type='chat' to='eve@peer.test'><body>hello</body></message>", "")
+	l.check(l.partner.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
+	raw, err := l.partner.Accept()
+	l.check(err)
+	l.t.Cleanup(func() { raw.Close() })
+	c := &labConn{Conn: raw, l: l}
+	c.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
+	c.exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
+	c.Conn = tls.Server(raw, l.tls)
+	c.exchange(partnerHeader+"<stream:features/>", "result>")
+	c.exchange("<db:result from='peer.test' to='x.test' type='valid'/>", "hello")
+	return c
+}
+
+func (l *lab) https(method, path, body string, headers ...string) *nethttp.Response {
+	r, err := nethttp.NewRequestWithContext(l.t.Context(), method, "https://"+l.HTTPS()+path, strings.NewReader(body))
+	l.check(err)
+	for pair := range slices.Chunk(headers, 2) {
+		r.Header.Set(pair[0], pair[1])
+	}
+	res, err := l.web.RoundTrip(r)
+	l.check(err)
+	l.t.Cleanup(func() { res.Body.Close() })
+	return res
+}
+
+func (l *lab) gets(path string, headers ...string) func() bool {
+	return func() bool { return l.https("GET", path, "", headers...).StatusCode == nethttp.StatusOK }
+}
+
+func (l *lab) follows(path string, headers ...string) func() bool {
+	res := l.https("GET", path, "", headers...)
+	if res.Header.Get("Content-Type") != "text/event-stream" {
+		l.t.Fatal(path, res.Status)
+	}
+	return staysOpen(res.Body)
+}
+
+func (l *lab) cookie() string {
+	res := l.https("POST", "/console/login", "name=lea&password="+labPassword, "Content-Type", "application/x-www-form-urlencoded")
+	return submatch("(.*?);", res.Header.Get("Set-Cookie"))
+}
+
+func (l *lab) token(name string) string { return l.tokenOf(labUser.String(), name) }
+
+func (l *lab) tokenOf(owner, name string) string {
+	secret := rand.Text()
+	l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken(secret), Name: name, Owner: owner, Role: operation.Administrator, Expires: time.Now().Add(time.Hour)}))
+	return "Bearer " + secret
+}
+
+func (l *lab) post(name, token, input string) string {
+	body, err := io.ReadAll(l.https("POST", "/api/operations/"+name, input, "Authorization", token, "Content-Type", "application/json").Body)
+	l.check(err)
+	return string(body)
+}
+
+func (l *lab) childToken(parent string) string {
+	var made struct{ Token string }
+	l.check(json.Unmarshal([]byte(l.post("token.create", parent, `{"name":"child"}`)), &made))
+	return "Bearer " + made.Token
+}
+
+// sipPeer is a phone or a trunk with one dialog.
+type sipPeer struct {
+	*labConn
+	user                    jid.JID
+	id, transport, password string
+	to                      string // the To header, if it is not the user
+	seq                     int
+}
+
+func (l *lab) phone() *sipPeer {
+	password := l.do("phone.password", &phones.Who{User: labUser.String()}).(*phones.Login).Password
+	return &sipPeer{labConn: l.dial(l.o.Config.Addresses("sip")["listen"], 1, false), user: labUser, id: rand.Text(), transport: "TCP", password: password}
+}
+
+func (l *lab) trunk() *sipPeer {
+	return &sipPeer{labConn: l.dial(l.o.Config.Addresses("sip")["listen"], 2, false), user: jid.MustParse("bob@x.test"), id: rand.Text(), transport: "TCP"}
+}
+
+func (l *lab) tlsTrunk() *sipPeer {
+	return &sipPeer{labConn: l.dial(l.o.Config.Addresses("sip")["mutual_tls_listen"], 1, true), user: jid.MustParse("bob@x.test"), id: rand.Text(), transport: "TLS"}
+}
+
+func (p *sipPeer) contact() string { return "sip:phone@" + p.LocalAddr().String() }
+
+func (p *sipPeer) message(method, headers, body string) string {
+	to := p.to
+	if to == "" {
+		to = "<sip:" + p.user.String() + ">"
+	}
+	return fmt.Sprintf("%s %s SIP/2.0\r\nVia: SIP/2.0/%s %s;branch=z9hG4bK%s\r\nMax-Forwards: 70\r\nFrom: <sip:%s>;tag=1\r\nTo: %s\r\n"+
+		"Call-ID: %s\r\nCSeq: %d %s\r\nContact: <%s>\r\n%sContent-Length: %d\r\n\r\n%s",
+		method, submatch("<(.*)>", to), p.transport, p.LocalAddr(), rand.Text(), p.user, to, p.id, p.seq, method, p.contact(), headers, len(body), body)
+}
+
+// request answers one digest challenge and returns the final response from its status code on, or "" if the connection ends.
+func (p *sipPeer) request(method, headers, body string) string {
+	p.seq++
+	response, _ := p.try(p.message(method, headers, body), "SIP/2.0 ([2-6].*?\r\n)\r\n")
+	if !strings.HasPrefix(response, "401") || p.password == "" || strings.Contains(headers, "Authorization") {
+		return response
+	}
+	challenge, err := digest.ParseChallenge(submatch("WWW-Authenticate: (.*)\r", response))
+	p.l.check(err)
+	credentials, err := digest.Digest(challenge, digest.Options{Method: method, URI: "sip:" + p.user.String(), Username: p.user.Local, Password: p.password})
+	p.l.check(err)
+	return p.request(method, headers+"Authorization: "+credentials.String()+"\r\n", body)
+}
+
+func (p *sipPeer) must(method, headers, body string) string {
+	response := p.request(method, headers, body)
+	if !strings.HasPrefix(response, "200") {
+		p.l.t.Fatal(method, response)
+	}
+	return response
+}
+
+// online reports whether the phone has a session that receives messages.
+func (p *sipPeer) online() bool {
+	sum := sha256.Sum256([]byte(p.contact()))
+	_, ok := p.l.router.Hot().Row(p.user, fmt.Sprintf("phone-%x", sum[:3]))
+	return ok
+}
+
+// stored reports whether the cluster holds the peer's subscription or publication.
+func (p *sipPeer) stored() bool {
+	return slices.ContainsFunc(p.l.router.Soft().Rows(p.user), func(row hot.Row) bool { return strings.Contains(string(row.Presence), p.id) })
+}
+
+func (p *sipPeer) register() func() bool {
+	p.must("REGISTER", "", "")
+	return p.online
+}
+
+func (p *sipPeer) invite() func() bool {
+	p.to = "<sip:bob@x.test>"
+	p.to = submatch("\nTo: (.*)\r", p.must("INVITE", "", ""))
+	p.exchange(p.message("ACK", "", ""), "")
+	return p.online
+}
+
+func (p *sipPeer) subscribe() func() bool {
+	p.must("SUBSCRIBE", "Event: presence\r\n", "")
+	go func() { // an unanswered NOTIFY would end the subscription
+		for reply := ""; ; {
+			headers, ok := p.try(reply, "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
+			if !ok {
+				return
+			}
+			reply = "SIP/2.0 200 OK\r\n" + headers + "Content-Length: 0\r\n\r\n"
+		}
+	}()
+	return p.stored
+}
+
+func (p *sipPeer) publish() func() bool {
+	p.must("PUBLISH", "Event: presence\r\nContent-Type: application/pidf+xml\r\n",
+		"<presence xmlns='urn:ietf:params:xml:ns:pidf' entity='sip:"+p.id+"@x.test'><tuple id='t'><status><basic>open</basic></status></tuple></presence>")
+	return p.stored
+}

@@ -1,0 +1,276 @@
+package node
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	gosync "sync"
+	"testing"
+
+	"muster/edges/xmpp"
+	"muster/feature/directory"
+	"muster/feature/phones"
+	push "muster/feature/push/state"
+	roles "muster/feature/roles/state"
+	"muster/feature/sync"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+// A grantKind is something long-lived that the server hands out. A feature that adds one adds a row.
+type grantKind struct {
+	name   string
+	basis  string                        // the right or secret that it depends on
+	obtain func(l *lab) (ok func() bool) // returns a probe; nil if the lab's user cannot have it
+}
+
+var grantKinds = []grantKind{
+	{"XMPP session", "login", func(l *lab) func() bool { return l.session("desk").pings }},
+	{"resumable session", "login", func(l *lab) func() bool {
+		c := l.session("mobile")
+		c.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
+		c.Close()
+		return func() bool {
+			return slices.Contains(l.Clients().Clients(labUser), xmpp.Client{Resource: "mobile"})
+		}
+	}},
+	{"FAST token", "login", func(l *lab) func() bool {
+		if l.ldap != nil {
+			return nil
+		}
+		const mechanism = "HT-SHA-256-NONE"
+		token := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+mechanism+"'/>"), ` token=['"](.*?)['"]`)
+		mac := hmac.New(sha256.New, []byte(token))
+		mac.Write([]byte("Initiator"))
+		return func() bool {
+			return l.stream().exchange(sasl2(mechanism, "lea\x00"+string(mac.Sum(nil)), "<fast xmlns='urn:xmpp:fast:0'/>"), "<(success|failure)") == "success"
+		}
+	}},
+	{"push registration", "login", func(l *lab) func() bool {
+		l.session("push").exchange("<iq type='set' id='p'><enable xmlns='urn:xmpp:push:0' jid='bot.x.test' node='n'/></iq>", "result")
+		return func() bool { return len(push.List(l.State(), labUser)) > 0 }
+	}},
+	{"upload slot", "login", func(l *lab) func() bool {
+		path := l.session("upload").exchange("<iq type='get' id='u' to='upload.x.test'><request xmlns='urn:xmpp:http:upload:0' filename='a' size='1'/></iq>",
+			`<put url=['"]https://[^/]+(.*?)['"]`)
+		return func() bool { return l.https("PUT", path, "x").StatusCode < 300 }
+	}},
+	{"console session", "role", func(l *lab) func() bool { return l.gets("/console/users", "Cookie", l.cookie()) }},
+	{"console event stream", "role", func(l *lab) func() bool { return l.follows("/console/live", "Cookie", l.cookie()) }},
+	{"API token", "token", func(l *lab) func() bool { return l.gets("/api/domains", "Authorization", l.token("plain")) }},
+	{"API event stream", "token", func(l *lab) func() bool { return l.follows("/api/events", "Authorization", l.token("stream")) }},
+	{"API token created with a token", "child-token", func(l *lab) func() bool {
+		return l.gets("/api/domains", "Authorization", l.childToken(l.token("parent")))
+	}},
+	{"SIP password", "sip", func(l *lab) func() bool {
+		p := l.phone()
+		return func() bool { return strings.HasPrefix(p.request("OPTIONS", "", ""), "200") }
+	}},
+	{"SIP registration", "sip", func(l *lab) func() bool { return l.phone().register() }},
+	{"SIP message session", "sip", func(l *lab) func() bool { return l.phone().invite() }},
+	{"SIP subscription", "sip", func(l *lab) func() bool { return l.phone().subscribe() }},
+	{"SIP publication", "sip", func(l *lab) func() bool { return l.phone().publish() }},
+	{"trunk registration", "trunk-address", func(l *lab) func() bool { return l.trunk().register() }},
+	{"trunk subscription", "trunk-address", func(l *lab) func() bool { return l.trunk().subscribe() }},
+	{"trunk publication", "trunk-address", func(l *lab) func() bool { return l.trunk().publish() }},
+	{"TLS trunk subscription", "trunk-name", func(l *lab) func() bool { return l.tlsTrunk().subscribe() }},
+	{"TLS trunk publication", "trunk-name", func(l *lab) func() bool { return l.tlsTrunk().publish() }},
+	{"TLS trunk connection", "trunk-ca", func(l *lab) func() bool {
+		p := l.tlsTrunk()
+		return func() bool { return p.request("OPTIONS", "", "") != "" }
+	}},
+	{"component stream", "component", func(l *lab) func() bool { return staysOpen(l.component()) }},
+	{"inbound s2s stream", "s2s", func(l *lab) func() bool { return staysOpen(l.inbound()) }},
+	{"outbound s2s stream", "s2s", func(l *lab) func() bool { return staysOpen(l.outbound()) }},
+}
+
+// A revocationTrigger removes a right, and returns a function that restores it.
+type revocationTrigger struct {
+	name    string
+	account string // the kind of the lab's user: local, help-desk, ldap or cucm
+	revokes string // bases, separated by spaces
+	fire    func(l *lab) (restore func())
+}
+
+const wholeAccount = "login role token child-token sip"
+
+var revocationTriggers = []revocationTrigger{
+	{"password reset", "local", wholeAccount, func(l *lab) func() {
+		l.setPassword("another password")
+		return func() { l.setPassword(labPassword) }
+	}},
+	{"disable", "local", wholeAccount, toggle(func(on *bool) user.Update { return user.Update{IM: on} })},
+	{"deletion", "local", wholeAccount, func(l *lab) func() {
+		u := l.user()
+		l.commit(user.DeleteEntry(u.Name))
+		return func() { l.commit(user.CreateEntry(u)) }
+	}},
+	{"administrator demoted", "local", "role token child-token", toggle(func(on *bool) user.Update { return user.Update{Admin: on} })},
+	{"role removed", "help-desk", "role", func(l *lab) func() {
+		l.commit(roles.SetEntry(labUser.String(), ""))
+		return func() { l.commit(roles.SetEntry(labUser.String(), operation.HelpDesk)) }
+	}},
+	{"token revoked", "local", "token", func(l *lab) func() {
+		for _, name := range []string{"plain", "stream", "parent"} {
+			l.commit(roles.RevokeEntry(name))
+		}
+		return func() { l.token("plain") }
+	}},
+	{"SIP password rotated", "ldap", "sip", func(l *lab) func() {
+		l.do("phone.rotate", &phones.Who{User: labUser.String()})
+		return func() {}
+	}},
+	{"disabled in LDAP", "ldap", wholeAccount, changeLDAP("userAccountControl", "514")},
+	{"expired in LDAP", "ldap", wholeAccount, changeLDAP("accountExpires", "130000000000000000")},
+	{"password changed in LDAP", "ldap", wholeAccount, changeLDAP("pwdLastSet", "134000000000000000")},
+	{"replaced in LDAP", "ldap", wholeAccount, func(l *lab) func() {
+		l.ldap.Store("sAMAccountName", "other")
+		return func() {
+			l.ldap.Store("objectGUID", "second")
+			l.ldap.Store("sAMAccountName", "lea")
+			l.await("the new entry is not noticed", func() bool { return l.user().Directory.Status == user.DirectoryReplaced })
+			l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, ""), "account-disabled")
+			l.do("directory.accept", &directory.Account{User: labUser.String()})
+		}
+	}},
+	{"disabled in CUCM", "cucm", wholeAccount, func(l *lab) func() {
+		l.changeCUCM("disable")
+		return func() { l.changeCUCM("enable") }
+	}},
+	{"new UUID in CUCM, kept", "cucm", wholeAccount, reuseUserID("keep")},
+	{"new UUID in CUCM, replaced", "cucm", wholeAccount, reuseUserID("replace")},
+	{"trunk address removed", "local", "trunk-address", changeSetting("sip.trunks", "")},
+	{"trunk name removed", "local", "trunk-name", changeSetting("sip.trunk_names", "other.test")},
+	{"trunk CA removed", "local", "trunk-name trunk-ca", changeSetting("sip.authorities", "")},
+	{"component secret replaced", "local", "component", changeSetting("components.domains", "bot.x.test#2")},
+	{"federation CA removed", "local", "s2s", changeSetting("federation.authorities", "")},
+	{"partner removed", "local", "s2s", changeSetting("federation.partners", "other.test")},
+}
+
+func toggle(update func(on *bool) user.Update) func(*lab) func() {
+	return func(l *lab) func() {
+		off, on := false, true
+		l.commit(user.UpdateEntry(labUser.String(), update(&off)))
+		return func() { l.commit(user.UpdateEntry(labUser.String(), update(&on))) }
+	}
+}
+
+func changeSetting(name, value string) func(*lab) func() {
+	return func(l *lab) func() {
+		l.set(name, value)
+		return func() { l.set(name, l.settings[name]) }
+	}
+}
+
+func changeLDAP(attribute, value string) func(*lab) func() {
+	return func(l *lab) func() {
+		old, _ := l.ldap.Swap(attribute, value)
+		return func() { l.ldap.Store(attribute, old) }
+	}
+}
+
+func reuseUserID(decision string) func(*lab) func() {
+	return func(l *lab) func() {
+		l.changeCUCM("remove", "add")
+		return func() {
+			l.await("no decision is requested", func() bool { return strings.Contains(fmt.Sprint(l.status().Problems), "muster sync resolve") })
+			if l.user().IM {
+				l.t.Error("the account is enabled before the decision")
+			}
+			l.do("sync.resolve", &sync.Resolution{Decision: decision, User: "Lea@x.test"})
+			l.await("the decision has no effect", func() bool { return l.user().IM })
+			if u, kept := l.user(), decision == "keep"; u.Admin != kept || u.HasPassword() != kept {
+				l.t.Errorf("administrator: %v, has a password: %v", u.Admin, u.HasPassword())
+			}
+			l.setPassword(labPassword)
+		}
+	}
+}
+
+// TestRevocation fires every trigger on a node that has granted one of everything. What depends on the lost right must
+// end and stay ended when the right is restored; everything else must keep working.
+func TestRevocation(t *testing.T) {
+	var all gosync.WaitGroup
+	defer all.Wait()
+	running := make(chan struct{}, 7) // they mostly wait, so more run at once than t.Parallel allows
+	for _, trigger := range revocationTriggers {
+		running <- struct{}{}
+		all.Go(func() {
+			defer func() { <-running }()
+			t.Run(trigger.name, func(t *testing.T) { testRevocation(newLab(t, trigger.account), trigger) })
+		})
+	}
+}
+
+func testRevocation(l *lab, trigger revocationTrigger) {
+	revoked, kept := map[string]func() bool{}, map[string]func() bool{}
+	for _, kind := range grantKinds {
+		if strings.HasSuffix(kind.basis, "token") && !l.user().Admin {
+			continue
+		}
+		works := kind.obtain(l)
+		if works == nil {
+			continue
+		}
+		l.await(kind.name+" never works", works)
+		if slices.Contains(strings.Fields(trigger.revokes), kind.basis) {
+			revoked[kind.name] = works
+		} else {
+			kept[kind.name] = works
+		}
+	}
+	restore := trigger.fire(l)
+	for name, works := range revoked {
+		l.await(name+" survives", func() bool { return !works() })
+	}
+	restore()
+	l.await("the user is not enabled again", func() bool { return l.user().Active() })
+	if !l.session("again").pings() || !strings.HasPrefix(l.phone().request("OPTIONS", "", ""), "200") {
+		l.t.Error("the user cannot log in again")
+	}
+	for name, works := range revoked {
+		if works() {
+			l.t.Error(name, "was revived")
+		}
+	}
+	for name, works := range kept {
+		if !works() {
+			l.t.Error(name, "ended although it does not depend on the lost right")
+		}
+	}
+}
+
+// TestReusedNameInheritsNothing covers what is stored outside the deleted user's own rows.
+func TestReusedNameInheritsNothing(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "local")
+	bob := l.sessionOf("bob", "desk")
+	bob.exchange("<presence type='subscribed' to='lea@x.test'/><message type='chat' to='lea@x.test'><body>confidential</body></message>"+
+		"<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>", "approved")
+	u := l.user()
+	l.commit(user.DeleteEntry(u.Name))
+	l.commit(user.CreateEntry(u))
+	bob.exchange("", `subscription=['"]remove`)
+	if got := l.session("new").exchange("<presence/><iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>", "(.*)<fin"); strings.Contains(got, "confidential") {
+		t.Errorf("the new account received %s", got)
+	}
+}
+
+// TestPushHidesRecipient also checks that the reply to the domain reaches the user's registration.
+func TestPushHidesRecipient(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "local")
+	gateway, bob := l.component(), l.sessionOf("bob", "desk")
+	l.commit(push.EnableEntry(labUser, push.Service{JID: jid.MustParse("bot.x.test"), Node: "n"}))
+	bob.exchange("<message type='chat' to='lea@x.test'><body>hello</body></message>", "")
+	request := gateway.exchange("", "(<iq.*</iq>)")
+	if strings.Contains(request, "lea@") {
+		t.Errorf("the notification names the user: %s", request)
+	}
+	gateway.exchange("<iq type='error' from='bot.x.test' to='x.test' id='"+submatch(` id=['"](.*?)['"]`, request)+
+		"'><error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>", "")
+	l.await("the refused registration remains", func() bool { return len(push.List(l.State(), labUser)) == 0 })
+}

@@ -1,0 +1,263 @@
+package directory
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/log"
+	"muster/monitor"
+)
+
+var setAccountsInterval = config.Duration("directory.accounts_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
+	"Interval at which one node polls LDAP for disabled, expired and deleted accounts and changed passwords, and revokes their access. 0: no polling.")
+
+// Limits of account polling.
+const (
+	pollStep       = time.Second     // between checks of the interval
+	pollTimeout    = 5 * time.Minute // for one poll
+	observeTimeout = 2 * time.Second // for recording an account's state during a login
+	recordBatch    = 500             // users per log record
+	bulkMinimum    = 5               // missing entries that never need confirmation
+)
+
+// AccountReader reads the state of users' LDAP entries.
+type AccountReader interface {
+	// Polls reports whether the settings allow reading the account state of a domain's users.
+	Polls(domain string) bool
+	// Accounts returns the state of each user's entry; users with an ambiguous name are omitted.
+	Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]user.Directory, error)
+}
+
+// UseAccounts sets the source of account states, before the router starts.
+func (f *Feature) UseAccounts(r AccountReader) { f.accounts = r }
+
+// polling is the outcome of the last poll, on the node that runs the job.
+type polling struct {
+	mu      sync.Mutex
+	alarms  []monitor.Alarm
+	success time.Time
+}
+
+// AccountReport is the result of a poll.
+type AccountReport struct {
+	Text      string      `json:"text"`
+	Checked   int         `json:"checked"`
+	Pending   int         `json:"pending"` // missing entries that await confirmation
+	Suspended []Suspended `json:"suspended"`
+}
+
+// Suspended is a user who has no access because of the LDAP entry's status.
+type Suspended struct {
+	User   string `json:"user"`
+	Status string `json:"status"`
+}
+
+func (f *Feature) recordsAccounts() bool {
+	info, _ := cluster.Get(f.router.State())
+	return f.accounts != nil && info.Version >= user.SinceEpochs
+}
+
+// followAccounts is the polling job.
+func (f *Feature) followAccounts(ctx context.Context) {
+	defer f.polled(nil, nil)
+	ctx = operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"})
+	tick := time.NewTicker(pollStep)
+	defer tick.Stop()
+	for last := (time.Time{}); f.accounts != nil; {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		switch interval := f.router.Live().Duration(setAccountsInterval); {
+		case interval == 0 || !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) || !f.recordsAccounts():
+			f.polled(nil, nil)
+		case time.Since(last) >= interval:
+			last = time.Now()
+			f.polled(f.poll(ctx, false))
+		}
+	}
+	<-ctx.Done()
+}
+
+// poll reads the LDAP entries of all users without a local password and records the changes. If unusually many entries
+// are missing, which suggests a wrong search base or lost permissions, those users keep their access unless confirmed.
+func (f *Feature) poll(ctx context.Context, confirmed bool) (*AccountReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	domains := slices.DeleteFunc(config.Domains(f.router.State()), func(d string) bool { return !f.accounts.Polls(d) })
+	var names []jid.JID
+	users := map[jid.JID]user.User{}
+	user.Scan(f.router.State(), "", "", func(u user.User) bool {
+		if who, err := jid.Parse(u.Name); err == nil && !u.HasPassword() && slices.Contains(domains, who.Domain) {
+			names, users[who] = append(names, who), u
+		}
+		return true
+	})
+	slices.SortStableFunc(names, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
+	states, err := f.accounts.Accounts(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	entries, pending := accountChanges(users, states, confirmed)
+	for batch := range slices.Chunk(entries, recordBatch) {
+		// A user who was changed or deleted during the poll is left to the next one.
+		if err := f.router.Propose(ctx, batch...); err != nil && !fault.Is(err, fault.Stale) && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+	}
+	return &AccountReport{Checked: len(states), Pending: pending, Suspended: f.suspended()}, nil
+}
+
+// accountChanges returns the entries that record states, and the number of missing users that await confirmation.
+func accountChanges(users map[jid.JID]user.User, states map[jid.JID]user.Directory, confirmed bool) (entries []*log.Entry, pending int) {
+	var missing []*log.Entry
+	active := 0
+	for who, seen := range states { // order: independent entries
+		u := users[who]
+		if u.Active() && u.Directory.ID != "" {
+			active++
+		}
+		switch next := u.Directory.Observe(seen); {
+		case next == u.Directory:
+		case next.Status == user.DirectoryMissing && u.Active():
+			missing = append(missing, user.DirectoryEntry(u, next))
+		default:
+			entries = append(entries, user.DirectoryEntry(u, next))
+		}
+	}
+	if !confirmed && len(missing) > bulkMinimum && len(missing)*5 > active {
+		return entries, len(missing)
+	}
+	return append(entries, missing...), 0
+}
+
+func (f *Feature) suspended() []Suspended {
+	all := []Suspended{}
+	user.Scan(f.router.State(), "", "", func(u user.User) bool {
+		if u.Directory.Status != user.DirectoryActive {
+			all = append(all, Suspended{u.Name, u.Directory.Status.String()})
+		}
+		return true
+	})
+	return all
+}
+
+// Observe records the account state that a login read from LDAP, before the login completes. So a session opened
+// with a new password is not revoked by the next poll, and a re-enabled user need not wait for it.
+func (f *Feature) Observe(ctx context.Context, who jid.JID, seen user.Directory) {
+	u, ok := user.Get(f.router.State(), who.String())
+	next := u.Directory.Observe(seen)
+	if !ok || u.HasPassword() || next == u.Directory || !f.recordsAccounts() || u.Active() && f.router.Live().Duration(setAccountsInterval) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"}), observeTimeout)
+	defer cancel()
+	if err := f.router.Propose(ctx, user.DirectoryEntry(u, next)); err != nil && !fault.Is(err, fault.Stale) {
+		f.router.Logger().Warn("directory_state_not_recorded", "user", u.Name, "error", err)
+	}
+}
+
+// polled derives the alarms from a poll's outcome. Both arguments are nil while this node does not poll.
+func (f *Feature) polled(report *AccountReport, err error) {
+	p := &f.polling
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.alarms = nil
+	warn := func(name, reason string) {
+		p.alarms = append(p.alarms, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: reason})
+	}
+	switch {
+	case err != nil:
+		warn("directory-accounts", "LDAP account polling failed: "+fault.Public(err)+". Users disabled in LDAP keep their sessions; diagnose with muster directory test")
+	case report == nil:
+		p.success = time.Time{}
+	default:
+		p.success = time.Now()
+		if report.Pending > 0 {
+			warn("directory-accounts", fmt.Sprintf("%d users are missing from LDAP and keep their sessions; check directory.base and directory.filter, or run muster directory poll --confirm", report.Pending))
+		}
+		if i := slices.IndexFunc(report.Suspended, func(s Suspended) bool { return s.Status == user.DirectoryReplaced.String() }); i >= 0 {
+			warn("directory-replaced", report.Suspended[i].User+" has a new LDAP entry and cannot log in; run muster directory accept if it is the same person, otherwise muster user delete")
+		}
+	}
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	all := f.groupAlarms()
+	f.polling.mu.Lock()
+	defer f.polling.mu.Unlock()
+	return append(all, f.polling.alarms...)
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	all := f.groupMetrics()
+	f.polling.mu.Lock()
+	defer f.polling.mu.Unlock()
+	if !f.polling.success.IsZero() {
+		all = append(all, metric.Gauge("muster_directory_accounts_age_seconds", "Time since the last successful poll of LDAP account states.", time.Since(f.polling.success).Seconds()))
+	}
+	return all
+}
+
+// PollRequest is the input of directory.poll.
+type PollRequest struct {
+	Confirm bool `json:"confirm" help:"Suspend users who are missing from LDAP even if they are unusually many."`
+}
+
+func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {
+	if !f.recordsAccounts() || !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) {
+		return nil, fault.New(fault.NotAcceptable, "directory.poll", "",
+			"polling requires cluster version 5, directory.servers and directory.base; with directory.user_dn it also requires directory.bind_dn")
+	}
+	report, err := f.poll(ctx, in.Confirm)
+	if err != nil {
+		return nil, err
+	}
+	if report.Text = "Account states match the LDAP directory."; report.Pending > 0 {
+		report.Text = "Unusually many users are missing from LDAP. Repeat with --confirm to suspend them."
+	}
+	return report, nil
+}
+
+// SuspendedList is the output of directory.suspended.
+type SuspendedList struct {
+	Suspended []Suspended `json:"suspended"`
+}
+
+func (f *Feature) listSuspended(context.Context, *Nothing) (*SuspendedList, error) {
+	return &SuspendedList{f.suspended()}, nil
+}
+
+// Account is the input of directory.accept.
+type Account struct {
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+}
+
+func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {
+	who, err := f.person(in.User)
+	if err != nil {
+		return nil, err
+	}
+	u, _ := user.Get(f.router.State(), who.String())
+	if u.Directory.Status != user.DirectoryReplaced {
+		return nil, fault.New(fault.Conflict, "directory.accept", in.User, "the user's LDAP entry was not replaced; see muster directory suspended")
+	}
+	if err := f.router.Propose(ctx, user.DirectoryEntry(u, user.Directory{})); err != nil {
+		return nil, err
+	}
+	return &Done{"The account now belongs to the new LDAP entry."}, nil
+}

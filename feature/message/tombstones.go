@@ -1,0 +1,74 @@
+package message
+
+import (
+	"context"
+	"time"
+
+	"muster/feature/message/state"
+	"muster/fsm/user"
+	"muster/log"
+)
+
+// purgeTombstones purges the messages of users deleted at cluster version 5 or later, and removes their tombstones.
+// Tombstones are replicated, so this survives a leader change even if the name already has a new account.
+func (t *Retention) purgeTombstones(ctx context.Context) error {
+	for len(user.Tombstones(t.Control, 1)) > 0 {
+		before := state.Last(t.Messages) + 1
+		if err := t.withTimeout(ctx, t.CatchUp); err != nil { // the name may have an account that this node does not know yet
+			return err
+		}
+		for _, dead := range user.Tombstones(t.Control, 1) {
+			if err := t.purgeTombstone(ctx, dead, before); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, before uint64) error {
+	t.mu.Lock()
+	if noted, ok := t.deleted[dead.Name]; ok {
+		before = min(before, noted)
+	}
+	t.mu.Unlock()
+	if err := t.purgeOwner(ctx, dead.Name, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
+		return err
+	}
+	return t.withTimeout(ctx, func(ctx context.Context) error {
+		results, err := t.ControlLog.Propose(ctx, user.PurgedEntry(dead))
+		if err != nil {
+			return err
+		}
+		return results[0].Err
+	})
+}
+
+// purgeOwner removes an owner's messages with numbers below noted, except those since a time, if that is not zero.
+func (t *Retention) purgeOwner(ctx context.Context, owner string, noted uint64, since time.Time) error {
+	before := noted
+	if !since.IsZero() {
+		before = min(before, state.FirstSince(t.Messages, since))
+	}
+	if err := t.steps(ctx, func() *log.Entry { return state.PurgeEntry(owner, before) }); err != nil {
+		return err
+	}
+	if state.HasPast(t.Messages, owner) {
+		if err := t.steps(ctx, func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
+			return err
+		}
+	}
+	t.Logger.Info("messages_purged", "owner", owner)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.deleted[owner] == noted { // else deleted once more
+		delete(t.deleted, owner)
+	}
+	return nil
+}
+
+func (*Retention) withTimeout(ctx context.Context, step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTry)
+	defer cancel()
+	return step(ctx)
+}

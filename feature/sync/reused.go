@@ -1,0 +1,141 @@
+package sync
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"muster/feature/sync/state"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/plural"
+	"muster/log"
+)
+
+// An account belongs to the CUCM user whose UUID is recorded for it. Another UUID with the same user ID may be
+// a different person, so it gets no account until an administrator decides.
+
+// askReused asks the synchronizing node for pending claims: for the JID in the body, or for any.
+const askReused = "sync.reused"
+
+// claim is a CUCM user whose JID is that of another CUCM user's account.
+type claim struct{ Address, UUID, Source string }
+
+// samePerson reports whether p is the recorded owner. UUIDs differ between CUCM clusters,
+// so a user who moves to another one is recognized by the email address.
+func samePerson(was state.Person, p Person) bool {
+	moved := was.Source != p.Source && was.Gone != goneRemoved && was.Email != "" && strings.EqualFold(was.Email, p.Email)
+	return moved || strings.EqualFold(was.UUID, p.UUID)
+}
+
+// holdReused moves claimants from pl.chosen to pl.claims.
+func (pl *plan) holdReused(known map[string]state.Person) {
+	for address, p := range pl.chosen { // order: sorted below
+		if was, ok := known[address]; ok && !samePerson(was, p) {
+			delete(pl.chosen, address)
+			pl.claims = append(pl.claims, claim{address, p.UUID, p.Source})
+			pl.refused = append(pl.refused, refusal{state.Refusal{UserID: p.UserID, Why: "has a new UUID in CUCM and may not be the owner of " + address +
+				"; decide with muster sync resolve keep (same person) or muster sync resolve replace (deletes the old account)"}, p.Source})
+		}
+	}
+	slices.SortFunc(pl.claims, func(a, b claim) int { return strings.Compare(a.Address, b.Address) })
+}
+
+// pendingClaims answers askReused with up to forgetStep claims that are still undecided.
+func (f *Feature) pendingClaims(address []byte) []byte {
+	all := f.claims.Load()
+	if all == nil || len(f.all()) == 0 {
+		return nil
+	}
+	pending := []claim{}
+	for _, c := range *all {
+		if len(address) > 0 && c.Address != string(address) {
+			continue
+		}
+		if _, open := f.undecided(c); open {
+			if pending = append(pending, c); len(pending) == forgetStep {
+				break
+			}
+		}
+	}
+	answer, _ := json.Marshal(pending) // strings only
+	return answer
+}
+
+// undecided returns the recorded owner of the claimed account, and whether that is still another CUCM user.
+func (f *Feature) undecided(c claim) (state.Person, bool) {
+	was, ok := state.Get(f.r.State(), c.Address)
+	return was, ok && was.UUID != c.UUID
+}
+
+// anyDecided reports whether a claim of the last plan has been decided since.
+func (f *Feature) anyDecided() bool {
+	all := f.claims.Load()
+	return all != nil && slices.ContainsFunc(*all, func(c claim) bool {
+		_, open := f.undecided(c)
+		return !open
+	})
+}
+
+func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []claim, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	for _, answer := range f.r.AskNodes(ctx, askReused, []byte(address)) { // order: one node answers
+		if json.Unmarshal(answer, &claims) == nil {
+			return claims, nil
+		}
+	}
+	return nil, fault.New(fault.Unavailable, "sync.resolve", address, "no node has read the CUCM users yet; see muster sync status")
+}
+
+// Resolution is the input of sync.resolve.
+type Resolution struct {
+	Decision string `json:"decision" arg:"" enum:"keep,replace" help:"keep: same person, who keeps the account with its password, data and role. replace: delete the account with all data and create an empty one."`
+	User     string `json:"user" arg:"" optional:"" help:"JID of the user."`
+	All      bool   `json:"all" help:"Keep all pending accounts, for example after CUCM was rebuilt."`
+}
+
+func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
+	keep, address := in.Decision == "keep", ""
+	if in.All == (in.User != "") || !keep && (in.All || in.Decision != "replace") {
+		return nil, fault.New(fault.BadRequest, "sync.resolve", in.User, "specify keep JID, keep --all or replace JID")
+	}
+	if !in.All {
+		j, err := jid.Parse(in.User)
+		if err != nil {
+			return nil, err
+		}
+		address = j.Bare().String()
+	}
+	resolved := 0
+	for {
+		claims, err := f.fetchClaims(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		var entries []*log.Entry
+		for _, c := range claims {
+			if was, open := f.undecided(c); open && keep {
+				was.UUID, was.Source = c.UUID, c.Source
+				entries = append(entries, state.PeopleEntry([]string{c.Address}, map[string]state.Person{c.Address: was}))
+			} else if open {
+				entries = append(entries, user.DeleteEntry(c.Address))
+			}
+		}
+		if len(entries) > 0 {
+			if err := f.propose(ctx, entries...); err != nil {
+				return nil, err
+			}
+		}
+		if resolved += len(entries); len(claims) < forgetStep {
+			break
+		}
+	}
+	if resolved == 0 {
+		return nil, fault.New(fault.Conflict, "sync.resolve", address, "no such decision is pending; see muster sync status")
+	}
+	f.wakeWorker(ctx, false) // otherwise it notices at its next interval
+	return &Done{"Resolved " + plural.Count(resolved, "account", "accounts") + ". The synchronization applies the decision now."}, nil
+}
