@@ -103,9 +103,37 @@ func (x *retractions) add(r fsm.Reader, m *message.Message) {
 	if childID(t, stanza.NSCorrect, "replace") == "" {
 		found.from = target.Number
 	}
-	for _, id := range clientIDs(t) {
+	ids := clientIDs(t)
+	if found.moderated {
+		ids = x.chain(r, &target, t, found)
+	}
+	for _, id := range ids {
 		x.put(reference{author(&target, t), id}, found)
 	}
+}
+
+// chainReach is how many messages before and after a moderated one are searched for chained corrections.
+const chainReach = 100
+
+// chain returns the client IDs of all versions of a message. Some clients refer to the previous correction instead of the original.
+func (x *retractions) chain(r fsm.Reader, target *message.Message, t *stanza.Packet, within retraction) []string {
+	ids := clientIDs(t)
+	known := func(id string) bool { return id != "" && slices.Contains(ids, id) }
+	follow := func(lo, hi uint64, reverse bool) {
+		left := chainReach
+		message.Each(r, x.owner, lo, hi, reverse, func(m *message.Message) bool {
+			if m.From == target.From && bytes.Contains(m.XML, []byte(stanza.NSCorrect)) {
+				if p, err := stanza.ParsePacket(m.XML); err == nil && slices.ContainsFunc(clientIDs(p), known) {
+					ids = append(ids, slices.DeleteFunc(clientIDs(p), known)...)
+				}
+			}
+			left--
+			return left > 0
+		})
+	}
+	follow(within.from, target.Number, true)
+	follow(target.Number+1, within.until, false)
+	return ids
 }
 
 func (x *retractions) put(ref reference, found retraction) {

@@ -192,6 +192,7 @@ func (r *room) setRole(c *router.Ctx, o *occupant, as role, reason, actor string
 	}
 	if o.role != as {
 		o.role = as
+		r.revokeDropped(o.user)
 		r.show(c, o, event{reason: reason, actor: actor}, nil)
 	}
 }
@@ -261,6 +262,7 @@ func (r *room) reconfigured(c *router.Ctx) {
 	if proto.Equal(old, r.config) {
 		return
 	}
+	r.dropped = nil
 	codes := []int{104}
 	if old.Anonymous != r.config.Anonymous {
 		codes = append(codes, map[bool]int{false: 172, true: 173}[r.config.Anonymous])

@@ -240,8 +240,8 @@ func (r *room) findSubject(c *router.Ctx) {
 
 // takeBack notes where a session goes on, and answers what its client has.
 func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	s := r.seats[q.packet.From]
-	if s == nil {
+	s, seated := r.seats[q.packet.From]
+	if !seated {
 		if s = r.readmit(c, q); s == nil { // its client believes that it is in
 			m, _ := parseMark(q.mark)
 			o := &occupant{nick: m.nick, user: q.packet.From.Bare(), is: r.person(c, q.packet.From).Affiliation}
@@ -252,6 +252,10 @@ func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byt
 	}
 	if q.claims >= s.claims { // else it is somewhere else by now
 		r.reseat(c, s, q.session, q.claims, q.node)
+		// The room's next node takes the role from the session, which may have missed a change.
+		if m, _ := parseMark(q.mark); seated && (m.role != s.who.role || m.owner != (s.who.is == state.Owner)) {
+			r.send(c, s, r.selfView(s.who, s, event{}))
+		}
 	}
 	reply(numberAnswer(s.heard), nil)
 }
@@ -272,9 +276,14 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 	}
 	// Right after a move, a session that the room missed is treated like those it found. At other times the mark may
 	// predate a kick, or belong to an earlier room of this name, so it grants no more than a join without a password.
-	if time.Since(r.moved) < againFor && (!m.owner || who.affiliation == state.Owner) {
+	was, dropped := r.dropped[q.session]
+	delete(r.dropped, q.session)
+	switch {
+	case dropped && was.user == q.packet.From.Bare() && was.affiliation == who.affiliation:
+		who.role = was.role
+	case time.Since(r.moved) < againFor && (!m.owner || who.affiliation == state.Owner):
 		who.role = m.role
-	} else {
+	default:
 		who.role = min(m.role, r.joinRole(who))
 		if !who.may(toJoin) || r.exists() && !who.may(toReadArchive) { // catching up would bypass the history limit
 			return nil
@@ -371,7 +380,7 @@ func (r *room) followNodes(c *router.Ctx) {
 				continue
 			}
 			if !message.Recorded(c.Messages(), s.session) {
-				r.leave(c, s, event{})
+				r.drop(c, s)
 				continue
 			}
 			s.away = true
@@ -393,7 +402,7 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 			r.expect(c, s)
 			return
 		}
-		r.leave(c, s, event{})
+		r.drop(c, s)
 	})
 }
 

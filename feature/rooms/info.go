@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha1"
 	"encoding/base64"
@@ -332,11 +333,12 @@ func (r *room) reserve(c *router.Ctx, iq *stanza.Packet, p state.Person) {
 func (r *room) moderate(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	at := r.seats[iq.From]
 	id := el.Attr("id")
+	target, found := message.ByID(c.Messages(), r.jid.String(), id)
 	switch {
 	case at == nil || at.who.role != moderator:
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only moderators may take back what others said"))
 		return
-	case el.Find(nsRetract, "retract") == nil || !r.has(c, id):
+	case el.Find(nsRetract, "retract") == nil || !found:
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such message"))
 		return
 	}
@@ -346,11 +348,32 @@ func (r *room) moderate(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 		b.TextElement("reason", "", reason)
 	}
 	out := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid, r.jid, b.Bytes())
-	r.record(c, out, iq.From.Bare(), message.Origin{ID: id, To: r.jid.String(), Content: []byte("moderated")}, func(err error) {
-		if err != nil {
-			r.refuse(c, iq, stanza.FromFault(err))
-			return
+	var failure error
+	pending := 1
+	done := func(err error) {
+		failure = cmp.Or(failure, err)
+		switch pending--; {
+		case pending > 0:
+		case failure != nil:
+			r.refuse(c, iq, stanza.FromFault(failure))
+		default:
+			c.Reply(iq.Result(nil))
 		}
-		c.Reply(iq.Result(nil))
-	})
+	}
+	if r.isSubject(&target) {
+		pending++
+		empty := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", iq.From, r.jid, stanza.NewBuilder("").TextElement("subject", "", "").Bytes())
+		r.record(c, r.said(at.who, empty), iq.From.Bare(), message.Origin{ID: rand.Text(), To: r.jid.String()}, done)
+	}
+	r.record(c, out, iq.From.Bare(), message.Origin{ID: id, To: r.jid.String(), Content: []byte("moderated")}, done)
+}
+
+// isSubject reports whether an archived message holds the room's current subject.
+func (r *room) isSubject(m *message.Message) bool {
+	p, err := stanza.ParsePacket(m.XML)
+	if err != nil {
+		return false
+	}
+	text, _ := newSubject(p)
+	return text != "" && text == r.subject.Text
 }

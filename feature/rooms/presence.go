@@ -217,6 +217,7 @@ func (r *room) leave(c *router.Ctx, s *seat, e event) {
 // expel takes an occupant out with all clients.
 func (r *room) expel(c *router.Ctx, o *occupant, e event) {
 	r.moved = time.Time{}
+	r.revokeDropped(o.user)
 	was := append([]*seat(nil), o.seats...)
 	for _, s := range was {
 		r.remove(c, s)

@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	message "muster/feature/message/state"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -91,10 +90,4 @@ func (r *room) bounced(c *router.Ctx, p *stanza.Packet) {
 	if s != nil {
 		r.doubt(c, s)
 	}
-}
-
-// has reports whether a message of that id is in the room's archive.
-func (r *room) has(c *router.Ctx, id string) bool {
-	_, ok := message.ByID(c.Messages(), r.jid.String(), id)
-	return ok
 }

@@ -55,6 +55,8 @@ type room struct {
 	recording   int                  // proposals of messages in flight
 	ending      bool                 // the room is being destroyed
 	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
+
+	dropped map[uint64]droppedSession // by session ID; until the configuration changes
 }
 
 type roomKey struct{}

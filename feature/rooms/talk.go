@@ -264,6 +264,8 @@ func (r *room) replay(m *message.Message) *stanza.Packet {
 	if _, subject := newSubject(p); err != nil || subject || m.Number > r.delivered {
 		return nil
 	}
+	// Clients read the first delay element, and so does isHistory: it must be the room's.
+	p = p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSDelay || ch.Space == stanza.NSDelayLegacy })
 	return p.With(stanza.NewBuilder("").
 		Leaf("stanza-id", stanza.NSStanzaID, "by", r.jid.String(), "id", m.ID(r.jid.String())).
 		Leaf("delay", stanza.NSDelay, "from", r.jid.String(), "stamp", m.Time.Format(stampFormat)).Bytes())

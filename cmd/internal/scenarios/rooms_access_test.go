@@ -9,9 +9,11 @@ import (
 
 	pubsub "muster/feature/pubsub/state"
 	rooms "muster/feature/rooms/state"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/log"
 )
 
 // mucRig is a persistent room on node 3, owned and joined by alice. Bob, carol and the administrator root are online.
@@ -337,13 +339,71 @@ func TestRoomHistoryLimit(t *testing.T) {
 	}
 }
 
+func TestRoomHistoryHasOneDelay(t *testing.T) {
+	withRoom(t, "sender's delay", "", func(m *mucRig) {
+		m.post("alice", "1", "<body>queued</body><delay xmlns='urn:xmpp:delay' stamp='1999-01-01T00:00:00Z'/>")
+		for range 2 {
+			got := m.join("bob", "")
+			m.has(got, "queued")
+			m.lacks(got, "1999-")
+		}
+	})
+}
+
+func TestRoomRolesAfterNodeFailure(t *testing.T) {
+	setRole := func(m *mucRig, role string) {
+		m.has(m.iq("alice", "set", "<query xmlns='"+nsMUC+"#admin'><item nick='erin' role='"+role+"'/></query>"), iqAccepted)
+	}
+	withRoom(t, "muted while away", "", func(m *mucRig) {
+		m.step("users erin")
+		m.step("home erin 1")
+		m.step("home alice 1")
+		erin := m.deviceAt(2, "erin/pc")
+		erin.send("<presence to='" + m.room.String() + "/erin'/>")
+		m.step("wait 10s")
+		erin.hear(0, true)
+		m.step("kill 2")
+		setRole(m, "visitor")
+		if err := erin.move(1); err != nil {
+			m.t.Fatal(err)
+		}
+		m.step("wait 5s")
+		m.step("kill 3")
+		m.step("wait 10s")
+		m.has(m.join("alice", ""), `role="visitor"`)
+	})
+	for change, want := range map[string]string{"nothing": "stanza-id", "password": "not-acceptable", "kick": "not-acceptable"} {
+		withRoom(t, "paused node, then "+change, "roomsecret=x moderatedroom=1", func(m *mucRig) {
+			m.step("users erin")
+			m.step("home erin 1")
+			m.step("online erin/pc 2")
+			m.join("erin", "<password>x</password>")
+			setRole(m, "participant")
+			m.step("down 2")
+			m.has(m.received("alice"), "unavailable")
+			switch change {
+			case "password":
+				m.configure("alice", "roomsecret=y")
+			case "kick":
+				m.login("erin/other").send("<presence to='" + m.room.String() + "/erin'><x xmlns='" + nsMUC + "'><password>x</password></x></presence>")
+				setRole(m, "none")
+			}
+			m.must(cluster.StartEntry(2, "1.2.3", log.NewestVersion))
+			m.step("wait 10s")
+			m.has(m.post("erin", "1", "<body>back</body>"), want)
+		})
+	}
+}
+
 func TestRetractionsApplyOnRead(t *testing.T) {
 	retract := func(id string) string { return "<retract xmlns='urn:xmpp:message-retract:1' id='" + id + "'/>" }
-	for i, name := range []string{"original", "correction"} {
+	for i, name := range []string{"original", "correction", "chained correction", "last correction"} {
 		withRoom(t, "moderated "+name, "", func(m *mucRig) {
 			m.join("bob", "")
 			ids := []string{m.idOf("stanza-id", m.post("bob", "a", "<body>code 4711</body>")),
-				m.idOf("stanza-id", m.post("bob", "b", "<body>code 4711!</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>"))}
+				m.idOf("stanza-id", m.post("bob", "b", "<body>code 4711!</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>")),
+				m.idOf("stanza-id", m.post("bob", "b2", "<body>code 4711?</body><replace xmlns='urn:xmpp:message-correct:0' id='b'/>")),
+				m.idOf("stanza-id", m.post("bob", "b3", "<body>code 4711.</body><replace xmlns='urn:xmpp:message-correct:0' id='b2'/>"))}
 			m.post("bob", "c", retract(m.idOf("stanza-id", m.post("alice", "a", "<body>code of conduct</body>"))))
 			m.has(m.iq("carol", "set", mamQuery), "code 4711")
 			m.iq("alice", "set", "<moderate xmlns='urn:xmpp:message-moderate:1' id='"+ids[i]+"'><retract xmlns='urn:xmpp:message-retract:1'/><reason>secret</reason></moderate>")
@@ -362,6 +422,18 @@ func TestRetractionsApplyOnRead(t *testing.T) {
 			}
 		})
 	}
+	withRoom(t, "subject", "", func(m *mucRig) {
+		moderate := func(posted string) string {
+			m.has(m.iq("alice", "set", "<moderate xmlns='urn:xmpp:message-moderate:1' id='"+m.idOf("stanza-id", posted)+"'>"+retract("")+"</moderate>"), iqAccepted)
+			return m.join("carol", "") + m.iq("carol", "get", infoQuery)
+		}
+		earlier, current := m.post("alice", "1", "<subject>agenda</subject>"), m.post("alice", "2", "<subject>code 4711</subject>")
+		m.has(moderate(earlier), "code 4711")
+		m.lacks(moderate(current), "code 4711")
+		m.step("kill 3")
+		m.step("wait 10s")
+		m.lacks(m.iq("alice", "get", infoQuery), "code 4711")
+	})
 	withRoom(t, "chat", "", func(m *mucRig) {
 		chat := func(from, id, inner string) string {
 			m.send(from, "<message type='chat' id='%s' to='bob@%s'>%s<store xmlns='urn:xmpp:hints'/></message>", id, domain, inner)

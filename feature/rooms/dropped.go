@@ -1,0 +1,31 @@
+package rooms
+
+import (
+	"maps"
+
+	"muster/feature/rooms/state"
+	"muster/internal/jid"
+	"muster/router"
+)
+
+// droppedSession is an occupant's session that was removed because its node was declared down. If the node was
+// only partitioned or paused, the session returns with its role and is not asked for the password again.
+type droppedSession struct {
+	user        jid.JID // bare
+	affiliation state.Affiliation
+	role        role
+}
+
+// drop removes a session whose node is down and remembers it for readmit.
+func (r *room) drop(c *router.Ctx, s *seat) {
+	if r.dropped == nil || len(r.dropped) >= maxRelayed {
+		r.dropped = map[uint64]droppedSession{}
+	}
+	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role}
+	r.leave(c, s, event{})
+}
+
+// revokeDropped extends a kick or a role change to the user's dropped sessions.
+func (r *room) revokeDropped(who jid.JID) {
+	maps.DeleteFunc(r.dropped, func(_ uint64, s droppedSession) bool { return s.user == who })
+}
