@@ -146,6 +146,7 @@ func (p *plan) readWith(ctx context.Context, login func(*link) error, fn func(*l
 	last := error(lost{errSlow()})
 	for _, s := range p.servers {
 		if _, _, err := s.state(); err != nil {
+			last = lost{err}
 			continue // the watch sees when it is back
 		}
 		err := s.use(ctx, p, login, fn)

@@ -23,8 +23,12 @@ const Alarm = "directory-away"
 func (d *Directory) Run(ctx context.Context) {
 	tick := time.NewTicker(watchPause)
 	defer tick.Stop()
-	for {
-		d.watch(ctx)
+	for first := true; ; first = false {
+		// A restored node cannot decrypt the bind password until it has applied its first log entries.
+		// That must not mark the servers as unavailable.
+		if _, err := d.o.Secret(); err == nil || !first {
+			d.watch(ctx)
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
