@@ -32,9 +32,9 @@ func (c *loginListCmd) Run(a *app) error {
 	if c.JSON {
 		return printJSON(a.out, got.Locks)
 	}
-	t := newTable(a.out, "USER", "ADDRESS", "NODE", "FAILURES", "SINCE", "LAST", "NEXT TRY")
+	t := newTable(a.out, "USER", "ADDRESS", "NODE", "FAILURES", "SINCE", "LAST", "NEXT TRY", "CREDENTIAL")
 	for _, l := range got.Locks {
-		t.row(orElse(l.Account, "(who never logged in there)"), orElse(l.Address, "(where it never logged in)"), l.Node, strconv.Itoa(l.Failures), clock(l.Since), clock(l.Last), clock(l.Next))
+		t.row(orElse(l.Account, "(who never logged in there)"), orElse(l.Address, "(where it never logged in)"), l.Node, strconv.Itoa(l.Failures), clock(l.Since), clock(l.Last), clock(l.Next), orElse(l.Credential, "password"))
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -170,7 +170,11 @@ func showAccess(out io.Writer, u adminapi.User) {
 		if l.Address == "" {
 			from = "from addresses where the user never logged in"
 		}
-		fmt.Fprintf(out, "    held back on %s %s: %s since %s; muster login unlock %s lifts it\n", l.Node, from, plural.Count(l.Failures, "failure", "failures"), clock(l.Since), u.JID)
+		credential := "account password"
+		if l.Credential == "sip" {
+			credential = "SIP password"
+		}
+		fmt.Fprintf(out, "    held back on %s %s: %s since %s (%s); muster login unlock %s lifts it\n", l.Node, from, plural.Count(l.Failures, "failure", "failures"), clock(l.Since), credential, u.JID)
 	}
 	showVisits(out, "last log-ins", u.Access.Logins)
 	showVisits(out, "last refusals", u.Access.Refusals)
@@ -182,6 +186,10 @@ func access(u adminapi.User) string {
 	switch {
 	case !u.IM:
 		return "not possible: the account is disabled; muster user enable " + u.JID + " lets it in"
+	case u.Suspended == "replaced":
+		return "not possible: the LDAP entry was replaced; if it is the same person, run muster directory accept " + u.JID
+	case u.Suspended != "":
+		return "not possible: the LDAP entry is " + u.Suspended + "; correct it in the directory, then run muster directory poll"
 	case !u.Password && !u.Directory:
 		return "not possible: the account has no password; muster user passwd " + u.JID + " sets one"
 	case len(u.Access.Locks) > 0:

@@ -65,3 +65,12 @@ func TestWhyCanSheNotLogIn(t *testing.T) {
 	s.must("user", "disable", "alice")
 	contains(t, s.must("user", "show", "alice"), "not possible: the account is disabled; muster user enable alice@example.test lets it in")
 }
+
+func TestShowSuspensionAndLockedCredential(t *testing.T) {
+	for status, want := range map[string]string{"disabled": "entry is disabled", "missing": "entry is missing", "replaced": "directory accept lea@x.test"} {
+		var out strings.Builder
+		showAccess(&out, adminapi.User{JID: "lea@x.test", IM: true, Directory: true, Suspended: status,
+			Access: &adminapi.Logins{Locks: []adminapi.Lock{{Credential: "sip"}, {}}}})
+		contains(t, out.String(), "not possible", want, "(SIP password)", "(account password)")
+	}
+}

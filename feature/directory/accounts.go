@@ -244,7 +244,7 @@ func (f *Feature) listSuspended(context.Context, *Nothing) (*SuspendedList, erro
 
 // Account is the input of directory.accept.
 type Account struct {
-	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
 }
 
 func (f *Feature) accept(ctx context.Context, in *Account) (*Done, error) {

@@ -99,7 +99,7 @@ func (f *Feature) Operations() []operation.Operation {
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"short" help:"Address of the user."`
 }
 
 // Login is what a phone logs in with.
@@ -111,7 +111,7 @@ type Login struct {
 
 // Line is the number of a user's line.
 type Line struct {
-	User   string `json:"user" arg:"" account:"" help:"Address of the user."`
+	User   string `json:"user" arg:"" account:"short" help:"Address of the user."`
 	Number string `json:"number" arg:"" optional:"" help:"Number as the call manager has it: 8001 or +15550100."`
 }
 

@@ -73,7 +73,7 @@ var words = map[string]operation.Role{
 
 // Given is who has which role.
 type Given struct {
-	User string `json:"user" arg:"" account:"" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"short" help:"Address of the user."`
 	Role string `json:"role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"What the user may do: reader sees how the cluster is, auditor who did what, help-desk looks after people and their log-ins, compliance reads what people wrote. muster user admin makes administrators, who may do everything."`
 }
 

@@ -96,6 +96,8 @@ func TestDirectoryObservations(t *testing.T) {
 		{"lagging replica", user.Directory{ID: "a", PasswordSet: 10}, user.DirectoryActive, 1},
 		{"migrated directory", user.Directory{ID: "b", PasswordSet: 20}, user.DirectoryActive, 1},
 		{"disabled", user.Directory{Status: user.DirectoryDisabled}, user.DirectoryDisabled, 2},
+		{"disabled, then re-created between two polls", user.Directory{ID: "c"}, user.DirectoryReplaced, 2},
+		{"original still disabled", user.Directory{ID: "b", Status: user.DirectoryDisabled}, user.DirectoryDisabled, 2},
 		{"enabled", user.Directory{ID: "b"}, user.DirectoryActive, 2},
 		{"deleted", user.Directory{Status: user.DirectoryMissing}, user.DirectoryMissing, 3},
 		{"another entry", user.Directory{ID: "c"}, user.DirectoryReplaced, 3},

@@ -71,7 +71,7 @@ func TestSIPLockout(t *testing.T) {
 	if r := book.Of(alice); len(r.Logins) != 1 || r.Logins[0].Count > 1 || len(r.Refusals) != 2 || r.Refusals[0].Count > 1 {
 		t.Errorf("want one record per address and outcome, got %+v", r)
 	}
-	if len(s.Locks()) != 1 || s.Unlock(alice) != 1 || try(stranger, nil) != nil {
+	if len(s.Locks()) != 1 || s.Locks()[0].Credential != "sip" || s.Unlock(alice) != 1 || try(stranger, nil) != nil {
 		t.Error("the lockout is not listed or cannot be lifted")
 	}
 

@@ -148,6 +148,8 @@ type Lock struct {
 	Since    time.Time `json:"since"` // of the failures
 	Last     time.Time `json:"last"`
 	Next     time.Time `json:"next"` // when the next try is allowed
+
+	Credential string `json:"credential"` // password, sip or api-token
 }
 
 // maxLocks bounds a list of what is locked.
@@ -185,8 +187,11 @@ func (g *guard) unlock(subject string) (n int) {
 // Locks returns whose logins this node holds back.
 func (s *Service) Locks() []Lock {
 	var all []Lock
-	for _, g := range s.guards {
-		all = append(all, g.locks()...)
+	for kind, g := range s.guards {
+		for _, l := range g.locks() {
+			l.Credential = credentialNames[kind]
+			all = append(all, l)
+		}
 	}
 	return all
 }

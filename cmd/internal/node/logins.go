@@ -31,7 +31,7 @@ func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte,
 	for _, l := range n.auth.Locks() {
 		if q.User == "" || l.Account == q.User {
 			out.Locks = append(out.Locks, adminapi.Lock{Account: l.Account, Address: l.Address, Node: n.identity.Name,
-				Failures: l.Failures, Since: l.Since, Last: l.Last, Next: l.Next})
+				Failures: l.Failures, Since: l.Since, Last: l.Last, Next: l.Next, Credential: l.Credential})
 		}
 	}
 	if q.User == "" {

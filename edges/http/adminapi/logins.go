@@ -23,6 +23,8 @@ type Lock struct {
 	Since    time.Time `json:"since"`
 	Last     time.Time `json:"last"`
 	Next     time.Time `json:"next"` // when the next try is allowed
+
+	Credential string `json:"credential,omitempty"` // password, sip or api-token; older releases send none
 }
 
 // Open is a session as the node of its client knows it.

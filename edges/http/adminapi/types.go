@@ -88,10 +88,11 @@ type User struct {
 	Home        string    `json:"home,omitempty"`   // node name
 	Backup      string    `json:"backup,omitempty"` // node name
 	Sessions    []Session `json:"sessions,omitempty"`
-	Password    bool      `json:"password"`         // has one here
-	Directory   bool      `json:"directory"`        // has none here, and so that of the company's directory
-	Access      *Logins   `json:"access,omitempty"` // of one user that is shown
-	Phones      []Phone   `json:"phones,omitempty"` // the same
+	Password    bool      `json:"password"`            // has one here
+	Directory   bool      `json:"directory"`           // has none here, and so that of the company's directory
+	Suspended   string    `json:"suspended,omitempty"` // status of the LDAP entry: disabled, missing or replaced
+	Access      *Logins   `json:"access,omitempty"`    // of one user that is shown
+	Phones      []Phone   `json:"phones,omitempty"`    // the same
 }
 
 // Phone is a line or device that a user has at the call manager.

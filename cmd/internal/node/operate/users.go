@@ -40,7 +40,7 @@ func (o *Operator) ListUsers(ctx context.Context, prefix, after string, limit in
 
 func (o *Operator) show(u user.User, names map[uint32]string) adminapi.User {
 	a, _ := cluster.AssignmentOf(o.p.State, u.Name)
-	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Presence: u.Presence, Admin: u.Admin,
+	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
 		Created: u.Created, Password: !u.SHA256.IsZero(), Directory: u.SHA256.IsZero() && o.inDirectory(u.Name), Home: names[a.Home], Backup: names[a.Backup]}
 }
 
@@ -157,6 +157,10 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 		if err := o.spareLastAdmin(u); err != nil {
 			return adminapi.Done{}, err
 		}
+	}
+	if c.Password != nil && u.Directory.Status != user.DirectoryActive && !operation.CallerOf(ctx).May(operation.Administrator) {
+		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
+			"the account "+u.Name+" is suspended by LDAP; only an administrator may override that with a local password")
 	}
 	var entries []*log.Entry
 	var done adminapi.Done

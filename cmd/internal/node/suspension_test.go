@@ -1,0 +1,44 @@
+package node
+
+import (
+	"io"
+	nethttp "net/http"
+	"strings"
+	"testing"
+	"time"
+
+	roles "muster/feature/roles/state"
+	"muster/fsm/user"
+	"muster/internal/operation"
+)
+
+func TestSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "ldap")
+	no := false
+	l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))
+	l.commit(roles.TokenEntry(roles.Token{Hash: roles.HashToken("desk"), Name: "desk", Owner: "bob@x.test", Role: operation.HelpDesk, Expires: time.Now().Add(time.Hour)}))
+	if got := l.post("phone.rotate", "Bearer desk", `{"user":"Lea"}`); !strings.Contains(got, `"password"`) {
+		t.Errorf("a user name without a domain: %s", got)
+	}
+	if got := l.post("phone.rotate", "Bearer desk", `{"user":"Bob"}`); !strings.Contains(got, "administrative rights") {
+		t.Errorf("an administrator's name without a domain: %s", got)
+	}
+	l.ldap.Store("userAccountControl", "514")
+	l.await("the user is not suspended", func() bool { return !l.user().Active() })
+
+	login := l.https("POST", "/console/login", "name=bob&password="+labPassword, "Content-Type", "application/x-www-form-urlencoded")
+	page, err := io.ReadAll(l.https("GET", "/console/users/lea@x.test", "", "Cookie", submatch("(.*?);", login.Header.Get("Set-Cookie"))).Body)
+	if err != nil || !strings.Contains(string(page), "The LDAP entry is disabled") {
+		t.Errorf("the console does not show the suspension: %v\n%s", err, page)
+	}
+	reset := func(token string) int {
+		return l.https("PATCH", "/api/users/lea@x.test", `{"password":"local password"}`, "Authorization", token, "Content-Type", "application/json").StatusCode
+	}
+	if status := reset("Bearer desk"); status != nethttp.StatusForbidden || l.user().Active() {
+		t.Errorf("help desk: status %d, active %v", status, l.user().Active())
+	}
+	if status := reset(l.tokenOf("bob@x.test", "admin")); status != nethttp.StatusOK || !l.user().Active() {
+		t.Errorf("administrator: status %d, active %v", status, l.user().Active())
+	}
+}
