@@ -3,6 +3,8 @@ package hot
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestMassExpiryIsDeferred(t *testing.T) {
@@ -30,5 +32,39 @@ func TestMassExpiryIsDeferred(t *testing.T) {
 	}
 	if notified != rows || s.Count() != 1 || !s.Online(restarted.User) {
 		t.Errorf("%d notifications for %d rows, %d rows left", notified, rows, s.Count())
+	}
+}
+
+func TestResumptionAfterTheGracePeriodIsAnnounced(t *testing.T) {
+	const rows, grace = 4 * maxInlineExpiry, 30 * time.Second
+	for after, want := range map[time.Duration]int{grace / 2: 0, 2 * grace: rows} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := Open(Options{Self: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			all := make([]Row, rows)
+			for i := range all {
+				all[i] = Row{User: user(fmt.Sprint("u", i)), Resource: "desk", Node: 2, Incarnation: 7, Session: uint64(i + 1), Lingers: true, Presence: []byte("<presence/>")}
+				s.shard(all[i].User).insert(s, &all[i])
+			}
+			announced := 0
+			s.DeferWith(func(func()) {}) // the background queue is far behind
+			s.OnChange(func(c Change) {
+				if c.After != nil {
+					announced++
+				}
+			})
+			s.DropNode(2, 7, grace)
+			time.Sleep(after)
+			for _, r := range all {
+				if _, err := s.Put(r); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if announced != want {
+				t.Errorf("after %v, %d resumptions were announced, want %d", after, announced, want)
+			}
+		})
 	}
 }

@@ -100,6 +100,7 @@ func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) 
 	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && (!sl.Lingers || linger == 0) })
 	if linger > 0 {
 		time.AfterFunc(linger, func() {
+			s.graceOver.Store(node, incarnation)
 			s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
 		})
 	}
@@ -162,13 +163,20 @@ func (s *Store) removeIf(sh *shard, node uint32, cond func(*slot) bool) {
 // another node. known: it says what watchers know already. The caller holds sh.emit.
 func (s *Store) succeed(sh *shard, b batch, r *Row) (known bool) {
 	for _, sl := range sh.sessionRows(r) {
-		known = known || s.same(sl, r)
+		known = known || s.same(sl, r) && !s.overdue(sl)
 		sh.mu.Lock()
 		sh.unlink(s, sl)
 		sh.mu.Unlock()
 		b.remove(&sl.Row)
 	}
 	return known
+}
+
+// overdue reports whether a row's grace period is over and only its removal is pending. Other nodes may already have
+// announced its end, so its successor must be announced too.
+func (s *Store) overdue(sl *slot) bool {
+	incarnation, ok := s.graceOver.Load(sl.Node)
+	return ok && sl.Incarnation <= incarnation.(uint64)
 }
 
 // sessionRows returns the visible rows of r's session at other nodes.
