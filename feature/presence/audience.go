@@ -208,3 +208,14 @@ func (a *audience) shows(subject, watcher jid.JID) (blocked []jid.JID, ok bool) 
 	item, _ := rosterstate.Get(r, subject, watcher)
 	return blocked, enabled && authorized(&item, blocked)
 }
+
+// showsEnd reports whether a subscribed watcher may learn that one of the subject's sessions ended. A disabled account
+// shows no presence, but its watchers must still see the sessions end that disabling closed.
+func (a *audience) showsEnd(subject, watcher jid.JID) bool {
+	if _, ok := a.shows(subject, watcher); ok {
+		return true
+	}
+	r := a.source()
+	u, exists := user.Get(r, subject.String())
+	return exists && !u.Active() && !state.Blocked(state.List(r, subject), watcher)
+}

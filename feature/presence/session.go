@@ -179,7 +179,7 @@ func (f *Feature) repair(c *router.Ctx) {
 		if !item.Sub.HasTo() || len(ended) == 0 {
 			continue
 		}
-		if _, ok := f.audience.shows(item.Contact, c.User()); !ok {
+		if !f.audience.showsEnd(item.Contact, c.User()) {
 			continue
 		}
 		for _, gone := range ended {
@@ -221,7 +221,7 @@ func (f *Feature) moved(m *router.Moved) {
 		if len(gone) == 0 {
 			continue
 		}
-		if _, ok := f.audience.shows(item.Contact, me); !ok {
+		if !f.audience.showsEnd(item.Contact, me) {
 			continue
 		}
 		for _, g := range gone {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -212,6 +213,21 @@ func TestPresenceIsRepairedAfterIsolation(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if !bob.seesThere(phone.session.JID()) {
 			t.Error("bob missed that alice became available")
+		}
+	})
+}
+
+func TestContactDisabledDuringFailoverGoesOffline(t *testing.T) {
+	withTakeover(t, func(t *testing.T, w *world, alice *client) {
+		w.step("befriend alice bob")
+		bob, off := w.availableAt(2, "bob/desk"), false
+		w.die(1)
+		w.must(user.UpdateEntry("alice@example.com", user.Update{IM: &off, Presence: &off}))
+		w.settle()
+		w.down(1)
+		w.settle()
+		if bob.seesThere(alice.session.JID()) {
+			t.Error("bob still sees alice online")
 		}
 	})
 }
