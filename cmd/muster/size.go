@@ -10,23 +10,29 @@ import (
 
 // Costs as docs/bench.md has them. A test compares the two.
 const (
-	costMessage  = 1364e-6   // s of CPU on all nodes for a kept message at a steady rate
-	costPresence = 5.3e-6    // s of CPU for a presence that reaches one client
-	costLogin    = 1360e-6   // s of CPU for a login
-	costSession  = 26.8 * kB // of memory for an idle session
-	costText     = 1.9       // bytes on disk for one of a message
+	costPresence = 5.3e-6 // s of CPU for a presence that reaches one client
+	costText     = 1.9    // bytes on disk for one of a message
+)
+
+// Figures of the busiest node in make scale, as docs/chaos.md has them. A test compares the two.
+const (
+	scaleClients     = 12_500 // per node before the failure
+	scaleContacts    = 50     // online, per user
+	scaleMessageCPU  = 1.1    // ms per message sent anywhere in the cluster
+	scaleFailoverCPU = 53     // s until the failed node's clients have resumed
+	scaleSteadyMiB   = 901
+	scalePeakMiB     = 1457
 )
 
 // What is assumed where nobody says otherwise.
 const (
-	kB             = 1024
 	messageBytes   = 300       // of a message
 	presenceAnHour = 6         // changes of each client: comes, goes, meetings, calls
 	busyHours      = 8 * 250   // of a year, for the archive
 	baseMemory     = 512 << 20 // of a node without anybody
-	contactMemory  = 200       // bytes of a contact in memory and caches
+	contactMemory  = 100       // bytes of a contact in memory and caches
 	headroom       = 0.5       // share of the processors that may be busy in the busy hour
-	stormTime      = 120.0     // s in which the clients of a dead node are back
+	stormTime      = 30.0      // s in which a failed node's clients must resume to stay online: session.resume_grace
 )
 
 // The reference product's classes of nodes, in users of a redundancy group, and its largest cluster.
@@ -50,15 +56,17 @@ func (*sizeCmd) alone() {}
 
 // size is what a cluster needs.
 type size struct {
-	Nodes       int      `json:"nodes"`
-	Groups      int      `json:"groups"`
-	Class       int      `json:"class"` // users of a redundancy group, as the reference product counts
-	Sessions    int      `json:"sessions"`
-	Messages    float64  `json:"messages_per_second"`
-	Cores       int      `json:"cores_per_node"`
-	MemoryBytes int64    `json:"memory_bytes_per_node"`
-	DiskBytes   int64    `json:"disk_bytes_per_node_and_year"`
-	Warnings    []string `json:"warnings,omitempty"`
+	Nodes               int      `json:"nodes"`
+	Groups              int      `json:"groups"`
+	Class               int      `json:"class"` // users of a redundancy group, as the reference product counts
+	Sessions            int      `json:"sessions"`
+	Messages            float64  `json:"messages_per_second"`
+	Cores               int      `json:"cores_per_node"`
+	MemoryBytes         int64    `json:"memory_bytes_per_node"`
+	DiskBytes           int64    `json:"disk_bytes_per_node_and_year"`
+	FailoverCores       int      `json:"failover_cores_per_node"`        // included in Cores
+	FailoverMemoryBytes int64    `json:"failover_memory_bytes_per_node"` // included in MemoryBytes
+	Warnings            []string `json:"warnings,omitempty"`
 }
 
 // Run says what nodes a cluster needs.
@@ -74,6 +82,7 @@ func (c *sizeCmd) Run(a *app) error {
 	t.row("nodes", fmt.Sprintf("%d; any one may fail", s.Nodes))
 	t.row("class", fmt.Sprintf("%s users in each redundancy group, of which there are %d", thousands(s.Class), s.Groups))
 	t.row("each node", fmt.Sprintf("%d cores, %s of memory, %s of fast disk for each year that messages are kept", s.Cores, humanBytes(s.MemoryBytes), humanBytes(s.DiskBytes)))
+	t.row("failover", fmt.Sprintf("%d of these cores and %s of this memory are headroom for a failed node's users", s.FailoverCores, humanBytes(s.FailoverMemoryBytes)))
 	t.row("load", fmt.Sprintf("%s clients, %.1f messages a second in the busiest hour", thousands(s.Sessions), s.Messages))
 	if err := t.flush(); err != nil {
 		return err
@@ -81,7 +90,7 @@ func (c *sizeCmd) Run(a *app) error {
 	for _, w := range s.Warnings {
 		fmt.Fprintln(a.out, "warning:", w)
 	}
-	fmt.Fprintln(a.out, "\nReckoned from what messages, presence and logins cost on a machine of two cores (docs/bench.md), with half of each processor free. Measure yours with musterbench.")
+	fmt.Fprintln(a.out, "\nEstimated from a failover of 12,500 users (docs/chaos.md), for 50 % CPU load in the busiest hour and all clients back within 30 seconds. Measure your hardware with musterbench scale.")
 	return nil
 }
 
@@ -98,10 +107,13 @@ func (c *sizeCmd) size() size {
 	}
 	sessions, left := float64(s.Sessions), float64(s.Nodes-1)
 	reached := sessions * presenceAnHour / 3600 * float64(c.Contacts) * c.ClientsPerUser
-	storm := sessions / float64(s.Nodes) / stormTime
-	busy := s.Messages*costMessage*float64(s.Nodes)/3 + reached*costPresence + storm*costLogin // a message costs every node something; bench.md has three
-	s.Cores = max(2, int(math.Ceil(busy/left/headroom)))
-	memory := baseMemory + 2*(sessions/left*costSession+users*float64(c.Contacts)*contactMemory/4)
+	busy := s.Messages*scaleMessageCPU/1000 + reached*costPresence/left
+	clients := sessions / float64(s.Nodes) / scaleClients                  // relative to the measurement
+	contacts := max(1, float64(c.Contacts)*c.ClientsPerUser/scaleContacts) // likewise; TLS and the log cost the same with fewer
+	s.FailoverCores = int(math.Ceil(clients * contacts * scaleFailoverCPU / stormTime))
+	s.Cores = max(1, int(math.Ceil(busy/headroom))) + s.FailoverCores
+	s.FailoverMemoryBytes = int64(clients * ((scalePeakMiB - scaleSteadyMiB) << 20))
+	memory := baseMemory + clients*(scalePeakMiB<<20) + users*float64(c.Contacts)*contactMemory
 	s.MemoryBytes = int64(math.Ceil(memory/(1<<30))) << 30
 	s.DiskBytes = int64(users * c.MessagesPer * busyHours * messageBytes * costText)
 	s.Warnings = c.warnings(s, inGroup)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -12,8 +13,7 @@ func TestCostsAreMeasured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for row, cost := range map[string]string{"kept message at 1,000 a second, µs CPU": "1,364", "presence that reached a contact": "5.3", "login with 20 contacts, session kept": "1,360",
-		"idle session, 2,000 of them": "26.8", "**Disk**: messages take": "1.9"} {
+	for row, cost := range map[string]string{"presence that reached a contact": "5.3", "**Disk**: messages take": "1.9"} {
 		found := false
 		for _, line := range strings.Split(string(text), "\n") {
 			found = found || strings.Contains(line, row) && strings.Contains(line, cost)
@@ -43,5 +43,21 @@ func TestSize(t *testing.T) {
 		if s.Cores < 2 || s.MemoryBytes < 1<<30 || s.DiskBytes <= 0 {
 			t.Errorf("%d users: %+v", tc.users, s)
 		}
+	}
+}
+
+func TestSizeCoversTheMeasuredFailover(t *testing.T) {
+	text, err := os.ReadFile("../../docs/chaos.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, figure := range []string{fmt.Sprint(scaleMessageCPU, " ms"), fmt.Sprint(scaleFailoverCPU, " s"), thousands(scaleSteadyMiB) + " MiB", thousands(scalePeakMiB) + " MiB"} {
+		if !strings.Contains(string(text), " "+figure) {
+			t.Errorf("docs/chaos.md does not state %s: change both", figure)
+		}
+	}
+	s := (&sizeCmd{Users: 25_000, ClientsPerUser: 1.5, Contacts: 33, MessagesPer: 25}).size() // the measured clients per node
+	if s.FailoverCores != 2 || s.Cores != 3 || s.FailoverMemoryBytes != 556<<20 || s.MemoryBytes < scalePeakMiB<<20 {
+		t.Errorf("%+v", s)
 	}
 }
