@@ -22,6 +22,9 @@ import (
 var setAccountsInterval = config.Duration("directory.accounts_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 	"Interval at which one node polls LDAP for disabled, expired and deleted accounts and changed passwords, and revokes their access. 0: no polling.")
 
+var setMatchByName = config.Bool("directory.match_by_name", false, config.Cluster,
+	"Match LDAP entries to accounts by name alone, ignoring objectGUID and entryUUID, as a directory migration requires. A re-created entry then inherits the account with its data and role.")
+
 // Limits of account polling.
 const (
 	pollStep       = time.Second     // between checks of the interval
@@ -110,7 +113,7 @@ func (f *Feature) poll(ctx context.Context, confirmed bool) (*AccountReport, err
 	if err != nil {
 		return nil, err
 	}
-	entries, pending := accountChanges(users, states, confirmed)
+	entries, pending := accountChanges(users, states, confirmed, f.router.Live().Bool(setMatchByName))
 	for batch := range slices.Chunk(entries, recordBatch) {
 		// A user who was changed or deleted during the poll is left to the next one.
 		if err := f.router.Propose(ctx, batch...); err != nil && !fault.Is(err, fault.Stale) && !fault.Is(err, fault.NotFound) {
@@ -120,8 +123,16 @@ func (f *Feature) poll(ctx context.Context, confirmed bool) (*AccountReport, err
 	return &AccountReport{Checked: len(states), Pending: pending, Suspended: f.suspended()}, nil
 }
 
+// nextState returns the state to record for an entry. With byName, an entry with a new ID counts as the known one.
+func nextState(known, seen user.Directory, byName bool) user.Directory {
+	if byName && seen.ID != "" {
+		known.ID = seen.ID
+	}
+	return known.Observe(seen)
+}
+
 // accountChanges returns the entries that record states, and the number of missing users that await confirmation.
-func accountChanges(users map[jid.JID]user.User, states map[jid.JID]user.Directory, confirmed bool) (entries []*log.Entry, pending int) {
+func accountChanges(users map[jid.JID]user.User, states map[jid.JID]user.Directory, confirmed, byName bool) (entries []*log.Entry, pending int) {
 	var missing []*log.Entry
 	active := 0
 	for who, seen := range states { // order: independent entries
@@ -129,7 +140,7 @@ func accountChanges(users map[jid.JID]user.User, states map[jid.JID]user.Directo
 		if u.Active() && u.Directory.ID != "" {
 			active++
 		}
-		switch next := u.Directory.Observe(seen); {
+		switch next := nextState(u.Directory, seen, byName); {
 		case next == u.Directory:
 		case next.Status == user.DirectoryMissing && u.Active():
 			missing = append(missing, user.DirectoryEntry(u, next))
@@ -158,7 +169,7 @@ func (f *Feature) suspended() []Suspended {
 // with a new password is not revoked by the next poll, and a re-enabled user need not wait for it.
 func (f *Feature) Observe(ctx context.Context, who jid.JID, seen user.Directory) {
 	u, ok := user.Get(f.router.State(), who.String())
-	next := u.Directory.Observe(seen)
+	next := nextState(u.Directory, seen, f.router.Live().Bool(setMatchByName))
 	if !ok || u.HasPassword() || next == u.Directory || !f.recordsAccounts() || u.Active() && f.router.Live().Duration(setAccountsInterval) == 0 {
 		return
 	}

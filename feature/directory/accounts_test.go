@@ -30,8 +30,19 @@ func TestBulkSuspensionNeedsConfirmation(t *testing.T) {
 				states[who] = user.Directory{Status: tt.status}
 			}
 		}
-		if entries, pending := accountChanges(users, states, tt.confirmed); len(entries) != tt.written || pending != tt.pending {
+		if entries, pending := accountChanges(users, states, tt.confirmed, false); len(entries) != tt.written || pending != tt.pending {
 			t.Errorf("%+v: %d written, %d pending", tt, len(entries), pending)
+		}
+	}
+}
+
+func TestNewEntryNeedsADecisionUnlessMatchedByName(t *testing.T) {
+	seen, replaced := user.Directory{ID: "new"}, user.Directory{ID: "old", Status: user.DirectoryReplaced}
+	for _, known := range []user.Directory{{ID: "old"}, replaced} {
+		for byName, want := range map[bool]user.Directory{false: replaced, true: seen} {
+			if got := nextState(known, seen, byName); got != want {
+				t.Errorf("%+v, by name %v: got %+v, want %+v", known, byName, got, want)
+			}
 		}
 	}
 }

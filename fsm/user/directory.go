@@ -21,7 +21,7 @@ const (
 	DirectoryActive   DirectoryStatus = iota
 	DirectoryDisabled                 // disabled or expired
 	DirectoryMissing                  // deleted, or no longer matched by the search base and filter
-	DirectoryReplaced                 // was missing or disabled, and another entry now has the name: an administrator must decide
+	DirectoryReplaced                 // another entry now has the name: an administrator must decide
 )
 
 // String returns the status as administrators see it.
@@ -51,8 +51,7 @@ func (d Directory) Observe(seen Directory) Directory {
 	case seen.Status == DirectoryMissing && d.ID == "": // never was an LDAP user, such as a CUCM user with only a phone
 	case seen.ID == "":
 		d.Status = seen.Status
-	case d.Status == DirectoryMissing && seen.ID != d.ID,
-		d.Status == DirectoryDisabled && seen.Status == DirectoryActive && d.ID != "" && seen.ID != d.ID:
+	case d.ID != "" && seen.ID != d.ID:
 		d.Status = DirectoryReplaced
 	case seen.PasswordSet == MustChangePassword:
 		d = seen

@@ -91,10 +91,9 @@ func TestDirectoryObservations(t *testing.T) {
 		epoch uint64
 	}{
 		{"never seen", user.Directory{Status: user.DirectoryMissing}, user.DirectoryActive, 0},
-		{"first read, without a time", user.Directory{ID: "a"}, user.DirectoryActive, 0},
-		{"new password", user.Directory{ID: "a", PasswordSet: fsmtest.Start.Unix() + 1000}, user.DirectoryActive, 1},
-		{"lagging replica", user.Directory{ID: "a", PasswordSet: 10}, user.DirectoryActive, 1},
-		{"migrated directory", user.Directory{ID: "b", PasswordSet: 20}, user.DirectoryActive, 1},
+		{"first read, without a time", user.Directory{ID: "b"}, user.DirectoryActive, 0},
+		{"new password", user.Directory{ID: "b", PasswordSet: fsmtest.Start.Unix() + 1000}, user.DirectoryActive, 1},
+		{"lagging replica", user.Directory{ID: "b", PasswordSet: 10}, user.DirectoryActive, 1},
 		{"disabled", user.Directory{Status: user.DirectoryDisabled}, user.DirectoryDisabled, 2},
 		{"disabled, then re-created between two polls", user.Directory{ID: "c"}, user.DirectoryReplaced, 2},
 		{"original still disabled", user.Directory{ID: "b", Status: user.DirectoryDisabled}, user.DirectoryDisabled, 2},
@@ -104,6 +103,7 @@ func TestDirectoryObservations(t *testing.T) {
 		{"still that entry", user.Directory{ID: "c"}, user.DirectoryReplaced, 3},
 		{"original restored", user.Directory{ID: "b"}, user.DirectoryActive, 3},
 		{"reset", user.Directory{ID: "b", PasswordSet: user.MustChangePassword}, user.DirectoryActive, 4},
+		{"re-created between two polls", user.Directory{ID: "c"}, user.DirectoryReplaced, 5},
 	} {
 		u, _ := user.Get(r.M, lea)
 		r.Must(user.DirectoryEntry(u, u.Directory.Observe(step.seen)))
