@@ -3,13 +3,12 @@
 //
 // Invariant: a port stays free until the test listens on it, as far as that can
 // be: it is one that the system gives to no connection by itself, that this
-// process has not given out before, and that tests of other processes look for
-// last: a server that a test starts again finds its port as it left it.
+// process has not given out before, and that lies in a block which this process
+// has claimed: a server that a test starts again finds its port as it left it.
 package freeport
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"sync"
@@ -20,24 +19,30 @@ import (
 const (
 	lowest = 20_000
 	count  = 12_000
-	own    = 200 // that a process tries first
+	own    = 200 // ports per block
 )
 
-var used sync.Map // port → true
+var (
+	mu     sync.Mutex
+	claims []net.Listener // on the first port of each block of this process; open until it exits
+	next   = os.Getpid() % (count / own) * own
+)
 
 // Address returns host:port on the loopback interface where nobody listens.
 func Address(tb testing.TB) string {
 	tb.Helper()
-	for try := range 2000 {
-		port := lowest + os.Getpid()%(count/own)*own + rand.IntN(own)
-		if try >= 1000 {
-			port = lowest + rand.IntN(count)
-		}
-		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if _, taken := used.LoadOrStore(port, true); taken {
-			continue
-		}
-		if ln, err := net.Listen("tcp", address); err == nil {
+	mu.Lock()
+	defer mu.Unlock()
+	for range count {
+		address, first := fmt.Sprintf("127.0.0.1:%d", lowest+next%count), next%own == 0
+		next++
+		ln, err := net.Listen("tcp", address)
+		switch {
+		case first && err != nil: // the block is taken
+			next += own - 1
+		case first:
+			claims = append(claims, ln)
+		case err == nil:
 			ln.Close()
 			return address
 		}
