@@ -20,6 +20,9 @@ func (a *Actor) SetLastWord(at *Attached, p *stanza.Packet) error {
 	return a.SetMark(at, lastWordMark, string(p.AppendTo(nil)))
 }
 
+// Terminate ends the session with a stream error, after the stanza that SetLastWord left if that is due.
+func (s *Session) Terminate(cond stanza.StreamCondition, text string) { s.terminate(cond, text) }
+
 // lastWord returns what SetLastWord left, if the account is gone.
 func (s *Session) lastWord() *stanza.Packet {
 	s.mu.Lock()

@@ -166,6 +166,8 @@ func (s *fakeSession) Confirm(uint64) {}
 
 func (s *fakeSession) Moved() bool { return s.moved }
 
+func (s *fakeSession) Terminate(cond stanza.StreamCondition, text string) { s.sink.End(cond, text) }
+
 // Suspend implements Session.
 func (s *fakeSession) Suspend() bool {
 	s.r.mu.Lock()

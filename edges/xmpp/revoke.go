@@ -43,7 +43,7 @@ func (s *Server) revoked(e router.Revocation) {
 		if u, ok := user.Get(s.o.State, one.user.String()); ok {
 			one.endIfRevoked(u)
 		} else {
-			one.End(stanza.StreamNotAuthorized, user.CauseDeleted.String())
+			one.revoke(user.CauseDeleted)
 		}
 	}
 }
@@ -80,5 +80,16 @@ func (s *session) endIfRevoked(u user.User) {
 	default:
 		return
 	}
-	s.End(stanza.StreamNotAuthorized, cause.String())
+	s.revoke(cause)
+}
+
+// revoke ends the session through the router, which first answers a client that deleted its own account (XEP-0077 section 3.2).
+func (s *session) revoke(cause user.Cause) {
+	s.mu.Lock()
+	end := s.End
+	if s.bound != nil {
+		end = s.bound.Terminate
+	}
+	s.mu.Unlock()
+	end(stanza.StreamNotAuthorized, cause.String())
 }

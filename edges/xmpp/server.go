@@ -48,6 +48,8 @@ type Certificates interface {
 
 // Session is what the router gives for a bound client; *router.Session is one.
 type Session interface {
+	// Terminate ends the session from the server's side; the router calls Sink.End.
+	Terminate(cond stanza.StreamCondition, text string)
 	JID() jid.JID
 	ID() uint64
 	Receive(ctx context.Context, p *stanza.Packet) error

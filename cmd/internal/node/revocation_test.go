@@ -15,6 +15,7 @@ import (
 	push "muster/feature/push/state"
 	roles "muster/feature/roles/state"
 	"muster/feature/sync"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -257,6 +258,13 @@ func TestReusedNameInheritsNothing(t *testing.T) {
 	if got := l.session("new").exchange("<presence/><iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>", "(.*)<fin"); strings.Contains(got, "confidential") {
 		t.Errorf("the new account received %s", got)
 	}
+}
+
+func TestSelfDeletionIsAnsweredBeforeTheStreamEnds(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "local")
+	l.commit(config.SetEntry("register.enabled", "true", 0))
+	l.sessionOf("bob", "desk").exchange("<iq type='set' id='bye'><query xmlns='jabber:iq:register'><remove/></query></iq>", `id=['"]bye.*not-authorized`)
 }
 
 // TestPushHidesRecipient also checks that the reply to the domain reaches the user's registration.
