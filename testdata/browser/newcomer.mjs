@@ -34,12 +34,12 @@ async function inspect(path) {
 try {
   await step("a wrong password is refused", async () => {
     await logIn(page, { jid: "admin", password: "guess" });
-    await says(page, "Name or password is wrong");
+    await says(page, "Incorrect username or password");
     await inspect("login");
   });
   await step("the administrator logs in", async () => {
     await logIn(page);
-    await says(page, "People can work");
+    await says(page, "Service is available");
   });
   await step("every page that links lead to works, in both themes and on a phone", async () => {
     const seen = new Set(), waiting = [console_()];
@@ -73,18 +73,18 @@ try {
   await step("a setting counts at once", async () => {
     await page.goto(console_() + "settings?search=session.max_per_user");
     await page.locator("[name='session.max_per_user']").fill("1");
-    await says(page, "Not saved yet");
+    await says(page, "Unsaved changes");
     await press(page, "#pending button.main");
-    await says(page, "session.max_per_user is 1 now");
+    await says(page, "session.max_per_user set to 1");
     await assert.rejects(chat(wren, { resource: "second" }), "a second session is refused");
   });
   await step("a kept report says what changed since", async () => {
     await page.goto(console_() + "reports/settings");
-    await choose(page, "Keep");
-    await says(page, "The report is kept");
+    await choose(page, "Save");
+    await says(page, "Report saved");
     await inspect("a kept report");
     muster("settings", "set", "session.max_per_user", "2");
-    await choose(page, "What changed since");
+    await choose(page, "Compare with current state");
     await says(page, "1 changed, 0 added, 0 removed");
     await inspect("two reports compared");
   });
@@ -100,21 +100,21 @@ try {
     await press(page, "form.form button.main");
     await says(page, "Clients will accept this certificate");
     await inspect("an uploaded certificate");
-    await choose(page, "Use it");
+    await choose(page, "Install certificate");
     await says(page, "The new certificate is in use");
     await says(page, "given to the cluster");
-    await choose(page, "Use the nodes' own files again");
-    await says(page, "Each node uses the files");
+    await choose(page, "Revert to local certificate files");
+    await says(page, "Each node now uses the certificate files");
   });
   await step("backups are written every day, and say whether they can be restored", async () => {
     await page.goto(console_() + "backups");
     await page.type("#secret", "quiet river 12");
     await page.type("#secretagain", "quiet river 12");
-    await choose(page, "Begin");
-    await says(page, "a backup every day at 02:30");
-    await says(page, "Not yet"); // the first ones are written at once
+    await choose(page, "Enable schedule");
+    await says(page, "scheduled daily at 02:30");
+    await says(page, "Not verified"); // the first ones are written at once
     await page.waitForFunction(() => !document.querySelector("[data-busy]"), { polling: 500 });
-    await choose(page, "Check");
+    await choose(page, "Verify");
     await says(page, "This backup can be restored");
     await says(page, "Users");
     await inspect("a backup that was checked");
@@ -135,17 +135,17 @@ try {
   await step("the overview says why a node is down, and what to do", async () => {
     await page.goto(console_());
     process.kill(cluster().nodes[2].pid, "SIGKILL");
-    await says(page, "People can work, with less protection");
+    await says(page, "Service is available with reduced redundancy");
     await says(page, "Node node3 is down");
     await choose(page, "Show node3");
-    await says(page, "What to do");
+    await says(page, "Recovery steps");
     await inspect("a node that is down");
   });
   await step("and that it is back", async () => {
     demo("node", "3");
-    await says(page, "Caught up");
+    await says(page, "Up to date");
     await page.goto(console_());
-    await says(page, "People can work.");
+    await says(page, "Service is available.");
   });
   await step("logging out ends it", async () => {
     await press(page, "form[action='/console/logout'] button");

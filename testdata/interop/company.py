@@ -82,7 +82,7 @@ async def all_goes_on(cluster: Cluster, alice: Person, bob: Person, manager: Bes
 
 
 async def console_tells(cluster: Cluster) -> None:
-    await until(lambda: "Company directory Needs a look" in overview(cluster), 60, "the overview names the directory")
+    await until(lambda: "LDAP directory Needs attention" in overview(cluster), 60, "the overview names the directory")
 
 
 async def main(arguments: argparse.Namespace) -> int:

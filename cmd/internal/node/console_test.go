@@ -407,7 +407,7 @@ func TestLoginTellsNothing(t *testing.T) {
 	if other, same := try("nobody", "guess"); status != nethttp.StatusUnauthorized || other != status || same != page {
 		t.Errorf("a wrong password gives %d, an unknown name %d, or another page", status, other)
 	}
-	if status, page := try("alice", password); status != nethttp.StatusUnauthorized || !strings.Contains(page, "no role") {
+	if status, page := try("alice", password); status != nethttp.StatusUnauthorized || !strings.Contains(page, "no administrative role") {
 		t.Errorf("who administers nothing gets %d", status)
 	}
 }
@@ -612,7 +612,7 @@ func TestBackupsAreChecked(t *testing.T) {
 	r.AddCookie(&nethttp.Cookie{Name: sessionCookie, Value: admin})
 	w := httptest.NewRecorder()
 	d.mux.ServeHTTP(w, r)
-	if got := text(t, d.ask(w.Header().Get("Location"), admin, nil)); !strings.Contains(got, "could not be opened") || !strings.Contains(got, "5242880 bytes with quiet river") {
+	if got := text(t, d.ask(w.Header().Get("Location"), admin, nil)); !strings.Contains(got, "could not be decrypted") || !strings.Contains(got, "5242880 bytes with quiet river") {
 		t.Errorf("%d, and then\n%s", w.Code, got)
 	}
 	if r := d.ask(console.Root+"backups/daily", admin, url.Values{"daily": {"03:15"}, "keep": {"14"}}); r.StatusCode != nethttp.StatusUnprocessableEntity {
