@@ -55,7 +55,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0045.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.35.5</xmpp:version>
-        <xmpp:note xml:lang="en">no statistics of traffic</xmpp:note>
+        <xmpp:note xml:lang="en">no traffic statistics</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -63,7 +63,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0048.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.2</xmpp:version>
-        <xmpp:note xml:lang="en">kept in private storage (0049), which shows the same rooms as 0402</xmpp:note>
+        <xmpp:note xml:lang="en">in private XML storage (0049), synchronized with 0402</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -106,7 +106,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0060.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.30.0</xmpp:version>
-        <xmpp:note xml:lang="en">on accounts; no collections, no service of its own, no digests; who publishes with others may read there too; what a subscription makes of presence is for people of this server</xmpp:note>
+        <xmpp:note xml:lang="en">PEP only: no standalone service, collections or digests; publishers also have read access; presence-based subscription options apply to local users only</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -114,7 +114,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0065.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.8.2</xmpp:version>
-        <xmpp:note xml:lang="en">the proxy between two clients, where it is switched on; no UDP</xmpp:note>
+        <xmpp:note xml:lang="en">optional proxy; no UDP</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -157,7 +157,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0124.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.11.2</xmpp:version>
-        <xmpp:note xml:lang="en">one stream in a session</xmpp:note>
+        <xmpp:note xml:lang="en">one stream per session</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -172,7 +172,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0133.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.3.1</xmpp:version>
-        <xmpp:note xml:lang="en">no messages of the day, no lists of blocked and allowed users</xmpp:note>
+        <xmpp:note xml:lang="en">no message of the day, blacklist or whitelist</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -278,7 +278,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0215.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.0.0</xmpp:version>
-        <xmpp:note xml:lang="en">changes are not pushed; clients ask again</xmpp:note>
+        <xmpp:note xml:lang="en">changes are not pushed</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -307,7 +307,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0227.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.1</xmpp:version>
-        <xmpp:note xml:lang="en">of privacy lists only who is blocked altogether</xmpp:note>
+        <xmpp:note xml:lang="en">only complete blocks are imported from privacy lists</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -343,7 +343,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0292.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.12.0</xmpp:version>
-        <xmpp:note xml:lang="en">in a node of the account, with what the company's directory knows; vcard-temp is not made of it, nor it of that</xmpp:note>
+        <xmpp:note xml:lang="en">stored in PEP and completed from LDAP; no conversion to or from vcard-temp</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -365,7 +365,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0317.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.3.1</xmpp:version>
-        <xmpp:note xml:lang="en">the commands of version 0.2 too</xmpp:note>
+        <xmpp:note xml:lang="en">also supports the commands of version 0.2</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -387,7 +387,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0355.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.5</xmpp:version>
-        <xmpp:note xml:lang="en">an administrator delegates, no client</xmpp:note>
+        <xmpp:note xml:lang="en">admin mode only</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -395,7 +395,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0356.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.4.1</xmpp:version>
-        <xmpp:note xml:lang="en">programs are not told of changes of company groups</xmpp:note>
+        <xmpp:note xml:lang="en">no roster pushes for LDAP group changes</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -431,7 +431,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0377.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.4.1</xmpp:version>
-        <xmpp:note xml:lang="en">reports are for the administrators of this cluster, and go nowhere else</xmpp:note>
+        <xmpp:note xml:lang="en">reports go to local administrators and are not forwarded</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -439,7 +439,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0384.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.9.1</xmpp:version>
-        <xmpp:note xml:lang="en">the server keeps the keys and reads nothing</xmpp:note>
+        <xmpp:note xml:lang="en">the server stores public keys and cannot decrypt messages</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -489,7 +489,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0424.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.4.2</xmpp:version>
-        <xmpp:note xml:lang="en">the archive keeps what was taken back, but for what moderators take back in rooms</xmpp:note>
+        <xmpp:note xml:lang="en">retracted messages remain in the archive unless moderated in a room</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -511,7 +511,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0431.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.2.0</xmpp:version>
-        <xmpp:note xml:lang="en">words and parts of words, all of which a message has</xmpp:note>
+        <xmpp:note xml:lang="en">substring search; all terms must match</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -533,7 +533,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0463.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>0.2.0</xmpp:version>
-        <xmpp:note xml:lang="en">a client that has another version than the present one gets the whole lists</xmpp:note>
+        <xmpp:note xml:lang="en">clients with an outdated version receive the full lists</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
