@@ -136,6 +136,9 @@ const (
 	PastPut           Kind = 220
 	PastRemove        Kind = 221
 	FileCopied        Kind = 225
+	RestoreRecord     Kind = 230
+	RestoreConfirm    Kind = 231
+	RestoreDeleted    Kind = 232
 	UserRotateSIP     Kind = 240
 	UserDirectory     Kind = 241
 	UserPurged        Kind = 242
@@ -237,6 +240,9 @@ var kinds = []KindInfo{
 	{PastPut, "past.put", "feature/message/state", Message, 3, false, true},
 	{PastRemove, "past.remove", "feature/message/state", Message, 3, false, true},
 	{FileCopied, "file.copied", "feature/files/state", Control, 3, false, true},
+	{RestoreRecord, "restore.record", "fsm/restore", Control, 5, false, false},
+	{RestoreConfirm, "restore.confirm", "fsm/restore", Control, 5, false, false},
+	{RestoreDeleted, "restore.deleted", "fsm/restore", Control, 5, false, true},
 	{UserRotateSIP, "user.rotate-sip", "fsm/user", Control, 5, false, false},
 	{UserDirectory, "user.directory", "fsm/user", Control, 5, false, false},
 	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},

@@ -353,8 +353,11 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if id.ClusterID == m.ClusterID || id.NodeID == 1 || id.CA.Equal(old.mesh.Identity().CA) || bytes.Equal(id.ClusterKey, old.mesh.Identity().ClusterKey) {
+	if id.ClusterID == m.ClusterID || id.NodeID == 1 || id.CA.Equal(old.mesh.Identity().CA) {
 		t.Error("the restored cluster shares identity with the old one")
+	}
+	if !bytes.Equal(id.ClusterKey, old.mesh.Identity().ClusterKey) {
+		t.Error("the restored cluster has another key, so derived credentials changed")
 	}
 	fresh := run(t, dir, node.ClusterAddr)
 	until(t, "the new cluster", func() bool {

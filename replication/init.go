@@ -53,8 +53,13 @@ type Foundation struct {
 // Found makes the authority, the keys and the first node's identity of a new
 // cluster. replaces is the id of the cluster whose state it takes over from a backup, or "".
 func Found(name string, first cluster.Member, node uint32, replaces string) (*Foundation, error) {
+	return FoundWithKey(name, first, node, replaces, pki.NewSecret(pki.KeySize))
+}
+
+// FoundWithKey is Found with a given cluster key. A restore keeps the key, because credentials derive from it.
+func FoundWithKey(name string, first cluster.Member, node uint32, replaces string, key pki.Secret) (*Foundation, error) {
 	now := time.Now()
-	id := &pki.Identity{ClusterID: hex.EncodeToString(pki.NewSecret(16)), NodeID: node, Name: first.Name, ClusterKey: pki.NewSecret(pki.KeySize)}
+	id := &pki.Identity{ClusterID: hex.EncodeToString(pki.NewSecret(16)), NodeID: node, Name: first.Name, ClusterKey: key}
 	ca, err := pki.NewCA(id.ClusterID, now)
 	if err != nil {
 		return nil, err

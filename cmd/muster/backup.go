@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -248,7 +249,7 @@ func (c *restoreCmd) Run(a *app) error {
 	}
 	in.Older = pki.Secret(older)
 	r, id, err := backup.Restore(a.ctx, backup.RestoreOptions{Input: in, Passphrase: pki.Secret(passphrase), Dir: conf.Data,
-		Node: member(conf), Name: c.Name, Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
+		Node: member(conf), Name: c.Name, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		if o, flags, ok := selectedOperation(cmd, operations); ok {
 			err = a.do(o, flags)
 		} else {
-			err = cmd.Run(a, parser)
+			err = a.asService(cmd, func() error { return cmd.Run(a, parser) })
 		}
 		err = a.unanswered(err)
 	}

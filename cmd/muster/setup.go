@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -56,12 +57,16 @@ func (setupCmd) Run(a *app) error {
 		return err
 	}
 	a.data, a.from, a.node = conf.Data, path, adminapi.NewClient(conf.Data)
+	service := serviceUserOf(conf.Data)
 	if pki.Exists(conf.Data) {
 		q.say("This node belongs to a cluster already.")
-	} else if err := q.enter(conf, domain); err != nil {
+	} else {
+		err = q.enter(conf, domain)
+	}
+	if err := cmp.Or(err, service.give(generatedFiles(path, conf)...)); err != nil {
 		return err
 	}
-	if err := q.start(conf); err != nil {
+	if err := q.start(); err != nil {
 		return err
 	}
 	return q.finish(conf)
@@ -142,7 +147,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 		return "", err
 	}
 	folder := filepath.Dir(path)
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := mkdirPublic(folder); err != nil {
 		return "", cannotWrite(folder, err)
 	}
 	key := ""
@@ -180,7 +185,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 		text = []byte(strings.Replace(string(text), "    key: \"\"\n", "", 1))
 	}
 	text = append([]byte("# Made by muster setup. muster cluster example shows all that can stand here.\n"), text...)
-	if err := os.WriteFile(path, text, 0o644); err != nil {
+	if err := errors.Join(os.WriteFile(path, text, 0o644), os.Chmod(path, 0o644)); err != nil {
 		return "", cannotWrite(path, err)
 	}
 	q.say("%s is written.\n", path)

@@ -25,6 +25,7 @@ import (
 	rooms "muster/feature/rooms/state"
 	roster "muster/feature/roster/state"
 	"muster/fsm/config"
+	guard "muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/certs"
 	"muster/internal/freeport"
@@ -40,7 +41,13 @@ func TestDataOfTheReleases(t *testing.T) {
 	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat} {
 		folder := filepath.Join(release, format)
 		t.Run(format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
-		t.Run(format+"/backup", func(t *testing.T) { check(t, restore(t, filepath.Join(folder, "backup.mbk"))) })
+		t.Run(format+"/backup", func(t *testing.T) {
+			r := restore(t, filepath.Join(folder, "backup.mbk"))
+			if !guard.Pending(r.nodes[0].State()) {
+				t.Error("the restored cluster may change external systems without a confirmation")
+			}
+			check(t, r)
+		})
 	}
 }
 

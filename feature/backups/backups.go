@@ -149,7 +149,7 @@ func (f *Feature) Run(ctx context.Context) {
 // due reports whether the folder lacks the backup of the day.
 func (f *Feature) due(now time.Time) bool {
 	at := f.r.Live().String(setDaily)
-	if at == "" || f.host == nil {
+	if at == "" || f.host == nil || f.guarded() {
 		return false
 	}
 	files, err := backupfile.List(f.folder())
@@ -226,6 +226,9 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 	if err != nil {
 		return err
 	}
+	if f.guarded() {
+		return nil
+	}
 	problem = "" // the error says that the backup is written
 	return backupfile.Thin(dir, info.Name, int(f.r.Live().Int(setKeep)))
 }
@@ -252,9 +255,9 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed == nil {
-		return nil
+		return f.restoreAlarms()
 	}
-	return []monitor.Alarm{*f.failed}
+	return append(f.restoreAlarms(), *f.failed)
 }
 
 // local returns the backups of this node, the latest first, and those that were handed over.

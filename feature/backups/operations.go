@@ -30,6 +30,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("backup.check", operation.Administrator, "Have a node check a backup that it keeps: whether it can be restored, and what is in it.", f.checkKept),
 		operation.Change("backup.write", operation.Administrator, "Have this node write a backup into its folder now.", f.writeNow),
 		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase of the backups that nodes write into their folders.", f.setPassphrase),
+		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
 		operation.Change("backup.forget", operation.Administrator, "Forget that passphrase.", f.forgetPassphrase),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"muster/feature/files/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/blob"
 	"muster/internal/bucket"
 	"muster/internal/fault"
@@ -106,6 +107,7 @@ func (f *Feature) openBucket() (*bucket.Bucket, error) {
 	if p.Address == "" {
 		return nil, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket names none")
 	}
+	p.Protected = restore.Pending(f.r.State())
 	var err error
 	if p.Secret, err = f.means.Secrets.Open(secretOf(theBucket)); err != nil {
 		return nil, err
@@ -270,7 +272,7 @@ func (f *Feature) sweep(ctx context.Context) {
 	var swept time.Time
 	for ctx.Err() == nil {
 		pause := lookEvery
-		if f.r.Live().String(bucketAt) != "" {
+		if f.r.Live().String(bucketAt) != "" && !restore.Pending(f.r.State()) {
 			if !f.removeDropped(ctx) {
 				pause = retryEvery
 			} else if time.Since(swept) > sweepEvery && f.sweepOnce(ctx) {

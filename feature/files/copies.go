@@ -12,6 +12,7 @@ import (
 
 	"muster/feature/files/state"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/internal/fileserver"
@@ -51,7 +52,7 @@ func (f *Feature) copyOut(ctx context.Context) {
 	defer f.recovered()
 	for ctx.Err() == nil {
 		pause := lookEvery
-		if f.r.Live().String(state.CopyTo) == "" {
+		if f.r.Live().String(state.CopyTo) == "" || restore.Pending(f.r.State()) {
 			f.outside.did(nil)
 		} else if err := f.copyAll(ctx); err != nil && ctx.Err() == nil {
 			f.logger().Warn("files_not_copied", "error", err)
@@ -170,13 +171,13 @@ func outsideName(file state.File) string {
 
 func (f *Feature) outsidePlace() (fileserver.Place, error) {
 	live := f.r.Live()
-	p := fileserver.Place{Address: live.String(state.CopyTo), HostKeys: live.String(copiesHostKey), Key: f.outsideKey()}
+	p := fileserver.Place{Address: live.String(state.CopyTo), HostKeys: live.String(copiesHostKey), Key: f.outsideKey(), Protected: restore.Pending(f.r.State())}
 	var err error
 	p.Password, err = f.means.Secrets.Open(secretOf(theCopies))
 	return p, err
 }
 
-// outsideKey is the cluster's key for the file server. All nodes have it, and no other cluster.
+// outsideKey is the cluster's key for the file server. All nodes have it, and it survives a restore.
 func (f *Feature) outsideKey() ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(f.mac("copies", nil))
 }
@@ -216,6 +217,9 @@ func (f *Feature) tryOutside(ctx context.Context, did func(step string, err erro
 		return err
 	}
 	defer server.Close()
+	if place.Protected {
+		return did("skip the write test: the restore is not confirmed", nil)
+	}
 	text := "Muster tries out this folder.\n"
 	if err := did("write a file", server.Write(copiesTest, int64(len(text)), time.Now(), strings.NewReader(text))); err != nil {
 		return err

@@ -148,6 +148,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Once(router.Job{Name: "files", Run: f.tend})
 	reg.Once(router.Job{Name: "files-bucket", Run: f.sweep})
 	reg.Once(router.Job{Name: "files-copies", Run: f.copyOut})
+	f.setupRestore(reg)
 	return nil
 }
 

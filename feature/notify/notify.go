@@ -22,6 +22,7 @@ import (
 	"muster/feature/notify/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/operation"
@@ -170,9 +171,8 @@ func (f *Feature) destination(channel string) (s sender, what string, secrets []
 		if err != nil {
 			return nil, "", nil, err
 		}
-		_, id := f.names()
 		t := trapper{version: live.String(setSNMPVersion), secret: secret, user: live.String(setSNMPUser), auth: live.String(setSNMPAuth), privacy: live.String(setSNMPPrivacy),
-			privacySecret: second, engine: engineOf(id), began: f.began}
+			privacySecret: second, engine: engineOf(restore.OriginID(f.r.State())), began: f.began}
 		t.server, _ = parseServer("udp://"+set, snmpPorts)
 		s, set, secrets = t, fmt.Sprint(t), append(secrets, second)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/jid"
 )
 
@@ -57,6 +58,11 @@ func (f *Feature) names() string {
 		info, _ := cluster.Get(f.r.State())
 		for _, node := range cluster.Nodes(f.r.State()) {
 			n.all += " " + nodeName(info.ID, node.ID)
+		}
+		for _, source := range restore.Get(f.r.State()).Sources { // rooms keep their JIDs after a restore
+			for _, node := range source.Nodes {
+				n.all += " " + nodeName(source.ClusterID, node)
+			}
 		}
 	}
 	return n.all

@@ -11,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/fault"
 )
 
@@ -104,7 +105,7 @@ func compare(r fsm.Reader, source string, at map[string]string, servers []string
 
 // assign brings the nodes of people here and at the call manager together, as the settings say. It reports whether there is more to write.
 func (f *follower) assign(ctx context.Context, src Source, h *homes) (more bool, err error) {
-	manual, back := f.r.Live().String(setAssignment) == "manual", f.r.Live().Bool(setWriteAssignment)
+	manual, back := f.r.Live().String(setAssignment) == "manual", f.r.Live().Bool(setWriteAssignment) && !restore.Pending(f.r.State())
 	if !manual && !back {
 		h.at = nil
 		f.update(func(p *progress) { p.Homes = "" })

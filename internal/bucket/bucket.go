@@ -44,7 +44,10 @@ type Place struct {
 	Region      string // "": the store is asked
 	Key, Secret string
 	Authorities string // PEM of those by whom the store is trusted; "": the system's
+	Protected   bool   // another cluster may own the objects: nothing is deleted (fsm/restore.Pending)
 }
+
+var errProtected = fault.New(fault.NotAllowed, "bucket.remove", "", "a restored cluster deletes nothing in the bucket until muster backup confirm-restore is run")
 
 var validBucket = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
@@ -224,6 +227,9 @@ func (b *Bucket) Has(ctx context.Context, key string, size int64) error {
 
 // Remove removes a file, if it is there.
 func (b *Bucket) Remove(ctx context.Context, key string) error {
+	if b.place.Protected {
+		return errProtected
+	}
 	err := b.failed("remove", b.core.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}))
 	if fault.Is(err, fault.NotFound) {
 		return nil
@@ -242,6 +248,9 @@ func (b *Bucket) Reach(ctx context.Context) error {
 
 // Sweep removes what lies below a prefix, is older than a time, and is not wanted: files, and uploads that nobody finished.
 func (b *Bucket) Sweep(ctx context.Context, prefix string, before time.Time, wanted func(key string) bool) (removed int, err error) {
+	if b.place.Protected {
+		return 0, errProtected
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the lists
 	for o := range b.core.Client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {

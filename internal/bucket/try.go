@@ -15,6 +15,9 @@ func (b *Bucket) Try(ctx context.Context, key string, did func(step string, err 
 	if err := b.connect(ctx, did); err != nil {
 		return err
 	}
+	if b.place.Protected {
+		return did("check access, without the write test: the restore is not confirmed", b.Reach(ctx))
+	}
 	content := []byte("Muster tries out this bucket.")
 	size := int64(len(content))
 	err := b.Put(ctx, key, size, func(at, n int64) (Part, error) { return memory{bytes.NewReader(content[at : at+n])}, nil })

@@ -39,7 +39,11 @@ type Place struct {
 	HostKeys string             // as ssh-keyscan prints them
 	Password string             // "": only the key is offered
 	Key      ed25519.PrivateKey // with which the login is signed
+
+	Protected bool // another cluster may own the files: nothing is written or deleted (fsm/restore.Pending)
 }
+
+var errProtected = fault.New(fault.NotAllowed, op, "", "a restored cluster changes nothing on the SFTP server until muster backup confirm-restore is run")
 
 // Parse takes an address apart.
 func Parse(address string) (user, host, dir string, err error) {
@@ -93,6 +97,8 @@ type Server struct {
 	dir  string
 	ssh  *ssh.Client
 	sftp *sftp.Client
+
+	protected bool
 }
 
 // Dial connects. did is told of each step and returns its error; nil: nobody is told.
@@ -140,7 +146,7 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 		}
 		return nil, did("log in as "+user, failed(address, err))
 	}
-	s := &Server{dir: dir, ssh: ssh.NewClient(c, channels, requests)}
+	s := &Server{dir: dir, protected: p.Protected, ssh: ssh.NewClient(c, channels, requests)}
 	if err := errors.Join(did("recognise the server", nil), did("log in as "+user, nil)); err != nil {
 		return nil, err
 	}
@@ -178,6 +184,9 @@ func algorithms(known []ssh.PublicKey) (all []string) {
 
 // Write writes a copy, with folders as its name needs them, in place of one of that name.
 func (s *Server) Write(name string, size int64, at time.Time, content io.Reader) error {
+	if s.protected {
+		return errProtected
+	}
 	place := path.Join(s.dir, name)
 	folder := path.Dir(place)
 	if err := s.sftp.MkdirAll(folder); err != nil {
@@ -232,6 +241,9 @@ func (s *Server) rename(from, to string) error {
 
 // Remove removes a copy.
 func (s *Server) Remove(name string) error {
+	if s.protected {
+		return errProtected
+	}
 	return failed(name, s.sftp.Remove(path.Join(s.dir, name)))
 }
 

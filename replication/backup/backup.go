@@ -9,8 +9,8 @@
 // the same moment but for milliseconds; nothing of it is readable without the
 // passphrase; a file that was changed, cut short or opened with a wrong
 // passphrase is refused before anything is changed; files pass through in
-// pieces, however large they are; a restored cluster has a new id, authority
-// and keys, and its logs go on above the backup's indexes, so that revisions
+// pieces, however large they are; a restored cluster has a new ID and CA
+// but the same cluster key, from which credentials derive, and its logs go on above the backup's indexes, so that revisions
 // and ids that clients remember stay valid.
 package backup
 
@@ -118,6 +118,9 @@ type Machines struct {
 	// Forget returns the records with which a restored message log begins: what
 	// ends that was bound to the old cluster's nodes and connections.
 	Forget func(message fsm.Reader) [][]*log.Entry
+	// Adopt returns the record that follows cluster.init in a restored control log.
+	// control is the backup's state. It may add to r.NotRestored.
+	Adopt func(control fsm.Reader, r *Report) []*log.Entry
 	// Counted are the tables whose rows Verify and Restore count, under these names.
 	Counted []Counted
 }
@@ -138,6 +141,8 @@ type Count struct {
 type Report struct {
 	Manifest
 	Counts []Count `json:"counts"`
+
+	NotRestored []string `json:"not_restored,omitempty"` // what a restore could not carry over, a line each
 }
 
 // Progress hears how many bytes of how many are done; it may be nil.
@@ -547,14 +552,14 @@ func (s *State) sound() bool {
 
 // check opens the unpacked states, recomputes their digests, compares them with
 // the manifest, counts, and hands the control log's on.
-func check(dirs folders, m *sealedManifest, machines Machines, then func(control *fsm.Machine) error) (*Report, error) {
+func check(dirs folders, m *sealedManifest, machines Machines, then func(control *fsm.Machine, r *Report) error) (*Report, error) {
 	r := &Report{Manifest: m.Manifest}
 	err := checkState(dirs.control, &m.State, machines.Control, r, machines.Counted, func(machine *fsm.Machine) error {
 		if info, _ := cluster.Get(machine); info.ID != m.ClusterID {
 			return errMismatch
 		}
 		if then != nil {
-			return then(machine)
+			return then(machine, r)
 		}
 		return nil
 	})

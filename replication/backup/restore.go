@@ -23,6 +23,8 @@ type RestoreOptions struct {
 	Dir        string         // data folder of the new node, empty
 	Node       cluster.Member // the new cluster's first node
 	Name       string         // the new cluster's name; "" keeps the old one
+	NewKey     bool           // replace the cluster key, which invalidates every credential derived from it
+	Actor      string         // who restores, for the audit log; "": the system
 	Machines   Machines
 	Progress   Progress
 }
@@ -30,7 +32,7 @@ type RestoreOptions struct {
 // Restore founds a new cluster of one node on a backup: users, rosters,
 // settings, archives and what waits for absent users are the backup's, with the
 // ids that they had; the nodes are forgotten and users get the new node as their
-// home, secrets are sealed anew, sessions of clients end. If the backup holds no
+// home, the cluster key is kept, sessions of clients end. If the backup holds no
 // messages the message log begins empty. Other nodes join as always. A backup that
 // does not verify leaves the folder as it was.
 func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, error) {
@@ -54,24 +56,39 @@ func restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 		return nil, nil, err
 	}
 	oldKey, err := hex.DecodeString(m.ClusterKey)
-	if err != nil {
+	if err != nil || len(oldKey) != pki.KeySize {
 		return nil, nil, fault.New(fault.BadRequest, "backup.restore", opts.Input.Path, "the backup's manifest is malformed")
 	}
 	var f *replication.Foundation
-	report, err := check(dirs, m, opts.Machines, func(machine *fsm.Machine) (err error) {
-		f, err = found(machine, m, oldKey, opts)
+	var later [][]*log.Entry // not in the first record: the cluster version rises only when that is committed
+	report, err := check(dirs, m, opts.Machines, func(machine *fsm.Machine, r *Report) (err error) {
+		if f, err = found(machine, m, oldKey, opts); err == nil && opts.Machines.Adopt != nil {
+			later = append(later, opts.stamp(f, opts.Machines.Adopt(machine, r)))
+		}
 		return err
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := begin(opts, replication.ControlLog, dirs.control, m.Index, f, [][]*log.Entry{f.Entries}); err != nil {
+	if err := begin(opts, replication.ControlLog, dirs.control, m.Index, f, append([][]*log.Entry{f.Entries}, later...)); err != nil {
 		return nil, nil, err
 	}
 	if err := beginMessages(opts, dirs.message, m.Messages, f); err != nil {
 		return nil, nil, err
 	}
 	return report, f.Identity, f.Identity.Save(opts.Dir)
+}
+
+// stamp fills in the envelopes of entries that the restore writes.
+func (opts RestoreOptions) stamp(f *replication.Foundation, entries []*log.Entry) []*log.Entry {
+	now := time.Now()
+	for _, e := range entries {
+		e.Node, e.Time, e.Actor, e.Surface = f.Identity.NodeID, now, "system", "restore"
+		if opts.Actor != "" {
+			e.Actor, e.Surface = opts.Actor, "cli"
+		}
+	}
+	return entries
 }
 
 // begin makes an unpacked state the beginning of a log.
@@ -97,11 +114,8 @@ func beginMessages(opts RestoreOptions, dir string, state *State, f *replication
 	if err != nil {
 		return err
 	}
-	now := time.Now()
 	for _, record := range records {
-		for _, e := range record {
-			e.Node, e.Time, e.Actor, e.Surface = f.Identity.NodeID, now, "system", "restore"
-		}
+		opts.stamp(f, record)
 	}
 	if len(records) == 0 {
 		records = [][]*log.Entry{nil} // the first node of a cluster has a log with something in it
@@ -119,7 +133,11 @@ func found(machine *fsm.Machine, m *sealedManifest, oldKey pki.Secret, opts Rest
 	if name == "" {
 		name = m.ClusterName
 	}
-	f, err := replication.Found(name, opts.Node, info.LastNode+1, m.ClusterID)
+	key := oldKey
+	if opts.NewKey {
+		key = pki.NewSecret(pki.KeySize)
+	}
+	f, err := replication.FoundWithKey(name, opts.Node, info.LastNode+1, m.ClusterID, key)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/fsm/restore"
 	"muster/fsm/token"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -168,6 +169,9 @@ func script() []line {
 		{true, cluster.StartEntry(2, "muster 0.1", 5)},
 		{true, cluster.VersionEntry(5)},
 		{false, user.PurgedEntry(user.Tombstone{Name: bob.String(), Index: 7})},
+		{false, restore.RecordEntry(restore.Source{ClusterID: "c-0", Name: "Test", Taken: fsmtest.Start, Nodes: []uint32{1, 2}})},
+		{false, restore.ConfirmEntry()},
+		{false, restore.DeletedEntry(files.BucketSystem, "c-0/f1.a")},
 		{false, user.RotateSIPEntry(alice.String())},
 		{true, user.CreateEntry(user.User{Name: "lea@" + alice.Domain, IM: true})},
 		{false, user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})},

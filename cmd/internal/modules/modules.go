@@ -12,6 +12,7 @@ import (
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/fsm/token"
 	"muster/fsm/user"
 	"muster/log"
@@ -23,7 +24,7 @@ import (
 // numbers, which are for ever. All nodes must have the same one, whatever their
 // release: a user's tables are cleared in it, and one sum is made of all digests.
 func Control() []fsm.Module {
-	parts := []fsm.Module{token.Module(), audit.Module(), fsm.Conditions(), pubsub.LaterModule()}
+	parts := []fsm.Module{token.Module(), audit.Module(), restore.Module(), fsm.Conditions(), pubsub.LaterModule()}
 	for _, f := range Features("") {
 		if s, ok := f.(router.Stateful); ok {
 			parts = append(parts, s.State())

@@ -26,6 +26,7 @@ func BackupMachines() backup.Machines {
 		Control: func(s fsm.Store) (*fsm.Machine, error) { return fsm.New(s, log.Control, modules.Control()...) },
 		Message: func(s fsm.Store) (*fsm.Machine, error) { return fsm.New(s, log.Message, modules.Message()...) },
 		Forget:  forgetSessions,
+		Adopt:   adoptBackup,
 		Counted: []backup.Counted{
 			{Name: "users", Table: user.Table},
 			{Name: "messages", Table: messagestate.Messages},

@@ -226,6 +226,7 @@ type Status struct {
 	Reason    string            `json:"reason,omitempty"` // why it is not ready
 	Complete  bool              `json:"complete"`         // all nodes run one release and have caught up
 	Missing   string            `json:"missing,omitempty"`
+	Restored  bool              `json:"restore_unconfirmed,omitempty"` // restored from a backup and not confirmed yet
 	Domains   []string          `json:"domains"`
 	Users     int               `json:"users"`
 	Sessions  int               `json:"sessions"` // available, in the cluster

@@ -243,6 +243,7 @@ func count(tx *fsm.Tx, owner string, number, bytes int64) {
 
 func drop(tx *fsm.Tx, id string) {
 	if f, ok := Get(tx, id); ok {
+		deferDeletion(tx, f)
 		tx.Delete(files, []byte(id))
 		tx.Delete(owned, fsm.Key(f.Owner, id))
 		tx.Delete(owned, fsm.Key(nobody, id))

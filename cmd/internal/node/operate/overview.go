@@ -13,6 +13,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/plural"
 	"muster/monitor"
@@ -290,6 +291,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	s := adminapi.Status{Node: o.p.Name, Version: o.p.Release, Cluster: info.Name, ClusterID: info.ID,
 		Domains: config.Domains(o.p.State), Users: user.Count(o.p.State), Sessions: o.p.Presence.Count(), Mode: cluster.Mode(o.p.State),
 		Groups: o.groups(), Nodes: o.nodes(healths[0], info), Logs: o.others(healths, info), Certs: o.p.Certificates(), Alarms: o.p.Alarms.Active()}
+	s.Restored = restore.Pending(o.p.State)
 	s.Ready, s.Reason = o.p.Runner.Ready()
 	s.Complete, s.Missing = monitor.Complete(NodeFacts(o.p.State, healths...))
 	return s, nil

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/audit"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/restore"
+	"muster/log"
+	"muster/replication/backup"
+)
+
+// adoptBackup implements backup.Machines.Adopt: it arms the guard for external systems and audits the restore.
+func adoptBackup(control fsm.Reader, r *backup.Report) []*log.Entry {
+	source := restore.Source{ClusterID: r.ClusterID, Name: r.ClusterName, Taken: r.Created}
+	for _, n := range cluster.Nodes(control) {
+		source.Nodes = append(source.Nodes, n.ID)
+		for _, name := range nodeSettings(control, n.ID) {
+			value, _, _ := config.Effective(control, name, n.ID)
+			r.NotRestored = append(r.NotRestored, fmt.Sprintf("setting %s=%q of node %s: set it again with muster settings set --node", name, value, n.Name))
+		}
+	}
+	subject := fmt.Sprintf("cluster %s (%s), backup of %s", r.ClusterName, r.ClusterID, r.Created.Format(time.RFC3339))
+	return []*log.Entry{restore.RecordEntry(source), audit.Entry(audit.Note{Operation: "backup.restore", Subject: subject})}
+}
+
+// nodeSettings returns the names of the settings that are overridden for a node.
+func nodeSettings(r fsm.Reader, node uint32) (names []string) {
+	r.Scan(config.SettingTable, nil, nil, func(k, _ []byte) bool {
+		if key := fsm.SplitKey(k); key[1] == strconv.FormatUint(uint64(node), 10) {
+			names = append(names, key[0])
+		}
+		return true
+	})
+	return names
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/alecthomas/kong"
+
+	"muster/cmd/internal/bootstrap"
+	"muster/internal/fault"
+)
+
+// writesData marks the offline commands that create files in the data directory.
+type writesData interface{ writesData() }
+
+func (*clusterInitCmd) writesData()    {}
+func (*clusterRecoverCmd) writesData() {}
+func (*clusterRefillCmd) writesData()  {}
+func (*nodeJoinCmd) writesData()       {}
+func (*restoreCmd) writesData()        {}
+
+// asService runs a command and hands what it wrote as root to the service user. It does so after a failure too,
+// because merely opening a store creates files.
+func (a *app) asService(cmd *kong.Context, run func() error) error {
+	if _, ok := cmd.Selected().Target.Addr().Interface().(writesData); !ok {
+		return run()
+	}
+	service := serviceUserOf(a.data)
+	return cmp.Or(run(), service.give())
+}
+
+// serviceUser is the account that musterd runs as.
+type serviceUser struct {
+	uid, gid int      // uid 0: ownership stays as it is
+	data     string   // the data directory
+	missing  []string // its parents that did not exist before the command
+}
+
+// serviceUserOf finds the service user before a command run as root changes a data directory: the owner of the
+// directory or of its closest parent that root does not own, otherwise the user that the packages create.
+func serviceUserOf(data string) serviceUser {
+	data, err := filepath.Abs(data)
+	if err != nil || os.Geteuid() != 0 {
+		return serviceUser{}
+	}
+	s := serviceUser{data: data}
+	for dir := data; s.uid == 0 && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil {
+			s.uid, s.gid = ownerIDs(info)
+		} else if dir != data {
+			s.missing = append(s.missing, dir)
+		}
+	}
+	if u, err := user.Lookup(serviceName); s.uid == 0 && err == nil {
+		s.uid, _ = strconv.Atoi(u.Uid) // numeric on every supported system
+		s.gid, _ = strconv.Atoi(u.Gid)
+	}
+	return s
+}
+
+func ownerIDs(info fs.FileInfo) (uid, gid int) {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return int(st.Uid), int(st.Gid)
+	}
+	return 0, 0
+}
+
+// give makes the service user the owner of the data directory and of more files.
+func (s serviceUser) give(more ...string) error {
+	if s.uid == 0 {
+		return nil
+	}
+	err := s.giveData()
+	for _, dir := range s.missing {
+		err = cmp.Or(err, ignoreMissing(os.Chmod(dir, 0o755)))
+	}
+	for _, path := range more {
+		err = cmp.Or(err, ignoreMissing(os.Lchown(path, s.uid, s.gid)))
+	}
+	if err != nil {
+		return &fault.Error{Code: fault.Forbidden, Op: "muster", Subject: s.data, Err: err,
+			Text: fmt.Sprintf("cannot give %s to the service user, so musterd may fail to start; run chown -R %d:%d on it", s.data, s.uid, s.gid)}
+	}
+	return nil
+}
+
+// giveData changes the owner of root's files. Symbolic links cannot lead it out of the data directory.
+func (s serviceUser) giveData() error {
+	root, err := os.OpenRoot(s.data)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = root.Lstat(path)
+		}
+		if err == nil {
+			if uid, _ := ownerIDs(info); uid == 0 {
+				err = root.Lchown(path, s.uid, s.gid)
+			}
+		}
+		return ignoreMissing(err) // a running node deletes files
+	})
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// generatedFiles returns the certificate and key if they are where muster setup generates them.
+func generatedFiles(config string, conf bootstrap.Config) (paths []string) {
+	for name, path := range map[string]string{"cert.pem": conf.Cert, "key.pem": conf.Key} {
+		if path == filepath.Join(filepath.Dir(config), name) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// mkdirPublic creates a directory and its parents so that every user can read them, whatever the umask.
+func mkdirPublic(dir string) error {
+	if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
+		return err
+	}
+	return cmp.Or(mkdirPublic(filepath.Dir(dir)), os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755))
+}

@@ -1,0 +1,45 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/restore"
+	"muster/internal/plural"
+	"muster/monitor"
+)
+
+// guarded reports whether this cluster must leave existing backups alone. Until its first start is committed,
+// a restored node may still see the original's state without the restore record.
+func (f *Feature) guarded() bool {
+	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
+	return me.Incarnation == 0 || restore.Pending(f.r.State())
+}
+
+func (f *Feature) confirmRestore(ctx context.Context, _ *Nothing) (*Done, error) {
+	if !restore.Pending(f.r.State()) {
+		return &Done{"No restore is awaiting confirmation."}, nil
+	}
+	deferred := restore.CountDeferred(f.r.State())
+	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
+		return nil, err
+	}
+	text := "This cluster now replaces the original. Deletions in S3, SFTP file copies, CUCM write-back and scheduled backups resume."
+	if deferred > 0 {
+		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
+	}
+	return &Done{text}, nil
+}
+
+func (f *Feature) restoreAlarms() []monitor.Alarm {
+	info := restore.Get(f.r.State())
+	if len(info.Sources) == 0 || info.Confirmed {
+		return nil
+	}
+	from := info.Sources[len(info.Sources)-1]
+	return []monitor.Alarm{{Name: "restore-unconfirmed", Severity: monitor.Warning, Since: info.Restored,
+		Reason: fmt.Sprintf("this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back and scheduled backups are suspended. "+
+			"If it replaces the original, run muster backup confirm-restore", from.Name, from.Taken.Format(time.RFC3339))}}
+}
