@@ -59,6 +59,8 @@ type cli struct {
 	Certs       certsCmd       `cmd:"" help:"Manage this node's certificates."`
 	Backup      backupCmd      `cmd:"" help:"Back up the cluster, or verify a backup."`
 
+	Utils utilsCmd `cmd:"" help:"Check replication with the command names of Cisco IM and Presence."`
+
 	Diagnose diagnoseCmd `cmd:"" help:"Write a file for whoever helps you: state, logs and profiles of all nodes, without secrets."`
 
 	Size    sizeCmd    `cmd:"" help:"Say how many nodes an organisation needs, and of what size."`

@@ -117,6 +117,9 @@ func writeRuntimestate(w io.Writer, r adminapi.Replication) {
 	fmt.Fprintf(w, "\nServer Time: %s\n\n", r.Time.Local().Format("Mon Jan _2 15:04:05 MST 2006"))
 	ended, status := r.Time.Local().Format("2006-01-02-15-04"), "All Tables are in sync"
 	synced := r.Tables - len(r.Differ)
+	if missing := r.Unreachable(); len(missing) > 0 {
+		status = "Not verified, no answer from " + strings.Join(missing, ", ")
+	}
 	if !r.Equal {
 		status = "Errors or Mismatches Were Found!!! (" + strings.Join(r.Differ, ", ") + ")"
 	}
@@ -217,10 +220,13 @@ func printDigests(w io.Writer, d adminapi.Digests, begun time.Time, differ int) 
 	if n := len(d.Tables); n > 0 {
 		fmt.Fprintf(w, "Last Completed Table: %s\n", d.Tables[n-1].Table)
 	}
-	if differ == 0 {
-		fmt.Fprintln(w, "No Errors or Mismatches found.")
-	} else {
+	switch {
+	case differ > 0:
 		fmt.Fprintln(w, "Errors or Mismatches Were Found!!!")
+	case len(d.Missing) > 0:
+		fmt.Fprintln(w, "Not all nodes were compared. The tables match on the nodes that answered.")
+	default:
+		fmt.Fprintln(w, "No Errors or Mismatches found.")
 	}
 	if len(d.Missing) > 0 {
 		fmt.Fprintln(w, "No answer from:", strings.Join(d.Missing, ", "))

@@ -67,7 +67,7 @@ func TestRuntimestateOfATroubledCluster(t *testing.T) {
 	s.w.Health[1].Digests = []fsm.TableDigest{{Table: "user.users", Digest: 9}, {Table: "roster.items", Digest: 2}}
 	contains(t, s.must("replication", "runtimestate"), "Errors or Mismatches Were Found!!! (user.users)", "SYNC COMPLETED on 1 tables out of 2", "(3) Mismatched / suspended")
 	s.w.Health[1] = replication.NodeHealth{Node: 2, Name: "node2", Reason: "connection refused"}
-	contains(t, s.must("replication", "runtimestate"), "N/N/N", "(4) Setup Failed/Dropped", "40 ")
+	contains(t, s.must("replication", "runtimestate"), "N/N/N", "(4) Setup Failed/Dropped", "40 ", "Sync Status: Not verified, no answer from node2")
 	var r adminapi.Replication
 	if err := json.Unmarshal([]byte(s.must("replication", "runtimestate", "--json")), &r); err != nil {
 		t.Fatal(err)
@@ -122,6 +122,27 @@ func TestMessageLogIsShown(t *testing.T) {
 		t.Errorf("a node that is missing in the message log exits with %d", status)
 	}
 	contains(t, errs, "no answer from node2")
+}
+
+// TestCiscoCommandNames: the table has one row per node, which is healthy only if both logs are.
+func TestCiscoCommandNames(t *testing.T) {
+	s := newShell(t)
+	s.w.Health, s.w.Messages.Nodes = clusterHealth(), messageHealth()
+	out := s.must("utils", "dbreplication", "runtimestate")
+	contains(t, out, "All Tables are in sync", "3 tables out of 3")
+	if strings.Count(out, "Y/Y/Y") != 2 || strings.Count(out, "(2) Setup Completed") != 2 {
+		t.Errorf("want two healthy rows:\n%s", out)
+	}
+	s.w.Messages.Nodes[1].Status.Applied, s.w.Messages.Nodes[1].Status.Halted = 700, "kind 99"
+	contains(t, s.must("utils", "dbreplication", "runtimestate"), "Y/Y/N     200      (g_2)          (4) Setup Failed/Dropped")
+	contains(t, s.must("utils", "dbreplication", "runtimestate", "--json"), `"log": "message"`)
+
+	s.w.Report, s.w.Messages.Digests = replication.Report{Index: 40, Equal: true}, replication.Report{Index: 900, Equal: true}
+	contains(t, s.must("utils", "dbreplication", "status"), "No Errors or Mismatches found.")
+	s.w.Report.Missing, s.w.Messages.Digests.Missing = []uint32{2}, []uint32{2}
+	if out, _, status := s.run("utils", "dbreplication", "status"); status != differStatus || strings.Contains(out, "No Errors") {
+		t.Errorf("with a node down: status %d\n%s", status, out)
+	}
 }
 
 func TestReplicationStatus(t *testing.T) {

@@ -63,6 +63,7 @@ type pages struct {
 	live, replication error
 	ready             string
 	panics            bool
+	problems          []string
 }
 
 func (p *pages) Live() error { return p.live }
@@ -73,7 +74,7 @@ func (p *pages) Ready() (bool, string) {
 	return p.ready == "", p.ready
 }
 func (p *pages) Replication(context.Context) (adminapi.Replication, error) {
-	return adminapi.Replication{Node: "n1", State: 2}, p.replication
+	return adminapi.Replication{Node: "n1", State: 2, Problems: p.problems}, p.replication
 }
 
 func samples() []metric.Sample {
@@ -97,6 +98,12 @@ func TestPublicPages(t *testing.T) {
 		{"live by HEAD", "HEAD", "/health/live", func() {}, 200, ""},
 		{"ready", "GET", "/health/ready", func() {}, 200, `"status": "ok"`},
 		{"replication", "GET", "/health/replication", func() {}, 200, `"node": "n1"`},
+		{"strict", "GET", "/health/replication?strict=1", func() {}, 200, `"node": "n1"`},
+		{"strict without quorum", "GET", "/health/replication?strict=1", func() { h.problems = []string{"no quorum"} }, 503, "no quorum"},
+		{"strict without a value", "GET", "/health/replication?strict", func() { h.problems = []string{"no quorum"} }, 503, "no quorum"},
+		{"strict off", "GET", "/health/replication?strict=0", func() { h.problems = []string{"no quorum"} }, 200, `"node": "n1"`},
+		{"strict misspelt", "GET", "/health/replication?strict=jes", func() {}, 400, "1 or 0"},
+		{"plain without quorum", "GET", "/health/replication", func() { h.problems = []string{"no quorum"} }, 200, `"node": "n1"`},
 		{"metrics", "GET", "/metrics", func() {}, 200, "muster_one 7"},
 		{"metrics with labels", "GET", "/metrics", func() {}, 200, `muster_two_total{kind="b"} 4`},
 		{"metrics of the process", "GET", "/metrics", func() {}, 200, "go_goroutines"},

@@ -1,8 +1,10 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	nethttp "net/http"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -79,7 +81,14 @@ func ready(w nethttp.ResponseWriter, h Health) {
 	writeJSON(w, nethttp.StatusOK, state{Status: "ok"})
 }
 
+// replication answers 200 whatever the nodes report; with the parameter strict, 503 if this node has a problem.
 func replication(w nethttp.ResponseWriter, r *nethttp.Request, h Health) {
+	query := r.URL.Query()
+	strict, err := strconv.ParseBool(cmp.Or(query.Get("strict"), strconv.FormatBool(query.Has("strict"))))
+	if err != nil {
+		writeError(w, fault.New(fault.BadRequest, "health.replication", "strict", "strict must be 1 or 0"))
+		return
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), healthTime)
 	defer cancel()
 	v, err := h.Replication(ctx)
@@ -87,7 +96,15 @@ func replication(w nethttp.ResponseWriter, r *nethttp.Request, h Health) {
 		writeError(w, err)
 		return
 	}
-	writeJSON(w, nethttp.StatusOK, v)
+	status := nethttp.StatusOK
+	switch {
+	case !strict:
+		v.Problems = nil
+	case len(v.Problems) > 0:
+		status = nethttp.StatusServiceUnavailable
+		w.Header().Set("Retry-After", retryAfter)
+	}
+	writeJSON(w, status, v)
 }
 
 // metrics renders the samples and the Go runtime's own in the Prometheus text format.

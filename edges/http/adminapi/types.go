@@ -326,6 +326,18 @@ type Replication struct {
 	Differ  []string          `json:"differ,omitempty"`
 	Nodes   []ReplicationNode `json:"nodes"` // as to the control log, as are leader and tables
 	Logs    []LogReplication  `json:"logs"`  // the logs beside the control log
+
+	Problems []string `json:"problems,omitempty"` // per log, why the answering node has no quorum, lags or diverges
+}
+
+// Unreachable returns the names of the nodes that did not answer, so that their tables were not compared.
+func (r Replication) Unreachable() (names []string) {
+	for _, n := range r.Nodes {
+		if !n.Reachable {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // LogReplication is the replication health of one log beside the control log.

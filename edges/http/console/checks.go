@@ -120,6 +120,9 @@ func (q *request) findings(p *picture) []finding {
 		check("services", r.Figures.FreeBytes > free, serious, finding{Title: q.texts.both("check.free", r.Name, (&view{}).Size(r.Figures.FreeBytes)), Problem: say("check.freeproblem"), Cause: say("check.freecause"), Fix: say("check.freefix"), URL: Root + "settings?search=archive.max", Link: "archive.max_age"})
 	}
 	for _, l := range p.Status.Logs {
+		if len(l.Differ) == 0 && len(unreachableNodes(p)) > 0 {
+			continue // not verified; those nodes have findings of their own
+		}
 		check("data", len(l.Differ) == 0, serious, finding{Title: q.texts.both("check.equal", q.texts.word("log", l.Log)), Problem: strings.Join(l.Differ, ", "), Cause: say("check.equalcause"), Fix: say("check.equalfix"), URL: Root + "nodes", Link: say("nav.nodes")})
 	}
 	for _, g := range p.HA.Groups {

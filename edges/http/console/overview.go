@@ -49,6 +49,7 @@ func overview(q *request) error {
 	}
 	page.Groups, page.Full = groupsOf(p)
 	page.Charts, page.Systems = charts(q.c.watch.since(chartSpan), now), q.systems(p)
+	hideUnknownLag(page.Charts, p)
 	return q.page("overview", page)
 }
 
@@ -83,12 +84,7 @@ func charts(samples []sample, now time.Time) []chart {
 // systems are what else an administrator wants to know to be well.
 func (q *request) systems(p *picture) []system {
 	say := q.texts.say
-	copies := system{Name: "copies", Icon: "ok", Text: say("system.equal"), URL: Root + "nodes"}
-	for _, differ := range append([][]string{nil}, differences(p.Status.Logs)...) {
-		if len(differ) > 0 {
-			copies.Icon, copies.Text = "bad", say("system.differ")
-		}
-	}
+	copies := q.replicas(p)
 	changes := system{Name: "changes", Icon: "ok", Text: say("system.majority"), URL: Root + "nodes"}
 	if p.HA.Unheard != "" {
 		changes.Icon, changes.Text = "bad", say("system.nomajority")
@@ -148,13 +144,6 @@ func (q *request) connection(c connection, alarms []monitor.Alarm) (system, bool
 		line.Icon, line.Text = "warn", q.texts.say("system.look")
 	}
 	return line, true
-}
-
-func differences(logs []adminapi.LogReplication) (out [][]string) {
-	for _, l := range logs {
-		out = append(out, l.Differ)
-	}
-	return out
 }
 
 func chooseLanguage(q *request) error {

@@ -166,7 +166,10 @@ func (o *Operator) Replication(ctx context.Context) (adminapi.Replication, error
 	control := o.logReplication(o.p.Replication.Name(), healths[0], info)
 	out := adminapi.Replication{Time: time.Now(), Node: o.p.Name, Cluster: info.Name, Version: o.p.Release, Leader: control.Leader, State: stateGood,
 		Tables: control.Tables, Equal: control.Equal, Differ: control.Differ, Nodes: control.Nodes, Logs: o.others(healths, info)}
-	for _, l := range append([]adminapi.LogReplication{control}, out.Logs...) {
+	for i, l := range append([]adminapi.LogReplication{control}, out.Logs...) {
+		if problem := ownProblem(healths[i], o.p.Self); problem != "" {
+			out.Problems = append(out.Problems, l.Log+" log: "+problem)
+		}
 		for _, n := range l.Nodes {
 			if n.State != stateGood {
 				out.State = n.State
