@@ -66,6 +66,11 @@ func (g *Group) beginAnew(reason string, peers []pki.Peer) {
 		g.cfg.Anew(reason)
 		return
 	}
+	g.restart(reason)
+}
+
+// restart replaces the process by a new one, or ends it.
+func (g *Group) restart(reason string) {
 	if exe, err := os.Executable(); err == nil && g.alone {
 		_ = syscall.Exec(exe, os.Args, os.Environ()) // returns only if that failed
 	}

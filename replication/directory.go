@@ -32,12 +32,13 @@ type Directory struct {
 	mu     sync.Mutex
 	groups []*Group
 	last   map[uint32]string // addresses that the table held when they were last asked for
+	hints  map[uint32]addressHint
 }
 
 // NewDirectory reads the node table from r, and what it does not hold yet from
 // joined: the members that this node was told of when it joined.
 func NewDirectory(r fsm.Reader, joined []pki.Peer) *Directory {
-	return &Directory{r: r, joined: joined, last: map[uint32]string{}}
+	return &Directory{r: r, joined: joined, last: map[uint32]string{}, hints: map[uint32]addressHint{}}
 }
 
 // Watch makes the directory look at a log's Raft configuration.
@@ -74,8 +75,19 @@ func (d *Directory) Member(node uint32) mesh.MemberState {
 	return mesh.Removed
 }
 
-// AddrOf is a mesh.Config.AddrOf.
+// AddrOf is a mesh.Config.AddrOf: the listed address, unless a newer one was announced.
 func (d *Directory) AddrOf(node uint32) (string, bool) {
+	addr := d.listedAddr(node)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if hint, ok := d.hints[node]; ok && hint.Was == addr {
+		addr = hint.Addr
+	}
+	return addr, addr != ""
+}
+
+// listedAddr is a node's address by the node table or the members named at joining; "" if there is none.
+func (d *Directory) listedAddr(node uint32) string {
 	n, ok := cluster.NodeByID(d.r, node)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,12 +95,12 @@ func (d *Directory) AddrOf(node uint32) (string, bool) {
 		d.last[node] = n.ClusterAddr
 	}
 	if addr := d.last[node]; ok || addr != "" {
-		return addr, addr != ""
+		return addr
 	}
 	for _, p := range d.joined {
 		if p.ID == node {
-			return p.Addr, true
+			return p.Addr
 		}
 	}
-	return "", false
+	return ""
 }

@@ -203,6 +203,9 @@ func (g *Group) checkStores() (err error) {
 			"the state is at index %d, the log ends at %d: the log is missing; %s", state, last, store.Remedy))
 	}
 	g.progress.advance(state)
+	if err := g.takeOver(last); err != nil {
+		return err
+	}
 	return g.syncFolders()
 }
 

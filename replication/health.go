@@ -194,6 +194,7 @@ func (g *Group) ask(ctx context.Context, m Member) NodeHealth {
 		g.judge(&h, mark)
 		return h
 	}
+	g.dialFailed(err) // a follower opens no Raft connection on which it could hear that it was removed
 	h = NodeHealth{Node: m.ID, Name: m.Name, Reason: "the node is not reached: " + fault.Public(err)}
 	h.Since = g.unreached(m.ID, true)
 	return h

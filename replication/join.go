@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"muster/fsm"
@@ -44,6 +45,7 @@ type joinAnswer struct {
 	Cert       []byte     `json:"cert,omitempty"` // DER
 	ClusterKey []byte     `json:"cluster_key,omitempty"`
 	Peers      []pki.Peer `json:"peers,omitempty"`
+	Fence      *pki.Fence `json:"fence,omitempty"`
 }
 
 // Join makes this node a member: it proves the invitation to any member, gets
@@ -76,7 +78,7 @@ func Join(ctx context.Context, opts JoinOptions) (*pki.Identity, error) {
 	if err != nil || len(answer.ClusterKey) != pki.KeySize {
 		return nil, fault.New(fault.Internal, "replication.join", opts.Addr, "the member's answer is malformed")
 	}
-	id := &pki.Identity{ClusterID: answer.ClusterID, NodeID: answer.NodeID, Name: opts.Node.Name, Peers: answer.Peers,
+	id := &pki.Identity{ClusterID: answer.ClusterID, NodeID: answer.NodeID, Name: opts.Node.Name, Peers: answer.Peers, Fence: answer.Fence,
 		Key: key, Cert: cert, CA: ca, ClusterKey: answer.ClusterKey}
 	return id, id.Save(opts.Dir)
 }
@@ -157,15 +159,17 @@ func readJSON(r io.Reader, into any) error {
 	return json.Unmarshal(b, into)
 }
 
-// Gatekeeper lets new nodes in and keeps this node's certificate fresh.
+// Gatekeeper lets new nodes in, keeps those out that a recovery gave up, and keeps this node's certificate fresh.
 type Gatekeeper struct {
 	Group   *Group
 	Machine *fsm.Machine
 	Mesh    *mesh.Mesh
 	Dir     string       // data folder, for the renewed certificate
 	Logger  *slog.Logger // nil: slog.Default()
+	Audited bool         // Machine has the audit log
 
 	joining chan struct{}
+	saving  sync.Mutex // the identity is being changed
 }
 
 // Start serves joining nodes on the mesh, and renews certificates until the context ends.
@@ -176,6 +180,7 @@ func (k *Gatekeeper) Start(ctx context.Context) {
 	k.joining = make(chan struct{}, maxJoining)
 	k.Mesh.HandleJoin(k.serve)
 	go k.renewLoop(ctx)
+	k.Group.done.Go(func() { k.removeLost(k.Group.ctx) })
 }
 
 // serve answers one joining node.
@@ -215,12 +220,12 @@ func (k *Gatekeeper) join(conn net.Conn) (joinAnswer, error) {
 		return joinAnswer{}, err
 	}
 	me := k.Mesh.Identity()
-	cert, err := ca.Sign(req.Request, me.ClusterID, node, req.Node.Name, time.Now())
+	cert, err := ca.Within(me.Fence).Sign(req.Request, me.ClusterID, node, req.Node.Name, time.Now())
 	if err != nil {
 		return joinAnswer{}, err
 	}
 	k.Logger.Info("node_joined", "node", node, "name", req.Node.Name, "remote", conn.RemoteAddr().String())
-	return joinAnswer{ClusterID: me.ClusterID, NodeID: node, Cert: cert, ClusterKey: me.ClusterKey, Peers: k.peers()}, nil
+	return joinAnswer{ClusterID: me.ClusterID, NodeID: node, Cert: cert, ClusterKey: me.ClusterKey, Peers: k.peers(), Fence: me.Fence}, nil
 }
 
 // admit proposes the new member; the token is judged by the entry's handler.
@@ -297,6 +302,8 @@ func (k *Gatekeeper) Renew() error {
 	if err != nil {
 		return err
 	}
+	k.saving.Lock()
+	defer k.saving.Unlock()
 	id := *k.Mesh.Identity()
 	if err := id.Certify(ca, time.Now()); err != nil {
 		return err

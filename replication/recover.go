@@ -1,12 +1,14 @@
 package replication
 
 import (
+	"encoding/hex"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -20,22 +22,44 @@ import (
 	"muster/replication/pki"
 )
 
-// Recovery makes a stopped node the only one of its cluster, when the majority
-// is lost for good. Nobody can know whether its logs hold all that was confirmed.
+// Recovery is the plan for continuing without nodes whose loss took the quorum
+// (DESIGN.md, "Recovery"). PlanRecovery makes it for a stopped node alone, a Recoverer for all running nodes.
 type Recovery struct {
-	Node   cluster.Node
-	Others []cluster.Node // they end as members
-	Logs   []RecoveredLog // the control log first
+	Node      cluster.Node   // where it was planned
+	Survivors []cluster.Node // including Node
+	Others    []cluster.Node // the lost nodes
+	Doubtful  []cluster.Node // those of Others that are likely to have survived
+	Logs      []RecoveredLog // the control log first
 
-	dir string
+	dir string // of a stopped node
 }
 
-// RecoveredLog is what the node has of a log.
+// RecoveredLog is the most advanced surviving copy of a log.
 type RecoveredLog struct {
-	Name  string
-	Last  uint64            // index of its last record
-	Time  time.Time         // of the last entry that it has; zero if a snapshot stands for all
-	Ahead map[uint32]uint64 // nodes that are known to have come further, and how far
+	Name      string
+	Source    uint32            // the node that has it
+	Last      uint64            // index of its last record
+	Time      time.Time         // of the last entry that it has; zero if a snapshot stands for all
+	Ahead     map[uint32]uint64 // lost nodes that are known to have come further, and how far
+	HasQuorum bool              // the survivors are a quorum: the log goes on by itself
+	Complete  bool              // the lost nodes were no quorum: they committed nothing without a survivor
+}
+
+// NodeNames lists nodes for a message.
+func NodeNames(nodes []cluster.Node) string {
+	names := make([]string, len(nodes))
+	for i, n := range nodes {
+		names[i] = n.Name
+	}
+	return strings.Join(names, ", ")
+}
+
+func nodeIDs(nodes []cluster.Node) []uint32 {
+	ids := make([]uint32, len(nodes))
+	for i, n := range nodes {
+		ids[i] = n.ID
+	}
+	return ids
 }
 
 // PlanRecovery looks at a stopped node's data folder and changes nothing.
@@ -64,22 +88,24 @@ func PlanRecovery(dir string) (*Recovery, error) {
 	}
 	for _, n := range cluster.Nodes(m) {
 		if n.ID == id.NodeID {
-			r.Node = n
+			r.Node, r.Survivors = n, []cluster.Node{n}
 		} else {
 			r.Others = append(r.Others, n)
 		}
 	}
 	if r.Node.ID == 0 {
-		return nil, fault.New(fault.NotFound, "cluster.recover", dir, "this node has no copy of the cluster's state; choose another, or restore a backup")
+		return nil, errNoState
 	}
 	return r, nil
 }
 
-// withLog calls fn with a stopped node's log, its snapshots and the term in force.
+var errNoState = fault.New(fault.NotFound, "cluster.recover", "", "this node has no replica of the cluster state; use another node, or restore a backup")
+
+// withLog calls fn with a stopped node's log, its last index and the term in force.
 func withLog(dir, name string, fn func(g *guardedLog, last, term uint64) error) error {
 	own, err := openLogStore(vfs.Default, LogDir(dir, name), name, slog.Default(), nil)
 	if fault.Is(err, fault.Conflict) {
-		return fault.New(fault.Conflict, "cluster.recover", dir, "musterd runs on this data folder; stop it first")
+		return fault.New(fault.Conflict, "cluster.recover", dir, "musterd is running on this data directory; stop it first")
 	} else if err != nil {
 		return err
 	}
@@ -100,20 +126,10 @@ func withLog(dir, name string, fn func(g *guardedLog, last, term uint64) error) 
 }
 
 func lookAtLog(dir, name string, self uint32) (out RecoveredLog, err error) {
-	out = RecoveredLog{Name: name, Ahead: map[uint32]uint64{}}
+	out = RecoveredLog{Name: name, Source: self, Ahead: map[uint32]uint64{}}
 	err = withLog(dir, name, func(g *guardedLog, last, _ uint64) error {
-		out.Last = last
-		first, err := g.FirstIndex()
-		for i := last; err == nil && i >= max(first, 1) && out.Time.IsZero(); i-- {
-			var l raft.Log
-			if err := g.read(i, &l); err != nil {
-				break // a snapshot stands for it
-			}
-			if entries, err := log.Decode(l.Data); l.Type == raft.LogCommand && err == nil && len(entries) > 0 {
-				out.Time = entries[len(entries)-1].Time
-			}
-		}
-		return err
+		out.Last, out.Time = last, g.lastEntryTime(last)
+		return nil
 	})
 	// order: each node for itself
 	for n, end := range openMarks(vfs.Default, LogDir(dir, name)).of {
@@ -124,14 +140,35 @@ func lookAtLog(dir, name string, self uint32) (out RecoveredLog, err error) {
 	return out, err
 }
 
-// CarryOut writes the node's logs on: it is their only voter, and in the control log the others are removed. It commits that when it starts.
-func (r *Recovery) CarryOut() error {
-	for _, l := range slices.Backward(r.Logs) { // the control log last: done twice, all this does no harm
-		var entries []*log.Entry
-		if l.Name == ControlLog {
-			entries = r.farewells()
+// lastEntryTime is the time of the newest entry up to an index; zero if a snapshot stands for all.
+func (g *guardedLog) lastEntryTime(last uint64) time.Time {
+	for i := last; i > 0; i-- {
+		var l raft.Log
+		if g.read(i, &l) != nil {
+			break
 		}
-		if err := withLog(r.dir, l.Name, func(g *guardedLog, last, term uint64) error { return leadAlone(g, last, term+1, r.Node.ID, entries) }); err != nil {
+		if entries, err := log.Decode(l.Data); l.Type == raft.LogCommand && err == nil && len(entries) > 0 {
+			return entries[len(entries)-1].Time
+		}
+	}
+	return time.Time{}
+}
+
+// CarryOut makes the stopped node of PlanRecovery the only voter of its logs.
+// It removes the others when it starts. Repeating it does no harm.
+func (r *Recovery) CarryOut() error {
+	id, err := pki.Load(r.dir)
+	if err != nil {
+		return err
+	}
+	if _, err := saveFence(r.dir, *id, r.fence(map[uint32]string{id.NodeID: pki.KeyHash(id.Cert)}, "system")); err != nil {
+		return err
+	}
+	for _, l := range slices.Backward(r.Logs) {
+		err := withLog(r.dir, l.Name, func(g *guardedLog, last, term uint64) error {
+			return g.forceConfiguration(last, term+1, soleVoter(r.Node.ID))
+		})
+		if err != nil {
 			return err
 		}
 		if err := os.Remove(filepath.Join(LogDir(r.dir, l.Name), marksFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -139,6 +176,11 @@ func (r *Recovery) CarryOut() error {
 		}
 	}
 	return nil
+}
+
+// fence returns a new fence around the survivors, whose keys are given.
+func (r *Recovery) fence(keys map[uint32]string, by string) *pki.Fence {
+	return &pki.Fence{ID: hex.EncodeToString(pki.NewSecret(8)), Survivors: keys, Lost: nodeIDs(r.Others), By: by}
 }
 
 // Refill has the node begin anew at its next start, with what the others have.
@@ -156,30 +198,44 @@ func (r *Recovery) Refill(reason string) error {
 	return nil
 }
 
-// farewells make the node the publisher and remove the others.
-func (r *Recovery) farewells() []*log.Entry {
-	entries := []*log.Entry{cluster.PublisherEntry(r.Node.ID)}
-	for _, n := range r.Others {
-		entries = append(entries, cluster.RemoveEntry(n.ID))
+// forceConfiguration appends a configuration that no quorum agreed to. Raft must not be running.
+func (g *guardedLog) forceConfiguration(last, term uint64, c raft.Configuration) error {
+	err := g.SetUint64(keyTerm, term)
+	if err == nil {
+		err = g.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)})
 	}
-	for i, e := range entries {
-		e.Node, e.Time, e.Actor, e.Surface = r.Node.ID, time.Now(), "system", "recover"
-		e.Key = fmt.Sprint("recover-", e.Time.UnixNano(), "-", i)
-	}
-	return entries
+	return fault.Wrap(err, fault.Internal, "cluster.recover", "")
 }
 
-func leadAlone(g *guardedLog, last, term uint64, node uint32, entries []*log.Entry) error {
-	records := []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(soleVoter(node))}}
-	if len(entries) > 0 {
-		data, err := log.Encode(entries)
-		if err != nil {
-			return err
+// takeover orders a node to lead a log from its next start on.
+type takeover struct {
+	Term      uint64   // the highest among the survivors
+	Survivors []uint32 // they follow without a vote until they have caught up
+}
+
+// keyTakeover is where the vote store keeps a takeover until it is carried out.
+var keyTakeover = []byte("MusterTakeover")
+
+// takeOver carries out a stored takeover, before Raft starts on a log that ends at last.
+func (g *Group) takeOver(last uint64) error {
+	text, err := g.log.Get(keyTakeover)
+	if err != nil || len(text) == 0 {
+		return nil // there is none
+	}
+	var t takeover
+	if err := json.Unmarshal(text, &t); err != nil {
+		return fault.Wrap(err, fault.Internal, "cluster.recover", g.cfg.Name)
+	}
+	g.configured = soleVoter(g.cfg.NodeID)
+	for _, n := range t.Survivors {
+		if id := serverID(n); n != g.cfg.NodeID {
+			g.configured.Servers = append(g.configured.Servers, raft.Server{Suffrage: raft.Nonvoter, ID: id, Address: raft.ServerAddress(id)})
 		}
-		records = append(records, &raft.Log{Index: last + 2, Term: term, Type: raft.LogCommand, Data: data})
 	}
-	if err := g.SetUint64(keyTerm, term); err != nil {
-		return fault.Wrap(err, fault.Internal, "cluster.recover", "")
+	term, _ := g.log.GetUint64(keyTerm) // none: 0
+	if err := g.log.forceConfiguration(last, max(term, t.Term)+1, g.configured); err != nil {
+		return err
 	}
-	return fault.Wrap(g.StoreLogs(records), fault.Internal, "cluster.recover", "")
+	g.cfg.Logger.Warn("recovery_takes_over", "log", g.cfg.Name, "index", last, "survivors", t.Survivors)
+	return fault.Wrap(g.log.Set(keyTakeover, nil), fault.Internal, "cluster.recover", g.cfg.Name)
 }

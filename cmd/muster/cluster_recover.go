@@ -2,45 +2,87 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"slices"
 	"strings"
 	"time"
 
+	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/replication"
 )
 
 type clusterRecoverCmd struct {
-	Yes bool `help:"Do not ask."`
+	Lost   []string `placeholder:"NODE" help:"Nodes to give up, separated by commas. The command refuses unless exactly these are unreachable."`
+	DryRun bool     `help:"Show the plan and the possible data loss, and change nothing."`
+	Yes    bool     `help:"Do not ask for confirmation."`
 }
 
-// reachTime is how long a node that may be lost has to take a connection.
-const reachTime = 2 * time.Second
+const (
+	reachTime    = 2 * time.Second  // for a node that may be lost to accept a connection
+	recoveryTime = 10 * time.Minute // for the survivors to serve again; one may need a snapshot
+)
 
-// Run makes this node the only one of its cluster.
+// Run recovers with all running nodes or, if musterd is stopped here, with this node alone.
 func (c *clusterRecoverCmd) Run(a *app) error {
-	r, err := replication.PlanRecovery(a.data)
+	r := &replication.Recovery{}
+	err := a.node.Call(a.ctx, http.MethodGet, "/recovery", nil, r)
+	var f *fault.Error
+	stopped := errors.As(err, &f) && f.Op == "admin.connect" && f.Code == fault.Unavailable
+	if stopped {
+		r, err = planAlone(a)
+	}
 	if err != nil {
 		return err
 	}
-	if n, ok := answering(r.Others); ok {
-		return fault.New(fault.Conflict, "cluster.recover", n.Name, fmt.Sprintf(
-			"%s answers at %s: start musterd here, and the two may be a majority; a node that shall be given up has to be stopped first", n.Name, n.ClusterAddr))
+	explain(a, r, stopped)
+	if err := c.checkLost(r); err != nil || c.DryRun {
+		return err
 	}
-	explain(a, r)
 	if !c.Yes {
-		fmt.Fprintf(a.errs, "\nType the name of this node, %s, to go on: ", r.Node.Name)
+		fmt.Fprintf(a.errs, "\nTo continue, type the name of this node (%s): ", r.Node.Name)
 		line, _ := bufio.NewReader(a.in).ReadString('\n') // the end of the input is no name
 		if strings.TrimSpace(line) != r.Node.Name {
-			return fault.New(fault.NotAcceptable, "cluster.recover", r.Node.Name, "nothing was changed")
+			return fault.New(fault.NotAcceptable, "cluster.recover", r.Node.Name, "not confirmed; nothing was changed")
 		}
+	}
+	if stopped {
+		return recoverAlone(a, r)
+	}
+	var lost []uint32
+	for _, n := range r.Others {
+		lost = append(lost, n.ID)
+	}
+	if err := a.node.Call(a.ctx, http.MethodPost, "/recovery", lost, nil); err != nil {
+		return err
+	}
+	return awaitRecovery(a, r)
+}
+
+func planAlone(a *app) (*replication.Recovery, error) {
+	r, err := replication.PlanRecovery(a.data)
+	if err != nil {
+		return nil, err
+	}
+	if n, ok := answering(r.Others); ok {
+		return nil, fault.New(fault.Conflict, "cluster.recover", n.Name, fmt.Sprintf(
+			"%s answers at %s. Start musterd here and, if there is still no quorum, run this command again to continue with all surviving nodes. To give %[1]s up, stop it first", n.Name, n.ClusterAddr))
+	}
+	return r, nil
+}
+
+func recoverAlone(a *app, r *replication.Recovery) error {
+	if n, ok := answering(r.Others); ok { // the prompt may have waited for long
+		return fault.New(fault.Conflict, "cluster.recover", n.Name, n.Name+" answers again; nothing was changed")
 	}
 	if err := r.CarryOut(); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s is the only node of its cluster now\nnext: start musterd, then invite new nodes with muster node token\n", r.Node.Name)
+	fmt.Fprintf(a.out, "%s is the only node of its cluster now\nnext: start musterd, then add nodes with muster node token\n", r.Node.Name)
 	return nil
 }
 
@@ -55,22 +97,117 @@ func answering(nodes []cluster.Node) (cluster.Node, bool) {
 	return cluster.Node{}, false
 }
 
-// explain says what the node has and what may be lost.
-func explain(a *app, r *replication.Recovery) {
-	names := map[uint32]string{}
-	var others []string
-	for _, n := range r.Others {
-		names[n.ID] = n.Name
-		others = append(others, n.Name)
+// checkLost holds the plan against --lost, which is required if the plan gives up a likely survivor.
+func (c *clusterRecoverCmd) checkLost(r *replication.Recovery) error {
+	refuse := func(format string, args ...any) error {
+		return fault.New(fault.Conflict, "cluster.recover", "", fmt.Sprintf(format, args...)+"; nothing was changed")
 	}
-	fmt.Fprintf(a.out, "%s goes on alone, with what it has:\n", r.Node.Name)
-	for _, l := range r.Logs {
-		fmt.Fprintf(a.out, "  the %s log up to record %d, last entry of %s\n", l.Name, l.Last, clock(l.Time))
-		for id, index := range l.Ahead {
-			fmt.Fprintf(a.out, "    %s had come to record %d: what lies between is lost\n", names[id], index)
+	if len(c.Lost) == 0 {
+		if len(r.Doubtful) == 0 {
+			return nil
+		}
+		return refuse("%s may have survived but cannot be reached. Start musterd there, or confirm the loss with --lost %s",
+			replication.NodeNames(r.Doubtful), strings.ReplaceAll(replication.NodeNames(r.Others), " ", ""))
+	}
+	for _, n := range r.Survivors { // other names are ignored: an interrupted recovery may have removed them
+		if slices.Contains(c.Lost, n.Name) {
+			return refuse("%s is not lost: it answers. Take it out of --lost, or stop it to give it up", n.Name)
 		}
 	}
-	fmt.Fprintf(a.out, "What the others confirmed after that is lost: changes of users, contacts and settings (control log), messages (message log).\n"+
-		"Choose the node whose logs end last; this command shows it on each without changing anything before you confirm.\n"+
-		"No members any more: %s. They must not be started again with their old data.\n", orDash(strings.Join(others, ", ")))
+	for _, n := range r.Others {
+		if !slices.Contains(c.Lost, n.Name) {
+			return refuse("%s cannot be reached and is not in --lost. Start musterd on all surviving nodes, or add it to --lost", n.Name)
+		}
+	}
+	return nil
+}
+
+// logContents says what is at stake in each log.
+var logContents = map[string]string{
+	replication.ControlLog: "changes to users, passwords, rosters, rooms and settings",
+	replication.MessageLog: "messages",
+}
+
+// explain says which nodes continue and what may be lost.
+func explain(a *app, r *replication.Recovery, stopped bool) {
+	names := map[uint32]string{}
+	for _, n := range slices.Concat(r.Survivors, r.Others) {
+		names[n.ID] = n.Name
+	}
+	fmt.Fprintf(a.out, "Surviving nodes: %s\nLost nodes:      %s\n\n", replication.NodeNames(r.Survivors), orDash(replication.NodeNames(r.Others)))
+	for _, l := range r.Logs {
+		if l.HasQuorum {
+			fmt.Fprintf(a.out, "The %s log still has a quorum. Nothing in it is lost.\n", l.Name)
+			continue
+		}
+		fmt.Fprintf(a.out, "The %s log continues from %s at index %d (last entry: %s).\n", l.Name, names[l.Source], l.Last, clock(l.Time))
+		if l.Complete {
+			fmt.Fprintln(a.out, "  Nothing acknowledged is lost: the lost nodes could not commit without a survivor.")
+		} else {
+			fmt.Fprintf(a.out, "  May be lost: %s that the lost nodes acknowledged after that.\n", logContents[l.Name])
+		}
+		for _, n := range r.Others {
+			if index, ok := l.Ahead[n.ID]; ok {
+				fmt.Fprintf(a.out, "  Certainly lost: log entries %d to %d, which %s had.\n", l.Last+1, index, n.Name)
+			}
+		}
+	}
+	fmt.Fprintln(a.out, "Uploaded files that are stored only on the lost nodes become unavailable.")
+	fmt.Fprintln(a.out, "\nThe lost nodes are removed from the cluster and refused if they return.\nIf they may still be running, shut them down or block client access to them first.")
+	if stopped && len(r.Others) > 0 {
+		fmt.Fprintln(a.out, "musterd is stopped here, so this node continues alone. If other nodes survived, do not confirm:\nstart musterd on all surviving nodes and run this command again.")
+	}
+}
+
+// awaitRecovery shows progress until the survivors serve again.
+func awaitRecovery(a *app, r *replication.Recovery) error {
+	begun, last := time.Now(), ""
+	for {
+		var s adminapi.Status
+		waiting := "musterd is restarting"
+		if a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s) == nil {
+			waiting = recoveryWaitsFor(s, r)
+		}
+		took := time.Since(begun).Round(time.Second)
+		switch {
+		case waiting == "":
+			fmt.Fprintf(a.out, "The cluster is recovered with %s after %s.\nnext: check muster ha status, then add nodes with muster node token\n", replication.NodeNames(r.Survivors), took)
+			return nil
+		case took > recoveryTime:
+			return fault.New(fault.Timeout, "cluster.recover", "", "the recovery has not finished: "+waiting+". It continues in the background; see muster status")
+		case waiting != last:
+			last = waiting
+			fmt.Fprintf(a.errs, "%s: %s\n", took, waiting)
+		}
+		select {
+		case <-time.After(waitStep):
+		case <-a.ctx.Done():
+			return a.ctx.Err()
+		}
+	}
+}
+
+// recoveryWaitsFor names the next step of a recovery; "" when it is complete.
+func recoveryWaitsFor(s adminapi.Status, r *replication.Recovery) string {
+	if len(s.Nodes) > len(r.Survivors) {
+		return "waiting for a leader to remove the lost nodes"
+	}
+	for _, l := range append([]adminapi.LogReplication{{Log: replication.ControlLog, Nodes: s.Nodes}}, s.Logs...) {
+		voters := 0
+		for _, n := range l.Nodes {
+			if n.State != setupCompleted {
+				return fmt.Sprintf("waiting for %s to catch up on the %s log", n.Name, l.Log)
+			}
+			if n.Voter {
+				voters++
+			}
+		}
+		if voters < min(len(l.Nodes), 3) {
+			return "waiting for the surviving nodes to become voters"
+		}
+	}
+	if !s.Ready {
+		return "waiting for services: " + s.Reason
+	}
+	return ""
 }

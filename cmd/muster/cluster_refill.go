@@ -16,11 +16,11 @@ func (clusterRefillCmd) Run(a *app) error {
 		return err
 	}
 	if _, ok := answering(r.Others); !ok {
-		return fault.New(fault.NotAllowed, "cluster.refill", r.Node.Name, "no other node answers, and this one may have the only copy: start another first")
+		return fault.New(fault.NotAllowed, "cluster.refill", r.Node.Name, "no other node is reachable, so this node may hold the only replica; start another node first")
 	}
-	if err := r.Refill("an administrator ordered it"); err != nil {
+	if err := r.Refill("requested by an administrator"); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s takes everything from the others when it starts; what it had stays in *.replaced in its data folder\nnext: start musterd\n", r.Node.Name)
+	fmt.Fprintf(a.out, "%s will be resynchronized at its next start; its current logs are retained as *.replaced in the data directory\nnext: start musterd\n", r.Node.Name)
 	return nil
 }

@@ -19,11 +19,12 @@ import (
 )
 
 type clusterCmd struct {
-	Init    clusterInitCmd    `cmd:"" help:"Found a cluster: this node becomes its first, the publisher. Start musterd afterwards."`
-	Version clusterVersionCmd `cmd:"" help:"Show or raise the cluster version, which says what the nodes' releases may do together."`
-	Recover clusterRecoverCmd `cmd:"" help:"When a majority of the nodes is lost for good: go on with this stopped node alone. Says first what may be lost."`
-	Refill  clusterRefillCmd  `cmd:"" help:"Have this stopped node take everything from the others anew when it starts."`
-	Example exampleCmd        `cmd:"" help:"Print an example bootstrap file."`
+	Init     clusterInitCmd     `cmd:"" help:"Found a cluster: this node becomes its first, the publisher. Start musterd afterwards."`
+	Version  clusterVersionCmd  `cmd:"" help:"Show or raise the cluster version, which says what the nodes' releases may do together."`
+	Recover  clusterRecoverCmd  `cmd:"" help:"Recover from a permanent loss of quorum with all nodes that are still running, or with this node alone if it is stopped. Shows the possible data loss first."`
+	Refill   clusterRefillCmd   `cmd:"" help:"Mark this stopped node for full resynchronization at its next start."`
+	Renumber clusterRenumberCmd `cmd:"" help:"Give this stopped node the new addresses of the other nodes, when all addresses change at once."`
+	Example  exampleCmd         `cmd:"" help:"Print an example bootstrap file."`
 }
 
 type exampleCmd struct{}

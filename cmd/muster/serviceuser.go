@@ -20,11 +20,12 @@ import (
 // writesData marks the offline commands that create files in the data directory.
 type writesData interface{ writesData() }
 
-func (*clusterInitCmd) writesData()    {}
-func (*clusterRecoverCmd) writesData() {}
-func (*clusterRefillCmd) writesData()  {}
-func (*nodeJoinCmd) writesData()       {}
-func (*restoreCmd) writesData()        {}
+func (*clusterInitCmd) writesData()     {}
+func (*clusterRecoverCmd) writesData()  {}
+func (*clusterRefillCmd) writesData()   {}
+func (*clusterRenumberCmd) writesData() {}
+func (*nodeJoinCmd) writesData()        {}
+func (*restoreCmd) writesData()         {}
 
 // asService runs a command and hands what it wrote as root to the service user. It does so after a failure too,
 // because merely opening a store creates files.

@@ -130,7 +130,22 @@ func (m *Mesh) admitJoin(conn net.Conn) func() {
 	}
 }
 
+// Excluded is the reason that a node is given when it is behind the fence of a
+// cluster recovery. It is part of the protocol: the node recognizes it.
+const Excluded = "the cluster was recovered without this node"
+
+// excludes reports whether the proven peer of a connection is behind this node's fence.
+func (m *Mesh) excludes(conn net.Conn, peer uint32) bool {
+	tc, ok := conn.(*tls.Conn)
+	return m.Isolated() || ok && peer != 0 && !m.Identity().Fence.Admits(peer, tc.ConnectionState().PeerCertificates[0])
+}
+
 func (m *Mesh) admitPeer(conn net.Conn, peer uint32, stream string) func() {
+	if m.excludes(conn, peer) {
+		m.cfg.Logger.Warn("mesh_peer_refused", "node", peer, "reason", "excluded by a cluster recovery")
+		m.refuse(conn, refusedRemoved, Excluded)
+		return nil
+	}
 	if m.cfg.Member(peer) == Removed {
 		m.cfg.Logger.Warn("mesh_peer_refused", "node", peer, "reason", "removed")
 		m.refuse(conn, refusedRemoved, fmt.Sprintf("node %d was removed from the cluster; empty its data folder and join again with a new token", peer))
@@ -250,6 +265,9 @@ func clientConfig(id *pki.Identity, node uint32) *tls.Config {
 			got, err := checkPeer(id, st.PeerCertificates[0])
 			if err == nil && got != node {
 				err = fault.New(fault.Unauthorized, "mesh.peer", fmt.Sprint(node), fmt.Sprintf("node %d answers at node %d's address", got, node))
+			}
+			if err == nil && !id.Fence.Admits(got, st.PeerCertificates[0]) { // before its verdict: it may have removed this node in turn
+				err = fault.New(fault.Unauthorized, "mesh.peer", fmt.Sprint(node), "the node was excluded by a cluster recovery")
 			}
 			return err
 		},

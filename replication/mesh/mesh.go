@@ -88,6 +88,7 @@ type Config struct {
 type Mesh struct {
 	cfg      Config
 	identity atomic.Pointer[pki.Identity]
+	isolated atomic.Bool
 	ln       net.Listener
 	unproven chan struct{} // tokens of connections in the handshake
 
@@ -180,10 +181,30 @@ func (m *Mesh) DropPeer(node uint32) bool {
 	if m.cfg.Member(node) != Removed {
 		return false
 	}
+	m.drop(func(c *Conn) bool { return c.peer == node })
+	return true
+}
+
+// DropExcluded closes every connection with a node behind the identity's fence.
+func (m *Mesh) DropExcluded() {
+	m.drop(func(c *Conn) bool { return m.excludes(c.Conn, c.peer) })
+}
+
+// Isolate ends all traffic of a node that was excluded by a recovery. Nodes of its
+// side that connect are told so in turn, and their side loses its quorum.
+func (m *Mesh) Isolate() {
+	m.isolated.Store(true)
+	m.drop(func(*Conn) bool { return true })
+}
+
+// Isolated reports whether Isolate was called.
+func (m *Mesh) Isolated() bool { return m.isolated.Load() }
+
+func (m *Mesh) drop(which func(*Conn) bool) {
 	m.mu.Lock()
 	var drop []*Conn
 	for c := range m.conns {
-		if c.peer == node {
+		if which(c) {
 			drop = append(drop, c)
 		}
 	}
@@ -191,7 +212,6 @@ func (m *Mesh) DropPeer(node uint32) bool {
 	for _, c := range drop {
 		_ = c.Close()
 	}
-	return true
 }
 
 // Conn is a connection with a proven peer.
@@ -212,12 +232,12 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// track makes a Conn of a proven connection; ok is false when the mesh is closing.
+// track makes a Conn of a proven connection; ok is false when the mesh is closing, or a fence was set during the handshake.
 func (m *Mesh) track(raw net.Conn, peer uint32) (c *Conn, ok bool) {
 	c = &Conn{Conn: raw, peer: peer, mesh: m}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed {
+	if m.closed || m.excludes(raw, peer) {
 		_ = raw.Close()
 		return nil, false
 	}
@@ -274,6 +294,9 @@ func (l *Listener) Close() error {
 // Unavailable (not reached), Unauthorized (the other side is no member of this
 // cluster, or says that we are none), Gone (this node was removed).
 func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, error) {
+	if m.Isolated() {
+		return nil, fault.New(fault.Gone, "mesh.dial", fmt.Sprint(node), Excluded)
+	}
 	addr, ok, err := m.addrOf(node)
 	if err != nil {
 		return nil, err

@@ -28,6 +28,7 @@ type Identity struct {
 	NodeID    uint32 `json:"node_id"`
 	Name      string `json:"name"`
 	Peers     []Peer `json:"peers,omitempty"` // members at the time of joining, until the node has the node table
+	Fence     *Fence `json:"fence,omitempty"` // of the last cluster recovery; nil: there was none
 
 	Key        *ecdsa.PrivateKey `json:"-"`
 	Cert       *x509.Certificate `json:"-"`
@@ -215,7 +216,7 @@ func (id *Identity) Certify(ca *CA, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
-	der, err := ca.Sign(csr, id.ClusterID, id.NodeID, id.Name, now)
+	der, err := ca.Within(id.Fence).Sign(csr, id.ClusterID, id.NodeID, id.Name, now)
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,8 @@ func NewSecret(n int) Secret {
 type CA struct {
 	Cert *x509.Certificate
 	key  *ecdsa.PrivateKey
+
+	units []string // in the subject of certificates that it signs (Within)
 }
 
 // NewCA makes the authority of a cluster. Keys are ECDSA P-256.
@@ -191,7 +193,7 @@ func (ca *CA) Sign(request []byte, clusterID string, node uint32, name string, n
 		return nil, fault.New(fault.BadRequest, "pki.sign", name, "node keys must be ECDSA P-256")
 	}
 	tpl := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: name},
+		SerialNumber: serial(), Subject: pkix.Name{CommonName: name, OrganizationalUnit: ca.units},
 		NotBefore: now.Add(-clockSlack), NotAfter: now.Add(NodeLife),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

@@ -39,6 +39,11 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 		f.Removed = true
 		f.Stopped[xmpp.ServiceName] = "the cluster, of which this node is no member any more"
 	}
+	if s.n.mesh.Isolated() { // trunks, components and remote servers must not reach the old side either
+		for _, edge := range s.n.edges {
+			f.Stopped[edge.Name()] = f.Stopped[xmpp.ServiceName]
+		}
+	}
 	if why := s.n.odd.Load(); why != nil { // what it would show people may be wrong
 		f.Stopped[xmpp.ServiceName] = "the cluster, since " + *why
 	}

@@ -82,6 +82,8 @@ type Node struct {
 	group   *replication.Group
 	keeper  *replication.Gatekeeper
 
+	recoverer *replication.Recoverer
+
 	messageState   *store.DB
 	messageMachine *fsm.Machine
 	messages       *replication.Group
@@ -240,6 +242,9 @@ func (n *Node) Start(context.Context) error {
 }
 
 func (n *Node) start() (err error) {
+	if replication.WasExcluded(n.o.FS, n.o.Config.Data) {
+		n.onRemoved(mesh.Excluded)
+	}
 	if err = n.mesh.Start(); err != nil {
 		return err
 	}
@@ -251,8 +256,10 @@ func (n *Node) start() (err error) {
 	n.group.Handle(askFigures, n.serveFigures)
 	n.group.Handle(askAlarms, n.serveAlarms)
 	n.group.Handle(askDiagnosis, n.serveDiagnosis)
-	n.keeper = &replication.Gatekeeper{Group: n.group, Machine: n.machine, Mesh: n.mesh, Dir: n.o.Config.Data, Logger: n.logger}
+	n.keeper = &replication.Gatekeeper{Group: n.group, Machine: n.machine, Mesh: n.mesh, Dir: n.o.Config.Data, Logger: n.logger, Audited: true}
 	n.keeper.Start(n.ctx)
+	n.recoverer = replication.NewRecoverer(n.keeper, n.messages)
+	n.background.Go(n.announceAddress)
 	if err = n.serve(); err != nil {
 		return err
 	}
@@ -400,6 +407,9 @@ func (n *Node) onRemoved(reason string) {
 	n.alarms.Raise(monitor.Alarm{Name: "node-removed", Severity: monitor.Critical,
 		Reason: reason + ": switch it off, or empty its data folder and join again with a new token; its users are served by the others"})
 	n.removed.Store(true)
+	if reason == mesh.Excluded {
+		n.exclude()
+	}
 	if n.runner != nil {
 		n.runner.Poke()
 	}

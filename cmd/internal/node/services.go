@@ -108,6 +108,7 @@ func (n *Node) serve() error {
 	socket := nethttp.NewServeMux()
 	socket.Handle("/", http.Admin(n.router.Executor(), n.machine))
 	socket.HandleFunc("GET /admin/diagnosis", n.answerDiagnosis) // only here: who can open the socket has the data folder as well
+	socket.HandleFunc("/admin/recovery", n.answerRecovery)
 	n.servers = append(n.servers, http.Serve(ln, socket, nil, n.logger))
 	return nil
 }

@@ -15,7 +15,9 @@ func TestReplicasLine(t *testing.T) {
 		want, lag string
 	}{
 		{"healthy", func(_, _ nodes) {}, "ok: Consistent", "0"},
-		{"a node is down", func(c, m nodes) { c[1], m[1] = adminapi.ReplicationNode{Name: "b"}, adminapi.ReplicationNode{Name: "b"} }, "warn: Not verified: b unreachable", "–"},
+		{"a node is down", func(c, m nodes) {
+			c[1], m[1] = adminapi.ReplicationNode{Name: "b"}, adminapi.ReplicationNode{Name: "b"}
+		}, "warn: Not verified: b unreachable", "–"},
 		{"a node lags", func(_, m nodes) { m[1].Lag = behindMost + 1 }, "warn: Catching up: b", "0"},
 		{"the control log diverges", func(c, _ nodes) { c[1].Digest = "other" }, "bad: Inconsistent", "0"},
 		{"the message log diverges", func(_, m nodes) { m[1].Digest = "other" }, "bad: Inconsistent", "0"},

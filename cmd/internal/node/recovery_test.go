@@ -1,0 +1,259 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/bootstrap"
+	"muster/fsm/audit"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/certs"
+	"muster/internal/fault"
+	"muster/internal/freeport"
+	"muster/log"
+	"muster/monitor"
+	"muster/replication"
+)
+
+// machine is a data folder on which a test starts and stops a node, with real files and TLS.
+type machine struct {
+	*Node
+	t     *testing.T
+	conf  bootstrap.Config
+	exits chan string
+}
+
+func newMachine(t *testing.T, name string) *machine {
+	dir, c := t.TempDir(), bootstrap.Default()
+	c.Data, c.Name, c.Cert, c.Key = filepath.Join(dir, "data"), name, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	c.ClientListen, c.ClientTLSListen, c.HTTPSListen = "127.0.0.1:0", "", ""
+	ca, err := certs.NewCA("test", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeCert(t, ca, c, "x.test")
+	m := &machine{t: t, conf: c, exits: make(chan string, 2)}
+	m.readdress()
+	t.Cleanup(m.kill)
+	return m
+}
+
+func (m *machine) readdress() {
+	m.conf.ClusterListen = freeport.Address(m.t)
+	m.conf.ClusterAdvertise = m.conf.ClusterListen
+}
+
+func (m *machine) member() cluster.Member {
+	return cluster.Member{Name: m.conf.Name, ClusterAddr: m.conf.ClusterAdvertise, NewestVersion: log.NewestVersion}
+}
+
+func (m *machine) boot() {
+	m.t.Helper()
+	n, err := Open(Options{Config: m.conf, Logger: quiet(), NoAdmin: true, Exit: func(reason string) { m.exits <- reason }})
+	if err == nil {
+		err = n.Start(m.t.Context())
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.Node = n
+}
+
+func (m *machine) kill() {
+	if m.Node != nil {
+		m.Kill()
+	}
+}
+
+func (m *machine) serves() bool {
+	return m.fresh.Load() && !slices.ContainsFunc(m.Runner().Report(), func(s monitor.ServiceStatus) bool { return s.State != monitor.Started })
+}
+
+func (m *machine) must(e *log.Entry) {
+	m.t.Helper()
+	eventually(m.t, m.conf.Name+" cannot write", func() bool {
+		_, err := m.propose(m.t.Context(), e)
+		return err == nil
+	})
+}
+
+func (m *machine) admit(name string) *machine {
+	m.t.Helper()
+	e, token := m.keeper.NewToken(time.Hour)
+	m.must(e)
+	joiner := newMachine(m.t, name)
+	if _, err := replication.Join(m.t.Context(), replication.JoinOptions{Dir: joiner.conf.Data, Addr: m.conf.ClusterAdvertise, Token: token, Node: joiner.member()}); err != nil {
+		m.t.Fatal(err)
+	}
+	joiner.boot()
+	return joiner
+}
+
+// machines returns a cluster of n1, n2, … in which all nodes serve and know that all vote.
+func machines(t *testing.T, count int) []*machine {
+	first := newMachine(t, "n1")
+	if _, err := replication.Init(replication.InitOptions{Dir: first.conf.Data, ClusterName: "test", Domain: "x.test", Node: first.member()}); err != nil {
+		t.Fatal(err)
+	}
+	first.boot()
+	eventually(t, "n1 does not serve", first.serves)
+	all := []*machine{first}
+	for i := 2; i <= count; i++ {
+		all = append(all, first.admit(fmt.Sprint("n", i)))
+	}
+	for _, m := range all {
+		eventually(t, m.conf.Name+" does not settle", func() bool {
+			return m.serves() && len(m.Group().Status().Voters) == count && len(m.Messages().Status().Voters) >= min(count, 3)
+		})
+	}
+	return all
+}
+
+// TestSiteRecovery loses three of five nodes. Each survivor has the most advanced copy of one log.
+func TestSiteRecovery(t *testing.T) {
+	t.Parallel()
+	all := machines(t, 5)
+	old, a, b := all[:3], all[3], all[4]
+	if _, err := a.recoverer.Plan(t.Context()); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "no recovery is needed") {
+		t.Fatalf("with a quorum: %v", err)
+	}
+	_, _ = a.Messages().Close(), b.Group().Close()
+	old[0].must(config.AddDomainEntry("late.test"))
+	var mark replication.Report
+	eventually(t, "the message log takes nothing", func() bool {
+		var err error
+		mark, err = b.Messages().CompareDigests(t.Context())
+		return err == nil
+	})
+	eventually(t, "n4 lacks the last change", func() bool { return config.IsDomain(a.State(), "late.test") })
+	for _, m := range all {
+		m.kill()
+	}
+	a.boot()
+	b.boot()
+
+	plan, err := a.recoverer.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if replication.NodeNames(plan.Others) != "n1, n2, n3" || plan.Logs[0].Source != 4 || plan.Logs[1].Source != 5 || plan.Logs[1].Last < mark.Index || plan.Logs[0].Complete {
+		t.Fatalf("the plan: %+v", plan)
+	}
+	if _, err := a.recoverer.Recover(t.Context(), []uint32{1, 2}, "root"); !fault.Is(err, fault.Conflict) {
+		t.Fatalf("with other nodes than planned: %v", err)
+	}
+	if _, err := a.recoverer.Recover(t.Context(), []uint32{1, 2, 3}, "root"); err != nil {
+		t.Fatal(err)
+	}
+	<-a.exits
+	<-b.exits
+	a.kill()
+	b.kill()
+
+	// The old side returns first, has a quorum, and goes on: it removes a survivor and admits a node.
+	for _, m := range old {
+		m.boot()
+	}
+	old[0].must(config.AddDomainEntry("old.test"))
+	old[0].must(cluster.RemoveEntry(5))
+	stranger := old[0].admit("stranger")
+	eventually(t, "the old side's new node does not serve", stranger.serves)
+	a.boot()
+	b.boot()
+	for _, m := range append(old[:3:3], stranger) {
+		eventually(t, m.conf.Name+" is not kept out", func() bool { return m.removed.Load() && !m.serves() && m.Group().Leader() == 0 })
+	}
+	for _, m := range []*machine{a, b} {
+		eventually(t, m.conf.Name+" does not recover", func() bool {
+			return m.serves() && len(cluster.Nodes(m.State())) == 2 && m.Messages().Applied() > mark.Index
+		})
+		if !config.IsDomain(m.State(), "late.test") || config.IsDomain(m.State(), "old.test") || m.removed.Load() {
+			t.Errorf("%s has the domains %v; removed: %v", m.conf.Name, config.Domains(m.State()), m.removed.Load())
+		}
+	}
+	if report, err := a.Messages().CompareDigests(t.Context()); err != nil || !report.Equal || len(report.Missing) > 0 {
+		t.Errorf("the message logs: %+v, %v", report, err)
+	}
+	var notes []audit.Note
+	audit.Back(b.State(), 0, func(n audit.Note) bool { notes = append(notes, n); return true })
+	if !slices.ContainsFunc(notes, func(n audit.Note) bool { return n.Operation == "cluster.recover" && n.Actor == "root" }) {
+		t.Errorf("the audit log: %+v", notes)
+	}
+	replacement := b.admit("n1")
+	if replacement.Identity().NodeID != stranger.Identity().NodeID {
+		t.Errorf("the two sides were meant to give out the same id")
+	}
+	eventually(t, "the replacement does not serve", replacement.serves)
+
+	for _, m := range append(all, stranger, replacement) {
+		m.kill()
+	}
+	if old[0].boot(); !old[0].removed.Load() {
+		t.Error("an excluded node forgets it over a restart")
+	}
+}
+
+// TestAddressChange moves each node of a pair in turn, the leader and the follower, and then all three nodes at once.
+func TestAddressChange(t *testing.T) {
+	t.Parallel()
+	all := machines(t, 2)
+	settled := func() {
+		t.Helper()
+		for _, m := range all {
+			eventually(t, m.conf.Name+" does not rejoin", func() bool {
+				return m.serves() && !slices.ContainsFunc(all, func(peer *machine) bool {
+					n, _ := cluster.NodeByID(m.State(), peer.Identity().NodeID)
+					return n.ClusterAddr != peer.conf.ClusterAdvertise
+				})
+			})
+		}
+	}
+	for _, leader := range []bool{true, false} {
+		var m *machine
+		eventually(t, "there is no leader", func() bool {
+			i := slices.IndexFunc(all, func(m *machine) bool { return m.Group().IsLeader() })
+			if m = all[max(i, 0)]; !leader {
+				m = all[1-max(i, 0)]
+			}
+			return i >= 0
+		})
+		m.kill()
+		m.readdress()
+		m.boot()
+		settled()
+	}
+
+	all = append(all, all[0].admit("n3"))
+	settled()
+	if _, err := replication.Renumber(all[1].conf.Data, nil); !fault.Is(err, fault.Conflict) {
+		t.Errorf("on a running node: %v", err)
+	}
+	addrs := map[string]string{}
+	for _, m := range all {
+		m.kill()
+		m.readdress()
+		addrs[m.conf.Name] = m.conf.ClusterAdvertise
+	}
+	for _, bad := range []map[string]string{{"n9": "h:1"}, {"n1": "h"}, {"n1": ":7400"}, {"n1": "h:70000"}, {"n1": "h:1", "n2": "h:1"}} {
+		if _, err := replication.Renumber(all[1].conf.Data, bad); !fault.Is(err, fault.BadRequest) && !fault.Is(err, fault.NotFound) {
+			t.Errorf("%v: %v", bad, err)
+		}
+	}
+	if _, err := replication.Renumber(all[1].conf.Data, addrs); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range all {
+		m.boot()
+	}
+	settled()
+	eventually(t, "the addresses file stays", func() bool {
+		_, err := os.Stat(filepath.Join(all[1].conf.Data, "addresses.json"))
+		return os.IsNotExist(err)
+	})
+}

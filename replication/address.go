@@ -1,0 +1,220 @@
+package replication
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+)
+
+// A node with a new address cannot write it to the node table until a leader
+// reaches it. So nodes also announce their addresses to each other outside the
+// log, and pass on what they were told (DESIGN.md, "Addresses").
+
+const (
+	announceRPC  = "addresses"
+	announceStep = time.Second
+	// announceLife is how long an announcement outranks all others. While a node
+	// runs, a clone of its machine cannot divert its traffic.
+	announceLife = 3 * announceStep
+	maxAddress   = 300 // bytes of host:port
+
+	renumberFile = "addresses.json" // in the data folder, until the node table has caught up
+)
+
+// addressHint overrides a node's listed address until that changes.
+type addressHint struct {
+	Addr string `json:"addr"`
+	Was  string `json:"was"` // the listed address when the hint was taken
+
+	announced time.Time // by the node itself; zero: by another node or an administrator
+}
+
+// takeHint records where a node is; firsthand if the node itself says so.
+func (d *Directory) takeHint(node uint32, addr string, firsthand bool) (changed bool) {
+	if checkAddress(addr) != nil {
+		return false
+	}
+	before, _ := d.AddrOf(node)
+	hint := addressHint{Addr: addr, Was: d.listedAddr(node)}
+	if firsthand {
+		hint.announced = time.Now()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old := d.hints[node]; time.Since(old.announced) < announceLife && (!firsthand || old.Addr != addr) {
+		return false
+	}
+	d.hints[node] = hint
+	return before != addr
+}
+
+// announced returns the addresses that nodes have just announced here.
+func (d *Directory) announced() map[uint32]string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := map[uint32]string{}
+	for node, hint := range d.hints {
+		if time.Since(hint.announced) < announceLife {
+			out[node] = hint.Addr
+		}
+	}
+	return out
+}
+
+// Announce tells all members this node's address and learns theirs, until ctx
+// ends. It starts from what Renumber left in the data folder.
+func (d *Directory) Announce(ctx context.Context, g *Group, data, addr string) {
+	learn := func(node uint32, addr string, firsthand bool) {
+		if node != g.cfg.NodeID && d.takeHint(node, addr, firsthand) {
+			g.cfg.Logger.Info("peer_address_learned", "peer", node, "address", addr)
+		}
+	}
+	g.Handle(announceRPC, func(_ context.Context, from uint32, request []byte) ([]byte, error) {
+		learn(from, string(request), true)
+		return json.Marshal(d.announced())
+	})
+	path := g.cfg.FS.PathJoin(data, renumberFile)
+	renumbered := readHints(g.cfg.FS, path)
+	for node, hint := range renumbered {
+		if hint.Was == d.listedAddr(node) {
+			learn(node, hint.Addr, false)
+		}
+	}
+	var (
+		calls sync.WaitGroup
+		busy  sync.Map // an unreachable node must not delay the others
+	)
+	defer calls.Wait()
+	tick := time.NewTicker(announceStep)
+	defer tick.Stop()
+	for {
+		for _, node := range d.memberIDs() {
+			if _, waiting := busy.LoadOrStore(node, true); waiting || node == g.cfg.NodeID {
+				continue
+			}
+			calls.Go(func() {
+				defer busy.Delete(node)
+				for other, addr := range announceTo(ctx, g, node, addr) {
+					learn(other, addr, false)
+				}
+			})
+		}
+		if len(renumbered) > 0 && d.superseded(renumbered) && g.cfg.FS.Remove(path) == nil {
+			renumbered = nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// announceTo returns the addresses that a node knows firsthand; none if it is down or runs an older release.
+func announceTo(ctx context.Context, g *Group, node uint32, addr string) (known map[uint32]string) {
+	ctx, cancel := context.WithTimeout(ctx, healthTime)
+	defer cancel()
+	if answer, err := g.Call(ctx, node, announceRPC, []byte(addr)); err != nil || json.Unmarshal(answer, &known) != nil {
+		return nil
+	}
+	return known
+}
+
+// memberIDs lists the node table or, while that is empty, the members named at joining.
+func (d *Directory) memberIDs() (ids []uint32) {
+	for _, n := range cluster.Nodes(d.r) {
+		ids = append(ids, n.ID)
+	}
+	if len(ids) == 0 {
+		for _, p := range d.joined {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// superseded reports whether the node table has a newer word on every hint.
+func (d *Directory) superseded(hints map[uint32]addressHint) bool {
+	for node, hint := range hints {
+		if n, ok := cluster.NodeByID(d.r, node); ok && n.ClusterAddr == hint.Was && hint.Was != hint.Addr {
+			return false
+		}
+	}
+	return true
+}
+
+// readHints returns nothing for a missing or damaged file: the command can be repeated.
+func readHints(fs vfs.FS, path string) (hints map[uint32]addressHint) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	if json.NewDecoder(io.LimitReader(f, maxJoin)).Decode(&hints) != nil {
+		return nil
+	}
+	return hints
+}
+
+func checkAddress(addr string) error {
+	host, port, err := net.SplitHostPort(addr)
+	number, _ := strconv.ParseUint(port, 10, 32) // 0 if it is not a number
+	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() || number == 0 || number > 65535 || len(addr) > maxAddress {
+		return fault.New(fault.BadRequest, "cluster.renumber", addr, fmt.Sprintf("%q is not a cluster address; use HOST:PORT as in the node's cluster.advertise", addr))
+	}
+	return nil
+}
+
+// Renumber gives a stopped node the new cluster addresses of other nodes, by
+// name, and returns all nodes with the addresses that it will use. It adds to
+// earlier calls. Faults: Conflict (the node runs), NotFound, BadRequest.
+func Renumber(data string, addrs map[string]string) ([]cluster.Node, error) {
+	r, err := PlanRecovery(data)
+	if err != nil {
+		return nil, err
+	}
+	nodes := append(r.Others, r.Node)
+	slices.SortFunc(nodes, func(a, b cluster.Node) int { return int(a.ID) - int(b.ID) })
+	path := vfs.Default.PathJoin(data, renumberFile)
+	earlier, hints := readHints(vfs.Default, path), map[uint32]addressHint{}
+	for name, addr := range addrs {
+		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == name }) {
+			return nil, fault.New(fault.NotFound, "cluster.renumber", name, fmt.Sprintf("no node is named %q; the nodes are %s", name, NodeNames(nodes)))
+		}
+		if err := checkAddress(addr); err != nil {
+			return nil, err
+		}
+	}
+	holders := map[string]string{}
+	for i := range nodes {
+		n := &nodes[i]
+		addr, given := addrs[n.Name]
+		if hint := earlier[n.ID]; !given && hint.Was == n.ClusterAddr {
+			addr, given = hint.Addr, true
+		}
+		if !given {
+			continue
+		}
+		if other, taken := holders[addr]; taken {
+			return nil, fault.New(fault.BadRequest, "cluster.renumber", addr, fmt.Sprintf("%s and %s cannot both have the address %s", other, n.Name, addr))
+		}
+		holders[addr], hints[n.ID] = n.Name, addressHint{Addr: addr, Was: n.ClusterAddr}
+		n.ClusterAddr = addr
+	}
+	text, err := json.Marshal(hints)
+	if err == nil {
+		err = writeWhole(vfs.Default, path, text)
+	}
+	return nodes, fault.Wrap(err, fault.Internal, "cluster.renumber", path)
+}

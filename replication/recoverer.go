@@ -1,0 +1,344 @@
+package replication
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/replication/pki"
+)
+
+// Requests between the nodes of a recovery.
+const (
+	surveyRPC   = "recovery-survey"
+	fenceRPC    = "recovery-fence"
+	takeoverRPC = "recovery-takeover"
+
+	recoveryCallTime = 3 * healthTime
+	restartDelay     = 500 * time.Millisecond // for answers under way to leave before the process restarts
+)
+
+// Recoverer recovers a cluster from a permanent loss of quorum with all nodes that still run.
+type Recoverer struct {
+	keeper  *Gatekeeper
+	groups  []*Group // the control log first
+	running sync.Mutex
+}
+
+// NewRecoverer makes this node take part in recoveries; others are its logs beside the control log.
+func NewRecoverer(k *Gatekeeper, others ...*Group) *Recoverer {
+	r := &Recoverer{keeper: k, groups: append([]*Group{k.Group}, others...)}
+	k.Group.Handle(surveyRPC, r.serveSurvey)
+	k.Group.Handle(fenceRPC, r.serveFence)
+	k.Group.Handle(takeoverRPC, r.serveTakeover)
+	return r
+}
+
+// survivor is what a node reports of itself.
+type survivor struct {
+	Key     string         // pki.KeyHash
+	Nodes   []cluster.Node // its node table
+	Reaches []uint32
+	Logs    []survivingLog
+}
+
+type survivingLog struct {
+	Name   string
+	Status Status
+	Time   time.Time // of the last entry
+	Marks  map[uint32]logEnd
+}
+
+func (l survivingLog) end() logEnd { return logEnd{l.Status.LastTerm, l.Status.LastLog} }
+
+func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+	k := r.keeper
+	s := survivor{Key: pki.KeyHash(k.Mesh.Identity().Cert), Nodes: cluster.Nodes(k.Machine)}
+	for _, h := range k.Group.Health(ctx) {
+		if h.Reachable {
+			s.Reaches = append(s.Reaches, h.Node)
+		}
+	}
+	for _, g := range r.groups {
+		if g.removed.Load() {
+			return nil, fault.New(fault.Gone, "cluster.recover", "", "it was removed from the cluster")
+		}
+		l := survivingLog{Name: g.cfg.Name, Status: g.Status()}
+		l.Time = g.log.lastEntryTime(l.Status.LastLog)
+		if snap := g.snaps.latest(); snap != nil && snap.Index >= l.Status.LastLog {
+			l.Status.LastTerm = max(l.Status.LastTerm, snap.Term) // the log itself may be empty
+		}
+		g.marks.mu.Lock()
+		l.Marks = maps.Clone(g.marks.of)
+		g.marks.mu.Unlock()
+		s.Logs = append(s.Logs, l)
+	}
+	return json.Marshal(s)
+}
+
+func (r *Recoverer) serveFence(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+	var f pki.Fence
+	if err := json.Unmarshal(request, &f); err != nil {
+		return nil, fault.Wrap(err, fault.BadRequest, "cluster.recover", "")
+	}
+	return nil, r.keeper.setFence(&f)
+}
+
+// takeoverRequest names the logs that a node has to lead.
+type takeoverRequest struct {
+	Fence string
+	Logs  map[string]takeover
+}
+
+// serveTakeover stores the orders and restarts the process: Raft reads its configuration only at the start.
+func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+	var req takeoverRequest
+	if err := json.Unmarshal(request, &req); err != nil {
+		return nil, fault.Wrap(err, fault.BadRequest, "cluster.recover", "")
+	}
+	if f := r.keeper.Mesh.Identity().Fence; f == nil || f.ID != req.Fence {
+		return nil, fault.New(fault.Conflict, "cluster.recover", "", "another recovery was started at the same time")
+	}
+	control := r.groups[0]
+	defer time.AfterFunc(restartDelay, func() { // also after a failure: no order may be left for some later start
+		if control.ctx.Err() == nil && control.exited.CompareAndSwap(false, true) {
+			control.restart("restarting to complete the cluster recovery")
+		}
+	})
+	for _, g := range r.groups {
+		if t, ok := req.Logs[g.cfg.Name]; ok {
+			text, err := json.Marshal(t)
+			if err == nil {
+				err = g.log.Set(keyTakeover, text)
+			}
+			if err != nil {
+				return nil, fault.Wrap(err, fault.Internal, "cluster.recover", g.cfg.Name)
+			}
+		}
+	}
+	return nil, nil
+}
+
+// call sends a request of the recovery to a node; out may be nil.
+func (r *Recoverer) call(ctx context.Context, node uint32, name string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryCallTime)
+	defer cancel()
+	request, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	answer, err := r.groups[0].Call(ctx, node, name, request)
+	if err != nil || out == nil {
+		return err
+	}
+	return json.Unmarshal(answer, out)
+}
+
+// survey asks nodes for their state. Those that cannot be reached are left
+// out; one that answers but cannot take part is an error, since it is not lost.
+func (r *Recoverer) survey(ctx context.Context, nodes []cluster.Node) (map[uint32]*survivor, error) {
+	answers, errs := make([]survivor, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { errs[i] = r.call(ctx, n.ID, surveyRPC, nil, &answers[i]) })
+	}
+	wg.Wait()
+	found := map[uint32]*survivor{}
+	for i, n := range nodes {
+		switch err := errs[i]; {
+		case err == nil && len(answers[i].Logs) == len(r.groups):
+			found[n.ID] = &answers[i]
+		case err == nil || fault.Is(err, fault.NotSupported):
+			return nil, refusal(fault.Conflict, "%s is running a release that cannot take part in a recovery; upgrade it, or stop it to give it up", n.Name)
+		case fault.Is(err, fault.Gone) && errors.Is(err, errUnsent):
+			return nil, refusal(fault.Gone, "%s is running and reports that this node is no longer a member; see muster alarms", n.Name)
+		case fault.Is(err, fault.Gone):
+			return nil, refusal(fault.Gone, "%s was removed from the cluster and cannot take part in a recovery; stop it, and run the command on a member", n.Name)
+		}
+	}
+	return found, ctx.Err()
+}
+
+func refusal(code fault.Code, format string, args ...any) error {
+	return fault.New(code, "cluster.recover", "", fmt.Sprintf(format, args...))
+}
+
+// Plan asks all nodes and changes nothing. Nodes that none of the others
+// reaches count as lost. Faults: Conflict (there is a quorum, or the survivors
+// do not all reach the same nodes), Gone (this node was removed), NotFound.
+func (r *Recoverer) Plan(ctx context.Context) (*Recovery, error) {
+	plan, _, err := r.plan(ctx)
+	return plan, err
+}
+
+func (r *Recoverer) plan(ctx context.Context) (*Recovery, map[uint32]*survivor, error) {
+	found, err := r.survey(ctx, cluster.Nodes(r.keeper.Machine))
+	if err != nil {
+		return nil, nil, err
+	}
+	id := r.keeper.Mesh.Identity()
+	plan, err := planFrom(id.NodeID, found, id.Fence)
+	return plan, found, err
+}
+
+// planFrom decides on what the reachable nodes reported; earlier is the fence of the last recovery, if any.
+func planFrom(self uint32, found map[uint32]*survivor, earlier *pki.Fence) (*Recovery, error) {
+	newest := found[self]
+	if newest == nil {
+		return nil, errNoState
+	}
+	for _, s := range found {
+		if s.Logs[0].Status.Applied > newest.Logs[0].Status.Applied {
+			newest = s
+		}
+	}
+	plan := &Recovery{}
+	for _, n := range newest.Nodes {
+		if found[n.ID] == nil {
+			plan.Others = append(plan.Others, n)
+			continue
+		}
+		if plan.Survivors = append(plan.Survivors, n); n.ID == self {
+			plan.Node = n
+		}
+	}
+	if plan.Node.ID == 0 {
+		return nil, refusal(fault.Gone, "this node was removed from the cluster; run the command on a member")
+	}
+	if err := plan.checkLinks(found); err != nil {
+		return nil, err
+	}
+	plan.chooseLogs(found)
+	if !slices.ContainsFunc(plan.Logs, func(l RecoveredLog) bool { return !l.HasQuorum }) {
+		return nil, refusal(fault.Conflict, "no recovery is needed: the running nodes (%s) have a quorum in every log. Remove a lost node with muster node remove", NodeNames(plan.Survivors))
+	}
+	unfinished := earlier != nil && slices.ContainsFunc(plan.Others, func(n cluster.Node) bool { return slices.Contains(earlier.Lost, n.ID) })
+	for _, n := range plan.Others {
+		if unfinished && earlier.Survivors[n.ID] != "" {
+			plan.Doubtful = append(plan.Doubtful, n)
+		}
+	}
+	return plan, nil
+}
+
+// checkLinks refuses unless every survivor reaches all survivors and no lost node.
+func (r *Recovery) checkLinks(found map[uint32]*survivor) error {
+	for _, from := range r.Survivors {
+		s := found[from.ID]
+		for _, to := range r.Others {
+			if slices.Contains(s.Reaches, to.ID) {
+				return refusal(fault.Conflict, "%s is not lost: %s reaches it, but %s does not. Repair the network, or stop %[1]s to give it up", to.Name, from.Name, r.Node.Name)
+			}
+		}
+		for _, to := range r.Survivors {
+			if !slices.Contains(s.Reaches, to.ID) && slices.Contains(nodeIDs(s.Nodes), to.ID) {
+				return refusal(fault.Conflict, "%s cannot reach %s, and all surviving nodes must reach each other. Repair the network, or stop one of them to give it up", from.Name, to.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// chooseLogs finds the most advanced copy of each log, in Raft's order: by the last record's term, then its index.
+func (r *Recovery) chooseLogs(found map[uint32]*survivor) {
+	r.Logs = nil
+	survivors := nodeIDs(r.Survivors)
+	for i, best := range found[r.Node.ID].Logs {
+		l := RecoveredLog{Name: best.Name, Source: r.Node.ID, Ahead: map[uint32]uint64{}}
+		for _, id := range survivors {
+			if other := found[id].Logs[i]; best.end().lacks(other.end()) {
+				best, l.Source = other, id
+			}
+		}
+		l.Last, l.Time = best.Status.LastLog, best.Time
+		voters := best.Status.Voters
+		lost := len(slices.DeleteFunc(slices.Clone(voters), func(v uint32) bool { return slices.Contains(survivors, v) }))
+		for _, id := range survivors {
+			for _, n := range r.Others {
+				if mark := found[id].Logs[i].Marks[n.ID]; mark.Index > l.Last {
+					l.Ahead[n.ID] = max(l.Ahead[n.ID], mark.Index)
+				}
+			}
+		}
+		l.HasQuorum, l.Complete = 2*lost < len(voters), len(voters) > 0 && 2*lost <= len(voters) && len(l.Ahead) == 0
+		r.Logs = append(r.Logs, l)
+	}
+}
+
+// Recover continues without the nodes that a plan named as lost, if that plan
+// still holds. It returns when the nodes with the most advanced logs are about
+// to restart. After any failure it can be repeated.
+func (r *Recoverer) Recover(ctx context.Context, lost []uint32, by string) (*Recovery, error) {
+	if !r.running.TryLock() {
+		return nil, refusal(fault.Conflict, "a recovery is already running on this node")
+	}
+	defer r.running.Unlock()
+	plan, found, err := r.plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Equal(nodeIDs(plan.Others), lost) {
+		return nil, refusal(fault.Conflict, "the set of reachable nodes has changed (now %s); nothing was changed. Run the command again", NodeNames(plan.Survivors))
+	}
+	if err := r.carryOut(context.WithoutCancel(ctx), plan, found, by); err != nil {
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "cluster.recover", Err: err,
+			Text: "the recovery was interrupted: " + fault.Public(err) + ". Start musterd on all surviving nodes and run the command again"}
+	}
+	return plan, nil
+}
+
+func (r *Recoverer) carryOut(ctx context.Context, plan *Recovery, found map[uint32]*survivor, by string) error {
+	keys := map[uint32]string{}
+	for _, n := range plan.Survivors {
+		keys[n.ID] = found[n.ID].Key
+	}
+	fence := plan.fence(keys, by)
+	for _, n := range plan.Survivors {
+		if err := r.call(ctx, n.ID, fenceRPC, fence, nil); err != nil {
+			return refusal(fault.Unavailable, "%s: %s", n.Name, fault.Public(err))
+		}
+	}
+	// Only behind the fence is it certain that a log without quorum stands still.
+	found, err := r.survey(ctx, plan.Survivors)
+	if err != nil {
+		return err
+	}
+	for _, n := range plan.Survivors {
+		if found[n.ID] == nil {
+			return refusal(fault.Unavailable, "%s stopped answering", n.Name)
+		}
+	}
+	plan.chooseLogs(found)
+	others := slices.DeleteFunc(slices.Clone(plan.Survivors), func(n cluster.Node) bool { return n.ID == plan.Node.ID })
+	for _, n := range append(others, plan.Node) { // this node restarts last
+		if logs := plan.takeovers(n.ID, found); len(logs) > 0 {
+			if err := r.call(ctx, n.ID, takeoverRPC, takeoverRequest{fence.ID, logs}, nil); err != nil {
+				return refusal(fault.Unavailable, "%s: %s", n.Name, fault.Public(err))
+			}
+		}
+	}
+	return nil
+}
+
+// takeovers returns the orders for the logs that continue from a node.
+func (r *Recovery) takeovers(node uint32, found map[uint32]*survivor) map[string]takeover {
+	out := map[string]takeover{}
+	for i, l := range r.Logs {
+		if l.HasQuorum || l.Source != node {
+			continue
+		}
+		t := takeover{Survivors: nodeIDs(r.Survivors)}
+		for _, s := range found {
+			t.Term = max(t.Term, s.Logs[i].Status.Term)
+		}
+		out[l.Name] = t
+	}
+	return out
+}
