@@ -274,6 +274,7 @@ func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 	tx := &Tx{m: m, index: index, place: ordinal, time: time.Unix(0, m.now.Load()).UTC(), base: &m.batch, own: &m.own}
 	key := m.key(e)
 	if kept, ok := tx.kept(key); ok {
+		kept.Err = fault.Reword(kept.Err)
 		return kept
 	}
 	res := Result{Index: index}
@@ -286,6 +287,7 @@ func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 	}
 	res.Value = tx.result
 	tx.keep(key, ordinal, res)
+	res.Err = fault.Reword(res.Err) // after keep: the stored text is replicated state
 	for _, full := range tx.own.order {
 		m.batch.put(full, tx.own.rows[full])
 	}
@@ -336,7 +338,7 @@ func (m *Machine) Check(e *log.Entry) error {
 	if _, done := tx.kept(m.key(e)); done {
 		return nil // a retry: Apply will return the first outcome
 	}
-	return m.run(tx, e)
+	return fault.Reword(m.run(tx, e))
 }
 
 // commit stores a record's writes with the applied index and the digests, then tells the watchers.

@@ -25,6 +25,9 @@ type Alarm struct {
 
 	Stage int `json:"stage,omitempty"` // a higher one is notified again: the end of a certificate comes nearer
 
+	Nodes    []string `json:"nodes,omitempty"`    // the other nodes that cause it
+	Clearing bool     `json:"clearing,omitempty"` // it clears by itself at a known time, so nobody needs to act
+
 	IndexNow    uint64        `json:"index_now,omitempty"`    // log index reached, where the alarm is about catching up
 	IndexWanted uint64        `json:"index_wanted,omitempty"` // log index waited for
 	Estimate    time.Duration `json:"estimate_ns,omitempty"`  // time left at the present rate; 0: unknown

@@ -72,6 +72,8 @@ type NodeAvailability struct {
 	Users  int       `json:"users"`          // whose home it is
 	Home   int       `json:"home_percent"`   // of them that the node serves itself
 
+	Returning bool `json:"-"` // automatic fallback is scheduled
+
 	id     uint32
 	helper []uint32 // nodes that serve, or will serve, its users
 }
@@ -208,6 +210,7 @@ func (v haView) away(n *HANode, a NodeAvailability) NodeAvailability {
 		a.State, a.Next = HAFailedOver, fmt.Sprintf("its users return %s after it has said that its services run", inWords(v.FallbackDelay))
 	default:
 		a.State, a.Next = HAFailedOver, "its users return in "+inWords(v.due(n).Sub(v.Now))
+		a.Returning = true
 	}
 	return a
 }

@@ -18,6 +18,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/certs"
+	"muster/internal/phrase"
 	"muster/internal/plural"
 )
 
@@ -88,12 +89,12 @@ func InspectCertificate(f CertificateFacts) Verdict {
 	j.key(leaf)
 	j.chain()
 	if len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
-		j.refuse("is not made for servers, and clients refuse it: get one for server authentication")
+		j.refuse(textCertificateUsage)
 	}
 	if len(j.found) == 0 {
 		return Verdict{}
 	}
-	j.out.Text = fmt.Sprintf("certificate %s (%s) %s", f.File, nameOf(leaf), strings.Join(j.found, ". It "))
+	j.out.Text = textCertificate.Text(f.File, nameOf(leaf), strings.Join(j.found, ". It "))
 	return j.out
 }
 
@@ -103,29 +104,27 @@ type judge struct {
 	found []string
 }
 
-func (j *judge) say(s Severity, format string, args ...any) {
+func (j *judge) say(s Severity, finding phrase.Phrase, args ...any) {
 	if j.out.Severity != Critical {
 		j.out.Severity = s
 	}
-	j.found = append(j.found, fmt.Sprintf(format, args...))
+	j.found = append(j.found, finding.Text(args...))
 }
 
 // refuse is say for what makes clients refuse the certificate.
-func (j *judge) refuse(format string, args ...any) {
-	j.say(Critical, format, args...)
+func (j *judge) refuse(finding phrase.Phrase, args ...any) {
+	j.say(Critical, finding, args...)
 	j.out.Refused = true
 }
 
-const renew = "put a new one there; it is taken up at once, without a restart"
-
 func (j *judge) term(leaf *x509.Certificate) {
 	if j.f.Now.Before(leaf.NotBefore) {
-		j.refuse("is valid only from %s, and clients refuse it: check this machine's clock, or put the former one back", clock(leaf.NotBefore))
+		j.refuse(textCertificateNotYetValid, clock(leaf.NotBefore))
 	}
 	s, text, stage := Expiry(leaf.NotAfter, j.f.Now, j.f.Days)
 	if text != "" {
 		j.out.Stage = stage
-		j.say(s, "%s: %s", text, renew)
+		j.say(s, textCertificateRenew, text)
 		j.out.Refused = j.out.Refused || !j.f.Now.Before(leaf.NotAfter)
 	}
 }
@@ -140,7 +139,7 @@ func Expiry(end, now time.Time, days string) (s Severity, text string, stage int
 	}
 	switch {
 	case left <= 0:
-		return Critical, "expired on " + clock(end) + ", and is refused", len(steps) + 1
+		return Critical, textCertificateExpired.Text(clock(end)), len(steps) + 1
 	case stage == 0:
 		return "", "", 0
 	case stage == len(steps):
@@ -148,7 +147,7 @@ func Expiry(end, now time.Time, days string) (s Severity, text string, stage int
 	default:
 		s = Warning
 	}
-	return s, fmt.Sprintf("expires on %s, in %s", clock(end), daysInWords(left)), stage
+	return s, textCertificateExpires.Text(clock(end), daysInWords(left)), stage
 }
 
 func daysInWords(d time.Duration) string {
@@ -173,37 +172,37 @@ func (j *judge) names(leaf *x509.Certificate) {
 	if len(lacks) == 0 {
 		return
 	}
-	has := "has no DNS name (a common name does not count)"
+	has := textCertificateNoNames.Text()
 	if len(leaf.DNSNames) > 0 {
-		has = "is for " + strings.Join(leaf.DNSNames, ", ")
+		has = textCertificateNames.Text(strings.Join(leaf.DNSNames, ", "))
 	}
-	j.refuse("%s and not for %s, whose clients refuse it: get one that names every IM domain", has, strings.Join(lacks, ", "))
+	j.refuse(textCertificateWrongNames, has, strings.Join(lacks, ", "))
 }
 
 // minRSA is the shortest RSA key that today's clients accept, in bits.
 const minRSA = 2048
 
 func (j *judge) key(leaf *x509.Certificate) {
-	const remedy = "make a new key (ECDSA P-256, or RSA with 2048 bits or more) and have it signed"
+	remedy := textCertificateNewKey.Text()
 	switch k := leaf.PublicKey.(type) {
 	case *rsa.PublicKey:
 		if k.N.BitLen() < minRSA {
-			j.refuse("has an RSA key of %d bits, which clients refuse as too weak: %s", k.N.BitLen(), remedy)
+			j.refuse(textCertificateWeakRsa, k.N.BitLen(), remedy)
 		}
 	case *ecdsa.PublicKey:
 		if name := k.Curve.Params().Name; name != "P-256" && name != "P-384" {
-			j.say(Warning, "has a key on the curve %s, which many clients do not know: %s", name, remedy)
+			j.say(Warning, textCertificateCurve, name, remedy)
 		}
 	case ed25519.PublicKey:
-		j.say(Warning, "has an Ed25519 key, which many clients do not know: %s", remedy)
+		j.say(Warning, textCertificateEd25519, remedy)
 	default:
-		j.refuse("has a key of a kind that clients do not know: %s", remedy)
+		j.refuse(textCertificateKeyType, remedy)
 	}
 	for _, c := range j.f.Chain {
 		switch c.SignatureAlgorithm {
 		case x509.SHA1WithRSA, x509.ECDSAWithSHA1, x509.DSAWithSHA1, x509.MD5WithRSA, x509.MD2WithRSA:
 			if !selfSigned(c) { // nobody looks at a root's signature
-				j.refuse("is signed with %s, which clients refuse as too weak: have it signed anew", c.SignatureAlgorithm)
+				j.refuse(textCertificateWeakSignature, c.SignatureAlgorithm)
 				return
 			}
 		}
@@ -219,11 +218,11 @@ func (j *judge) chain() {
 	chain := j.f.Chain
 	for i, c := range chain[1:] {
 		if !slices.ContainsFunc(chain[:i+1], func(below *x509.Certificate) bool { return signed(c, below) }) {
-			j.refuse("is followed in the file by the certificate of %s, which signed none before it: append that of %s", nameOf(c), chain[i].Issuer)
+			j.refuse(textCertificateBrokenChain, nameOf(c), chain[i].Issuer)
 			return
 		}
 		if s, text, _ := Expiry(c.NotAfter, j.f.Now, j.f.Days); text != "" {
-			j.say(s, "is signed by %s, whose own certificate %s: get the authority's new one", nameOf(c), text)
+			j.say(s, textCertificateIssuerExpires, nameOf(c), text)
 		}
 	}
 	if len(chain) > 1 || selfSigned(chain[0]) || j.f.Trusted {
@@ -233,10 +232,10 @@ func (j *judge) chain() {
 	if slices.ContainsFunc(chain[0].PolicyIdentifiers, func(id asn1.ObjectIdentifier) bool {
 		return len(id) >= len(publicPolicies) && id[:len(publicPolicies)].Equal(publicPolicies)
 	}) {
-		j.refuse("stands alone in the file, without its intermediate certificate, and clients refuse it: append the certificate of %s", issuer)
+		j.refuse(textCertificateNoIntermediate, issuer)
 		return
 	}
-	j.say(Warning, "stands alone in the file; clients that do not know %s refuse it: append that authority's certificate, and any between it and the root", issuer)
+	j.say(Warning, textCertificateNoChain, issuer)
 }
 
 func selfSigned(c *x509.Certificate) bool { return signed(c, c) }

@@ -85,31 +85,31 @@ func TestInspectCertificate(t *testing.T) {
 		{"good", nil, same, []*issued{middle}, "corp.test", false, ""},
 		{"good, with its root", nil, same, []*issued{middle, root}, "corp.test", false, ""},
 		{"31 days", nil, ends(31), []*issued{middle}, "corp.test", false, ""},
-		{"29 days", nil, ends(29), []*issued{middle}, "corp.test", false, "warning 1 |certificate /c.pem (corp.test) expires on 2026-05-30 13:00:00 UTC, in 29 days: put a new one there"},
+		{"29 days", nil, ends(29), []*issued{middle}, "corp.test", false, "warning 1 |certificate /c.pem (corp.test) expires on 2026-05-30 13:00:00 UTC, in 29 days: install a new certificate"},
 		{"13 days", nil, ends(13), []*issued{middle}, "corp.test", false, "warning 2 |in 13 days"},
 		{"2 days", nil, ends(2), []*issued{middle}, "corp.test", false, "critical 3 |in 2 days"},
 		{"hours", nil, ends(0), []*issued{middle}, "corp.test", false, "critical 3 |in 1 hour"},
-		{"expired", nil, ends(-2), []*issued{middle}, "corp.test", false, "critical 4 refused|expired on 2026-04-29 13:00:00 UTC, and is refused: put a new one there"},
+		{"expired", nil, ends(-2), []*issued{middle}, "corp.test", false, "critical 4 refused|expired on 2026-04-29 13:00:00 UTC: install a new certificate"},
 		{"not yet valid", nil, func(c *x509.Certificate) { c.NotBefore = haNow.Add(time.Hour) }, []*issued{middle}, "corp.test", false, "critical 0 refused|valid only from 2026-05-01 13:00:00 UTC"},
 		{"another name", nil, named("mail.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|is for mail.corp.test and not for corp.test"},
 		{"a star does not cover the domain itself", nil, named("*.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|not for corp.test"},
 		{"a star covers what is below", nil, named("*.corp.test"), []*issued{middle}, "chat.corp.test", false, ""},
-		{"one of two domains", nil, same, []*issued{middle}, "corp.test other.test", false, "critical 0 refused|not for other.test, whose clients refuse it"},
+		{"one of two domains", nil, same, []*issued{middle}, "corp.test other.test", false, "critical 0 refused|does not cover other.test, so those clients reject it"},
 		{"only a common name", nil, named(), []*issued{middle}, "corp.test", false, "critical 0 refused|has no DNS name"},
 		{"letters beyond ASCII", nil, named("xn--bcher-kva.example"), []*issued{middle}, "bücher.example", false, ""},
 		{"weak key", weak, same, []*issued{middle}, "corp.test", false, "critical 0 refused|RSA key of 1024 bits"},
-		{"Ed25519", edwards, same, []*issued{middle}, "corp.test", false, "warning 0 |Ed25519 key, which many clients do not know"},
-		{"for clients", nil, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }, []*issued{middle}, "corp.test", false, "critical 0 refused|not made for servers"},
-		{"without its intermediate", nil, same, nil, "corp.test", false, "warning 0 |clients that do not know CN=Middle refuse it: append that authority's certificate"},
+		{"Ed25519", edwards, same, []*issued{middle}, "corp.test", false, "warning 0 |Ed25519 key, which many clients do not support"},
+		{"for clients", nil, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} }, []*issued{middle}, "corp.test", false, "critical 0 refused|not valid for server authentication"},
+		{"without its intermediate", nil, same, nil, "corp.test", false, "warning 0 |clients that do not trust CN=Middle reject it: append that CA's certificate"},
 		{"without its intermediate, from a public authority", nil, func(c *x509.Certificate) {
 			oid, err := x509.OIDFromInts([]uint64{2, 23, 140, 1, 2, 1})
 			if err != nil {
 				t.Fatal(err)
 			}
 			c.Policies = []x509.OID{oid}
-		}, nil, "corp.test", false, "critical 0 refused|without its intermediate certificate, and clients refuse it: append the certificate of CN=Middle"},
+		}, nil, "corp.test", false, "critical 0 refused|lacks its intermediate certificate, so clients reject it: append the certificate of CN=Middle"},
 		{"signed by a root that this machine trusts", nil, same, nil, "corp.test", true, ""},
-		{"the wrong authority behind it", nil, same, []*issued{root}, "corp.test", false, "critical 0 refused|followed in the file by the certificate of Root, which signed none before it: append that of CN=Middle"},
+		{"the wrong authority behind it", nil, same, []*issued{root}, "corp.test", false, "critical 0 refused|followed in the file by the certificate of Root, which is not its issuer: append the certificate of CN=Middle"},
 		{"an expired authority", nil, same, []*issued{old}, "corp.test", false, "critical 0 |Middle, whose own certificate expired on 2026-04-30"},
 		{"two things at once", nil, func(c *x509.Certificate) { ends(-2)(c); named("x.test")(c) }, []*issued{middle}, "corp.test", false, "critical 4 refused|. It is for x.test and not for corp.test"},
 	} {

@@ -94,18 +94,6 @@ type Action struct {
 // DelayAlarm is how long services may wait at a gate before that is an alarm.
 const DelayAlarm = 10 * time.Second
 
-// Alarms that Plan raises. The runner clears those it no longer wants.
-const (
-	AlarmWaiting    = "services-waiting"        // services wait at a gate for longer than DelayAlarm
-	AlarmTimeout    = "publisher-timeout"       // the publisher started though a gate was closed
-	AlarmHalted     = "log-halted"              // a log cannot be applied by this release
-	AlarmVersion    = "version-unsupported"     // the cluster's version is outside what this release can run
-	AlarmIncomplete = "installation-incomplete" // nodes differ in release, or one has not caught up
-	AlarmOverride   = "gates-overridden"        // an administrator forced the gates open
-	AlarmStopped    = "service-stopped/"        // followed by the service's name: an administrator stopped it
-	alarmFailed     = "service-failed/"         // followed by the service's name
-)
-
 // verdict is the state of one gate.
 type verdict struct {
 	open   bool
@@ -158,7 +146,7 @@ func (p *planner) service(s ServiceFacts) {
 		case !run && v.hard:
 			p.add(ActStop, s, Stopping, v.reason)
 		case s.Ended != "":
-			p.add(ActFail, s, Stopping, "it ended by itself: "+s.Ended)
+			p.add(ActFail, s, Stopping, "it stopped unexpectedly: "+s.Ended)
 		}
 	}
 }
@@ -172,7 +160,7 @@ func (p *planner) stopped(s ServiceFacts, run bool, v verdict) {
 	case v.reason == ReasonCommanded:
 		if !p.facts.Cluster.Removed {
 			p.raise(Alarm{Name: AlarmStopped + s.Name, Severity: Warning, Since: s.Since,
-				Reason: s.Name + " was stopped by " + p.facts.Cluster.Stopped[s.Name] + " and stays so, also over restarts: muster services start " + s.Name + " --node " + p.facts.Cluster.Self})
+				Reason: textServiceStopped.Text(s.Name, p.facts.Cluster.Stopped[s.Name], s.Name, p.facts.Cluster.Self)})
 		}
 		p.add(ActHold, s, Stopped, ReasonCommanded)
 	default:
@@ -218,7 +206,7 @@ func (p *planner) gate(g Gate) verdict {
 		if p.stateOf[name] == Started {
 			return verdict{open: true}
 		}
-		return verdict{hard: true, reason: "waits for the service " + name}
+		return verdict{hard: true, reason: textGateService.Text(name)}
 	}
 	switch g {
 	case GateVersion:
@@ -234,7 +222,7 @@ func (p *planner) gate(g Gate) verdict {
 func (p *planner) versionGate() verdict {
 	v := p.facts.Cluster.Version
 	if v < p.facts.Oldest || v > p.facts.Newest {
-		return verdict{hard: true, reason: fmt.Sprintf("the cluster's version is %d and this release runs %d to %d: install the release that the other nodes run",
+		return verdict{hard: true, reason: textVersionUnsupported.Text(
 			v, p.facts.Oldest, p.facts.Newest)}
 	}
 	return verdict{open: true}
@@ -248,12 +236,11 @@ func (p *planner) logGate() verdict {
 	if l.CaughtUp {
 		return verdict{open: true}
 	}
-	reason := "waits for the " + l.Name + " log: "
+	progress := textGateIndex.Text(l.Applied, l.Wanted)
 	if l.Wanted == 0 {
-		reason += "no leader was heard yet"
-	} else {
-		reason += fmt.Sprintf("at index %d of %d", l.Applied, l.Wanted)
+		progress = textGateNoLeader.Text()
 	}
+	reason := textGateLog.Text(l.Name, progress)
 	if l.Problem != "" {
 		reason += " (" + l.Problem + ")"
 	}
@@ -285,7 +272,7 @@ func (p *planner) syncGate() verdict {
 	if !p.facts.Cluster.Publisher || !s.Configured || s.Done {
 		return verdict{open: true} // a subscriber waits for its log only
 	}
-	reason := "waits for the sync agent's first complete synchronisation"
+	reason := textGateSync.Text()
 	if s.Problem != "" {
 		reason += " (" + s.Problem + ")"
 	}
@@ -298,7 +285,7 @@ func (p *planner) forcible(reason string) verdict {
 	case p.overridden():
 		return verdict{open: true, forced: "gates overridden by " + p.facts.Cluster.OverrideBy}
 	case p.facts.Cluster.Publisher && p.timedOut():
-		return verdict{open: true, forced: "started after the publisher's timeout although it " + reason}
+		return verdict{open: true, forced: textPublisherTimeout.Text(reason)}
 	}
 	return verdict{reason: reason}
 }
@@ -313,7 +300,7 @@ func (p *planner) timedOut() bool {
 func (p *planner) alarms() {
 	f, slow := p.facts, p.behind()
 	if l, ok := p.halted(); ok {
-		p.raise(Alarm{Name: AlarmHalted, Severity: Critical, Reason: "upgrade this node: the " + l.Name + " log cannot be applied: " + l.Halted, Since: f.Now})
+		p.raise(Alarm{Name: AlarmHalted, Severity: Critical, Reason: textLogHalted.Text(l.Name, l.Halted), Since: f.Now})
 	}
 	if v := p.versionGate(); !v.open {
 		p.raise(Alarm{Name: AlarmVersion, Severity: Critical, Reason: v.reason, Since: f.Now})
@@ -325,11 +312,11 @@ func (p *planner) alarms() {
 	}
 	if p.overridden() {
 		p.raise(Alarm{Name: AlarmOverride, Severity: Warning, Since: f.Now,
-			Reason: fmt.Sprintf("gates are open by order of %s until %s", f.Cluster.OverrideBy, f.Cluster.OverrideUntil.UTC().Format(time.RFC3339))})
+			Reason: textGatesOverridden.Text(f.Cluster.OverrideBy, f.Cluster.OverrideUntil.UTC().Format(time.RFC3339))})
 	}
 	p.timeoutAlarm()
 	if reason := incomplete(f.Cluster.Nodes); reason != "" && f.Now.Sub(f.Booted) >= DelayAlarm {
-		p.raise(Alarm{Name: AlarmIncomplete, Severity: Warning, Reason: reason, Since: f.Now})
+		p.raise(Alarm{Name: AlarmIncomplete, Severity: Warning, Reason: reason, Since: f.Now, Nodes: lagging(f.Cluster.Nodes)})
 	}
 }
 
@@ -373,13 +360,23 @@ func incomplete(nodes []NodeFacts) string {
 		case release == "":
 			release = n.Release
 		default:
-			return fmt.Sprintf("nodes run different releases (%s and %s): finish the upgrade", release, n.Release)
+			return textInstallationIncompleteReleases.Text(release, n.Release)
 		}
 	}
 	if len(behind) > 0 {
-		return "not caught up: " + strings.Join(behind, ", ")
+		return textInstallationIncompleteBehind.Text(strings.Join(behind, ", "))
 	}
 	return ""
+}
+
+// lagging returns the names of the nodes that have not caught up.
+func lagging(nodes []NodeFacts) (names []string) {
+	for _, n := range nodes {
+		if !n.CaughtUp {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // Complete reports whether every node runs one release and has caught up; if not, why.

@@ -74,9 +74,9 @@ func render(actions []Action) string {
 
 const (
 	waitsLog  = "waits for the control log: at index 40 of 100"
-	waitsSync = "waits for the sync agent's first complete synchronisation (page 3)"
+	waitsSync = "waits for the first full CUCM synchronization (page 3)"
 
-	stoppedAlarm = "raise service-stopped/clients: clients was stopped by an administrator and stays so, also over restarts: muster services start clients --node n1\n"
+	stoppedAlarm = "raise service-stopped/clients: clients was stopped by an administrator and stays stopped across restarts; run muster services start clients --node n1\n"
 )
 
 func TestPlan(t *testing.T) {
@@ -102,7 +102,7 @@ func TestPlan(t *testing.T) {
 		{"subscriber waits without limit", facts(behind, after(1000*time.Hour)),
 			"hold clients STARTING: " + waitsLog + "\nraise services-waiting: clients: " + waitsLog + " [40/100 30s]\n"},
 		{"subscriber without a leader: waits", facts(noLeader),
-			"hold clients STARTING: waits for the control log: no leader was heard yet (no leader)\n"},
+			"hold clients STARTING: waits for the control log: no contact with a leader yet (no leader)\n"},
 		{"subscriber never waits for the sync agent", facts(syncing), "start clients STARTING\n"},
 
 		{"publisher waits for its log", facts(publisher, behind), "hold clients STARTING: " + waitsLog + "\n"},
@@ -112,37 +112,37 @@ func TestPlan(t *testing.T) {
 		{"publisher just before its timeout: waits", facts(publisher, syncing, after(5*time.Minute-1)),
 			"hold clients STARTING: " + waitsSync + "\nraise services-waiting: clients: " + waitsSync + " [100/100 0s]\n"},
 		{"publisher after its timeout: starts without sync", facts(publisher, syncing, after(5*time.Minute)),
-			"start clients STARTING: started after the publisher's timeout although it " + waitsSync +
-				"\nraise publisher-timeout: started after the publisher's timeout although it " + waitsSync + " [100/100 0s]\n"},
+			"start clients STARTING: started after monitor.publisher_timeout, although it still " + waitsSync +
+				"\nraise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsSync + " [100/100 0s]\n"},
 		{"publisher after its timeout: starts without its log", facts(publisher, behind, after(6*time.Minute)),
-			"start clients STARTING: started after the publisher's timeout although it " + waitsLog +
-				"\nraise publisher-timeout: started after the publisher's timeout although it " + waitsLog + " [40/100 0s]\n"},
+			"start clients STARTING: started after monitor.publisher_timeout, although it still " + waitsLog +
+				"\nraise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
 		{"publisher recovers after its timeout: alarm cleared", facts(publisher, after(6*time.Minute), in(Started), active(AlarmTimeout)),
 			"clear publisher-timeout\n"},
 		{"timeout set shorter takes effect at once", facts(publisher, behind, after(2*time.Second), in(Started), func(f *Facts) { f.Cluster.PublisherTimeout = time.Second }),
-			"raise publisher-timeout: started after the publisher's timeout although it " + waitsLog + " [40/100 0s]\n"},
+			"raise publisher-timeout: started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
 
 		{"recovery clears the alarm", facts(after(time.Minute), active(AlarmWaiting)), "start clients STARTING\nclear services-waiting\n"},
 		{"gate closing again leaves a running service alone", facts(behind, in(Started)), ""},
 
 		{"override opens the gates", facts(behind, overridden(time.Minute)),
-			"start clients STARTING: gates overridden by ann\nraise gates-overridden: gates are open by order of ann until 2026-03-01T12:01:00Z\n"},
+			"start clients STARTING: gates overridden by ann\nraise gates-overridden: startup gates are overridden by ann until 2026-03-01T12:01:00Z\n"},
 		{"override has expired", facts(behind, overridden(time.Second), active(AlarmOverride)),
 			"hold clients STARTING: " + waitsLog + "\nclear gates-overridden\n"},
 		{"override does not open a halted log", facts(halted, overridden(time.Minute)),
 			"hold clients STARTING: the control log cannot be applied: kind 99 is not known here\n" +
 				"raise log-halted: upgrade this node: the control log cannot be applied: kind 99 is not known here\n" +
-				"raise gates-overridden: gates are open by order of ann until 2026-03-01T12:01:00Z\n"},
+				"raise gates-overridden: startup gates are overridden by ann until 2026-03-01T12:01:00Z\n"},
 
 		{"halted log stops a running service", facts(halted, in(Started)),
 			"stop clients STOPPING: the control log cannot be applied: kind 99 is not known here\nraise log-halted: upgrade this node: the control log cannot be applied: kind 99 is not known here\n"},
 
 		{"newer cluster version: waits hard", facts(version(3)),
-			"hold clients STARTING: the cluster's version is 3 and this release runs 1 to 2: install the release that the other nodes run\n" +
-				"raise version-unsupported: the cluster's version is 3 and this release runs 1 to 2: install the release that the other nodes run\n"},
+			"hold clients STARTING: the cluster version is 3, but this release supports 1 to 2: install the release that the other nodes run\n" +
+				"raise version-unsupported: the cluster version is 3, but this release supports 1 to 2: install the release that the other nodes run\n"},
 		{"version raised beyond this release: stops", facts(version(3), in(Started)),
-			"stop clients STOPPING: the cluster's version is 3 and this release runs 1 to 2: install the release that the other nodes run\n" +
-				"raise version-unsupported: the cluster's version is 3 and this release runs 1 to 2: install the release that the other nodes run\n"},
+			"stop clients STOPPING: the cluster version is 3, but this release supports 1 to 2: install the release that the other nodes run\n" +
+				"raise version-unsupported: the cluster version is 3, but this release supports 1 to 2: install the release that the other nodes run\n"},
 		{"version raised within this release: runs", facts(version(2), in(Started)), ""},
 
 		{"stopped by an administrator", facts(commanded), stoppedAlarm + "hold clients STOPPED: Commanded Out of Service\n"},
@@ -156,8 +156,8 @@ func TestPlan(t *testing.T) {
 		{"failed: tries again in time", facts(failedOnce, after(4*time.Second)),
 			"raise service-failed/clients: port in use\nstart clients STARTING\n"},
 		{"started after a failure: alarm cleared", facts(in(Started), active("service-failed/clients")), "clear service-failed/clients\n"},
-		{"ended by itself", facts(in(Started), func(f *Facts) { f.Services[0].Ended = "listener closed" }),
-			"fail clients STOPPING: it ended by itself: listener closed\n"},
+		{"stopped unexpectedly", facts(in(Started), func(f *Facts) { f.Services[0].Ended = "listener closed" }),
+			"fail clients STOPPING: it stopped unexpectedly: listener closed\n"},
 
 		{"waits for a service", facts(needs(Running("router"))), "hold clients STARTING: waits for the service router\n"},
 		{"a gate of a newer release stays closed", facts(needs("moon")), "hold clients STARTING: waits for a gate that this release does not know: moon\n"},

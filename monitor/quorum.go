@@ -6,13 +6,6 @@ import (
 	"time"
 )
 
-// Alarms about the majority without which a cluster changes nothing and takes no messages.
-const (
-	AlarmMajority        = "majority-lost"         // this node hears no leader of the control log
-	AlarmMessageMajority = "message-majority-lost" // nor of the message log, though the control log has one
-	AlarmMajorityAtRisk  = "majority-at-risk"      // nodes are missing, and the loss of one more stops the cluster
-)
-
 // unheardAlarm is how long a log may be without a leader, or a voter unreached, before that is an alarm: an election takes 3 s.
 const unheardAlarm = 5 * time.Second
 

@@ -48,7 +48,7 @@ func TestTrialThatFails(t *testing.T) {
 		status int
 	}{
 		{report{"It works.", false}, 0},
-		{report{"It does not work.", true}, failedStatus},
+		{report{"The LDAP test failed.", true}, failedStatus},
 		{struct{ Failed time.Time }{time.Now()}, 0},
 	} {
 		if got := exitStatus(failed(reflect.ValueOf(tt.result))); got != tt.status {
@@ -57,7 +57,7 @@ func TestTrialThatFails(t *testing.T) {
 	}
 	var out bytes.Buffer
 	a := &app{out: &out}
-	if err := a.printResult(reflect.ValueOf(report{"It does not work.", true})); err != nil || strings.TrimSpace(out.String()) != "It does not work." {
+	if err := a.printResult(reflect.ValueOf(report{"The LDAP test failed.", true})); err != nil || strings.TrimSpace(out.String()) != "The LDAP test failed." {
 		t.Errorf("%q %v", out.String(), err)
 	}
 }

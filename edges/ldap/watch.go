@@ -16,9 +16,6 @@ import (
 // watchPause is how often a node asks all servers of the directory whether they are there.
 const watchPause = 15 * time.Second
 
-// Alarm is the name of the alarm about servers of the directory.
-const Alarm = "directory-away"
-
 // Run watches the servers until ctx ends, so that administrators know before people call, and log-ins find one that answers.
 func (d *Directory) Run(ctx context.Context) {
 	tick := time.NewTicker(watchPause)
@@ -92,10 +89,10 @@ func (d *Directory) tell(p *plan) {
 	switch {
 	case len(away) > 0:
 		a := monitor.Alarm{Name: Alarm, Severity: monitor.Warning, Since: since,
-			Reason: "servers of the directory cannot be used, others serve log-ins: " + strings.Join(away, "; ")}
+			Reason: textDirectoryAwaySome.Text(strings.Join(away, "; "))}
 		if len(away) == len(p.servers) {
 			a.Severity, a.Stage = monitor.Critical, 1
-			a.Reason = "nobody can log in with a password of the directory, all others can: " + strings.Join(away, "; ") + ". muster directory test shows each step"
+			a.Reason = textDirectoryAwayAll.Text(strings.Join(away, "; "))
 		}
 		d.o.Alarms.Raise(a)
 		d.alarmed = true

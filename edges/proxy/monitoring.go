@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -34,8 +33,7 @@ func (t *Trust) Alarms() []monitor.Alarm {
 	if last == nil || time.Since(last.at) > alarmPeriod || !t.requiresHeader(last.peer, last.port) {
 		return nil
 	}
-	return []monitor.Alarm{{Name: "proxy-header", Severity: monitor.Warning, Reason: fmt.Sprintf(
-		"connections from %s to port %d have no valid PROXY header and are closed; enable PROXY protocol on the load balancer, or correct proxy.protocol_from and proxy.protocol_ports",
+	return []monitor.Alarm{{Name: alarmHeader, Severity: monitor.Warning, Reason: textProxyHeader.Text(
 		last.peer, last.port)}}
 }
 

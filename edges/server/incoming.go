@@ -78,7 +78,7 @@ func (in *incoming) serve(ctx context.Context) {
 	case errors.Is(err, xmltok.ErrTooLarge):
 		in.s.count.overrun.Add(1)
 		most := strconv.FormatInt(in.s.n.Live.Int(setStanzaBytes), 10)
-		in.counted().note(time.Now(), "sends stanzas that are larger than federation.max_stanza_bytes allows, "+most+" bytes")
+		in.counted().note(time.Now(), textServerLimitedSize.Text(most))
 		in.stream.end(stanza.StreamPolicyViolation, "a stanza may have "+most+" bytes here")
 		in.hearOut()
 	case fault.CodeOf(err) == fault.Internal || err == nil:

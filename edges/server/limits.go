@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -72,10 +71,10 @@ func (p *peer) take(now time.Time, bytes int, live *config.Live) (time.Duration,
 		p.since = now
 	case overrun > 0 && now.Sub(p.since) > overrun:
 		p.since = time.Time{}
-		p.trouble, p.told = "sent more than federation.peer_stanza_rate or federation.peer_byte_rate allows for longer than federation.peer_overrun, and its stream was ended", now
+		p.trouble, p.told = textServerLimitedClosed.Text(), now
 		return 0, &streamEnd{stanza.StreamPolicyViolation, "more stanzas or bytes than this server takes, for " + overrun.String()}
 	case now.Sub(p.since) > tellAfter:
-		p.trouble, p.told = "sends more than federation.peer_stanza_rate or federation.peer_byte_rate allows, and is slowed down", now
+		p.trouble, p.told = textServerLimitedRate.Text(), now
 	}
 	return wait, nil
 }
@@ -153,7 +152,7 @@ func (s *Server) crowded(in *incoming, domain string) error {
 	if n < int(s.n.Live.Int(setPeerStreams)) {
 		return nil
 	}
-	s.peer(domain).note(time.Now(), "opens more streams than federation.peer_streams allows, and some are refused")
+	s.peer(domain).note(time.Now(), textServerLimitedStreams.Text())
 	s.count.overrun.Add(1)
 	return &streamEnd{stanza.StreamPolicyViolation, "too many streams of " + domain}
 }
@@ -165,8 +164,8 @@ func (s *Server) Alarms() (all []monitor.Alarm) {
 	for _, p := range s.peers {
 		p.mu.Lock()
 		if p.trouble != "" && time.Since(p.told) < tellFor {
-			all = append(all, monitor.Alarm{Name: "server-limited/" + p.domain, Severity: monitor.Warning,
-				Reason: fmt.Sprintf("%s %s: if it is a partner, allow more; if not, name it in federation.refused", p.domain, p.trouble)})
+			all = append(all, monitor.Alarm{Name: alarmLimited + p.domain, Severity: monitor.Warning,
+				Reason: textServerLimited.Text(p.domain, p.trouble)})
 		}
 		p.mu.Unlock()
 	}

@@ -644,8 +644,8 @@ func (s *service) notified(q *request) (*sip.Response, func()) {
 // Alarms implements monitor.Reporter.
 func (s *service) Alarms() (all []monitor.Alarm) {
 	if s.Live.Bool(setGatewayTLS) && s.Live.String(setGateways) != "" && s.Addresses[keyTLS] == "" && s.Addresses[keyMutual] == "" {
-		all = append(all, monitor.Alarm{Name: "sip-gateway-tls", Severity: monitor.Warning,
-			Reason: "call managers are asked over TLS (setting sip.gateway_tls), and this node has no address for their answers: set sip.tls_listen or sip.mutual_tls_listen in its bootstrap file"})
+		all = append(all, monitor.Alarm{Name: alarmGatewayTLS, Severity: monitor.Warning,
+			Reason: textSipGatewayTls.Text()})
 	}
 	g := s.gateways
 	g.mu.Lock()
@@ -653,14 +653,14 @@ func (s *service) Alarms() (all []monitor.Alarm) {
 	for at, h := range g.hosts {
 		switch {
 		case h.down && h.unsent != nil:
-			all = append(all, monitor.Alarm{Name: "sip-gateway/" + at, Severity: monitor.Warning, Since: h.since,
-				Reason: "the call manager " + at + " (setting sip.gateways) cannot be reached, and what phones do is not seen: " + h.unsent.Error()})
+			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning, Since: h.since,
+				Reason: textSipGatewayUnreachable.Text(at, h.unsent.Error())})
 		case h.down:
-			all = append(all, monitor.Alarm{Name: "sip-gateway/" + at, Severity: monitor.Warning, Since: h.since,
-				Reason: "the call manager " + at + " (setting sip.gateways) does not answer: what phones do is not seen"})
+			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning, Since: h.since,
+				Reason: textSipGatewaySilent.Text(at)})
 		case h.refused != "":
-			all = append(all, monitor.Alarm{Name: "sip-gateway/" + at, Severity: monitor.Warning,
-				Reason: "the call manager " + at + " refuses subscriptions with " + h.refused + ": its trunk to this cluster must accept presence subscriptions"})
+			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning,
+				Reason: textSipGatewayRejected.Text(at, h.refused)})
 		}
 	}
 	return all

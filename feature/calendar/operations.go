@@ -247,12 +247,12 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 	if !f.On() {
 		return &Report{Text: noServer, Failed: true, Steps: []Step{}}, nil
 	}
-	out := &Report{Text: "All of it works.", Steps: []Step{}}
+	out := &Report{Text: textCalendarTestPassed.Text(), Steps: []Step{}}
 	for _, s := range f.server.Examine(ctx, mailbox) {
 		out.Steps = append(out.Steps, Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
 		if !s.OK && !out.Failed {
 			out.Failed = true
-			out.Text = fmt.Sprintf("It does not work with %s: %s fails.", s.Server, s.Step)
+			out.Text = textCalendarTestFailed.Text(s.Server, s.Step)
 			if s.Server == "" {
 				out.Text = "It cannot be tried: a setting is missing."
 			}
@@ -317,11 +317,11 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	if w.trouble == nil || now.Sub(w.since) < quiet && !fault.Is(w.trouble, fault.Unauthorized) && !fault.Is(w.trouble, fault.Forbidden) {
 		return nil
 	}
-	reason := "calendars cannot be read: " + sentence(w.trouble) + ". Meetings that are known still count. muster calendar test shows each step"
+	reason := textCalendarFailedCached.Text(sentence(w.trouble))
 	if known := w.last; known.IsZero() || now.Sub(known) > keep {
-		reason = "calendars cannot be read, and nobody is shown in a meeting: " + sentence(w.trouble) + ". muster calendar test shows each step"
+		reason = textCalendarFailed.Text(sentence(w.trouble))
 	}
-	return []monitor.Alarm{{Name: "calendar-failed", Severity: monitor.Warning, Since: w.since, Reason: reason}}
+	return []monitor.Alarm{{Name: alarmFailed, Severity: monitor.Warning, Since: w.since, Reason: reason}}
 }
 
 // Metrics implements metric.Source. The node that reads has them.

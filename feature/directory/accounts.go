@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -191,16 +190,16 @@ func (f *Feature) polled(report *AccountReport, err error) {
 	}
 	switch {
 	case err != nil:
-		warn("directory-accounts", "LDAP account polling failed: "+fault.Public(err)+". Users disabled in LDAP keep their sessions; diagnose with muster directory test")
+		warn(alarmAccounts, textDirectoryAccountsFailed.Text(fault.Public(err)))
 	case report == nil:
 		p.success = time.Time{}
 	default:
 		p.success = time.Now()
 		if report.Pending > 0 {
-			warn("directory-accounts", fmt.Sprintf("%d users are missing from LDAP and keep their sessions; check directory.base and directory.filter, or run muster directory poll --confirm", report.Pending))
+			warn(alarmAccounts, textDirectoryAccountsMissing.Text(report.Pending))
 		}
 		if i := slices.IndexFunc(report.Suspended, func(s Suspended) bool { return s.Status == user.DirectoryReplaced.String() }); i >= 0 {
-			warn("directory-replaced", report.Suspended[i].User+" has a new LDAP entry and cannot log in; run muster directory accept if it is the same person, otherwise muster user delete")
+			warn(alarmReplaced, textDirectoryReplaced.Text(report.Suspended[i].User))
 		}
 	}
 }

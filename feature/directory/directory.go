@@ -68,7 +68,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.Once(router.Job{Name: "directory", Run: f.follow})
-	reg.Once(router.Job{Name: "directory-accounts", Run: f.followAccounts})
+	reg.Once(router.Job{Name: alarmAccounts, Run: f.followAccounts})
 	reg.OnAskNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.reading.look() })
@@ -138,13 +138,13 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 	out.Failed = good == 0 || good < len(works)
 	switch {
 	case len(works) == 0:
-		out.Text = "There is no directory: muster settings set directory.servers ldaps://HOST names one."
+		out.Text = textDirectoryOff.Text()
 	case good == len(works):
-		out.Text = "All of it works."
+		out.Text = textDirectoryTestPassed.Text()
 	case good == 0:
-		out.Text = "It does not work."
+		out.Text = textDirectoryTestFailed.Text()
 	default:
-		out.Text = "It does not work with every server."
+		out.Text = textDirectoryTestPartial.Text()
 	}
 	return out, nil
 }

@@ -283,8 +283,8 @@ func (f *Feature) groupAlarms() []monitor.Alarm {
 	if !f.reading.here || f.reading.Problem == "" || time.Since(f.reading.Since) < tryAgain {
 		return nil // the next try may do
 	}
-	return []monitor.Alarm{{Name: "directory-groups", Severity: monitor.Warning, Since: f.reading.Since,
-		Reason: "contact lists may not have the company's groups as they are now: " + f.reading.Problem}}
+	return []monitor.Alarm{{Name: alarmGroups, Severity: monitor.Warning, Since: f.reading.Since,
+		Reason: textDirectoryGroups.Text(f.reading.Problem)}}
 }
 
 // askReading asks a node how it reads the groups, or with a body to read them now.

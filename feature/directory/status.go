@@ -41,7 +41,7 @@ func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
 	})
 	p := f.reader(ctx, nil)
 	if p == nil {
-		out.Text = "No node reads the groups just now: try again in a moment."
+		out.Text = textDirectoryGroupsNoNode.Text()
 		return out, nil
 	}
 	out.Problem, out.Node = p.Problem, p.Node
@@ -51,11 +51,11 @@ func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
 	case p.State == writes:
 		out.Text = fmt.Sprintf("Contact lists are being changed: %d of %d groups.", p.Written, p.Changed)
 	case p.Problem != "":
-		out.Text = "The groups may not be as the directory has them."
+		out.Text = textDirectoryGroupsStale.Text()
 	case p.State == off:
-		out.Text = "No groups are read: muster settings set directory.groups '(cn=team-*)' names some."
+		out.Text = textDirectoryGroupsOff.Text()
 	default:
-		out.Text = "The groups are as the directory had them at " + p.Last.UTC().Format(time.DateTime) + " UTC."
+		out.Text = textDirectoryGroupsSynchronized.Text(p.Last.UTC().Format(time.DateTime))
 	}
 	return out, nil
 }

@@ -3,7 +3,6 @@ package federation
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -259,6 +258,6 @@ func (f *Feature) sharedMails() []monitor.Alarm {
 		return nil
 	}
 	slices.Sort(shared)
-	return []monitor.Alarm{{Name: "federation-email", Severity: monitor.Warning,
-		Reason: fmt.Sprintf("%d e-mail addresses belong to several people, such as %s: other servers know only one of them by it, and the others by their address here; see that each has their own", len(shared), shared[0])}}
+	return []monitor.Alarm{{Name: alarmEmail, Severity: monitor.Warning,
+		Reason: textFederationEmail.Text(len(shared), shared[0])}}
 }

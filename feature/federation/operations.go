@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -180,7 +179,7 @@ func (f *Feature) unreached() (out []monitor.Alarm) {
 	lost := map[string]string{}
 	f.ways.Links(func(domain, _, state string, since time.Time) {
 		if why, failed := strings.CutPrefix(state, "failed: "); failed && time.Since(since) > unreachedTime && within(f.r.Live().String(partners), domain) {
-			lost[domain] = fmt.Sprintf("%s has not been reached since %s UTC, and messages for it wait: %s", domain, since.UTC().Format("2006-01-02 15:04"), why)
+			lost[domain] = textFederationPartner.Text(domain, since.UTC().Format("2006-01-02 15:04"), why)
 		}
 	})
 	if len(lost) == 0 {
@@ -190,7 +189,7 @@ func (f *Feature) unreached() (out []monitor.Alarm) {
 	f.eachAbroad(func(owner jid.JID, _ int) { waiting[owner.Domain] = true })
 	for _, domain := range slices.Sorted(maps.Keys(lost)) {
 		if waiting[domain] {
-			out = append(out, monitor.Alarm{Name: "federation-partner/" + domain, Severity: monitor.Warning, Reason: lost[domain]})
+			out = append(out, monitor.Alarm{Name: alarmPartner + domain, Severity: monitor.Warning, Reason: lost[domain]})
 		}
 	}
 	return out

@@ -183,8 +183,8 @@ func (f *Feature) destination(channel string) (s sender, what string, secrets []
 func (f *Feature) Alarms() (all []monitor.Alarm) {
 	for _, l := range f.lines {
 		if since, err := l.failing(); err != nil {
-			all = append(all, monitor.Alarm{Name: "notify-failed/" + l.channel, Severity: monitor.Warning, Since: since,
-				Reason: fmt.Sprintf("alarms cannot be told by %s: %s; it is tried again, and muster alarm test %s shows each step", l.channel, fault.Public(err), l.channel)})
+			all = append(all, monitor.Alarm{Name: alarmFailed + l.channel, Severity: monitor.Warning, Since: since,
+				Reason: textNotifyFailed.Text(l.channel, fault.Public(err), l.channel)})
 		}
 	}
 	return all
@@ -229,7 +229,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	cluster, id := f.names()
 	now := time.Now()
 	m := Message{ID: fmt.Sprintf("%s-test-%d", id, now.UnixNano()), State: tried, Name: "test", Severity: string(monitor.Warning), Since: now, At: now, Cluster: cluster,
-		Nodes: []string{f.host.Name()}, Reason: "an administrator tries out whether alarms arrive; nothing is wrong"}
+		Nodes: []string{f.host.Name()}, Reason: textTest.Text()}
 	m.Incident = m.ID
 	out := &Tested{Steps: []Step{}}
 	set, failed := 0, 0

@@ -2,7 +2,6 @@ package pubsub
 
 import (
 	"strconv"
-	"strings"
 
 	"muster/feature/pubsub/state"
 	"muster/fsm"
@@ -51,12 +50,12 @@ func (q *request) answer(done func(value []byte) func(b *stanza.Builder)) func(*
 // fromFault adds the condition by which clients tell apart what went wrong.
 func fromFault(err error) *stanza.Error {
 	e := stanza.FromFault(err)
-	switch {
-	case fault.Is(err, fault.Conflict) && strings.Contains(e.Text, "has another"):
+	switch fault.ReasonOf(err) {
+	case fault.PreconditionNotMet:
 		return special(stanza.Conflict, e.Text, "precondition-not-met")
-	case fault.Is(err, fault.TooLarge) && strings.Contains(e.Text, "an item has"):
+	case fault.PayloadTooBig:
 		return special(stanza.NotAcceptable, e.Text, "payload-too-big")
-	case fault.Is(err, fault.TooLarge) && strings.Contains(e.Text, "the node is full"):
+	case fault.NodeFull:
 		return special(stanza.Conflict, e.Text, "node-full")
 	}
 	return e

@@ -71,7 +71,7 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	}
 	switch {
 	case len(out.Users) == 0:
-		out.Text = "There is nobody."
+		out.Text = textSyncNoneDeprovisioned.Text()
 	case in.Delete:
 		out.Text = plural.Count(len(out.Users), "user is", "users are") + " deleted with all data."
 	default:

@@ -51,7 +51,7 @@ type Step struct {
 }
 
 // noCallManager is what to do where there is none.
-const noCallManager = "There is no call manager: muster settings set callmanager.servers HOST names one."
+var noCallManager = textSyncOff.Text()
 
 func (f *Feature) there() bool { return f.cm != nil && len(f.cm.All()) > 0 }
 
@@ -59,11 +59,11 @@ func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*Report, error) {
 	if !f.there() {
 		return &Report{Text: noCallManager, Failed: true, Steps: []Step{}}, nil
 	}
-	out := &Report{Text: "All of it works.", Steps: f.cm.Examine(ctx)}
+	out := &Report{Text: textSyncTestPassed.Text(), Steps: f.cm.Examine(ctx)}
 	for _, s := range out.Steps {
 		if !s.OK {
 			out.Failed = true
-			out.Text = fmt.Sprintf("It does not work with %s: %s fails.", s.Server, s.Step)
+			out.Text = textSyncTestFailed.Text(s.Server, s.Step)
 			break
 		}
 	}
@@ -156,7 +156,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 		out = out.with(name, one)
 	}
 	if out.CallManagers = managers; len(names) > 1 && out.State == StateGood {
-		out.Text = fmt.Sprintf("All is as the %d call managers say.", len(names))
+		out.Text = textSyncCurrentAll.Text(len(names))
 	}
 	if n, ok := cluster.NodeByID(f.r.State(), node); ok {
 		out.Node = n.Name
@@ -194,7 +194,7 @@ func (s *Status) with(name string, o *Status) *Status {
 // statusOf tells how it is with one call manager.
 func (f *Feature) statusOf(p progress) *Status {
 	s, complete := state.GetStatus(f.r.State(), p.Name)
-	out := &Status{State: StateGood, Text: "All is as the call manager says.", Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
+	out := &Status{State: StateGood, Text: textSyncCurrent.Text(), Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
 		People: s.Read, Enabled: s.Enabled, Disabled: s.Disabled, Waiting: s.Losses, Problems: problems(s)}
 	if p.Unread != "" {
 		out.Problems = append(out.Problems, Problem{"", "people's lines and devices cannot be read, and stay as they are: " + p.Unread})
@@ -204,18 +204,18 @@ func (f *Feature) statusOf(p progress) *Status {
 	}
 	switch {
 	case p.Doing != "":
-		out.State, out.Text = StateWorking, "At work: "+p.text()+"."
+		out.State, out.Text = StateWorking, textSyncWorking.Text(p.text())
 	case p.Error != "":
-		out.State, out.Text = StateFailing, "It does not work since "+p.Since.Local().Format("2006-01-02 15:04:05")+": "+p.Error+". muster sync preflight shows each step."
+		out.State, out.Text = StateFailing, textSyncFailing.Text(p.Since.Local().Format("2006-01-02 15:04:05"), p.Error)
 		if complete {
-			out.Text += " All users stay as they are."
+			out.Text += " Existing users are unchanged."
 		}
 	case !p.Working:
-		out.State, out.Text = StateNobody, "The node that leads the control log synchronises, and there is none now: muster status says more."
+		out.State, out.Text = StateNobody, textSyncNoLeader.Text()
 	case !complete:
-		out.State, out.Text = StateWorking, "The first synchronisation is about to begin."
+		out.State, out.Text = StateWorking, textSyncStarting.Text()
 	case s.Losses > 0:
-		out.State, out.Text = StateWaiting, plural.Count(s.Losses, "user is", "users are")+" none at the call manager any more. They stay enabled until muster sync confirm."
+		out.State, out.Text = StateWaiting, textSyncPending.Text(plural.Count(s.Losses, "user is", "users are"))
 	}
 	return out
 }

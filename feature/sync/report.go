@@ -1,7 +1,6 @@
 package sync
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -22,26 +21,26 @@ const patience = 3 * time.Minute
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() (all []monitor.Alarm) {
 	for _, p := range f.all() {
-		at, of := "", "the call manager"
+		at, of := "", "CUCM"
 		if p.Name != "" {
-			at, of = "/"+p.Name, "the call manager "+p.Name
+			at, of = "/"+p.Name, "CUCM "+p.Name
 		}
 		warn := func(name string, since time.Time, reason string) {
-			all = append(all, monitor.Alarm{Name: AlarmPrefix + name + at, Severity: monitor.Warning, Since: since, Reason: reason})
+			all = append(all, monitor.Alarm{Name: name + at, Severity: monitor.Warning, Since: since, Reason: reason})
 		}
 		heals := fault.Code(p.Code).Retryable()
 		if p.Error != "" && (!heals || time.Since(p.Since) > patience) {
-			warn("failed", p.Since, "changes at "+of+" do not arrive, all users stay as they are: "+p.Error+". muster sync preflight shows each step")
+			warn(alarmFailed, p.Since, textSyncFailed.Text(of, p.Error))
 		}
 		s, _ := state.GetStatus(f.r.State(), p.Name)
 		if s.Losses > 0 {
-			warn("losses", s.Time, fmt.Sprintf("%s none at %s any more, which is unusually many: muster sync status names some, muster sync confirm disables them", plural.Count(s.Losses, "user is", "users are"), of))
+			warn(alarmLosses, s.Time, textSyncLosses.Text(plural.Count(s.Losses, "user is", "users are"), of))
 		}
 		if s.AllPairs > 0 {
-			warn("duplicates", s.Time, fmt.Sprintf("people of %s have user ids that make one address (%d, such as %s and %s): only one of them is a user here; muster sync status lists them", of, s.AllPairs, s.Pairs[0].User, s.Pairs[0].Other))
+			warn(alarmDuplicates, s.Time, textSyncDuplicates.Text(of, s.AllPairs, s.Pairs[0].User, s.Pairs[0].Other))
 		}
 		if s.AllRefusals > 0 {
-			warn("refusals", s.Time, fmt.Sprintf("%d people of %s cannot be taken over: muster sync status says why", s.AllRefusals, of))
+			warn(alarmRefusals, s.Time, textSyncRefusals.Text(s.AllRefusals, of))
 		}
 	}
 	return all

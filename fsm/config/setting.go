@@ -67,7 +67,7 @@ func ValidateSetting(name, value string) error {
 	if d == nil {
 		return unknown(name)
 	}
-	return d.check(value, log.NewestVersion)
+	return fault.Reword(d.check(value, log.NewestVersion))
 }
 
 // Known says why a cluster of that version cannot change the setting yet; nil if it can, or if nobody knows the setting.

@@ -1,16 +1,19 @@
 package auth
 
 import (
-	"fmt"
 	"strings"
 
 	"muster/monitor"
 )
 
-// Names of the alarms about lock-out. They hold no account's address: an @ in a name stands for a node.
-const (
-	AlarmHeld    = "logins-held/"     // followed by the client address that is held back as a whole
-	AlarmGuessed = "password-guessed" // the reason names the accounts
+// The alarms of this package.
+var (
+	AlarmHeld = monitor.DeclareAlarm("logins-held/ADDRESS", monitor.Warning,
+		"Logins from the IP address are locked out after failures for many users. Users who have logged in from there before are not affected.",
+		"Run `muster login unlock ADDRESS`. Add a shared office address to `c2s.unlimited_networks`.")
+	AlarmGuessed = monitor.DeclareAlarm("password-guessed", monitor.Warning,
+		"Many IP addresses are guessing the passwords of the named accounts. The owners can still log in.",
+		"Find the sources with `muster user show` and block them at the firewall.")
 )
 
 // maxAlarmed bounds what alarms name; muster login list shows the others.
@@ -26,16 +29,13 @@ func (s *Service) lockAlarms() {
 	for _, l := range s.Locks() {
 		switch {
 		case l.Account == "" && len(want) < maxAlarmed:
-			want[AlarmHeld+l.Address] = monitor.Alarm{Severity: monitor.Warning, Since: l.Last, Reason: fmt.Sprintf(
-				"logins from %s are held back: %d different people failed to log in there. Who has logged in from there before still gets in. "+
-					"muster login unlock %s lifts it; if the address is a whole office's, add it to c2s.unlimited_networks", l.Address, l.Failures, l.Address)}
+			want[AlarmHeld+l.Address] = monitor.Alarm{Severity: monitor.Warning, Since: l.Last, Reason: textLoginsHeld.Text(l.Address, l.Failures, l.Address)}
 		case l.Account != "" && l.Address == "" && len(guessed) < maxAlarmed:
 			guessed = append(guessed, l.Account)
 		}
 	}
 	if len(guessed) > 0 {
-		want[AlarmGuessed] = monitor.Alarm{Severity: monitor.Warning, Reason: "somebody guesses the password of " + strings.Join(guessed, ", ") +
-			" from many addresses. The owners get in; muster user show says from where it is tried"}
+		want[AlarmGuessed] = monitor.Alarm{Severity: monitor.Warning, Reason: textPasswordGuessed.Text(strings.Join(guessed, ", "))}
 	}
 	s.alarmed.Lock()
 	defer s.alarmed.Unlock()

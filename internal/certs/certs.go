@@ -108,7 +108,7 @@ func (s *Source) Reload() error {
 	if err != nil {
 		if old := s.current.Load(); old != nil {
 			err = &fault.Error{Code: fault.CodeOf(err), Op: "certs.reload", Subject: from, Err: err,
-				Text: fault.Public(err) + "; the certificate from before stays in use, until " + day(old.cert.Leaf.NotAfter)}
+				Text: textCertificatePreviousInUse.Text(fault.Public(err), day(old.cert.Leaf.NotAfter))}
 		}
 		s.failed = failure{text: fault.Public(err), at: time.Now()}
 		return err

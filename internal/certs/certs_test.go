@@ -129,7 +129,7 @@ func TestReload(t *testing.T) {
 	}
 	s.poll()
 	st := s.Status(time.Now())
-	if name() != "two.example.com" || !strings.Contains(st.Error, "is neither PEM nor DER") || !strings.Contains(st.Error, "the certificate from before stays in use") || st.ErrorAt.IsZero() {
+	if name() != "two.example.com" || !strings.Contains(st.Error, "is neither PEM nor DER") || !strings.Contains(st.Error, "the previous certificate stays in use") || st.ErrorAt.IsZero() {
 		t.Errorf("serves %s, status %+v", name(), st)
 	}
 	if !strings.Contains(logs.String(), "certificate_reload_failed") {

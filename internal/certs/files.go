@@ -119,7 +119,7 @@ func (c *contents) parse(raw []byte, secret opener) error {
 	if raw[0] == 0x30 { // an ASN.1 sequence; no text begins with the digit 0
 		if known, err := c.parseDER(raw, secret); known || err != nil {
 			if !isPKCS12(raw) { // which is never text
-				c.notes = append(c.notes, c.file+" is binary (DER), which is fine")
+				c.notes = append(c.notes, textCertificateDer.Text(c.file))
 			}
 			return err
 		}
@@ -132,7 +132,7 @@ func (c *contents) parse(raw []byte, secret opener) error {
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(s), ""))
 		if err == nil {
 			if known, err := c.parseDER(der, secret); known {
-				c.notes = append(c.notes, c.file+" has no BEGIN and END lines, which is fine")
+				c.notes = append(c.notes, textCertificateBare.Text(c.file))
 				return err
 			}
 		}
@@ -148,7 +148,7 @@ func (c *contents) parsePEM(s string, secret opener) error {
 		lines[i] = strings.TrimSpace(l)
 	}
 	if strings.Contains(s, "----------BEGIN ") {
-		c.notes = append(c.notes, c.file+" has two parts that were joined without a line end between them; they were told apart")
+		c.notes = append(c.notes, textCertificateJoined.Text(c.file))
 	}
 	rest := []byte(strings.Join(lines, "\n"))
 	begins := bytes.Count(rest, []byte("-----BEGIN "))

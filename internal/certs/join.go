@@ -19,7 +19,7 @@ func join(cert, key *contents) (pair tls.Certificate, notes []string, err error)
 		notes = append(slices.Clone(notes), key.notes...)
 		certs, keys = append(slices.Clone(certs), key.certs...), append(keys, cert.keys...)
 		if len(cert.certs) == 0 && len(key.keys) == 0 && len(certs) > 0 && len(keys) > 0 {
-			notes = append(notes, fmt.Sprintf("the two files are exchanged: %s holds a private key, and %s the certificate; they are used the other way round", cert.file, key.file))
+			notes = append(notes, textCertificateSwapped.Text(cert.file, key.file))
 		}
 	}
 	if len(certs) == 0 {
@@ -35,10 +35,10 @@ func join(cert, key *contents) (pair tls.Certificate, notes []string, err error)
 	}
 	chain, rest := order(leaf, certs)
 	if !certs[0].Equal(leaf) {
-		notes = append(notes, "the server's own certificate does not stand first in "+cert.file+"; the order is right in what clients get")
+		notes = append(notes, textCertificateOrder.Text(cert.file))
 	}
 	if len(rest) > 0 {
-		notes = append(notes, fmt.Sprintf("%s holds %d certificates that do not belong to the server's (the first is for %s); clients do not get them", cert.file, len(rest), strings.Join(namesOf(rest[0]), ", ")))
+		notes = append(notes, textCertificateUnrelated.Text(cert.file, len(rest), strings.Join(namesOf(rest[0]), ", ")))
 	}
 	pair = tls.Certificate{PrivateKey: signer, Leaf: leaf}
 	for _, c := range chain {
@@ -51,9 +51,9 @@ func join(cert, key *contents) (pair tls.Certificate, notes []string, err error)
 func (c *contents) instead() string {
 	switch {
 	case len(c.certs) > 0:
-		return ", only a certificate: name the file with the key that was made together with the request"
+		return textCertificateOnlyCertificate.Text()
 	case len(c.keys) > 0:
-		return ", only a private key: name the file that the authority sent"
+		return textCertificateOnlyKey.Text()
 	case c.other != "":
 		return ", but " + c.other
 	}

@@ -11,7 +11,6 @@ package disk
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -68,13 +67,13 @@ func (s State) Reason() string {
 	case Plenty:
 		return ""
 	case Low:
-		return fmt.Sprintf("disk nearly full: %s; free some space, or give the volume more", s.room())
+		return textDiskSpaceLow.Text(s.room())
 	}
-	return fmt.Sprintf("disk full: %s; free some space, or give the volume more", s.room())
+	return textDiskSpaceFull.Text(s.room())
 }
 
 func (s State) room() string {
-	return fmt.Sprintf("free %d MB in %s, of %d MB that should be", s.Free>>20, s.Dir, s.Reserve>>20)
+	return textDiskFree.Text(s.Free>>20, s.Dir, s.Reserve>>20)
 }
 
 // Guard watches the room below a data folder. It is safe for concurrent use.

@@ -77,6 +77,7 @@ type Error struct {
 	Subject string // on what, "alice@example.com"; may be empty
 	Text    string // what to tell the caller: what is wrong and what to do; safe to show
 	Err     error  // the cause, for the log only; may be nil
+	Reason  Reason // narrows Code where a protocol distinguishes more; usually empty
 }
 
 // New returns a fault. text is shown to callers: it says what is wrong and what to do.

@@ -55,7 +55,7 @@ func requireRole(by Caller, need Role) error {
 	if by.May(need) {
 		return nil
 	}
-	return fault.New(fault.Forbidden, "operation.authorize", by.Name, "this operation requires the role "+string(need))
+	return fault.New(fault.Forbidden, "operation.authorize", by.Name, textAccessRole.Text(string(need)))
 }
 
 func (x *Executor) authorize(ctx context.Context, o Operation, in any) error {
@@ -95,7 +95,7 @@ func (x *Executor) CheckTarget(ctx context.Context, account jid.JID) error {
 	if by.May(Administrator) || by.Name == name || !slices.ContainsFunc(x.Grantors, func(g Grantor) bool { return g.Privileged(account.Bare()) }) {
 		return nil
 	}
-	return fault.New(fault.Forbidden, "operation.authorize", name, "the account "+name+" has administrative rights; only an administrator may manage it")
+	return fault.New(fault.Forbidden, "operation.authorize", name, textAccessPrivilegedAccount.Text(name))
 }
 
 // normalize rewrites the target fields to canonical JIDs, so that the check, the operation and

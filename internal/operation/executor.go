@@ -84,7 +84,7 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 	// Administrators must be able to rescue data from a cluster without quorum; the node's log has the entry.
 	if lost != nil && err == nil && o.Sensitive && !CallerOf(ctx).May(Administrator) {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: o.Name, Err: lost,
-			Text: "the audit log cannot be written, so the result is withheld; retry when the cluster has quorum"}
+			Text: textAccessAuditUnavailable.Text()}
 	}
 	return out, err
 }

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/phrase"
 )
 
 // Role is what an administrator has to be to do something.
@@ -86,7 +87,10 @@ func New[In, Out any](name string, role Role, help string, run func(ctx context.
 		panic("operation: bad declaration of " + name)
 	}
 	o.Custom = false
-	o.Fields()
+	phrase.Register("operation."+name, help)
+	for _, f := range o.Fields() {
+		phrase.Register("field."+name+"."+f.Name, f.Help)
+	}
 	return o
 }
 

@@ -16,12 +16,6 @@ import (
 	"muster/router"
 )
 
-// Alarms about failovers; a node's name follows.
-const (
-	alarmAway    = "node-failed-over/"
-	alarmService = "critical-service-down/"
-)
-
 // wordKeeps is how long a node's word about its services counts: some polls, each of which may take its time.
 const wordKeeps = 4 * healthStep
 
@@ -213,11 +207,11 @@ func (n *Node) haAlarms() {
 	away, bad := map[string]monitor.Alarm{}, map[string]monitor.Alarm{}
 	for i, peer := range f.Nodes {
 		if peer.Up && peer.Failover != nil {
-			away[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Since: peer.Failover.Since,
-				Reason: "node " + peer.Name + ": " + string(states[i].State) + " (" + states[i].Reason + "); " + states[i].Next}
+			away[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Since: peer.Failover.Since, Clearing: states[i].Returning,
+				Reason: textFailedOver.Text(peer.Name, states[i].State, states[i].Reason, states[i].Next)}
 		}
 		if peer.Up && peer.Bad != "" && f.Now.Sub(peer.BadSince) >= f.ServiceDelay {
-			bad[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.BadSince, Reason: "node " + peer.Name + ": " + peer.Bad}
+			bad[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.BadSince, Reason: textServiceDown.Text(peer.Name, peer.Bad)}
 		}
 	}
 	n.keepAlarms(alarmAway, away)

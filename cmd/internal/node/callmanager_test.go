@@ -170,8 +170,8 @@ func TestCallManagersPeopleAreUsers(t *testing.T) {
 	}
 	p.cm.Close()
 	p.do("sync.now", &sync.Nothing{})
-	p.await("it does not say that the call manager is gone", func() bool { return p.status().State == sync.StateFailing })
-	if s := p.status(); p.enabled() != 30 || !strings.Contains(s.Text, "All users stay") || s.Disabled != 11 {
+	p.await("it does not say that CUCM is gone", func() bool { return p.status().State == sync.StateFailing })
+	if s := p.status(); p.enabled() != 30 || !strings.Contains(s.Text, "Existing users are unchanged") || s.Disabled != 11 {
 		t.Errorf("without a call manager: %d users, %+v", p.enabled(), s)
 	}
 }
@@ -193,7 +193,7 @@ func TestServicesWaitForTheFirstSynchronisation(t *testing.T) {
 	p.start(p.o)
 	p.await("its services do not wait", func() bool {
 		ok, why := p.Runner().Ready()
-		return !ok && strings.Contains(why, "first complete synchronisation (") && strings.Contains(why, "password")
+		return !ok && strings.Contains(why, "first full CUCM synchronization (") && strings.Contains(why, "password")
 	})
 	p.cm.Set("password", false)
 	p.wake()

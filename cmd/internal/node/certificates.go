@@ -2,7 +2,6 @@ package node
 
 import (
 	"crypto/x509"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -15,13 +14,6 @@ import (
 	"muster/internal/metric"
 	"muster/monitor"
 	"muster/replication/pki"
-)
-
-// Alarms about certificates.
-const (
-	alarmCertificate     = "certificate"       // the one that clients see: refused, about to be, or its new files are unreadable
-	alarmNodeCertificate = "node-certificate"  // this node's own within the cluster was not renewed
-	alarmAuthority       = "cluster-authority" // the cluster's own authority comes to its end
 )
 
 // Certificates that this cluster made itself. They need more notice than those of clients.
@@ -60,7 +52,7 @@ func (n *Node) clientCertificates(now time.Time) (all []certificate) {
 	}
 	for _, r := range n.certs.Refused() {
 		all = append(all, certificate{alarm: alarmCertificate + "/" + nameOfFile(r.File), severity: monitor.Critical, since: r.At,
-			Certificate: adminapi.Certificate{For: "nobody yet", File: r.File, Names: []string{nameOfFile(r.File)}, Problem: r.Reason}})
+			Certificate: adminapi.Certificate{For: "not in use", File: r.File, Names: []string{nameOfFile(r.File)}, Problem: r.Reason}})
 	}
 	return all
 }
@@ -86,7 +78,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	if s.Error != "" { // the files of now are not those in use
 		c.severity, c.since = monitor.Critical, s.ErrorAt
 		if c.Problem = s.Error; v.Text != "" {
-			c.Problem += ". In use until then: " + v.Text
+			c.Problem = textCertificateInUse.Text(s.Error, v.Text)
 		}
 	}
 	return c
@@ -94,7 +86,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 
 func orFile(file string) string {
 	if file == "" {
-		return "(given by the program)"
+		return "(built in)"
 	}
 	return file
 }
@@ -113,13 +105,13 @@ func (n *Node) ownCertificate(now time.Time) certificate {
 	switch {
 	case now.After(id.Cert.NotAfter):
 		c.severity = s
-		c.Problem = fmt.Sprintf("certificate %s (%s) %s by the other nodes: remove this node with muster node remove, empty its data folder and join again", c.File, id.Name, text)
+		c.Problem = textNodeCertificateExpired.Text(c.File, id.Name, text)
 	case pki.NeedsRenewal(id.Cert, now.Add(-renewalDue)):
 		if text == "" {
-			s, text = monitor.Warning, "expires on "+id.Cert.NotAfter.UTC().Format(time.DateOnly)
+			s, text = monitor.Warning, textCertificateExpiresOn.Text(id.Cert.NotAfter.UTC().Format(time.DateOnly))
 		}
 		c.severity, c.stage = s, stage
-		c.Problem = fmt.Sprintf("certificate %s (%s) %s, and was not renewed, which happens by itself within an hour while the cluster has a majority: the log line certificate_renewal_failed says why",
+		c.Problem = textNodeCertificateNotRenewed.Text(
 			c.File, id.Name, text)
 	}
 	return c
@@ -139,10 +131,10 @@ func (n *Node) authority(now time.Time) certificate {
 	}
 	s, text, stage := monitor.Expiry(id.CA.NotAfter, now, n.live.String(monitor.ExpiryDays))
 	if text == "" {
-		s, text = monitor.Warning, "expires on "+id.CA.NotAfter.UTC().Format(time.DateOnly)
+		s, text = monitor.Warning, textCertificateExpiresOn.Text(id.CA.NotAfter.UTC().Format(time.DateOnly))
 	}
 	c.severity, c.stage = s, stage
-	c.Problem = fmt.Sprintf("certificate %s (%s) %s; after that the nodes refuse each other: before it, save the cluster with muster backup and restore it into a new one, which has a new authority",
+	c.Problem = textClusterAuthority.Text(
 		c.File, id.CA.Subject.CommonName, text)
 	return c
 }
@@ -190,7 +182,7 @@ func (n *Node) certificateSamples() (out []metric.Sample) {
 		if c.NotAfter.IsZero() {
 			continue
 		}
-		label := metric.Label{Name: "certificate", Value: c.alarm}
+		label := metric.Label{Name: alarmCertificate, Value: c.alarm}
 		out = append(out, metric.Gauge("muster_certificate_valid_until_seconds", "Unix time at which the certificate expires: certificate is the one that clients see, certificate/DOMAIN that of one domain.", float64(c.NotAfter.Unix()), label),
 			metric.Gauge("muster_certificate_problem", "1 if the certificate is refused, or will be soon; the alarm of that name says why.", metric.Flag(c.Problem != ""), label))
 	}

@@ -18,13 +18,6 @@ import (
 	"muster/replication"
 )
 
-// Alarms that a node raises besides the monitor's.
-const (
-	alarmReplication = "replication-unhealthy" // this node's control log or its disk
-	alarmMessages    = "message-log-unhealthy" // this node's message log or its disk
-	alarmDown        = "node-down/"            // followed by the node's name
-)
-
 // proposer fills in who proposes; it is what the router and the node's own duties write to the log through.
 type proposer struct{ n *Node }
 
@@ -247,7 +240,7 @@ func (n *Node) nodeAlarms() {
 	for _, peer := range cluster.Nodes(n.machine) {
 		if !peer.Up && peer.Incarnation > 0 && peer.ID != n.identity.NodeID {
 			down[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.Since,
-				Reason: "node " + peer.Name + " is down: start musterd there, or remove the node with muster node remove"}
+				Reason: textNodeDown.Text(peer.Name)}
 		}
 	}
 	n.keepAlarms(alarmDown, down)

@@ -233,7 +233,7 @@ func (n *Node) onUnhealthy(p *progress, alarm, reason string) {
 		n.alarms.Clear(alarm)
 		return
 	}
-	n.alarms.Raise(monitor.Alarm{Name: alarm, Severity: monitor.Critical, Reason: p.name + " log: " + reason})
+	n.alarms.Raise(monitor.Alarm{Name: alarm, Severity: monitor.Critical, Reason: textLogUnhealthy.Text(p.name, reason)})
 }
 
 // onMessagesReplaced has the router offer what a snapshot of the message log brought.

@@ -404,8 +404,8 @@ func (n *Node) close() error {
 // onRemoved raises the alarm of a node that is no member any more; it can only be joined anew.
 func (n *Node) onRemoved(reason string) {
 	n.logger.Error("node_removed", "reason", reason, "remedy", "empty the data folder and join again with a new token")
-	n.alarms.Raise(monitor.Alarm{Name: "node-removed", Severity: monitor.Critical,
-		Reason: reason + ": switch it off, or empty its data folder and join again with a new token; its users are served by the others"})
+	n.alarms.Raise(monitor.Alarm{Name: alarmRemoved, Severity: monitor.Critical,
+		Reason: textNodeRemoved.Text(reason)})
 	n.removed.Store(true)
 	if reason == mesh.Excluded {
 		n.exclude()

@@ -53,7 +53,7 @@ func (n *Node) noticeAlarms(health []replication.NodeHealth) {
 		for _, a := range h.Notices[:min(len(h.Notices), maxNotices)] {
 			full := a.Name + noticeMark + name
 			want[full] = true
-			n.alarms.Raise(monitor.Alarm{Name: full, Severity: monitor.Severity(a.Severity), Reason: "on " + name + ": " + a.Reason, Since: a.Since})
+			n.alarms.Raise(monitor.Alarm{Name: full, Severity: monitor.Severity(a.Severity), Reason: textOnNode.Text(name, a.Reason), Since: a.Since})
 		}
 	}
 	for _, a := range n.alarms.Active() {

@@ -9,13 +9,6 @@ import (
 	"muster/replication/pki"
 )
 
-// Alarms about copies of the data that are older than they should be.
-const (
-	alarmPutBack = "node-put-back/" // followed by the node's name: it came back with an older copy of its data
-	alarmLost    = "records-lost/"  // followed by the log's name: nobody has what was confirmed
-	alarmAnew    = "began-anew/"    // followed by the log's name: this node's copy was emptied
-)
-
 // clearMarked empties the logs that this node has to take from the others once more.
 func (n *Node) clearMarked() error {
 	for _, name := range []string{replication.ControlLog, replication.MessageLog} {
@@ -28,7 +21,7 @@ func (n *Node) clearMarked() error {
 		}
 		n.logger.Warn("log_emptied", "log", name, "reason", a.Reason)
 		n.alarms.Raise(monitor.Alarm{Name: alarmAnew + name, Severity: monitor.Warning, Since: a.At,
-			Reason: "this node's " + name + " log was emptied and is filled anew by the others: " + a.Reason + "; its former one is kept in " + replication.LogDir(n.o.Config.Data, name) + ".replaced until you delete it"})
+			Reason: textBeganAnew.Text(name, a.Reason, replication.LogDir(n.o.Config.Data, name))})
 		if len(a.Peers) > 0 { // without its state the node knows the others from here
 			n.identity.Peers = a.Peers
 			if n.o.Identity == nil {
@@ -59,8 +52,7 @@ func (n *Node) putBackAlarms() {
 	for _, g := range []*replication.Group{n.group, n.messages} {
 		for _, p := range g.PutBack() {
 			if p.Node == 0 {
-				lost[g.Name()] = monitor.Alarm{Severity: monitor.Critical, Since: p.Since, Reason: fmt.Sprintf(
-					"what was confirmed after record %d of the %s log, up to record %d, is lost: the nodes were put back to older copies of their data", p.Has, g.Name(), p.Had)}
+				lost[g.Name()] = monitor.Alarm{Severity: monitor.Critical, Since: p.Since, Reason: textRecordsLost.Text(p.Has, g.Name(), p.Had)}
 				continue
 			}
 			name := fmt.Sprint(p.Node)
@@ -78,14 +70,12 @@ func (n *Node) putBackAlarms() {
 func putBackAlarm(a monitor.Alarm, name, log string, p replication.PutBack) monitor.Alarm {
 	if a.Reason == "" {
 		a = monitor.Alarm{Severity: monitor.Warning, Since: p.Since,
-			Reason: "node " + name + " came back with less than it had; if its data folder was put back, as with a reverted snapshot, restore a backup the next time"}
+			Reason: textNodePutBack.Text(name)}
 	}
-	a.Reason += fmt.Sprintf("; its %s log ended at record %d and had come to %d, ", log, p.Has, p.Had)
-	if p.Done {
-		a.Reason += "and is filled up again"
-		return a
+	progress := textPutBackDone
+	if !p.Done {
+		a.Severity, progress = monitor.Critical, textPutBackRunning
 	}
-	a.Severity = monitor.Critical
-	a.Reason += "and has no say in elections until the others have filled it up, which happens by itself"
+	a.Reason = progress.Text(a.Reason, log, p.Has, p.Had)
 	return a
 }

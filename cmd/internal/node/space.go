@@ -23,9 +23,6 @@ import (
 var diskReserve = config.Int("disk.reserve", 256, 64, 1<<20, config.Node,
 	"How many MiB of the data folder's disk should stay free. Below it a node hands on what it leads and its users; below half of it it takes no messages, below a quarter no changes.")
 
-// alarmDisk stands while the disk is full or nearly so.
-const alarmDisk = "disk-space"
-
 // roomStep is the pause between looks of a node that waits for room to start.
 const roomStep = time.Second
 

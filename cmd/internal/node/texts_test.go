@@ -1,109 +1,89 @@
 package node_test
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
-	"path/filepath"
-	"regexp"
-	"strconv"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"muster/edges/http/console"
-	"muster/fsm/config"
+	"muster/internal/phrase"
 )
+
+var updateTexts = flag.Bool("update-texts", false, "move translations from sentences.zh.txt to their keys, and drop unused keys")
+
+const textsDir = "../../../edges/http/console/texts/"
 
 // mayWait is how many new texts may wait for their translation, so that nobody who adds a setting has to know Chinese.
 const mayWait = 40
 
-// TestTranslations finds what settings, operations and alarms say and the console's second language lacks: edges/http/console/texts/sentences.zh.txt.
+// TestTranslations compares the Chinese of settings, operations, alarms and other phrases with their declarations.
 func TestTranslations(t *testing.T) {
-	var all []string
-	for _, d := range config.All() {
-		if !strings.HasPrefix(d.Name, "test.") {
-			all = append(all, d.Doc)
+	newDesk(t) // declares the operations
+	declared, sentences := console.Translations("zh")
+	unused := maps.Clone(declared)
+	maps.DeleteFunc(unused, func(key, _ string) bool { return strings.HasPrefix(key, "label.") })
+	shapes := map[string]string{} // a text that is declared several times needs one translation
+	for _, p := range phrase.All() {
+		if text, ok := declared[p.Key]; ok {
+			shapes[p.Shape()] = text
 		}
 	}
-	d := newDesk(t)
-	for _, o := range d.Operations() {
-		all = append(all, o.Help)
-		for _, f := range o.Fields() {
-			all = append(all, f.Help)
+	maps.Copy(shapes, sentences)
+
+	keyed, moved, missing := maps.Clone(declared), map[string]bool{}, 0
+	for _, p := range phrase.All() {
+		delete(unused, p.Key)
+		text, ok := declared[p.Key]
+		if _, inline := sentences[p.Shape()]; inline || !ok {
+			text, ok = shapes[p.Shape()]
+		}
+		switch {
+		case strings.Contains(p.Key, ".test.") && !ok:
+		case !ok:
+			missing++
+			t.Logf("declared.zh.txt lacks: %s = %s", p.Key, p.Shape())
+		case p.Args() > 0 && strings.Contains(fmt.Sprintf(text, slices.Repeat([]any{""}, p.Args())...), "%!"):
+			t.Errorf("%s has %d arguments, but its translation is %s", p.Key, p.Args(), text)
+		default:
+			keyed[p.Key], moved[p.Shape()] = text, true
 		}
 	}
-	reasons := alarmReasons(t)
-	if len(reasons) < 20 {
-		t.Fatalf("only %d reasons of alarms were found: do they stand in the sources in another way?", len(reasons))
+	if missing > mayWait {
+		t.Errorf("%d texts have no translation", missing)
 	}
-	missing := console.Untranslated("zh", append(all, reasons...))
-	for _, text := range missing {
-		t.Logf("no translation of: %s", text)
+	if *updateTexts {
+		maps.DeleteFunc(keyed, func(key, _ string) bool { return unused[key] != "" })
+		writeTranslations(t, keyed, sentences, moved)
+		return
 	}
-	if len(missing) > mayWait {
-		t.Errorf("%d texts have no translation", len(missing))
+	for key := range unused {
+		t.Errorf("declared.zh.txt has %s, which is not declared; rename it, or run make reference to drop it", key)
 	}
 }
 
-var verb = regexp.MustCompile(`%[+#.0-9]*[a-z]`)
-
-// alarmReasons returns the reasons of all alarms in the sources, with an X for what varies.
-func alarmReasons(t *testing.T) (all []string) {
-	for _, dir := range []string{"cmd", "edges", "feature", "internal/auth", "monitor"} {
-		err := filepath.WalkDir(filepath.Join("../../..", dir), func(path string, f fs.DirEntry, err error) error {
-			if err != nil || f.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-			if err != nil {
-				return err
-			}
-			ast.Inspect(file, func(n ast.Node) bool {
-				lit, ok := n.(*ast.CompositeLit)
-				if !ok {
-					return true
-				}
-				reason := ""
-				severity := false
-				for _, e := range lit.Elts {
-					if kv, ok := e.(*ast.KeyValueExpr); ok {
-						key, _ := kv.Key.(*ast.Ident)
-						switch {
-						case key == nil:
-						case key.Name == "Reason":
-							reason = textOf(kv.Value)
-						case key.Name == "Severity":
-							severity = true
-						}
-					}
-				}
-				if severity && strings.Count(reason, " ") > 2 {
-					all = append(all, reason)
-				}
-				return true
-			})
-			return nil
-		})
-		if err != nil {
+// writeTranslations rewrites both files in order, without the sentences that have moved to a key.
+func writeTranslations(t *testing.T, keyed, sentences map[string]string, moved map[string]bool) {
+	byEnglish := "# Server texts that have no key: an English sentence, then its translation. %s stands for an argument.\n" +
+		"# Prefer phrase.New and declared.zh.txt. `make reference` moves sentences that have a declaration there.\n"
+	for _, english := range slices.Sorted(maps.Keys(sentences)) {
+		if name, ok := strings.CutPrefix(english, "field:"); ok {
+			keyed["label."+name] = sentences[english]
+		} else if !moved[english] {
+			byEnglish += english + "\n" + sentences[english] + "\n"
+		}
+	}
+	byKey := "# Server texts by key: setting.NAME, operation.NAME, field.OPERATION.FIELD, label.JSON_NAME and the keys of phrase.New.\n" +
+		"# %s stands for the next argument, %[2]s for the second. `make reference` sorts this file.\n"
+	for _, key := range slices.Sorted(maps.Keys(keyed)) {
+		byKey += key + " = " + keyed[key] + "\n"
+	}
+	for name, content := range map[string]string{"sentences.zh.txt": byEnglish, "declared.zh.txt": byKey} {
+		if err := os.WriteFile(textsDir+name, []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return all
-}
-
-// textOf returns a text as the source makes it.
-func textOf(e ast.Expr) string {
-	switch e := e.(type) {
-	case *ast.BasicLit:
-		s, _ := strconv.Unquote(e.Value) // another literal is none
-		return s
-	case *ast.BinaryExpr:
-		return textOf(e.X) + textOf(e.Y)
-	case *ast.CallExpr:
-		if f, ok := e.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Sprintf" {
-			return verb.ReplaceAllString(textOf(e.Args[0]), "X")
-		}
-	}
-	return "X"
 }

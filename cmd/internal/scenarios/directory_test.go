@@ -140,10 +140,10 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 			}
 		}
 		w.change("x", false, all)
-		members(29, "as the directory had them")
+		members(29, "were synchronized")
 		w.addUser("p0", false)
 		time.Sleep(15 * time.Second)
-		members(30, "as the directory had them")
+		members(30, "were synchronized")
 		w.change("x", true)
 		members(30, "is away")
 		w.change("x", false)
@@ -153,7 +153,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		w.change("x", false)
 		w.do("directory.sync", []string{"agree=true"})
 		time.Sleep(5 * time.Second)
-		members(0, "as the directory had them")
+		members(0, "were synchronized")
 		w.change("x", false, all)
 		w.die(1)
 		w.down(1)

@@ -298,7 +298,7 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 }
 
 func (q *request) field(name string) string {
-	return cmp.Or(q.texts.lines["field."+name], q.texts.sentences["field:"+name], capital(name))
+	return cmp.Or(q.texts.lines["field."+name], q.texts.label(name), capital(name))
 }
 
 func (q *request) cell(p pair) cell {

@@ -71,11 +71,12 @@ func judge(p *picture) verdict {
 // task is something that needs a person.
 type task struct {
 	Level   level
-	Alarm   string // its whole name
-	Kind    string // the text's name in the section "alarm"; "" where there is none
-	Subject string // a node, a service, an address
-	On      string // the node that says it, if that is another one
-	Reason  string // in the server's own words
+	Alarm   string   // its whole name
+	Kind    string   // the text's name in the section "alarm"; "" where there is none
+	Subject string   // a node, a service, an address
+	On      string   // the node that says it, if that is another one
+	Reason  string   // in the server's own words
+	Nodes   []string // that cause it
 	Since   time.Time
 	Follows []task // they end with this one
 	Heals   bool   // it ends by itself within minutes
@@ -127,7 +128,7 @@ func tasks(alarms []monitor.Alarm, t *texts) []task {
 func follows(t, down task) bool {
 	switch t.Kind {
 	case "installation-incomplete":
-		return strings.Contains(t.Reason, down.Subject)
+		return slices.Contains(t.Nodes, down.Subject)
 	case "majority-at-risk", "majority-lost":
 		return true
 	}
@@ -135,7 +136,7 @@ func follows(t, down task) bool {
 }
 
 func taskOf(a monitor.Alarm, t *texts) task {
-	one := task{Alarm: a.Name, Reason: t.server(a.Reason), Since: a.Since, Level: warning}
+	one := task{Alarm: a.Name, Reason: t.server(a.Reason), Since: a.Since, Level: warning, Nodes: a.Nodes, Heals: a.Clearing}
 	if a.Severity == monitor.Critical {
 		one.Level = serious
 	}
@@ -145,7 +146,6 @@ func taskOf(a monitor.Alarm, t *texts) task {
 		kind = "certificate-of"
 	}
 	one.On, one.Subject = on, subject
-	one.Heals = kind == "node-failed-over" && strings.Contains(a.Reason, "its users return in")
 	if _, ok := t.lines["alarm."+kind]; ok {
 		one.Kind = kind
 	}

@@ -54,7 +54,7 @@ func TestJudge(t *testing.T) {
 // TestTasks: what a node that is down brings with it stands below it.
 func TestTasks(t *testing.T) {
 	all := tasks([]monitor.Alarm{
-		{Name: "installation-incomplete", Severity: monitor.Warning, Reason: "not caught up: b (not reached)"},
+		{Name: "installation-incomplete", Severity: monitor.Warning, Nodes: []string{"b"}},
 		{Name: "disk-space@a", Severity: monitor.Warning},
 		{Name: "node-down/b", Severity: monitor.Critical},
 		{Name: "something-new", Severity: monitor.Warning},

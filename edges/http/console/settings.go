@@ -142,7 +142,7 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 			v.Wrong = fault.Public(err)
 		}
 	}
-	if err := config.Known(s.Name, q.version()); err != nil {
+	if err := fault.Reword(config.Known(s.Name, q.version())); err != nil {
 		v.Later = fault.Public(err)
 	}
 	return v

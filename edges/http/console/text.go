@@ -19,8 +19,9 @@ type texts struct {
 	code  string // as HTML names the language
 	lines map[string]string
 
-	sentences map[string]string // of the server, whole
-	patterns  []sentence        // and those with something that varies, the longest first
+	declared  map[string]string // translations of server texts, by key
+	sentences map[string]string // of those without a key, by their English
+	patterns  []sentence        // of those among them that have arguments
 }
 
 var languages = map[string]*texts{"en": readTexts("en"), "zh": readTexts("zh")}

@@ -122,7 +122,7 @@ func (o *Operator) InstallCertificate(ctx context.Context, c adminapi.NewCertifi
 	case now.Before(pair.Leaf.NotBefore) || !now.Before(pair.Leaf.NotAfter):
 		return out, fault.New(fault.NotAcceptable, "certs.install", out.File, out.Problem)
 	case out.Refused && !c.Anyway:
-		return out, fault.New(fault.NotAcceptable, "certs.install", out.File, out.Problem+" (it can be used anyway, if you say so)")
+		return out, fault.New(fault.NotAcceptable, "certs.install", out.File, textCertificateForce.Text(out.Problem))
 	}
 	if c.Node != "" {
 		if _, err := o.nodeID(c.Node); err != nil {

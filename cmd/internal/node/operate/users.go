@@ -160,7 +160,7 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 	}
 	if c.Password != nil && u.Directory.Status != user.DirectoryActive && !operation.CallerOf(ctx).May(operation.Administrator) {
 		return adminapi.Done{}, fault.New(fault.Forbidden, "admin.user", u.Name,
-			"the account "+u.Name+" is suspended by LDAP; only an administrator may override that with a local password")
+			textUserSuspendedOverride.Text(u.Name))
 	}
 	var entries []*log.Entry
 	var done adminapi.Done

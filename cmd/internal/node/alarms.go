@@ -1,0 +1,55 @@
+package node
+
+import "muster/monitor"
+
+// The alarms of this package.
+var (
+	alarmDigests = monitor.DeclareAlarm("tables-differ", monitor.Critical,
+		"Control log tables differ between nodes at the same index.",
+		"Run `muster replication status` to find the node, and resynchronize it with `muster cluster refill`.")
+	alarmMessageDigests = monitor.DeclareAlarm("message-tables-differ", monitor.Critical,
+		"Message log tables differ between nodes at the same index.",
+		"Run `muster replication status` to find the node, and resynchronize it with `muster cluster refill`.")
+	alarmOdd = monitor.DeclareAlarm("node-differs", monitor.Critical,
+		"This node's data differs from the majority. It stops serving clients.",
+		"Stop `musterd`, run `muster cluster refill` and start it again.")
+	alarmCertificate = monitor.DeclareAlarm("certificate", monitor.Varies,
+		"The server certificate is expiring, invalid or unreadable. `certificate/NAME` concerns the certificate of one domain.",
+		"Install a valid certificate with `muster certs install`, or replace the files. No restart is needed.")
+	alarmNodeCertificate = monitor.DeclareAlarm("node-certificate", monitor.Varies,
+		"This node's inter-node certificate was not renewed. Once it expires, the other nodes reject this node.",
+		"Restore quorum and check the log event `certificate_renewal_failed`. After expiry, remove the node and join it again.")
+	alarmAuthority = monitor.DeclareAlarm("cluster-authority", monitor.Varies,
+		"The cluster CA certificate is expiring. Once it expires, the nodes reject each other.",
+		"Back up the cluster and restore it into a new one before that date.")
+	alarmPutBack = monitor.DeclareAlarm("node-put-back/NODE", monitor.Varies,
+		"The node restarted with missing Raft log entries, possibly after a VM snapshot rollback. It does not vote until it is resynchronized.",
+		"None: resynchronization is automatic. Restore backups instead of reverting snapshots.")
+	alarmLost = monitor.DeclareAlarm("records-lost/LOG", monitor.Critical,
+		"Committed entries are lost because the nodes were rolled back to older copies of their data.",
+		"Repeat the lost changes, or restore a newer backup.")
+	alarmAnew = monitor.DeclareAlarm("began-anew/LOG", monitor.Warning,
+		"This node's log was cleared and is resynchronized from the other nodes.",
+		"Delete the `.replaced` directory once the node has caught up.")
+	alarmAway = monitor.DeclareAlarm("node-failed-over/NODE", monitor.Warning,
+		"The node is up, but its users are served by their backup nodes.",
+		"Wait for automatic fallback, or run `muster ha fallback NODE`.")
+	alarmService = monitor.DeclareAlarm("critical-service-down/NODE", monitor.Critical,
+		"A critical service of the node has been down for `ha.critical_service_delay`.",
+		"Run `muster services` on that node and fix the reported cause.")
+	alarmDisk = monitor.DeclareAlarm("disk-space", monitor.Varies,
+		"Free space is below `disk.reserve`. Below half of the reserve the node rejects messages, and below a quarter, changes.",
+		"Free some space or extend the volume.")
+	alarmReplication = monitor.DeclareAlarm("replication-unhealthy", monitor.Critical,
+		"This node's control log or its disk is failing or too slow.",
+		"Check the disk and `muster replication runtimestate`.")
+	alarmMessages = monitor.DeclareAlarm("message-log-unhealthy", monitor.Critical,
+		"This node's message log or its disk is failing or too slow.",
+		"Check the disk and `muster replication runtimestate`.")
+	alarmDown = monitor.DeclareAlarm("node-down/NODE", monitor.Critical,
+		"The node has missed its heartbeats. Its users fail over if they have a backup node.",
+		"Start `musterd` on it, or remove it with `muster node remove`.")
+	alarmRemoved = monitor.DeclareAlarm("node-removed", monitor.Critical,
+		"This node was removed from the cluster and serves no clients.",
+		"Shut it down, or empty its data directory and join it with a new token.")
+)

@@ -1,0 +1,16 @@
+package directory
+
+import "muster/monitor"
+
+// The alarms of this package.
+var (
+	alarmGroups = monitor.DeclareAlarm("directory-groups", monitor.Warning,
+		"LDAP groups cannot be synchronized, or an unusually large change awaits confirmation. Rosters keep the previous groups.",
+		"See `muster directory groups`. Confirm a large change with `muster directory sync --agree`.")
+	alarmAccounts = monitor.DeclareAlarm("directory-accounts", monitor.Warning,
+		"LDAP account polling failed, or unusually many users are missing from LDAP. Those users keep their sessions.",
+		"Diagnose with `muster directory test`, or run `muster directory poll --confirm`.")
+	alarmReplaced = monitor.DeclareAlarm("directory-replaced", monitor.Warning,
+		"A user's LDAP entry was re-created with a new ID. The account is suspended.",
+		"Run `muster directory accept` if it is the same person, otherwise `muster user delete`.")
+)

@@ -1,0 +1,13 @@
+package federation
+
+import "muster/monitor"
+
+// The alarms of this package.
+var (
+	alarmEmail = monitor.DeclareAlarm("federation-email", monitor.Warning,
+		"Several users share an email address in `federation.email_domains`. Only one of them federates under it.",
+		"Make the email addresses unique.")
+	alarmPartner = monitor.DeclareAlarm("federation-partner/DOMAIN", monitor.Warning,
+		"A partner domain is unreachable, and messages to it are queued.",
+		"Diagnose with `muster federation test DOMAIN`.")
+)

@@ -1,0 +1,9 @@
+package federation
+
+import "muster/internal/phrase"
+
+// Alarm reasons and status messages. The console translates them by key.
+var (
+	textFederationEmail   = phrase.New("alarm.federation-email", "%d email addresses, such as %s, are shared by several users. Only one user federates under each, and the others use their JID; make the addresses unique")
+	textFederationPartner = phrase.New("alarm.federation-partner", "%s has been unreachable since %s UTC, and messages to it are queued: %s")
+)

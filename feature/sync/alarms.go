@@ -1,0 +1,19 @@
+package sync
+
+import "muster/monitor"
+
+// The alarms of this package.
+var (
+	alarmFailed = monitor.DeclareAlarm("sync-failed", monitor.Warning,
+		"CUCM user synchronization is failing. Existing users are unchanged. For an additional CUCM cluster, the `sync-` alarms end in `/NAME`.",
+		"Diagnose with `muster sync preflight`.")
+	alarmLosses = monitor.DeclareAlarm("sync-losses", monitor.Warning,
+		"Unusually many users were deprovisioned in CUCM. They stay enabled until you confirm.",
+		"Review them with `muster sync status`, then run `muster sync confirm`.")
+	alarmDuplicates = monitor.DeclareAlarm("sync-duplicates", monitor.Warning,
+		"Several CUCM user IDs map to the same JID. Only one of them has an account.",
+		"Change one of the user IDs in CUCM. `muster sync status` lists them.")
+	alarmRefusals = monitor.DeclareAlarm("sync-refusals", monitor.Warning,
+		"Some CUCM users cannot be imported.",
+		"See `muster sync status` for the reasons.")
+)

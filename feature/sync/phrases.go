@@ -1,0 +1,22 @@
+package sync
+
+import "muster/internal/phrase"
+
+// Alarm reasons and status messages. The console translates them by key.
+var (
+	textSyncCurrent           = phrase.New("sync.current", "Users are in sync with CUCM.")
+	textSyncCurrentAll        = phrase.New("sync.current-all", "Users are in sync with all %d CUCM clusters.")
+	textSyncDuplicates        = phrase.New("alarm.sync-duplicates", "user IDs in %s map to the same JID (conflicts: %d, such as %s and %s), so only one of each pair has an account; see muster sync status")
+	textSyncFailed            = phrase.New("alarm.sync-failed", "user synchronization with %s failed, and existing users are unchanged: %s. Diagnose with muster sync preflight")
+	textSyncFailing           = phrase.New("sync.failing", "Synchronization has been failing since %s: %s. Diagnose with muster sync preflight.")
+	textSyncLosses            = phrase.New("alarm.sync-losses", "%s deprovisioned in %s, which is unusually many; review them with muster sync status and disable them with muster sync confirm")
+	textSyncNoLeader          = phrase.New("sync.no-leader", "Synchronization is paused because the control log has no leader. See muster status.")
+	textSyncNoneDeprovisioned = phrase.New("sync.none-deprovisioned", "No deprovisioned users match.")
+	textSyncOff               = phrase.New("sync.off", "CUCM is not configured. Run muster settings set callmanager.servers HOST.")
+	textSyncPending           = phrase.New("sync.pending", "%s deprovisioned in CUCM. They stay enabled until you run muster sync confirm.")
+	textSyncRefusals          = phrase.New("alarm.sync-refusals", "%d users cannot be imported from %s; see muster sync status for the reasons")
+	textSyncStarting          = phrase.New("sync.starting", "The first synchronization is about to start.")
+	textSyncTestFailed        = phrase.New("sync.test-failed", "The test of %s failed at the step: %s.")
+	textSyncTestPassed        = phrase.New("sync.test-passed", "All checks passed.")
+	textSyncWorking           = phrase.New("sync.working", "In progress: %s.")
+)

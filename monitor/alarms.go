@@ -1,0 +1,38 @@
+package monitor
+
+// The alarms of this package.
+var (
+	AlarmWaiting = DeclareAlarm("services-waiting", Warning,
+		"Services have waited for more than 10 seconds for a startup gate, usually log replication. The node serves no clients yet.",
+		"Follow progress with `muster node wait`. `muster services` shows the gate.")
+	AlarmTimeout = DeclareAlarm("publisher-timeout", Warning,
+		"The publisher started its services after `monitor.publisher_timeout` although a startup gate was still closed. Its data may be stale.",
+		"Check `muster replication runtimestate` and `muster sync status`.")
+	AlarmHalted = DeclareAlarm("log-halted", Critical,
+		"This node cannot apply an entry of a Raft log, usually one written by a newer release.",
+		"Upgrade this node.")
+	AlarmVersion = DeclareAlarm("version-unsupported", Critical,
+		"This release does not support the cluster version, so its services do not start.",
+		"Install the release that the other nodes run.")
+	AlarmIncomplete = DeclareAlarm("installation-incomplete", Warning,
+		"Nodes run different releases, or a node has not caught up.",
+		"Finish the upgrade, or start the node and wait for it to catch up.")
+	AlarmOverride = DeclareAlarm("gates-overridden", Warning,
+		"An administrator has overridden the startup gates. Services may run on stale data.",
+		"Run `muster override --end`, or wait for the override to expire.")
+	AlarmStopped = DeclareAlarm("service-stopped/SERVICE", Warning,
+		"An administrator stopped the service. It stays stopped across restarts.",
+		"Run `muster services start SERVICE`.")
+	alarmFailed = DeclareAlarm("service-failed/SERVICE", Critical,
+		"The service failed to start or stopped unexpectedly, for example because its port is in use.",
+		"Fix the reported cause. The node retries automatically.")
+	AlarmMajority = DeclareAlarm("majority-lost", Critical,
+		"This node has no contact with a control log leader. It rejects changes and messages.",
+		"Start the stopped nodes or repair the network. Use `muster cluster recover` only if a majority is permanently lost.")
+	AlarmMessageMajority = DeclareAlarm("message-majority-lost", Critical,
+		"This node has no contact with a message log leader. It rejects messages.",
+		"Start the stopped voters or repair the network.")
+	AlarmMajorityAtRisk = DeclareAlarm("majority-at-risk", Warning,
+		"Voters are unreachable, and one more failure would lose quorum.",
+		"Start the stopped nodes or repair the network.")
+)

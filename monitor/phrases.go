@@ -1,0 +1,38 @@
+package monitor
+
+import "muster/internal/phrase"
+
+// Alarm reasons and status messages. The console translates them by key.
+var (
+	textCertificateBrokenChain         = phrase.New("certificate.broken-chain", "is followed in the file by the certificate of %s, which is not its issuer: append the certificate of %s")
+	textCertificateCurve               = phrase.New("certificate.curve", "has a key on the curve %s, which many clients do not support: %s")
+	textCertificateEd25519             = phrase.New("certificate.ed25519", "has an Ed25519 key, which many clients do not support: %s")
+	textCertificateExpired             = phrase.New("certificate.expired", "expired on %s")
+	textCertificateExpires             = phrase.New("certificate.expires", "expires on %s, in %s")
+	textCertificateIssuerExpires       = phrase.New("certificate.issuer-expires", "is signed by %s, whose own certificate %s: install the CA's new certificate")
+	textCertificateKeyType             = phrase.New("certificate.key-type", "has a key type that clients do not support: %s")
+	textCertificateNames               = phrase.New("certificate.names", "is for %s")
+	textCertificateNewKey              = phrase.New("certificate.new-key", "generate a new key (ECDSA P-256, or RSA with 2048 bits or more) and request a new certificate")
+	textCertificateNoChain             = phrase.New("certificate.no-chain", "has no chain, so clients that do not trust %s reject it: append that CA's certificate and any intermediates")
+	textCertificateNoIntermediate      = phrase.New("certificate.no-intermediate", "lacks its intermediate certificate, so clients reject it: append the certificate of %s")
+	textCertificateNoNames             = phrase.New("certificate.no-names", "has no DNS name in its subjectAltName (the common name is ignored)")
+	textCertificateNotYetValid         = phrase.New("certificate.not-yet-valid", "is valid only from %s, so clients reject it: check the system clock, or reinstall the previous certificate")
+	textCertificateUsage               = phrase.New("certificate.usage", "is not valid for server authentication, so clients reject it: request one with the serverAuth extended key usage")
+	textCertificateWeakRsa             = phrase.New("certificate.weak-rsa", "has an RSA key of %d bits, which clients reject as too weak: %s")
+	textCertificateWeakSignature       = phrase.New("certificate.weak-signature", "is signed with %s, which clients reject as too weak: have it reissued")
+	textCertificateWrongNames          = phrase.New("certificate.wrong-names", "%s and does not cover %s, so those clients reject it: request one that lists every IM domain")
+	textGateIndex                      = phrase.New("gate.index", "at index %d of %d")
+	textGateNoLeader                   = phrase.New("gate.no-leader", "no contact with a leader yet")
+	textGateService                    = phrase.New("gate.service", "waits for the service %s")
+	textGateSync                       = phrase.New("gate.sync", "waits for the first full CUCM synchronization")
+	textGatesOverridden                = phrase.New("alarm.gates-overridden", "startup gates are overridden by %s until %s")
+	textInstallationIncompleteBehind   = phrase.New("alarm.installation-incomplete.behind", "not caught up: %s")
+	textInstallationIncompleteReleases = phrase.New("alarm.installation-incomplete.releases", "nodes run different releases (%s and %s): finish the upgrade")
+	textLogHalted                      = phrase.New("alarm.log-halted", "upgrade this node: the %s log cannot be applied: %s")
+	textPublisherTimeout               = phrase.New("alarm.publisher-timeout", "started after monitor.publisher_timeout, although it still %s")
+	textServiceStopped                 = phrase.New("alarm.service-stopped", "%s was stopped by %s and stays stopped across restarts; run muster services start %s --node %s")
+	textVersionUnsupported             = phrase.New("alarm.version-unsupported", "the cluster version is %d, but this release supports %d to %d: install the release that the other nodes run")
+	textGateLog                        = phrase.New("gate.log", "waits for the %s log: %s")
+	textCertificateRenew               = phrase.New("certificate.renew", "%s: install a new certificate, which takes effect without a restart")
+	textCertificate                    = phrase.New("alarm.certificate", "certificate %s (%s) %s")
+)
