@@ -91,8 +91,8 @@ func TestInspectCertificate(t *testing.T) {
 		{"hours", nil, ends(0), []*issued{middle}, "corp.test", false, "critical 3 |in 1 hour"},
 		{"expired", nil, ends(-2), []*issued{middle}, "corp.test", false, "critical 4 refused|expired on 2026-04-29 13:00:00 UTC: install a new certificate"},
 		{"not yet valid", nil, func(c *x509.Certificate) { c.NotBefore = haNow.Add(time.Hour) }, []*issued{middle}, "corp.test", false, "critical 0 refused|valid only from 2026-05-01 13:00:00 UTC"},
-		{"another name", nil, named("mail.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|is for mail.corp.test and not for corp.test"},
-		{"a star does not cover the domain itself", nil, named("*.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|not for corp.test"},
+		{"another name", nil, named("mail.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|is for mail.corp.test and does not cover corp.test"},
+		{"a star does not cover the domain itself", nil, named("*.corp.test"), []*issued{middle}, "corp.test", false, "critical 0 refused|does not cover corp.test"},
 		{"a star covers what is below", nil, named("*.corp.test"), []*issued{middle}, "chat.corp.test", false, ""},
 		{"one of two domains", nil, same, []*issued{middle}, "corp.test other.test", false, "critical 0 refused|does not cover other.test, so those clients reject it"},
 		{"only a common name", nil, named(), []*issued{middle}, "corp.test", false, "critical 0 refused|has no DNS name"},
@@ -111,7 +111,7 @@ func TestInspectCertificate(t *testing.T) {
 		{"signed by a root that this machine trusts", nil, same, nil, "corp.test", true, ""},
 		{"the wrong authority behind it", nil, same, []*issued{root}, "corp.test", false, "critical 0 refused|followed in the file by the certificate of Root, which is not its issuer: append the certificate of CN=Middle"},
 		{"an expired authority", nil, same, []*issued{old}, "corp.test", false, "critical 0 |Middle, whose own certificate expired on 2026-04-30"},
-		{"two things at once", nil, func(c *x509.Certificate) { ends(-2)(c); named("x.test")(c) }, []*issued{middle}, "corp.test", false, "critical 4 refused|. It is for x.test and not for corp.test"},
+		{"two things at once", nil, func(c *x509.Certificate) { ends(-2)(c); named("x.test")(c) }, []*issued{middle}, "corp.test", false, "critical 4 refused|. It is for x.test and does not cover corp.test"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := CertificateFacts{Now: haNow, File: "/c.pem", Domains: strings.Fields(tt.domains), Days: "30,14,3", Trusted: tt.trusted}

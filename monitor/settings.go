@@ -8,22 +8,22 @@ import (
 
 // PublisherTimeout is how long the publisher's services wait for closed gates.
 var PublisherTimeout = config.Duration("monitor.publisher_timeout", 5*time.Minute, time.Second, 24*time.Hour, config.Cluster,
-	"How long the publisher's services wait for its control log and for the sync agent's first synchronisation before they start anyway.")
+	"Maximum time the publisher waits for its control log and the first CUCM synchronization before it starts its services anyway.")
 
 // ReadyDelay keeps load balancers from flapping.
 var ReadyDelay = config.Duration("health.ready_delay", 5*time.Second, time.Second, 10*time.Minute, config.Node,
-	"How long a node must be without the cluster's majority before /health/ready says so, and with it again before that ends.").Since(2)
+	"Time a node must be without quorum before /health/ready fails, and have quorum again before it recovers.").Since(2)
 
 // Settings of high availability, in the meaning that the reference product's service parameters have.
 var (
 	ServiceDelay = config.Duration("ha.critical_service_delay", 10*time.Second, time.Second, time.Hour, config.Cluster,
-		"How long a critical service of a node may be down before the node's users fail over to their backups.")
+		"Time a critical service may be down before the node's users fail over.")
 	AutoFallback = config.Bool("ha.auto_fallback", true, config.Cluster,
-		"Users return by themselves to a node that failed over and is well again. Off: they return with muster ha fallback.")
+		"Fall back users automatically once their node is healthy again. Off: run muster ha fallback.")
 	FallbackDelay = config.Duration("ha.fallback_delay", time.Minute, 0, 24*time.Hour, config.Cluster,
-		"How long a node that failed over must be up, with all of its critical services, before its users return by themselves.")
+		"Time a failed-over node and its critical services must be up before automatic fallback starts.")
 	FallbackRate = config.Int("ha.fallback_rate", 500, 1, 100_000, config.Cluster,
-		"How many users a second return to a node in a fallback.")
+		"Fallback rate, in users per second.")
 	RebalanceRate = config.Int("assign.rebalance_rate", 100, 1, 10_000, config.Cluster,
-		"How many users a second a rebalancing moves in the background.")
+		"Rate at which muster assign rebalance moves users, in users per second.")
 )

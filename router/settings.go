@@ -16,13 +16,13 @@ const (
 // The router's settings.
 var (
 	settingConflict = config.Enum("session.conflict", conflictReplace, []string{conflictReplace, conflictReject, conflictRename}, config.Cluster,
-		"What happens when a client asks for a resource that is in use: replace ends the older session, reject refuses the newer one, rename gives the newer one another resource.")
+		"Action when a client binds a resource that is in use. replace: end the older session. reject: refuse the new one. rename: assign another resource.")
 	settingMaxSessions = config.Int("session.max_per_user", 10, 1, 1000, config.Cluster,
-		"How many sessions one user may have at a time.")
+		"Maximum concurrent sessions per user.")
 	settingLinger = config.Duration("session.resume_grace", 30*time.Second, 0, 10*time.Minute, config.Cluster,
-		"How long the contacts of a user whose node died still see a session that its client can resume at another node.")
+		"Time for which the presence of a failed node's sessions is retained, so that clients can resume on another node unnoticed.")
 	settingGrace = config.Duration("session.isolation_grace", 30*time.Second, time.Second, time.Hour, config.Cluster,
-		"How long a node that is cut off from the cluster keeps its sessions before it closes them, so that they try the other nodes.")
+		"Time a partitioned node keeps its sessions open before closing them, so that clients reconnect to other nodes.")
 )
 
 // Bounds that are not for administrators to change.

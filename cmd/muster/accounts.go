@@ -34,10 +34,10 @@ const (
 )
 
 type userExportCmd struct {
-	File   string `arg:"" help:"File to write; - for the output."`
-	Format string `default:"xep0227" enum:"xep0227" help:"The format: xep0227, which ejabberd and Prosody read too."`
-	Prefix string `help:"Only accounts whose address begins so."`
-	Quiet  bool   `short:"q" help:"No progress line."`
+	File   string `arg:"" help:"Output file; - for standard output."`
+	Format string `default:"xep0227" enum:"xep0227" help:"Export format: xep0227, which ejabberd and Prosody also read."`
+	Prefix string `help:"Only accounts whose JID has this prefix."`
+	Quiet  bool   `short:"q" help:"Do not show progress."`
 }
 
 // Run writes all accounts, domain by domain.

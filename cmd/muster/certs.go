@@ -15,10 +15,10 @@ import (
 
 type certsCmd struct {
 	List    certsListCmd    `cmd:"" help:"List the certificates that each node uses."`
-	Check   certsCheckCmd   `cmd:"" help:"Say what certificate files hold and whether a node can use them."`
-	Install certsInstallCmd `cmd:"" help:"Give clients a new certificate, on all nodes; connections stay."`
-	Forget  certsForgetCmd  `cmd:"" help:"Use the files of the nodes' bootstrap files again."`
-	Reload  certsReloadCmd  `cmd:"" help:"Read the certificate files again; connections stay."`
+	Check   certsCheckCmd   `cmd:"" help:"Validate certificate files without installing them."`
+	Install certsInstallCmd `cmd:"" help:"Install a server certificate on all nodes. Connections stay open."`
+	Forget  certsForgetCmd  `cmd:"" help:"Revert to the certificate files named in musterd.yaml."`
+	Reload  certsReloadCmd  `cmd:"" help:"Reload this node's certificate files. Connections stay open."`
 }
 
 type certsListCmd struct{}
@@ -51,8 +51,8 @@ func first(names []string) string {
 // certificateFiles are the files that an authority and the request left.
 type certificateFiles struct {
 	Cert           string `arg:"" help:"Certificate file: PEM, DER, PKCS#7 (.p7b) or PKCS#12 (.pfx)."`
-	Key            string `arg:"" optional:"" help:"Private key file; not needed if the certificate file holds it too."`
-	PassphraseFile string `placeholder:"FILE" help:"File whose first line opens the key."`
+	Key            string `arg:"" optional:"" help:"Private key file; not needed if the certificate file contains the key."`
+	PassphraseFile string `placeholder:"FILE" help:"File whose first line is the key's passphrase."`
 }
 
 func (c certificateFiles) open() (*certs.Source, error) {
@@ -61,7 +61,7 @@ func (c certificateFiles) open() (*certs.Source, error) {
 
 type certsCheckCmd struct {
 	certificateFiles
-	Domain []string `help:"IM domain whose clients will see the certificate; it must name each one. Usual: those of the node on this machine, if one runs."`
+	Domain []string `help:"IM domains that the certificate must cover (default: those of the local node, if it is running)."`
 }
 
 // Run reads files as a node would; none needs to run. Where one does, its domains and settings count, so that the answer is that of the console and of the alarms.
@@ -91,8 +91,8 @@ func (c *certsCheckCmd) Run(a *app) error {
 
 type certsInstallCmd struct {
 	certificateFiles
-	Node   string `placeholder:"NAME" help:"Only on this node."`
-	Anyway bool   `help:"Also if clients would refuse it."`
+	Node   string `placeholder:"NAME" help:"Install it on this node only."`
+	Anyway bool   `help:"Install it even if clients would reject it."`
 }
 
 // Run hands the certificate to the cluster.
@@ -113,7 +113,7 @@ func (c *certsInstallCmd) Run(a *app) error {
 }
 
 type certsForgetCmd struct {
-	Node string `placeholder:"NAME" help:"Only on this node."`
+	Node string `placeholder:"NAME" help:"Install it on this node only."`
 }
 
 // Run has the nodes' own files count again.

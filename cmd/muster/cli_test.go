@@ -221,13 +221,13 @@ func TestSettings(t *testing.T) {
 	if out := s.must("settings", "list", "--changed"); strings.Count(out, "\n") != 2 {
 		t.Errorf("changed settings are %s", out)
 	}
-	contains(t, s.must("settings", "list", "monitor.", "-v"), "How long the publisher's services wait")
+	contains(t, s.must("settings", "list", "monitor.", "-v"), "Maximum time the publisher waits")
 	s.must("settings", "reset", "monitor.publisher_timeout")
 	if out := s.must("settings", "get", "monitor.publisher_timeout"); out != "5m0s\n" {
 		t.Errorf("after the reset get prints %q", out)
 	}
 	s.fails(fault.NotAcceptable, "from 1s to 24h", "settings", "set", "monitor.publisher_timeout", "soon")
-	s.fails(fault.NotAcceptable, "one value for the whole cluster", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "node2")
+	s.fails(fault.NotAcceptable, "is cluster-wide", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "node2")
 	s.fails(fault.NotFound, "no node is called", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "x")
 	s.fails(fault.NotFound, "lists", "settings", "set", "no.such", "1")
 	s.fails(fault.NotFound, "no setting no.such", "settings", "get", "no.such")

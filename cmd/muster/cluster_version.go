@@ -8,8 +8,8 @@ import (
 )
 
 type clusterVersionCmd struct {
-	Show  versionShowCmd  `cmd:"" default:"withargs" help:"Show the version in force, what each node can run, and what a newer one unlocks (the word show may be left out)."`
-	Raise versionRaiseCmd `cmd:"" help:"Raise the version to the highest that every node can run. There is no way back: older releases cannot join or start any more."`
+	Show  versionShowCmd  `cmd:"" default:"withargs" help:"Show the cluster version, what each node supports and what a newer version enables (default command)."`
+	Raise versionRaiseCmd `cmd:"" help:"Raise the cluster version to the highest that all nodes support. This is irreversible: older releases can no longer start or join."`
 }
 
 type versionShowCmd struct {

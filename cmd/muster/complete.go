@@ -15,7 +15,7 @@ import (
 )
 
 type manCmd struct {
-	Folder string `arg:"" help:"Folder for the pages."`
+	Folder string `arg:"" help:"Output directory."`
 }
 
 func (*manCmd) alone() {}
@@ -38,7 +38,7 @@ func (c *manCmd) Run(_ *app, k *kong.Kong) error {
 }
 
 type completionCmd struct {
-	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"Shell: bash, zsh or fish."`
 }
 
 func (*completionCmd) alone() {}
@@ -68,7 +68,7 @@ func (c *completionCmd) Run(a *app) error {
 }
 
 type completeCmd struct {
-	Words []string `arg:"" optional:"" help:"What was typed, the last word being the one to complete."`
+	Words []string `arg:"" optional:"" help:"Words of the command line; the last is completed."`
 }
 
 func (*completeCmd) alone() {}

@@ -7,29 +7,29 @@ import (
 )
 
 type demoCmd struct {
-	Run   demoRunCmd   `cmd:"" help:"Bring a cluster up and stay with it until Ctrl-C."`
-	Node  demoNodeCmd  `cmd:"" help:"Start a node of it again, after it was killed."`
-	Phone demoPhoneCmd `cmd:"" help:"Play a call manager that says what a user's phone does."`
+	Run   demoRunCmd   `cmd:"" help:"Run a demo cluster until Ctrl-C."`
+	Node  demoNodeCmd  `cmd:"" help:"Restart a stopped node of the demo cluster."`
+	Phone demoPhoneCmd `cmd:"" help:"Simulate CUCM reporting the line state of a user's phone."`
 
-	CallManager demoCallManagerCmd `cmd:"" name:"callmanager" help:"Play a call manager whose people become users."`
-	Calendar    demoCalendarCmd    `cmd:"" help:"Play a calendar server (Exchange, Microsoft 365) whose meetings show in people's presence."`
-	Directory   demoDirectoryCmd   `cmd:"" help:"Run two directory servers that have passwords for these people (needs OpenLDAP's slapd)."`
+	CallManager demoCallManagerCmd `cmd:"" name:"callmanager" help:"Simulate a CUCM AXL server for user synchronization."`
+	Calendar    demoCalendarCmd    `cmd:"" help:"Simulate an Exchange or Microsoft 365 calendar server."`
+	Directory   demoDirectoryCmd   `cmd:"" help:"Run two LDAP servers with demo users (requires OpenLDAP's slapd)."`
 }
 
 // demoFlags are common to both.
 type demoFlags struct {
-	Dir    string `default:"run" help:"Folder of the cluster."`
-	Binary string `placeholder:"FILE" help:"The server (default: the musterd beside this program, else the one on the PATH)."`
+	Dir    string `default:"run" help:"Directory of the demo cluster."`
+	Binary string `placeholder:"FILE" help:"Path of musterd (default: next to this program, or else on the PATH)."`
 }
 
 type demoRunCmd struct {
 	demoFlags
 	Nodes  int    `default:"3" help:"Number of nodes."`
 	Domain string `default:"example.test" help:"IM domain."`
-	Users  int    `default:"0" help:"Make user1 to userN (default: alice, bob and carol)."`
-	Ports  int    `default:"0" help:"Added to every port."`
-	People bool   `help:"Fill it with people who know each other and talk, instead of --users."`
-	Clean  bool   `help:"Forget the cluster that is there."`
+	Users  int    `default:"0" help:"Create user1 to userN (default: alice, bob and carol)."`
+	Ports  int    `default:"0" help:"Offset added to every port."`
+	People bool   `help:"Create simulated users with rosters and conversations, instead of --users."`
+	Clean  bool   `help:"Delete the existing demo cluster first."`
 }
 
 // Run brings the cluster up.

@@ -16,8 +16,8 @@ import (
 )
 
 type demoCalendarCmd struct {
-	Dir    string `default:"run" help:"Folder of the cluster."`
-	Listen string `placeholder:"HOST:PORT" help:"Address to listen on (default: 127.0.0.1, two ports after that of the first node's console)."`
+	Dir    string `default:"run" help:"Directory of the demo cluster."`
+	Listen string `placeholder:"HOST:PORT" help:"Listen address (default: 127.0.0.1, first node's console port + 2)."`
 }
 
 // What the calendar server that is played knows of who asks. The address is on this machine only.

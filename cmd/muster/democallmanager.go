@@ -16,10 +16,10 @@ import (
 )
 
 type demoCallManagerCmd struct {
-	Dir    string `default:"run" help:"Folder of the cluster."`
-	Users  int    `default:"1000" help:"How many people it has, besides some with unusual names."`
-	Name   string `placeholder:"NAME" help:"Play a further call manager of this name, with people of its own."`
-	Listen string `placeholder:"HOST:PORT" help:"Address to listen on (default: 127.0.0.1, at the port after that of the first node's console)."`
+	Dir    string `default:"run" help:"Directory of the demo cluster."`
+	Users  int    `default:"1000" help:"Number of users, in addition to a few with unusual names."`
+	Name   string `placeholder:"NAME" help:"Simulate an additional CUCM cluster with this name and its own users."`
+	Listen string `placeholder:"HOST:PORT" help:"Listen address (default: 127.0.0.1, first node's console port + 1)."`
 }
 
 // unusual are user ids that call managers allow.

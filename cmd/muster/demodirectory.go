@@ -17,8 +17,8 @@ import (
 )
 
 type demoDirectoryCmd struct {
-	Dir   string `default:"run" help:"Folder of the cluster."`
-	Users int    `default:"1000" help:"How many people it has, besides those of the cluster: the same as muster demo callmanager."`
+	Dir   string `default:"run" help:"Directory of the demo cluster."`
+	Users int    `default:"1000" help:"Number of additional LDAP users, matching those of muster demo callmanager."`
 }
 
 // Run starts two directory servers beside a demo cluster, and ends them when it is interrupted.

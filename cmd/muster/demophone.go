@@ -16,13 +16,13 @@ import (
 )
 
 type demoPhoneCmd struct {
-	Dir     string        `default:"run" help:"Folder of the cluster."`
-	User    string        `arg:"" help:"Whose phone it is: alice."`
-	OffHook bool          `help:"Somebody talks on it."`
-	DND     bool          `name:"do-not-disturb" help:"It is set to do not disturb."`
-	Line    string        `default:"8001" help:"Number of the phone."`
-	Gateway string        `placeholder:"ADDRESS" help:"Do not publish, but answer there who subscribes: 127.0.0.1:5090, for the setting sip.gateways."`
-	For     time.Duration `placeholder:"DURATION" help:"Stop by itself after that time (default: at Ctrl-C)."`
+	Dir     string        `default:"run" help:"Directory of the demo cluster."`
+	User    string        `arg:"" help:"Owner of the phone, such as alice."`
+	OffHook bool          `help:"Report the phone as off-hook."`
+	DND     bool          `name:"do-not-disturb" help:"Report the phone as set to do not disturb."`
+	Line    string        `default:"8001" help:"Directory number of the phone."`
+	Gateway string        `placeholder:"ADDRESS" help:"Act as a presence gateway (sip.gateways) on this address, such as 127.0.0.1:5090, instead of sending PUBLISH."`
+	For     time.Duration `placeholder:"DURATION" help:"Stop after this duration (default: run until Ctrl-C)."`
 }
 
 // Run plays a call manager that has one phone, and says of it what call managers say, until it is interrupted.

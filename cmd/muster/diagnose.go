@@ -25,9 +25,9 @@ const (
 )
 
 type diagnoseCmd struct {
-	File    string        `arg:"" optional:"" help:"File to write (default: muster-diagnosis-DATE.zip in this folder)."`
-	Profile time.Duration `help:"Watch for so long what the processors do, at most 1m: 10s if something is slow." placeholder:"TIME"`
-	Log     string        `type:"path" placeholder:"FILE" help:"Add the end of this log file, if musterd writes to one."`
+	File    string        `arg:"" optional:"" help:"Output file (default: muster-diagnosis-DATE.zip in the current directory)."`
+	Profile time.Duration `help:"Duration of a CPU profile, at most 1m. Use 10s to investigate slowness." placeholder:"TIME"`
+	Log     string        `type:"path" placeholder:"FILE" help:"Include the end of this musterd log file."`
 }
 
 // Run writes the diagnosis: what the nodes say, and if none answers, what can be seen from outside.

@@ -23,12 +23,12 @@ const (
 
 // tableFlags are what every command takes that imports a table.
 type tableFlags struct {
-	Domain    string `help:"Domain of users without one (default: the cluster's only one)."`
-	Encoding  string `placeholder:"NAME" help:"Encoding of a text file that does not mark it, windows-1252 for example (default: utf-8)."`
-	NoHeading bool   `help:"The first line is a row, although it looks like a heading."`
-	DryRun    bool   `short:"n" help:"Write nothing: show which column is what, the first rows, and what would become of all."`
-	Problems  string `placeholder:"FILE" help:"Write the rows that are left out to this new file, to be mended and imported again. It holds what they hold, passwords too."`
-	Quiet     bool   `short:"q" help:"No progress line."`
+	Domain    string `help:"Domain for user names that have none (default: the cluster's only domain)."`
+	Encoding  string `placeholder:"NAME" help:"Encoding of a CSV file without a byte order mark, such as windows-1252 (default: utf-8)."`
+	NoHeading bool   `help:"Treat the first line as data even if it looks like a header."`
+	DryRun    bool   `short:"n" help:"Show the column mapping, the first rows and the expected result without importing."`
+	Problems  string `placeholder:"FILE" help:"Write rejected rows, including their passwords, to this new file for correction and re-import."`
+	Quiet     bool   `short:"q" help:"Do not show progress."`
 }
 
 // importer brings the rows of a table into the cluster.

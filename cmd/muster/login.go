@@ -14,9 +14,9 @@ import (
 )
 
 type loginCmd struct {
-	List    loginListCmd    `cmd:"" default:"withargs" help:"List the users and addresses whose logins are held back, on all nodes."`
-	Refused loginRefusedCmd `cmd:"" help:"List the latest refusals on all nodes, also of names that nobody has."`
-	Unlock  loginUnlockCmd  `cmd:"" help:"Let a user or an address in again."`
+	List    loginListCmd    `cmd:"" default:"withargs" help:"List locked-out users and IP addresses on all nodes."`
+	Refused loginRefusedCmd `cmd:"" help:"List recent failed logins on all nodes, including unknown user names."`
+	Unlock  loginUnlockCmd  `cmd:"" help:"Clear the lockouts of a user or IP address."`
 }
 
 type loginListCmd struct {
@@ -82,7 +82,7 @@ func (c *loginRefusedCmd) Run(a *app) error {
 }
 
 type loginUnlockCmd struct {
-	Subject string `arg:"" name:"address|user" help:"Client address, or user."`
+	Subject string `arg:"" name:"address|user" help:"JID or IP address."`
 }
 
 // Run lifts locks on all nodes.
@@ -107,7 +107,7 @@ func (c *loginUnlockCmd) Run(a *app) (err error) {
 }
 
 type userShowCmd struct {
-	User string `arg:"" help:"Address of the user."`
+	User string `arg:"" help:"JID of the user."`
 	JSON bool   `help:"Print JSON."`
 }
 

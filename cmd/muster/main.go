@@ -30,47 +30,47 @@ var version = "dev"
 
 // cli is the grammar of the command line.
 type cli struct {
-	Data    string           `short:"d" env:"MUSTER_DATA" placeholder:"DIR" help:"Data folder of the node (default: that of --config, else /var/lib/muster)."`
-	Config  string           `short:"c" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Bootstrap file of the node. A flag wins over both variables."`
+	Data    string           `short:"d" env:"MUSTER_DATA" placeholder:"DIR" help:"Data directory of the node (default: from --config, or else /var/lib/muster)."`
+	Config  string           `short:"c" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Configuration file of the node (musterd.yaml). Flags override the environment variables."`
 	Release kong.VersionFlag `name:"version" help:"Show the release."`
 
-	Setup       setupCmd       `cmd:"" help:"Set this node up: asks what it needs, founds or joins a cluster, and prints the DNS records."`
-	Cluster     clusterCmd     `cmd:"" help:"Found a cluster; show and raise its version."`
-	Node        nodeCmd        `cmd:"" help:"Invite, join, list and remove nodes."`
+	Setup       setupCmd       `cmd:"" help:"Set up this node interactively: create or join a cluster, and print the DNS records."`
+	Cluster     clusterCmd     `cmd:"" help:"Create, upgrade or recover a cluster."`
+	Node        nodeCmd        `cmd:"" help:"Join, list and remove nodes."`
 	Publisher   publisherCmd   `cmd:"" help:"Move the publisher role."`
-	Status      statusCmd      `cmd:"" help:"Show the cluster as this node sees it."`
+	Status      statusCmd      `cmd:"" help:"Show the cluster status as seen by this node."`
 	Replication replicationCmd `cmd:"" help:"Show and compare the nodes' replicated state."`
-	HA          haCmd          `cmd:"" name:"ha" help:"Show high availability; fail a node over, or bring its users back."`
+	HA          haCmd          `cmd:"" name:"ha" help:"Show high availability status, and start a failover or fallback."`
 	Services    servicesCmd    `cmd:"" help:"List, start and stop this node's services."`
-	Override    overrideCmd    `cmd:"" help:"Open this node's gates for a while, or end that."`
-	Alarm       alarmCmd       `cmd:"" aliases:"alarms" help:"Show alarms; try out where they are told."`
+	Override    overrideCmd    `cmd:"" help:"Temporarily override this node's startup gates, so that its services start without waiting."`
+	Alarm       alarmCmd       `cmd:"" aliases:"alarms" help:"Show alarms, and configure and test alarm destinations."`
 	Sessions    sessionsCmd    `cmd:"" help:"List and end client sessions."`
-	Message     messageCmd     `cmd:"" help:"Show where messages went."`
+	Message     messageCmd     `cmd:"" help:"Trace message delivery."`
 	User        userCmd        `cmd:"" help:"Manage users."`
-	Login       loginCmd       `cmd:"" help:"Show whose logins are held back or were refused, and lift that."`
-	Roster      rosterCmd      `cmd:"" help:"Manage contacts in bulk."`
-	Room        roomCmd        `cmd:"" help:"Manage rooms."`
-	Report      reportCmd      `cmd:"" help:"Make, keep and compare reports; see whom users reported."`
-	Sync        syncCmd        `cmd:"" help:"Follow a company's call manager."`
+	Login       loginCmd       `cmd:"" help:"Show failed logins and lockouts, and clear lockouts."`
+	Roster      rosterCmd      `cmd:"" help:"List and import rosters."`
+	Room        roomCmd        `cmd:"" help:"Manage MUC rooms."`
+	Report      reportCmd      `cmd:"" help:"Generate and compare system reports, and review abuse reports."`
+	Sync        syncCmd        `cmd:"" help:"Manage user synchronization with Unified CM (CUCM)."`
 	Domain      domainCmd      `cmd:"" help:"Manage IM domains."`
 	Settings    settingsCmd    `cmd:"" help:"Manage replicated settings."`
 	Group       groupCmd       `cmd:"" help:"Manage presence redundancy groups."`
 	Assign      assignCmd      `cmd:"" help:"Manage the home nodes of users."`
-	Certs       certsCmd       `cmd:"" help:"Manage this node's certificates."`
+	Certs       certsCmd       `cmd:"" help:"Manage server certificates."`
 	Backup      backupCmd      `cmd:"" help:"Back up the cluster, or verify a backup."`
 
 	Utils utilsCmd `cmd:"" help:"Check replication with the command names of Cisco IM and Presence."`
 
-	Diagnose diagnoseCmd `cmd:"" help:"Write a file for whoever helps you: state, logs and profiles of all nodes, without secrets."`
+	Diagnose diagnoseCmd `cmd:"" help:"Write a diagnostics archive with the state, logs and profiles of all nodes, without secrets."`
 
-	Size    sizeCmd    `cmd:"" help:"Say how many nodes an organisation needs, and of what size."`
+	Size    sizeCmd    `cmd:"" help:"Estimate the number and size of nodes for a deployment."`
 	Restore restoreCmd `cmd:"" help:"Restore a backup as a new cluster of this node. Start musterd afterwards."`
-	Demo    demoCmd    `cmd:"" help:"Try Muster: run a whole cluster on this machine."`
+	Demo    demoCmd    `cmd:"" help:"Run a demo cluster and simulators on this machine."`
 	Version versionCmd `cmd:"" help:"Show the release."`
 
 	Man        manCmd        `cmd:"" hidden:"" help:"Write the manual pages."`
-	Completion completionCmd `cmd:"" help:"Print a script with which a shell completes commands: source <(muster completion bash)."`
-	Complete   completeCmd   `cmd:"" hidden:"" help:"What a shell's script asks."`
+	Completion completionCmd `cmd:"" help:"Print a shell completion script: source <(muster completion bash)."`
+	Complete   completeCmd   `cmd:"" hidden:"" help:"Print completions for the shell script."`
 
 	kong.Plugins // commands of declared operations
 }
@@ -102,7 +102,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	c.addOperations(operations)
 	status := -1
 	parser, err := kong.New(&c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
-		kong.Description("The operator's tool of Muster. Commands about a running node use the socket in its data folder."),
+		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
 		kong.Vars{"version": "muster " + version}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(func(code int) { status = code }))
 	if err != nil {
 		fmt.Fprintln(errs, "muster:", err)

@@ -11,14 +11,14 @@ import (
 )
 
 type messageCmd struct {
-	Trace messageTraceCmd `cmd:"" help:"Show where messages went: accepted, refused and why, delivered, waiting. No text is shown, and the look-up is logged."`
+	Trace messageTraceCmd `cmd:"" help:"Trace whether messages were accepted, rejected, delivered or queued. Content is not shown, and the query is audited."`
 }
 
 type messageTraceCmd struct {
-	Of    string        `arg:"" name:"id|user" help:"A user (name@domain) whose messages to show, or the id of one: of its stanza, its origin-id or its stanza-id."`
-	Since time.Duration `default:"24h" help:"How far back to look for a user's messages."`
-	At    string        `help:"Instead: around that time, a quarter of an hour before and after it; 15:04 (today) or 2006-01-02T15:04."`
-	Limit int           `default:"50" help:"The latest so many."`
+	Of    string        `arg:"" name:"id|user" help:"JID of a user, or a message ID (stanza id attribute, origin-id or stanza-id)."`
+	Since time.Duration `default:"24h" help:"How far back to search for a user's messages."`
+	At    string        `help:"Search 15 minutes before and after this time instead: 15:04 (today) or 2006-01-02T15:04."`
+	Limit int           `default:"50" help:"Maximum number of recent messages."`
 	JSON  bool          `help:"Print JSON."`
 }
 

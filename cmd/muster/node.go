@@ -19,12 +19,12 @@ import (
 )
 
 type clusterCmd struct {
-	Init     clusterInitCmd     `cmd:"" help:"Found a cluster: this node becomes its first, the publisher. Start musterd afterwards."`
-	Version  clusterVersionCmd  `cmd:"" help:"Show or raise the cluster version, which says what the nodes' releases may do together."`
+	Init     clusterInitCmd     `cmd:"" help:"Create a cluster with this node as its publisher. Start musterd afterwards."`
+	Version  clusterVersionCmd  `cmd:"" help:"Show or raise the cluster version, which determines the features that all nodes may use."`
 	Recover  clusterRecoverCmd  `cmd:"" help:"Recover from a permanent loss of quorum with all nodes that are still running, or with this node alone if it is stopped. Shows the possible data loss first."`
 	Refill   clusterRefillCmd   `cmd:"" help:"Mark this stopped node for full resynchronization at its next start."`
 	Renumber clusterRenumberCmd `cmd:"" help:"Give this stopped node the new addresses of the other nodes, when all addresses change at once."`
-	Example  exampleCmd         `cmd:"" help:"Print an example bootstrap file."`
+	Example  exampleCmd         `cmd:"" help:"Print an example configuration file (musterd.yaml)."`
 }
 
 type exampleCmd struct{}
@@ -36,7 +36,7 @@ func (exampleCmd) Run(a *app) error {
 }
 
 type clusterInitCmd struct {
-	Name   string `default:"muster" help:"Name of the cluster, for people."`
+	Name   string `default:"muster" help:"Display name of the cluster."`
 	Domain string `required:"" help:"First IM domain."`
 }
 
@@ -63,14 +63,14 @@ func member(c bootstrap.Config) cluster.Member {
 
 type nodeCmd struct {
 	List   nodeListCmd   `cmd:"" default:"withargs" help:"List the nodes."`
-	Token  nodeTokenCmd  `cmd:"" help:"Make an invitation for one new node."`
-	Join   nodeJoinCmd   `cmd:"" help:"Make this node a member of a cluster. Start musterd afterwards."`
-	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves people, and show how far it is on the way: after it has joined, or was down."`
-	Remove nodeRemoveCmd `cmd:"" help:"Remove a node for good; its users move to the others."`
+	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
+	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
+	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
+	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its users move to the other nodes."`
 }
 
 type nodeTokenCmd struct {
-	For  time.Duration `default:"24h" help:"How long the invitation is valid."`
+	For  time.Duration `default:"24h" help:"Lifetime of the join token."`
 	JSON bool          `help:"Print JSON."`
 }
 
@@ -90,7 +90,7 @@ func (c *nodeTokenCmd) Run(a *app) error {
 
 type nodeJoinCmd struct {
 	Address   string `arg:"" help:"Cluster port of any member, host:port."`
-	TokenFile string `required:"" help:"File with the invitation that muster node token printed; - for the input."`
+	TokenFile string `required:"" help:"File containing the join token from muster node token; - for standard input."`
 }
 
 // Run joins the cluster.

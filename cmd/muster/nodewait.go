@@ -10,7 +10,7 @@ import (
 )
 
 type nodeWaitCmd struct {
-	For time.Duration `default:"1h" help:"Give up after this time."`
+	For time.Duration `default:"1h" help:"Timeout."`
 }
 
 const (

@@ -109,7 +109,7 @@ func flagsOf(o operation.Operation) reflect.Type {
 		tag := fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help)
 		if f.Secret {
 			if tag = `kong:"-"`; f.Optional {
-				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" It is asked for, or read from the first line of the input.")
+				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" Prompted for, or read from the first line of standard input.")
 			}
 			fields = append(fields, reflect.StructField{Name: in.Field(i).Name, Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(tag)})
 			continue

@@ -12,9 +12,9 @@ import (
 )
 
 type reportCmd struct {
-	Make    reportMakeCmd    `cmd:"" help:"Make a report of how things are now: overview, nodes, tables, settings, usage, limits, users, sessions, files."`
-	Get     reportGetCmd     `cmd:"" help:"Show a report that is kept."`
-	Compare reportCompareCmd `cmd:"" help:"Say what changed between two reports of one kind, or since one was made."`
+	Make    reportMakeCmd    `cmd:"" help:"Generate a report: overview, nodes, tables, settings, usage, limits, users, sessions or files."`
+	Get     reportGetCmd     `cmd:"" help:"Show a saved report."`
+	Compare reportCompareCmd `cmd:"" help:"Compare a saved report with another one or with the current state."`
 
 	kong.Plugins // of declared operations
 }
@@ -54,8 +54,8 @@ func (f reportForm) print(a *app, r report.Report) error {
 }
 
 type reportMakeCmd struct {
-	Kind string `arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"What it is about: ${enum}."`
-	Keep bool   `help:"Keep it on all nodes, to read it again and to compare it."`
+	Kind string `arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"Report type: ${enum}."`
+	Keep bool   `help:"Save the report in the cluster for later viewing and comparison."`
 	reportForm
 }
 
@@ -69,7 +69,7 @@ func (c *reportMakeCmd) Run(a *app) error {
 }
 
 type reportGetCmd struct {
-	ID string `arg:"" help:"Name of the report, as muster report saved lists it."`
+	ID string `arg:"" help:"Name of the report, as shown by muster report saved."`
 	reportForm
 }
 
@@ -85,7 +85,7 @@ func (c *reportGetCmd) Run(a *app) error {
 
 type reportCompareCmd struct {
 	Before string `arg:"" help:"Name of a stored report."`
-	After  string `arg:"" optional:"" help:"Name of another one of the same kind; without it, how things are now."`
+	After  string `arg:"" optional:"" help:"Name of a second saved report of the same type (default: the current state)."`
 	JSON   bool   `name:"json" help:"Print JSON."`
 }
 

@@ -15,13 +15,13 @@ import (
 )
 
 type roomCmd struct {
-	Import roomImportCmd `cmd:"" help:"Create rooms from a table, with their owners and members."`
+	Import roomImportCmd `cmd:"" help:"Import MUC rooms with their owners and members from a CSV or Excel file."`
 
 	kong.Plugins // commands of declared operations
 }
 
 type roomImportCmd struct {
-	File string `arg:"" help:"CSV file or Excel workbook with the columns room and owner and, if you like, name, description, members, members only, moderated and hidden; a room may stand in several rows, each with other people; - for the input."`
+	File string `arg:"" help:"CSV or Excel file; - for standard input. Columns: room, owner, and optionally name, description, members, members only, moderated, hidden. A room may span several rows."`
 	tableFlags
 }
 

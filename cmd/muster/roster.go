@@ -9,13 +9,13 @@ import (
 )
 
 type rosterCmd struct {
-	Import rosterImportCmd `cmd:"" help:"Make users each other's contacts from a table."`
+	Import rosterImportCmd `cmd:"" help:"Import mutual roster subscriptions from a CSV or Excel file."`
 
 	kong.Plugins // commands of declared operations
 }
 
 type rosterImportCmd struct {
-	File string `arg:"" help:"CSV file or Excel workbook with the columns user and contact; each gets the other, subscribed both ways; - for the input."`
+	File string `arg:"" help:"CSV or Excel file with the columns user and contact; - for standard input. Each pair is subscribed in both directions."`
 	tableFlags
 }
 

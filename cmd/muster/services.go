@@ -15,9 +15,9 @@ import (
 )
 
 type servicesCmd struct {
-	List  servicesListCmd `cmd:"" default:"withargs" help:"Show each service's state, what it waits for and since when."`
-	Start serviceStartCmd `cmd:"" help:"Let a service run again."`
-	Stop  serviceStopCmd  `cmd:"" help:"Stop a service until it is started again, also over restarts."`
+	List  servicesListCmd `cmd:"" default:"withargs" help:"List this node's services with their states and startup gates."`
+	Start serviceStartCmd `cmd:"" help:"Start a stopped service."`
+	Stop  serviceStopCmd  `cmd:"" help:"Stop a service. It stays stopped across restarts."`
 }
 
 type servicesListCmd struct {
@@ -46,7 +46,7 @@ func (c *servicesListCmd) Run(a *app) error {
 
 type serviceStartCmd struct {
 	Name string `arg:"" help:"Name of the service."`
-	Node string `help:"On this node (default: the one that is asked)."`
+	Node string `help:"Name of the node (default: this node)."`
 }
 
 // Run lets a service run.
@@ -54,7 +54,7 @@ func (c *serviceStartCmd) Run(a *app) error { return a.setService(c.Name, c.Node
 
 type serviceStopCmd struct {
 	Name string `arg:"" help:"Name of the service."`
-	Node string `help:"On this node (default: the one that is asked)."`
+	Node string `help:"Name of the node (default: this node)."`
 }
 
 // Run stops a service.
@@ -65,9 +65,9 @@ func (a *app) setService(name, node, verb string) error {
 }
 
 type overrideCmd struct {
-	For    time.Duration `default:"15m" help:"How long the gates stay open."`
-	Reason string        `help:"Why, for the record."`
-	Node   string        `help:"On this node (default: the one that is asked)."`
+	For    time.Duration `default:"15m" help:"Duration of the override."`
+	Reason string        `help:"Reason, for the audit log."`
+	Node   string        `help:"Name of the node (default: this node)."`
 	End    bool          `help:"End an override now."`
 }
 
@@ -86,7 +86,7 @@ type alarmCmd struct {
 }
 
 type alarmsCmd struct {
-	History bool `help:"Also those of the past, newest last."`
+	History bool `help:"Include the alarm history, oldest first."`
 	JSON    bool `help:"Print JSON."`
 }
 
@@ -139,8 +139,8 @@ type sessionsCmd struct {
 }
 
 type sessionsListCmd struct {
-	User  string `arg:"" optional:"" help:"Only this user's."`
-	Limit int    `default:"1000" help:"At most so many."`
+	User  string `arg:"" optional:"" help:"Only sessions of this user."`
+	Limit int    `default:"1000" help:"Maximum number of sessions."`
 	JSON  bool   `help:"Print JSON."`
 }
 
@@ -171,7 +171,7 @@ func (c *sessionsListCmd) Run(a *app) error {
 }
 
 type sessionsEndCmd struct {
-	Address string `arg:"" help:"name@domain for all of a user's sessions, name@domain/resource for one."`
+	Address string `arg:"" help:"Bare JID for all of a user's sessions, or full JID for one."`
 }
 
 // Run ends sessions.

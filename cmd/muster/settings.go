@@ -14,9 +14,9 @@ import (
 
 type settingsCmd struct {
 	List  settingsListCmd  `cmd:"" default:"withargs" help:"List the settings with their values."`
-	Get   settingsGetCmd   `cmd:"" help:"Show one setting's value, and with --verbose all about it."`
-	Set   settingsSetCmd   `cmd:"" help:"Set a setting; it takes effect at once on every node."`
-	Reset settingsResetCmd `cmd:"" help:"Take a setting back to its default."`
+	Get   settingsGetCmd   `cmd:"" help:"Show a setting's value."`
+	Set   settingsSetCmd   `cmd:"" help:"Change a setting. It takes effect immediately on all nodes."`
+	Reset settingsResetCmd `cmd:"" help:"Reset a setting to its default."`
 }
 
 func (a *app) settings(node string) (list []adminapi.Setting, err error) {
@@ -24,10 +24,10 @@ func (a *app) settings(node string) (list []adminapi.Setting, err error) {
 }
 
 type settingsListCmd struct {
-	Prefix  string `arg:"" optional:"" help:"Only names that begin so."`
-	Node    string `help:"Values in force on this node (default: the cluster's)."`
-	Changed bool   `help:"Only those that differ from their default."`
-	Verbose bool   `short:"v" help:"With bounds and description."`
+	Prefix  string `arg:"" optional:"" help:"Only settings with this prefix."`
+	Node    string `help:"Show the effective values on this node (default: the cluster values)."`
+	Changed bool   `help:"Only settings that differ from their default."`
+	Verbose bool   `short:"v" help:"Include ranges and descriptions."`
 	JSON    bool   `help:"Print JSON."`
 }
 
@@ -72,8 +72,8 @@ func describeSetting(a *app, s adminapi.Setting) {
 
 type settingsGetCmd struct {
 	Name    string `arg:"" help:"Name of the setting."`
-	Node    string `help:"Value in force on this node (default: the cluster's)."`
-	Verbose bool   `short:"v" help:"With bounds and description."`
+	Node    string `help:"Show the effective value on this node (default: the cluster value)."`
+	Verbose bool   `short:"v" help:"Include ranges and descriptions."`
 }
 
 // Run shows one setting.
@@ -128,12 +128,12 @@ func (c *settingsResetCmd) Run(a *app) error {
 
 type domainCmd struct {
 	List   domainListCmd   `cmd:"" default:"1" help:"List the IM domains."`
-	Add    domainAddCmd    `cmd:"" help:"Serve another IM domain."`
-	Remove domainRemoveCmd `cmd:"" help:"Stop serving an IM domain that has no users."`
+	Add    domainAddCmd    `cmd:"" help:"Add an IM domain."`
+	Remove domainRemoveCmd `cmd:"" help:"Remove an IM domain that has no users."`
 }
 
 type domainListCmd struct {
-	DNS bool `name:"dns" help:"Print the DNS records by which clients and other servers find this cluster, to paste into a zone."`
+	DNS bool `name:"dns" help:"Print the DNS records that clients and remote servers need, in zone file format."`
 }
 
 // Run lists the domains.
@@ -178,7 +178,7 @@ func (c *domainRemoveCmd) Run(a *app) error {
 
 type groupCmd struct {
 	List   groupListCmd   `cmd:"" default:"1" help:"List the redundancy groups."`
-	Put    groupPutCmd    `cmd:"" help:"Create a redundancy group or change its nodes, which leave the groups that they were in."`
+	Put    groupPutCmd    `cmd:"" help:"Create or change a redundancy group. Its nodes leave their previous groups."`
 	Remove groupRemoveCmd `cmd:"" help:"Remove an empty redundancy group."`
 }
 
@@ -204,8 +204,8 @@ func (c *groupListCmd) Run(a *app) error {
 
 type groupPutCmd struct {
 	Name  string   `arg:"" help:"Name of the group."`
-	Nodes []string `arg:"" optional:"" help:"Its one or two nodes; in mode active-standby the first is the active one."`
-	NoHA  bool     `name:"no-ha" help:"Users have no backup node."`
+	Nodes []string `arg:"" optional:"" help:"One or two nodes. In active-standby mode, the first is active."`
+	NoHA  bool     `name:"no-ha" help:"Disable high availability: the group's users have no backup node."`
 }
 
 // Run creates or changes the group.
@@ -224,13 +224,13 @@ func (c *groupRemoveCmd) Run(a *app) error {
 }
 
 type assignCmd struct {
-	Mode      assignModeCmd `cmd:"" help:"Set how new users get a home: balanced, manual or active-standby."`
-	User      assignUserCmd `cmd:"" help:"Give users a home node."`
-	Rebalance rebalanceCmd  `cmd:"" help:"Move users until the nodes have equal counts, in the background at a limited rate."`
+	Mode      assignModeCmd `cmd:"" help:"Set the user assignment mode: balanced, manual or active-standby."`
+	User      assignUserCmd `cmd:"" help:"Assign users to a home node."`
+	Rebalance rebalanceCmd  `cmd:"" help:"Rebalance users across the nodes in the background (assign.rebalance_rate)."`
 }
 
 type assignModeCmd struct {
-	Mode string `arg:"" enum:"balanced,manual,active-standby" help:"balanced, manual or active-standby."`
+	Mode string `arg:"" enum:"balanced,manual,active-standby" help:"Assignment mode: balanced, manual or active-standby."`
 }
 
 // Run sets the mode.
@@ -239,9 +239,9 @@ func (c *assignModeCmd) Run(a *app) error {
 }
 
 type assignUserCmd struct {
-	Users    []string `arg:"" help:"Addresses."`
-	Node     string   `help:"Their new home (default: as the balanced rule chooses)."`
-	Unassign bool     `help:"No home: they cannot log in."`
+	Users    []string `arg:"" help:"JIDs of the users."`
+	Node     string   `help:"New home node (default: chosen as in balanced mode)."`
+	Unassign bool     `help:"Remove the assignment. Unassigned users cannot log in."`
 }
 
 // Run assigns users.
@@ -258,7 +258,7 @@ func (c *assignUserCmd) Run(a *app) error {
 }
 
 type rebalanceCmd struct {
-	Stop bool `help:"Call it off."`
+	Stop bool `help:"Stop the running rebalance."`
 }
 
 // Run orders a rebalancing, which goes on in the background.

@@ -45,10 +45,10 @@ const (
 )
 
 type sizeCmd struct {
-	Users          int     `required:"" help:"People with an account."`
-	ClientsPerUser float64 `default:"1.5" help:"Devices of each that are connected at a time."`
-	Contacts       int     `default:"75" help:"Contacts of each."`
-	MessagesPer    float64 `name:"messages-per-hour" default:"25" help:"Messages that each sends in the busiest hour."`
+	Users          int     `required:"" help:"Number of users."`
+	ClientsPerUser float64 `default:"1.5" help:"Concurrent clients per user."`
+	Contacts       int     `default:"75" help:"Roster contacts per user."`
+	MessagesPer    float64 `name:"messages-per-hour" default:"25" help:"Messages per user in the busiest hour."`
 	JSON           bool    `help:"Print JSON."`
 }
 

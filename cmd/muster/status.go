@@ -90,7 +90,7 @@ func printLogs(out io.Writer, logs []adminapi.LogReplication) error {
 }
 
 type replicationCmd struct {
-	Runtimestate runtimestateCmd      `cmd:"" help:"Show the replication state of every node, in the reference product's table."`
+	Runtimestate runtimestateCmd      `cmd:"" help:"Show each node's replication state, like Cisco's utils dbreplication runtimestate."`
 	Status       replicationStatusCmd `cmd:"" help:"Compare every table of every node at one log index."`
 }
 

@@ -13,14 +13,14 @@ import (
 )
 
 type syncCmd struct {
-	Now syncNowCmd `cmd:"" help:"Read all people of the call manager again, and show how far that is."`
+	Now syncNowCmd `cmd:"" help:"Run a full CUCM user synchronization and show its progress."`
 
 	kong.Plugins // commands of declared operations
 }
 
 type syncNowCmd struct {
-	NoWait bool `help:"Do not wait for the end."`
-	Quiet  bool `short:"q" help:"No progress line."`
+	NoWait bool `help:"Do not wait for the synchronization to finish."`
+	Quiet  bool `short:"q" help:"Do not show progress."`
 }
 
 // lookSync is how often the node is asked how far it is.

@@ -14,26 +14,26 @@ import (
 )
 
 type userCmd struct {
-	Create  userCreateCmd  `cmd:"" help:"Create a user; the password is asked for, read from the input with --stdin, or made and shown."`
-	Delete  userDeleteCmd  `cmd:"" help:"Delete a user and all of its data."`
-	Enable  userEnableCmd  `cmd:"" help:"Let a user log in and have presence."`
-	Disable userDisableCmd `cmd:"" help:"Keep a user from logging in; its data stays."`
-	Admin   userAdminCmd   `cmd:"" help:"Make a user an administrator, or with --revoke an ordinary user."`
-	Passwd  userPasswdCmd  `cmd:"" help:"Set a user's password, and end what was opened with the old one."`
+	Create  userCreateCmd  `cmd:"" help:"Create a user with a generated, prompted or piped password."`
+	Delete  userDeleteCmd  `cmd:"" help:"Delete a user with all data."`
+	Enable  userEnableCmd  `cmd:"" help:"Enable a user for login and presence."`
+	Disable userDisableCmd `cmd:"" help:"Disable a user. The data is retained."`
+	Admin   userAdminCmd   `cmd:"" help:"Grant or revoke administrator rights."`
+	Passwd  userPasswdCmd  `cmd:"" help:"Set a user's password and end the existing sessions."`
 	Name    userNameCmd    `cmd:"" help:"Change the display name that contacts see."`
 	List    userListCmd    `cmd:"" help:"List users."`
-	Show    userShowCmd    `cmd:"" help:"Show a user: sessions, and why a login was refused."`
-	Import  userImportCmd  `cmd:"" help:"Create users from a CSV file or an Excel workbook, or accounts with their data from another server's export."`
-	Export  userExportCmd  `cmd:"" help:"Write accounts with all their data to a file that other servers read (XEP-0227)."`
+	Show    userShowCmd    `cmd:"" help:"Show a user with sessions, logins and login failures."`
+	Import  userImportCmd  `cmd:"" help:"Import users from a CSV or Excel file, or accounts with their data from an XEP-0227 export."`
+	Export  userExportCmd  `cmd:"" help:"Export accounts with all their data in XEP-0227 format."`
 
 	kong.Plugins // what features declare
 }
 
 // secretFlags say where a password comes from.
 type secretFlags struct {
-	Stdin    bool `help:"Read the password from the first line of the input." xor:"secret"`
-	Generate bool `help:"Make a random password and show it (the default of create)." xor:"secret"`
-	Ask      bool `help:"Ask for the password." xor:"secret"`
+	Stdin    bool `help:"Read the password from the first line of standard input." xor:"secret"`
+	Generate bool `help:"Generate a random password and show it (default for create)." xor:"secret"`
+	Ask      bool `help:"Prompt for the password." xor:"secret"`
 }
 
 // read returns the password and whether it was made here and must be shown.
@@ -47,12 +47,12 @@ func (s secretFlags) read(a *app, generate bool) (password string, made bool, er
 }
 
 type userCreateCmd struct {
-	User  string `arg:"" help:"Address, name@domain; the domain may be left out if the cluster has one."`
+	User  string `arg:"" help:"JID of the user. The domain may be omitted if the cluster has only one."`
 	Name  string `help:"Display name."`
-	Email string `help:"E-mail address."`
-	Admin bool   `help:"May administer the cluster."`
+	Email string `help:"Email address."`
+	Admin bool   `help:"Make the user an administrator."`
 
-	Directory bool `help:"No password here: the user logs in with the one of the company's directory." xor:"secret"`
+	Directory bool `help:"Authenticate the user against LDAP instead of a local password." xor:"secret"`
 	secretFlags
 }
 
@@ -125,8 +125,8 @@ func (a *app) userPath(user string) (string, error) {
 }
 
 type userDeleteCmd struct {
-	User string `arg:"" help:"Address of the user."`
-	Yes  bool   `short:"y" help:"Do not ask. Without a terminal nobody is asked."`
+	User string `arg:"" help:"JID of the user."`
+	Yes  bool   `short:"y" help:"Do not ask for confirmation. There is no prompt without a terminal."`
 }
 
 // Run deletes the user.
@@ -165,7 +165,7 @@ func (a *app) changeUser(user string, c adminapi.UserChange, done string) error 
 }
 
 type userEnableCmd struct {
-	User string `arg:"" help:"Address of the user."`
+	User string `arg:"" help:"JID of the user."`
 }
 
 // Run lets the user in.
@@ -175,7 +175,7 @@ func (c *userEnableCmd) Run(a *app) error {
 }
 
 type userDisableCmd struct {
-	User string `arg:"" help:"Address of the user."`
+	User string `arg:"" help:"JID of the user."`
 }
 
 // Run keeps the user out.
@@ -185,8 +185,8 @@ func (c *userDisableCmd) Run(a *app) error {
 }
 
 type userAdminCmd struct {
-	User   string `arg:"" help:"Address of the user."`
-	Revoke bool   `help:"Take the right away. The last administrator keeps it."`
+	User   string `arg:"" help:"JID of the user."`
+	Revoke bool   `help:"Revoke administrator rights. The last administrator cannot be revoked."`
 }
 
 // Run gives or takes the right to administer the cluster from a chat client.
@@ -199,9 +199,9 @@ func (c *userAdminCmd) Run(a *app) error {
 }
 
 type userPasswdCmd struct {
-	User         string `arg:"" help:"Address of the user."`
-	KeepSessions bool   `help:"Leave clients logged in that know the old password. Without this their sessions and tokens end: one of them may be lost."`
-	Directory    bool   `help:"Forget the password: the one of the company's directory counts from now on." xor:"secret"`
+	User         string `arg:"" help:"JID of the user."`
+	KeepSessions bool   `help:"Keep existing sessions and login tokens instead of ending them."`
+	Directory    bool   `help:"Delete the local password and authenticate the user against LDAP." xor:"secret"`
 	secretFlags
 }
 
@@ -246,8 +246,8 @@ func sessions(n int) string {
 }
 
 type userListCmd struct {
-	Prefix string `arg:"" optional:"" help:"Only addresses that begin so."`
-	JSON   bool   `help:"Print JSON, a user a line."`
+	Prefix string `arg:"" optional:"" help:"Only JIDs with this prefix."`
+	JSON   bool   `help:"Print JSON, one user per line."`
 }
 
 // Run lists all users, page by page.

@@ -15,10 +15,10 @@ import (
 )
 
 type userImportCmd struct {
-	File       string `arg:"" help:"CSV file or Excel workbook with the columns user, password and, if you like, name and e-mail, in any order under a heading; - for the input."`
-	Format     string `default:"table" enum:"table,xep0227" help:"table, or xep0227 for accounts with all their data, as ejabberd and Prosody export them: a file, or a folder of them."`
-	Names      bool   `help:"Create nobody: give users who exist the names and e-mail addresses of the table. No passwords are needed."`
-	Iterations int    `default:"4096" help:"SCRAM iterations of the verifiers; at least 4096."`
+	File       string `arg:"" help:"CSV or Excel file; - for standard input. Columns, in any order under a header: user, password, and optionally name and e-mail."`
+	Format     string `default:"table" enum:"table,xep0227" help:"table for CSV or Excel, or xep0227 for an ejabberd or Prosody export (a file or a directory)."`
+	Names      bool   `help:"Only update the display names and email addresses of existing users. No passwords are needed."`
+	Iterations int    `default:"4096" help:"SCRAM iteration count for the stored passwords; at least 4096."`
 	tableFlags
 }
 

@@ -3,7 +3,7 @@ package main
 import "muster/edges/http/adminapi"
 
 type userNameCmd struct {
-	User string `arg:"" help:"Address of the user."`
+	User string `arg:"" help:"JID of the user."`
 	Name string `arg:"" help:"Display name; \"\" for none."`
 }
 

@@ -34,7 +34,7 @@ const stopTime = 15 * time.Second
 const recentLog = 1 << 20
 
 type cli struct {
-	Config  string           `short:"c" required:"" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Bootstrap file; muster cluster example prints one."`
+	Config  string           `short:"c" required:"" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Configuration file (musterd.yaml). muster cluster example prints a template."`
 	Version kong.VersionFlag `help:"Show the release."`
 	Man     manFlag          `hidden:"" help:"Print the manual page."`
 }
@@ -51,7 +51,7 @@ func (manFlag) BeforeReset(k *kong.Kong, vars kong.Vars) error {
 
 func main() {
 	var c cli
-	kong.Parse(&c, kong.Name("musterd"), kong.Description("One node of a Muster cluster."), kong.Vars{"version": "musterd " + version})
+	kong.Parse(&c, kong.Name("musterd"), kong.Description("Run one node of a Muster cluster."), kong.Vars{"version": "musterd " + version})
 	if err := run(c.Config); err != nil {
 		os.Exit(report(os.Stderr, err))
 	}

@@ -11,11 +11,11 @@ import (
 // The settings of the call manager. Their checks are simple and our own: every node applies them to the same entry.
 var (
 	setServers = config.String("callmanager.servers", "", checkServers, config.Cluster,
-		"Servers of the company's call manager whose people are users here, the publisher first, separated by commas: cucm1.example.com, or cucm1.example.com:8443. Empty: there is no call manager.")
+		"Unified CM (CUCM) servers to synchronize users from over AXL, comma-separated, publisher first: cucm1.example.com or cucm1.example.com:8443. Empty: CUCM synchronization is off.")
 	setUser = config.String("callmanager.user", "", nil, config.Cluster,
-		"The application user of the call manager with which its people are read; it needs the role Standard AXL API Access. muster sync password sets its password.")
+		"CUCM application user for AXL. Requires the role Standard AXL API Access. Set its password with muster sync password.")
 	setCertificate = config.String("callmanager.certificate", "", checkCertificate, config.Cluster,
-		"The call manager's own certificate (tomcat.pem), or that of the authority that signed it: muster settings set callmanager.certificate -- \"$(cat tomcat.pem)\". Empty: the authorities that the node's system trusts.")
+		"CUCM Tomcat certificate or its CA certificate (PEM), for verifying the AXL servers. Empty: use the system trust store.")
 )
 
 const (

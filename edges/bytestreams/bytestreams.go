@@ -22,7 +22,7 @@ import (
 // Edge declares the edge.
 func Edge() edges.Edge {
 	return edges.Edge{Name: "bytestreams", Harm: monitor.HarmsNobody, Open: open, Listeners: []edges.Listener{{Key: "listen", Name: "bytestreams", Demo: 7777,
-		Help: "clients that send one another files by way of this node, as :7777"}}}
+		Help: "SOCKS5 file transfer proxy (XEP-0065), usually :7777"}}}
 }
 
 // joiner is the feature that joins clients.

@@ -20,19 +20,19 @@ const (
 // The settings of the calendar server. Their checks are simple and our own: every node applies them to the same entry.
 var (
 	setKind = config.Enum("calendar.kind", off, []string{off, exchangeKind, microsoft365, icalendar}, config.Cluster,
-		"What knows when people are in meetings: an Exchange server (EWS), Microsoft 365 (Graph), or a server that publishes free/busy information (iCalendar). off: no calendars are read.")
+		"Calendar source for meeting presence: Exchange (EWS), Microsoft 365 (Graph) or published iCalendar free/busy data. off: calendars are not read.")
 	setServers = config.String("calendar.servers", "", checkServers, config.Cluster,
-		"The Exchange servers, the preferred one first, separated by commas: mail.example.com, or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365 the server of Graph, if it is not graph.microsoft.com.")
+		"Exchange servers in order of preference, comma-separated: mail.example.com or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365: the Graph host (empty: graph.microsoft.com).")
 	setUser = config.String("calendar.user", "", nil, config.Cluster,
-		"The account that reads when people are busy: EXAMPLE\\muster or muster@example.com. For microsoft365 the application's ID. muster calendar password sets its password or secret.")
+		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster calendar password.")
 	setCertificate = config.String("calendar.certificate", "", checkCertificate, config.Cluster,
-		"The calendar server's own certificate, or that of the authority that signed it: muster settings set calendar.certificate -- \"$(cat ca.pem)\". Empty: the authorities that the node's system trusts.")
+		"Calendar server certificate or its CA certificate (PEM), for verifying the server. Empty: use the system trust store.")
 	setTenant = config.String("calendar.tenant", "", checkTenant, config.Cluster,
-		"The directory (tenant) of the organisation in Microsoft 365: its ID, or example.onmicrosoft.com.")
+		"Microsoft 365 tenant: its directory ID or a domain such as example.onmicrosoft.com.")
 	setLogin = config.String("calendar.login", "login.microsoftonline.com", checkServers, config.Cluster,
-		"The server where the application logs in to Microsoft 365; national clouds have others.")
+		"Host that issues OAuth tokens for Microsoft 365. Change it only for a national cloud.")
 	setURL = config.String("calendar.url", "", checkURL, config.Cluster,
-		"Where free/busy information of a person is published, with {user}, {domain} or {mailbox} for parts of the mailbox's address: https://dav.example.com/freebusy/{user}.ifb.")
+		"URL template for iCalendar free/busy data. {user}, {domain} and {mailbox} are taken from the mailbox address: https://dav.example.com/freebusy/{user}.ifb.")
 )
 
 const maxServers = 16

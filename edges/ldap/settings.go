@@ -14,36 +14,34 @@ import (
 // same entry, whatever release of a library it was built with.
 var (
 	setServers = config.String("directory.servers", "", checkServers, config.Node,
-		"Servers of the company's directory (LDAP) whose passwords people log in with, the preferred one first, separated by commas: "+
-			"ldaps://dc1.example.com, or ldap://dc1.example.com, which uses StartTLS. Empty: there is no directory.")
+		"LDAP servers for authentication, comma-separated, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.")
 	setKind = config.Enum("directory.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
-		"What the directory is; this decides how people are found where directory.filter is empty.")
+		"LDAP server type. Selects the default user search filter and attribute mapping.")
 	setBase = config.String("directory.base", "", nil, config.Cluster,
-		"Where people are in the directory: ou=people,dc=example,dc=com.")
+		"LDAP search base for users: ou=people,dc=example,dc=com.")
 	setFilter = config.String("directory.filter", "", checkFilter, config.Cluster,
-		"How a person is found, with {user}, {domain} or {address} for what the client says: (mail={address}). Empty: as directory.kind has it.")
+		"LDAP user search filter. {user}, {domain} and {address} are taken from the login JID: (mail={address}). Empty: the default for directory.kind.")
 	setUserDN = config.String("directory.user_dn", "", checkPattern, config.Cluster,
-		"The name with which a person logs in to the directory, where nobody has to search for it: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory.")
+		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
 	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
-		"The account with which people are searched for; muster directory password sets its password. Empty: the search is anonymous.")
+		"Bind DN of the LDAP search account. Set its password with muster directory password. Empty: search anonymously.")
 	setAuthorities = config.String("directory.authorities", "", checkAuthorities, config.Cluster,
-		"Certificates (PEM) of the authorities by whom the directory's servers are trusted: muster settings set directory.authorities -- \"$(cat ca.pem)\". Empty: those that the node's system trusts.").Long()
+		"CA certificates (PEM) for verifying LDAP servers. Empty: use the system trust store.").Long()
 	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
-		"Time for a server of the directory to answer; then the next one is asked.")
+		"Timeout for an LDAP request, after which the next server is tried.")
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time for which a node remembers, as a keyed hash, that a password was right, and does not ask the directory again. A password that was changed or an account that was closed there is good here for as long.")
+		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long.")
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
-		"The IM domains whose people are in the directory, separated by commas. Empty: all.")
+		"IM domains whose users authenticate against LDAP, comma-separated. Empty: all domains.")
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
-		"Where the directory keeps what search and vCards show of people, if it is not where directory.kind has it: phone=ipPhone,photo=. "+
-			"The fields are name, first, last, email, phone, mobile, title, department, company and photo; without an attribute a field is not shown.")
+		"Overrides for the LDAP attributes shown in user search and vCards: phone=ipPhone,photo=. Fields: name, first, last, email, phone, mobile, title, department, company, photo. An empty attribute hides the field.")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
-		"Groups of the directory whose people are in each other's contact lists, as a filter: (cn=team-*). Empty: none.")
+		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,
-		"Where these groups are in the directory: ou=groups,dc=example,dc=com. Empty: where people are.")
+		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use directory.base.")
 	// MakeAccounts says whether people of the directory get an account here by logging in.
 	MakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
-		"People of the directory who have no account here get one when they log in for the first time.")
+		"Create an account automatically when an LDAP user logs in for the first time.")
 )
 
 // The kinds of directories.

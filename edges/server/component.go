@@ -33,8 +33,8 @@ func ComponentEdge() edges.Edge {
 	return edges.Edge{
 		Name: ComponentServiceName, Harm: monitor.HarmsNobody,
 		Listeners: []edges.Listener{
-			{Key: "listen", Name: "component", Demo: 5347, Help: "programs with a domain of their own (XEP-0114), without TLS: for this machine only, as in 127.0.0.1:5347"},
-			{Key: "tls_listen", Name: "component-tls", Help: "the same with TLS from the first byte, for programs on other machines"},
+			{Key: "listen", Name: "component", Demo: 5347, Help: "external components (XEP-0114) without TLS; use a loopback address such as 127.0.0.1:5347"},
+			{Key: "tls_listen", Name: "component-tls", Help: "external components with direct TLS"},
 		},
 		Open: func(n *edges.Node) (monitor.Service, error) { return openComponents(n) },
 	}
@@ -324,11 +324,11 @@ func (s *components) Metrics() []metric.Sample {
 	s.mu.Lock()
 	n := len(s.programs)
 	s.mu.Unlock()
-	const stanzas = "Stanzas exchanged with programs that have a domain."
+	const stanzas = "Stanzas exchanged with external components."
 	return []metric.Sample{
-		metric.Gauge("muster_component_connections", "Programs with a domain that are connected.", float64(n)),
+		metric.Gauge("muster_component_connections", "Connected external components.", float64(n)),
 		metric.Counter("muster_component_stanzas_total", stanzas, float64(s.server.count.in.Load()), metric.Label{Name: "direction", Value: "from"}),
 		metric.Counter("muster_component_stanzas_total", stanzas, float64(s.server.count.out.Load()), metric.Label{Name: "direction", Value: "to"}),
-		metric.Counter("muster_component_refused_total", "Connections of programs that were refused.", float64(s.server.count.refused.Load())),
+		metric.Counter("muster_component_refused_total", "Rejected external component connections.", float64(s.server.count.refused.Load())),
 	}
 }

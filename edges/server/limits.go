@@ -15,15 +15,15 @@ import (
 // reading more slowly can mend ends its stream.
 var (
 	setPeerStanzas = config.Int("federation.peer_stanza_rate", 500, 1, 1_000_000, config.Cluster,
-		"Stanzas per second that a node reads from the server of one domain; ten seconds' worth may come at once.")
+		"Inbound s2s rate limit per remote domain and node, in stanzas per second. Burst: ten times this value.")
 	setPeerBytes = config.Int("federation.peer_byte_rate", 1<<20, 10<<10, 1<<30, config.Cluster,
-		"Bytes per second that a node reads from the server of one domain; ten seconds' worth may come at once.")
+		"Inbound s2s rate limit per remote domain and node, in bytes per second. Burst: ten times this value.")
 	setPeerStreams = config.Int("federation.peer_streams", 50, 1, 100_000, config.Cluster,
-		"Streams that a node takes from the servers of one domain. A cluster opens one from each node to each of this cluster's domains.")
+		"Maximum inbound s2s streams per remote domain and node. A remote cluster opens one from each of its nodes to each local domain.")
 	setPeerOverrun = config.Duration("federation.peer_overrun", 30*time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time for which another server may send more than its rates allow without a pause, and is slowed down; then its stream is ended. 0: for ever.")
+		"Time for which a remote server may continuously exceed its s2s rate limits before its stream is closed. 0: rate-limit it without closing.")
 	setStanzaBytes = config.Int("federation.max_stanza_bytes", maxStanza, 10_000, maxStanza, config.Cluster,
-		"Size of the largest stanza that is taken from other servers; a larger one ends the stream.")
+		"Maximum size of an inbound s2s stanza, in bytes. A larger one closes the stream.")
 )
 
 // Times of limits.

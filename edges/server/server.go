@@ -36,8 +36,8 @@ func Edge() edges.Edge {
 	return edges.Edge{
 		Name: ServiceName, Harm: monitor.HarmsNobody,
 		Listeners: []edges.Listener{
-			{Key: "listen", Name: "server", Default: ":5269", Demo: 5269, Help: "other XMPP servers, from when federation.policy allows some"},
-			{Key: "tls_listen", Name: "server-tls", Help: "the same with TLS from the first byte, usually :5270"},
+			{Key: "listen", Name: "server", Default: ":5269", Demo: 5269, Help: "XMPP federation (s2s) with STARTTLS; open only while federation.policy is not off"},
+			{Key: "tls_listen", Name: "server-tls", Help: "XMPP federation (s2s) with direct TLS, usually :5270"},
 		},
 		Open: func(n *edges.Node) (monitor.Service, error) { return open(n) },
 	}
@@ -293,15 +293,15 @@ func (s *Server) Metrics() []metric.Sample {
 	in, out := len(s.incoming), len(s.links)
 	s.mu.Unlock()
 	direction := func(d string) metric.Label { return metric.Label{Name: "direction", Value: d} }
-	const streams, stanzas = "Streams with other servers.", "Stanzas exchanged with other servers."
+	const streams, stanzas = "Open s2s streams.", "Stanzas exchanged over s2s."
 	return []metric.Sample{
 		metric.Gauge("muster_server_streams", streams, float64(in), direction("from")),
 		metric.Gauge("muster_server_streams", streams, float64(out), direction("to")),
 		metric.Counter("muster_server_stanzas_total", stanzas, float64(s.count.in.Load()), direction("from")),
 		metric.Counter("muster_server_stanzas_total", stanzas, float64(s.count.out.Load()), direction("to")),
-		metric.Counter("muster_server_failed_total", "Attempts to reach another server that failed.", float64(s.count.failed.Load())),
-		metric.Counter("muster_server_slowed_seconds_total", "Time for which streams of other servers were not read because they sent more than the limits allow.", time.Duration(s.count.slowed.Load()).Seconds()),
-		metric.Counter("muster_server_overrun_total", "Streams of other servers that were ended or refused because of the limits of a peer.", float64(s.count.overrun.Load())),
-		metric.Counter("muster_server_refused_total", "Streams of other servers that were refused.", float64(s.count.refused.Load())),
+		metric.Counter("muster_server_failed_total", "Failed outbound s2s connection attempts.", float64(s.count.failed.Load())),
+		metric.Counter("muster_server_slowed_seconds_total", "Time for which inbound s2s streams were rate-limited.", time.Duration(s.count.slowed.Load()).Seconds()),
+		metric.Counter("muster_server_overrun_total", "Inbound s2s streams closed or rejected for exceeding a per-domain limit.", float64(s.count.overrun.Load())),
+		metric.Counter("muster_server_refused_total", "Rejected inbound s2s streams.", float64(s.count.refused.Load())),
 	}
 }

@@ -11,15 +11,15 @@ import (
 // The settings of streams with other servers. With whom to talk is the federation feature's.
 var (
 	setTrust = config.Enum("federation.trust", trustCertificate, []string{trustCertificate, trustDialback}, config.Cluster,
-		"How another server proves that it speaks for its domain. certificate: by a trusted certificate for that name. dialback: if it has none, by an answer from the address that DNS gives; TLS is required all the same.")
+		"Authentication required of remote servers. certificate: a trusted certificate for their domain. dialback: also accept server dialback (XEP-0220). TLS is always required.")
 	setAuthorities = config.String("federation.authorities", "", checkAuthorities, config.Cluster,
-		"Certificates (PEM) of further authorities by whom other servers are trusted: muster settings set federation.authorities -- \"$(cat ca.pem)\". Those that the node's system trusts are trusted always.").Long()
+		"CA certificates (PEM) for verifying remote XMPP servers, in addition to the system trust store.").Long()
 	setHosts = config.String("federation.hosts", "", checkHosts, config.Cluster,
-		"Where servers are that DNS does not tell, separated by blanks: partner.example=10.1.2.3:5269.").Long()
+		"Static s2s routes that replace DNS lookups, space-separated: partner.example=10.1.2.3:5269.").Long()
 	setDNS = config.String("federation.dns", "", checkDNS, config.Node,
-		"A DNS server to ask for other servers, as host:port. Empty: the one that the node's system uses.")
+		"DNS server for s2s lookups, as IP address and port. Empty: use the system resolver.")
 	setMaxStreams = config.Int("federation.max_streams", 1000, 1, 100_000, config.Cluster,
-		"How many streams of other servers a node takes.")
+		"Maximum inbound s2s streams per node.")
 )
 
 // The values of federation.trust.

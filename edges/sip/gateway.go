@@ -26,11 +26,11 @@ import (
 
 var (
 	setGateways = config.String("sip.gateways", "", checkGateways, config.Cluster,
-		"Call managers that are asked for the presence of users' phones, separated by blanks: HOST, HOST:PORT or HOST:PORT/udp. The first one that answers is asked; the others take over. A name without a port may stand for several: its DNS SRV records say which.")
+		"Presence gateways (CUCM) to subscribe to for line state, space-separated, in failover order: HOST, HOST:PORT or HOST:PORT/udp. A name without a port is resolved through DNS SRV. Empty: none.")
 	setGatewayTLS = config.Bool("sip.gateway_tls", false, config.Cluster,
-		"Whether call managers that are asked for the presence of phones are asked over TLS in place of TCP, at port 5061 unless sip.gateways has another. Each has to be named there itself.")
+		"Use TLS instead of TCP for presence gateways, on port 5061 unless sip.gateways gives a port. DNS SRV is not used, so list every gateway.")
 	setGatewayRate = config.Int("sip.gateway_rate", 50, 1, 5000, config.Cluster,
-		"How many subscriptions each node begins or renews at the call managers in a second.")
+		"Maximum SUBSCRIBE requests per second that each node sends to presence gateways.")
 )
 
 // Lines is the feature that knows which lines users have at the call manager.
@@ -681,7 +681,7 @@ func (s *service) gatewayMetrics() []metric.Sample {
 		}
 	}
 	return []metric.Sample{
-		{Name: "muster_sip_gateway_subscriptions", Help: "Phones whose presence this node has subscribed to at call managers.", Value: float64(held)},
-		{Name: "muster_sip_gateway_unknown", Help: "Users of this node for whom the call manager knows no phone.", Value: float64(unknown)},
+		{Name: "muster_sip_gateway_subscriptions", Help: "Line state subscriptions from this node to presence gateways.", Value: float64(held)},
+		{Name: "muster_sip_gateway_unknown", Help: "Users of this node for whom the presence gateway has no line.", Value: float64(unknown)},
 	}
 }

@@ -220,7 +220,7 @@ func (s *service) Metrics() []metric.Sample {
 		counter("muster_sip_requests_total", "SIP requests received.", &s.count.requests),
 		counter("muster_sip_notifications_total", "SIP notifications sent.", &s.count.notified),
 		counter("muster_sip_refused_total", "SIP requests answered with an error.", &s.count.refused),
-		counter("muster_sip_overloaded_total", "SIP requests told to come again later.", &s.count.overloaded),
-		counter("muster_sip_panics_total", "SIP requests that ended in a bug.", &s.count.panics),
+		counter("muster_sip_overloaded_total", "SIP requests rejected because of overload.", &s.count.overloaded),
+		counter("muster_sip_panics_total", "Panics recovered in SIP request handlers.", &s.count.panics),
 	)
 }

@@ -19,9 +19,9 @@ import (
 
 var (
 	setTrunkNames = config.String("sip.trunk_names", "", nil, config.Cluster,
-		"Call managers that are trusted by their certificates, at the address sip.mutual_tls_listen: the names in those, separated by blanks.")
+		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen, space-separated. Empty: none.")
 	setAuthorities = config.String("sip.authorities", "", checkAuthorities, config.Cluster,
-		"Certificates (PEM) of further authorities for the certificates of call managers, or those certificates themselves: muster settings set sip.authorities -- \"$(cat ca.pem)\".").Long()
+		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.").Long()
 )
 
 func checkAuthorities(text string) error {

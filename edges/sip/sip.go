@@ -43,9 +43,9 @@ func Edge() edges.Edge {
 	return edges.Edge{
 		Name: "sip",
 		Listeners: []edges.Listener{
-			{Key: keyListen, Name: nameListen, Demo: 5060, Help: "call managers and phones, over UDP and TCP"},
-			{Key: keyTLS, Name: nameTLS, Demo: 5061, Help: "the same over TLS"},
-			{Key: keyMutual, Name: nameMutual, Help: "call managers that prove by a certificate who they are, usually :5062"},
+			{Key: keyListen, Name: nameListen, Demo: 5060, Help: "SIP trunks and phones over UDP and TCP, usually :5060"},
+			{Key: keyTLS, Name: nameTLS, Demo: 5061, Help: "SIP trunks and phones over TLS, usually :5061"},
+			{Key: keyMutual, Name: nameMutual, Help: "SIP trunks with mutual TLS, usually :5062"},
 		},
 		Harm: monitor.HarmsNobody,
 		Open: open,
@@ -54,17 +54,17 @@ func Edge() edges.Edge {
 
 var (
 	setTrunks = config.String("sip.trunks", "", checkTrunks, config.Cluster,
-		"Call managers that are trusted without a password: their addresses or networks, separated by blanks (192.0.2.7 198.51.100.0/24).")
+		"SIP trunk peers (CUCM) trusted without digest authentication, as space-separated IP addresses or CIDR networks: 192.0.2.7 198.51.100.0/24. Empty: none.")
 	setMinExpires = config.Duration("sip.min_expires", time.Minute, time.Second, time.Hour, config.Cluster,
-		"The shortest time for which phones may publish, subscribe or register; shorter ones are told to ask for this.")
+		"Minimum Expires interval for SIP PUBLISH, SUBSCRIBE and REGISTER. Shorter requests get 423 Interval Too Brief.")
 	setMaxExpires = config.Duration("sip.max_expires", time.Hour, time.Minute, 24*time.Hour, config.Cluster,
-		"The longest such time; who asks for more gets this.")
+		"Maximum Expires interval for SIP PUBLISH, SUBSCRIBE and REGISTER. Longer requests are reduced to it.")
 	setRequests = config.Int("sip.max_requests", 2000, 1, 100_000, config.Node,
-		"How many requests a node works on at once; further ones are told to come again in a few seconds.")
+		"Maximum concurrent SIP requests per node. Further requests get 503 with Retry-After.")
 	setSubscriptions = config.Int("sip.max_subscriptions", 500_000, 0, 10_000_000, config.Cluster,
-		"How many subscriptions and publications of phones the cluster holds. Each takes about a kilobyte of memory on every node.")
+		"Maximum SIP subscriptions and publications in the cluster. Each uses about 1 KiB of memory on every node.")
 	setHomeHint = config.Enum("sip.home_hint", "off", []string{"off", "contact", "redirect"}, config.Cluster,
-		"Whether a call manager that publishes to another node than the user's is told of the right one: not at all, by a Contact in the answer, or by a redirection.")
+		"How a SIP trunk that sends PUBLISH to the wrong node learns the user's home node: not at all, from a Contact header in the response, or by a redirect.")
 )
 
 // Presence is the feature that composes presence.

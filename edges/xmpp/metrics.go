@@ -109,26 +109,26 @@ func (s *Server) Metrics() []metric.Sample {
 		metric.Gauge("muster_client_connections", "Client connections.", float64(m.Connections)),
 		metric.Gauge("muster_client_websockets", "Client connections over WebSocket.", float64(m.WebSockets)),
 		metric.Gauge("muster_client_bosh", "Client connections over BOSH.", float64(m.Bosh)),
-		metric.Gauge("muster_client_logins_waiting", "Client connections that wait for their TLS handshake: more log in than the node has cores for.", float64(m.LoginsWaiting)),
-		metric.Gauge("muster_client_unauthenticated", "Client connections that have not logged in.", float64(m.Unauthenticated)),
-		metric.Gauge("muster_client_hibernated", "Sessions whose connection is lost and may be resumed.", float64(m.Hibernated)),
+		metric.Gauge("muster_client_logins_waiting", "Client connections queued for a TLS handshake.", float64(m.LoginsWaiting)),
+		metric.Gauge("muster_client_unauthenticated", "Unauthenticated client connections.", float64(m.Unauthenticated)),
+		metric.Gauge("muster_client_hibernated", "Disconnected sessions awaiting resumption.", float64(m.Hibernated)),
 		metric.Counter("muster_client_accepted_total", "Client connections accepted.", float64(m.Accepted)),
 		metric.Counter("muster_client_tls_failed_total", "TLS handshakes that failed.", float64(m.TLSFailed)),
 		metric.Counter("muster_client_logins_total", "Logins.", float64(m.Logins)),
-		metric.Counter("muster_client_token_logins_total", "Logins by a token, without the password.", float64(m.TokenLogins)),
-		metric.Counter("muster_client_tokens_issued_total", "Tokens given to clients.", float64(m.TokensIssued)),
+		metric.Counter("muster_client_token_logins_total", "Logins with a FAST token.", float64(m.TokenLogins)),
+		metric.Counter("muster_client_tokens_issued_total", "FAST tokens issued.", float64(m.TokensIssued)),
 		metric.Counter("muster_client_logins_failed_total", "Logins that failed.", float64(m.LoginsFailed)),
-		metric.Counter("muster_client_locked_out_total", "Logins not tried because of lock-out.", float64(m.LockedOut)),
+		metric.Counter("muster_client_locked_out_total", "Logins rejected by lockout.", float64(m.LockedOut)),
 		metric.Counter("muster_client_resumed_total", "Sessions resumed.", float64(m.Resumed)),
-		metric.Counter("muster_client_resume_failed_total", "Resumptions refused.", float64(m.ResumeFailed)),
-		metric.Counter("muster_client_resume_put_off_total", "Resumptions that the cluster could not make: their clients were told to try again.", float64(m.ResumePutOff)),
+		metric.Counter("muster_client_resume_failed_total", "Rejected session resumptions.", float64(m.ResumeFailed)),
+		metric.Counter("muster_client_resume_put_off_total", "Session resumptions deferred with a temporary error.", float64(m.ResumePutOff)),
 		metric.Counter("muster_client_stanzas_in_total", "Stanzas from clients.", float64(m.StanzasIn)),
 		metric.Counter("muster_client_stanzas_out_total", "Stanzas to clients.", float64(m.StanzasOut)),
 		metric.Counter("muster_client_throttled_total", "Reads delayed by a client's rate limit.", float64(m.Throttled)),
-		metric.Counter("muster_client_overflows_total", "Sessions ended because their client did not read.", float64(m.Overflows)),
+		metric.Counter("muster_client_overflows_total", "Sessions ended because their outbound queue overflowed.", float64(m.Overflows)),
 	}
 	for why, count := range m.Refused {
-		out = append(out, metric.Counter("muster_client_refused_total", "Client connections refused, by limit.", float64(count), metric.Label{Name: "limit", Value: why}))
+		out = append(out, metric.Counter("muster_client_refused_total", "Rejected client connections, by limit.", float64(count), metric.Label{Name: "limit", Value: why}))
 	}
 	return out
 }

@@ -16,11 +16,11 @@ import (
 // The settings of clients in browsers.
 var (
 	setOrigins = config.String("web.origins", "", checkOrigins, config.Cluster,
-		"Further web sites whose pages may connect as XMPP clients, as https://chat.example.com, separated by commas; * for all. Those of the IM domains and of the nodes always may.")
+		"Additional web origins allowed to connect over WebSocket or BOSH, comma-separated: https://chat.example.com, or * for all. The IM domains and nodes are always allowed.")
 	setWebAddress = config.String("web.address", "", checkWebAddress, config.Cluster,
-		"Address that clients are told for XMPP over WebSocket, as wss://chat.example.com/xmpp-websocket; empty: that of the node that they ask.")
+		"WebSocket URL advertised to XMPP clients: wss://chat.example.com/xmpp-websocket. Empty: the URL of the node that is asked.")
 	setBoshAddress = config.String("web.bosh_address", "", checkBoshAddress, config.Cluster,
-		"Address that clients are told for XMPP over BOSH, as https://chat.example.com/http-bind; empty: that of the node that they ask.")
+		"BOSH URL advertised to XMPP clients: https://chat.example.com/http-bind. Empty: the URL of the node that is asked.")
 )
 
 func checkOrigins(text string) error {

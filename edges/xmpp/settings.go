@@ -29,51 +29,51 @@ const (
 // The settings of client connections.
 var (
 	setPerAddress = config.Int("c2s.unauthenticated_per_address", 100, 1, 1_000_000, config.Node,
-		"Connections of one client address that have not logged in, at once.")
+		"Maximum unauthenticated client connections per IP address and node.")
 	setUnauthenticated = config.Int("c2s.unauthenticated", 5_000, 1, 1_000_000, config.Node,
-		"Connections to a node that have not logged in, at once.")
+		"Maximum unauthenticated client connections per node.")
 	setRatePerAddress = config.Int("c2s.connection_rate_per_address", 50, 1, 1_000_000, config.Node,
-		"New connections of one client address, per second; four times as many at once.")
+		"Maximum new client connections per second from one IP address. Burst: four times this value.")
 	setRate = config.Int("c2s.connection_rate", 2_000, 1, 1_000_000, config.Node,
-		"New connections that a node accepts, per second; more wait.")
+		"Maximum new client connections per second and node. Further connections wait.")
 	setLoginShare = config.Int("c2s.login_share", 100, 1, 1_000, config.Node,
-		"Share of the node's cores that logins may use at once, in percent: so many TLS handshakes and password checks go on at one time.")
+		"Share of a node's CPU cores available to concurrent TLS handshakes and password checks, in percent.")
 	setLoginQueue = config.Int("c2s.login_queue", 10_000, 1, 1_000_000, config.Node,
-		"Connections to a node that wait for their TLS handshake, at once; more are turned away.")
+		"Maximum client connections queued for a TLS handshake, per node. Further connections are rejected.")
 	setLoginWait = config.Duration("c2s.login_wait", 15*time.Second, 100*time.Millisecond, 10*time.Minute, config.Node,
-		"Time that a connection waits for its TLS handshake before it is closed.")
+		"Maximum time a client connection is queued for its TLS handshake before it is closed.")
 	setHeaderTimeout = config.Duration("c2s.header_timeout", 10*time.Second, 100*time.Millisecond, 5*time.Minute, config.Cluster,
-		"Time from the connection to the first stream header, the TLS handshake of direct TLS included; what c2s.login_wait allows is not counted.")
+		"Timeout from connecting to the first XMPP stream header, including a direct TLS handshake but not time in the login queue.")
 	setLoginTimeout = config.Duration("c2s.login_timeout", 30*time.Second, 100*time.Millisecond, 10*time.Minute, config.Cluster,
-		"Time from the connection to the bound session; what c2s.login_wait allows is not counted.")
+		"Timeout from connecting to resource binding, excluding time in the login queue.")
 	setWriteTimeout = config.Duration("c2s.write_timeout", time.Minute, 100*time.Millisecond, 10*time.Minute, config.Cluster,
-		"Time that a client may leave what is sent to it unread before its connection counts as lost.")
+		"Write timeout for client connections. A client that reads nothing for this long is disconnected.")
 	setIdleTimeout = config.Duration("c2s.idle_timeout", 10*time.Minute, time.Second, 24*time.Hour, config.Cluster,
-		"Silence after which the server asks whether the client is still there.")
+		"Idle time after which the server sends a keepalive probe to a client.")
 	setProbeTimeout = config.Duration("c2s.probe_timeout", time.Minute, 100*time.Millisecond, time.Hour, config.Cluster,
-		"Time for the client to answer that question before its connection counts as lost.")
+		"Time a client has to answer a keepalive probe before it is disconnected.")
 	setQueueStanzas = config.Int("c2s.queue_stanzas", 50_000, 100, 1_000_000, config.Cluster,
-		"Stanzas that may wait for a connected client; room for the presence of the largest roster.")
+		"Maximum stanzas in a connected client's outbound queue. Must hold the presence of the largest roster.")
 	setQueueBytes = config.Int("c2s.queue_bytes", 16<<20, 512<<10, 1<<30, config.Cluster,
-		"Bytes of stanzas that may wait for a connected client.")
+		"Maximum size of a connected client's outbound queue, in bytes.")
 	setResumeTimeout = config.Duration("c2s.resume_timeout", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time for a client to resume a lost connection (XEP-0198); 0 turns resumption off.")
+		"Time in which a disconnected client can resume its session (XEP-0198). 0: resumption is off.")
 	setResumeStanzas = config.Int("c2s.resume_queue_stanzas", 1_000, 10, 100_000, config.Cluster,
-		"Stanzas that may wait for a client that has lost its connection; then its session ends, and they go where they go without it.")
+		"Maximum stanzas queued for a session awaiting resumption. Beyond it the session ends, and the stanzas are handled as for an offline client.")
 	setResumeBytes = config.Int("c2s.resume_queue_bytes", 1<<20, 512<<10, 1<<30, config.Cluster,
-		"Bytes of stanzas that may wait for a client that has lost its connection.")
+		"Maximum size of the queue for a session awaiting resumption, in bytes.")
 	setTokenLifetime = config.Duration("c2s.token_lifetime", 21*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
-		"Time that a token for logging in again without the password is good (XEP-0484), from the end of the day (UTC) on which it was given; 0 turns tokens off.")
+		"Lifetime of a FAST login token (XEP-0484), counted from the end of the day (UTC) it was issued. 0: tokens are off.")
 	setTokenRenewal = config.Duration("c2s.token_renewal", 14*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
-		"A client that logs in with a token that is good for less than this gets a new one.")
+		"Remaining lifetime below which a FAST login token is renewed at login.")
 	setByteRate = config.Int("c2s.byte_rate", 20<<10, 1<<10, 1<<30, config.Cluster,
-		"Bytes per second that are read from a client that is not an administrator.")
+		"Inbound rate limit per client connection, in bytes per second. Administrators are exempt.")
 	setByteBurst = config.Int("c2s.byte_burst", 128<<10, 4<<10, 1<<30, config.Cluster,
-		"Bytes that may come from a client at once.")
+		"Burst allowance for c2s.byte_rate, in bytes.")
 	setStanzaRate = config.Int("c2s.stanza_rate", 50, 1, 1_000_000, config.Cluster,
-		"Stanzas per second that are read from a client that is not an administrator.")
+		"Inbound rate limit per client connection, in stanzas per second. Administrators are exempt.")
 	setStanzaBurst = config.Int("c2s.stanza_burst", 200, 1, 1_000_000, config.Cluster,
-		"Stanzas that may come from a client at once.")
+		"Burst allowance for c2s.stanza_rate, in stanzas.")
 )
 
 func (o *Options) complete() {

@@ -31,7 +31,7 @@ const (
 
 // PageSize is the setting for pages whose size the client leaves open.
 var PageSize = config.Int("archive.page_size", 50, 1, MaxPage, config.Cluster,
-	"How many archived messages a client gets at a time if it does not say how many it wants.")
+	"Default page size for message archive (MAM) queries, in messages.")
 
 // Bounds of a page.
 const (

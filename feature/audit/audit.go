@@ -34,15 +34,15 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("audit.list", operation.Auditor, "Show who changed what, the latest first.", f.list),
+		operation.New("audit.list", operation.Auditor, "List audit log entries, newest first.", f.list),
 	}
 }
 
 // Query says which notes are wanted.
 type Query struct {
-	Text  string `json:"text" arg:"" optional:"" help:"Only notes that hold this text: a user, a setting, an operation, who did it."`
-	Since string `json:"since" help:"Only notes of the last 12h, or since 2026-01-31."`
-	Limit int    `json:"limit" help:"At most so many notes; 50 if it is not given."`
+	Text  string `json:"text" arg:"" optional:"" help:"Only entries containing this text, such as a user, setting, operation or actor."`
+	Since string `json:"since" help:"Only entries newer than a duration (12h) or a date (2026-01-31)."`
+	Limit int    `json:"limit" help:"Maximum number of entries (default: 50)."`
 }
 
 // List is a part of the record.

@@ -34,7 +34,7 @@ const (
 )
 
 var most = config.Int("bytestreams.connections", 500, 2, 100_000, config.Node,
-	"How many connections of clients that send one another files a node takes at once; each such transfer has two.")
+	"Maximum SOCKS5 file transfer proxy connections per node. Each transfer uses two.")
 
 const (
 	joinTime = 2 * time.Minute // for both clients to connect, and for the first to say so
@@ -266,8 +266,8 @@ func (f *Feature) Metrics() []metric.Sample {
 	open := f.open
 	f.mu.Unlock()
 	return []metric.Sample{
-		metric.Gauge("muster_bytestreams_connections", "Connections of clients that send one another files by way of this node.", float64(open)),
-		metric.Counter("muster_bytestreams_joined_total", "Pairs of clients that were joined.", float64(f.joined.Load())),
-		metric.Counter("muster_bytestreams_bytes_total", "Bytes that went from client to client.", float64(f.carried.Load())),
+		metric.Gauge("muster_bytestreams_connections", "Open SOCKS5 file transfer proxy connections.", float64(open)),
+		metric.Counter("muster_bytestreams_joined_total", "SOCKS5 bytestreams activated.", float64(f.joined.Load())),
+		metric.Counter("muster_bytestreams_bytes_total", "Bytes relayed by the SOCKS5 file transfer proxy.", float64(f.carried.Load())),
 	}
 }

@@ -36,15 +36,15 @@ const SecretName = "calendar.password"
 
 var (
 	setInterval = config.Duration("calendar.interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
-		"Time after which each calendar is read again. Meetings that are known begin and end on time whatever it is.")
+		"Polling interval for each calendar. Known meetings start and end on time regardless.")
 	setKeep = config.Duration("calendar.keep", 4*time.Hour, time.Minute, 24*time.Hour, config.Cluster,
-		"For how long what was read of a calendar counts while the server does not answer.")
+		"Time for which cached calendar data stays valid while the calendar server is unavailable.")
 	setSpread = config.Duration("calendar.spread", 10*time.Second, 0, time.Minute, config.Cluster,
-		"Meetings begin and end up to this much late, each person's by another time, so that not everybody's presence changes in one moment.")
+		"Maximum per-user delay of meeting presence changes, which spreads the load when many meetings start together.")
 	setMeans = config.String("calendar.meeting", "busy out-of-office", checkMeans, config.Cluster,
-		"Which entries of a calendar mean that somebody is in a meeting: busy, out-of-office, tentative, working-elsewhere.")
+		"Free/busy states that count as being in a meeting: any of busy, out-of-office, tentative, working-elsewhere.")
 	setMailbox = config.String("calendar.mailbox", "", checkMailbox, config.Cluster,
-		"The address of a user's mailbox, with {user} and {domain} for the parts of the user's own: {user}@corp.example.com. Empty: the user's mail address, or without one the user's own.")
+		"Mailbox address template. {user} and {domain} are taken from the JID: {user}@corp.example.com. Empty: the user's email address, or else the JID.")
 )
 
 // checkMeans says what is wrong with a list of entries.

@@ -14,7 +14,7 @@ import (
 )
 
 var setStreams = config.Int("calendar.streams", 0, 0, 100, config.Cluster,
-	"On how many connections the Exchange server says at once whose calendar has changed; each is for 200 people. The account calendar.user must be allowed to act for them. 0: calendars are only read by calendar.interval.")
+	"Maximum EWS streaming notification connections (200 mailboxes each). Requires impersonation rights for calendar.user. 0: polling only.")
 
 // How changes are heard of.
 const (

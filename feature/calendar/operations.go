@@ -22,10 +22,10 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("calendar.status", operation.Reader, "Show how reading people's calendars goes.", f.status),
-		operation.New("calendar.test", operation.HelpDesk, "Go the way to the calendar server, and say which step works and how long it takes.", f.test),
-		operation.Change("calendar.person", operation.HelpDesk, "Leave somebody's calendar alone, or say which mailbox is the user's.", f.person),
-		operation.Change("calendar.password", operation.Administrator, "Set the password of the calendar server's account, or the secret of the application (calendar.user).", f.password),
+		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
+		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
+		operation.Change("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
+		operation.Change("calendar.password", operation.Administrator, "Set the password or client secret of calendar.user.", f.password),
 	}
 }
 
@@ -38,8 +38,8 @@ func (f *Feature) Personal() []operation.Operation {
 		return func(ctx context.Context, _ *Nothing) (*Done, error) { return f.choose(ctx, off) }
 	}
 	return []operation.Operation{
-		operation.Frequent("calendar.hide", operation.Reader, "Leave my calendar alone: my contacts do not see when I have a meeting.", choose(true)),
-		operation.Frequent("calendar.show", operation.Reader, "Read my calendar: my contacts see when I have a meeting, and not which.", choose(false)),
+		operation.Frequent("calendar.hide", operation.Reader, "Stop showing my contacts when I am in a meeting.", choose(true)),
+		operation.Frequent("calendar.show", operation.Reader, "Show my contacts when I am in a meeting, without its details.", choose(false)),
 	}
 }
 
@@ -195,7 +195,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 
 // Query says how far to go.
 type Query struct {
-	User string `json:"user" arg:"" optional:"" account:"short" help:"Whose calendar to read; without a user the test ends before that."`
+	User string `json:"user" arg:"" optional:"" account:"short" help:"User whose calendar to read. If omitted, only the connection is tested."`
 }
 
 // Report is how the way to the server went.
@@ -263,9 +263,9 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 
 // Choice is what is wanted for somebody.
 type Choice struct {
-	User     string `json:"user" arg:"" account:"short" help:"Address of the user."`
-	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"off: the calendar is not read, and says nothing of the user's presence."`
-	Mailbox  string `json:"mailbox" help:"Address of the user's mailbox, where calendar.mailbox does not give the right one."`
+	User     string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
+	Mailbox  string `json:"mailbox" help:"Mailbox address, overriding calendar.mailbox."`
 }
 
 func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
@@ -282,7 +282,7 @@ func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {
 
 // Secret is a new password.
 type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"The password, or the application's secret."`
+	Password string `json:"password" secret:"" required:"" help:"Password or client secret."`
 }
 
 // Done says what was done.
@@ -331,15 +331,15 @@ func (f *Feature) Metrics() []metric.Sample {
 		return nil
 	}
 	out := []metric.Sample{
-		metric.Gauge("muster_calendar_people", "People whose calendar is looked at.", float64(s.People)),
-		metric.Gauge("muster_calendar_read", "Those whose calendar is known.", float64(s.Read)),
-		metric.Gauge("muster_calendar_in_meeting", "Those who are shown in a meeting.", float64(s.InMeeting)),
+		metric.Gauge("muster_calendar_people", "Users with calendar presence enabled.", float64(s.People)),
+		metric.Gauge("muster_calendar_read", "Users whose calendar has been read.", float64(s.Read)),
+		metric.Gauge("muster_calendar_in_meeting", "Users shown as in a meeting.", float64(s.InMeeting)),
 	}
 	if !s.Last.IsZero() {
 		out = append(out, metric.Gauge("muster_calendar_age_seconds", "Time since the calendar server last answered.", time.Since(s.Last).Seconds()))
 	}
 	for _, outcome := range []string{"answered", "put_off", "refused", "failed"} {
-		out = append(out, metric.Counter("muster_calendar_requests_total", "Questions to the calendar server, by outcome.", s.asked[outcome], metric.Label{Name: "outcome", Value: outcome}))
+		out = append(out, metric.Counter("muster_calendar_requests_total", "Requests to the calendar server, by outcome.", s.asked[outcome], metric.Label{Name: "outcome", Value: outcome}))
 	}
 	return out
 }

@@ -25,9 +25,9 @@ import (
 
 var (
 	servers = config.String("calls.servers", "", checkServers, config.Cluster,
-		"Servers through which clients call each other, separated by blanks: stun:HOST[:PORT], turn:HOST[:PORT], turns:HOST[:PORT], each with ?transport=tcp where it is not UDP. TURN servers are shown when muster calls secret has set what they share with this cluster.")
+		"STUN and TURN servers advertised to clients, space-separated: stun:HOST[:PORT], turn:HOST[:PORT] or turns:HOST[:PORT], with ?transport=tcp if not UDP. TURN requires muster calls secret.")
 	lasting = config.Duration("calls.credentials", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
-		"How long a client can use the credentials that it gets for a TURN server.")
+		"Lifetime of the TURN credentials issued to clients.")
 )
 
 // SecretName is where the sealed secret stands among the cluster's secrets.
@@ -148,13 +148,13 @@ func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, local string, wanted 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("calls.secret", operation.Administrator, "Set the secret that the TURN servers of calls.servers share with this cluster (coturn: static-auth-secret).", f.setSecret),
+		operation.Change("calls.secret", operation.Administrator, "Set the shared secret of the TURN servers in calls.servers (coturn: static-auth-secret).", f.setSecret),
 	}
 }
 
 // Secret is a new secret.
 type Secret struct {
-	Secret string `json:"secret" secret:"" required:"" help:"The secret."`
+	Secret string `json:"secret" secret:"" required:"" help:"Shared secret."`
 }
 
 // Done says what was done.

@@ -41,11 +41,11 @@ const Resource = "Status"
 
 var (
 	setOrder = config.String("presence.order", defaultOrder, checkOrder, config.Cluster,
-		"The order in which rules decide what a user's one presence is, of clients, phones, calendars and overrides. A rule that is left out never decides.")
+		"Priority order of the rules that compose a user's presence from clients, phones, calendars and overrides. Omitted rules are ignored.")
 	setEndpoints = config.Enum("presence.endpoints", byState, places(), config.Cluster,
-		"Where in presence.order what programs say of people counts (muster endpoint set): by its state, as what clients and phones say, or all of it before the rule that is named here, or last.")
+		"Priority of presence published by API clients (muster endpoint set): by its state like any other source, before the named rule of presence.order, or last.")
 	setShow = config.Enum("presence.engaged", "dnd", []string{"dnd", "away", "xa"}, config.Cluster,
-		"What XMPP clients show of a user who is on the phone, in a meeting or busy. Most show \"dnd\" as busy; some hide \"away\" behind a client that is available.")
+		"XMPP show value for a user who is on the phone, in a meeting or busy. Most clients display \"dnd\" as busy; some hide \"away\" if another client is available.")
 )
 
 // Feature composes presence.

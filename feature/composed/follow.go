@@ -23,9 +23,9 @@ const (
 
 // People says whose presence is wanted.
 type People struct {
-	Users []string `json:"users" arg:"" optional:"" help:"Addresses of users; without any, all who are not offline."`
-	After string   `json:"after" help:"Only addresses after this one, for the next part of a long answer."`
-	Limit int      `json:"limit" help:"At most so many of all; 1000 if it is not given."`
+	Users []string `json:"users" arg:"" optional:"" help:"JIDs of the users (default: all users who are not offline)."`
+	After string   `json:"after" help:"Only JIDs after this one, for paging."`
+	Limit int      `json:"limit" help:"Maximum number of users when no JIDs are given (default: 1000)."`
 }
 
 // Roll is the presence of people.

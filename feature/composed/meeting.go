@@ -13,7 +13,7 @@ import (
 const meetingID = "calendar"
 
 var setMeetingAlone = config.Bool("presence.meeting_alone", false, config.Cluster,
-	"Whether contacts see that somebody is in a meeting who has no client open and uses no phone.")
+	"Show a user as in a meeting even when no client is online and no phone is in use.")
 
 // Meet notes that a user's calendar has a meeting until then, or with the zero time that it has none. Faults: as Publish.
 func (f *Feature) Meet(ctx context.Context, u jid.JID, since, until time.Time) error {

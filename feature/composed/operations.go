@@ -13,15 +13,15 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("presence.explain", operation.Reader, "Show a user's one presence, what decided it, and all that is known.", f.explain),
-		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "Show the one presence of many people. Programs can follow it as events.", f.list), f.followPeople),
-		operation.Change("presence.override", operation.HelpDesk, "Set a user's presence by hand, or give it back to clients and phones.", f.override),
+		operation.New("presence.explain", operation.Reader, "Show a user's composed presence, its sources and the rule that decided it.", f.explain),
+		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the composed presence of users. API clients can stream changes as events.", f.list), f.followPeople),
+		operation.Change("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"any" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"any" help:"JID of the user."`
 }
 
 // Explained is a user's presence and where it comes from.
@@ -68,10 +68,10 @@ func (f *Feature) explain(_ context.Context, in *Who) (*Explained, error) {
 
 // Chosen is a presence set by hand.
 type Chosen struct {
-	User    string `json:"user" arg:"" account:"any" help:"Address of the user."`
-	State   string `json:"state" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,away,available" help:"What contacts see; automatic: what clients and phones say."`
-	Note    string `json:"note" help:"A line of text that contacts see with it."`
-	Minutes int    `json:"minutes" help:"For how long (default: eight hours)."`
+	User    string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	State   string `json:"state" arg:"" enum:"automatic,do-not-disturb,on-the-phone,in-a-meeting,busy,away,available" help:"Presence shown to contacts. automatic: end the override."`
+	Note    string `json:"note" help:"Status message shown to contacts."`
+	Minutes int    `json:"minutes" help:"Duration of the override, in minutes (default: 480)."`
 }
 
 // Limits of an override.

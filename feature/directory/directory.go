@@ -81,20 +81,20 @@ func (f *Feature) Use(c Client) { f.client = c }
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("directory.test", operation.HelpDesk, "Go the way of a log-in to the company's directory, and say what works and how long it takes.", f.test),
-		operation.New("directory.groups", operation.HelpDesk, "Show the company's groups that are in contact lists, and how reading them goes.", f.groups),
-		operation.Change("directory.sync", operation.Administrator, "Read the directory's groups now.", f.sync),
+		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
+		operation.New("directory.groups", operation.HelpDesk, "List the LDAP groups shared in rosters and their synchronization status.", f.groups),
+		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now.", f.sync),
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
 		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
 		operation.Change("directory.accept", operation.Administrator, "Link a suspended account, with its data and role, to the new LDAP entry that has its name.", f.accept),
-		operation.Change("directory.password", operation.Administrator, "Set the password of the account that searches the directory (directory.bind_dn).", f.password),
+		operation.Change("directory.password", operation.Administrator, "Set the password of the LDAP search account (directory.bind_dn).", f.password),
 	}
 }
 
 // Query says how far to go.
 type Query struct {
-	User     string `json:"user" arg:"" optional:"" account:"short" help:"Whom to look for: a user name, or an address where the cluster has several domains."`
-	Password string `json:"password" secret:"" help:"Try this password of the user as well."`
+	User     string `json:"user" arg:"" optional:"" account:"short" help:"User name to look up, or a JID if the cluster has several domains."`
+	Password string `json:"password" secret:"" help:"Also test a bind with the user's password."`
 }
 
 // Audited implements operation.Auditable: trying a password bypasses the lockout.

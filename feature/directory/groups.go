@@ -24,7 +24,7 @@ import (
 // read last, or whether two nodes do for a moment. What the directory does not say stays as it is.
 
 var interval = config.Duration("directory.groups_interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
-	"Time after which the directory's groups are read again.")
+	"Interval at which LDAP groups are synchronized.")
 
 const (
 	tryAgain      = 30 * time.Second // after a reading that failed

@@ -84,7 +84,7 @@ func (f *Feature) nodeName() string {
 
 // Order is what is wanted of a reading.
 type Order struct {
-	Agree bool `json:"agree" help:"Take over what the directory says, however many people leave groups by it."`
+	Agree bool `json:"agree" help:"Apply the changes even if they remove unusually many group members."`
 }
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
@@ -105,7 +105,7 @@ func (f *Feature) groupMetrics() []metric.Sample {
 		return nil
 	}
 	return []metric.Sample{
-		metric.Gauge("muster_directory_groups", "Groups of the company's directory at the last reading.", float64(f.reading.Groups)),
-		metric.Gauge("muster_directory_groups_age_seconds", "Time since contact lists had them as the directory does.", time.Since(f.reading.Last).Seconds()),
+		metric.Gauge("muster_directory_groups", "LDAP groups at the last synchronization.", float64(f.reading.Groups)),
+		metric.Gauge("muster_directory_groups_age_seconds", "Time since the last successful LDAP group synchronization.", time.Since(f.reading.Last).Seconds()),
 	}
 }

@@ -14,12 +14,12 @@ var purposes = []struct {
 	field   string
 	setting *config.StringSetting
 }{
-	{"abuse-addresses", contact("abuse", "for reports of abuse")},
+	{"abuse-addresses", contact("abuse", "for abuse reports")},
 	{"admin-addresses", contact("admin", "of the administrators")},
 	{"feedback-addresses", contact("feedback", "for feedback")},
 	{"sales-addresses", contact("sales", "of the sales department")},
 	{"security-addresses", contact("security", "for reports of vulnerabilities")},
-	{"status-addresses", contact("status", "of the page that shows the service's state")},
+	{"status-addresses", contact("status", "of the service status page")},
 	{"support-addresses", contact("support", "of the help desk")},
 }
 

@@ -68,9 +68,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Frequent(opSet, operation.HelpDesk, "Say what a user is doing, for a while, as a program knows it. It counts beside clients and phones.", f.set),
-		operation.Frequent(opRenew, operation.HelpDesk, "Have what was said last go on to count.", f.renew),
-		operation.Frequent(opEnd, operation.HelpDesk, "Take back what a program said of a user.", f.end),
+		operation.Frequent(opSet, operation.HelpDesk, "Publish presence for a user from an external source, such as a badge system, for a limited time.", f.set),
+		operation.Frequent(opRenew, operation.HelpDesk, "Extend the presence that an endpoint published for a user.", f.renew),
+		operation.Frequent(opEnd, operation.HelpDesk, "Withdraw the presence that an endpoint published for a user.", f.end),
 	}
 }
 
@@ -83,24 +83,24 @@ const (
 
 // Said is what a program says of a user.
 type Said struct {
-	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"What tells it, in a word of yours: badge, ward-3. Each has a presence of its own."`
-	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,away,available,offline" help:"What the user is doing; offline: nothing that this endpoint knows of."`
-	Note     string `json:"note" help:"A line of text that contacts see with it."`
-	Seconds  int    `json:"seconds" help:"For how long, unless it is renewed: 10 to 86400 (default: an hour)."`
+	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source, such as badge or ward-3. Each has its own presence."`
+	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,away,available,offline" help:"Presence state. offline: the endpoint reports no activity."`
+	Note     string `json:"note" help:"Status message shown to contacts."`
+	Seconds  int    `json:"seconds" help:"Lifetime unless renewed, in seconds: 10 to 86400 (default: 3600)."`
 }
 
 // Endpoint names what a program has said of a user.
 type Endpoint struct {
-	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"The name under which it was said."`
+	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source."`
 }
 
 // Renewal names what goes on to count.
 type Renewal struct {
-	User     string `json:"user" arg:"" account:"any" help:"Address of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"The name under which it was said."`
-	Seconds  int    `json:"seconds" help:"For how long from now: 10 to 86400 (default: an hour)."`
+	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
+	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source."`
+	Seconds  int    `json:"seconds" help:"New lifetime from now, in seconds: 10 to 86400 (default: 3600)."`
 }
 
 // Lasting says until when it counts.

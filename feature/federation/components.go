@@ -23,7 +23,7 @@ import (
 // any node may have the connection.
 
 var componentDomains = config.String("components.domains", "", checkComponents, config.Cluster,
-	"Domains of programs that connect as components (XEP-0114), separated by blanks, as in tickets.example.com. muster component list shows their secrets; tickets.example.com#2 has another one.")
+	"Domains of external components (XEP-0114), space-separated: tickets.example.com. muster component list shows their secrets. Append #2, #3 and so on to rotate a secret.")
 
 const errComponents = domainsError("must be domains separated by blanks: tickets.example.com; a number behind # makes another secret: tickets.example.com#2")
 
@@ -232,7 +232,7 @@ type ComponentList struct {
 }
 
 func (f *Feature) componentList() operation.Operation {
-	return operation.Sensitive("component.list", operation.Administrator, "Show the programs that have a domain (setting components.domains), their secrets, and where they are connected.", f.opComponents)
+	return operation.Sensitive("component.list", operation.Administrator, "List external components (components.domains) with their secrets and connections.", f.opComponents)
 }
 
 func (f *Feature) opComponents(ctx context.Context, _ *Nothing) (*ComponentList, error) {

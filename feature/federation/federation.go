@@ -29,13 +29,13 @@ import (
 // The settings.
 var (
 	policy = config.Enum("federation.policy", closed, []string{closed, listed, open}, config.Cluster,
-		"With which other servers people here may exchange messages and presence: with none (off), with those of federation.partners, or with all (open).")
+		"XMPP federation (s2s) policy: no remote domains (off), only those in federation.partners, or all (open).")
 	partners = config.String("federation.partners", "", checkDomains, config.Cluster,
-		"Domains whose servers may talk to this cluster, separated by blanks; *.example.com stands for all below it.").Long()
+		"Remote domains allowed to federate, space-separated. *.example.com matches all subdomains.").Long()
 	refused = config.String("federation.refused", "", checkDomains, config.Cluster,
-		"Domains whose servers may not talk to this cluster whatever the policy is, separated by blanks.").Long()
+		"Remote domains denied federation regardless of federation.policy, space-separated.").Long()
 	patience = config.Duration("federation.patience", 48*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
-		"Time for which a message waits for a server that cannot be reached; then its sender gets an error.")
+		"Maximum time a message is queued for an unreachable remote domain before it bounces.")
 )
 
 // The values of federation.policy.

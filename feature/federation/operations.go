@@ -22,9 +22,9 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("federation.status", operation.Reader, "Show the streams with other servers, on all nodes, and what waits for them.", f.opStatus),
-		operation.New("federation.test", operation.Reader, "Try to reach the server of a domain, step by step.", f.opTest),
-		operation.New("federation.dns", operation.Reader, "Print the DNS records by which clients and other servers find this cluster.", f.opDNS),
+		operation.New("federation.status", operation.Reader, "Show s2s streams and outbound queues on all nodes.", f.opStatus),
+		operation.New("federation.test", operation.Reader, "Test federation with a remote domain and show each step's result.", f.opTest),
+		operation.New("federation.dns", operation.Reader, "Print the DNS records that clients and remote servers need to find this cluster.", f.opDNS),
 		f.componentList(),
 	}
 }
@@ -98,7 +98,7 @@ func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
 
 // Domain names another server.
 type Domain struct {
-	Domain string `json:"domain" arg:"" help:"The domain of the other server, as in partner.example."`
+	Domain string `json:"domain" arg:"" help:"Remote domain, such as partner.example."`
 }
 
 // Steps are what was tried.

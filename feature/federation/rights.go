@@ -22,11 +22,11 @@ import (
 
 var (
 	privileges = config.String("components.privileges", "", checkPrivileges, config.Cluster,
-		"What programs of components.domains may do in people's names (XEP-0356), separated by blanks: tickets.example.com=roster:get (or set, both), tickets.example.com=message, tickets.example.com=iq:set:http://jabber.org/protocol/pubsub.")
+		"Privileges of external components (XEP-0356), space-separated: DOMAIN=roster:get (or set, both), DOMAIN=message, DOMAIN=iq:set:NAMESPACE.")
 	informs = config.String("components.informed", "", checkInformed, config.Cluster,
-		"What programs of components.domains are told of people (XEP-0356), separated by blanks: tickets.example.com=presence for who is here, tickets.example.com=contacts for changes of contact lists, tickets.example.com=contacts-presence for who of people's contacts on other servers is there. The last two need the right to read contact lists.")
+		"Events sent to external components (XEP-0356), space-separated: DOMAIN=presence (local presence), DOMAIN=contacts (roster changes), DOMAIN=contacts-presence (presence of remote contacts). The last two require roster read access.")
 	delegations = config.String("components.delegations", "", checkDelegations, config.Cluster,
-		"Which requests programs of components.domains answer in the server's place (XEP-0355), by namespace and separated by blanks: pubsub.example.com=http://jabber.org/protocol/pubsub; with ;node behind it, only those that have this attribute.")
+		"Namespaces delegated to external components (XEP-0355), space-separated: DOMAIN=NAMESPACE. Append ;ATTRIBUTE, such as ;node, to delegate only requests with that attribute.")
 )
 
 const (

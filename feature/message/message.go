@@ -29,7 +29,7 @@ import (
 
 // MaxWaiting is the setting for the size of the offline queue.
 var MaxWaiting = config.Int("offline.max_messages", 1000, 1, 10_000, config.Cluster,
-	"How many messages may wait for a user; the senders of further ones get an error.")
+	"Maximum offline messages per user. Further messages bounce.")
 
 // Archiving says whether an account's archive keeps a message that is from or to another address.
 type Archiving func(live *config.Live, control fsm.Reader, owner, other jid.JID) bool

@@ -19,9 +19,9 @@ import (
 // Settings of retention.
 var (
 	MaxAge = config.Duration("archive.max_age", 0, 0, 100*365*24*time.Hour, config.Cluster,
-		"How long messages are kept, such as 8760h for a year; 0 for ever. Older ones leave all archives, and also if they still wait for somebody.")
+		"Message retention period, such as 8760h for a year. Older messages are deleted from all archives and offline storage. 0: retain forever.")
 	MaxBytes = config.Int("archive.max_bytes", 0, 0, math.MaxInt64, config.Cluster,
-		"How many bytes the messages may take on each node's disk; 0 for no limit. Beyond it the oldest ones leave all archives.")
+		"Maximum size of stored messages on each node, in bytes. The oldest are deleted from all archives first. 0: no limit.")
 )
 
 // Bounds of retention's work. It goes on beside the messages' own traffic, which must not notice it.

@@ -21,7 +21,7 @@ import (
 const most = 50
 
 var maxRecipients = config.Int("multicast.max_recipients", 20, 0, most, config.Cluster,
-	"To how many people a client may send one message by a list of addresses; 0: clients send it to each.")
+	"Maximum recipients of one multicast message (XEP-0033). 0: multicast is off.")
 
 // Feature distributes messages and presence.
 type Feature struct{ r *router.Router }

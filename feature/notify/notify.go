@@ -194,8 +194,8 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 func (f *Feature) Metrics() (all []metric.Sample) {
 	for _, l := range f.lines {
 		label := metric.Label{Name: "channel", Value: l.channel}
-		all = append(all, metric.Counter("muster_notifications_sent_total", "Alarms, and ends of alarms, that this node told.", float64(l.sent.Load()), label),
-			metric.Counter("muster_notifications_failed_total", "Attempts of this node to tell alarms that failed.", float64(l.failed.Load()), label))
+		all = append(all, metric.Counter("muster_notifications_sent_total", "Alarm notifications sent by this node.", float64(l.sent.Load()), label),
+			metric.Counter("muster_notifications_failed_total", "Failed alarm notification attempts on this node.", float64(l.failed.Load()), label))
 	}
 	return all
 }
@@ -203,16 +203,16 @@ func (f *Feature) Metrics() (all []metric.Sample) {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("alarm.test", operation.Administrator, "Tell a test alarm from this node to every destination of the notify settings, and show each step.", f.test),
-		operation.Change("alarm.secret", operation.Administrator, "Set what is secret about a destination of alarms.", f.secret),
-		operation.Change("alarm.forget", operation.Administrator, "Forget what is secret about a destination of alarms.", f.forget),
-		operation.New("alarm.history", operation.Reader, "Show the alarms of the whole cluster, as they came and went.", f.history),
+		operation.Change("alarm.test", operation.Administrator, "Send a test alarm from this node to the configured destinations and show each step's result.", f.test),
+		operation.Change("alarm.secret", operation.Administrator, "Set the password, token or community of an alarm destination.", f.secret),
+		operation.Change("alarm.forget", operation.Administrator, "Delete the stored secret of an alarm destination.", f.forget),
+		operation.New("alarm.history", operation.Reader, "Show the alarm history of the cluster.", f.history),
 	}
 }
 
 // Which names a channel.
 type Which struct {
-	Channel string `json:"channel" arg:"" optional:"" enum:"webhook,mail,syslog,snmp" help:"Only this one."`
+	Channel string `json:"channel" arg:"" optional:"" enum:"webhook,mail,syslog,snmp" help:"Test only this destination."`
 }
 
 // Tested is what came of it.
@@ -271,8 +271,8 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 
 // Secret is a new secret.
 type Secret struct {
-	Of     string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Whose secret: the token of the webhook, the password of notify.mail_user, the community or password of SNMP, the password for encrypted traps."`
-	Secret string `json:"secret" secret:"" required:"" help:"The secret."`
+	Of     string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Secret to set: the webhook token, SMTP password, SNMP community or authentication password, or SNMP privacy password."`
+	Secret string `json:"secret" secret:"" required:"" help:"Password, token or community."`
 }
 
 // Done says what was done.
@@ -297,7 +297,7 @@ func (f *Feature) secret(ctx context.Context, in *Secret) (*Done, error) {
 
 // Forgotten names a secret.
 type Forgotten struct {
-	Of string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Whose secret."`
+	Of string `json:"of" arg:"" enum:"webhook,mail,snmp,snmp-privacy" help:"Secret to delete."`
 }
 
 func (f *Feature) forget(ctx context.Context, in *Forgotten) (*Done, error) {
@@ -306,7 +306,7 @@ func (f *Feature) forget(ctx context.Context, in *Forgotten) (*Done, error) {
 
 // Past says how much of the past.
 type Past struct {
-	Limit int `json:"limit" help:"How many events, the latest (default: 100)."`
+	Limit int `json:"limit" help:"Maximum number of recent events (default: 100)."`
 }
 
 // Happened is an event.

@@ -12,38 +12,37 @@ import (
 // The settings of notifications. Their checks are simple and our own: every node applies them to the same entry.
 var (
 	setSeverity = config.Enum("notify.severity", string(monitor.Warning), []string{string(monitor.Warning), string(monitor.Critical)}, config.Cluster,
-		"Which alarms are told to notify.webhook, notify.mail_to, notify.syslog and notify.snmp: all of them (warning), or those that do not heal by themselves (critical).")
+		"Minimum severity of alarms sent by webhook, email, syslog and SNMP.")
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
-		"How long an alarm must last before it is told, and be over before its end is told: what comes and goes is told once.")
+		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping.")
 	setAuthorities = config.String("notify.authorities", "", checkAuthorities, config.Cluster,
-		"Certificates (PEM) of the authorities by whom the receivers of alarms are trusted: muster settings set notify.authorities -- \"$(cat ca.pem)\". Empty: those that the node's system trusts.").Long()
+		"CA certificates (PEM) for verifying alarm destinations. Empty: use the system trust store.").Long()
 
 	setWebhook = config.String("notify.webhook", "", checkWebhook, config.Cluster,
-		"Address to which alarms are posted as JSON: https://hooks.example.com/muster. What is secret in it is written as {secret} and set with muster alarm secret webhook; "+
-			"without {secret} it is sent as a bearer token.")
+		"Webhook URL to which alarms are posted as JSON. The secret from muster alarm secret webhook replaces {secret} in the URL, or else is sent as a bearer token. Empty: off.")
 
 	setMailServer = config.String("notify.mail_server", "", checkMailServer, config.Cluster,
-		"Server that takes the mails about alarms: smtp://mail.example.com:587, which must offer STARTTLS, smtps://mail.example.com, or smtp+plain://relay.example.com, which is not encrypted.")
+		"SMTP server for alarm email: smtp://mail.example.com:587 (STARTTLS required), smtps://mail.example.com, or smtp+plain://relay.example.com (unencrypted). Empty: off.")
 	setMailTo = config.String("notify.mail_to", "", checkAddresses, config.Cluster,
-		"Who gets mails about alarms, separated by commas.")
+		"Recipients of alarm email, comma-separated.")
 	setMailFrom = config.String("notify.mail_from", "", checkSender, config.Cluster,
-		"The sender of these mails. Empty: the first address of notify.mail_to.")
+		"Sender address of alarm email. Empty: the first address in notify.mail_to.")
 	setMailUser = config.String("notify.mail_user", "", checkWord, config.Cluster,
-		"The account at notify.mail_server; muster alarm secret mail sets its password. Empty: none is needed.")
+		"SMTP user name for notify.mail_server. Set its password with muster alarm secret mail. Empty: no authentication.")
 
 	setSyslog = config.String("notify.syslog", "", checkSyslog, config.Cluster,
-		"Syslog server that gets alarms (RFC 5424): tls://logs.example.com, tcp://logs.example.com or udp://logs.example.com, each with a port if it is not 6514, 601 or 514.")
+		"Syslog server for alarms (RFC 5424): tls://HOST, tcp://HOST or udp://HOST, with default ports 6514, 601 and 514. Empty: off.")
 
 	setSNMP = config.String("notify.snmp", "", checkSNMP, config.Cluster,
-		"Manager that gets alarms as SNMP traps: snmp.example.com, with a port if it is not 162.")
+		"SNMP manager that receives alarms as traps: HOST or HOST:PORT (default port 162). Empty: off.")
 	setSNMPVersion = config.Enum("notify.snmp_version", "3", []string{"2c", "3"}, config.Cluster,
-		"Version of these traps. For 2c, muster alarm secret snmp sets the community; for 3 it sets the password of notify.snmp_user.")
+		"SNMP version for traps. muster alarm secret snmp sets the community (2c) or the password of notify.snmp_user (3).")
 	setSNMPUser = config.String("notify.snmp_user", "muster", checkWord, config.Cluster,
-		"The user of SNMPv3 traps.")
+		"SNMPv3 user name for traps.")
 	setSNMPAuth = config.Enum("notify.snmp_auth", "sha-256", []string{"none", "sha", "sha-256", "sha-512"}, config.Cluster,
-		"How SNMPv3 traps are signed.")
+		"SNMPv3 authentication protocol for traps.")
 	setSNMPPrivacy = config.Enum("notify.snmp_privacy", "aes", []string{"none", "aes", "aes-256"}, config.Cluster,
-		"How SNMPv3 traps are encrypted. muster alarm secret snmp-privacy sets a password for it; without one it is that of the signature.")
+		"SNMPv3 privacy (encryption) protocol for traps. Set its password with muster alarm secret snmp-privacy; the default is the authentication password.")
 )
 
 const maxReceivers = 20 // of mails

@@ -91,15 +91,15 @@ func (f *Feature) UsePhonePasswords(password func(u jid.JID) (string, error)) { 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("phone.password", operation.HelpDesk, "Show what to type into a user's SIP phone. The password changes with the account's own.", f.show),
+		operation.Change("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show),
 		operation.Change("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
-		operation.Change("phone.line", operation.HelpDesk, "Say which number a user's line has at the call manager; without a number, that it has none.", f.line),
+		operation.Change("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line),
 	}
 }
 
 // Who names a user.
 type Who struct {
-	User string `json:"user" arg:"" account:"short" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
 }
 
 // Login is what a phone logs in with.
@@ -111,8 +111,8 @@ type Login struct {
 
 // Line is the number of a user's line.
 type Line struct {
-	User   string `json:"user" arg:"" account:"short" help:"Address of the user."`
-	Number string `json:"number" arg:"" optional:"" help:"Number as the call manager has it: 8001 or +15550100."`
+	User   string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	Number string `json:"number" arg:"" optional:"" help:"Directory number as in CUCM, such as 8001 or +15550100. Omit it to clear the number."`
 }
 
 func (f *Feature) line(ctx context.Context, in *Line) (*Line, error) {

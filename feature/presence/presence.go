@@ -30,7 +30,7 @@ import (
 // MaxDirected bounds the addresses that one session may send directed presence
 // to: each is remembered until the session goes (RFC 6121 section 4.6).
 var MaxDirected = config.Int("presence.max_directed", 1000, 10, 4000, config.Cluster,
-	"To how many addresses outside its roster one session may send presence.")
+	"Maximum JIDs outside the roster to which one session may send directed presence.")
 
 // Completer adds to available presence what the server knows better than the client.
 type Completer interface {

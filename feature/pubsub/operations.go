@@ -13,20 +13,20 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("pubsub.list", operation.HelpDesk, "Show what a user's clients keep: bookmarks, pictures, keys. What is in it is not shown.", f.list),
-		operation.Change("pubsub.delete", operation.HelpDesk, "Delete one node that a user's clients keep, with all that is in it.", f.delete),
+		operation.New("pubsub.list", operation.HelpDesk, "List a user's PEP nodes, such as bookmarks, avatars and keys, without their content.", f.list),
+		operation.Change("pubsub.delete", operation.HelpDesk, "Delete a user's PEP node with all its items.", f.delete),
 	}
 }
 
 // Owner names a user.
 type Owner struct {
-	User string `json:"user" arg:"" account:"" help:"The user, as in alice@example.com."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 // NodeName names a user's node.
 type NodeName struct {
-	User string `json:"user" arg:"" account:"" help:"The user, as in alice@example.com."`
-	Node string `json:"node" arg:"" help:"The node, as the list shows it."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+	Node string `json:"node" arg:"" help:"Name of the PEP node, as shown by muster pubsub list."`
 }
 
 // NodeList is what a user's clients keep.

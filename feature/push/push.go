@@ -34,9 +34,9 @@ import (
 // What a service learns.
 var (
 	tellsSender = config.Bool("push.tell_sender", false, config.Cluster,
-		"Whether push services, which others run, learn who sent a message.")
+		"Include the sender's JID in push notifications, which reveals it to the third-party push service.")
 	tellsText = config.Bool("push.tell_text", false, config.Cluster,
-		"Whether push services, which others run, learn the text of a message.")
+		"Include the message text in push notifications, which reveals it to the third-party push service.")
 )
 
 const (
@@ -69,8 +69,8 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Metrics() []metric.Sample {
 	return []metric.Sample{
 		metric.Counter("muster_push_sent_total", "Notifications sent to push services.", float64(f.sent.Load())),
-		metric.Counter("muster_push_refused_total", "Notifications that push services refused, or that did not reach them.", float64(f.refused.Load())),
-		metric.Counter("muster_push_switched_off_total", "Registrations that ended because the push service does not know them.", float64(f.switchedOff.Load())),
+		metric.Counter("muster_push_refused_total", "Push notifications that were rejected or undeliverable.", float64(f.refused.Load())),
+		metric.Counter("muster_push_switched_off_total", "Push registrations removed because the push service no longer knows them.", float64(f.switchedOff.Load())),
 	}
 }
 

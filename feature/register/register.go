@@ -21,11 +21,11 @@ import (
 
 // Enabled is the setting that allows it.
 var Enabled = config.Bool("register.enabled", false, config.Cluster,
-	"Clients may make accounts without logging in, and users may change their password and delete their account from their client (XEP-0077).")
+	"Allow in-band registration (XEP-0077): anyone can create an account, and users can change their password or delete their account from a client.")
 
 // passwords is the setting that allows the harmless part of it.
 var passwords = config.Bool("register.passwords", false, config.Cluster,
-	"Users may change their password in their client and in the web chat, also where register.enabled is off.")
+	"Allow users to change their password from a client or the web chat, even if register.enabled is off.")
 
 // Feature is the XEP-0077 server for users who are logged in.
 type Feature struct {

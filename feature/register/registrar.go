@@ -23,7 +23,7 @@ const (
 
 // PerAddress is the setting that keeps one client address from filling the directory.
 var PerAddress = config.Int("register.per_address_per_hour", 5, 1, 1000, config.Cluster,
-	"Accounts that clients of one address may make in an hour, on each node, while register.enabled is on.")
+	"Maximum in-band registrations per IP address, hour and node.")
 
 // Proposer commits entries; *replication.Group is one.
 type Proposer interface {

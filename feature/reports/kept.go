@@ -141,8 +141,8 @@ func (s *Shelf) Drop(ctx context.Context, id string) error {
 
 // Wanted says which report.
 type Wanted struct {
-	Kind string `json:"kind" arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"What it is about."`
-	Keep bool   `json:"keep" help:"Keep it on all nodes, to read it again and to compare it."`
+	Kind string `json:"kind" arg:"" enum:"overview,nodes,tables,settings,usage,limits,users,sessions,files" help:"Report type."`
+	Keep bool   `json:"keep" help:"Save the report in the cluster for later viewing and comparison."`
 }
 
 // Audited implements operation.Auditable.
@@ -150,12 +150,12 @@ func (w *Wanted) Audited() bool { return w.Keep }
 
 // Named names a stored report.
 type Named struct {
-	ID string `json:"id" arg:"" help:"Name of the report, as muster report saved lists it."`
+	ID string `json:"id" arg:"" help:"Name of the report, as shown by muster report saved."`
 }
 
 // Listed says which stored reports.
 type Listed struct {
-	Kind string `json:"kind" arg:"" optional:"" help:"Only reports of this kind."`
+	Kind string `json:"kind" arg:"" optional:"" help:"Only reports of this type."`
 }
 
 // Heads are stored reports.
@@ -166,7 +166,7 @@ type Heads struct {
 // Pair names two reports.
 type Pair struct {
 	Before string `json:"before" arg:"" help:"Name of a stored report."`
-	After  string `json:"after" arg:"" optional:"" help:"Name of another one of the same kind; without it, how things are now."`
+	After  string `json:"after" arg:"" optional:"" help:"Name of a second saved report of the same type (default: the current state)."`
 }
 
 // Differences are what changed between two reports.
@@ -178,25 +178,25 @@ type Differences struct {
 }
 
 func (f *Feature) keptOperations() []operation.Operation {
-	create := operation.New("report.make", operation.Reader, "Make a report of how things are now.", f.make)
+	create := operation.New("report.make", operation.Reader, "Generate a report on the current state.", f.make)
 	create.AuditName = "report.keep"
 	return []operation.Operation{
 		create,
-		operation.New("report.saved", operation.Reader, "List the reports that are kept.", withShelf(f, func(ctx context.Context, s *Shelf, in *Listed) (*Heads, error) {
+		operation.New("report.saved", operation.Reader, "List saved reports.", withShelf(f, func(ctx context.Context, s *Shelf, in *Listed) (*Heads, error) {
 			return &Heads{s.Kept(ctx, in.Kind)}, nil
 		})),
-		operation.New("report.get", operation.Reader, "Show a report that is kept.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*report.Report, error) {
+		operation.New("report.get", operation.Reader, "Show a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*report.Report, error) {
 			r, err := s.Get(ctx, in.ID)
 			return &r, err
 		})),
-		operation.New("report.compare", operation.Reader, "Say what changed between two reports of one kind, or since one was made.", withShelf(f, func(ctx context.Context, s *Shelf, in *Pair) (*Differences, error) {
+		operation.New("report.compare", operation.Reader, "Compare a saved report with another one or with the current state.", withShelf(f, func(ctx context.Context, s *Shelf, in *Pair) (*Differences, error) {
 			a, b, all, err := s.Compare(ctx, in.Before, in.After)
 			if all == nil {
 				all = []report.Difference{}
 			}
 			return &Differences{a.Kind, name(a), name(b), all}, err
 		})),
-		operation.Change("report.delete", operation.Administrator, "Forget a report that is kept.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*Named, error) {
+		operation.Change("report.delete", operation.Administrator, "Delete a saved report.", withShelf(f, func(ctx context.Context, s *Shelf, in *Named) (*Named, error) {
 			return in, s.Drop(ctx, in.ID)
 		})),
 	}

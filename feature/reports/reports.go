@@ -49,8 +49,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.keptOperations(),
-		operation.Sensitive("report.list", operation.Administrator, "Show whom users have reported for spam or abuse, with the messages that they reported.", f.list),
-		operation.Change("report.close", operation.Administrator, "Forget a report that is dealt with.", f.close),
+		operation.Sensitive("report.list", operation.Administrator, "List users' spam and abuse reports with the reported messages.", f.list),
+		operation.Change("report.close", operation.Administrator, "Close and delete a spam or abuse report.", f.close),
 	)
 }
 
@@ -114,8 +114,8 @@ func (f *Feature) said(r state.Report) []string {
 
 // Closed names a report.
 type Closed struct {
-	By       string `json:"by" arg:"" help:"Who reported."`
-	Reported string `json:"reported" arg:"" help:"Who was reported."`
+	By       string `json:"by" arg:"" help:"JID of the reporting user."`
+	Reported string `json:"reported" arg:"" help:"Reported JID."`
 }
 
 func (f *Feature) close(ctx context.Context, in *Closed) (*Closed, error) {

@@ -61,8 +61,8 @@ func (f *Feature) Ended(session []byte, until time.Time) bool {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return append(f.tokenOperations(),
-		operation.New("role.list", operation.Auditor, "Show who may do what in the web console.", f.list),
-		operation.Change("role.set", operation.Administrator, "Give a user a role in the web console, or take it away.", f.set),
+		operation.New("role.list", operation.Auditor, "List users who have an administrative role.", f.list),
+		operation.Change("role.set", operation.Administrator, "Assign or remove a user's administrative role.", f.set),
 	)
 }
 
@@ -73,8 +73,8 @@ var words = map[string]operation.Role{
 
 // Given is who has which role.
 type Given struct {
-	User string `json:"user" arg:"" account:"short" help:"Address of the user."`
-	Role string `json:"role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"What the user may do: reader sees how the cluster is, auditor who did what, help-desk looks after people and their log-ins, compliance reads what people wrote. muster user admin makes administrators, who may do everything."`
+	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	Role string `json:"role" arg:"" enum:"none,reader,auditor,compliance,help-desk" help:"Role. reader: cluster status. auditor: audit log. help-desk: users and logins. compliance: message content. For full rights, use muster user admin."`
 }
 
 func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {

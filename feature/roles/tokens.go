@@ -36,17 +36,17 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 
 func (f *Feature) tokenOperations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("token.list", operation.Administrator, "Show the tokens with which programs use the interface.", f.listTokens),
-		operation.Change("token.create", operation.Administrator, "Make a token with which a program uses the interface (/api/openapi.json).", f.createToken),
-		operation.Change("token.revoke", operation.Administrator, "End a token at once, on all nodes.", f.revokeToken),
+		operation.New("token.list", operation.Administrator, "List REST API tokens.", f.listTokens),
+		operation.Change("token.create", operation.Administrator, "Create a REST API token (see /api/openapi.json).", f.createToken),
+		operation.Change("token.revoke", operation.Administrator, "Revoke a REST API token immediately on all nodes.", f.revokeToken),
 	}
 }
 
 // NewToken says which token is wanted.
 type NewToken struct {
-	Name string `json:"name" arg:"" help:"What it is for: monitoring, for example."`
-	Role string `json:"role" enum:"reader,auditor,compliance,help-desk,administrator" default:"reader" help:"What the program may do; reader if it is not given."`
-	Days int    `json:"days" help:"How many days it lasts; 365 if it is not given, 732 at the most."`
+	Name string `json:"name" arg:"" help:"Name of the token, such as monitoring."`
+	Role string `json:"role" enum:"reader,auditor,compliance,help-desk,administrator" default:"reader" help:"Role of the token (default: reader)."`
+	Days int    `json:"days" help:"Lifetime in days, at most 732 (default: 365)."`
 }
 
 // MadeToken is a new token.

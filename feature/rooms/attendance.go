@@ -18,7 +18,7 @@ import (
 // said. Clients are not given that when it happens: they hear of it by presence.
 
 var archiveJoins = config.Bool("rooms.archive_joins", false, config.Cluster,
-	"Whether a room's archive keeps who entered and left, and when (muster room attendance).")
+	"Record joins and leaves in MUC room archives (muster room attendance).")
 
 const nsAttendance = "urn:muster:attendance"
 
@@ -49,12 +49,12 @@ type AttendanceEntry struct {
 
 // AttendanceQuery says of which room.
 type AttendanceQuery struct {
-	Room  string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
-	Limit int    `json:"limit" help:"At most so many entries, the latest; 100 if it is not given."`
+	Room  string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
+	Limit int    `json:"limit" help:"Maximum number of recent entries (default: 100)."`
 }
 
 func (f *Feature) attendance() operation.Operation {
-	return operation.Sensitive("room.attendance", operation.Compliance, "Show who entered a room and left it, if that is kept (setting rooms.archive_joins).", f.opAttendance)
+	return operation.Sensitive("room.attendance", operation.Compliance, "Show a room's joins and leaves. Requires rooms.archive_joins.", f.opAttendance)
 }
 
 func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendance, error) {

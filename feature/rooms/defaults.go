@@ -8,25 +8,25 @@ import (
 // What a new room is like until its owner changes it. A room keeps what it began with when one of these changes.
 var (
 	byDefault = config.Enum("rooms.default", "open", []string{"open", "members"}, config.Cluster,
-		"Who may enter a new room until its owner changes that: everybody, or members only.")
+		"Default access for new MUC rooms: open to all users, or members-only.")
 	anonymous = config.Bool("rooms.anonymous", false, config.Cluster,
-		"Whether new rooms hide real addresses from those who are no moderators. Some clients of companies need to see them.")
+		"Make new MUC rooms semi-anonymous, so that only moderators see real JIDs. Some enterprise clients require real JIDs.")
 	newOccupants = config.Int("rooms.new_occupants", 0, 0, 10_000, config.Cluster,
-		"How many people may be in a new room until its owner changes that; 0: as many as rooms.max_occupants says.")
+		"Default occupant limit for new MUC rooms. 0: use rooms.max_occupants.")
 	newModerated = config.Bool("rooms.new_moderated", false, config.Cluster,
-		"Whether people who enter a new room listen until a moderator lets them speak.")
+		"Make new MUC rooms moderated: visitors cannot send messages until a moderator grants voice.")
 	newHidden = config.Bool("rooms.new_hidden", false, config.Cluster,
-		"Whether new rooms are left out of the lists in which people look for rooms.")
+		"Hide new MUC rooms from room lists and search.")
 	newInvites = config.Enum("rooms.new_invites", "administrators", []string{"administrators", "members"}, config.Cluster,
-		"Who may invite others to a new room for members only: its administrators and owners, or all its members.")
+		"Who may send invitations in new members-only MUC rooms: admins and owners, or all members.")
 	newTopics = config.Enum("rooms.new_subject", "moderators", []string{"moderators", "participants"}, config.Cluster,
-		"Who may change the subject of a new room: moderators, or everybody who may speak.")
+		"Who may change the subject in new MUC rooms: moderators, or all participants.")
 	newPrivate = config.Enum("rooms.new_private_messages", pmNames[0], pmNames, config.Cluster,
-		"Who may send private messages to others in a new room.")
+		"Who may send private messages in new MUC rooms.")
 	newHistory = config.Int("rooms.new_history", -1, -1, maxHistory, config.Cluster,
-		"How many of the last messages people get who enter a new room, until its owner changes that; -1: as many as rooms.history says, also when that changes.")
+		"Default number of history messages sent on joining a new MUC room. -1: follow rooms.history.")
 	newArchive = config.Bool("rooms.new_archive", true, config.Cluster,
-		"Whether those who are in a new room may read its archive. What is said there is kept in any case, as all messages are.")
+		"Allow occupants of new MUC rooms to read the room archive (MAM). Messages are stored either way.")
 )
 
 // pmNames are the values of muc#roomconfig_allowpm, in the order of Config.PrivateMessages.

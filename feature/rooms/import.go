@@ -30,9 +30,9 @@ type RoomRow struct {
 
 // RoomImport brings rooms in.
 type RoomImport struct {
-	Rows   []string `json:"rows" help:"A room each, as JSON: {\"room\": \"lobby\", \"owners\": \"alice\", \"members\": \"bob, carol\"}."`
-	Domain string   `json:"domain" help:"Domain of users and rooms without one; the cluster's only one if it is not given."`
-	Check  bool     `json:"check" help:"Write nothing: say what would become of each."`
+	Rows   []string `json:"rows" help:"One JSON object per room: {\"room\": \"lobby\", \"owners\": \"alice\", \"members\": \"bob, carol\"}."`
+	Domain string   `json:"domain" help:"Domain for user and room names that have none (default: the cluster's only domain)."`
+	Check  bool     `json:"check" help:"Validate the rows without importing them."`
 }
 
 // RoomsImported says what became of each row.
@@ -60,7 +60,7 @@ func (row *RoomRow) config(live *config.Live) *state.Config {
 }
 
 func (f *Feature) importing() operation.Operation {
-	return operation.Change("room.import", operation.Administrator, "Bring in rooms with their people; what is there already stays.", f.opImport)
+	return operation.Change("room.import", operation.Administrator, "Import MUC rooms with their owners and members. Existing data is retained.", f.opImport)
 }
 
 func (f *Feature) opImport(ctx context.Context, q *RoomImport) (*RoomsImported, error) {

@@ -14,11 +14,11 @@ func (f *Feature) Metrics() []metric.Sample {
 	}
 	f.mu.Unlock()
 	return []metric.Sample{
-		metric.Gauge("muster_rooms", "Rooms with somebody in them that have their home on this node.", float64(open)),
-		metric.Gauge("muster_room_occupants", "People in these rooms.", float64(occupants)),
-		metric.Gauge("muster_rooms_persistent", "Persistent rooms of the cluster.", float64(state.Persistent(f.r.State()))),
-		metric.Counter("muster_room_messages_total", "Messages that rooms on this node have handed out.", float64(f.figures.said.Load())),
-		metric.Counter("muster_room_deliveries_total", "To how many clients, all together.", float64(f.figures.delivered.Load())),
-		metric.Counter("muster_room_entries_total", "Times that somebody entered a room on this node.", float64(f.figures.entered.Load())),
+		metric.Gauge("muster_rooms", "Occupied MUC rooms hosted on this node.", float64(open)),
+		metric.Gauge("muster_room_occupants", "Occupants of the MUC rooms hosted on this node.", float64(occupants)),
+		metric.Gauge("muster_rooms_persistent", "Persistent MUC rooms in the cluster.", float64(state.Persistent(f.r.State()))),
+		metric.Counter("muster_room_messages_total", "Messages broadcast by MUC rooms on this node.", float64(f.figures.said.Load())),
+		metric.Counter("muster_room_deliveries_total", "MUC message copies delivered to clients.", float64(f.figures.delivered.Load())),
+		metric.Counter("muster_room_entries_total", "Joins to MUC rooms on this node.", float64(f.figures.entered.Load())),
 	}
 }

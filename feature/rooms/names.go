@@ -15,10 +15,10 @@ import (
 // and one for each node. A room keeps the address at which it was made, wherever its home is.
 
 var nodeNames = config.Bool("rooms.node_names", false, config.Cluster,
-	"Whether there are also rooms at a name of each node, as in conference-2-4f1c09ab.example.com: clients that another product set up look for them there.")
+	"Also serve MUC rooms at a per-node alias, such as conference-2-4f1c09ab.example.com, for clients configured for Cisco IM and Presence.")
 
 var admins = config.String("rooms.administrators", "", checkAdmins, config.Cluster,
-	"Addresses of users who own every room and may make rooms where rooms.create leaves it to administrators, separated by blanks. Administrators of the cluster may do so anyway.").Users()
+	"JIDs of group chat administrators, space-separated. They own every MUC room and may always create rooms, as cluster administrators do.").Users()
 
 // maxAdmins bounds the list: it is looked through whenever somebody enters.
 const maxAdmins = 100

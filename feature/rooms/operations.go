@@ -16,22 +16,22 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("room.list", operation.Reader, "List the rooms, with how many people are in each.", f.opList),
-		operation.New("room.show", operation.Reader, "Show how a room is set up, and who is what in it.", f.opShow),
-		operation.New("room.occupants", operation.Reader, "Show who is in a room now.", f.opOccupants),
+		operation.New("room.list", operation.Reader, "List MUC rooms with their occupant counts.", f.opList),
+		operation.New("room.show", operation.Reader, "Show a room's configuration and affiliations.", f.opShow),
+		operation.New("room.occupants", operation.Reader, "List a room's current occupants.", f.opOccupants),
 		f.attendance(),
 		f.importing(),
-		operation.Change("room.create", operation.Administrator, "Create a room that stays when nobody is in it.", f.opCreate),
-		operation.Change("room.destroy", operation.Administrator, "End a room for good, with all that was said in it.", f.opDestroy),
-		operation.Change("room.affiliation", operation.Administrator, "Make somebody owner, admin, member or outcast of a room, or none of these.", f.opAffiliation),
+		operation.Change("room.create", operation.Administrator, "Create a persistent MUC room.", f.opCreate),
+		operation.Change("room.destroy", operation.Administrator, "Delete a room and its message archive permanently.", f.opDestroy),
+		operation.Change("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
 		operation.Change("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
 	}
 }
 
 // RoomQuery says which rooms are wanted.
 type RoomQuery struct {
-	After string `json:"after" help:"Only rooms after this address, for the next part of a long list."`
-	Limit int    `json:"limit" help:"At most so many rooms; 100 if it is not given."`
+	After string `json:"after" help:"Only rooms after this JID, for paging."`
+	Limit int    `json:"limit" help:"Maximum number of rooms (default: 100)."`
 }
 
 // RoomList is a part of the rooms.
@@ -49,7 +49,7 @@ type RoomLine struct {
 
 // RoomName names a room.
 type RoomName struct {
-	Room string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
+	Room string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
 }
 
 const (
@@ -193,13 +193,13 @@ func (f *Feature) show(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 
 // RoomNew describes a new room.
 type RoomNew struct {
-	Room        string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
-	Owner       string `json:"owner" required:"" help:"Who owns it, as in alice@example.com."`
-	Name        string `json:"name" help:"What people call it."`
-	Description string `json:"description" help:"What it is for."`
-	MembersOnly bool   `json:"members_only" help:"Only members may enter."`
-	Moderated   bool   `json:"moderated" help:"People listen until a moderator lets them speak."`
-	Hidden      bool   `json:"hidden" help:"It is not shown in lists."`
+	Room        string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
+	Owner       string `json:"owner" required:"" help:"JID of the owner."`
+	Name        string `json:"name" help:"Display name of the room."`
+	Description string `json:"description" help:"Description of the room."`
+	MembersOnly bool   `json:"members_only" help:"Allow only members to join."`
+	Moderated   bool   `json:"moderated" help:"Require visitors to be granted voice before they can send messages."`
+	Hidden      bool   `json:"hidden" help:"Hide the room from room lists and search."`
 }
 
 // Done is the outcome of a change that has nothing to tell.
@@ -250,9 +250,9 @@ func (f *Feature) endRoom(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 
 // RoomAffiliation says who is to be what to a room.
 type RoomAffiliation struct {
-	Room        string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
-	JID         string `json:"jid" arg:"" help:"Who, as in alice@example.com, or a whole domain."`
-	Affiliation string `json:"affiliation" arg:"" enum:"owner,admin,member,none,outcast" help:"What they are to be."`
+	Room        string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
+	JID         string `json:"jid" arg:"" help:"JID of a user, or a domain."`
+	Affiliation string `json:"affiliation" arg:"" enum:"owner,admin,member,none,outcast" help:"New affiliation."`
 }
 
 func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done, error) {
@@ -273,7 +273,7 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 
 // RoomFederation is the input of room.federation.
 type RoomFederation struct {
-	Room   string `json:"room" arg:"" help:"The room, as in lobby@conference.example.com."`
+	Room   string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
 	Access string `json:"access" arg:"" enum:"open,closed" help:"open: federated users find and read the room like local users. closed: only its occupants, members and invitees do."`
 }
 

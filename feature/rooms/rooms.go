@@ -33,17 +33,17 @@ import (
 // The settings.
 var (
 	hostNames = config.String("rooms.names", "conference", checkNames, config.Cluster,
-		"The names below each domain at which there are rooms, separated by blanks; the first is the one that clients are shown.")
+		"Subdomains of each IM domain that host MUC rooms, space-separated. The first is advertised to clients.")
 	creators = config.Enum("rooms.create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
-		"Who may make a new room by entering it.")
+		"Who may create a MUC room by joining it.")
 	maxPersistent = config.Int(state.LimitSetting, 5000, 1, 100_000, config.Cluster,
-		"How many persistent rooms there may be in the cluster.")
+		"Maximum persistent MUC rooms in the cluster.")
 	maxOccupants = config.Int("rooms.max_occupants", 1000, 2, 10_000, config.Cluster,
-		"How many people may be in one room, whatever its owner sets.")
+		"Maximum occupants per MUC room, regardless of the room's configuration.")
 	historyLength = config.Int("rooms.history", 20, 0, maxHistory, config.Cluster,
-		"How many of the last messages a person gets who enters, where neither the client nor the room's owner says it.")
+		"Number of history messages sent on joining a MUC room, unless the client or the room's configuration specifies it.")
 	maxTemporary = config.Int("rooms.max_temporary", 20_000, 1, 1_000_000, config.Cluster,
-		"How many rooms that vanish with their last occupant each node may hold. Nobody can make another one there until some are empty.")
+		"Maximum temporary (ad hoc) MUC rooms per node.")
 )
 
 // maxHistory is how many messages somebody who enters gets at the most; more are in the archive.

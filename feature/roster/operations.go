@@ -13,13 +13,13 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("roster.list", operation.HelpDesk, "Show a user's contacts, and who sees whose presence.", f.list),
+		operation.New("roster.list", operation.HelpDesk, "List a user's roster with subscription states.", f.list),
 	}
 }
 
 // Query says whose contacts are wanted.
 type Query struct {
-	User string `json:"user" arg:"" account:"" help:"Address of the user."`
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
 }
 
 // Contacts are those of a user.

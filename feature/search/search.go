@@ -22,10 +22,10 @@ import (
 )
 
 var who = config.Enum("search.who", "everyone", []string{"everyone", "administrators", "nobody"}, config.Cluster,
-	"Who may search for people by name and e-mail address in their client.")
+	"Who may search for users by name or email address from a client (XEP-0055).")
 
 var withDirectory = config.Bool("search.directory", true, config.Cluster,
-	"The search looks in the company's directory as well, if there is one (directory.servers, directory.base).")
+	"Include the LDAP directory in user searches. Requires directory.servers and directory.base.")
 
 const (
 	maxPage  = 100             // people in one answer; the others come page by page (XEP-0059)

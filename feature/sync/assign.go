@@ -17,9 +17,9 @@ import (
 
 var (
 	setAssignment = config.Enum("callmanager.assignment", "balanced", []string{"balanced", "manual"}, config.Cluster,
-		"Who chooses the nodes of the call manager's people: the cluster (balanced), or the call manager's administrators (manual), whose assignment to servers for IM and presence is followed where there is one.")
+		"Home node assignment for CUCM users. balanced: the cluster assigns them. manual: follow the IM and Presence server assigned in CUCM, if any.")
 	setWriteAssignment = config.Bool("callmanager.write_assignment", false, config.Cluster,
-		"Whether the call manager is told which node each person has here. Its user needs the right to write for that.")
+		"Write each user's home node back to CUCM. Requires AXL write access for callmanager.user.")
 )
 
 // writeSome is how many assignments are written back before changes are looked for again.

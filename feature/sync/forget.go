@@ -20,8 +20,8 @@ const (
 
 // Old says who is to be forgotten.
 type Old struct {
-	Days   int  `json:"days" required:"" help:"For how many days they have been none."`
-	Delete bool `json:"delete" help:"Delete them with their contacts and messages; without this they are only listed."`
+	Days   int  `json:"days" required:"" help:"Minimum number of days since the user was deprovisioned."`
+	Delete bool `json:"delete" help:"Delete the users with their rosters and messages instead of listing them."`
 }
 
 // Forgotten are users who were deleted, or would be.

@@ -19,15 +19,15 @@ import (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("sync.preflight", operation.HelpDesk, "Go the way of a synchronisation with the call manager, and say which step works and how long it takes.", f.preflight),
-		operation.New("sync.status", operation.Reader, "Show how far the synchronisation with the call manager is, and what it came to.", f.status),
-		operation.Change("sync.now", operation.HelpDesk, "Read all people of the call manager again now.", f.now),
-		operation.Change("sync.confirm", operation.Administrator, "Disable the many users who are none at the call manager any more.", f.confirm),
+		operation.New("sync.preflight", operation.HelpDesk, "Test the CUCM AXL connection and show each step's result and duration.", f.preflight),
+		operation.New("sync.status", operation.Reader, "Show the progress and result of CUCM user synchronization.", f.status),
+		operation.Change("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now),
+		operation.Change("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
 		operation.Change("sync.resolve", operation.Administrator, "Decide whether a CUCM user ID that returned with a new UUID keeps its old account.", f.resolve),
-		operation.Change("sync.forget", operation.Administrator, "List, or delete with all data, users who have long been none at the call manager.", f.forget),
-		operation.Change("sync.password", operation.Administrator, "Set the password of the call manager's user (callmanager.user).", f.password),
-		operation.Change("sync.connect", operation.Administrator, "Add a further call manager, or change it, where the cluster serves the people of several.", f.connect),
-		operation.Change("sync.disconnect", operation.Administrator, "Forget a further call manager; its people stay as they are.", f.disconnect),
+		operation.Change("sync.forget", operation.Administrator, "List or delete users who were deprovisioned in CUCM some time ago.", f.forget),
+		operation.Change("sync.password", operation.Administrator, "Set the password of the CUCM application user (callmanager.user).", f.password),
+		operation.Change("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect),
+		operation.Change("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect),
 	}
 }
 
@@ -325,7 +325,7 @@ func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
 // Secret is a new password.
 type Secret struct {
 	Password    string `json:"password" secret:"" required:"" help:"The password of callmanager.user."`
-	CallManager string `json:"callmanager" help:"Name of a further call manager whose user's password it is."`
+	CallManager string `json:"callmanager" help:"Name of an additional CUCM cluster (default: the one in callmanager.servers)."`
 }
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
@@ -348,10 +348,10 @@ func (f *Feature) further(name string) bool {
 
 // Further describes a call manager beside that of the settings.
 type Further struct {
-	Name        string `json:"name" arg:"" help:"What it is called here, such as berlin."`
-	Servers     string `json:"servers" required:"" help:"Its servers, the publisher first, separated by commas."`
-	User        string `json:"user" required:"" help:"Its application user, with the role Standard AXL API Access."`
-	Certificate string `json:"certificate" help:"Its own certificate in PEM (tomcat.pem), or that of the authority that signed it; left out, the authorities that the node's system trusts."`
+	Name        string `json:"name" arg:"" help:"Name for the CUCM cluster, such as berlin."`
+	Servers     string `json:"servers" required:"" help:"CUCM servers, comma-separated, publisher first."`
+	User        string `json:"user" required:"" help:"CUCM application user with the role Standard AXL API Access."`
+	Certificate string `json:"certificate" help:"CUCM Tomcat certificate or its CA certificate, in PEM format (default: the system trust store)."`
 }
 
 func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
@@ -370,7 +370,7 @@ func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
 
 // Which names a further call manager.
 type Which struct {
-	Name string `json:"name" arg:"" help:"The name with which it was added."`
+	Name string `json:"name" arg:"" help:"Name of the additional CUCM cluster."`
 }
 
 func (f *Feature) disconnect(ctx context.Context, in *Which) (*Done, error) {

@@ -52,21 +52,21 @@ func (f *Feature) Metrics() []metric.Sample {
 		return nil
 	}
 	working := f.all()
-	out := []metric.Sample{metric.Gauge("muster_callmanager_synchronises", "1 on the node that synchronises.", metric.Flag(len(working) > 0))}
+	out := []metric.Sample{metric.Gauge("muster_callmanager_synchronises", "1 on the node that runs CUCM synchronization.", metric.Flag(len(working) > 0))}
 	for _, name := range slices.Sorted(maps.Keys(f.cm.All())) {
 		s, _ := state.GetStatus(f.r.State(), name)
 		which := metric.Label{Name: "callmanager", Value: name}
 		out = append(out,
-			metric.Gauge("muster_callmanager_people", "People of the call manager.", float64(s.Read), which),
-			metric.Gauge("muster_callmanager_enabled", "Of them, enabled for IM and presence: users here.", float64(s.Enabled), which),
-			metric.Gauge("muster_callmanager_waiting", "Users who are to be disabled, after a confirmation.", float64(s.Losses), which))
+			metric.Gauge("muster_callmanager_people", "Users read from CUCM.", float64(s.Read), which),
+			metric.Gauge("muster_callmanager_enabled", "CUCM users enabled for IM and Presence.", float64(s.Enabled), which),
+			metric.Gauge("muster_callmanager_waiting", "Deprovisioned users awaiting muster sync confirm.", float64(s.Losses), which))
 		for _, p := range working {
 			if p.Name != name {
 				continue
 			}
-			out = append(out, metric.Gauge("muster_callmanager_failing", "1 while the last attempt failed.", metric.Flag(p.Error != ""), which))
+			out = append(out, metric.Gauge("muster_callmanager_failing", "1 if the last CUCM synchronization attempt failed.", metric.Flag(p.Error != ""), which))
 			if !p.Success.IsZero() {
-				out = append(out, metric.Gauge("muster_callmanager_success_seconds", "Unix time at which the last synchronisation ended well.", float64(p.Success.Unix()), which))
+				out = append(out, metric.Gauge("muster_callmanager_success_seconds", "Last successful CUCM synchronization, in Unix time.", float64(p.Success.Unix()), which))
 			}
 		}
 	}

@@ -27,9 +27,9 @@ import (
 
 var (
 	setInterval = config.Duration("callmanager.interval", 45*time.Second, 5*time.Second, 24*time.Hour, config.Cluster,
-		"How often the call manager is asked for changes.")
+		"Interval at which CUCM is polled for changes.")
 	setDomain = config.String("callmanager.domain", "", nil, config.Cluster,
-		"The IM domain in which the call manager's people get their addresses. Empty: the cluster's only one.")
+		"IM domain for the JIDs of CUCM users. Empty: the cluster's only domain.")
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.

@@ -53,15 +53,15 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Sensitive("user.export", operation.Administrator, "Read a part of what an account holds, as XML (XEP-0227).", f.export),
-		operation.Change("user.import", operation.Administrator, "Add to an account what another server exported of it (XEP-0227); it is made if need be.", f.take),
+		operation.Sensitive("user.export", operation.Administrator, "Export one page of an account's data as XML (XEP-0227).", f.export),
+		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", f.take),
 	}
 }
 
 // Place is where an export goes on.
 type Place struct {
-	User  string `json:"user" arg:"" account:"" help:"The account."`
-	After string `json:"after" help:"The next of the part before; empty: from the beginning."`
+	User  string `json:"user" arg:"" account:"" help:"JID of the user."`
+	After string `json:"after" help:"The value of next from the previous page. Empty: the first page."`
 }
 
 // Part is a part of an account.
@@ -80,9 +80,9 @@ func (f *Feature) export(_ context.Context, in *Place) (*Part, error) {
 
 // Piece is a part of an account that comes from elsewhere.
 type Piece struct {
-	User     string `json:"user" arg:"" account:"" help:"The account."`
-	Password string `json:"password" secret:"" help:"Its password, if the account is to be made."`
-	XML      string `json:"xml" secret:"" help:"Children of the user element."`
+	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
+	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
+	XML      string `json:"xml" secret:"" help:"Child elements of the XEP-0227 user element."`
 }
 
 // Taken says what became of a piece.

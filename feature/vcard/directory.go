@@ -14,7 +14,7 @@ import (
 )
 
 var fromDirectory = config.Enum("vcard.directory", "fill", []string{"fill", "replace", "off"}, config.Cluster,
-	"What vCards show of what the company's directory knows. fill: what people did not publish themselves; replace: all, in place of what they published; off: nothing.")
+	"Use of LDAP attributes in vCards. fill: only for fields the user has not published. replace: instead of the user's values. off: not used.")
 
 // patience is how long somebody waits for the directory's part of a vCard.
 const patience = 5 * time.Second

@@ -27,7 +27,7 @@ const (
 
 // MaxNotes is the setting for the size of the record.
 var MaxNotes = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config.Cluster,
-	"How many notes of what administrators did are kept; the oldest go first.")
+	"Maximum number of audit log entries. The oldest are deleted first.")
 
 // Tables of this module.
 var (

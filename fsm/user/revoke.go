@@ -20,7 +20,7 @@ const SinceEpochs log.ClusterVersion = 5
 
 // EndOnPassword decides whether a password change revokes the sessions of the old password.
 var EndOnPassword = config.Bool("account.end_sessions_on_password", true, config.Cluster,
-	"A new password ends the sessions that were opened with the old one.")
+	"End a user's sessions when the password is changed.")
 
 // The rights of an account.
 const (

@@ -9,7 +9,7 @@ import (
 )
 
 var setUnlimited = config.String("c2s.unlimited_networks", "", checkNetworks, config.Node,
-	"Networks (CIDR, separated by commas) whose clients are free of connection limits, rate limits and address lock-out: proxies, NAT gateways, load tests.")
+	"Networks (CIDR, comma-separated) exempt from connection limits, rate limits and IP address lockout, such as NAT gateways and load generators.")
 
 // checkNetworks accepts CIDR notation only. Its result is replicated state and must not change.
 func checkNetworks(text string) error {

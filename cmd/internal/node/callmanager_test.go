@@ -170,7 +170,7 @@ func TestCallManagersPeopleAreUsers(t *testing.T) {
 	}
 	p.cm.Close()
 	p.do("sync.now", &sync.Nothing{})
-	p.await("it does not say that CUCM is gone", func() bool { return p.status().State == sync.StateFailing })
+	p.await("it does not say that the call manager is gone", func() bool { return p.status().State == sync.StateFailing })
 	if s := p.status(); p.enabled() != 30 || !strings.Contains(s.Text, "Existing users are unchanged") || s.Disabled != 11 {
 		t.Errorf("without a call manager: %d users, %+v", p.enabled(), s)
 	}

@@ -42,7 +42,7 @@ var counterEdge = edges.Edge{
 	Name: "counter", Harm: monitor.HarmsNobody,
 	Listeners: []edges.Listener{
 		{Key: "listen", Name: "counter", Default: ":7999", Demo: 7999, Help: "who wants a number"},
-		{Key: "tls_listen", Name: "counter-tls", Help: "the same over TLS"},
+		{Key: "tls_listen", Name: "counter-tls", Help: "SIP trunks and phones over TLS, usually :5061"},
 	},
 	Open: func(n *edges.Node) (monitor.Service, error) { return &counter{n: n}, nil },
 }

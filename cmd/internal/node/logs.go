@@ -20,9 +20,9 @@ import (
 // How messages are gathered into records of the message log.
 var (
 	batchSize = config.Int("message.batch_size", 64, 1, 1024, config.Cluster,
-		"How many messages one record of the message log gathers at most. They gather while an earlier record is under way.")
+		"Maximum number of messages batched into one message log record while the previous record is being written.")
 	batchDelay = config.Duration("message.batch_delay", 0, 0, 100*time.Millisecond, config.Cluster,
-		"How long a record of the message log waits for more messages though none is under way. Saves syncs on a slow disk, and delays every message.")
+		"Time to wait for more messages before writing a message log record. Saves fsyncs on a slow disk but delays every message. 0: no delay.")
 )
 
 // batchBytes ends the gathering of a record of messages: what follows it must not wait long for one write, and 64 usual messages are a tenth of it.

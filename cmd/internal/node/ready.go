@@ -77,7 +77,7 @@ func (n *Node) quorums() []monitor.Quorum {
 func (n *Node) quorumSamples() (out []metric.Sample) {
 	for i, q := range n.quorums() {
 		log := metric.Label{Name: "log", Value: []string{replication.ControlLog, replication.MessageLog}[i]}
-		out = append(out, metric.Gauge("muster_log_spare_voters", "How many more of the nodes that vote may fail before the log stops; less than 0: there is no majority.", float64(q.Spare()), log))
+		out = append(out, metric.Gauge("muster_log_spare_voters", "Voters that can fail before the log loses quorum. Negative: quorum is lost.", float64(q.Spare()), log))
 	}
 	return out
 }

@@ -93,7 +93,7 @@ func TestCertificatesAreJudged(t *testing.T) {
 	}
 	n.certificateAlarms()
 	notices := n.notices()
-	if len(notices) != 1 || notices[0].Name != alarmCertificate || notices[0].Severity != string(monitor.Critical) || !strings.Contains(notices[0].Reason, "not for other.test") || !strings.Contains(notices[0].Reason, n.o.Config.Cert) {
+	if len(notices) != 1 || notices[0].Name != alarmCertificate || notices[0].Severity != string(monitor.Critical) || !strings.Contains(notices[0].Reason, "does not cover other.test") || !strings.Contains(notices[0].Reason, n.o.Config.Cert) {
 		t.Fatalf("notices %+v", notices)
 	}
 	if ok, why := n.ready(); !ok {

@@ -30,34 +30,34 @@ func samplesOf(g *replication.Group) []metric.Sample {
 	s := g.Status()
 	log := metric.Label{Name: "log", Value: g.Name()}
 	return []metric.Sample{
-		metric.Gauge("muster_log_healthy", "1 if this node's log and its disk report nothing wrong.", metric.Flag(s.Reason == "" && s.Halted == ""), log),
-		metric.Gauge("muster_log_first_index", "Lowest index that the log still has.", float64(s.FirstLog), log),
-		metric.Gauge("muster_log_disk_bytes", "Size of the log's folder: log, state, snapshots.", float64(s.DiskBytes), log),
-		metric.Gauge("muster_log_leader", "1 if this node leads the log.", metric.Flag(s.Role == "leader"), log),
-		metric.Gauge("muster_log_voter", "1 if this node votes.", metric.Flag(s.Voter), log),
+		metric.Gauge("muster_log_healthy", "1 if this node's log and its disk are healthy.", metric.Flag(s.Reason == "" && s.Halted == ""), log),
+		metric.Gauge("muster_log_first_index", "Lowest index retained in the log.", float64(s.FirstLog), log),
+		metric.Gauge("muster_log_disk_bytes", "Size of the log's directory, including state and snapshots.", float64(s.DiskBytes), log),
+		metric.Gauge("muster_log_leader", "1 if this node is the log's Raft leader.", metric.Flag(s.Role == "leader"), log),
+		metric.Gauge("muster_log_voter", "1 if this node is a voter in the log.", metric.Flag(s.Voter), log),
 		metric.Gauge("muster_log_term", "Raft term.", float64(s.Term), log),
 		metric.Gauge("muster_log_commit_index", "Highest index known to be committed.", float64(s.Commit), log),
-		metric.Gauge("muster_log_applied_index", "Index applied by this node's machine.", float64(s.Applied), log),
-		metric.Gauge("muster_log_leader_contact_seconds", "Time since the leader was heard.", s.LastContact.Seconds(), log),
-		metric.Gauge("muster_log_disk_p99_seconds", "99th percentile of the last writes to the log store.", s.DiskP99.Seconds(), log),
+		metric.Gauge("muster_log_applied_index", "Highest index applied to this node's state machine.", float64(s.Applied), log),
+		metric.Gauge("muster_log_leader_contact_seconds", "Time since the last contact with the Raft leader.", s.LastContact.Seconds(), log),
+		metric.Gauge("muster_log_disk_p99_seconds", "99th percentile latency of recent writes to the log store.", s.DiskP99.Seconds(), log),
 		metric.Gauge("muster_log_snapshot_index", "Index of the newest snapshot.", float64(s.SnapshotIndex), log),
 	}
 }
 
 func (n *Node) clusterSamples() []metric.Sample {
 	out := []metric.Sample{
-		metric.Gauge("muster_users", "Users of the cluster.", float64(user.Count(n.machine))),
+		metric.Gauge("muster_users", "Users in the cluster.", float64(user.Count(n.machine))),
 		metric.Gauge("muster_cache_limit_bytes", "Memory limit of the database and presence caches (cache.size).", float64(n.cacheBytes.Load())),
-		metric.Gauge("muster_presence_rows", "Available sessions of the cluster, as this node knows.", float64(n.hot.Count())),
+		metric.Gauge("muster_presence_rows", "Available sessions in the cluster, as seen by this node.", float64(n.hot.Count())),
 		metric.Gauge("muster_presence_resident_bytes", "Presence stanzas kept in memory.", float64(n.hot.ResidentBytes())),
-		metric.Gauge("muster_certificate_expiry_seconds", "Unix time at which the certificate expires.", float64(n.certs.Certificate().Leaf.NotAfter.Unix())),
+		metric.Gauge("muster_certificate_expiry_seconds", "Expiry of the server certificate, in Unix time.", float64(n.certs.Certificate().Leaf.NotAfter.Unix())),
 	}
 	counts := cluster.Counts(n.machine)
 	for _, peer := range cluster.Nodes(n.machine) {
 		label := metric.Label{Name: "peer", Value: peer.Name}
-		out = append(out, metric.Gauge("muster_node_up", "1 if the control log says that the node is up.", metric.Flag(peer.Up), label),
-			metric.Gauge("muster_node_users", "Users whose home the node is.", float64(counts[peer.ID]), label),
-			metric.Gauge("muster_node_away_ratio", "Share of them that a failover holds with their backups.", awayRatio(peer), label))
+		out = append(out, metric.Gauge("muster_node_up", "1 if the control log records the node as up.", metric.Flag(peer.Up), label),
+			metric.Gauge("muster_node_users", "Users assigned to the node.", float64(counts[peer.ID]), label),
+			metric.Gauge("muster_node_away_ratio", "Fraction of the node's users that are failed over.", awayRatio(peer), label))
 	}
 	return out
 }
@@ -72,7 +72,7 @@ func awayRatio(n cluster.Node) float64 {
 func (n *Node) routerSamples() []metric.Sample {
 	s := n.router.Stats()
 	kind := func(k string) metric.Label { return metric.Label{Name: "kind", Value: k} }
-	const routed, delivered = "Stanzas that looked for their recipient on this node.", "Copies given to sessions by actors of this node."
+	const routed, delivered = "Stanzas routed on this node.", "Stanza copies delivered to the sessions of users whose home is this node."
 	return []metric.Sample{
 		metric.Counter("muster_stanzas_routed_total", routed, float64(s.MessagesRouted), kind("message")),
 		metric.Counter("muster_stanzas_routed_total", routed, float64(s.PresenceRouted), kind("presence")),
@@ -80,21 +80,21 @@ func (n *Node) routerSamples() []metric.Sample {
 		metric.Counter("muster_stanzas_delivered_total", delivered, float64(s.MessagesDelivered), kind("message")),
 		metric.Counter("muster_stanzas_delivered_total", delivered, float64(s.PresenceDelivered), kind("presence")),
 		metric.Counter("muster_stanzas_delivered_total", delivered, float64(s.IQsDelivered), kind("iq")),
-		metric.Counter("muster_stanzas_bounced_total", "Errors sent to senders.", float64(s.Bounced)),
-		metric.Counter("muster_stanzas_ignored_total", "Stanzas that RFC 6121 says to forget.", float64(s.Ignored)),
-		metric.Counter("muster_stanzas_screened_total", "Stanzas refused by blocking or policy.", float64(s.Screened)),
-		metric.Counter("muster_stanzas_overloaded_total", "Stanzas refused for a full queue.", float64(s.Overloaded)),
-		metric.Counter("muster_stanzas_forwarded_total", "Stanzas routed again because a home moved.", float64(s.Forwarded)),
-		metric.Counter("muster_stale_frames_total", "Frames of other nodes with an outdated epoch.", float64(s.Stale)),
-		metric.Counter("muster_bad_frames_total", "Frames of other nodes that made no sense.", float64(s.BadFrames)),
-		metric.Counter("muster_panics_total", "Handlers that panicked and were contained.", float64(s.Panics)),
-		metric.Counter("muster_link_resets_total", "Channels to other nodes that were begun anew.", float64(s.LinkResets)),
-		metric.Counter("muster_presence_changes_total", "Presence changes told to features.", float64(s.RowChanges)),
-		metric.Gauge("muster_sessions", "Sessions of this node.", float64(s.Sessions)),
-		metric.Gauge("muster_sessions_attached", "Sessions attached to actors of this node.", float64(s.Attached)),
+		metric.Counter("muster_stanzas_bounced_total", "Stanzas bounced to their sender with an error.", float64(s.Bounced)),
+		metric.Counter("muster_stanzas_ignored_total", "Stanzas silently dropped as RFC 6121 requires.", float64(s.Ignored)),
+		metric.Counter("muster_stanzas_screened_total", "Stanzas rejected by a block list or policy.", float64(s.Screened)),
+		metric.Counter("muster_stanzas_overloaded_total", "Stanzas rejected because a queue was full.", float64(s.Overloaded)),
+		metric.Counter("muster_stanzas_forwarded_total", "Stanzas rerouted because a user's home node changed.", float64(s.Forwarded)),
+		metric.Counter("muster_stale_frames_total", "Inter-node frames with an outdated epoch.", float64(s.Stale)),
+		metric.Counter("muster_bad_frames_total", "Malformed inter-node frames.", float64(s.BadFrames)),
+		metric.Counter("muster_panics_total", "Panics recovered in stanza handlers.", float64(s.Panics)),
+		metric.Counter("muster_link_resets_total", "Resets of inter-node links.", float64(s.LinkResets)),
+		metric.Counter("muster_presence_changes_total", "Presence changes dispatched to features.", float64(s.RowChanges)),
+		metric.Gauge("muster_sessions", "Client sessions on this node.", float64(s.Sessions)),
+		metric.Gauge("muster_sessions_attached", "Sessions, on any node, of users whose home is this node.", float64(s.Attached)),
 		metric.Gauge("muster_actors", "Active users whose home is this node.", float64(s.Actors)),
 		metric.Gauge("muster_background_tasks", "Queued background tasks: takeover, presence fan-out and session expiry.", float64(s.BackgroundTasks)),
-		metric.Gauge("muster_isolated", "1 while this node acts as nobody's home.", metric.Flag(n.router.Status().Isolated)),
+		metric.Gauge("muster_isolated", "1 while this node is partitioned and does not act as a home node.", metric.Flag(n.router.Status().Isolated)),
 	}
 }
 
@@ -109,9 +109,9 @@ func (n *Node) linkSamples() []metric.Sample {
 			continue // a former member
 		}
 		label := metric.Label{Name: "peer", Value: names[p.Node]}
-		out = append(out, metric.Gauge("muster_link_connected", "1 while the node link stands.", metric.Flag(p.Connected), label),
-			metric.Gauge("muster_link_queued_bytes", "Bytes sent over the node link and not acknowledged.", float64(p.Bytes), label),
-			metric.Gauge("muster_link_rtt_seconds", "Round trip over the node link.", p.RTT.Seconds(), label))
+		out = append(out, metric.Gauge("muster_link_connected", "1 while the inter-node link is connected.", metric.Flag(p.Connected), label),
+			metric.Gauge("muster_link_queued_bytes", "Unacknowledged bytes on the inter-node link.", float64(p.Bytes), label),
+			metric.Gauge("muster_link_rtt_seconds", "Round-trip time of the inter-node link.", p.RTT.Seconds(), label))
 	}
 	return out
 }

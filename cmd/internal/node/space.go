@@ -21,7 +21,7 @@ import (
 // few minutes of a full load of messages, and more than tables that are being
 // rewritten, memtables and a snapshot need beside it.
 var diskReserve = config.Int("disk.reserve", 256, 64, 1<<20, config.Node,
-	"How many MiB of the data folder's disk should stay free. Below it a node hands on what it leads and its users; below half of it it takes no messages, below a quarter no changes.")
+	"Free space to reserve on the data directory's disk, in MiB. Below it, a node hands over Raft leadership and its users; below half, it rejects messages; below a quarter, changes.")
 
 // roomStep is the pause between looks of a node that waits for room to start.
 const roomStep = time.Second
@@ -168,9 +168,9 @@ func (n *Node) room(log string) func() (replication.Room, string) {
 func (n *Node) spaceSamples() []metric.Sample {
 	s := n.space.State()
 	return []metric.Sample{
-		metric.Gauge("muster_disk_free_bytes", "Free space of the fullest file system of the data folder.", float64(s.Free)),
-		metric.Gauge("muster_disk_reserve_bytes", "Free space below which the node writes less and less (disk.reserve).", float64(s.Reserve)),
-		metric.Gauge("muster_disk_full", "1 while the node writes less because its disk is full.", metric.Flag(s.Level >= disk.Full)),
+		metric.Gauge("muster_disk_free_bytes", "Free space on the fullest file system of the data directory.", float64(s.Free)),
+		metric.Gauge("muster_disk_reserve_bytes", "Free space threshold below which the node restricts writes (disk.reserve).", float64(s.Reserve)),
+		metric.Gauge("muster_disk_full", "1 while the node restricts writes because its disk is full.", metric.Flag(s.Level >= disk.Full)),
 	}
 }
 

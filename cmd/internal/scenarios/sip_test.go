@@ -283,7 +283,7 @@ func TestPublisherBeginsAnew(t *testing.T) {
 	idle := strings.Replace(offHook, "e:on-the-phone", "e:unknown", 1)
 	first := publish(1, offHook)
 	publish(2, strings.Replace(idle, `id="8001"`, `id="mobile"`, 1))
-	publish(2, strings.Replace(idle, "@192.0.2.7", "@192.0.2.8", 2))                   // the other node of CUCM
+	publish(2, strings.Replace(idle, "@192.0.2.7", "@192.0.2.8", 2))                   // the other node of the call manager
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) { // the node that is asked hears of it soon
 		page := o.do("presence.explain", []string{"user=alice@example.com"}).(*composed.Explained)
 		if page.State == composed.Available && len(page.Inputs) == 2 {

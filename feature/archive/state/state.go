@@ -55,9 +55,9 @@ func ParsePolicy(name string) (Policy, bool) {
 // Settings of this module.
 var (
 	DefaultPolicy = config.Enum("archive.default", "always", []string{"always", "never", "roster"}, config.Cluster,
-		"Which messages are archived for a user who has not chosen: all, none, or those exchanged with contacts.")
+		"Default message archive (MAM) preference: archive all messages, none, or only those exchanged with roster contacts.")
 	UsersChoose = config.Bool("archive.users_choose", true, config.Cluster,
-		"Whether users may choose what is archived for them. If not, archive.default holds for everybody, whatever they chose before.")
+		"Allow users to set their own message archive preferences. Off: archive.default applies to all users.")
 )
 
 // Table holds a row for each user who has chosen.

@@ -20,7 +20,7 @@ import (
 
 // MaxBlocked is the setting for the size of a list.
 var MaxBlocked = config.Int("blocking.max_blocked", 1000, 1, 10_000, config.Cluster,
-	"How many addresses a user's blocking list may hold.")
+	"Maximum JIDs in a user's block list.")
 
 // maxChange is how many addresses one entry may name.
 const maxChange = 10_000

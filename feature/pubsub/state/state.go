@@ -25,15 +25,15 @@ import (
 // Limits that are settings.
 var (
 	MaxItemsPerNode = config.Int("pubsub.max_items", 10_000, 10, 100_000, config.Cluster,
-		"How many items a user's clients may keep in one node: bookmarks, for instance.")
+		"Maximum items per PEP node, such as a user's bookmarks.")
 	MaxItemBytes = config.Int("pubsub.max_item_bytes", 200<<10, 1<<10, 250<<10, config.Cluster,
-		"Size of one item that a user's client publishes, in bytes: an avatar is the largest.")
+		"Maximum size of one PEP item, in bytes. Avatars are usually the largest.")
 	MaxAccountBytes = config.Int("pubsub.max_account_bytes", 10<<20, 100<<10, 1<<30, config.Cluster,
-		"Size of all items of one user, in bytes.")
+		"Maximum total size of a user's PEP items, in bytes.")
 	MaxContributedBytes = config.Int("pubsub.max_contributed_bytes", 5<<20, 0, 1<<30, config.Cluster,
-		"Size of all items that others publish with one user who lets them, in bytes. It takes no room from the user's own; 0: others publish nothing.")
+		"Maximum total size of the items that others publish to a user's PEP nodes, in bytes, in addition to the user's own quota. 0: others cannot publish.")
 	MaxContributorBytes = config.Int("pubsub.max_contributor_bytes", 256<<10, 1<<10, 1<<30, config.Cluster,
-		"Size of all items that one person publishes with another one, in bytes. It is no bound for people whom the user names as publishers.")
+		"Maximum total size of the items that one JID publishes to another user's PEP nodes, in bytes. JIDs with the publisher affiliation are exempt.")
 )
 
 // Limits that are fixed.

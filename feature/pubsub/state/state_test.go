@@ -263,7 +263,7 @@ func TestOthersPublish(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) { r.Refused(tt.entry, tt.code) })
 	}
 	r.Must(put(carol, "d", "1"))
-	r.Refused(put(carol, "e", "1"), fault.TooLarge) // the node is full, and nothing of others is pushed out
+	r.Refused(put(carol, "e", "1"), fault.TooLarge) // the node has reached its maximum number of items, and nothing of others is pushed out
 	if got := ids(r, "n"); got != "d c b a" {
 		t.Errorf("the node has %q", got)
 	}
@@ -301,8 +301,8 @@ func TestOlderVersion(t *testing.T) {
 		entry *log.Entry
 		want  string
 	}{
-		{model("open"), "the option pubsub#publish_model is one of publishers"},
-		{state.AffiliateEntry(alice, "n", bob, "publisher"), "the affiliation is member, outcast or none"},
+		{model("open"), "the option pubsub#publish_model must be one of publishers"},
+		{state.AffiliateEntry(alice, "n", bob, "publisher"), "the affiliation must be member, outcast or none"},
 	} {
 		if err := r.Apply(tt.entry)[0].Err; err == nil || !strings.HasSuffix(err.Error(), tt.want) {
 			t.Errorf("refused with %v", err)

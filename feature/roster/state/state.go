@@ -33,9 +33,9 @@ const (
 // Settings of this module.
 var (
 	MaxContacts = config.Int("roster.max_contacts", 0, 0, 100_000, config.Cluster,
-		"How many contacts a user's roster may hold; 0 for no limit. (Until the cluster has version 2, the limit is 1000 where none is set.)")
+		"Maximum contacts in a user's roster. 0: no limit. Before cluster version 2, the default is 1000.")
 	MaxRequests = config.Int("roster.max_requests", 1000, 1, 100_000, config.Cluster,
-		"How many subscription requests from people outside the roster are kept for a user; more are dropped.")
+		"Maximum pending subscription requests per user from JIDs outside the roster. Further requests are dropped.")
 )
 
 // Tables of this module.
