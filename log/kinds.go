@@ -42,6 +42,8 @@ func Changes() []Change {
 		{4, "Settings with trusted authorities, and with partners of the federation, may be 64 KiB long; it was 4 KiB."},
 		{4, "Users may let others publish in their nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
+		{5, "Nodes can have a site, and a witness can join the cluster."},
+		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
 		{5, "MUC rooms can be opened to federation and store invitations of federated users."},
 		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
@@ -142,6 +144,7 @@ const (
 	UserRotateSIP     Kind = 240
 	UserDirectory     Kind = 241
 	UserPurged        Kind = 242
+	NodeSite          Kind = 243
 )
 
 // KindInfo is a row of the kind table.
@@ -246,6 +249,7 @@ var kinds = []KindInfo{
 	{UserRotateSIP, "user.rotate-sip", "fsm/user", Control, 5, false, false},
 	{UserDirectory, "user.directory", "fsm/user", Control, 5, false, false},
 	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},
+	{NodeSite, "node.site", "fsm/cluster", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -53,6 +53,8 @@ type HAFacts struct {
 	AutoFallback  bool          // setting ha.auto_fallback
 	FallbackDelay time.Duration // setting ha.fallback_delay
 	FallbackRate  int           // setting ha.fallback_rate, in users a second
+	CrossGroup    bool          // setting ha.cross_group_failover is in effect
+	PrimarySite   string        // setting cluster.primary_site
 	Nodes         []HANode      // by id
 	Groups        []cluster.Group
 	Logs          []Quorum             // who votes, as the observer reaches them; may be empty where that is not known
@@ -61,16 +63,18 @@ type HAFacts struct {
 
 // NodeAvailability is a node's state and its story.
 type NodeAvailability struct {
-	Node   string    `json:"node"`
-	Group  string    `json:"group"`
-	State  HAState   `json:"state"`
-	Reason string    `json:"reason"`         // in the words of the reference product
-	Since  time.Time `json:"since"`          // of the state
-	By     string    `json:"by,omitempty"`   // actor that brought it about
-	Text   string    `json:"text,omitempty"` // what is going on
-	Next   string    `json:"next,omitempty"` // what comes next, or what to do
-	Users  int       `json:"users"`          // whose home it is
-	Home   int       `json:"home_percent"`   // of them that the node serves itself
+	Node    string    `json:"node"`
+	Group   string    `json:"group"`
+	Site    string    `json:"site,omitempty"`
+	Witness bool      `json:"witness,omitempty"`
+	State   HAState   `json:"state"`
+	Reason  string    `json:"reason"`         // in the words of the reference product
+	Since   time.Time `json:"since"`          // of the state
+	By      string    `json:"by,omitempty"`   // actor that brought it about
+	Text    string    `json:"text,omitempty"` // what is going on
+	Next    string    `json:"next,omitempty"` // what comes next, or what to do
+	Users   int       `json:"users"`          // whose home it is
+	Home    int       `json:"home_percent"`   // of them that the node serves itself
 
 	Returning bool `json:"-"` // automatic fallback is scheduled
 
@@ -90,10 +94,7 @@ type GroupAvailability struct {
 
 // Availability computes the state of every node and group. It is pure.
 func Availability(f HAFacts) ([]NodeAvailability, []GroupAvailability) {
-	v := haView{HAFacts: f, byID: map[uint32]*HANode{}}
-	for i := range f.Nodes {
-		v.byID[f.Nodes[i].ID] = &f.Nodes[i]
-	}
+	v := viewOf(f)
 	out := make([]NodeAvailability, len(f.Nodes))
 	for i := range f.Nodes {
 		out[i] = v.own(&f.Nodes[i])
@@ -113,9 +114,17 @@ type haView struct {
 	byID map[uint32]*HANode
 }
 
+func viewOf(f HAFacts) haView {
+	v := haView{HAFacts: f, byID: map[uint32]*HANode{}}
+	for i := range f.Nodes {
+		v.byID[f.Nodes[i].ID] = &f.Nodes[i]
+	}
+	return v
+}
+
 // own is the state of a node as far as its own users are concerned.
 func (v haView) own(n *HANode) NodeAvailability {
-	a := NodeAvailability{Node: n.Name, Group: n.Group, Users: n.Users, Home: 100, id: n.ID}
+	a := NodeAvailability{Node: n.Name, Group: n.Group, Site: n.Site, Witness: n.Witness, Users: n.Users, Home: 100, id: n.ID}
 	set := func(s HAState, reason string, since time.Time, by, text, next string) NodeAvailability {
 		a.State, a.Reason, a.Since, a.By, a.Text, a.Next = s, reason, since, by, text, next
 		return a
@@ -133,6 +142,10 @@ func (v haView) own(n *HANode) NodeAvailability {
 			fmt.Sprintf("%s, and nothing was heard from %s for %s", v.Unheard, n.Name, inWords(n.Silent)), "the state is known when the leader is heard again; see muster status")
 	case n.Incarnation == 0:
 		return set(HAInitializing, "Initialization", n.Joined, "", "it is a member and has never started", "start musterd on "+n.Name)
+	case n.Witness && !n.Up:
+		return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is down and its votes are missing", "start musterd on "+n.Name)
+	case n.Witness:
+		return set(HANormal, "Normal", n.Since, "", "witness: it votes and serves no users", "")
 	case !n.Up:
 		return v.down(n, a)
 	case n.Failover != nil:
@@ -168,6 +181,9 @@ func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
 		a.Text = "nobody serves its users: high availability is off for the group " + n.Group
 	case len(n.Reserves) == 0:
 		a.Text = "nobody serves its users: there is no other node"
+	case len(a.helper) == 0 && len(v.substitutes()) > 0:
+		a.helper = v.substitutes()
+		a.State, a.Text = HAFailedServices, "it is down, and so is its backup "+v.names(n.Reserves)+"; "+v.serving(a.helper)
 	case len(a.helper) == 0:
 		a.Text = "nobody serves its users: " + v.names(n.Reserves) + " is down too"
 		a.Next = "start musterd on " + n.Name + " or " + v.names(n.Reserves)
@@ -175,6 +191,28 @@ func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
 		a.State, a.Text = HAFailedServices, "it is down; "+v.serving(a.helper)
 	}
 	return a
+}
+
+// substitutes returns the nodes that serve users whose home node and backup are both down.
+func (v haView) substitutes() []uint32 {
+	if !v.CrossGroup {
+		return nil
+	}
+	nodes := make([]cluster.Node, len(v.Nodes))
+	for i, n := range v.Nodes {
+		nodes[i] = n.Node
+	}
+	return cluster.SeatsOf(nodes).Nodes()
+}
+
+// servers returns the running nodes that can serve the users of n, including n itself.
+func (v haView) servers(n *HANode) (out []uint32) {
+	for _, b := range v.Nodes {
+		if b.Up && (b.ID == n.ID || slices.Contains(n.Reserves, b.ID) || v.CrossGroup && len(n.Reserves) > 0 && !b.Witness) {
+			out = append(out, b.ID)
+		}
+	}
+	return out
 }
 
 // away is the state of a node that is up and whose users are, or were until now, with their backups.
@@ -305,13 +343,7 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		if n == nil {
 			continue
 		}
-		ups := 0
-		for _, r := range append([]uint32{id}, n.Reserves...) {
-			if b := v.byID[r]; b != nil && b.Up {
-				ups++
-			}
-		}
-		if ups < 2 {
+		if len(v.servers(n)) < 2 {
 			exposed = append(exposed, id)
 		}
 	}

@@ -25,10 +25,7 @@ const maxElapsed = 2 * time.Second
 
 // PlanHA decides what the leader shall do about failovers now. It is pure.
 func PlanHA(f HAFacts) []HAOrder {
-	p := haPlanner{haView: haView{HAFacts: f, byID: map[uint32]*HANode{}}}
-	for i := range f.Nodes {
-		p.byID[f.Nodes[i].ID] = &f.Nodes[i]
-	}
+	p := haPlanner{haView: viewOf(f)}
 	for i := range f.Nodes {
 		p.node(&f.Nodes[i])
 	}
@@ -140,7 +137,7 @@ func (p *haPlanner) order(o HAOrder, n *HANode) {
 // stopped it on purpose, and why; "" if there is none. A service is critical if its end harms all.
 func CriticalDown(report []ServiceStatus) string {
 	for _, s := range report {
-		if s.State == Started || s.Harm != HarmsAll || s.State == Stopped && s.Reason == ReasonCommanded {
+		if s.State == Started || s.Harm != HarmsAll || s.Intended() {
 			continue
 		}
 		if s.Reason == "" {

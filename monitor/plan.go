@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -36,6 +37,7 @@ type NodeFacts struct {
 type ClusterFacts struct {
 	Self             string            // this node's name
 	Publisher        bool              // this node holds the publisher role
+	Witness          bool              // this node is a witness
 	Removed          bool              // this node is no member any more
 	PublisherTimeout time.Duration     // setting monitor.publisher_timeout
 	Version          uint32            // the cluster's version
@@ -163,6 +165,8 @@ func (p *planner) stopped(s ServiceFacts, run bool, v verdict) {
 				Reason: textServiceStopped.Text(s.Name, p.facts.Cluster.Stopped[s.Name], s.Name, p.facts.Cluster.Self)})
 		}
 		p.add(ActHold, s, Stopped, ReasonCommanded)
+	case v.reason == ReasonWitness:
+		p.add(ActHold, s, Stopped, ReasonWitness)
 	default:
 		p.add(ActHold, s, Starting, v.reason)
 	}
@@ -181,6 +185,9 @@ func (p *planner) raise(a Alarm) {
 func (p *planner) mayRun(s ServiceFacts) (bool, verdict) {
 	if _, ok := p.facts.Cluster.Stopped[s.Name]; ok {
 		return false, verdict{hard: true, reason: ReasonCommanded}
+	}
+	if p.facts.Cluster.Witness && slices.Contains(s.Needs, GateServing) {
+		return false, verdict{hard: true, reason: ReasonWitness}
 	}
 	forced := ""
 	for _, g := range s.Needs {
@@ -215,6 +222,8 @@ func (p *planner) gate(g Gate) verdict {
 		return p.logGate()
 	case GateSync:
 		return p.syncGate()
+	case GateServing:
+		return verdict{open: true} // mayRun has refused a witness
 	}
 	return verdict{reason: "waits for a gate that this release does not know: " + string(g)}
 }

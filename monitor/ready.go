@@ -72,6 +72,9 @@ func certain(f ReadyFacts) string {
 		if s.State == Started || s.Harm == HarmsNobody || s.Reason == ReasonCommanded && s.Name != f.Entrance {
 			continue
 		}
+		if s.Reason == ReasonWitness {
+			return ReasonWitness
+		}
 		why := s.Name + " is " + string(s.State)
 		if !s.Since.IsZero() {
 			why += " since " + clock(s.Since)

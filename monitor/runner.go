@@ -382,7 +382,7 @@ func (r *Runner) Report() []ServiceStatus {
 // Ready reports whether every service that nobody stopped on purpose serves; if not, why.
 func (r *Runner) Ready() (bool, string) {
 	for _, s := range r.Report() {
-		if s.State != Started && s.Harm != HarmsNobody && !(s.State == Stopped && s.Reason == ReasonCommanded) {
+		if s.State != Started && s.Harm != HarmsNobody && !s.Intended() {
 			why := s.Name + " " + string(s.State)
 			if s.Reason != "" {
 				why += ": " + s.Reason

@@ -28,6 +28,7 @@ const (
 	GateLog     Gate = "log"     // this node's control log has caught up with the leader
 	GateSync    Gate = "sync"    // the sync agent has completed its first synchronisation, where there is one
 	GateVersion Gate = "version" // this binary can run the cluster's version
+	GateServing Gate = "serving" // this node is not a witness
 )
 
 const servicePrefix = "service:"
@@ -58,11 +59,19 @@ const (
 	ReasonNotRun    = "NOTRUNNING"
 )
 
+// ReasonWitness is why the client-facing services of a witness are STOPPED.
+const ReasonWitness = "this node is a witness and serves no clients"
+
 // Health is what is known of a service now.
 type Health struct {
 	State  State     `json:"state"`
 	Reason string    `json:"reason,omitempty"` // why it is not STARTED, or what is wrong though it is
 	Since  time.Time `json:"since"`            // when State began
+}
+
+// Intended reports whether the service is stopped on purpose: by an administrator, or on a witness.
+func (h Health) Intended() bool {
+	return h.State == Stopped && (h.Reason == ReasonCommanded || h.Reason == ReasonWitness)
 }
 
 // Service is a part of a node that the data monitor starts and stops.

@@ -32,9 +32,8 @@ type Config struct {
 	LogStore    raft.LogStore
 	StableStore raft.StableStore
 
-	Members   func() []Member        // the node table, which the leader makes the Raft configuration follow; nil: membership is not reconciled
-	MaxVoters int                    // of the Raft configuration; further members follow without a vote. 0: DefaultVoters
-	Hold      func(node uint32) bool // a node that left the table is not removed yet while this says so, for HoldTime at most; may be nil
+	Members func() []Member        // the node table, which the leader makes the Raft configuration follow; nil: membership is not reconciled
+	Hold    func(node uint32) bool // a node that left the table is not removed yet while this says so, for HoldTime at most; may be nil
 
 	Peers func() []pki.Peer // all members with their addresses, for a node that has to begin anew; nil: none are told
 	// Anew hears that this node's log has to go, once it is marked for that: the next
@@ -105,6 +104,10 @@ type Member struct {
 	ID   uint32
 	Name string
 	Down bool // the control log says that the node is down
+
+	Site    string // "": none
+	Primary bool   // its site is to hold the majority where one site must
+	Witness bool   // it votes, and transfers leadership as soon as it has it
 }
 
 // ExitStatus is the process's exit status when the group gives up on its disk.

@@ -14,8 +14,9 @@ import (
 func ClusterMembers(r fsm.Reader) func() []Member {
 	return func() []Member {
 		var out []Member
+		primary := cluster.PrimarySite(r)
 		for _, n := range cluster.Nodes(r) {
-			out = append(out, Member{ID: n.ID, Name: n.Name, Down: !n.Up})
+			out = append(out, Member{ID: n.ID, Name: n.Name, Down: !n.Up, Site: n.Site, Primary: primary != "" && n.Site == primary, Witness: n.Witness})
 		}
 		return out
 	}

@@ -46,6 +46,7 @@ type joinAnswer struct {
 	ClusterKey []byte     `json:"cluster_key,omitempty"`
 	Peers      []pki.Peer `json:"peers,omitempty"`
 	Fence      *pki.Fence `json:"fence,omitempty"`
+	Placed     bool       `json:"placed,omitempty"` // the member's release knows sites and witnesses
 }
 
 // Join makes this node a member: it proves the invitation to any member, gets
@@ -77,6 +78,10 @@ func Join(ctx context.Context, opts JoinOptions) (*pki.Identity, error) {
 	cert, err := x509.ParseCertificate(answer.Cert)
 	if err != nil || len(answer.ClusterKey) != pki.KeySize {
 		return nil, fault.New(fault.Internal, "replication.join", opts.Addr, "the member's answer is malformed")
+	}
+	if (opts.Node.Witness || opts.Node.Site != "") && !answer.Placed {
+		return nil, fault.New(fault.NotSupported, "replication.join", opts.Addr, "the node at "+opts.Addr+" runs a release without sites and witnesses, and added "+
+			opts.Node.Name+" as an ordinary node; run `muster node remove "+opts.Node.Name+"` there, upgrade the cluster and join again")
 	}
 	id := &pki.Identity{ClusterID: answer.ClusterID, NodeID: answer.NodeID, Name: opts.Node.Name, Peers: answer.Peers, Fence: answer.Fence,
 		Key: key, Cert: cert, CA: ca, ClusterKey: answer.ClusterKey}
@@ -225,7 +230,7 @@ func (k *Gatekeeper) join(conn net.Conn) (joinAnswer, error) {
 		return joinAnswer{}, err
 	}
 	k.Logger.Info("node_joined", "node", node, "name", req.Node.Name, "remote", conn.RemoteAddr().String())
-	return joinAnswer{ClusterID: me.ClusterID, NodeID: node, Cert: cert, ClusterKey: me.ClusterKey, Peers: k.peers(), Fence: me.Fence}, nil
+	return joinAnswer{ClusterID: me.ClusterID, NodeID: node, Cert: cert, ClusterKey: me.ClusterKey, Peers: k.peers(), Fence: me.Fence, Placed: true}, nil
 }
 
 // admit proposes the new member; the token is judged by the entry's handler.
@@ -236,6 +241,10 @@ func (k *Gatekeeper) admit(req *joinRequest) (uint32, error) {
 	e.Time, e.Actor, e.Surface = time.Now(), "node:"+req.Node.Name, "join"
 	if err := k.precheck(ctx, e); err != nil {
 		return 0, err // a stranger's guesses stay out of the log
+	}
+	if (req.Node.Witness || req.Node.Site != "") && k.Machine.Version() < cluster.SitesSince {
+		return 0, fault.New(fault.NotSupported, "replication.join", req.Node.Name,
+			fmt.Sprintf("sites and witnesses require cluster version %d; raise it with `muster cluster version`, then join again", cluster.SitesSince))
 	}
 	res, err := k.Group.Propose(ctx, e)
 	if err != nil {

@@ -32,6 +32,7 @@ func (g *Group) followLeadership() {
 			return
 		}
 		g.leadOnce()
+		g.yieldAsWitness()
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	lookInterval = time.Second
 )
 
-// DefaultVoters is Config.MaxVoters when it is 0: more would only make every write wait for more disks.
+// DefaultVoters is the most voters of a log, which then survives the loss of any two. More would only make every write wait for more disks.
 const DefaultVoters = 5
 
 // HoldTime bounds how long Config.Hold may delay a removal: what it waits for may itself have lost its majority.
@@ -49,7 +49,7 @@ const (
 	promote
 	demote
 	remove
-	handOver // the leader itself leaves or was removed: another one must go on
+	handOver // the leader itself leaves, was removed or has to give up its vote: another one must go on
 )
 
 var changeNames = [...]string{"keep", "add", "promote", "demote", "remove", "hand_over"}
@@ -74,7 +74,7 @@ type situation struct {
 	voters  []uint32 // of the Raft configuration
 	others  []uint32 // non-voters of it
 	peers   map[uint32]peerState
-	most    int             // Config.MaxVoters
+	most    int             // voters at most
 	held    map[uint32]bool // nodes that left the table and must stay in the configuration for the time being
 	leaving map[uint32]bool // nodes that are about to leave the table and shall have no vote (Release)
 	now     time.Time
@@ -90,24 +90,39 @@ func (s *situation) isDead(node uint32) bool {
 	return node != s.self && !p.since.IsZero() && s.now.Sub(p.since) > s.dead
 }
 
-// candidate is the first healthy non-voter that may get a vote once it was caught up at so many looks; 0: none.
-func (s *situation) candidate(looks int) uint32 {
+// candidate is the first healthy non-voter that may get a vote once it was caught up at so many looks,
+// preferably of a site with too few voters, else of the primary site; 0: none.
+func (s *situation) candidate(looks int) (pick uint32) {
+	best := -1
 	for _, n := range s.others {
-		if s.stays(n) && s.peers[n].since.IsZero() && s.peers[n].steady >= looks {
-			return n
+		rank := 0
+		if s.surplus(n) < 0 {
+			rank += 2
+		}
+		if s.member(n).Primary {
+			rank++
+		}
+		if s.stays(n) && s.peers[n].since.IsZero() && s.peers[n].steady >= looks && rank > best {
+			pick, best = n, rank
 		}
 	}
-	return 0
+	return pick
 }
 
-// loser is the voter that gives up its vote when there are too many: a silent one, else the youngest; never the leader.
-func (s *situation) loser() uint32 {
-	var pick uint32
-	silent := false
+// loser is the voter that gives up its vote when there are too many: a silent one, else one of a site with
+// too many voters, else the youngest; never the leader.
+func (s *situation) loser() (pick uint32) {
+	best := -1
 	for _, n := range s.voters {
-		down := !s.peers[n].since.IsZero()
-		if n != s.self && !s.leaving[n] && (pick == 0 || down && !silent || down == silent && n > pick) {
-			pick, silent = n, down
+		rank := 0
+		if !s.peers[n].since.IsZero() {
+			rank += 2
+		}
+		if s.surplus(n) > 0 {
+			rank++
+		}
+		if n != s.self && !s.leaving[n] && rank >= best {
+			pick, best = n, rank
 		}
 	}
 	return pick
@@ -142,13 +157,8 @@ func (s *situation) votes() (have, want int) {
 			have++
 		}
 	}
-	staying := 0
-	for _, m := range s.members {
-		if s.stays(m.ID) {
-			staying++
-		}
-	}
-	return have, votersFor(staying, s.most)
+	_, want = s.quotas()
+	return have, want
 }
 
 // balance gives and takes votes.
@@ -178,7 +188,7 @@ func (s *situation) balance() change {
 			return change{demote, n}
 		}
 	}
-	return change{}
+	return s.spread(next)
 }
 
 // reconcileLoop makes the Raft configuration follow the node table while this node leads.
@@ -196,6 +206,7 @@ func (g *Group) reconcileLoop() {
 			return
 		}
 		g.dropRemoved()
+		g.noteWitness()
 		if !g.IsLeader() {
 			g.forgetPeers()
 			continue
@@ -214,7 +225,7 @@ func (g *Group) reconcileLoop() {
 
 func (g *Group) situation() situation {
 	s := situation{self: g.cfg.NodeID, members: g.cfg.Members(), now: time.Now(), dead: g.cfg.Timing.DeadVoter, peers: map[uint32]peerState{},
-		most: g.cfg.MaxVoters, held: map[uint32]bool{}, leaving: map[uint32]bool{}}
+		most: DefaultVoters, held: map[uint32]bool{}, leaving: map[uint32]bool{}}
 	s.voters, s.others = g.servers()
 	g.mu.Lock()
 	defer g.mu.Unlock()

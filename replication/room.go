@@ -3,6 +3,7 @@ package replication
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -55,6 +56,9 @@ func (g *Group) setPatience() error {
 	if room, _ := g.cfg.room(); room != RoomForAll {
 		heartbeat, election = patience*heartbeat, patience*election
 	}
+	if g.witness.Load() {
+		heartbeat, election = max(heartbeat, witnessPatience*t.Heartbeat), max(election, witnessPatience*t.Election)
+	}
 	if g.asking.Load() {
 		heartbeat, election = max(heartbeat, aloneWait), max(election, aloneWait)
 	}
@@ -83,6 +87,7 @@ func (g *Group) makeRoom() {
 // roomier is a voter that is well, is level with this leader and has more room than that; 0: none.
 func (g *Group) roomier(than Room) (best uint32) {
 	voters, _ := g.servers()
+	voters = slices.DeleteFunc(voters, g.isWitness)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, n := range voters {

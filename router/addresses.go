@@ -30,7 +30,7 @@ func (r *Router) locate(user jid.JID) (cluster.Home, whereabouts) {
 	if r.isolated.Load() {
 		return cluster.Home{Node: r.node}, here
 	}
-	home, ok := cluster.Resolve(a, r.homes.Node)
+	home, ok := r.homes.Resolve(a)
 	switch {
 	case !ok:
 		return cluster.Home{}, nowhere

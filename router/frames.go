@@ -30,7 +30,7 @@ func (r *Router) Up(peer uint32, extra []byte, fresh bool) {
 		return
 	}
 	r.greeted.set(peer, incarnation)
-	if !fresh {
+	if n, _ := r.homes.Node(peer); !fresh || n.Witness { // a witness has no use for presence
 		return
 	}
 	if stream := r.links.Stream(peer, kindHot); stream != nil {

@@ -23,6 +23,8 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 			nodes = true
 		case config.DomainTable:
 			domains = true
+		case cluster.InfoTable, config.SettingTable:
+			nodes = nodes || cluster.CrossGroup(r.state) != r.homes.Seats().CrossGroup()
 		case cluster.AssignmentTable:
 			if user, _, _, ok := cluster.DecodeAssignment(c); ok {
 				if j, err := jid.Parse(user); err == nil {

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -138,7 +137,7 @@ func (r *Router) beyond(p *stanza.Packet) (home uint32, ok bool) {
 	if !known {
 		return 0, false
 	}
-	at, up := cluster.Resolve(a, r.homes.Node)
+	at, up := r.homes.Resolve(a)
 	return at.Node, up && at.Node != r.node
 }
 

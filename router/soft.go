@@ -60,7 +60,7 @@ func (r *Router) inherits(row hot.Row) bool {
 		return false
 	}
 	for id, n := range r.homes.Nodes() {
-		if n.Up && id != home.Node && id < r.node {
+		if n.Up && !n.Witness && id != home.Node && id < r.node {
 			return false
 		}
 	}

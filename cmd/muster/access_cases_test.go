@@ -211,6 +211,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"presence.list":    {{shows: alice}},
 		"presence.override": {{in: object{"user": alice, "state": "away", "note": "dentist"}, prepare: first("presence.override", object{"user": alice, "state": "automatic"}),
 			effect: has("presence.explain", ofAlice, "dentist", true)}},
+		"node.site": {{in: object{"name": "n1", "body": object{"site": "east"}}, cli: "node site n1 east", web: "POST nodes/n1/site?site=east",
+			prepare: first("node.site", object{"name": "n1", "body": object{"site": ""}})}},
 		"publisher.move": {{in: object{"name": "n1"}, cli: "publisher move n1", web: "POST nodes/n1/publisher", noop: true}},
 		"pubsub.delete":  {{in: object{"user": alice, "node": "urn:test:notes"}, prepare: withNode}},
 		"pubsub.list":    {{in: ofAlice, prepare: withNode, shows: "urn:test:notes"}},

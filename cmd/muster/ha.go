@@ -45,6 +45,7 @@ func printHA(a *app, got adminapi.HA) error {
 	if got.OneMore != "" {
 		fmt.Fprintf(a.out, "Majority: %s\n\n", got.OneMore)
 	}
+	printTolerance(a.out, got.Tolerance)
 	t := newTable(a.out, "GROUP", "HA", "STATE", "REASON", "PROTECTED")
 	for _, g := range got.Groups {
 		protected := yes(g.Protected)

@@ -38,6 +38,7 @@ func (exampleCmd) Run(a *app) error {
 type clusterInitCmd struct {
 	Name   string `default:"muster" help:"Display name of the cluster."`
 	Domain string `required:"" help:"First IM domain."`
+	Site   string `help:"Site (data center) of this node."`
 }
 
 // Run founds the cluster in the empty data folder.
@@ -46,7 +47,7 @@ func (c *clusterInitCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	id, err := replication.Init(replication.InitOptions{Dir: conf.Data, ClusterName: c.Name, Node: member(conf), Domain: c.Domain})
+	id, err := replication.Init(replication.InitOptions{Dir: conf.Data, ClusterName: c.Name, Node: placement{Site: c.Site}.member(conf), Domain: c.Domain})
 	if err != nil {
 		return err
 	}
@@ -66,6 +67,7 @@ type nodeCmd struct {
 	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
 	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
+	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site. Voters, backups and file replicas are spread over the sites."`
 	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its users move to the other nodes."`
 }
 
@@ -91,6 +93,7 @@ func (c *nodeTokenCmd) Run(a *app) error {
 type nodeJoinCmd struct {
 	Address   string `arg:"" help:"Cluster port of any member, host:port."`
 	TokenFile string `required:"" help:"File containing the join token from muster node token; - for standard input."`
+	placement
 }
 
 // Run joins the cluster.
@@ -107,7 +110,7 @@ func (c *nodeJoinCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	id, err := replication.Join(a.ctx, replication.JoinOptions{Dir: conf.Data, Addr: c.Address, Token: token, Node: member(conf)})
+	id, err := replication.Join(a.ctx, replication.JoinOptions{Dir: conf.Data, Addr: c.Address, Token: token, Node: c.member(conf)})
 	if err != nil {
 		return err
 	}
@@ -141,13 +144,16 @@ func (c *nodeListCmd) Run(a *app) error {
 	if c.JSON {
 		return printJSON(a.out, nodes)
 	}
-	t := newTable(a.out, "ID", "NODE", "ROLE", "UP", "SINCE", "GROUP", "USERS", "CLUSTER PORT", "CLIENTS", "RELEASE")
+	t := newTable(a.out, "ID", "NODE", "ROLE", "UP", "SINCE", "GROUP", "USERS", "CLUSTER PORT", "CLIENTS", "RELEASE", "SITE")
 	for _, n := range nodes {
 		role := "subscriber"
-		if n.Publisher {
+		switch {
+		case n.Publisher:
 			role = "publisher"
+		case n.Witness:
+			role = "witness"
 		}
-		t.row(fmt.Sprint(n.ID), n.Name, role, yes(n.Up), clock(n.Since), orDash(n.Group), fmt.Sprint(n.Users), n.Address, orDash(n.Listeners["client"]), orDash(n.Software))
+		t.row(fmt.Sprint(n.ID), n.Name, role, yes(n.Up), clock(n.Since), orDash(n.Group), fmt.Sprint(n.Users), n.Address, orDash(n.Listeners["client"]), orDash(n.Software), orDash(n.Site))
 	}
 	return t.flush()
 }

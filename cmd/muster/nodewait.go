@@ -7,6 +7,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/monitor"
 )
 
 type nodeWaitCmd struct {
@@ -28,6 +29,9 @@ func (c *nodeWaitCmd) Run(a *app) error {
 		switch {
 		case err == nil && s.Ready:
 			fmt.Fprintf(a.out, "%s serves after %s\n", s.Node, took.Round(time.Second))
+			return nil
+		case err == nil && s.Reason == monitor.ReasonWitness:
+			fmt.Fprintf(a.out, "%s is a witness and has caught up after %s\n", s.Node, took.Round(time.Second))
 			return nil
 		case err != nil && took > min(startTime, c.For):
 			return err

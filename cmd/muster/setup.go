@@ -29,13 +29,13 @@ import (
 // defaultConfig is where packages and their services look for the bootstrap file.
 const defaultConfig = "/etc/muster/musterd.yaml"
 
-type setupCmd struct{}
+type setupCmd struct{ placement }
 
 func (setupCmd) alone() {}
 
 // Run asks what a node needs, and goes on where an earlier attempt ended: bootstrap file, cluster, server, administrator, DNS.
-func (setupCmd) Run(a *app) error {
-	q := &questions{a: a, in: bufio.NewReader(a.in)}
+func (c setupCmd) Run(a *app) error {
+	q := &questions{a: a, placement: c.placement, in: bufio.NewReader(a.in)}
 	if a.config == "" {
 		a.config = defaultConfig
 	}
@@ -76,6 +76,7 @@ func (setupCmd) Run(a *app) error {
 type questions struct {
 	a  *app
 	in *bufio.Reader
+	placement
 }
 
 func (q *questions) say(format string, args ...any) { fmt.Fprintf(q.a.out, format+"\n", args...) }
@@ -255,7 +256,7 @@ func (q *questions) enter(conf bootstrap.Config, domain string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := replication.Init(replication.InitOptions{Dir: conf.Data, ClusterName: name, Node: member(conf), Domain: domain}); err != nil {
+	if _, err := replication.Init(replication.InitOptions{Dir: conf.Data, ClusterName: name, Node: q.member(conf), Domain: domain}); err != nil {
 		return err
 	}
 	q.say("\nThe cluster %s is founded for %s.", name, domain)
@@ -271,7 +272,7 @@ func (q *questions) join(conf bootstrap.Config, address string) error {
 	if err != nil {
 		return err
 	}
-	id, err := replication.Join(q.a.ctx, replication.JoinOptions{Dir: conf.Data, Addr: address, Token: token, Node: member(conf)})
+	id, err := replication.Join(q.a.ctx, replication.JoinOptions{Dir: conf.Data, Addr: address, Token: token, Node: q.member(conf)})
 	if err != nil {
 		return err
 	}

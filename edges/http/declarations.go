@@ -87,7 +87,11 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.NewToken) (adminapi.Token, error) {
 			return op.NewToken(ctx, in.For)
 		}, changes)
-	NodeRemove    = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Remove a node permanently.", byName(Operator.RemoveNode), changes)
+	NodeRemove = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Remove a node permanently.", byName(Operator.RemoveNode), changes)
+	NodeSite   = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site. Voters, backups and file replicas are spread over the sites.",
+		func(ctx context.Context, op Operator, in *adminapi.SetSite) (adminapi.Done, error) {
+			return op.SetSite(ctx, in.Name, in.Body.Site)
+		}, changes)
 	PublisherMove = declare("publisher.move", "PUT /publisher/{name}", operation.Administrator, "Make a node the publisher.", byName(Operator.MovePublisher), changes)
 	GroupList     = declare("group.list", "GET /groups", operation.Reader, "List the redundancy groups.", plain(Operator.Groups))
 	GroupShow     = declare("group.show", "GET /groups/{name}", operation.Reader, "Show a redundancy group.", showGroup)

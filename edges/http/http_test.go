@@ -202,6 +202,9 @@ func (o *operator) NewToken(_ context.Context, life time.Duration) (adminapi.Tok
 func (o *operator) RemoveNode(_ context.Context, n string) (adminapi.Done, error) {
 	return o.call("remove node %s", n)
 }
+func (o *operator) SetSite(_ context.Context, n, site string) (adminapi.Done, error) {
+	return o.call("site %s %s", n, site)
+}
 func (o *operator) MovePublisher(_ context.Context, n string) (adminapi.Done, error) {
 	return o.call("publisher %s", n)
 }

@@ -50,6 +50,7 @@ type Membership interface {
 	Nodes(ctx context.Context) ([]adminapi.Node, error)
 	NewToken(ctx context.Context, life time.Duration) (adminapi.Token, error)
 	RemoveNode(ctx context.Context, name string) (adminapi.Done, error)
+	SetSite(ctx context.Context, node, site string) (adminapi.Done, error)
 	MovePublisher(ctx context.Context, name string) (adminapi.Done, error)
 	Version(ctx context.Context) (adminapi.ClusterVersion, error)
 	RaiseVersion(ctx context.Context) (adminapi.ClusterVersion, error)

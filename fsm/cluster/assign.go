@@ -127,7 +127,7 @@ func groupLoad(r fsm.Reader, nodes []uint32) (sum uint64, least uint32, n uint64
 
 // backupFor returns the backup of the users of home: the group's other node,
 // or for a node that is alone in its group one that is borrowed from another
-// group: the present one if it is still a member, else the least loaded.
+// group, in another site if possible: the present one if it still qualifies, else the least loaded.
 func backupFor(r fsm.Reader, home, present uint32) uint32 {
 	n, _ := NodeByID(r, home)
 	g, ok := GroupByName(r, n.Group)
@@ -144,10 +144,7 @@ func backupFor(r fsm.Reader, home, present uint32) uint32 {
 		bestUp bool
 		load   uint64
 	)
-	for _, other := range Nodes(r) {
-		if other.ID == home {
-			continue
-		}
+	for _, other := range borrowable(r, n) {
 		if other.ID == present {
 			return present
 		}
@@ -230,7 +227,7 @@ func checkGroup(tx *fsm.Tx, body *clusterpb.GroupPut) error {
 		return refuse(fault.NotAcceptable, "a group has one or two different nodes")
 	}
 	for _, id := range body.Nodes {
-		if _, err := loadNode(tx, "group.put", id); err != nil {
+		if _, err := loadServing(tx, "group.put", id, "be in a redundancy group"); err != nil {
 			return err
 		}
 	}
@@ -290,7 +287,7 @@ func assignUsers(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.TooLarge, "assign.users", "", "name 1 to 10000 users at a time")
 	}
 	if body.Node != 0 {
-		if _, err := loadNode(tx, "assign.users", body.Node); err != nil {
+		if _, err := loadServing(tx, "assign.users", body.Node, "be a home node"); err != nil {
 			return err
 		}
 	}

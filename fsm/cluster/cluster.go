@@ -8,7 +8,8 @@
 // and the steps of fallbacks.
 //
 // Invariants: the publisher is always a member, so the last node can never be
-// removed; a node is in exactly one redundancy group and a group has at most
+// removed; a witness is in no redundancy group and has no users; any other node
+// is in exactly one group, and a group has at most
 // MaxGroup nodes; node ids are never reused; home and backup of a user are
 // different members; the counts equal the assignments; a node that is up has a
 // failover only while some backup of it is up, and only in a group with high
@@ -17,6 +18,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"muster/fsm"
@@ -26,7 +28,7 @@ import (
 
 // Limits of the cluster.
 const (
-	MaxNodes   = 6        // nodes of a cluster: three redundancy groups of two
+	MaxNodes   = 6        // nodes of a cluster, without its witness: three redundancy groups of two
 	MaxGroup   = 2        // nodes of a redundancy group
 	MaxGroups  = 6        // redundancy groups; more than nodes would be empty ones
 	MaxTokens  = 64       // join tokens that are valid at one time
@@ -75,6 +77,7 @@ func Module() fsm.Module {
 			log.NodeStart:         startNode,
 			log.NodeDown:          downNode,
 			log.NodeUpdate:        updateNode,
+			log.NodeSite:          setSite,
 			log.PublisherMove:     movePublisher,
 			log.GroupPut:          putGroup,
 			log.GroupRemove:       removeGroup,
@@ -123,6 +126,8 @@ type Node struct {
 	Joined        time.Time
 	Since         time.Time // when Up last changed
 	Failover      *Failover // nil: its users are at home while it is up
+	Site          string    // "": none
+	Witness       bool      // it votes in the logs and stores them, and serves no clients
 }
 
 // Group is a presence redundancy group: its nodes are each other's backup.
@@ -224,17 +229,29 @@ func AssignmentOf(r fsm.Reader, user string) (Assignment, bool) {
 
 // EffectiveHome returns where a user's actor lives now: the home node if it is
 // up and its failover, if there is one, does not hold the user; else the backup
-// if it is up; else the home node if it is; ok is false if neither is up.
+// if it is up; else the home node if it is; if neither is up, a node of another
+// group (Seats.Resolve); ok is false if there is none.
 func EffectiveHome(r fsm.Reader, user string) (Home, bool) {
 	a, ok := AssignmentOf(r, user)
 	if !ok {
 		return Home{}, false
 	}
-	return Resolve(a, func(id uint32) (Node, bool) { return NodeByID(r, id) })
+	return Resolver(r, Nodes(r))(a)
 }
 
-// Resolve is the rule behind EffectiveHome, for callers that keep assignments
-// and nodes in memory. The epoch is the highest revision among the assignment and both nodes.
+// Resolver returns EffectiveHome's rule for these nodes, ordered by ID, for callers with many assignments.
+func Resolver(r fsm.Reader, nodes []Node) func(Assignment) (Home, bool) {
+	seats := ReadSeats(r, nodes)
+	byID := func(id uint32) (Node, bool) {
+		if i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+			return nodes[i], true
+		}
+		return Node{}, false
+	}
+	return func(a Assignment) (Home, bool) { return seats.Resolve(a, byID) }
+}
+
+// Resolve chooses between a user's home node and backup. The epoch is the highest revision among the assignment and both nodes.
 func Resolve(a Assignment, nodes func(uint32) (Node, bool)) (Home, bool) {
 	home, haveHome := nodes(a.Home)
 	backup, haveBackup := nodes(a.Backup)
@@ -375,6 +392,7 @@ func decodeNode(k, v []byte) Node {
 		Group: row.Group, Up: row.Up, Incarnation: row.Incarnation, Revision: row.Revision, Software: row.Software,
 		NewestVersion: log.ClusterVersion(row.NewestVersion),
 		Joined:        time.Unix(0, row.Joined).UTC(), Since: time.Unix(0, row.Since).UTC(), Failover: decodeFailover(row.Failover),
+		Site: row.Site, Witness: row.Witness,
 	}
 	for _, a := range row.Addrs {
 		n.Addrs[a.Name] = a.Addr

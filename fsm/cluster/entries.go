@@ -19,6 +19,8 @@ type Member struct {
 	Addrs         map[string]string // host:port by listener
 	Software      string            // release
 	NewestVersion log.ClusterVersion
+	Site          string // "": none
+	Witness       bool
 }
 
 // Init founds a cluster, or gives a restored backup's state a new identity.
@@ -94,6 +96,11 @@ func DownEntry(node uint32, incarnation uint64) *log.Entry {
 // UpdateEntry changes a node's addresses. An empty clusterAddr leaves that one; addrs replaces all.
 func UpdateEntry(node uint32, clusterAddr string, addrs map[string]string) *log.Entry {
 	return log.New(log.NodeUpdate, &clusterpb.Update{Node: node, ClusterAddr: fsm.Text(clusterAddr), Addrs: encodeAddrs(addrs)})
+}
+
+// SiteEntry sets a node's site; an empty one removes it.
+func SiteEntry(node uint32, site string) *log.Entry {
+	return log.New(log.NodeSite, &clusterpb.Site{Node: node, Site: siteKey(site)})
 }
 
 // PublisherEntry makes another member the publisher.
@@ -185,7 +192,7 @@ func OverrideEntry(node uint32, until time.Time, reason string) *log.Entry {
 func (m Member) encode() *clusterpb.Member {
 	return &clusterpb.Member{
 		Name: fsm.Text(m.Name), ClusterAddr: fsm.Text(m.ClusterAddr), Addrs: encodeAddrs(m.Addrs),
-		Software: fsm.Text(m.Software), NewestVersion: uint32(m.NewestVersion),
+		Software: fsm.Text(m.Software), NewestVersion: uint32(m.NewestVersion), Site: siteKey(m.Site), Witness: m.Witness,
 	}
 }
 

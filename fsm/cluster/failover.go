@@ -141,21 +141,18 @@ func decodeTransition(v []byte) Transition {
 }
 
 // Reserves returns the nodes that may be the backup of a node's users: the
-// other one of its group, or for a node that is alone in its group all others
-// (ADR 4); none if high availability is off for the group.
+// other one of its group, or for a node that is alone in its group those that it
+// can borrow (ADR 4); none if high availability is off for the group.
 func Reserves(r fsm.Reader, n Node) []Node {
 	g, ok := GroupByName(r, n.Group)
 	if !ok || !g.HA {
 		return nil
 	}
-	alone := len(without(g.Nodes, n.ID)) == 0
-	var out []Node
-	for _, other := range Nodes(r) {
-		if other.ID != n.ID && (alone || slices.Contains(g.Nodes, other.ID)) {
-			out = append(out, other)
-		}
+	partners := without(g.Nodes, n.ID)
+	if len(partners) == 0 {
+		return borrowable(r, n)
 	}
-	return out
+	return slices.DeleteFunc(Nodes(r), func(other Node) bool { return !slices.Contains(partners, other.ID) })
 }
 
 func decodeFailover(row *clusterpb.FailoverRow) *Failover {
@@ -261,7 +258,7 @@ func failOver(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	row, err := loadNode(tx, "ha.failover", body.Node)
+	row, err := loadServing(tx, "ha.failover", body.Node, "fail over")
 	if err != nil {
 		return err
 	}

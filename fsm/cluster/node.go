@@ -28,6 +28,12 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkInit(tx, &body); err != nil {
 		return err
 	}
+	if err := checkPlacement("cluster.init", log.ClusterVersion(body.Version), body.Node); err != nil {
+		return err
+	}
+	if body.Node.Witness {
+		return refuseWitness("cluster.init", body.Node.Name, "be the first node of a cluster")
+	}
 	var row clusterpb.InfoRow
 	if fsm.Load(tx, InfoTable, nil, &row) {
 		forgetNodes(tx)
@@ -115,19 +121,28 @@ func keys(r fsm.Reader, t *fsm.Table, prefix []byte) [][]byte {
 	return out
 }
 
-// admit writes a new member and puts it into a redundancy group: the first that
+// admit writes a new member and, unless it is a witness, puts it into a redundancy group: the first that
 // has one node, else the first that has none, else a new one.
 func admit(tx *fsm.Tx, id uint32, m *clusterpb.Member) {
-	g := groupForNewNode(tx)
 	now := tx.Time().UnixNano()
-	tx.Save(NodeTable, nodeKey(id), &clusterpb.NodeRow{
-		Name: m.Name, ClusterAddr: m.ClusterAddr, Addrs: m.Addrs, Group: g.Name, Revision: tx.Index(),
-		Software: m.Software, NewestVersion: m.NewestVersion, Joined: now, Since: now,
-	})
+	row := &clusterpb.NodeRow{
+		Name: m.Name, ClusterAddr: m.ClusterAddr, Revision: tx.Index(),
+		Software: m.Software, NewestVersion: m.NewestVersion, Joined: now, Since: now, Site: m.Site, Witness: m.Witness,
+	}
+	if m.Witness { // without listener addresses, no client is directed to it
+		tx.Save(NodeTable, nodeKey(id), row)
+		return
+	}
+	g := groupForNewNode(tx)
+	row.Addrs, row.Group = m.Addrs, g.Name
+	tx.Save(NodeTable, nodeKey(id), row)
 	g.Nodes = append(g.Nodes, id)
 	saveGroup(tx, g)
 	for _, member := range g.Nodes {
 		repairBackups(tx, member)
+	}
+	if m.Site != "" {
+		spreadBackups(tx)
 	}
 }
 
@@ -222,6 +237,9 @@ func joinNode(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkMember("node.join", body.Node); err != nil {
 		return err
 	}
+	if err := checkPlacement("node.join", tx.Version(), body.Node); err != nil {
+		return err
+	}
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "node.join", body.Node.Name, text) }
 	switch {
 	case !fsm.Load(tx, InfoTable, nil, &row):
@@ -239,7 +257,10 @@ func joinNode(tx *fsm.Tx, e *log.Entry) error {
 			return refuse(fault.Conflict, "a member has this name; choose another, or remove that node first")
 		}
 	}
-	if len(nodes) >= MaxNodes {
+	switch serving := len(Serving(nodes)); {
+	case body.Node.Witness && serving < len(nodes):
+		return refuse(fault.Conflict, "the cluster already has a witness; remove it first with `muster node remove`")
+	case !body.Node.Witness && serving >= MaxNodes:
 		return refuse(fault.TooLarge, "the cluster has all the nodes that it may have")
 	}
 	tx.Delete(TokenTable, body.TokenHash)
@@ -275,6 +296,7 @@ func removeNode(tx *fsm.Tx, e *log.Entry) error {
 	}
 	leaveGroup(tx, n)
 	evict(tx, n.ID)
+	raiseSeatsEpoch(tx, info.Publisher)
 	settle(tx, e.Actor)
 	return nil
 }
@@ -389,7 +411,9 @@ func updateNode(tx *fsm.Tx, e *log.Entry) error {
 	if body.ClusterAddr != "" {
 		row.ClusterAddr = body.ClusterAddr
 	}
-	row.Addrs = body.Addrs
+	if !row.Witness {
+		row.Addrs = body.Addrs
+	}
 	tx.Save(NodeTable, nodeKey(body.Node), row)
 	return nil
 }
@@ -405,8 +429,8 @@ func movePublisher(tx *fsm.Tx, e *log.Entry) error {
 	if !fsm.Load(tx, InfoTable, nil, &row) {
 		return noCluster("publisher.move")
 	}
-	if _, ok := NodeByID(tx, body.Node); !ok {
-		return noNode("publisher.move", body.Node)
+	if _, err := loadServing(tx, "publisher.move", body.Node, "be the publisher"); err != nil {
+		return err
 	}
 	row.Publisher = body.Node
 	tx.Save(InfoTable, nil, &row)

@@ -294,7 +294,7 @@ func TestServicesSecretsOverrides(t *testing.T) {
 }
 
 func TestGarbageBodiesAreRejected(t *testing.T) {
-	r := found(t)
+	r := sited(t, log.NewestVersion, "")
 	for kind := range cluster.Module().Handlers {
 		r.Refused(&log.Entry{Kind: kind, Body: []byte{0xff}}, fault.BadRequest)
 	}

@@ -9,6 +9,8 @@ import "github.com/cespare/xxhash/v2"
 type Seats struct {
 	nodes []uint32
 	epoch uint64
+
+	crossGroup bool // users whose home node and backup are both down are spread over the seats
 }
 
 // SeatsOf returns the seats of a cluster. A node that has failed over takes part
@@ -19,7 +21,7 @@ func SeatsOf(nodes []Node) Seats {
 	for _, n := range nodes {
 		s.epoch = max(s.epoch, n.Revision)
 		switch {
-		case !n.Up || n.NewestVersion < PlacesSince:
+		case !n.Up || n.Witness || n.NewestVersion < PlacesSince:
 		case n.Failover != nil:
 			spare = append(spare, n.ID)
 		default:

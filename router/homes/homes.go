@@ -57,7 +57,7 @@ func (h *Homes) ReloadNodes() {
 		nodes[n.ID] = n
 	}
 	h.nodes.Store(&nodes)
-	seats := cluster.SeatsOf(all)
+	seats := cluster.ReadSeats(h.state, all)
 	h.seats.Store(&seats)
 }
 
@@ -74,6 +74,11 @@ func (h *Homes) ReloadDomains() {
 func (h *Homes) Node(id uint32) (cluster.Node, bool) {
 	n, ok := (*h.nodes.Load())[id]
 	return n, ok
+}
+
+// Resolve returns the effective home of a user with that assignment; false if no node can serve the user.
+func (h *Homes) Resolve(a cluster.Assignment) (cluster.Home, bool) {
+	return h.seats.Load().Resolve(a, h.Node)
 }
 
 // IsDomain reports whether a domain is an IM domain of the cluster.

@@ -172,6 +172,7 @@ func script() []line {
 		{false, restore.RecordEntry(restore.Source{ClusterID: "c-0", Name: "Test", Taken: fsmtest.Start, Nodes: []uint32{1, 2}})},
 		{false, restore.ConfirmEntry()},
 		{false, restore.DeletedEntry(files.BucketSystem, "c-0/f1.a")},
+		{false, cluster.SiteEntry(2, "east")},
 		{false, user.RotateSIPEntry(alice.String())},
 		{true, user.CreateEntry(user.User{Name: "lea@" + alice.Domain, IM: true})},
 		{false, user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})},

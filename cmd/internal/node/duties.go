@@ -100,7 +100,7 @@ func (n *Node) proposeStart(ctx context.Context) error {
 func (n *Node) announceAddresses(ctx context.Context) {
 	c := n.o.Config
 	me, _ := cluster.NodeByID(n.machine, n.identity.NodeID)
-	if me.ClusterAddr == c.ClusterAdvertise && maps.Equal(me.Addrs, c.Listeners()) {
+	if me.ClusterAddr == c.ClusterAdvertise && (me.Witness || maps.Equal(me.Addrs, c.Listeners())) {
 		return
 	}
 	if _, err := n.propose(ctx, cluster.UpdateEntry(n.identity.NodeID, c.ClusterAdvertise, c.Listeners())); err != nil {

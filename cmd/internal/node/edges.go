@@ -111,7 +111,7 @@ var _ monitor.Harming = gated{}
 
 // Needs implements monitor.Service.
 func (g gated) Needs() []monitor.Gate {
-	return append([]monitor.Gate{monitor.Running(routerService)}, g.Service.Needs()...)
+	return append([]monitor.Gate{monitor.GateServing, monitor.Running(routerService)}, g.Service.Needs()...)
 }
 
 // Harm implements monitor.Harming.

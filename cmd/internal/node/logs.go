@@ -28,10 +28,6 @@ var (
 // batchBytes ends the gathering of a record of messages: what follows it must not wait long for one write, and 64 usual messages are a tenth of it.
 const batchBytes = 256 << 10
 
-// messageVoters is how many nodes vote in the message log: each message is
-// synced by two of three; a fifth voter would only make it wait for more disks (ADR 12).
-const messageVoters = 3
-
 // messageCache is the minimum block cache of the message log's state, in bytes, with
 // Pebble's memtables in it as with stateCache. A page of history is some 20 KiB
 // in a handful of blocks: 32 MiB beside a memtable keep the newest pages of about a
@@ -163,7 +159,7 @@ func (n *Node) openGroups() (err error) {
 	n.messages, err = replication.Open(replication.Config{
 		Name: replication.MessageLog, NodeID: n.identity.NodeID, FS: n.o.FS, Dir: replication.LogDir(data, replication.MessageLog),
 		Store: n.messageState, Machine: n.messageMachine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
-		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, MaxVoters: messageVoters, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
+		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
 		Room: n.room(replication.MessageLog), Relieve: n.space.Strike, Elsewhere: n.directory.Elsewhere(replication.MessageLog),
 		Exit: n.o.Exit, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
 		Peers: n.peers, OnRemoved: n.onRemoved, OnReplaced: n.onMessagesReplaced,

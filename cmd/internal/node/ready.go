@@ -79,6 +79,7 @@ func (n *Node) quorumSamples() (out []metric.Sample) {
 		log := metric.Label{Name: "log", Value: []string{replication.ControlLog, replication.MessageLog}[i]}
 		out = append(out, metric.Gauge("muster_log_spare_voters", "Voters that can fail before the log loses quorum. Negative: quorum is lost.", float64(q.Spare()), log))
 	}
+	out = append(out, n.toleranceSamples()...)
 	return out
 }
 

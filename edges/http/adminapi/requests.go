@@ -86,6 +86,17 @@ type (
 		Body Group  `body:""`
 	}
 
+	// SetSite sets a node's site.
+	SetSite struct {
+		Name string   `path:"name"`
+		Body NodeSite `body:""`
+	}
+
+	// NodeSite is a node's site; empty for none.
+	NodeSite struct {
+		Site string `json:"site"`
+	}
+
 	// SetMode selects the user assignment mode.
 	SetMode struct {
 		Mode string `path:"mode"`

@@ -148,3 +148,6 @@ func changes(c *UserChange) string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+// AuditSubject returns the node and its new site.
+func (in *SetSite) AuditSubject() string { return strings.TrimSpace(in.Name + " " + in.Body.Site) }

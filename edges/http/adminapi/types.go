@@ -174,6 +174,8 @@ type Node struct {
 	Group     string            `json:"group,omitempty"`
 	Software  string            `json:"software,omitempty"`
 	Users     int               `json:"users"` // whose home it is
+	Site      string            `json:"site,omitempty"`
+	Witness   bool              `json:"witness,omitempty"`
 }
 
 // Service is the state of one service of the node that answers.
@@ -373,6 +375,7 @@ type HA struct {
 	Node      string                      `json:"node"`
 	Unheard   string                      `json:"unheard,omitempty"`  // why all this may be outdated
 	OneMore   string                      `json:"one_more,omitempty"` // what the loss of one more node would cost the cluster; "": it would go on
+	Tolerance monitor.Tolerance           `json:"tolerance"`          // the node and site failures that the cluster survives now
 	Groups    []monitor.GroupAvailability `json:"groups"`
 	Nodes     []monitor.NodeAvailability  `json:"nodes"`
 	Rebalance *Rebalance                  `json:"rebalance,omitempty"` // the standing order; nil: there is none

@@ -91,6 +91,9 @@ type planRow struct {
 func (q *request) plan(p *picture, node string) *plan {
 	out := &plan{Node: node}
 	for _, n := range nodesOf(p) {
+		if n.Witness {
+			continue
+		}
 		c := choice{Name: n.Name}
 		switch {
 		case !n.Up:

@@ -14,22 +14,22 @@ type place struct {
 
 // placesOf returns which node serves how many users, by id; whom nobody serves belongs to node 0. change, if not nil, may say how a node shall be looked at: for a forecast.
 func placesOf(r fsm.Reader, change func(*cluster.Node)) map[uint32]place {
-	nodes, out := map[uint32]cluster.Node{}, map[uint32]place{}
-	for _, n := range cluster.Nodes(r) {
+	nodes, out := cluster.Nodes(r), map[uint32]place{}
+	for i := range nodes {
 		if change != nil {
-			change(&n)
+			change(&nodes[i])
 		}
-		nodes[n.ID] = n
 	}
 	counts := cluster.Counts(r)
-	for id, n := range nodes { // order: each adds to sums
+	for _, n := range nodes {
+		id := n.ID
 		if n.Up && n.Failover == nil {
 			p := out[id]
 			p.Own += counts[id]
 			out[id] = p
 			continue
 		}
-		for server, users := range served(r, id, nodes) { // order: likewise
+		for server, users := range served(r, id, nodes) { // order: each adds to sums
 			if server == id {
 				p := out[id]
 				p.Own += users
@@ -48,14 +48,12 @@ func placesOf(r fsm.Reader, change func(*cluster.Node)) map[uint32]place {
 }
 
 // served counts the users of a home by the node that serves them; 0 stands for none.
-func served(r fsm.Reader, home uint32, nodes map[uint32]cluster.Node) map[uint32]int {
+func served(r fsm.Reader, home uint32, nodes []cluster.Node) map[uint32]int {
 	out := map[uint32]int{}
+	resolve := cluster.Resolver(r, nodes)
 	cluster.HomeOf(r, home, func(user string) bool {
 		a, _ := cluster.AssignmentOf(r, user)
-		h, _ := cluster.Resolve(a, func(id uint32) (cluster.Node, bool) {
-			n, ok := nodes[id]
-			return n, ok
-		})
+		h, _ := resolve(a)
 		out[h.Node]++
 		return true
 	})

@@ -38,6 +38,7 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "failover", "ha.failover", nodeChange("ha.failover", "node.failedover", failover)},
 		{"POST " + Root + "nodes/{node}/failover", "ha.failover", nodeChange("ha.failover", "node.failedover", failover)},
 		{"POST " + Root + "nodes/{node}/fallback", "ha.fallback", nodeChange("ha.fallback", "node.back", fallback)},
+		{"POST " + Root + "nodes/{node}/site", "node.site", nodeChange("node.site", "node.sitesaved", setSite)},
 		{"POST " + Root + "nodes/{node}/publisher", "publisher.move", nodeChange("publisher.move", "node.published", movePublisher)},
 		{"POST " + Root + "nodes/{node}/remove", "node.remove", nodeChange("node.remove", "node.removed", removeNode)},
 		{"POST " + Root + "nodes/{node}/service", "services.stop", setService},

@@ -115,6 +115,8 @@ type Member struct {
 	Addrs         []*Addr                `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"` // sorted by name
 	Software      string                 `protobuf:"bytes,4,opt,name=software,proto3" json:"software,omitempty"`
 	NewestVersion uint32                 `protobuf:"varint,5,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"` // highest cluster version that the node can run
+	Site          string                 `protobuf:"bytes,6,opt,name=site,proto3" json:"site,omitempty"`                                         // from cluster version 5 on
+	Witness       bool                   `protobuf:"varint,7,opt,name=witness,proto3" json:"witness,omitempty"`                                  // from cluster version 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +184,20 @@ func (x *Member) GetNewestVersion() uint32 {
 		return x.NewestVersion
 	}
 	return 0
+}
+
+func (x *Member) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *Member) GetWitness() bool {
+	if x != nil {
+		return x.Witness
+	}
+	return false
 }
 
 type Addr struct {
@@ -600,6 +616,58 @@ func (x *Update) GetAddrs() []*Addr {
 	return nil
 }
 
+type Site struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Site          string                 `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"` // empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Site) Reset() {
+	*x = Site{}
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Site) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Site) ProtoMessage() {}
+
+func (x *Site) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Site.ProtoReflect.Descriptor instead.
+func (*Site) Descriptor() ([]byte, []int) {
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Site) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Site) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
 type Publisher struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -609,7 +677,7 @@ type Publisher struct {
 
 func (x *Publisher) Reset() {
 	*x = Publisher{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[10]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +689,7 @@ func (x *Publisher) String() string {
 func (*Publisher) ProtoMessage() {}
 
 func (x *Publisher) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[10]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +702,7 @@ func (x *Publisher) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publisher.ProtoReflect.Descriptor instead.
 func (*Publisher) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{10}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Publisher) GetNode() uint32 {
@@ -655,7 +723,7 @@ type GroupPut struct {
 
 func (x *GroupPut) Reset() {
 	*x = GroupPut{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[11]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +735,7 @@ func (x *GroupPut) String() string {
 func (*GroupPut) ProtoMessage() {}
 
 func (x *GroupPut) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[11]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +748,7 @@ func (x *GroupPut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPut.ProtoReflect.Descriptor instead.
 func (*GroupPut) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{11}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GroupPut) GetName() string {
@@ -713,7 +781,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[12]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +793,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[12]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +806,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{12}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -757,7 +825,7 @@ type Mode struct {
 
 func (x *Mode) Reset() {
 	*x = Mode{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[13]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +837,7 @@ func (x *Mode) String() string {
 func (*Mode) ProtoMessage() {}
 
 func (x *Mode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[13]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +850,7 @@ func (x *Mode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mode.ProtoReflect.Descriptor instead.
 func (*Mode) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{13}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Mode) GetMode() string {
@@ -803,7 +871,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[14]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +883,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[14]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +896,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{14}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Assign) GetUsers() []string {
@@ -861,7 +929,7 @@ type Rebalance struct {
 
 func (x *Rebalance) Reset() {
 	*x = Rebalance{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[15]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +941,7 @@ func (x *Rebalance) String() string {
 func (*Rebalance) ProtoMessage() {}
 
 func (x *Rebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[15]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +954,7 @@ func (x *Rebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalance.ProtoReflect.Descriptor instead.
 func (*Rebalance) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{15}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Rebalance) GetMost() uint32 {
@@ -906,7 +974,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[16]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +986,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[16]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +999,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{16}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Secret) GetName() string {
@@ -959,7 +1027,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[17]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1039,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[17]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1052,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Service) GetNode() uint32 {
@@ -1019,7 +1087,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1099,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1112,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Override) GetNode() uint32 {
@@ -1079,7 +1147,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1159,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1172,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Failover) GetNode() uint32 {
@@ -1139,7 +1207,7 @@ type Fallback struct {
 
 func (x *Fallback) Reset() {
 	*x = Fallback{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1219,7 @@ func (x *Fallback) String() string {
 func (*Fallback) ProtoMessage() {}
 
 func (x *Fallback) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1232,7 @@ func (x *Fallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fallback.ProtoReflect.Descriptor instead.
 func (*Fallback) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Fallback) GetNode() uint32 {
@@ -1197,7 +1265,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1277,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1290,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Balance) GetStop() bool {
@@ -1249,7 +1317,7 @@ type InfoRow struct {
 
 func (x *InfoRow) Reset() {
 	*x = InfoRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1329,7 @@ func (x *InfoRow) String() string {
 func (*InfoRow) ProtoMessage() {}
 
 func (x *InfoRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1342,7 @@ func (x *InfoRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoRow.ProtoReflect.Descriptor instead.
 func (*InfoRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *InfoRow) GetId() string {
@@ -1354,13 +1422,15 @@ type NodeRow struct {
 	Joined        int64                  `protobuf:"varint,10,opt,name=joined,proto3" json:"joined,omitempty"`
 	Since         int64                  `protobuf:"varint,11,opt,name=since,proto3" json:"since,omitempty"`
 	Failover      *FailoverRow           `protobuf:"bytes,12,opt,name=failover,proto3" json:"failover,omitempty"` // absent: its users are at home while it is up
+	Site          string                 `protobuf:"bytes,13,opt,name=site,proto3" json:"site,omitempty"`
+	Witness       bool                   `protobuf:"varint,14,opt,name=witness,proto3" json:"witness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeRow) Reset() {
 	*x = NodeRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1442,7 @@ func (x *NodeRow) String() string {
 func (*NodeRow) ProtoMessage() {}
 
 func (x *NodeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1455,7 @@ func (x *NodeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRow.ProtoReflect.Descriptor instead.
 func (*NodeRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeRow) GetName() string {
@@ -1472,6 +1542,20 @@ func (x *NodeRow) GetFailover() *FailoverRow {
 	return nil
 }
 
+func (x *NodeRow) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *NodeRow) GetWitness() bool {
+	if x != nil {
+		return x.Witness
+	}
+	return false
+}
+
 type FailoverRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Away          uint32                 `protobuf:"varint,1,opt,name=away,proto3" json:"away,omitempty"` // users whose slot is lower are with their backups
@@ -1489,7 +1573,7 @@ type FailoverRow struct {
 
 func (x *FailoverRow) Reset() {
 	*x = FailoverRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1585,7 @@ func (x *FailoverRow) String() string {
 func (*FailoverRow) ProtoMessage() {}
 
 func (x *FailoverRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1598,7 @@ func (x *FailoverRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverRow.ProtoReflect.Descriptor instead.
 func (*FailoverRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FailoverRow) GetAway() uint32 {
@@ -1595,7 +1679,7 @@ type TransitionRow struct {
 
 func (x *TransitionRow) Reset() {
 	*x = TransitionRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1691,7 @@ func (x *TransitionRow) String() string {
 func (*TransitionRow) ProtoMessage() {}
 
 func (x *TransitionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1704,7 @@ func (x *TransitionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransitionRow.ProtoReflect.Descriptor instead.
 func (*TransitionRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TransitionRow) GetAt() int64 {
@@ -1682,7 +1766,7 @@ type BalanceRow struct {
 
 func (x *BalanceRow) Reset() {
 	*x = BalanceRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1778,7 @@ func (x *BalanceRow) String() string {
 func (*BalanceRow) ProtoMessage() {}
 
 func (x *BalanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1791,7 @@ func (x *BalanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRow.ProtoReflect.Descriptor instead.
 func (*BalanceRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BalanceRow) GetSince() int64 {
@@ -1733,7 +1817,7 @@ type TokenRow struct {
 
 func (x *TokenRow) Reset() {
 	*x = TokenRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1829,7 @@ func (x *TokenRow) String() string {
 func (*TokenRow) ProtoMessage() {}
 
 func (x *TokenRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1842,7 @@ func (x *TokenRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRow.ProtoReflect.Descriptor instead.
 func (*TokenRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TokenRow) GetExpires() int64 {
@@ -1778,7 +1862,7 @@ type GroupRow struct {
 
 func (x *GroupRow) Reset() {
 	*x = GroupRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1874,7 @@ func (x *GroupRow) String() string {
 func (*GroupRow) ProtoMessage() {}
 
 func (x *GroupRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1887,7 @@ func (x *GroupRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRow.ProtoReflect.Descriptor instead.
 func (*GroupRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GroupRow) GetNodes() []uint32 {
@@ -1831,7 +1915,7 @@ type AssignmentRow struct {
 
 func (x *AssignmentRow) Reset() {
 	*x = AssignmentRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1927,7 @@ func (x *AssignmentRow) String() string {
 func (*AssignmentRow) ProtoMessage() {}
 
 func (x *AssignmentRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1940,7 @@ func (x *AssignmentRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentRow.ProtoReflect.Descriptor instead.
 func (*AssignmentRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AssignmentRow) GetHome() uint32 {
@@ -1890,7 +1974,7 @@ type CountRow struct {
 
 func (x *CountRow) Reset() {
 	*x = CountRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1986,7 @@ func (x *CountRow) String() string {
 func (*CountRow) ProtoMessage() {}
 
 func (x *CountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1999,7 @@ func (x *CountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRow.ProtoReflect.Descriptor instead.
 func (*CountRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CountRow) GetHomes() uint64 {
@@ -1942,7 +2026,7 @@ type OverrideRow struct {
 
 func (x *OverrideRow) Reset() {
 	*x = OverrideRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2038,7 @@ func (x *OverrideRow) String() string {
 func (*OverrideRow) ProtoMessage() {}
 
 func (x *OverrideRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2051,7 @@ func (x *OverrideRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverrideRow.ProtoReflect.Descriptor instead.
 func (*OverrideRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OverrideRow) GetUntil() int64 {
@@ -1995,13 +2079,15 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\aca_cert\x18\x03 \x01(\fR\x06caCert\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12.\n" +
 	"\x04node\x18\x05 \x01(\v2\x1a.muster.fsm.cluster.MemberR\x04node\x12\x1a\n" +
-	"\breplaces\x18\x06 \x01(\tR\breplaces\"\xb2\x01\n" +
+	"\breplaces\x18\x06 \x01(\tR\breplaces\"\xe0\x01\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fcluster_addr\x18\x02 \x01(\tR\vclusterAddr\x12.\n" +
 	"\x05addrs\x18\x03 \x03(\v2\x18.muster.fsm.cluster.AddrR\x05addrs\x12\x1a\n" +
 	"\bsoftware\x18\x04 \x01(\tR\bsoftware\x12%\n" +
-	"\x0enewest_version\x18\x05 \x01(\rR\rnewestVersion\".\n" +
+	"\x0enewest_version\x18\x05 \x01(\rR\rnewestVersion\x12\x12\n" +
+	"\x04site\x18\x06 \x01(\tR\x04site\x12\x18\n" +
+	"\awitness\x18\a \x01(\bR\awitness\".\n" +
 	"\x04Addr\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\"&\n" +
@@ -2027,7 +2113,10 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Update\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12!\n" +
 	"\fcluster_addr\x18\x02 \x01(\tR\vclusterAddr\x12.\n" +
-	"\x05addrs\x18\x03 \x03(\v2\x18.muster.fsm.cluster.AddrR\x05addrs\"\x1f\n" +
+	"\x05addrs\x18\x03 \x03(\v2\x18.muster.fsm.cluster.AddrR\x05addrs\".\n" +
+	"\x04Site\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\rR\x04node\x12\x12\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\"\x1f\n" +
 	"\tPublisher\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\"D\n" +
 	"\bGroupPut\x12\x12\n" +
@@ -2074,7 +2163,7 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\acreated\x18\x06 \x01(\x03R\acreated\x12\x1b\n" +
 	"\tlast_node\x18\a \x01(\rR\blastNode\x12\x12\n" +
 	"\x04mode\x18\b \x01(\tR\x04mode\x128\n" +
-	"\abalance\x18\t \x01(\v2\x1e.muster.fsm.cluster.BalanceRowR\abalance\"\x82\x03\n" +
+	"\abalance\x18\t \x01(\v2\x1e.muster.fsm.cluster.BalanceRowR\abalance\"\xb0\x03\n" +
 	"\aNodeRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fcluster_addr\x18\x02 \x01(\tR\vclusterAddr\x12.\n" +
@@ -2088,7 +2177,9 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06joined\x18\n" +
 	" \x01(\x03R\x06joined\x12\x14\n" +
 	"\x05since\x18\v \x01(\x03R\x05since\x12;\n" +
-	"\bfailover\x18\f \x01(\v2\x1f.muster.fsm.cluster.FailoverRowR\bfailover\"\xed\x01\n" +
+	"\bfailover\x18\f \x01(\v2\x1f.muster.fsm.cluster.FailoverRowR\bfailover\x12\x12\n" +
+	"\x04site\x18\r \x01(\tR\x04site\x12\x18\n" +
+	"\awitness\x18\x0e \x01(\bR\awitness\"\xed\x01\n" +
 	"\vFailoverRow\x12\x12\n" +
 	"\x04away\x18\x01 \x01(\rR\x04away\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\rR\x05cause\x12\x0e\n" +
@@ -2140,7 +2231,7 @@ func file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_fsm_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_fsm_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_fsm_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_fsm_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*Init)(nil),          // 0: muster.fsm.cluster.Init
 	(*Member)(nil),        // 1: muster.fsm.cluster.Member
@@ -2152,37 +2243,38 @@ var file_fsm_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*Start)(nil),         // 7: muster.fsm.cluster.Start
 	(*Down)(nil),          // 8: muster.fsm.cluster.Down
 	(*Update)(nil),        // 9: muster.fsm.cluster.Update
-	(*Publisher)(nil),     // 10: muster.fsm.cluster.Publisher
-	(*GroupPut)(nil),      // 11: muster.fsm.cluster.GroupPut
-	(*GroupRemove)(nil),   // 12: muster.fsm.cluster.GroupRemove
-	(*Mode)(nil),          // 13: muster.fsm.cluster.Mode
-	(*Assign)(nil),        // 14: muster.fsm.cluster.Assign
-	(*Rebalance)(nil),     // 15: muster.fsm.cluster.Rebalance
-	(*Secret)(nil),        // 16: muster.fsm.cluster.Secret
-	(*Service)(nil),       // 17: muster.fsm.cluster.Service
-	(*Override)(nil),      // 18: muster.fsm.cluster.Override
-	(*Failover)(nil),      // 19: muster.fsm.cluster.Failover
-	(*Fallback)(nil),      // 20: muster.fsm.cluster.Fallback
-	(*Balance)(nil),       // 21: muster.fsm.cluster.Balance
-	(*InfoRow)(nil),       // 22: muster.fsm.cluster.InfoRow
-	(*NodeRow)(nil),       // 23: muster.fsm.cluster.NodeRow
-	(*FailoverRow)(nil),   // 24: muster.fsm.cluster.FailoverRow
-	(*TransitionRow)(nil), // 25: muster.fsm.cluster.TransitionRow
-	(*BalanceRow)(nil),    // 26: muster.fsm.cluster.BalanceRow
-	(*TokenRow)(nil),      // 27: muster.fsm.cluster.TokenRow
-	(*GroupRow)(nil),      // 28: muster.fsm.cluster.GroupRow
-	(*AssignmentRow)(nil), // 29: muster.fsm.cluster.AssignmentRow
-	(*CountRow)(nil),      // 30: muster.fsm.cluster.CountRow
-	(*OverrideRow)(nil),   // 31: muster.fsm.cluster.OverrideRow
+	(*Site)(nil),          // 10: muster.fsm.cluster.Site
+	(*Publisher)(nil),     // 11: muster.fsm.cluster.Publisher
+	(*GroupPut)(nil),      // 12: muster.fsm.cluster.GroupPut
+	(*GroupRemove)(nil),   // 13: muster.fsm.cluster.GroupRemove
+	(*Mode)(nil),          // 14: muster.fsm.cluster.Mode
+	(*Assign)(nil),        // 15: muster.fsm.cluster.Assign
+	(*Rebalance)(nil),     // 16: muster.fsm.cluster.Rebalance
+	(*Secret)(nil),        // 17: muster.fsm.cluster.Secret
+	(*Service)(nil),       // 18: muster.fsm.cluster.Service
+	(*Override)(nil),      // 19: muster.fsm.cluster.Override
+	(*Failover)(nil),      // 20: muster.fsm.cluster.Failover
+	(*Fallback)(nil),      // 21: muster.fsm.cluster.Fallback
+	(*Balance)(nil),       // 22: muster.fsm.cluster.Balance
+	(*InfoRow)(nil),       // 23: muster.fsm.cluster.InfoRow
+	(*NodeRow)(nil),       // 24: muster.fsm.cluster.NodeRow
+	(*FailoverRow)(nil),   // 25: muster.fsm.cluster.FailoverRow
+	(*TransitionRow)(nil), // 26: muster.fsm.cluster.TransitionRow
+	(*BalanceRow)(nil),    // 27: muster.fsm.cluster.BalanceRow
+	(*TokenRow)(nil),      // 28: muster.fsm.cluster.TokenRow
+	(*GroupRow)(nil),      // 29: muster.fsm.cluster.GroupRow
+	(*AssignmentRow)(nil), // 30: muster.fsm.cluster.AssignmentRow
+	(*CountRow)(nil),      // 31: muster.fsm.cluster.CountRow
+	(*OverrideRow)(nil),   // 32: muster.fsm.cluster.OverrideRow
 }
 var file_fsm_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	1,  // 0: muster.fsm.cluster.Init.node:type_name -> muster.fsm.cluster.Member
 	2,  // 1: muster.fsm.cluster.Member.addrs:type_name -> muster.fsm.cluster.Addr
 	1,  // 2: muster.fsm.cluster.Join.node:type_name -> muster.fsm.cluster.Member
 	2,  // 3: muster.fsm.cluster.Update.addrs:type_name -> muster.fsm.cluster.Addr
-	26, // 4: muster.fsm.cluster.InfoRow.balance:type_name -> muster.fsm.cluster.BalanceRow
+	27, // 4: muster.fsm.cluster.InfoRow.balance:type_name -> muster.fsm.cluster.BalanceRow
 	2,  // 5: muster.fsm.cluster.NodeRow.addrs:type_name -> muster.fsm.cluster.Addr
-	24, // 6: muster.fsm.cluster.NodeRow.failover:type_name -> muster.fsm.cluster.FailoverRow
+	25, // 6: muster.fsm.cluster.NodeRow.failover:type_name -> muster.fsm.cluster.FailoverRow
 	7,  // [7:7] is the sub-list for method output_type
 	7,  // [7:7] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
@@ -2201,7 +2293,7 @@ func file_fsm_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_cluster_clusterpb_cluster_proto_rawDesc), len(file_fsm_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

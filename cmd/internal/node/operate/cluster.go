@@ -101,7 +101,7 @@ func (o *Operator) Nodes(ctx context.Context) ([]adminapi.Node, error) {
 	var out []adminapi.Node
 	for _, n := range cluster.Nodes(o.p.State) {
 		out = append(out, adminapi.Node{ID: n.ID, Name: n.Name, Address: n.ClusterAddr, Listeners: n.Addrs, Publisher: n.ID == info.Publisher,
-			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID]})
+			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID], Site: n.Site, Witness: n.Witness})
 	}
 	return out, nil
 }
@@ -167,6 +167,11 @@ func (o *Operator) release(ctx context.Context, node uint32) error {
 // MovePublisher implements http.Membership.
 func (o *Operator) MovePublisher(ctx context.Context, name string) (adminapi.Done, error) {
 	return o.changeNode(ctx, name, cluster.PublisherEntry)
+}
+
+// SetSite implements http.Membership.
+func (o *Operator) SetSite(ctx context.Context, node, site string) (adminapi.Done, error) {
+	return o.changeNode(ctx, node, func(id uint32) *log.Entry { return cluster.SiteEntry(id, site) })
 }
 
 // Groups implements http.Assignment.

@@ -31,7 +31,8 @@ type NodeLiveness struct {
 func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	f := monitor.HAFacts{Now: l.Now, Observer: l.Observer, Unheard: l.Unheard, SilentAfter: l.SilentAfter,
 		ServiceDelay: monitor.ServiceDelay.Get(r, 0), AutoFallback: monitor.AutoFallback.Get(r, 0),
-		FallbackDelay: monitor.FallbackDelay.Get(r, 0), FallbackRate: int(monitor.FallbackRate.Get(r, 0)), Groups: cluster.Groups(r), Logs: l.Logs}
+		FallbackDelay: monitor.FallbackDelay.Get(r, 0), FallbackRate: int(monitor.FallbackRate.Get(r, 0)), Groups: cluster.Groups(r), Logs: l.Logs,
+		CrossGroup: cluster.CrossGroup(r), PrimarySite: cluster.PrimarySite(r)}
 	ha := map[string]bool{}
 	for _, g := range f.Groups {
 		ha[g.Name] = g.HA
@@ -61,6 +62,7 @@ func (o *Operator) HA(ctx context.Context) (adminapi.HA, error) {
 	f := HAFacts(o.p.State, o.p.Liveness())
 	out := adminapi.HA{Time: f.Now, Node: o.p.Name, Unheard: f.Unheard, OneMore: monitor.OneMore(f.Logs), History: []adminapi.HATransition{}}
 	out.Nodes, out.Groups = monitor.Availability(f)
+	out.Tolerance = monitor.FaultTolerance(f)
 	for _, t := range cluster.History(o.p.State) {
 		out.History = append(out.History, adminapi.HATransition{At: t.At, Node: t.Name, Event: t.Event.String(), Reason: t.Cause.String(), By: t.By, Detail: t.Detail})
 	}

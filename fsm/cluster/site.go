@@ -1,0 +1,161 @@
+package cluster
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/fsm"
+	"muster/fsm/cluster/clusterpb"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// SitesSince is the cluster version that has sites, witnesses and cross-group failover.
+const SitesSince log.ClusterVersion = 5
+
+var siteName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+
+const siteRule = "a site name is 1 to 64 letters (a to z), digits, dots, hyphens and underscores"
+
+var primarySite = config.String("cluster.primary_site", "", checkSiteSetting, config.Cluster,
+	"Site that holds the majority of the voters in a cluster of two sites without a witness. Empty: the site with the most nodes, then the site of the oldest node.")
+
+func checkSiteSetting(value string) error {
+	if site := siteKey(value); site != "" && !siteName.MatchString(site) {
+		return errors.New(siteRule)
+	}
+	return nil
+}
+
+// siteKey returns the stored form of a site name. Names are case-insensitive.
+func siteKey(name string) string { return fsm.Text(strings.ToLower(strings.TrimSpace(name))) }
+
+// PrimarySite returns the site that the administrator chose to hold the majority; "" if none.
+func PrimarySite(r fsm.Reader) string { return siteKey(primarySite.Get(r, 0)) }
+
+// Serving returns the nodes that are not witnesses.
+func Serving(nodes []Node) []Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Witness })
+}
+
+// checkPlacement validates a new member's site. Below SitesSince it clears site and witness role, which older releases do not see.
+func checkPlacement(op string, version log.ClusterVersion, m *clusterpb.Member) error {
+	if version < SitesSince {
+		m.Site, m.Witness = "", false
+	}
+	return checkSite(op, m.Name, m.Site)
+}
+
+func checkSite(op, node, site string) error {
+	if site != "" && !siteName.MatchString(site) {
+		return fault.New(fault.BadRequest, op, node, siteRule)
+	}
+	return nil
+}
+
+func refuseWitness(op, name, action string) error {
+	return fault.New(fault.NotAllowed, op, name, name+" is a witness, which serves no users and cannot "+action)
+}
+
+// loadServing is loadNode for an action that a witness cannot take part in.
+func loadServing(tx *fsm.Tx, op string, id uint32, action string) (*clusterpb.NodeRow, error) {
+	row, err := loadNode(tx, op, id)
+	if err == nil && row.Witness {
+		return nil, refuseWitness(op, row.Name, action)
+	}
+	return row, err
+}
+
+func setSite(tx *fsm.Tx, e *log.Entry) error {
+	var body clusterpb.Site
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row, err := loadNode(tx, "node.site", body.Node)
+	if err != nil {
+		return err
+	}
+	if err := checkSite("node.site", row.Name, body.Site); err != nil || row.Site == body.Site {
+		return err
+	}
+	row.Site = body.Site
+	tx.Save(NodeTable, nodeKey(body.Node), row)
+	if !row.Witness {
+		spreadBackups(tx)
+		settle(tx, e.Actor)
+	}
+	return nil
+}
+
+// borrowable returns the nodes that can be the backup of a node that is alone in its group:
+// those of other sites, or all others if there are none.
+func borrowable(r fsm.Reader, n Node) []Node {
+	var all, remote []Node
+	for _, other := range Serving(Nodes(r)) {
+		if other.ID == n.ID {
+			continue
+		}
+		all = append(all, other)
+		if n.Site != "" && other.Site != "" && other.Site != n.Site {
+			remote = append(remote, other)
+		}
+	}
+	if len(remote) > 0 {
+		return remote
+	}
+	return all
+}
+
+// spreadBackups moves backups to another site than their home node. Once every node has a site, it exchanges
+// nodes between redundancy groups until as many groups as possible span two sites. Users keep their home nodes.
+func spreadBackups(tx *fsm.Tx) {
+	nodes := Serving(Nodes(tx))
+	if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Site == "" }) {
+		for exchangeNodes(tx) {
+		}
+	}
+	for _, n := range nodes {
+		repairBackups(tx, n.ID)
+	}
+}
+
+// exchangeNodes makes one group of a single site span two, by an exchange with a group that has no node
+// in that site. It reports whether it found such groups. The first node of a pair stays, as it is the active one
+// in mode active-standby.
+func exchangeNodes(tx *fsm.Tx) bool {
+	siteOf := func(id uint32) string {
+		n, _ := NodeByID(tx, id)
+		return n.Site
+	}
+	groups := slices.DeleteFunc(Groups(tx), func(g Group) bool { return !g.HA || len(g.Nodes) == 0 })
+	for _, g := range groups {
+		site := siteOf(g.Nodes[0])
+		if len(g.Nodes) < MaxGroup || siteOf(g.Nodes[1]) != site {
+			continue
+		}
+		for _, other := range groups {
+			if slices.ContainsFunc(other.Nodes, func(id uint32) bool { return siteOf(id) == site }) {
+				continue
+			}
+			last := len(other.Nodes) - 1
+			g.Nodes[1], other.Nodes[last] = other.Nodes[last], g.Nodes[1]
+			saveMembers(tx, g)
+			saveMembers(tx, other)
+			return true
+		}
+	}
+	return false
+}
+
+// saveMembers writes a group and records it in its nodes' rows.
+func saveMembers(tx *fsm.Tx, g Group) {
+	saveGroup(tx, g)
+	for _, id := range g.Nodes {
+		row, _ := loadNode(tx, "group.put", id)
+		row.Group = g.Name
+		tx.Save(NodeTable, nodeKey(id), row)
+	}
+}

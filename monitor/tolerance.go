@@ -1,0 +1,185 @@
+package monitor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/internal/plural"
+)
+
+// Tolerance lists the failures that the cluster survives now. It survives a failure if both logs keep a quorum
+// and every user who has a running home node or backup still has a node that can serve them.
+type Tolerance struct {
+	Nodes   int             `json:"nodes"`             // any so many of the running nodes may fail together; -1: service is interrupted now
+	Outages []Outage        `json:"outages"`           // the failures that it does not survive; it survives all others
+	Sites   []SiteTolerance `json:"sites,omitempty"`   // empty unless nodes have sites
+	Warning string          `json:"warning,omitempty"` // why cluster.primary_site has no effect
+}
+
+// Outage is a class of failures that interrupts service: that of any Count of Nodes. Count is 0 if it has happened.
+type Outage struct {
+	Count int      `json:"count"`
+	Nodes []string `json:"nodes"`
+	Logs  []string `json:"logs,omitempty"`     // the logs that lose their quorum: "control", "message"
+	Users []string `json:"users_of,omitempty"` // the home nodes whose users no node can serve
+}
+
+// SiteTolerance tells whether the cluster survives the loss of a whole site.
+type SiteTolerance struct {
+	Site     string   `json:"site"`
+	Nodes    []string `json:"nodes"`
+	Survives bool     `json:"survives"`
+	Effect   string   `json:"effect,omitempty"` // of the loss, if the cluster does not survive it
+}
+
+// FaultTolerance computes the failures that the cluster survives, from the voters that the observer reaches. It is pure.
+func FaultTolerance(f HAFacts) Tolerance {
+	v := viewOf(f)
+	t := Tolerance{Outages: v.outages()}
+	for i, o := range t.Outages {
+		if i == 0 || o.Count-1 < t.Nodes {
+			t.Nodes = o.Count - 1
+		}
+	}
+	for _, n := range f.Nodes {
+		if n.Site == "" {
+			continue
+		}
+		i := slices.IndexFunc(t.Sites, func(s SiteTolerance) bool { return s.Site == n.Site })
+		if i < 0 {
+			i, t.Sites = len(t.Sites), append(t.Sites, SiteTolerance{Site: n.Site})
+		}
+		t.Sites[i].Nodes = append(t.Sites[i].Nodes, n.Name)
+	}
+	for i := range t.Sites {
+		s := &t.Sites[i]
+		var effect Outage
+		for _, o := range t.Outages {
+			if o.causedBy(s.Nodes) {
+				effect.add(o)
+			}
+		}
+		s.Effect = effect.Effect()
+		s.Survives = s.Effect == ""
+	}
+	t.Warning = v.primaryWarning(t.Sites)
+	return t
+}
+
+// outages lists one class of failures for each log and for each node with users, merging equal ones.
+func (v haView) outages() (out []Outage) {
+	add := func(o Outage) {
+		o.Nodes = slices.Sorted(slices.Values(o.Nodes))
+		for i := range out {
+			if out[i].Count == o.Count && (o.Count == 0 || slices.Equal(out[i].Nodes, o.Nodes)) {
+				out[i].add(o)
+				return
+			}
+		}
+		out = append(out, o)
+	}
+	for _, q := range v.Logs {
+		o := Outage{Count: max(q.Spare()+1, 0), Nodes: q.Reached, Logs: []string{"control"}}
+		if q.Messages {
+			o.Logs = []string{"message"}
+		}
+		if q.Lost() {
+			o.Count = 0
+		}
+		add(o)
+	}
+	quorums := len(out)
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		if n.Witness || n.Users == 0 {
+			continue
+		}
+		var servers []string
+		for _, id := range v.servers(n) {
+			servers = append(servers, v.byID[id].Name)
+		}
+		// A failure that costs the quorum anyway needs no line of its own.
+		if len(servers) == 0 || !slices.ContainsFunc(out[:quorums], func(o Outage) bool { return o.causedBy(servers) }) {
+			add(Outage{Count: len(servers), Nodes: servers, Users: []string{n.Name}})
+		}
+	}
+	return out
+}
+
+// primaryWarning explains a primary site that does not survive the loss of the other sites although all nodes are up.
+func (v haView) primaryWarning(sites []SiteTolerance) string {
+	if v.PrimarySite == "" {
+		return ""
+	}
+	i := slices.IndexFunc(sites, func(s SiteTolerance) bool { return s.Site == v.PrimarySite })
+	if i < 0 {
+		return "cluster.primary_site is " + v.PrimarySite + ", but no node is in that site; set the sites with muster node site"
+	}
+	if len(sites) == 2 && len(v.Logs) > 0 && len(sites[i].Nodes) < v.Logs[0].Needed() {
+		return fmt.Sprintf("the primary site %s cannot hold the majority: it has %s, and a quorum needs %d; add a node there or a witness in a third site",
+			v.PrimarySite, plural.Count(len(sites[i].Nodes), "node", "nodes"), v.Logs[0].Needed())
+	}
+	return ""
+}
+
+func (o *Outage) add(other Outage) {
+	o.Logs, o.Users = append(o.Logs, other.Logs...), append(o.Users, other.Users...)
+}
+
+// causedBy reports whether the failure of these nodes is in the class.
+func (o Outage) causedBy(failed []string) bool {
+	hit := 0
+	for _, name := range failed {
+		if slices.Contains(o.Nodes, name) {
+			hit++
+		}
+	}
+	return hit >= o.Count
+}
+
+// Effect describes the outage's effect; "" if it has none.
+func (o Outage) Effect() string {
+	var parts []string
+	switch {
+	case slices.Contains(o.Logs, "control"):
+		parts = append(parts, "no quorum for changes and messages")
+	case len(o.Logs) > 0:
+		parts = append(parts, "no quorum for messages")
+	}
+	if len(o.Users) > 0 {
+		parts = append(parts, "no node serves the users of "+strings.Join(o.Users, ", "))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// String describes the failures and their effect in one line.
+func (o Outage) String() string {
+	switch o.Count {
+	case 0:
+		return "Outage now: " + o.Effect()
+	case len(o.Nodes):
+		return "Does not survive the loss of " + strings.Join(o.Nodes, " and ") + ": " + o.Effect()
+	}
+	return fmt.Sprintf("Does not survive the loss of any %d of %s: %s", o.Count, strings.Join(o.Nodes, ", "), o.Effect())
+}
+
+// String tells in one line whether the cluster survives the loss of the site.
+func (s SiteTolerance) String() string {
+	site := "the loss of site " + s.Site + " (" + strings.Join(s.Nodes, ", ") + ")"
+	if s.Survives {
+		return "Survives " + site
+	}
+	return "Does not survive " + site + ": " + s.Effect
+}
+
+// Summary tells how many arbitrary nodes may fail.
+func (t Tolerance) Summary() string {
+	switch {
+	case t.Nodes < 0:
+		return "service is interrupted"
+	case t.Nodes == 0:
+		return "a single node failure can interrupt service"
+	}
+	return "survives the loss of any " + plural.Count(t.Nodes, "running node", "running nodes")
+}
