@@ -21,9 +21,12 @@ type stage struct {
 }
 
 // perform runs a scenario and holds all promises of a simulation afterwards.
-func perform(t *testing.T, nodes int, scenario func(s *stage)) {
+func perform(t *testing.T, nodes int, scenario func(s *stage)) { performAt(t, nodes, nil, scenario) }
+
+// performAt is perform for nodes with sites.
+func performAt(t *testing.T, nodes int, sites []string, scenario func(s *stage)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: nodes, Seed: 7, Features: features, Cert: simCert(t), Raft: simTiming})
+		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 7, Features: features, Cert: simCert(t), Raft: simTiming})
 		defer c.Close()
 		c.AddUsers("alice", "bob", "carol", "dave")
 		c.OpenHall(simnode.User("alice"))

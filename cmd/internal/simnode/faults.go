@@ -70,9 +70,9 @@ const (
 	lanJitter = 400 * time.Microsecond
 )
 
-// SetDelay gives all bytes between hosts a delay of base to base plus jitter.
+// SetDelay gives all bytes between hosts a delay of base to base plus jitter, in addition to that between sites.
 func (c *Cluster) SetDelay(base, jitter time.Duration) {
-	c.Net.SetDelay(func(string, string) (time.Duration, time.Duration) { return base, jitter })
+	c.Net.SetDelay(func(from, to string) (time.Duration, time.Duration) { return base + c.wanDelay(from, to), jitter })
 }
 
 // Join invites a node through a host that serves and starts it. It reports whether the log took it.
@@ -81,7 +81,7 @@ func (c *Cluster) Join() bool {
 	name := fmt.Sprint("n", len(c.hosts)+1)
 	c.mu.Unlock()
 	for _, h := range c.Ready() {
-		entries := invitation(name)
+		entries := c.invitation(name)
 		c.Trace.Notef("join %s through %s", name, h.Name)
 		if res, err := h.Propose(entries...); err == nil && res[1].Err == nil {
 			c.adopt()

@@ -215,3 +215,11 @@ func (h *History) chatFailed(id string, l *life) {
 		m.errors = append(m.errors, time.Now())
 	}
 }
+
+// Outcome reports whether a message has arrived at a client, and whether it has bounced.
+func (h *History) Outcome(id string) (arrived, bounced bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.chats[id]
+	return len(m.arrived) > 0, m.refused || len(m.errors) > 0
+}

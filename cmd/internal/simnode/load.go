@@ -95,7 +95,7 @@ func (ld *Load) drive(cl *Client) {
 }
 
 func (ld *Load) connect(cl *Client) bool {
-	hosts := ld.c.Ready()
+	hosts := keep(ld.c.Ready(), (*Host).servesClients)
 	return len(hosts) > 0 && cl.Connect(hosts[cl.rng.IntN(len(hosts))]) == nil
 }
 

@@ -225,7 +225,7 @@ func lookup(r fsm.Reader, key string) string {
 // checkRows compares what the nodes hold of everybody's presence.
 func (c *Cluster) checkRows() {
 	var first, name string
-	for _, h := range c.Running() {
+	for _, h := range keep(c.Running(), (*Host).servesClients) {
 		var rows []string
 		for _, n := range c.Running() {
 			for _, cl := range c.Clients() {

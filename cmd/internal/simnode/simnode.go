@@ -46,6 +46,7 @@ type T interface {
 // Options describe a virtual cluster.
 type Options struct {
 	Nodes    int
+	Sites    []string                // of the nodes in order, if any; the node in WitnessSite is a witness
 	Seed     uint64                  // of the network's jitter and of what crashes lose
 	Features func() []router.Feature // made anew for each process
 	Cert     tls.Certificate         // that clients see
@@ -84,7 +85,7 @@ func New(t T, o Options) *Cluster {
 	if c.certs, err = certs.Static(o.Cert); err != nil {
 		t.Fatalf("certificate: %v", err)
 	}
-	first := member("n1")
+	first := c.member("n1")
 	f, err := replication.Found("sim", first, 1, "")
 	if err != nil {
 		t.Fatalf("found: %v", err)
@@ -92,7 +93,7 @@ func New(t T, o Options) *Cluster {
 	c.founder = f.Identity
 	entries := append(f.Entries, config.AddDomainEntry(Domain))
 	for i := 2; i <= o.Nodes; i++ {
-		entries = append(entries, invitation(fmt.Sprint("n", i))...)
+		entries = append(entries, c.invitation(fmt.Sprint("n", i))...)
 	}
 	complete(entries)
 	for i := 1; i <= o.Nodes; i++ {
@@ -110,14 +111,15 @@ func New(t T, o Options) *Cluster {
 	return c
 }
 
-func member(name string) cluster.Member {
-	return cluster.Member{Name: name, ClusterAddr: name + clusterPort, NewestVersion: log.NewestVersion}
+func (c *Cluster) member(name string) cluster.Member {
+	site := c.siteOf(name)
+	return cluster.Member{Name: name, ClusterAddr: name + clusterPort, NewestVersion: log.NewestVersion, Site: site, Witness: site == WitnessSite}
 }
 
 // invitation is what the log gets of a node that joins: its token, and the token's use.
-func invitation(name string) []*log.Entry {
+func (c *Cluster) invitation(name string) []*log.Entry {
 	hash := cluster.HashToken([]byte("token of " + name))
-	return []*log.Entry{cluster.TokenEntry(hash, time.Now().Add(time.Hour)), cluster.JoinEntry(hash, member(name))}
+	return []*log.Entry{cluster.TokenEntry(hash, time.Now().Add(time.Hour)), cluster.JoinEntry(hash, c.member(name))}
 }
 
 // complete fills in what a proposer settles.
