@@ -68,7 +68,7 @@ type nodeCmd struct {
 	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
 	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site. Voters, backups and file replicas are spread over the sites."`
-	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its users move to the other nodes."`
+	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its uploaded files and users move to the other nodes."`
 }
 
 type nodeTokenCmd struct {
@@ -156,15 +156,6 @@ func (c *nodeListCmd) Run(a *app) error {
 		t.row(fmt.Sprint(n.ID), n.Name, role, yes(n.Up), clock(n.Since), orDash(n.Group), fmt.Sprint(n.Users), n.Address, orDash(n.Listeners["client"]), orDash(n.Software), orDash(n.Site))
 	}
 	return t.flush()
-}
-
-type nodeRemoveCmd struct {
-	Node string `arg:"" help:"Name of the node."`
-}
-
-// Run removes the node.
-func (c *nodeRemoveCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/nodes/"+url.PathEscape(c.Node), nil, c.Node+" is no member any more and may be switched off; to come back it joins anew with an empty data folder")
 }
 
 type publisherCmd struct {

@@ -135,7 +135,7 @@ func TestRemoveNode(t *testing.T) {
 				if itself {
 					via = goes
 				}
-				if _, err := via.Node().Operator().RemoveNode(t.Context(), goes.Name); err != nil {
+				if _, err := via.Node().Operator().RemoveNode(t.Context(), goes.Name, false); err != nil {
 					t.Fatal(err)
 				}
 				goes.Kill(0) // at once

@@ -87,8 +87,11 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.NewToken) (adminapi.Token, error) {
 			return op.NewToken(ctx, in.For)
 		}, changes)
-	NodeRemove = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Remove a node permanently.", byName(Operator.RemoveNode), changes)
-	NodeSite   = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site. Voters, backups and file replicas are spread over the sites.",
+	NodeRemove = declare("node.remove", "DELETE /nodes/{name}", operation.Administrator, "Drain a node's uploaded files and remove it permanently. While the drain is running, the answer is 429: repeat the request.",
+		func(ctx context.Context, op Operator, in *adminapi.RemoveNode) (adminapi.Done, error) {
+			return op.RemoveNode(ctx, in.Name, in.AcceptFileLoss)
+		}, changes)
+	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site. Voters, backups and file replicas are spread over the sites.",
 		func(ctx context.Context, op Operator, in *adminapi.SetSite) (adminapi.Done, error) {
 			return op.SetSite(ctx, in.Name, in.Body.Site)
 		}, changes)

@@ -42,6 +42,10 @@ func decodeQuery(name, text string, tag reflect.StructTag, field any) (err error
 		if *field, err = strconv.Atoi(text); err != nil || *field < 1 || *field > MaxPage {
 			return fault.New(fault.BadRequest, "admin.read", name, name+": must be a number from 1 to "+strconv.Itoa(MaxPage))
 		}
+	case *bool:
+		if *field, err = strconv.ParseBool(cmp.Or(text, "false")); err != nil {
+			return fault.New(fault.BadRequest, "admin.read", name, name+": must be true or false")
+		}
 	case *time.Duration:
 		most, _ := time.ParseDuration(tag.Get("max")) // without a valid tag every value is refused
 		if *field, err = time.ParseDuration(text); err != nil || *field <= 0 || *field > most {

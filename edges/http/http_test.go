@@ -199,8 +199,8 @@ func (o *operator) NewToken(_ context.Context, life time.Duration) (adminapi.Tok
 	_, err := o.call("token %s", life)
 	return adminapi.Token{}, err
 }
-func (o *operator) RemoveNode(_ context.Context, n string) (adminapi.Done, error) {
-	return o.call("remove node %s", n)
+func (o *operator) RemoveNode(_ context.Context, n string, acceptFileLoss bool) (adminapi.Done, error) {
+	return o.call("remove node %s %v", n, acceptFileLoss)
 }
 func (o *operator) SetSite(_ context.Context, n, site string) (adminapi.Done, error) {
 	return o.call("site %s %s", n, site)
@@ -300,7 +300,8 @@ func TestAdminRoutes(t *testing.T) {
 		{"PUT", "/admin/domains/a.test", "", 200, "add a.test"},
 		{"DELETE", "/admin/domains/a.test", "", 200, "remove a.test"},
 		{"GET", "/admin/nodes", "", 200, ""},
-		{"DELETE", "/admin/nodes/n1", "", 200, "remove node n1"},
+		{"DELETE", "/admin/nodes/n1", "", 200, "remove node n1 false"},
+		{"DELETE", "/admin/nodes/n1?accept_file_loss=true", "", 200, "remove node n1 true"},
 		{"PUT", "/admin/publisher/n1", "", 200, "publisher n1"},
 		{"POST", "/admin/tokens", "", 200, "token 24h0m0s"},
 		{"POST", "/admin/tokens?for=5m", "", 200, "token 5m0s"},

@@ -49,7 +49,7 @@ type Configuration interface {
 type Membership interface {
 	Nodes(ctx context.Context) ([]adminapi.Node, error)
 	NewToken(ctx context.Context, life time.Duration) (adminapi.Token, error)
-	RemoveNode(ctx context.Context, name string) (adminapi.Done, error)
+	RemoveNode(ctx context.Context, name string, acceptFileLoss bool) (adminapi.Done, error)
 	SetSite(ctx context.Context, node, site string) (adminapi.Done, error)
 	MovePublisher(ctx context.Context, name string) (adminapi.Done, error)
 	Version(ctx context.Context) (adminapi.ClusterVersion, error)

@@ -30,15 +30,15 @@ const (
 
 var (
 	storage = config.Enum("files.storage", onNodes, []string{onNodes, onBucket}, config.Cluster,
-		"Where new files are kept: on the disks of two nodes, or in the bucket that files.bucket names. The others stay where they are, and people get them as before.")
+		"Storage backend for new uploads: nodes (replicas on two nodes' disks) or bucket (the S3 bucket in files.bucket). Existing files are not moved and remain downloadable.")
 	bucketAt = config.String("files.bucket", "", checkBucket, config.Cluster,
-		"Bucket of an S3-compatible store, as https://s3.example.com/BUCKET, which every node must reach. muster file secret bucket sets the secret, muster file test tries it out.")
+		"URL of an S3-compatible bucket for uploaded files, such as https://s3.example.com/BUCKET. Every node must reach it. Changing it does not move existing objects. Empty: no bucket.")
 	bucketRegion = config.String("files.bucket_region", "", checkWord, config.Cluster,
-		"Region of that bucket, as eu-central-1; empty: the store is asked.")
+		"Region of the S3 bucket in files.bucket, such as eu-central-1. Empty: detected automatically.")
 	bucketKey = config.String("files.bucket_key", "", checkWord, config.Cluster,
-		"Id of the key that opens that bucket; muster file secret bucket sets the secret that belongs to it.")
+		"Access key ID for the S3 bucket in files.bucket. Set the secret access key with muster file secret bucket.")
 	bucketAuthorities = config.String("files.bucket_authorities", "", checkAuthorities, config.Cluster,
-		"Certificates (PEM) of the authorities by whom the store is trusted: muster settings set files.bucket_authorities -- \"$(cat ca.pem)\". Empty: those that the node's system trusts.").Long()
+		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use the system trust store.").Long()
 )
 
 func checkBucket(text string) error {
@@ -73,7 +73,7 @@ const (
 )
 
 // errBucket is what people are told; administrators have the alarm.
-var errBucket = fault.New(fault.Unavailable, "file.bucket", "", "the store in which this server keeps files cannot be used just now; its administrators have been told; try again later")
+var errBucket = fault.New(fault.Unavailable, "file.bucket", "", "file storage is temporarily unavailable; try again later")
 
 // bucketState is what a node knows of the bucket.
 type bucketState struct {
@@ -105,7 +105,7 @@ func (f *Feature) openBucket() (*bucket.Bucket, error) {
 	live := f.r.Live()
 	p := bucket.Place{Address: live.String(bucketAt), Region: live.String(bucketRegion), Key: live.String(bucketKey), Authorities: live.String(bucketAuthorities)}
 	if p.Address == "" {
-		return nil, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket names none")
+		return nil, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket is not set")
 	}
 	p.Protected = restore.Pending(f.r.State())
 	var err error
@@ -184,6 +184,7 @@ func (f *Feature) isInBucket(ctx context.Context, file state.File) error {
 	if err == nil {
 		err = b.Has(ctx, file.Object, file.Size)
 	}
+	f.noteObject(file, err)
 	return f.did(ctx, err)
 }
 
@@ -193,13 +194,26 @@ func (f *Feature) fromBucket(ctx context.Context, file state.File, at int64) (io
 		return nil, f.did(ctx, err)
 	}
 	body, err := b.Get(ctx, file.Object, file.Size, at)
+	f.noteObject(file, err)
 	return body, f.did(ctx, err)
+}
+
+// noteObject records whether the bucket has a file, if the result of a request shows that.
+func (f *Feature) noteObject(file state.File, err error) {
+	if err == nil || fault.Is(err, fault.NotFound) {
+		_, exists := state.Get(f.r.State(), file.ID)
+		f.absentObjects.set(file.ID, exists && err != nil)
+	}
 }
 
 // discard drops a file whose row was refused.
 func (f *Feature) discard(shelf *blob.Shelf, file state.File) {
+	if _, acknowledged := f.fileOf(file.Copy); acknowledged {
+		return // the upload was resumed and completed at another node
+	}
 	if file.Object == "" {
-		_ = shelf.Remove(file.Copy) // else the next look at the disk does
+		_ = shelf.Remove(file.Copy) // else it expires as an orphan
+		f.withdraw(file)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
@@ -334,8 +348,8 @@ func (f *Feature) bucketMetrics() []metric.Sample {
 		up = 0
 	}
 	return []metric.Sample{
-		metric.Gauge("muster_files_bucket_up", "Whether this node can use the bucket in which files are kept.", up),
-		metric.Counter("muster_files_bucket_failures_total", "Requests of this node that the bucket did not answer as it should.", float64(f.bucket.failures.Load())),
+		metric.Gauge("muster_files_bucket_up", "1 if this node can use the S3 bucket for uploaded files, else 0.", up),
+		metric.Counter("muster_files_bucket_failures_total", "Failed requests of this node to the S3 bucket.", float64(f.bucket.failures.Load())),
 	}
 }
 

@@ -25,11 +25,11 @@ import (
 
 var (
 	checkAt = config.String("files.check", "", checkCheck, config.Cluster,
-		"Address of a service that says of each file whether people may have it, as https://scanner.example.com/check; empty: none is asked. docs/operator/files.md says what it is sent.")
+		"URL of a content scanner, such as an antivirus service, that must approve each upload before it can be downloaded: https://scanner.example.com/check. Empty: no scanning.")
 	checkTime = config.Duration("files.check_time", 2*time.Minute, 10*time.Second, time.Hour, config.Cluster,
-		"How long a file may wait for that service's answer.")
+		"Timeout for the content scanner's verdict on one file, including retries.")
 	checkNeeded = config.Bool("files.check_required", true, config.Cluster,
-		"Whether a file that the service did not judge in that time is kept from people, rather than given to them.")
+		"Whether a file is quarantined if the content scanner gives no verdict within files.check_time. false: it is released unscanned.")
 )
 
 func checkCheck(text string) error {
@@ -74,7 +74,7 @@ func (f *Feature) judge(ctx context.Context, file state.File) (verdict, error) {
 	}
 	if err != nil {
 		f.count.unjudged()
-		v = verdict{good: !f.r.Live().Bool(checkNeeded), reason: "it could not be checked in time"}
+		v = verdict{good: !f.r.Live().Bool(checkNeeded), reason: "the content scan timed out"}
 	}
 	now, word := state.Good, ""
 	if !v.good {
@@ -118,7 +118,7 @@ func (f *Feature) ask(ctx context.Context, file state.File) (verdict, error) {
 	case http.StatusForbidden, http.StatusNotAcceptable, http.StatusUnprocessableEntity:
 		return verdict{reason: firstLine(string(text))}, nil
 	}
-	return verdict{}, fault.New(fault.Unavailable, "file.check", at, "the service for checking files answered "+a.Status)
+	return verdict{}, fault.New(fault.Unavailable, "file.check", at, "the content scanner answered "+a.Status)
 }
 
 // checker goes where the setting says, and nowhere else.
@@ -136,7 +136,7 @@ func firstLine(text string) string {
 		return r
 	}, strings.ToValidUTF8(text, ""))
 	if text == "" {
-		return "the check of this server refused it"
+		return "rejected by the content scanner"
 	}
 	return text
 }
@@ -175,7 +175,7 @@ func (f *Feature) settle(ctx context.Context, file state.File) error {
 }
 
 func refusal(id, reason string) error {
-	return fault.New(fault.Forbidden, "file.check", id, "this file is held back: "+reason)
+	return fault.New(fault.Forbidden, "file.check", id, "this file is quarantined: "+reason)
 }
 
 // tell writes to a sender whose file was refused after it had been told that it has arrived.
@@ -185,7 +185,7 @@ func (f *Feature) tell(file state.File, v verdict) {
 		return
 	}
 	from, _ := jid.New("", "upload."+owner.Domain, "")
-	text := fmt.Sprintf("Nobody gets your file %q: %s.", file.Name, strings.TrimSuffix(v.reason, "."))
+	text := fmt.Sprintf("Your file %q was quarantined and cannot be downloaded: %s.", file.Name, strings.TrimSuffix(v.reason, "."))
 	f.r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeNormal, "", from, owner, stanza.NewBuilder("").TextElement("body", "", text).Bytes()))
 }
 
@@ -197,7 +197,7 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 	}
 	switch file.Verdict {
 	case state.Awaited:
-		return fault.New(fault.Unavailable, "file.get", file.ID, "this file is being checked; try again in a moment")
+		return fault.New(fault.Unavailable, "file.get", file.ID, "this file is being scanned; try again in a moment")
 	case state.Refused:
 		return refusal(file.ID, file.Reason)
 	}
@@ -232,9 +232,9 @@ func (f *Feature) opRelease(ctx context.Context, in *Which) (*Shown, error) {
 	file, ok := f.lookup(in.File)
 	switch {
 	case !ok:
-		return nil, fault.New(fault.NotFound, "file.release", in.File, "there is no such file; muster file list shows which there are")
+		return nil, noSuchFile("file.release", in.File)
 	case file.Verdict == state.Good:
-		return nil, fault.New(fault.Conflict, "file.release", in.File, "this file is not held back")
+		return nil, fault.New(fault.Conflict, "file.release", in.File, "this file is not quarantined")
 	}
 	if err := f.r.Propose(ctx, state.JudgeEntry(file.ID, state.Good, "")); err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,7 +23,7 @@ import (
 // files still wait for theirs is in the control log, so that none is passed over when a node dies or the server is down.
 
 var copiesHostKey = config.String("files.copies_host_key", "", checkHostKeys, config.Cluster,
-	"Key of the server that files.copies names, as ssh-keyscan prints it; several lines are several keys. muster file test shows the one that the server has.")
+	"SSH host keys of the SFTP server in files.copies, one per line in ssh-keyscan format. Empty: connections are refused, and muster file test copies shows the server's key.")
 
 func checkHostKeys(text string) error {
 	_, err := fileserver.ParseKeys(text)
@@ -189,8 +188,7 @@ func (f *Feature) outsideAlarms() []monitor.Alarm {
 	if s.err == nil {
 		return nil
 	}
-	return []monitor.Alarm{{Name: "files-copies", Severity: monitor.Warning, Since: s.since,
-		Reason: fmt.Sprintf("copies of people's files cannot be written to the file server: %s; they wait, and muster file test copies shows each step", fileid.Redact(fault.Public(s.err)))}}
+	return []monitor.Alarm{{Name: copiesAlarm, Severity: monitor.Warning, Since: s.since, Reason: copiesText.Text(fileid.Redact(fault.Public(s.err)))}}
 }
 
 func (f *Feature) outsideMetrics() []metric.Sample {
@@ -200,9 +198,9 @@ func (f *Feature) outsideMetrics() []metric.Sample {
 	n := 0
 	state.Uncopied(f.r.State(), func(state.File) bool { n++; return n < maxListed })
 	return []metric.Sample{
-		metric.Gauge("muster_files_uncopied", "Files that wait for their copy on the file server, 1000 at most.", float64(n)),
-		metric.Counter("muster_files_copied_total", "Copies of files that this node wrote to the file server.", float64(f.outside.copied.Load())),
-		metric.Counter("muster_files_copy_failures_total", "Attempts of this node to write such copies that failed.", float64(f.outside.failures.Load())),
+		metric.Gauge("muster_files_uncopied", "Files queued for the SFTP server, counted up to 1000.", float64(n)),
+		metric.Counter("muster_files_copied_total", "Files that this node copied to the SFTP server.", float64(f.outside.copied.Load())),
+		metric.Counter("muster_files_copy_failures_total", "Failed attempts of this node to copy files to the SFTP server.", float64(f.outside.failures.Load())),
 	}
 }
 
@@ -235,5 +233,5 @@ type PublicKey struct {
 
 func (f *Feature) opKey(context.Context, *Nothing) (*PublicKey, error) {
 	line, err := fileserver.KeyLine(f.outsideKey(), "muster")
-	return &PublicKey{"This line belongs into the file ~/.ssh/authorized_keys of the user that files.copies names.", line}, err
+	return &PublicKey{"Add this line to ~/.ssh/authorized_keys of the SFTP user in files.copies.", line}, err
 }

@@ -3,13 +3,14 @@
 // the address to others. cmd/internal/modules lists it, package node gives it a
 // folder and the way to the other nodes, and edges/http/files speaks HTTP for it.
 //
-// A file lies on two nodes, or in a bucket (bucket.go), before its sender is told
-// that it is there. The control log has its row; the nodes bring their disks in line with the rows by
-// themselves (keep.go), so a disk that was lost or away is filled again.
+// A file is on two nodes, in two sites if there are any (placement.go, second.go), or in a bucket (bucket.go) before its
+// upload is acknowledged. The control log has its row. Each node repairs its own disk (repair.go, scrub.go), one node
+// restores replication (replicate.go), and a node is drained before its removal (drain.go).
 //
 // Invariants: an address cannot be guessed, and takes one file of the size that
 // was announced; a file that was acknowledged is durable; every node hands out
-// every file that some node can read; what belongs to no row goes.
+// every file that some node can read, and only verified content; a replica of a file
+// that has a row is deleted only after two others were verified.
 package files
 
 import (
@@ -43,13 +44,13 @@ import (
 // The settings that say who may send what. Those of the state bound what is kept.
 var (
 	enabled = config.Bool("files.enabled", true, config.Cluster,
-		"Whether people can send files by way of the server.")
+		"Whether users can upload files (HTTP File Upload, XEP-0363). Existing files remain downloadable.")
 	maxSize = config.Int("files.max_size", 1024, 1, 1<<40, config.Cluster,
-		"How many MiB one file may have.")
+		"Maximum size of one uploaded file, in MiB.")
 	expiry = config.Duration("files.expiry", 365*24*time.Hour, time.Hour, 100*365*24*time.Hour, config.Cluster,
-		"For how long files are kept.")
+		"Retention period for uploaded files, counted from the upload. Older files are deleted.")
 	address = config.String("files.address", "", checkAddress, config.Cluster,
-		"Where clients reach the nodes over HTTPS, as https://files.example.com: a name that leads to all of them. Empty: the user's IM domain, with the port of https.listen.")
+		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the user's IM domain with the port of https.listen.")
 )
 
 func checkAddress(text string) error {
@@ -97,7 +98,18 @@ type Feature struct {
 	shelf   atomic.Pointer[blob.Shelf] // nil: not open yet
 	running atomic.Bool
 	serving sync.Once
-	poked   chan struct{}
+
+	poked      signal // wakes reconcile
+	wakeSpread signal
+	wakeCensus signal
+
+	locks          nameLocks
+	drains         drains
+	scrubber       scrubber
+	missing        idSet                  // files of which this node should have an intact replica and has none
+	absentObjects  idSet                  // files that this node did not find in the bucket
+	damagedObjects idSet                  // files in the bucket that failed their checksum here
+	census         atomic.Pointer[census] // nil unless this node runs the job
 
 	mu     sync.Mutex
 	coming map[string]int64 // bytes that are on their way, by the file's id
@@ -115,7 +127,9 @@ var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{poked: make(chan struct{}, 1), coming: map[string]int64{}, by: map[string]int64{}, parts: map[string]*part{}, rests: map[string]*rest{},
+	return &Feature{poked: newSignal(), wakeSpread: newSignal(), wakeCensus: newSignal(), scrubber: scrubber{wake: newSignal()},
+		drains: drains{byNode: map[uint32]*drain{}, leases: map[uint32]time.Time{}},
+		coming: map[string]int64{}, by: map[string]int64{}, parts: map[string]*part{}, rests: map[string]*rest{},
 		bucket: bucketState{poked: make(chan struct{}, 1)}, outside: outsideState{poked: make(chan struct{}, 1)}}
 }
 
@@ -143,7 +157,12 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Advertise(scope, stanza.NSUpload)
 	reg.DiscoForm(scope, f.limits)
 	reg.Watch(state.Files, f.changed)
+	reg.Watch(cluster.NodeTable, func(fsm.Change) { f.nodesChanged() })
+	reg.OnReload(f.nodesChanged)
 	reg.OnMessageOut(f.sent)
+	reg.OnAskNode(drainQuery, f.answerDrain)
+	reg.OnAskNode(reportQuery, f.answerReport)
+	reg.OnAskNode(scrubQuery, f.answerScrub)
 	reg.OnAskNode(whoseQuery, f.answerWho)
 	reg.Once(router.Job{Name: "files", Run: f.tend})
 	reg.Once(router.Job{Name: "files-bucket", Run: f.sweep})
@@ -173,13 +192,13 @@ func (f *Feature) request(c *router.Ctx, iq *stanza.Packet) {
 	refuse := func(e *stanza.Error) { c.Reply(iq.ErrorReply(e)) }
 	switch {
 	case !user.Exists(c.State(), owner.String()):
-		refuse(stanza.NewError(stanza.Forbidden, "files are for the users of this server"))
+		refuse(stanza.NewError(stanza.Forbidden, "only local users can upload files"))
 		return
 	case iq.Type != stanza.TypeGet:
-		refuse(stanza.NewError(stanza.BadRequest, "the request is of type get"))
+		refuse(stanza.NewError(stanza.BadRequest, "a slot request must be an IQ of type get"))
 		return
 	case err != nil || size < 0 || el.Attr("filename") == "":
-		refuse(stanza.NewError(stanza.BadRequest, "name the file and its size in bytes"))
+		refuse(stanza.NewError(stanza.BadRequest, "a slot request requires a filename and a size in bytes"))
 		return
 	case size > f.largest():
 		e := stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("the file is larger than %d MB", f.largest()>>20))
@@ -221,7 +240,7 @@ func (f *Feature) base(owner jid.JID) (string, error) {
 	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	_, port, err := net.SplitHostPort(me.Addrs["https"])
 	if err != nil {
-		return "", fault.New(fault.Unavailable, "file.slot", "", "this server has no HTTPS port for files; its administrators can set https.listen or files.address")
+		return "", fault.New(fault.Unavailable, "file.slot", "", "file upload is unavailable: the administrator must set https.listen or files.address")
 	}
 	return "https://" + cmp.Or(map[string]string{"443": owner.Domain}[port], net.JoinHostPort(owner.Domain, port)), nil
 }
@@ -231,13 +250,18 @@ func (f *Feature) changed(c fsm.Change) {
 	if gone, ok := state.DecodeGone(c); ok {
 		if gone.Object != "" {
 			f.bucket.drop(gone.Object)
-		} else if s := f.shelf.Load(); s != nil {
+		}
+		for _, set := range []*idSet{&f.missing, &f.absentObjects, &f.damagedObjects} {
+			set.set(gone.ID, false)
+		}
+		if s := f.shelf.Load(); s != nil {
 			go func() { _ = s.Remove(gone.Copy) }() // else the next look at the disk does
 		}
 		return
 	}
 	if c.Before != nil {
 		f.poke()
+		f.wakeSpread.poke()
 	}
 	f.mu.Lock()
 	f.dropRest(string(c.Key)) // all of it has arrived somewhere
@@ -245,9 +269,11 @@ func (f *Feature) changed(c fsm.Change) {
 	f.outside.poke()
 }
 
-func (f *Feature) poke() {
-	select {
-	case f.poked <- struct{}{}:
-	default:
-	}
+// nodesChanged reacts to a node that joined, left, went down, came up or moved to another site.
+func (f *Feature) nodesChanged() {
+	f.poke()
+	f.wakeSpread.poke()
+	f.wakeCensus.poke()
 }
+
+func (f *Feature) poke() { f.poked.poke() }

@@ -48,31 +48,45 @@ func FuzzUnseal(f *testing.F) {
 	})
 }
 
-// TestHolders: a file is always to be on two nodes that can be relied on, and those who may come back stay.
-func TestHolders(t *testing.T) {
+// TestPlan: a file belongs on two reliable nodes in two sites, and holders that may come back stay listed.
+func TestPlan(t *testing.T) {
 	now := time.Now()
-	node := func(id uint32, up bool, since time.Duration) cluster.Node {
-		return cluster.Node{ID: id, Up: up, Since: now.Add(-since), NewestVersion: state.Since()}
+	up := func(id uint32, site string) storeNode {
+		return storeNode{Node: cluster.Node{ID: id, Site: site, Up: true, NewestVersion: state.Since()}}
 	}
-	up := func(id uint32) cluster.Node { return node(id, true, time.Hour) }
+	down := func(id uint32, site string, since time.Duration) storeNode {
+		n := up(id, site)
+		n.Up, n.Since = false, now.Add(-since)
+		return n
+	}
+	witness, old, draining := up(2, "c"), up(2, ""), up(2, "")
+	witness.Witness, old.NewestVersion, draining.draining = true, 1, true
+	type ids = []uint32
 	for name, tt := range map[string]struct {
-		has    []uint32
-		nodes  []cluster.Node
-		want   []uint32
-		enough bool
+		holders   ids
+		nodes     []storeNode
+		add, drop ids
 	}{
-		"as it should be":                     {[]uint32{1, 2}, []cluster.Node{up(1), up(2), up(3)}, []uint32{1, 2}, true},
-		"one is restarted":                    {[]uint32{1, 2}, []cluster.Node{up(1), node(2, false, time.Minute), up(3)}, []uint32{1, 2}, true},
-		"one is away for long":                {[]uint32{1, 2}, []cluster.Node{up(1), node(2, false, time.Hour), up(3)}, []uint32{1, 2, 3}, true},
-		"one was removed":                     {[]uint32{1, 2}, []cluster.Node{up(1), up(3)}, []uint32{1, 3}, true},
-		"one was removed, and nobody is left": {[]uint32{1, 2}, []cluster.Node{up(1)}, []uint32{1}, false},
-		"only one took it":                    {[]uint32{1}, []cluster.Node{up(1), up(2)}, []uint32{1, 2}, true},
-		"an older release cannot take it":     {[]uint32{1}, []cluster.Node{up(1), {ID: 2, Up: true, NewestVersion: 1}}, []uint32{1}, false},
-		"restored, with the nodes new":        {[]uint32{1, 2}, []cluster.Node{up(7), up(8)}, []uint32{1, 2}, false},
+		"settled":                      {ids{1, 2}, []storeNode{up(1, ""), up(2, ""), up(3, "")}, nil, nil},
+		"holder restarts":              {ids{1, 2}, []storeNode{up(1, ""), down(2, "", time.Minute), up(3, "")}, nil, nil},
+		"holder is down for long":      {ids{1, 2}, []storeNode{up(1, ""), down(2, "", time.Hour), up(3, "")}, ids{3}, nil},
+		"holder is back":               {ids{1, 2, 3}, []storeNode{up(1, ""), up(2, ""), up(3, "")}, nil, ids{3}},
+		"holder was removed":           {ids{1, 2}, []storeNode{up(1, ""), up(3, "")}, ids{3}, ids{2}},
+		"all holders were removed":     {ids{1, 2}, []storeNode{up(7, ""), up(8, "")}, nil, nil},
+		"one replica":                  {ids{1}, []storeNode{up(1, ""), up(2, "")}, ids{2}, nil},
+		"old release":                  {ids{1}, []storeNode{up(1, ""), old}, nil, nil},
+		"witness":                      {ids{1}, []storeNode{up(1, "a"), witness}, nil, nil},
+		"draining holder":              {ids{1, 2}, []storeNode{up(1, ""), draining, up(3, "")}, ids{3}, nil},
+		"both in one site":             {ids{1, 2}, []storeNode{up(1, "a"), up(2, "a"), up(3, "b")}, ids{3}, ids{2}},
+		"holder without a site":        {ids{1, 2}, []storeNode{up(1, ""), up(2, "a"), up(3, "b")}, ids{3}, ids{1}},
+		"other site restarts":          {ids{1, 2, 3}, []storeNode{up(1, "a"), up(2, "a"), down(3, "b", time.Minute)}, nil, nil},
+		"other site is down for long":  {ids{1, 3}, []storeNode{up(1, "a"), up(2, "a"), down(3, "b", time.Hour)}, ids{2}, nil},
+		"other site is back":           {ids{1, 2, 3}, []storeNode{up(1, "a"), up(2, "a"), up(3, "b")}, nil, ids{2}},
+		"replacement in the same site": {ids{1, 3}, []storeNode{up(1, "a"), up(2, "a"), down(3, "b", time.Hour), up(4, "b")}, ids{4}, nil},
 	} {
-		got, enough := holdersFor(state.File{Copy: "x", Holders: tt.has}, tt.nodes, now)
-		if !slices.Equal(got, tt.want) || enough != tt.enough {
-			t.Errorf("%s: %v %v, not %v %v", name, got, enough, tt.want, tt.enough)
+		got := newLayout(tt.nodes, now, awayTime).plan(state.File{Copy: "x", Holders: tt.holders})
+		if !slices.Equal(got.add, tt.add) || !slices.Equal(got.drop, tt.drop) {
+			t.Errorf("%s: adds %v and drops %v, want %v and %v", name, got.add, got.drop, tt.add, tt.drop)
 		}
 	}
 }
@@ -97,7 +111,7 @@ func TestLikely(t *testing.T) {
 
 // TestReason: what a service says is shown to people as one line without control characters.
 func TestReason(t *testing.T) {
-	for said, want := range map[string]string{"": "the check of this server refused it", " Eicar\x1b[31m found\nmore": "Eicar[31m found", "\xff\u202eok": "ok"} {
+	for said, want := range map[string]string{"": "rejected by the content scanner", " Eicar\x1b[31m found\nmore": "Eicar[31m found", "\xff\u202eok": "ok"} {
 		if got := firstLine(said); got != want {
 			t.Errorf("%q: %q", said, got)
 		}

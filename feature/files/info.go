@@ -1,7 +1,6 @@
 package files
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,17 +10,19 @@ import (
 	"muster/internal/fileid"
 	"muster/internal/jid"
 	"muster/internal/metric"
-	"muster/internal/plural"
+	"muster/internal/phrase"
 	"muster/monitor"
 )
 
 type counters struct {
 	received, receivedBytes, refilled atomic.Int64
+	adopted, damaged, scrubbedBytes   atomic.Int64
 
-	missing  atomic.Int64 // files that this node should have and has not
-	alone    atomic.Int64 // files with too few nodes to rely on; known where the job is
-	fullTime atomic.Int64 // when a file last found no room, in Unix seconds
-	failTime atomic.Int64 // when a file was last not judged in time, likewise
+	orphans     atomic.Int64 // files on this node's disk that have no row
+	fullTime    atomic.Int64 // when a file last found no room, in Unix seconds
+	failTime    atomic.Int64 // when a file was last not judged in time, likewise
+	damageTime  atomic.Int64 // when a damaged replica was last found, likewise
+	refusedTime atomic.Int64 // when an upload was last refused for lack of a replica in another site, likewise
 }
 
 // unjudged notes that the check of files did not answer in time.
@@ -38,21 +39,82 @@ var (
 // Metrics implements metric.Source.
 func (f *Feature) Metrics() []metric.Sample {
 	number, bytes := state.Usage(f.r.State(), jid.JID{})
+	var c census
+	if last := f.census.Load(); last != nil {
+		c = *last
+	}
+	var scrubbed float64
+	if p, _ := f.scrubber.status(); !p.Finished.IsZero() {
+		scrubbed = float64(p.Finished.Unix())
+	}
 	all := []metric.Sample{
-		metric.Gauge("muster_files", "Files that are kept for people.", float64(number)),
-		metric.Gauge("muster_files_bytes", "Bytes of these files, each counted once.", float64(bytes)),
-		metric.Gauge("muster_files_missing", "Files that this node should have on its disk and is fetching from others.", float64(f.count.missing.Load())),
-		metric.Counter("muster_files_received_total", "Files that clients sent to this node.", float64(f.count.received.Load())),
-		metric.Counter("muster_files_received_bytes_total", "Bytes of the files that clients sent to this node.", float64(f.count.receivedBytes.Load())),
-		metric.Counter("muster_files_refilled_total", "Files that this node fetched from others because its disk lacked them.", float64(f.count.refilled.Load())),
+		metric.Gauge("muster_files", "Uploaded files in the cluster.", float64(number)),
+		metric.Gauge("muster_files_bytes", "Total size of the uploaded files in bytes, without replicas.", float64(bytes)),
+		metric.Gauge("muster_files_missing", "Replicas that are missing or damaged on this node and await repair.", float64(f.missing.len())),
+		metric.Gauge("muster_files_under_replicated", "Files on too few running nodes or in one site only. One node reports it; the others report 0.", float64(c.degraded)),
+		metric.Gauge("muster_files_unavailable", "Files without an intact replica on a running node or in the bucket. One node reports it; the others report 0.", float64(c.unavailable)),
+		metric.Gauge("muster_files_orphans", "Files on this node's disk that the cluster has no record of.", float64(f.count.orphans.Load())),
+		metric.Gauge("muster_files_scrub_finished_seconds", "Unix time at which this node last completed a scrub; 0 if never.", scrubbed),
+		metric.Counter("muster_files_received_total", "Files uploaded to this node.", float64(f.count.received.Load())),
+		metric.Counter("muster_files_received_bytes_total", "Bytes uploaded to this node.", float64(f.count.receivedBytes.Load())),
+		metric.Counter("muster_files_refilled_total", "Replicas that this node fetched from other nodes.", float64(f.count.refilled.Load())),
+		metric.Counter("muster_files_adopted_total", "Unregistered replicas that this node found on its disk, verified and registered.", float64(f.count.adopted.Load())),
+		metric.Counter("muster_files_damaged_total", "Replicas on this node that failed their checksum or could not be read.", float64(f.count.damaged.Load())),
+		metric.Counter("muster_files_scrubbed_bytes_total", "Bytes that the scrub verified on this node.", float64(f.count.scrubbedBytes.Load())),
 	}
 	return slices.Concat(all, f.bucketMetrics(), f.outsideMetrics())
 }
 
 const (
 	fullFor   = 10 * time.Minute // an alarm stands after a file found no room
+	damageFor = 24 * time.Hour   // an alarm stands after a damaged replica was found
 	spaceFull = 90               // per cent of files.space
 )
+
+const freeSpace = "Free disk space, shorten files.expiry, or delete files (muster file list)."
+
+var (
+	diskAlarm = monitor.DeclareAlarm("files-disk", monitor.Warning,
+		"A node has less disk space for files than files.max_size, or has refused an upload or replica for lack of space.", freeSpace)
+	spaceAlarm = monitor.DeclareAlarm("files-space", monitor.Warning,
+		"Uploaded files use 90% of files.space. Uploads are refused at the limit.", "Raise files.space, shorten files.expiry, or delete files (muster file list).")
+	checkAlarm = monitor.DeclareAlarm("files-check", monitor.Warning,
+		"The content scanner did not answer within files.check_time. Unscanned files are quarantined unless files.check_required is false.", "Check the scanner and the URL in files.check.")
+	bucketAlarm = monitor.DeclareAlarm("files-bucket", monitor.Warning,
+		"A node cannot use the S3 bucket. Uploads to it and downloads from it fail.", "Run muster file test bucket on that node.")
+	copiesAlarm = monitor.DeclareAlarm("files-copies", monitor.Warning,
+		"Files cannot be copied to the SFTP server. They are queued and do not expire meanwhile.", "Run muster file test copies.")
+	missingAlarm = monitor.DeclareAlarm("files-missing", monitor.Warning,
+		"Replicas are missing or damaged on a node. It repairs them from other nodes.", "If the alarm persists, start the nodes that are down and check muster file status.")
+	aloneAlarm = monitor.DeclareAlarm("files-alone", monitor.Warning,
+		"Files are under-replicated: on one running node or in one site only. A node outage counts after 15 minutes.",
+		"Start or remove the nodes that are down, and check the disk space of the others. muster file status shows the progress of re-replication.")
+	unavailableAlarm = monitor.DeclareAlarm("files-unavailable", monitor.Critical,
+		"Files have no intact replica on a running node or in the bucket, and cannot be downloaded.",
+		"List them with muster file problems. Start the nodes that hold them, restore them from a backup, or delete them.")
+	damagedAlarm = monitor.DeclareAlarm("files-damaged", monitor.Warning,
+		"A replica on a node failed its checksum in the last 24 hours. It is repaired from another node.", "Check the node's disk, and run muster file verify.")
+	siteAlarm = monitor.DeclareAlarm("files-site", monitor.Warning,
+		"A node refused uploads in the last 10 minutes because another site is up but did not store their replicas.", "Check the disk space of that site's nodes and the link between the sites.")
+)
+
+var (
+	diskFullText    = phrase.New("alarm.files-disk.full", "files were refused for lack of disk space (%d MB available); free space, shorten files.expiry, or delete files (muster file list)")
+	diskLowText     = phrase.New("alarm.files-disk.low", "only %d MB of disk space is available for files, less than files.max_size; free space, shorten files.expiry, or delete files (muster file list)")
+	spaceText       = phrase.New("alarm.files-space", "uploaded files use %d of the %d MB allowed by files.space; raise it, shorten files.expiry, or delete files (muster file list)")
+	checkText       = phrase.New("alarm.files-check", "the content scanner did not answer in time, so files were not scanned; check the scanner and the URL in files.check")
+	bucketText      = phrase.New("alarm.files-bucket", "this node cannot use the S3 bucket: %s. Uploads and downloads fail; diagnose with muster file test bucket")
+	copiesText      = phrase.New("alarm.files-copies", "files cannot be copied to the SFTP server: %s. They are queued; diagnose with muster file test copies")
+	missingText     = phrase.New("alarm.files-missing", "missing or damaged file replicas on this node: %d. They are repaired from other nodes; if this persists, see muster file status")
+	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster file status")
+	unavailableText = phrase.New("alarm.files-unavailable", "files that cannot be downloaded because no intact replica is reachable: %d. Start the nodes that are down, or restore the files from a backup; muster file problems lists them")
+	damagedText     = phrase.New("alarm.files-damaged", "file replicas that failed their checksum on this node: %d. They are repaired from other nodes; check this node's disk and run muster file verify")
+	siteText        = phrase.New("alarm.files-site", "uploads were refused because no node in another site stored a replica; check disk space there and the link between the sites")
+)
+
+func within(d time.Duration, unix *atomic.Int64) bool {
+	return time.Since(time.Unix(unix.Load(), 0)) < d
+}
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
@@ -63,29 +125,39 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	if !f.running.Load() {
 		return nil
 	}
-	shelf := f.shelf.Load()
-	switch room := shelf.Room(); {
-	case time.Since(time.Unix(f.count.fullTime.Load(), 0)) < fullFor:
-		warn("files-disk", fmt.Sprintf("this node's disk has no room for people's files, and some were refused: there are %d MB for them; free some space, shorten files.expiry, or delete files (muster file list)", max(room, 0)>>20))
+	switch room := f.shelf.Load().Room(); {
+	case within(fullFor, &f.count.fullTime):
+		warn(diskAlarm, diskFullText.Text(max(room, 0)>>20))
 	case f.on() && room < f.largest():
-		warn("files-disk", fmt.Sprintf("this node's disk has %d MB left for people's files, less than files.max_size lets one have: free some space, shorten files.expiry, or delete files (muster file list)", max(room, 0)>>20))
+		warn(diskAlarm, diskLowText.Text(max(room, 0)>>20))
 	}
 	if space := state.Space.Get(f.r.State(), 0) << 20; space > 0 {
 		if _, bytes := state.Usage(f.r.State(), jid.JID{}); bytes >= space/100*spaceFull {
-			warn("files-space", fmt.Sprintf("people's files take %d of the %d MB of files.space: raise it, shorten files.expiry, or delete files (muster file list)", bytes>>20, space>>20))
+			warn(spaceAlarm, spaceText.Text(bytes>>20, space>>20))
 		}
 	}
-	if time.Since(time.Unix(f.count.failTime.Load(), 0)) < fullFor {
-		warn("files-check", "the service that checks people's files does not answer in time; see to it that files.check leads to one that does (muster settings get files.check)")
+	if within(fullFor, &f.count.failTime) {
+		warn(checkAlarm, checkText.Text())
+	}
+	if within(fullFor, &f.count.refusedTime) {
+		warn(siteAlarm, siteText.Text())
 	}
 	if since, err := f.bucket.failing(); err != nil {
-		all = append(all, monitor.Alarm{Name: "files-bucket", Severity: monitor.Warning, Since: since, Reason: fmt.Sprintf("this node cannot use the bucket of people's files: %s; who sends or fetches one there is told to come back, and muster file test shows each step", fileid.Redact(fault.Public(err)))})
+		all = append(all, monitor.Alarm{Name: bucketAlarm, Severity: monitor.Warning, Since: since, Reason: bucketText.Text(fileid.Redact(fault.Public(err)))})
 	}
-	if n := f.count.missing.Load(); n > 0 {
-		warn("files-missing", "this node lacks "+plural.Count(n, "file", "files")+" that it should have; it fetches them when the nodes that have them can be reached (muster status)")
+	if n := f.missing.len(); n > 0 {
+		warn(missingAlarm, missingText.Text(n))
 	}
-	if n := f.count.alone.Load(); n > 0 {
-		warn("files-alone", plural.Count(n, "file is", "files are")+" on one node only, or on none that is up: start the nodes that are down, or remove those that will not come back")
+	if within(damageFor, &f.count.damageTime) {
+		warn(damagedAlarm, damagedText.Text(f.count.damaged.Load()))
+	}
+	if c := f.census.Load(); c != nil {
+		if c.overdue > 0 {
+			warn(aloneAlarm, aloneText.Text(c.overdue))
+		}
+		if c.unavailable > 0 {
+			all = append(all, monitor.Alarm{Name: unavailableAlarm, Severity: monitor.Critical, Reason: unavailableText.Text(c.unavailable)})
+		}
 	}
 	return append(all, f.outsideAlarms()...)
 }

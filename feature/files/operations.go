@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"muster/feature/files/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/internal/jid"
@@ -21,15 +20,19 @@ var _ operation.Declarer = (*Feature)(nil)
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("file.list", operation.HelpDesk, "List the files that people have on the server, the largest first.", f.opList),
-		operation.New("file.show", operation.HelpDesk, "Show a file: whose it is, and which nodes, or which object in the bucket, have it.", f.opShow),
-		operation.Sensitive("file.log", operation.Auditor, "Show who sent which file to whom, and who fetched it, the latest first.", f.opLog),
-		operation.Change("file.release", operation.Administrator, "Let people have a file that the check of files holds back.", f.opRelease),
-		operation.Change("file.test", operation.Administrator, "Try out the bucket in which files are kept, and the file server that gets copies, from this node, and show each step.", f.opTest),
-		operation.Change("file.secret", operation.Administrator, "Set the secret of the bucket, or of the file server that gets copies.", f.opSecret),
-		operation.Change("file.forget", operation.Administrator, "Forget such a secret.", f.opForget),
-		operation.New("file.key", operation.Administrator, "Show the key with which this cluster logs in at the file server that gets copies.", f.opKey),
-		operation.Change("file.delete", operation.HelpDesk, "Delete files from all nodes, or from the bucket.", f.opDelete),
+		operation.New("file.list", operation.HelpDesk, "List uploaded files, largest first.", f.opList),
+		operation.New("file.show", operation.HelpDesk, "Show an uploaded file's owner, checksum and storage location.", f.opShow),
+		operation.New("file.status", operation.Reader, "Show the replication state of uploaded files and each node's scrub progress.", f.opStatus),
+		operation.New("file.problems", operation.HelpDesk, "List uploaded files that are unavailable or under-replicated.", f.opProblems),
+		operation.Change("file.verify", operation.Administrator, "Verify the checksums of one file or of all files, and repair damaged replicas.", f.opVerify),
+		operation.New("file.drains", operation.Reader, "Show the progress of the file drains that node remove started on this node.", f.opDrains),
+		operation.Sensitive("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog),
+		operation.Change("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
+		operation.Change("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest),
+		operation.Change("file.secret", operation.Administrator, "Set the S3 secret access key or the SFTP password for file storage.", f.opSecret),
+		operation.Change("file.forget", operation.Administrator, "Delete the stored S3 secret access key or SFTP password for file storage.", f.opForget),
+		operation.New("file.key", operation.Administrator, "Show the SSH public key with which the cluster logs in to the SFTP server.", f.opKey),
+		operation.Change("file.delete", operation.HelpDesk, "Delete uploaded files from all nodes and from the S3 bucket.", f.opDelete),
 	}
 }
 
@@ -38,7 +41,7 @@ const maxListed = 1000
 
 // Whose says whose files are listed.
 type Whose struct {
-	User string `json:"user" arg:"" optional:"" account:"any" help:"Address of a user; without one the files of all."`
+	User string `json:"user" arg:"" optional:"" account:"any" help:"JID of the owner. Omit it to list the files of all users."`
 }
 
 // Listed are the files that were asked for.
@@ -93,9 +96,13 @@ func largest(all []state.File) []state.File {
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f", float64(n)/(1<<20)) }
 
+func noSuchFile(op, text string) error {
+	return fault.New(fault.NotFound, op, text, "file not found; list the files with muster file list")
+}
+
 // Which names a file.
 type Which struct {
-	File string `json:"file" arg:"" help:"Id of the file, or the address that people have."`
+	File string `json:"file" arg:"" help:"File ID or download URL."`
 }
 
 // Shown is all there is to know about a file.
@@ -116,7 +123,7 @@ type Shown struct {
 func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 	file, ok := f.lookup(in.File)
 	if !ok {
-		return nil, fault.New(fault.NotFound, "file.show", in.File, "there is no such file; muster file list shows which there are")
+		return nil, noSuchFile("file.show", in.File)
 	}
 	out := &Shown{ID: fileid.Public(file.ID), Owner: file.Owner, Name: file.Name, Type: file.Type, MB: megabytes(file.Size), Digest: fmt.Sprintf("%x", file.Digest),
 		Added: file.Time.UTC().Truncate(time.Second), Expires: file.Time.Add(f.r.Live().Duration(expiry)).UTC().Truncate(time.Second)}
@@ -128,18 +135,14 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 	}
 	out.Object = strings.ReplaceAll(file.Object, file.ID, out.ID+"*")
 	for _, id := range file.Holders {
-		name := fmt.Sprint("node ", id, ", which is no member any more")
-		if n, ok := cluster.NodeByID(f.r.State(), id); ok {
-			name = n.Name
-		}
-		out.Nodes = append(out.Nodes, name)
+		out.Nodes = append(out.Nodes, f.nodeName(id))
 	}
 	return out, nil
 }
 
 // Doomed says what is to be deleted.
 type Doomed struct {
-	Files []string `json:"files" arg:"" optional:"" help:"Ids of the files, or the addresses that people have."`
+	Files []string `json:"files" arg:"" optional:"" help:"File IDs or download URLs."`
 	User  string   `json:"user" account:"any" help:"Delete all files of this user."`
 }
 
@@ -153,7 +156,7 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	for _, text := range in.Files {
 		file, ok := f.lookup(text)
 		if !ok {
-			return nil, fault.New(fault.NotFound, "file.delete", text, "there is no file "+text+"; muster file list shows which there are")
+			return nil, fault.New(fault.NotFound, "file.delete", text, "file "+text+" not found; list the files with muster file list")
 		}
 		ids[file.ID] = true
 	}
@@ -166,7 +169,7 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 			ids[file.ID] = true
 		}
 	} else if len(ids) == 0 {
-		return nil, fault.New(fault.BadRequest, "file.delete", "", "name the files, or a user with --user")
+		return nil, fault.New(fault.BadRequest, "file.delete", "", "specify file IDs or URLs, or an owner with --user")
 	}
 	all := make([]string, 0, len(ids))
 	for id := range ids {
@@ -177,5 +180,5 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 			return nil, err
 		}
 	}
-	return &Deleted{plural.Count(len(all), "file is deleted.", "files are deleted.")}, nil
+	return &Deleted{plural.Count(len(all), "file deleted.", "files deleted.")}, nil
 }

@@ -18,7 +18,7 @@ const (
 
 // Outside names one of these places.
 type Outside struct {
-	Of string `json:"of" arg:"" optional:"" enum:"bucket,copies" help:"Only the bucket of files.bucket, or the file server of files.copies."`
+	Of string `json:"of" arg:"" optional:"" enum:"bucket,copies" help:"Test only the S3 bucket (bucket) or the SFTP server (copies)."`
 }
 
 // Tested is what came of a test.
@@ -60,15 +60,15 @@ func (f *Feature) opTest(ctx context.Context, in *Outside) (*Tested, error) {
 	}
 	switch {
 	case tried == 0:
-		return nil, fault.New(fault.NotFound, "file.test", in.Of, "files are kept on the nodes' disks, and nowhere else: files.bucket and files.copies say where else they can be")
+		return nil, fault.New(fault.NotFound, "file.test", in.Of, "nothing to test: set files.bucket (S3) or files.copies (SFTP) first")
 	case failed > 0:
 		out.Failed = true
-		out.Text = "Not all is well: the steps that failed say why."
+		out.Text = "Test failed; see the failed steps."
 	default:
-		out.Text = "All is well, seen from this node."
+		out.Text = "Test passed on this node."
 	}
 	if failed == 0 && in.Of != theCopies && live.String(bucketAt) != "" && !f.inBucket() {
-		out.Text += " muster settings set files.storage bucket has new files kept in the bucket."
+		out.Text += " To store new uploads in the bucket, run muster settings set files.storage bucket."
 	}
 	return out, nil
 }
@@ -92,13 +92,13 @@ func words(err error) string {
 
 // Secret is a new secret.
 type Secret struct {
-	Of     string `json:"of" arg:"" enum:"bucket,copies" help:"Whose secret: that of files.bucket_key, or the password of the user in files.copies, if the key of muster file key is not enough there."`
-	Secret string `json:"secret" secret:"" required:"" help:"The secret."`
+	Of     string `json:"of" arg:"" enum:"bucket,copies" help:"Secret to set: bucket (S3 secret access key) or copies (SFTP password, if the server accepts no public key)."`
+	Secret string `json:"secret" secret:"" required:"" help:"Secret access key or password."`
 }
 
 // Forgotten names a secret.
 type Forgotten struct {
-	Of string `json:"of" arg:"" enum:"bucket,copies" help:"Whose secret."`
+	Of string `json:"of" arg:"" enum:"bucket,copies" help:"Secret to delete: bucket (S3 secret access key) or copies (SFTP password)."`
 }
 
 // Done says what was done.
@@ -114,9 +114,9 @@ func (f *Feature) opSecret(ctx context.Context, in *Secret) (*Done, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Done{"The secret is set. muster file test shows whether it is right."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
+	return &Done{"Secret saved. Verify it with muster file test."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
 }
 
 func (f *Feature) opForget(ctx context.Context, in *Forgotten) (*Done, error) {
-	return &Done{"The secret is forgotten."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), nil))
+	return &Done{"Secret deleted."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), nil))
 }

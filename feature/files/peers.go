@@ -1,7 +1,9 @@
 package files
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -10,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,12 +23,26 @@ import (
 )
 
 // Between nodes a copy has a name of its own, and HTTP carries it over their links: PUT /COPY?size=N, GET and HEAD /COPY.
+// POST /COPY has the node verify or fetch its replica, and POST /survey has it register the replicas on its disk.
+// DELETE /COPY withdraws the replica of a refused upload.
 
 const (
-	stallTime  = 20 * time.Second // for another node to take or give the next piece
-	syncTime   = 2 * time.Minute  // for another node's disk to have all of a file
-	lookStep   = time.Second      // between looks whether a node is still up
-	digestHead = "Digest"         // SHA-256 in hexadecimal, in the answer to a PUT
+	stallTime  = 20 * time.Second       // for another node to take or give the next piece
+	syncTime   = 2 * time.Minute        // for another node's disk to have all of a file
+	lookStep   = 200 * time.Millisecond // between looks whether a node is still up
+	digestHead = "Digest"               // SHA-256 in hexadecimal, in the answer to a PUT and in a GET
+
+	sizeHead = "File-Size" // in a GET, since the node may not have the row yet
+
+	surveyPath  = "survey"
+	surveyTime  = time.Hour // for another node to survey its disk
+	slowestCopy = 128 << 10 // bytes per second below which a node's verification or fetch is given up
+	succeeded   = "ok"      // body of the answer to a POST; any other is an error text
+)
+
+var (
+	errNoAnswer = fault.New(fault.Unavailable, "file.peer", "", "the node or its file service does not respond")
+	errOldPeer  = fault.New(fault.NotSupported, "file.peer", "", "the node runs an older release")
 )
 
 // newPeers returns the client that reaches other nodes: the host of an address is a node's id.
@@ -61,58 +76,10 @@ func (c impatient) Write(b []byte) (int, error) {
 
 func addressOf(node uint32, name string) string { return fmt.Sprintf("http://%d/%s", node, name) }
 
-// others returns the other nodes that are up and know files, in the order in which they are to take a copy.
-func (f *Feature) others(name string) []uint32 {
-	var all []cluster.Node
-	kind := state.Since()
-	for _, n := range cluster.Nodes(f.r.State()) {
-		if n.Up && n.ID != f.r.Node() && n.NewestVersion >= kind {
-			all = append(all, n)
-		}
-	}
-	return rank(name, all)
-}
-
-// rank orders nodes for a name, each name in another way.
-func rank(name string, nodes []cluster.Node) (ids []uint32) {
-	for len(nodes) > 0 {
-		seats := cluster.SeatsOf(nodes)
-		home, ok := seats.Home(name)
-		if !ok {
-			break
-		}
-		ids = append(ids, home.Node)
-		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n cluster.Node) bool { return n.ID == home.Node })
-	}
-	return ids
-}
-
-// held says that a node has a copy, or whether the bucket has the file.
-type held struct {
-	node   uint32 // 0: none has
-	digest []byte
-	err    error // of the bucket
-}
-
-// second gives another node a copy of a file that is still arriving. If one fails, the next one gets it from the start.
-func (f *Feature) second(ctx context.Context, draft *blob.Draft, file state.File) held {
-	for _, node := range f.others(file.Copy) {
-		digest, err := f.give(ctx, node, draft, file)
-		if err == nil {
-			return held{node: node, digest: digest}
-		}
-		if ctx.Err() != nil {
-			break
-		}
-		f.logger().Warn("file_copy_failed", "file", file.ID, "node", node, "error", err)
-	}
-	return held{}
-}
-
-func (f *Feature) give(ctx context.Context, node uint32, draft *blob.Draft, file state.File) ([]byte, error) {
+// give sends a replica to another node and returns the digest that the node computed. It closes body.
+func (f *Feature) give(ctx context.Context, node uint32, body io.ReadCloser, file state.File) ([]byte, error) {
 	ctx, cancel := f.whileUp(ctx, node)
 	defer cancel()
-	body := draft.Follow()
 	defer body.Close()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, addressOf(node, file.Copy)+"?size="+strconv.FormatInt(file.Size, 10), body)
 	if err != nil {
@@ -150,10 +117,95 @@ func (f *Feature) whileUp(ctx context.Context, node uint32) (context.Context, co
 	return ctx, cancel
 }
 
-// has reports whether another node has a copy.
+// post asks another node to do long work. The response header comes at once and the outcome in the body.
+func (f *Feature) post(ctx context.Context, node uint32, name string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	ctx, stop := f.whileUp(ctx, node)
+	defer stop()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, addressOf(node, name), nil)
+	if err != nil {
+		return err
+	}
+	req.Header["Idempotency-Key"] = nil // lets the transport retry after a stale connection
+	res, err := f.peers.Do(req)
+	if err != nil {
+		return errNoAnswer
+	}
+	defer res.Body.Close()
+	outcome, err := io.ReadAll(io.LimitReader(res.Body, 1024))
+	switch {
+	case res.StatusCode == http.StatusMethodNotAllowed:
+		return errOldPeer
+	case err != nil || res.StatusCode != http.StatusOK:
+		return errNoAnswer
+	case string(outcome) != succeeded:
+		return fault.New(fault.Unavailable, "file.peer", "", string(outcome))
+	}
+	return nil
+}
+
+// ensure returns nil once a node has a verified replica of a file.
+func (f *Feature) ensure(ctx context.Context, node uint32, file state.File) error {
+	if node == f.r.Node() {
+		return f.repair(ctx, file)
+	}
+	err := f.post(ctx, node, file.Copy, syncTime+time.Duration(file.Size/slowestCopy)*time.Second)
+	if err != error(errOldPeer) {
+		return err
+	}
+	if from, err := f.take(ctx, node, file, 0); err == nil { // it can neither verify nor fetch, so this node does both
+		defer from.Close()
+		sum := sha256.New()
+		if _, err := io.Copy(sum, from); err == nil && bytes.Equal(sum.Sum(nil), file.Digest) {
+			return nil
+		}
+	}
+	digest, err := f.give(ctx, node, &lockedReader{r: &reader{f: f, ctx: ctx, file: file}}, file)
+	if err == nil && !bytes.Equal(digest, file.Digest) {
+		return blob.ErrDamaged
+	}
+	return err
+}
+
+// withdraw deletes the other nodes' replicas of an upload that was refused. Those that it misses expire as orphans.
+func (f *Feature) withdraw(file state.File) {
+	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	defer cancel()
+	for _, node := range file.Holders {
+		req, err := http.NewRequestWithContext(ctx, http.MethodDelete, addressOf(node, file.Copy), nil)
+		if err != nil || node == f.r.Node() {
+			continue
+		}
+		if res, err := f.peers.Do(req); err == nil {
+			_ = res.Body.Close()
+		}
+	}
+}
+
+// surveyAt has a node register the replicas on its disk. On failure, its periodic survey remains.
+func (f *Feature) surveyAt(ctx context.Context, node uint32) {
+	var err error
+	if node == f.r.Node() {
+		err = f.survey(ctx)
+	} else {
+		err = f.post(ctx, node, surveyPath, surveyTime)
+	}
+	if err != nil {
+		f.logger().Info("files_not_listed", "node", node, "error", err)
+	}
+}
+
+// has reports whether a node has a replica that is not known to be damaged.
 func (f *Feature) has(ctx context.Context, node uint32, file state.File) bool {
+	if node == f.r.Node() {
+		shelf := f.shelf.Load()
+		return shelf != nil && shelf.Has(file.Copy, file.Size)
+	}
 	ctx, cancel := context.WithTimeout(ctx, stallTime)
 	defer cancel()
+	ctx, stop := f.whileUp(ctx, node)
+	defer stop()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, addressOf(node, file.Copy), nil)
 	if err != nil {
 		return false
@@ -173,6 +225,8 @@ func (f *Feature) take(ctx context.Context, node uint32, file state.File, from i
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, addressOf(node, file.Copy), nil)
 	if err == nil {
 		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", from))
+		req.Header.Set(digestHead, hex.EncodeToString(file.Digest))
+		req.Header.Set(sizeHead, strconv.FormatInt(file.Size, 10))
 		var res *http.Response
 		if res, err = f.peers.Do(req); err == nil {
 			if res.StatusCode == http.StatusPartialContent && res.ContentLength == file.Size-from {
@@ -237,7 +291,7 @@ func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
 	}()
 	shelf, name := f.shelf.Load(), strings.TrimPrefix(r.URL.Path, "/")
 	if shelf == nil || !f.running.Load() {
-		http.Error(w, "files are not served here now", http.StatusServiceUnavailable)
+		http.Error(w, "the file service is not running on this node", http.StatusServiceUnavailable)
 		return
 	}
 	if id, ok := strings.CutPrefix(name, partPath); ok && (r.Method == http.MethodHead || r.Method == http.MethodPatch) {
@@ -247,18 +301,67 @@ func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodPut:
 		f.keepCopy(w, r, shelf, name)
-	case http.MethodGet, http.MethodHead:
+	case http.MethodGet:
+		f.sendCopy(w, r, shelf, name)
+	case http.MethodHead:
 		file, err := shelf.Open(name)
 		if err != nil {
-			http.Error(w, fault.Public(err), http.StatusNotFound)
+			w.WriteHeader(http.StatusNotFound)
 			return
 		}
 		defer file.Close()
-		w.Header().Set("Content-Type", blob.Unknown)
-		http.ServeContent(w, r, "", time.Time{}, file)
+		if w.Header().Set("Content-Length", strconv.FormatInt(file.Size(), 10)); shelf.Damaged(name) {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	case http.MethodDelete:
+		if _, acknowledged := f.fileOf(name); !acknowledged {
+			_ = shelf.Remove(name) // else it expires as an orphan
+		}
+	case http.MethodPost:
+		w.WriteHeader(http.StatusOK)
+		_ = http.NewResponseController(w).Flush() // else the caller times out
+		outcome := succeeded
+		if err := f.answerPost(r.Context(), name); err != nil {
+			outcome = words(err)
+		}
+		_, _ = io.WriteString(w, outcome) // the caller sees a broken connection
 	default:
 		http.Error(w, "", http.StatusMethodNotAllowed)
 	}
+}
+
+func (f *Feature) answerPost(ctx context.Context, name string) error {
+	if name == surveyPath {
+		return f.survey(ctx)
+	}
+	file, ok := f.awaitRow(ctx, idOf(name))
+	if !ok || file.Copy != name {
+		return fault.New(fault.NotFound, "file.replicate", name, "the node has no record of the file")
+	}
+	return f.repair(ctx, file)
+}
+
+// sendCopy serves verified content. At a damaged block the response ends early, and the other node continues elsewhere.
+func (f *Feature) sendCopy(w http.ResponseWriter, r *http.Request, shelf *blob.Shelf, name string) {
+	ref := blob.Ref{Name: name}
+	if file, ok := f.fileOf(name); ok {
+		ref = refOf(file)
+	} else {
+		ref.Digest, _ = hex.DecodeString(r.Header.Get(digestHead)) // checked below
+		ref.Size, _ = strconv.ParseInt(r.Header.Get(sizeHead), 10, 64)
+	}
+	content, err := shelf.Read(ref)
+	if err != nil {
+		http.Error(w, fault.Public(err), http.StatusNotFound)
+		return
+	}
+	defer content.Close()
+	if len(ref.Digest) != sha256.Size {
+		http.Error(w, "the node has no record of the file", http.StatusNotFound)
+		return
+	}
+	w.Header().Set("Content-Type", blob.Unknown)
+	http.ServeContent(w, r, "", time.Time{}, content)
 }
 
 func (f *Feature) keepCopy(w http.ResponseWriter, r *http.Request, shelf *blob.Shelf, name string) {

@@ -35,11 +35,11 @@ func (f *Feature) Receive(ctx context.Context, id, name, slotText string, length
 	isolated, _ := f.r.Isolated()
 	switch {
 	case length != s.Size:
-		return fault.New(fault.BadRequest, "file.put", id, "the file has not the size that was announced")
+		return fault.New(fault.BadRequest, "file.put", id, "Content-Length differs from the size requested for the upload slot")
 	case shelf == nil || !f.running.Load():
 		return fault.New(fault.Unavailable, "file.put", id, "this server is starting; try again in a moment")
 	case isolated:
-		return fault.New(fault.NoQuorum, "file.put", id, "this server is cut off from the cluster; try again later")
+		return fault.New(fault.NoQuorum, "file.put", id, "this node is partitioned from the cluster; try again later")
 	}
 	if have, ok := state.Get(f.r.State(), id); ok {
 		return again(have, length, body)
@@ -89,13 +89,13 @@ func again(have state.File, length int64, body io.Reader) error {
 		return brokenOff(have.ID, err)
 	}
 	if !bytes.Equal(sum.Sum(nil), have.Digest) {
-		return fault.New(fault.Conflict, "file.put", have.ID, "this address has another file already: ask for another one")
+		return fault.New(fault.Conflict, "file.put", have.ID, "the upload slot already holds a different file; request a new one")
 	}
 	return nil
 }
 
 func brokenOff(id string, err error) error {
-	return &fault.Error{Code: fault.BadRequest, Op: "file.put", Subject: id, Text: "the file broke off", Err: err}
+	return &fault.Error{Code: fault.BadRequest, Op: "file.put", Subject: id, Text: "the upload was interrupted; resume or repeat it", Err: err}
 }
 
 // expect counts a file that begins to arrive. Its owner's quota has to bear all that arrives at once.
@@ -103,7 +103,7 @@ func (f *Feature) expect(id string, owner jid.JID, size int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, coming := f.coming[id]; coming {
-		return fault.New(fault.Conflict, "file.put", id, "this file is arriving already")
+		return fault.New(fault.Conflict, "file.put", id, "an upload of this file is already in progress")
 	}
 	if err := state.Room(f.r.State(), owner, size+f.by[owner.String()]); err != nil {
 		return err

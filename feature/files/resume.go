@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"sync/atomic"
@@ -29,7 +28,7 @@ type part struct {
 	draft  *blob.Draft
 	second chan held             // what another node, or the bucket, has of it
 	cancel context.CancelFunc    // ends that
-	lost   atomic.Pointer[error] // why the bucket does not take it: the rest need not come
+	lost   atomic.Pointer[error] // why the bucket or the other site does not take it: the rest need not come
 
 	// Under the feature's mu.
 	got   int64
@@ -53,16 +52,19 @@ func (f *Feature) carry(shelf *blob.Shelf, file state.File, owner jid.JID, draft
 	p := &part{file: file, owner: owner, shelf: shelf, draft: draft, second: make(chan held, 1), busy: true}
 	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(context.Background())
+	pin := draft.Follow() // keeps a finished draft readable for the next node, if one fails
 	go func() {
+		defer pin.Close()
+		var others held
 		if file.Object == "" {
-			p.second <- f.second(ctx, draft, file)
-			return
+			others = f.second(ctx, draft, file)
+		} else {
+			others.err = f.toBucket(ctx, draft, file)
 		}
-		err := f.toBucket(ctx, draft, file)
-		if err != nil {
-			p.lost.Store(&err)
+		if others.err != nil {
+			p.lost.Store(&others.err)
 		}
-		p.second <- held{err: err}
+		p.second <- others
 	}()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -152,21 +154,16 @@ func (f *Feature) store(p *part) (err error) {
 		if p.file.Digest, err = p.draft.Sum(); err != nil {
 			return err
 		}
+		p.draft.SaveSums()
 		return (<-p.second).err
 	}
 	if p.file.Digest, err = p.draft.Finish(); err != nil {
 		return err
 	}
-	p.file.Holders = []uint32{f.r.Node()}
-	switch other := <-p.second; {
-	case other.node == 0:
-		f.logger().Warn("file_has_one_copy", "file", p.file.ID, "remedy", "a second one is made when another node has room")
-	case !bytes.Equal(other.digest, p.file.Digest):
-		f.logger().Error("file_copied_wrongly", "file", p.file.ID, "node", other.node)
-	default:
-		p.file.Holders = append(p.file.Holders, other.node)
+	if p.file.Holders, err = f.holdersOf(p.file, <-p.second); err != nil {
+		f.discard(p.shelf, p.file)
 	}
-	return nil
+	return err
 }
 
 // Arrived returns how much of a file the cluster has, for a client whose connection broke; whole says that it need not go on.
@@ -217,7 +214,7 @@ func (f *Feature) Continue(ctx context.Context, id, name, slotText string, from,
 	}
 	node, got := f.elsewhere(ctx, id, slotText)
 	if got == 0 {
-		return fault.New(fault.Conflict, "file.continue", id, "nothing of this file is here; send all of it")
+		return fault.New(fault.Conflict, "file.continue", id, "no partial upload exists; upload the whole file with PUT")
 	}
 	if err := f.handOn(ctx, node, id, name, slotText, from, length, body); err != nil {
 		return err
@@ -237,13 +234,13 @@ func (f *Feature) continueHere(ctx context.Context, s slot, name string, from, l
 	p := f.parts[id]
 	switch {
 	case p == nil:
-		err = fault.New(fault.Conflict, "file.continue", id, "nothing of this file is here; send all of it")
+		err = fault.New(fault.Conflict, "file.continue", id, "no partial upload exists; upload the whole file with PUT")
 	case p.busy:
-		err = fault.New(fault.Conflict, "file.continue", id, "this file is arriving already")
+		err = fault.New(fault.Conflict, "file.continue", id, "an upload of this file is already in progress")
 	case from != p.got:
-		err = fault.New(fault.Conflict, "file.continue", id, "the file does not go on there")
+		err = fault.New(fault.Conflict, "file.continue", id, "Upload-Offset does not match the data received; request the offset with HEAD")
 	case length != s.Size-from:
-		err = fault.New(fault.BadRequest, "file.continue", id, "the rest has not the size that was announced")
+		err = fault.New(fault.BadRequest, "file.continue", id, "Content-Length differs from the remaining size of the upload")
 	default:
 		p.busy = true
 		p.until.Stop()

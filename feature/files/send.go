@@ -2,7 +2,11 @@ package files
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
+	"slices"
+	"sync"
 	"time"
 
 	"muster/feature/files/state"
@@ -15,51 +19,61 @@ const (
 	lateStep = 20 * time.Millisecond
 )
 
-// Find opens a file for a client. It reads from this node's disk, from another
-// node's, or from the bucket, and goes on with the next one when one fails meanwhile.
-// Faults: NotFound; Unavailable while no node that has it can be reached.
+// Find opens a file for a client. It reads from this node's disk, from another node's, or from the bucket, and continues
+// with the next source when one fails or is damaged. Faults: NotFound; Unavailable while no intact replica can be reached.
 func (f *Feature) Find(ctx context.Context, id string) (*blob.Content, error) {
 	file, ok := state.Get(f.r.State(), id)
-	for late := time.Now().Add(lateTime); !ok && f.ours(id) && time.Now().Before(late) && ctx.Err() == nil; {
-		time.Sleep(lateStep)
-		file, ok = state.Get(f.r.State(), id)
+	if !ok && f.ours(id) {
+		file, ok = f.awaitRow(ctx, id)
 	}
 	if !ok {
-		return nil, fault.New(fault.NotFound, "file.get", id, "there is no such file; it may have expired")
+		return nil, fault.New(fault.NotFound, "file.get", id, "file not found; it may have expired or been deleted")
 	}
 	if err := f.judged(ctx, file); err != nil {
 		return nil, err
 	}
-	r := &reader{f: f, ctx: ctx, file: file}
+	r := &reader{f: f, ctx: ctx, file: file, ranges: true}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return &blob.Content{Name: file.Name, Type: file.Type, Digest: file.Digest, Time: file.Time, ReadSeekCloser: r}, nil
+	return &blob.Content{Name: file.Name, Type: file.Type, Digest: file.Digest, Time: file.Time, ReadSeekCloser: &lockedReader{r: r}, Stream: func() { r.ranges = false }}, nil
 }
 
-// reader reads a file wherever it is.
+// awaitRow returns a file, waiting briefly for a row that another node has applied already.
+func (f *Feature) awaitRow(ctx context.Context, id string) (state.File, bool) {
+	file, ok := state.Get(f.r.State(), id)
+	for late := time.Now().Add(lateTime); !ok && time.Now().Before(late) && sleep(ctx, lateStep) == nil; {
+		file, ok = state.Get(f.r.State(), id)
+	}
+	return file, ok
+}
+
+// reader reads the verified content of a file wherever it is.
 type reader struct {
-	f    *Feature
-	ctx  context.Context // of the request that it answers
-	file state.File
-	at   int64
-	from io.ReadCloser // nil: none yet, or another place was sought
-	lost int           // sources that failed
-}
+	f      *Feature
+	ctx    context.Context // of the request that it answers
+	file   state.File
+	ranges bool // the caller may use a part of the file without reading the rest
 
-// maxLost is how many sources may fail during one download.
-const maxLost = 10
+	at     int64
+	from   io.ReadCloser // nil: none yet, or another place was sought
+	source uint32        // node of from; 0: the bucket
+	moved  bool          // from has delivered data
+	failed []uint32      // sources that cannot deliver the data at this offset
+	cause  error         // of the last failure
+	object *blob.Reader  // of a file in the bucket
+}
 
 // check finds out whether the file can be read at all, before its client is told so.
 func (r *reader) check() error {
 	if r.file.Object != "" {
 		return r.f.isInBucket(r.ctx, r.file)
 	}
-	if r.here() {
+	if r.f.has(r.ctx, r.f.r.Node(), r.file) {
 		return nil
 	}
-	for _, node := range r.file.Holders {
-		if node != r.f.r.Node() && r.f.has(r.ctx, node, r.file) {
+	for _, node := range r.f.layout(0).sources(r.file, r.f.r.Node()) {
+		if r.f.has(r.ctx, node, r.file) {
 			return nil
 		}
 	}
@@ -67,55 +81,70 @@ func (r *reader) check() error {
 }
 
 func unreachable(file state.File, err error) error {
-	return &fault.Error{Code: fault.Unavailable, Op: "file.get", Subject: file.ID, Text: "no server that has this file can be reached just now; try again later", Err: err}
+	return &fault.Error{Code: fault.Unavailable, Op: "file.get", Subject: file.ID, Text: "no intact replica of this file is reachable; try again later", Err: err}
 }
 
-// here opens this node's own copy, if there is one.
-func (r *reader) here() bool {
-	shelf := r.f.shelf.Load()
-	if shelf == nil || r.lost > 0 {
-		return false
-	}
-	local, err := shelf.Open(r.file.Copy)
-	if err != nil {
-		return false
-	}
-	if _, err = local.Seek(r.at, io.SeekStart); err != nil || local.Size() != r.file.Size {
-		_ = local.Close()
-		return false
-	}
-	r.from = local
-	return true
-}
-
-// connect finds a source for what comes next.
-func (r *reader) connect() (err error) {
+// connect opens the next source at the current offset.
+func (r *reader) connect() error {
+	r.moved = false
 	if r.file.Object != "" {
-		r.from, err = r.f.fromBucket(r.ctx, r.file, r.at)
-		return err
+		return r.connectBucket()
 	}
-	if r.here() {
-		return nil
-	}
-	for _, node := range r.file.Holders {
-		if node == r.f.r.Node() {
-			r.f.poke() // it should have been here
+	for _, node := range r.f.layout(0).sources(r.file, r.f.r.Node()) {
+		if slices.Contains(r.failed, node) {
 			continue
 		}
-		if r.from, err = r.f.take(r.ctx, node, r.file, r.at); err == nil {
+		from, err := r.open(node)
+		if err == nil {
+			r.from, r.source = from, node
 			return nil
 		}
-		r.from = nil
+		r.failed, r.cause = append(r.failed, node), err
 		r.f.logger().Debug("file_source_failed", "file", r.file.ID, "node", node, "error", err)
 	}
-	return unreachable(r.file, err)
+	return unreachable(r.file, r.cause)
+}
+
+func (r *reader) open(node uint32) (io.ReadCloser, error) {
+	if node != r.f.r.Node() {
+		return r.f.take(r.ctx, node, r.file, r.at)
+	}
+	shelf := r.f.shelf.Load()
+	if shelf == nil {
+		return nil, errNotServing
+	}
+	local, err := shelf.Read(refOf(r.file))
+	if err != nil {
+		if slices.Contains(r.file.Holders, node) && r.f.missing.len() == 0 {
+			r.f.poke() // it should have been here, and no repair is under way
+		}
+		return nil, err
+	}
+	_, _ = local.Seek(r.at, io.SeekStart) // the offset is valid
+	return local, nil
+}
+
+func (r *reader) connectBucket() error {
+	if len(r.failed) > 0 {
+		if fault.CodeOf(r.cause) == fault.Internal {
+			return unreachable(r.file, r.cause) // a broken connection
+		}
+		return r.cause
+	}
+	if r.object == nil {
+		r.object = blob.NewReader(r.f.shelf.Load(), refOf(r.file), func(at int64) (io.ReadCloser, error) { return r.f.fromBucket(r.ctx, r.file, at) })
+		r.object.Stream = !r.ranges
+	}
+	_, err := r.object.Seek(r.at, io.SeekStart)
+	r.from = r.object
+	return err
 }
 
 // Read implements io.Reader.
 func (r *reader) Read(p []byte) (int, error) {
-	for {
-		if r.at >= r.file.Size {
-			return 0, io.EOF
+	for r.at < r.file.Size && len(p) > 0 {
+		if err := r.ctx.Err(); err != nil {
+			return 0, err
 		}
 		if r.from == nil {
 			if err := r.connect(); err != nil {
@@ -123,20 +152,37 @@ func (r *reader) Read(p []byte) (int, error) {
 			}
 		}
 		n, err := r.from.Read(p)
-		r.at += int64(n)
+		if n > 0 {
+			r.at, r.moved, r.failed = r.at+int64(n), true, nil
+		}
+		if r.object != nil {
+			r.noteObject(err)
+		}
 		if err != nil {
-			_ = r.from.Close()
-			r.from = nil
-			if r.at < r.file.Size {
-				r.lost++
+			_ = r.Close()
+			if r.cause = err; !r.moved { // a source that made progress gets another connection
+				r.failed = append(r.failed, r.source)
 			}
 		}
 		if n > 0 {
 			return n, nil
 		}
-		if err != nil && (r.lost > maxLost || r.ctx.Err() != nil) {
-			return 0, err
-		}
+	}
+	if r.at < r.file.Size {
+		return 0, nil
+	}
+	return 0, io.EOF
+}
+
+// noteObject records the outcome of verifying an object in the bucket.
+func (r *reader) noteObject(err error) {
+	switch {
+	case errors.Is(err, blob.ErrDamaged):
+		r.f.logger().Error("file_damaged", "file", r.file.ID, "error", err)
+		r.f.damagedObjects.set(r.file.ID, true)
+		r.moved = false // there is no other replica to try
+	case !r.ranges && r.at == r.file.Size:
+		r.f.damagedObjects.set(r.file.ID, false)
 	}
 }
 
@@ -151,22 +197,54 @@ func (r *reader) Seek(offset int64, whence int) (int64, error) {
 	if offset < 0 {
 		return 0, fault.New(fault.BadRequest, "file.seek", r.file.ID, "")
 	}
-	if local, ok := r.from.(io.Seeker); ok {
-		if _, err := local.Seek(offset, io.SeekStart); err != nil {
-			return 0, err
-		}
-	} else if r.from != nil && offset != r.at {
-		_ = r.from.Close()
-		r.from = nil
+	if offset == r.at {
+		return offset, nil
 	}
-	r.at = offset
+	r.at, r.failed = offset, nil
+	if local, ok := r.from.(io.Seeker); ok {
+		return local.Seek(offset, io.SeekStart)
+	}
+	_ = r.Close() // it was only read
 	return offset, nil
 }
 
 // Close implements io.Closer.
 func (r *reader) Close() error {
-	if r.from == nil {
+	from := r.from
+	if r.from = nil; from == nil {
 		return nil
 	}
-	return r.from.Close()
+	return from.Close()
+}
+
+// lockedReader is a reader for package net/http, which may read on one goroutine while another closes.
+type lockedReader struct {
+	mu     sync.Mutex
+	r      *reader
+	closed bool
+}
+
+// Read implements io.Reader.
+func (l *lockedReader) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return 0, os.ErrClosed
+	}
+	return l.r.Read(p)
+}
+
+// Seek implements io.Seeker.
+func (l *lockedReader) Seek(offset int64, whence int) (int64, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.r.Seek(offset, whence)
+}
+
+// Close implements io.Closer.
+func (l *lockedReader) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	return l.r.Close()
 }

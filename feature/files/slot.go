@@ -69,9 +69,9 @@ func (f *Feature) unseal(id, text string) (s slot, err error) {
 	m, err2 := sealed.DecodeString(mark)
 	switch {
 	case err1 != nil, err2 != nil, !hmac.Equal(m, f.mac("slot", b)), json.Unmarshal(b, &s) != nil, s.ID != id:
-		return slot{}, fault.New(fault.Forbidden, "file.put", id, "this address takes no file: use the one that the server gave for it")
+		return slot{}, fault.New(fault.Forbidden, "file.put", id, "invalid upload URL; use the PUT URL of the upload slot")
 	case time.Now().Unix() > s.Until:
-		return slot{}, fault.New(fault.Forbidden, "file.put", id, "this address is not valid any more: ask for another one")
+		return slot{}, fault.New(fault.Forbidden, "file.put", id, "the upload slot has expired; request a new one")
 	}
 	return s, nil
 }

@@ -23,7 +23,7 @@ import (
 // control log at once, so that a file that a whole room fetches costs one entry and not a hundred.
 
 var remembered = config.Duration("files.log", 30*24*time.Hour, 0, 100*365*24*time.Hour, config.Cluster,
-	"For how long it is remembered who sent which file to whom, and who fetched it; 0 for not at all.")
+	"Retention period for the file transfer log (uploads, recipients and downloads). 0: no log.")
 
 const (
 	gatherTime = 2 * time.Second
@@ -265,9 +265,9 @@ func (f *Feature) forget(ctx context.Context) {
 
 // LogQuery says which part of the trail is wanted.
 type LogQuery struct {
-	User string `json:"user" arg:"" optional:"" account:"any" help:"Address of a user who sent or got files; without one what all did."`
-	File string `json:"file" help:"Only this file: its id, or the address that people have."`
-	Days int    `json:"days" help:"Only the last days."`
+	User string `json:"user" arg:"" optional:"" account:"any" help:"JID of a sender or recipient. Omit it to show all users."`
+	File string `json:"file" help:"Show only the file with this ID or download URL."`
+	Days int    `json:"days" help:"Show only this many days. 0: the whole log."`
 }
 
 // LogLines are what happened, the latest first.
@@ -317,9 +317,9 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 	})
 	switch {
 	case f.r.Live().Duration(remembered) == 0:
-		out.Text = "Nothing is remembered: muster settings set files.log 720h keeps it for 30 days."
+		out.Text = "The file transfer log is off. To keep it for 30 days, run muster settings set files.log 720h."
 	case more:
-		out.Text = "The latest are shown; a user, a file or fewer days show what came before."
+		out.Text = "Only the newest entries are shown. Filter by user or file to see older ones."
 	}
 	return out, nil
 }

@@ -5,16 +5,15 @@
 // the HTTP edge that hands them out. Invariants: a file appears under its name
 // only when all of it is synced; what a dead process left unfinished is removed
 // at the next start; a file takes its room when it begins, or is refused, so that
-// files never fill a disk that others write to.
+// files never fill a disk that others write to; a Reader returns only content that matches its checksum.
 package blob
 
 import (
-	"crypto/sha256"
 	"errors"
-	"hash"
 	"io"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -33,11 +32,19 @@ var validName = regexp.MustCompile(`^[a-z0-9]{2}[a-z0-9.]{1,126}$`)
 
 // Shelf is a folder of files. It is safe for concurrent use.
 type Shelf struct {
+	// OnDamage is called when a file is first found to be damaged. Set it before the shelf is shared.
+	OnDamage func(name string, cause error)
+
 	fs    vfs.FS
 	dir   string
 	spare func() int64 // bytes that must stay free
 
-	mu sync.Mutex // room is measured and taken under it
+	mu     sync.Mutex // room is measured and taken under it
+	drafts uint64     // begun; under mu
+
+	noteMu   sync.Mutex
+	damageMu sync.Mutex
+	damaged  map[string]bool
 }
 
 // Open returns the shelf in dir, which is made if need be. What is unfinished there is removed.
@@ -48,7 +55,10 @@ func Open(fs vfs.FS, dir string, spare func() int64) (*Shelf, error) {
 		err = fs.MkdirAll(s.path(unfinished), 0o700)
 	}
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Forbidden, Op: "blob.open", Subject: dir, Text: "the folder of files " + dir + " cannot be written", Err: err}
+		return nil, &fault.Error{Code: fault.Forbidden, Op: "blob.open", Subject: dir, Text: "the file storage directory " + dir + " is not writable; check its owner and permissions", Err: err}
+	}
+	if s.LoadNote(damagedNote, &s.damaged); s.damaged == nil {
+		s.damaged = map[string]bool{}
 	}
 	return s, nil
 }
@@ -70,24 +80,25 @@ func (s *Shelf) Room() int64 {
 }
 
 // ErrFull says that a file has no room.
-var ErrFull = fault.New(fault.Unavailable, "blob.begin", "", "the server's disk has no room for this file; its administrators have been told")
+var ErrFull = fault.New(fault.Unavailable, "blob.begin", "", "the server has no disk space for this file; contact your administrator")
 
 // Begin begins a file of a known size. Its fault is ErrFull if there is no room. Finish or Abort ends it.
 func (s *Shelf) Begin(name string, size int64) (*Draft, error) {
 	if !validName.MatchString(name) {
-		return nil, fault.New(fault.BadRequest, "blob.begin", name, "that is no name of a file")
+		return nil, fault.New(fault.BadRequest, "blob.begin", name, "invalid file name")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Room() < size {
 		return nil, ErrFull
 	}
-	d := &Draft{shelf: s, name: name, expected: size, sum: sha256.New()}
+	s.drafts++
+	d := &Draft{shelf: s, name: name, path: s.path(unfinished, name+"-"+strconv.FormatUint(s.drafts, 10)), expected: size, sum: newSummer()}
 	d.grown = sync.NewCond(&d.mu)
-	f, err := s.fs.Create(s.path(unfinished, name), category)
+	f, err := s.fs.Create(d.path, category)
 	if errors.Is(err, os.ErrNotExist) { // the folder was lost, or another disk came in its place
 		if err = s.fs.MkdirAll(s.path(unfinished), 0o700); err == nil {
-			f, err = s.fs.Create(s.path(unfinished, name), category)
+			f, err = s.fs.Create(d.path, category)
 		}
 	}
 	if err != nil {
@@ -105,16 +116,17 @@ func broken(op, name string, err error) error {
 	if vfs.IsNoSpaceError(err) {
 		return ErrFull
 	}
-	return &fault.Error{Code: fault.Unavailable, Op: op, Subject: name, Text: "the server's disk cannot take the file; try again later", Err: err}
+	return &fault.Error{Code: fault.Unavailable, Op: op, Subject: name, Text: "disk I/O error on the server; try again later", Err: err}
 }
 
 // Draft is a file that is being written, by one goroutine, and read behind it by any number.
 type Draft struct {
 	shelf    *Shelf
 	name     string
+	path     string // unique, since a retry may overlap the attempt that it replaces
 	expected int64
 	file     vfs.File
-	sum      hash.Hash
+	sum      *summer
 
 	mu     sync.Mutex
 	grown  *sync.Cond // on mu: more was written, or the draft ended
@@ -134,10 +146,10 @@ func (d *Draft) Size() int64 {
 // Write implements io.Writer. More than the size that was announced is TooLarge.
 func (d *Draft) Write(p []byte) (int, error) {
 	if d.size+int64(len(p)) > d.expected {
-		return 0, fault.New(fault.TooLarge, "blob.write", d.name, "the file is larger than was announced")
+		return 0, fault.New(fault.TooLarge, "blob.write", d.name, "the file is larger than the size requested for the upload slot")
 	}
 	n, err := d.file.Write(p)
-	d.sum.Write(p[:n])
+	_, _ = d.sum.Write(p[:n]) // never fails
 	d.mu.Lock()
 	d.size += int64(n)
 	d.grown.Broadcast()
@@ -148,30 +160,38 @@ func (d *Draft) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Finish makes the file durable, and then visible under its name. It returns the SHA-256 of the content. On an error nothing stays.
+// Finish makes the file durable, and then visible under its name. It returns the SHA-256 of the content. On an error no new file stays,
+// and an existing one of that name is not removed.
 func (d *Draft) Finish() ([]byte, error) {
 	if d.size != d.expected {
 		d.Abort()
-		return nil, fault.New(fault.BadRequest, "blob.finish", d.name, "the file is shorter than was announced")
+		return nil, fault.New(fault.BadRequest, "blob.finish", d.name, "the file is shorter than the size requested for the upload slot")
 	}
 	s := d.shelf
-	err := d.file.Sync()
+	_, err := s.fs.Stat(s.place(d.name))
+	replaces := err == nil
+	err = d.file.Sync()
 	if err == nil {
 		err = s.fs.MkdirAll(s.path(d.name[:2]), 0o700)
 	}
 	if err == nil {
-		err = s.fs.Rename(s.path(unfinished, d.name), s.place(d.name))
+		err = s.fs.Rename(d.path, s.place(d.name))
 	}
+	renamed := err == nil
 	for _, dir := range []string{s.path(d.name[:2]), s.dir} {
 		if err == nil {
 			err = s.syncDir(dir)
 		}
 	}
 	if err != nil {
-		_ = s.fs.Remove(s.place(d.name)) // if it came that far
+		if renamed && !replaces {
+			_ = s.fs.Remove(s.place(d.name)) // it is not durable
+		}
 		d.Abort()
 		return nil, broken("blob.finish", d.name, err)
 	}
+	d.SaveSums()
+	s.setDamaged(d.name, false)
 	d.end()
 	return d.sum.Sum(nil), nil
 }
@@ -187,10 +207,13 @@ func (s *Shelf) syncDir(dir string) error {
 // Sum returns the SHA-256 of a draft of which all was written, for who keeps the file elsewhere. Abort ends it.
 func (d *Draft) Sum() ([]byte, error) {
 	if d.size != d.expected {
-		return nil, fault.New(fault.BadRequest, "blob.sum", d.name, "the file is shorter than was announced")
+		return nil, fault.New(fault.BadRequest, "blob.sum", d.name, "the file is shorter than the size requested for the upload slot")
 	}
 	return d.sum.Sum(nil), nil
 }
+
+// SaveSums caches the block checksums of a complete draft, for NewReader. Finish does so itself.
+func (d *Draft) SaveSums() { d.shelf.saveSums(d.name, d.sum) }
 
 // Abort drops the file. It does nothing after Finish.
 func (d *Draft) Abort() {
@@ -198,7 +221,7 @@ func (d *Draft) Abort() {
 	ended := d.ended
 	d.mu.Unlock()
 	if !ended {
-		_ = d.shelf.fs.Remove(d.shelf.path(unfinished, d.name)) // else the next start removes it
+		_ = d.shelf.fs.Remove(d.path) // else the next start removes it
 		d.end()
 	}
 }
@@ -320,7 +343,7 @@ type File struct {
 // Close implements io.Closer.
 func (f *File) Close() error { return f.file.Close() }
 
-// Open opens a file; NotFound if there is none.
+// Open opens a file without verification (see Read); NotFound if there is none.
 func (s *Shelf) Open(name string) (*File, error) {
 	if !validName.MatchString(name) {
 		return nil, fault.New(fault.NotFound, "blob.open", name, "there is no such file")
@@ -340,13 +363,13 @@ func (s *Shelf) Open(name string) (*File, error) {
 	return &File{io.NewSectionReader(f, 0, info.Size()), f}, nil
 }
 
-// Has reports whether there is a file of that name and size.
+// Has reports whether there is a file of that name and size that is not known to be damaged.
 func (s *Shelf) Has(name string, size int64) bool {
 	if !validName.MatchString(name) {
 		return false
 	}
 	info, err := s.fs.Stat(s.place(name))
-	return err == nil && info.Size() == size
+	return err == nil && info.Size() == size && !s.Damaged(name)
 }
 
 // Remove removes a file, if it is there.
@@ -357,20 +380,24 @@ func (s *Shelf) Remove(name string) error {
 	if err := s.fs.Remove(s.place(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return broken("blob.remove", name, err)
 	}
+	_ = s.fs.Remove(s.sumsPath(name)) // small files have none
+	s.setDamaged(name, false)
 	return nil
 }
 
 // Each calls fn for the name of every file, until it returns false.
-func (s *Shelf) Each(fn func(name string) bool) error {
-	folders, err := s.fs.List(s.dir)
+func (s *Shelf) Each(fn func(name string) bool) error { return s.each(s.dir, fn) }
+
+func (s *Shelf) each(dir string, fn func(name string) bool) error {
+	folders, err := s.fs.List(dir)
 	if err != nil {
-		return broken("blob.list", s.dir, err)
+		return broken("blob.list", dir, err)
 	}
 	for _, folder := range folders {
 		if len(folder) != 2 {
 			continue
 		}
-		names, err := s.fs.List(s.path(folder))
+		names, err := s.fs.List(s.fs.PathJoin(dir, folder))
 		if err != nil {
 			return broken("blob.list", folder, err)
 		}

@@ -12,4 +12,7 @@ type Content struct {
 	Digest []byte // SHA-256
 	Time   time.Time
 	io.ReadSeekCloser
+
+	// Stream announces that the whole file will be read in order and discarded after an error (Reader.Stream). May be nil.
+	Stream func()
 }

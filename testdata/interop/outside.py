@@ -95,7 +95,7 @@ class Outside:
 
     async def all_is_well(self, of: str) -> None:
         told = await asyncio.to_thread(self.muster, "file", "test", of)
-        expect("All is well" in told, told)
+        expect("Test passed" in told, told)
 
     async def close(self) -> None:
         for name in reversed(self.changed):

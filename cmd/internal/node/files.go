@@ -40,3 +40,13 @@ func (n *Node) openFiles() error {
 	}
 	return nil
 }
+
+// drainFiles moves a node's file replicas to other nodes before its removal.
+func (n *Node) drainFiles(ctx context.Context, node uint32, acceptLoss bool) error {
+	for _, f := range n.o.Features {
+		if k, ok := f.(*files.Feature); ok {
+			return k.Drain(ctx, node, acceptLoss)
+		}
+	}
+	return nil
+}

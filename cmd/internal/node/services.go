@@ -130,6 +130,7 @@ func (n *Node) Operator() *operate.Operator {
 		NewToken: n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
 		Trace: n.traceMessages, Logger: n.logger,
 		MessageVersion: n.messageMachine.Version,
+		DrainFiles:     n.drainFiles,
 	})
 }
 

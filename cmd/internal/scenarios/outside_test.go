@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/url"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,7 +39,23 @@ type links struct {
 	mu    sync.Mutex
 	ends  map[uint32]chan net.Conn
 	conns map[uint32][]net.Conn // of a node, by either end
+	delay atomic.Int64          // of each write, in nanoseconds
+	done  chan struct{}
 }
+
+// delayed is a connection with latency.
+type delayed struct {
+	net.Conn
+	delay *atomic.Int64
+}
+
+func (d delayed) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(d.delay.Load()))
+	return d.Conn.Write(b)
+}
+
+// close ends all listeners.
+func (l *links) close() { close(l.done) }
 
 func (l *links) dial(from, to uint32) (net.Conn, error) {
 	l.mu.Lock()
@@ -49,8 +67,8 @@ func (l *links) dial(from, to uint32) (net.Conn, error) {
 	for _, n := range []uint32{from, to} {
 		l.conns[n] = append(l.conns[n], a, b)
 	}
-	l.ends[to] <- b
-	return a, nil
+	l.ends[to] <- delayed{b, &l.delay}
+	return delayed{a, &l.delay}, nil
 }
 
 func (l *links) cut(node uint32) {
@@ -63,10 +81,21 @@ func (l *links) cut(node uint32) {
 }
 
 // end is where a node takes connections.
-type end chan net.Conn
+type end struct {
+	conns chan net.Conn
+	done  chan struct{}
+}
 
-func (e end) Accept() (net.Conn, uint32, error) { return <-e, 0, nil }
-func (end) Close() error                        { return nil }
+func (e end) Accept() (net.Conn, uint32, error) {
+	select {
+	case conn := <-e.conns:
+		return conn, 0, nil
+	case <-e.done:
+		return nil, 0, net.ErrClosed
+	}
+}
+
+func (end) Close() error { return nil }
 
 // sender is a world in which alice sends files, and time is real.
 type sender struct {
@@ -77,21 +106,36 @@ type sender struct {
 	disks map[uint32]vfs.FS
 	links links
 	alice *client
+	full  atomic.Uint32 // the node whose disk is full
+}
+
+// roomy is a file system that reports free space.
+type roomy struct{ vfs.FS }
+
+func (roomy) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 1 << 40}, nil
 }
 
 func newSender(t *testing.T, nodes uint32) *sender {
-	s := &sender{t: t, all: map[uint32]*files.Feature{}, disks: map[uint32]vfs.FS{}, links: links{ends: map[uint32]chan net.Conn{}, conns: map[uint32][]net.Conn{}}}
+	s := &sender{t: t, all: map[uint32]*files.Feature{}, disks: map[uint32]vfs.FS{}, links: links{ends: map[uint32]chan net.Conn{}, conns: map[uint32][]net.Conn{}, done: make(chan struct{})}}
 	s.world = newCluster(t, nodes, func(n *node) {
 		for _, f := range n.features {
 			if k, ok := f.(*files.Feature); ok {
 				s.all[n.id] = k
 			}
 		}
-		s.links.ends[n.id] = make(chan net.Conn, 10)
-		s.disks[n.id] = vfs.NewMem()
-		s.all[n.id].Use(files.Means{FS: s.disks[n.id], Dir: "files", Spare: func() int64 { return 0 }, Key: []byte("key"), Secrets: safe{},
+		listener := end{make(chan net.Conn, 100), s.links.done}
+		s.links.ends[n.id] = listener.conns
+		spare := func() int64 {
+			if s.full.Load() == n.id {
+				return math.MaxInt64
+			}
+			return 0
+		}
+		s.disks[n.id] = roomy{vfs.NewMem()}
+		s.all[n.id].Use(files.Means{FS: s.disks[n.id], Dir: "files", Spare: spare, Key: []byte("key"), Secrets: safe{},
 			Dial:   func(_ context.Context, to uint32) (net.Conn, error) { return s.links.dial(n.id, to) },
-			Listen: func() files.Listener { return end(s.links.ends[n.id]) }})
+			Listen: func() files.Listener { return listener }})
 	})
 	s.real, s.f = true, s.all[1]
 	t.Cleanup(s.close)

@@ -265,7 +265,7 @@ func (h *Host) remove(name string) (err error) {
 			err = errDead
 		}
 	}()
-	_, err = p.node.Operator().RemoveNode(context.Background(), name)
+	_, err = p.node.Operator().RemoveNode(context.Background(), name, false)
 	return err
 }
 

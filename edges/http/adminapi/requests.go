@@ -18,6 +18,12 @@ type (
 		Name string `path:"name"`
 	}
 
+	// RemoveNode selects the node to remove.
+	RemoveNode struct {
+		Name           string `path:"name"`
+		AcceptFileLoss bool   `query:"accept_file_loss" help:"Remove the node even if it holds the last replica of uploaded files."`
+	}
+
 	// ByNode selects the node of a failover or fallback.
 	ByNode struct {
 		Node string `path:"node"`

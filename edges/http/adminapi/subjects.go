@@ -14,6 +14,14 @@ import (
 func (in *ByName) AuditSubject() string { return in.Name }
 
 // AuditSubject implements operation.Described.
+func (in *RemoveNode) AuditSubject() string {
+	if in.AcceptFileLoss {
+		return in.Name + " accept_file_loss"
+	}
+	return in.Name
+}
+
+// AuditSubject implements operation.Described.
 func (in *ByNode) AuditSubject() string { return in.Node }
 
 // AuditSubject implements operation.Described.

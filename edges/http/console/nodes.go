@@ -202,7 +202,7 @@ func removeNode(q *request, node string) error {
 	if strings.TrimSpace(q.PostFormValue("confirm")) != node {
 		return fault.New(fault.BadRequest, "node.remove", node, q.texts.say("node.confirm", node))
 	}
-	_, err := execute(q, http.NodeRemove, adminapi.ByName{Name: node})
+	_, err := execute(q, http.NodeRemove, adminapi.RemoveNode{Name: node, AcceptFileLoss: q.PostFormValue("accept_file_loss") == "yes"})
 	return err
 }
 

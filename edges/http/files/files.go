@@ -155,7 +155,7 @@ func (s *service) handle(w http.ResponseWriter, r *http.Request) {
 		s.put(w, r, id, name)
 	default:
 		head.Set("Allow", methods)
-		http.Error(w, "files are put and fetched here", http.StatusMethodNotAllowed)
+		http.Error(w, "method not allowed; use GET to download or PUT to upload", http.StatusMethodNotAllowed)
 	}
 }
 
@@ -184,7 +184,7 @@ func (s *service) arrived(w http.ResponseWriter, r *http.Request, id, slot strin
 func (s *service) goOn(w http.ResponseWriter, r *http.Request, id, name, slot string) {
 	from, err := strconv.ParseInt(r.Header.Get(offsetHead), 10, 64)
 	if err != nil || from < 0 || r.ContentLength < 0 {
-		http.Error(w, "the request must say where the file goes on ("+offsetHead+") and how long the rest is (Content-Length)", http.StatusBadRequest)
+		http.Error(w, "a resumed upload requires the headers "+offsetHead+" and Content-Length", http.StatusBadRequest)
 		return
 	}
 	if err := s.files.Continue(client(r), id, name, slot, from, r.ContentLength, lively(w, r.Body)); err != nil {
@@ -203,7 +203,7 @@ func client(r *http.Request) context.Context {
 
 func (s *service) put(w http.ResponseWriter, r *http.Request, id, name string) {
 	if r.ContentLength < 0 {
-		http.Error(w, "the request must say how long the file is (Content-Length)", http.StatusLengthRequired)
+		http.Error(w, "an upload requires the header Content-Length", http.StatusLengthRequired)
 		return
 	}
 	err := s.files.Receive(client(r), id, name, r.URL.Query().Get("slot"), r.ContentLength, lively(w, r.Body))
@@ -253,7 +253,8 @@ func (s *service) get(w http.ResponseWriter, r *http.Request, id string) {
 	if inPage {
 		how = "inline"
 	}
-	head := w.Header()
+	out := &download{w: w, c: http.NewResponseController(w), head: w.Header().Clone(), content: file}
+	head := out.Header()
 	head.Set("Content-Type", as)
 	head.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": blob.CleanName(file.Name)}))
 	head.Set("Content-Security-Policy", "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox") // the browser's own page around a picture has a style
@@ -261,7 +262,13 @@ func (s *service) get(w http.ResponseWriter, r *http.Request, id string) {
 	head.Set("Cache-Control", "private, max-age=86400, immutable")
 	head.Set("Referrer-Policy", "no-referrer")
 	head.Set("ETag", `"`+hex.EncodeToString(file.Digest[:16])+`"`)
-	http.ServeContent(patient{w, http.NewResponseController(w)}, r, "", file.Time, file)
+	if wanted := r.Header.Get("Range"); file.Stream != nil && (wanted == "" || wanted == "bytes=0-") {
+		file.Stream()
+	}
+	http.ServeContent(out, r, "", file.Time, out)
+	if err := out.finish(); err != nil {
+		s.refuse(w, r, err)
+	}
 }
 
 // lively gives a client stallTime for each piece of what it sends, instead of a time for all.
@@ -297,17 +304,6 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 // answerTime is for the other node's disk and the log, after the last piece.
 const answerTime = 5 * time.Minute
-
-// patient gives a client stallTime to take each piece.
-type patient struct {
-	http.ResponseWriter
-	c *http.ResponseController
-}
-
-func (p patient) Write(b []byte) (int, error) {
-	_ = p.c.SetWriteDeadline(time.Now().Add(stallTime))
-	return p.ResponseWriter.Write(b)
-}
 
 // logger redacts download keys.
 func (s *service) logger() *slog.Logger { return logging.Redacting(s.n.Logger, fileid.Redact) }

@@ -68,8 +68,11 @@ func signature(o operation.Operation) (values []query, in, out reflect.Type) {
 		}
 		if name, ok := f.Tag.Lookup("query"); ok {
 			kind := "string"
-			if f.Type.Kind() == reflect.Int {
+			switch f.Type.Kind() {
+			case reflect.Int:
 				kind = "integer"
+			case reflect.Bool:
+				kind = "boolean"
 			}
 			values = append(values, query{name, kind, f.Tag.Get("help")})
 		}

@@ -13,7 +13,7 @@ import (
 
 // CopyTo is the outside file server that gets a copy of every file. A file that comes while it is set waits for that.
 var CopyTo = config.String("files.copies", "", checkCopies, config.Cluster,
-	"File server that gets a copy of every file that people send, as sftp://muster@files.example.com/srv/muster. muster file key shows the key that it must let in, muster file test tries it out.")
+	"URL of an SFTP server that receives a copy of every uploaded file, such as sftp://muster@files.example.com/srv/muster. Authorize the key from muster file key there. Empty: no copies.")
 
 // checkCopies is simple and our own: every node applies it to the same entry.
 func checkCopies(text string) error {

@@ -36,9 +36,9 @@ const (
 // The settings that bound what is kept. They count for the next file.
 var (
 	Quota = config.Int("files.quota", 4096, 0, 1<<40, config.Cluster,
-		"How many MiB of files a user may have on the server at a time; 0 for as many as there is room.")
+		"Storage quota for uploaded files per user, in MiB. 0: no limit.")
 	Space = config.Int("files.space", 0, 0, 1<<40, config.Cluster,
-		"How many MiB the files of all users may have together. Each is kept on two nodes. 0 for as many as the disks have room.")
+		"Storage limit for the uploaded files of all users, in MiB, not counting replicas. 0: limited by disk space only.")
 )
 
 var (

@@ -55,6 +55,17 @@ func (s *Store) Break(broken bool) {
 	s.broken = broken
 }
 
+// Damage inverts the byte at an offset in every object that is long enough.
+func (s *Store) Damage(at int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range s.objects {
+		if at < len(o.content) {
+			o.content[at] ^= 0xff
+		}
+	}
+}
+
 // Objects returns what is in the bucket.
 func (s *Store) Objects() map[string][]byte {
 	s.mu.Lock()

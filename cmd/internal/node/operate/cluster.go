@@ -123,8 +123,8 @@ const (
 )
 
 // RemoveNode implements http.Membership. The node gives up its votes before it
-// is removed: switched off with one, it could take a log's majority with it.
-func (o *Operator) RemoveNode(ctx context.Context, name string) (adminapi.Done, error) {
+// is removed: switched off with one, it could take a log's majority with it. Its files are drained first.
+func (o *Operator) RemoveNode(ctx context.Context, name string, acceptFileLoss bool) (adminapi.Done, error) {
 	ctx, cancel := context.WithTimeout(ctx, removeTime)
 	defer cancel()
 	o.current(ctx)
@@ -135,6 +135,11 @@ func (o *Operator) RemoveNode(ctx context.Context, name string) (adminapi.Done, 
 	e := cluster.RemoveEntry(id)
 	if err := o.p.State.Check(e); err != nil {
 		return adminapi.Done{}, err // it keeps its votes
+	}
+	if o.p.DrainFiles != nil {
+		if err := o.p.DrainFiles(ctx, id, acceptFileLoss); err != nil {
+			return adminapi.Done{}, err
+		}
 	}
 	first, end := context.WithTimeout(ctx, releaseTime)
 	defer end()

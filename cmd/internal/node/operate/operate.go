@@ -102,6 +102,8 @@ type Parts struct {
 	Logger       *slog.Logger
 
 	MessageVersion func() log.ClusterVersion // in force in the message log
+
+	DrainFiles func(ctx context.Context, node uint32, acceptLoss bool) error // nil error: the node can be removed
 }
 
 // Operator carries out administrators' requests on one node.

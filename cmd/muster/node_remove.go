@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"muster/feature/files"
+	"muster/internal/fault"
+)
+
+type nodeRemoveCmd struct {
+	Node           string `arg:"" help:"Name of the node."`
+	AcceptFileLoss bool   `help:"Remove the node even if it holds the last replica of uploaded files. All files that can be saved are still drained."`
+}
+
+// Run removes the node. While the server is draining its files, it shows the progress and then repeats the request.
+func (c *nodeRemoveCmd) Run(a *app) error {
+	path := "/nodes/" + url.PathEscape(c.Node)
+	if c.AcceptFileLoss {
+		path += "?accept_file_loss=true"
+	}
+	for {
+		err := a.change(http.MethodDelete, path, nil, c.Node+" was removed and can be powered off; to add it again, join it with a data directory that is empty except for files/")
+		if !fault.Is(err, fault.Overloaded) {
+			return err
+		}
+		if drained, failure := c.awaitDrain(a); failure != nil {
+			return failure
+		} else if !drained {
+			return err
+		}
+	}
+}
+
+// awaitDrain prints the progress of the node's drain until it ends. False: there is no drain.
+func (c *nodeRemoveCmd) awaitDrain(a *app) (bool, error) {
+	for seen, last := false, ""; ; seen = true {
+		var status files.DrainStatus
+		if err := a.node.Call(a.ctx, http.MethodPost, "/operations/file.drains", files.Nothing{}, &status); err != nil {
+			return false, err
+		}
+		i := slices.IndexFunc(status.Drains, func(d files.DrainProgress) bool { return d.Node == c.Node })
+		if i < 0 {
+			return seen, nil
+		}
+		d := status.Drains[i]
+		if line := fmt.Sprintf("draining %s: %d of %d files", c.Node, d.Done, d.Files); line != last {
+			last = line
+			fmt.Fprintln(a.errs, line)
+		}
+		if !d.Running {
+			return true, nil
+		}
+		select {
+		case <-time.After(waitStep):
+		case <-a.ctx.Done():
+			return false, a.ctx.Err()
+		}
+	}
+}
