@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,7 +14,9 @@ import (
 
 	"muster/cmd/internal/node"
 	"muster/edges/http/adminapi"
+	"muster/feature/backups"
 	"muster/internal/backupfile"
+	"muster/internal/backupstore"
 	"muster/internal/fault"
 	"muster/internal/plural"
 	"muster/replication/backup"
@@ -23,30 +24,31 @@ import (
 )
 
 type backupCmd struct {
-	Create backupCreateCmd `cmd:"" default:"withargs" help:"Write a backup of the running cluster (the word create may be left out)."`
-	Verify backupVerifyCmd `cmd:"" help:"Check a backup: every byte, and every table's digest."`
-	List   backupListCmd   `cmd:"" help:"List the backups that the nodes keep, with what a check said of them."`
-	Check  backupCheckCmd  `cmd:"" help:"Have a node check a backup that it keeps: whether it can be restored, and what is in it."`
+	Create backupCreateCmd `cmd:"" default:"withargs" help:"Write a backup of the running cluster to a file. This is the default subcommand."`
+	Verify backupVerifyCmd `cmd:"" help:"Verify a backup file and its uploaded files, without a running node."`
+	List   backupListCmd   `cmd:"" help:"List stored backups and their verification results."`
+	Check  backupCheckCmd  `cmd:"" help:"Verify a stored backup and show its contents."`
 
 	kong.Plugins // commands of declared operations
 }
 
 // passphraseFlag says where a backup's passphrase comes from, besides MUSTER_PASSPHRASE and the terminal.
 type passphraseFlag struct {
-	PassphraseFile string `type:"path" placeholder:"FILE" help:"File whose first line is the passphrase (default: $$MUSTER_PASSPHRASE, else it is asked for)."`
+	PassphraseFile string `type:"path" placeholder:"FILE" help:"File whose first line is the passphrase (default: $$MUSTER_PASSPHRASE, else a prompt)."`
 }
 
 type backupCreateCmd struct {
-	File string `arg:"" help:"File to write, which must not exist; a folder, in which the file is named by cluster and time; - for the output, such as a pipe."`
+	File string `arg:"" help:"New file to write; a directory, where the name is generated; or - for standard output."`
 	passphraseFlag
-	Keep       int  `placeholder:"N" help:"In a folder: when the new backup is complete, delete all but the latest N of this cluster."`
-	NoMessages bool `help:"Leave archives and waiting messages out: users, rosters and settings are small, archives may not be."`
-	Quiet      bool `short:"q" help:"No progress line."`
+	Keep       int  `placeholder:"N" help:"After a backup to a directory, delete all but this cluster's latest N backups."`
+	Files      bool `help:"Include uploaded files."`
+	NoMessages bool `help:"Omit message archives and offline messages."`
+	Quiet      bool `short:"q" help:"Do not show progress."`
 }
 
 // Run takes a backup of the running cluster.
 func (c *backupCreateCmd) Run(a *app) error {
-	cluster, err := c.inFolder(a)
+	status, err := c.inFolder(a)
 	if err != nil {
 		return err
 	}
@@ -57,49 +59,67 @@ func (c *backupCreateCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	body, total, err := a.node.Stream(a.ctx, http.MethodPost, "/backup", adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages})
+	body, total, err := a.node.Stream(a.ctx, http.MethodPost, "/backup", adminapi.BackupRequest{Passphrase: passphrase, NoMessages: c.NoMessages, Files: c.Files})
 	if err != nil {
 		return err
 	}
 	defer body.Close()
 	in := &meter{in: body, out: a.errs, quiet: c.Quiet, total: total}
 	if c.File == pipe {
-		return c.send(a, in)
-	}
-	if err = c.save(in); err == nil {
+		err = c.send(a, in)
+	} else if err = c.save(in); err == nil {
 		fmt.Fprintf(a.out, "%s: %s\n", c.File, humanBytes(in.n))
 	}
-	if err != nil || c.Keep == 0 {
-		return err
+	if err == nil && c.Files {
+		err = checkComplete(a)
 	}
-	return backupfile.Thin(filepath.Dir(c.File), cluster, c.Keep)
+	switch {
+	case err != nil || c.Keep == 0:
+		return err
+	case status.Restored:
+		fmt.Fprintln(a.errs, "no old backups were deleted: this restored cluster awaits muster backup confirm-restore")
+		return nil
+	}
+	return backupfile.Thin(filepath.Dir(c.File), status.Cluster, c.Keep)
 }
 
-// inFolder names the file if a folder was given, and returns which cluster's backups are thinned out there.
-func (c *backupCreateCmd) inFolder(a *app) (cluster string, err error) {
+// checkComplete fails if the backup that the node has just written lacks uploaded files.
+func checkComplete(a *app) error {
+	var kept backups.Kept
+	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/backup.list", &backups.Nothing{}, &kept); err != nil || kept.UnreadableFiles == 0 {
+		return err
+	}
+	return fault.New(fault.Unavailable, "backup", "", "the backup can be restored, but lacks "+plural.Count(kept.UnreadableFiles, "uploaded file", "uploaded files")+
+		" that no node could supply; start the nodes that are down and back up again")
+}
+
+// inFolder names the file if a directory was given, and then returns the cluster's status.
+func (c *backupCreateCmd) inFolder(a *app) (s adminapi.Status, err error) {
 	if c.Keep < 0 {
-		return "", fault.New(fault.BadRequest, "backup", c.File, "--keep needs a number above 0")
+		return s, fault.New(fault.BadRequest, "backup", c.File, "--keep needs a number above 0")
+	}
+	if backupstore.IsURL(c.File) {
+		return s, fault.New(fault.BadRequest, "backup", "", "to back up to S3 or SFTP, set backup.destination to the URL and run muster backup write")
 	}
 	info, err := os.Stat(c.File)
 	if err != nil || !info.IsDir() {
 		if c.Keep > 0 {
-			return "", fault.New(fault.BadRequest, "backup", c.File, "--keep goes with a folder that is there, and "+c.File+" is none")
+			return s, fault.New(fault.BadRequest, "backup", c.File, "--keep requires an existing directory; "+c.File+" is not a directory")
 		}
-		return "", nil
+		return s, nil
 	}
-	var s adminapi.Status
 	if err := a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s); err != nil {
-		return "", err
+		return s, err
 	}
 	c.File = filepath.Join(c.File, backupfile.Name(s.Cluster, time.Now()))
-	return s.Cluster, nil
+	return s, nil
 }
 
 // check refuses what would be in the way, before anybody has typed a passphrase.
 func (c *backupCreateCmd) check(a *app) error {
 	if c.File == pipe {
 		if f, ok := a.out.(*os.File); ok && isTerminal(f) {
-			return fault.New(fault.BadRequest, "backup", "", "a backup is not for a terminal: send the output to a pipe or a file, or name a file in place of -")
+			return fault.New(fault.BadRequest, "backup", "", "refusing to write a backup to a terminal; redirect the output or name a file")
 		}
 		return nil
 	}
@@ -122,7 +142,7 @@ func (c *backupCreateCmd) save(in io.Reader) error {
 	if err == nil || errors.As(err, &known) {
 		return err
 	}
-	return brokenOff(err, filepath.Dir(c.File), "it was thrown away")
+	return brokenOff(err, filepath.Dir(c.File), "the partial file was deleted")
 }
 
 // meter shows how much has been read.
@@ -153,35 +173,45 @@ func (m *meter) Read(p []byte) (int, error) {
 }
 
 type backupVerifyCmd struct {
-	File string `arg:"" help:"The backup; - for the input, such as a pipe."`
-	passphraseFlag
+	backupSource
 	JSON  bool `help:"Print JSON."`
-	Quiet bool `short:"q" help:"No progress line."`
+	Quiet bool `short:"q" help:"Do not show progress."`
 }
 
 // Run verifies the backup.
 func (c *backupVerifyCmd) Run(a *app) error {
-	in, err := a.backupInput(c.File)
-	if err != nil {
-		return err
-	}
-	passphrase, older, err := a.passphrase(c.PassphraseFile, false)
-	if err != nil {
-		return err
-	}
-	in.Older = pki.Secret(older)
-	m, err := backup.Verify(a.ctx, in, pki.Secret(passphrase), node.BackupMachines(), a.progress(c.Quiet))
-	if err != nil {
-		return err
-	}
-	if c.JSON {
-		return printJSON(a.out, m)
-	}
-	fmt.Fprintf(a.out, "%s is whole: %s", in.Path, describeBackup(m))
-	return nil
+	return c.read(a, func(in backup.Input, passphrase pki.Secret) error {
+		m, err := backup.Verify(a.ctx, in, passphrase, node.BackupMachines(), a.progress(c.Quiet))
+		if err != nil {
+			return err
+		}
+		if c.JSON {
+			return printJSON(a.out, m)
+		}
+		fmt.Fprintf(a.out, "%s is intact: %s", in.Path, describeBackup(m))
+		return nil
+	})
 }
 
-const aloneText = "the node heard no leader when it was taken: what the others had confirmed may be missing"
+// describeUploads says which uploaded files a backup has.
+func describeUploads(r *backup.Report) (text string) {
+	switch u := r.UploadReport; {
+	case u.Unchecked:
+		text = fmt.Sprintf("  uploaded files: %d in the directory %s, not verified\n", u.Listed, r.Uploads.Pool)
+	case r.Uploads != nil && u.Present < u.Listed:
+		text = fmt.Sprintf("  uploaded files: only %d of %d\n", u.Present, u.Listed)
+	case r.Uploads != nil:
+		text = fmt.Sprintf("  uploaded files: %d of %d, %s\n", u.Present, u.Listed, humanBytes(r.Uploads.Bytes))
+	case u.Listed > 0:
+		text = fmt.Sprintf("  uploaded files: %d not included\n", u.Listed)
+	}
+	if n := r.UploadReport.External; n > 0 {
+		text += fmt.Sprintf("  uploaded files in S3: %d; they stay in files.bucket and are not included\n", n)
+	}
+	return text
+}
+
+const aloneText = "the node had no Raft leader during this backup; recently committed changes may be missing"
 
 // describeBackup says in one line per log what is in a backup.
 func describeBackup(r *backup.Report) string {
@@ -196,16 +226,25 @@ func describeBackup(r *backup.Report) string {
 	for _, c := range r.Counts {
 		counts = append(counts, howMany(c.Count, c.Name))
 	}
-	if text += "  " + strings.Join(counts, ", ") + "\n"; r.Alone {
+	if text += "  " + strings.Join(counts, ", ") + "\n" + describeUploads(r); r.Alone {
 		text += "  " + aloneText + "\n"
 	}
 	return text
 }
 
-// howMany writes a number with what it counts, whose first word is the one that changes: "1 user for whom messages wait".
+// countLabels are the singular and plural labels of counts whose names, which JSON output has, do not fit a sentence.
+var countLabels = map[string][2]string{
+	"messages from other servers' archives": {"imported archive message", "imported archive messages"},
+	"users for whom messages wait":          {"user with offline messages", "users with offline messages"},
+	"sessions on record":                    {"resumable session", "resumable sessions"},
+}
+
+// howMany writes a number with what it counts.
 func howMany(n uint64, many string) string {
-	first, rest, _ := strings.Cut(many, " ")
-	return plural.Count(n, strings.TrimSpace(strings.TrimSuffix(first, "s")+" "+rest), many)
+	if label, ok := countLabels[many]; ok {
+		return plural.Count(n, label[0], label[1])
+	}
+	return plural.Count(n, strings.TrimSuffix(many, "s"), many)
 }
 
 // progress shows how many bytes of how many are done.
@@ -224,36 +263,4 @@ func (a *app) progress(quiet bool) backup.Progress {
 			fmt.Fprintln(a.errs)
 		}
 	}
-}
-
-type restoreCmd struct {
-	File string `arg:"" help:"The backup; - for the input, such as a pipe."`
-	Name string `help:"Name of the new cluster (default: as before)."`
-	passphraseFlag
-	Quiet bool `short:"q" help:"No progress line."`
-}
-
-// Run founds a new cluster of this node on the backup.
-func (c *restoreCmd) Run(a *app) error {
-	conf, err := a.bootstrapFile()
-	if err != nil {
-		return err
-	}
-	in, err := a.backupInput(c.File)
-	if err != nil {
-		return err
-	}
-	passphrase, older, err := a.passphrase(c.PassphraseFile, false)
-	if err != nil {
-		return err
-	}
-	in.Older = pki.Secret(older)
-	r, id, err := backup.Restore(a.ctx, backup.RestoreOptions{Input: in, Passphrase: pki.Secret(passphrase), Dir: conf.Data,
-		Node: member(conf), Name: c.Name, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(a.out, "restored: %snew cluster %s with this node; all users are at home on %s\nnext: start musterd --config %s, then invite the other nodes with muster node token\n",
-		describeBackup(r), id.ClusterID, conf.Name, a.config)
-	return nil
 }

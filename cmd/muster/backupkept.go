@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -29,12 +30,12 @@ func (c *backupListCmd) Run(a *app) error {
 		fmt.Fprintln(a.errs, kept.Text)
 	}
 	if len(kept.Backups) == 0 {
-		fmt.Fprintln(a.out, "No node keeps a backup. muster backup write makes one, and muster settings set backup.daily 02:30 one a day.")
+		fmt.Fprintln(a.out, "No stored backups. Write one with muster backup write, or schedule them with muster settings set backup.daily 02:30.")
 		return nil
 	}
-	t := newTable(a.out, "BACKUP", "NODE", "SIZE", "WRITTEN", "CHECKED")
+	t := newTable(a.out, "BACKUP", "LOCATION", "SIZE", "WRITTEN", "CHECKED")
 	for _, b := range kept.Backups {
-		t.row(b.Name, b.Node, humanBytes(b.Bytes), clock(b.Written), checkedSoFar(b))
+		t.row(b.Name, cmp.Or(b.Remote, b.Node), humanBytes(b.Bytes), clock(b.Written), checkedSoFar(b))
 	}
 	return t.flush()
 }
@@ -44,7 +45,7 @@ func checkedSoFar(b backupfile.File) string {
 	c := b.Check
 	switch {
 	case b.Partial:
-		return "is being written"
+		return "being written"
 	case c == nil:
 		return "-"
 	case c.Result == backupfile.Running:
@@ -56,11 +57,11 @@ func checkedSoFar(b backupfile.File) string {
 }
 
 type backupCheckCmd struct {
-	Name string `arg:"" help:"Name of the backup, as muster backup list shows it."`
-	Node string `placeholder:"NODE" help:"Node that keeps it. Only needed if several have one of that name."`
+	Name string `arg:"" help:"Backup name, as shown by muster backup list."`
+	Node string `placeholder:"NODE" help:"Node that stores the backup. Required only if the name is ambiguous."`
 	passphraseFlag
 	JSON  bool `help:"Print JSON."`
-	Quiet bool `short:"q" help:"No progress line."`
+	Quiet bool `short:"q" help:"Do not show progress."`
 }
 
 // Run has a node check a backup, and waits for the result.
@@ -125,7 +126,7 @@ func (c *backupCheckCmd) look(a *app, b *backupfile.File) error {
 			return nil
 		}
 	}
-	return fault.New(fault.NotFound, "backup.check", b.Name, "node "+b.Node+" does not know this check any more: begin it again")
+	return fault.New(fault.NotFound, "backup.check", b.Name, "node "+b.Node+" has no result for this verification; run it again")
 }
 
 // describeContents says what is in a backup.

@@ -417,7 +417,7 @@ func TestBackup(t *testing.T) {
 		}
 		return errors.New("disk on fire")
 	}
-	s.fails(fault.Unavailable, "before it was whole, and it was thrown away", "backup", other, "--passphrase-file", key)
+	s.fails(fault.Unavailable, "aborted the backup, and the partial file was deleted", "backup", other, "--passphrase-file", key)
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(other), "*")); len(left) != 0 {
 		t.Errorf("a broken backup left %v", left)
 	}

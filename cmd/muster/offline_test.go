@@ -136,7 +136,7 @@ func TestAClustersLife(t *testing.T) {
 	}
 	file := filepath.Join(first.dir, "backup")
 	contains(t, first.must("backup", file, "--passphrase-file", key), file)
-	contains(t, first.must("backup", "verify", file, "--passphrase-file", key), "is whole: cluster Life")
+	contains(t, first.must("backup", "verify", file, "--passphrase-file", key), "is intact: cluster Life")
 	contains(t, first.must("backup", "verify", "-q", "--json", file, "--passphrase-file", key), `"cluster_name": "Life"`)
 	first.must("node", "remove", "second") // while it runs: without it there would be no majority
 	stop()
@@ -170,7 +170,7 @@ func checkRestore(t *testing.T, file, key string) {
 		t.Fatal(err)
 	}
 	p.fails(fault.Unauthorized, "the passphrase is wrong, or", "restore", file, "--passphrase-file", other)
-	contains(t, p.must("restore", file, "--passphrase-file", key, "--name", "Heirs"), "restored: cluster Life", "at home on heir")
+	contains(t, p.must("restore", file, "--passphrase-file", key, "--name", "Heirs"), "restored: cluster Life", "heir is the home node", "are valid again", "muster backup confirm-restore")
 	n, _ := p.start()
 	u, ok := user.Get(n.State(), "alice@x.test")
 	if !ok || !u.Admin {

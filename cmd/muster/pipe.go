@@ -31,9 +31,9 @@ func (c *backupCreateCmd) send(a *app, in *meter) error {
 	}
 	if _, err := io.Copy(a.out, in); err != nil {
 		if before >= 0 && out.Truncate(before) == nil {
-			return brokenOff(err, "the output", "it was thrown away")
+			return brokenOff(err, "the output", "the partial file was deleted")
 		}
-		return brokenOff(err, "the output", "what was written of it cannot be restored")
+		return brokenOff(err, "the output", "the partial output cannot be restored")
 	}
 	if !c.Quiet {
 		fmt.Fprintf(a.errs, "written to the output: %s\n", humanBytes(in.n))
@@ -43,14 +43,14 @@ func (c *backupCreateCmd) send(a *app, in *meter) error {
 
 // brokenOff says why a backup is not whole, and what became of its beginning.
 func brokenOff(err error, place, fate string) error {
-	text := "the backup broke off (" + err.Error() + "), and " + fate + "; see the node's log"
+	text := "the backup failed (" + err.Error() + "), and " + fate + "; see the node's log"
 	switch {
 	case store.Full(err):
-		text = "the disk of " + place + " is full: the backup is not whole, and " + fate
+		text = "the disk of " + place + " is full; " + fate
 	case errors.Is(err, syscall.EPIPE):
-		text = "the command behind the pipe ended before it had the whole backup; " + fate
+		text = "the pipe was closed before the backup was complete; " + fate
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		text = "the node ended the backup before it was whole, and " + fate + "; see the node's log"
+		text = "the node aborted the backup, and " + fate + "; see the node's log"
 	}
 	return &fault.Error{Code: fault.Unavailable, Op: "backup", Subject: place, Text: text, Err: err}
 }
@@ -61,7 +61,7 @@ func (a *app) backupInput(file string) (backup.Input, error) {
 		return backup.Input{Path: file}, nil
 	}
 	if f, ok := a.in.(*os.File); ok && isTerminal(f) {
-		return backup.Input{}, fault.New(fault.BadRequest, "backup", "", "the input is a terminal: send a backup through a pipe, or name its file in place of -")
+		return backup.Input{}, fault.New(fault.BadRequest, "backup", "", "standard input is a terminal; pipe a backup into the command or name a file")
 	}
 	in := backup.Input{Path: "the input", Stream: a.in}
 	a.in = strings.NewReader("")

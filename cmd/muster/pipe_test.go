@@ -56,7 +56,7 @@ func TestBackupThroughPipes(t *testing.T) {
 		err  error
 		want string
 	}{
-		{"the reader went away", syscall.EPIPE, "the command behind the pipe ended"},
+		{"the reader went away", syscall.EPIPE, "the pipe was closed"},
 		{"the disk is full", &os.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC}, "the disk of the output is full"},
 		{"something else", errors.New("odd"), "cannot be restored"},
 	} {
@@ -75,8 +75,8 @@ func TestBackupThroughPipes(t *testing.T) {
 		code              fault.Code
 	}{
 		{"nothing", "", "the backup is empty", fault.BadRequest},
-		{"a part", whole.String()[:whole.Len()-9], "cut short", fault.Unauthorized},
-		{"something else", strings.Repeat("-- dump\n", 99), "no backup", fault.BadRequest},
+		{"a part", whole.String()[:whole.Len()-9], "truncated", fault.Unauthorized},
+		{"something else", strings.Repeat("-- dump\n", 99), "not a backup", fault.BadRequest},
 	} {
 		for _, command := range [][]string{{"backup", "verify", "-"}, {"restore", "-"}} {
 			var out bytes.Buffer
@@ -123,7 +123,7 @@ func TestHalfABackupIsRemoved(t *testing.T) {
 		return &meter{in: &breaking{strings.NewReader(strings.Repeat("x", 5000))}, quiet: true}
 	}
 	c := &backupCreateCmd{File: filepath.Join(dir, "a.mbk"), Quiet: true}
-	if err := c.save(broken()); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "thrown away") {
+	if err := c.save(broken()); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "partial file was deleted") {
 		t.Errorf("saving half a backup gives %v", err)
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
@@ -137,7 +137,7 @@ func TestHalfABackupIsRemoved(t *testing.T) {
 	if _, err := out.WriteString("before"); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.send(&app{out: out}, broken()); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "thrown away") {
+	if err := c.send(&app{out: out}, broken()); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "partial file was deleted") {
 		t.Errorf("sending half a backup gives %v", err)
 	}
 	if got, err := os.ReadFile(out.Name()); err != nil || string(got) != "before" {

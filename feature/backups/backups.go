@@ -1,5 +1,5 @@
-// Package backups keeps backups of the cluster in a folder of each node, writes
-// one a day if that is wanted, and checks whether they can be restored.
+// Package backups stores backups in a directory of each node or at an S3 or SFTP
+// destination, schedules and verifies them, and confirms restores.
 // cmd/internal/modules lists it, and package node runs it (Use, Run).
 //
 // Invariants: a file that is listed is complete; a check changes nothing and
@@ -9,12 +9,11 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
@@ -22,8 +21,11 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/backupfile"
+	"muster/internal/backupstore"
 	"muster/internal/fault"
+	"muster/internal/metric"
 	"muster/internal/operation"
 	"muster/monitor"
 	"muster/router"
@@ -31,11 +33,13 @@ import (
 
 var (
 	setFolder = config.String("backup.folder", "", checkFolder, config.Node,
-		"Folder in which a node keeps backups, which the server's user must be able to write. Empty: beside the data folder, with -backups after its name.")
+		"Directory in which a node stores backups; the service user needs write access. Empty: the data directory's path with -backups appended.")
 	setDaily = config.String("backup.daily", "", checkClock, config.Node,
-		"When each node writes a backup every day, in its own time: 02:30. It needs muster backup passphrase. Empty: never.")
+		"Time of the daily backup as HH:MM, in the node's time zone. Requires muster backup passphrase. Empty: no scheduled backups.")
 	setKeep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
-		"How many backups of the cluster stay in the folder when a new one is there; older ones are deleted.")
+		"Number of stored backups to retain in the directory or at the destination. Older ones are deleted after each new backup.")
+	setFiles = config.Bool("backup.files", false, config.Node,
+		"Whether stored backups include uploaded files. Each file is stored once and shared by all retained backups. Files in files.bucket are not included.")
 )
 
 func checkFolder(text string) error {
@@ -61,10 +65,16 @@ const secretName = "backup.passphrase"
 type Host interface {
 	// Folder is where backups are kept unless backup.folder names another one.
 	Folder() string
-	// WriteBackup writes an encrypted backup with all messages.
-	WriteBackup(ctx context.Context, w io.Writer, passphrase string) error
-	// CheckBackup reads a whole backup and says what is in it, or why it cannot be restored.
-	CheckBackup(ctx context.Context, r io.Reader, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error)
+	// Spare is the number of bytes that backups must leave free on a disk.
+	Spare() int64
+	// Pool is where this cluster's stored backups share uploaded files.
+	Pool() backupstore.Pool
+	// SFTPKeySeed is the seed of the cluster's Ed25519 client key.
+	SFTPKeySeed() []byte
+	// StoreBackup writes an encrypted backup with all messages, and optionally the uploaded files.
+	StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files bool, progress func(done, total int64)) error
+	// CheckBackup reads a whole backup and says what is in it, or why it cannot be restored. from holds its pool; it may be nil.
+	CheckBackup(ctx context.Context, r io.Reader, from backupstore.Store, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error)
 	// Seal encrypts a secret for the log; name is where it will stand.
 	Seal(name, secret string) ([]byte, error)
 	// Open returns a secret; "" if there is none.
@@ -84,6 +94,12 @@ type Feature struct {
 	handed []backupfile.File // the latest last
 	busy   bool              // a check is going on
 	failed *monitor.Alarm    // the latest backup was not written
+
+	unreadable int64     // uploaded files that the latest backup with files lacks
+	incomplete time.Time // since when
+	succeeded  time.Time // when this node last stored a backup
+
+	listing listing
 }
 
 // checked is the check of a file as it was then.
@@ -129,7 +145,7 @@ func (f *Feature) Run(ctx context.Context) {
 	f.mu.Unlock()
 	var tried time.Time
 	for ctx.Err() == nil {
-		if now := time.Now(); now.Sub(tried) > retry && f.due(now) {
+		if now := time.Now(); now.Sub(tried) > retry && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
 			tried = now
 			if err := f.write(ctx, ""); err == nil {
 				tried = time.Time{}
@@ -146,19 +162,19 @@ func (f *Feature) Run(ctx context.Context) {
 	f.work.Wait()
 }
 
-// due reports whether the folder lacks the backup of the day.
-func (f *Feature) due(now time.Time) bool {
+// due reports whether the store lacks the backup of the day. maxAge applies to a cached listing.
+func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) bool {
 	at := f.r.Live().String(setDaily)
-	if at == "" || f.host == nil || f.guarded() {
+	if at == "" || f.host == nil || f.guarded() || !f.writesDaily() {
 		return false
 	}
-	files, err := backupfile.List(f.folder())
+	files, err := f.stored(ctx, maxAge)
 	if err != nil {
 		return true // that is what the alarm will say
 	}
 	info, _ := cluster.Get(f.r.State())
-	i := slices.IndexFunc(files, func(one backupfile.File) bool { return backupfile.Named(one.Name, info.Name) })
-	return i < 0 || files[i].Written.Before(latest(now, at))
+	today := backupfile.Name(info.Name, latest(now, at)) // by name: the destination has its own clock
+	return !slices.ContainsFunc(files, func(one backupfile.File) bool { return backupfile.Named(one.Name, info.Name) && one.Name >= today })
 }
 
 // latest returns when a clock showed a time last.
@@ -187,25 +203,32 @@ func (f *Feature) node() string {
 // write writes a backup into the folder; with passphrase "" it has that of the daily ones.
 func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 	info, _ := cluster.Get(f.r.State())
-	dir, name := f.folder(), backupfile.Name(info.Name, time.Now())
-	problem := "no backup could be written into " + dir + ": "
+	where, name := cmp.Or(f.destination(), f.folder()), backupfile.Name(info.Name, time.Now())
+	written := false
 	f.mu.Lock()
 	if f.writes != nil {
 		f.mu.Unlock()
 		return errWriting
 	}
-	f.writes = &backupfile.File{Name: name, Written: time.Now(), Partial: true}
+	f.writes = &backupfile.File{Name: name, Remote: f.destination(), Written: time.Now(), Partial: true}
 	f.mu.Unlock()
 	defer func() {
+		f.listing.invalidate()
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.writes = nil
+		if f.writes = nil; written {
+			f.succeeded = time.Now()
+		}
 		switch {
 		case err == nil:
 			f.failed = nil
-		case ctx.Err() == nil:
-			f.failed = &monitor.Alarm{Name: "backup-failed", Severity: monitor.Warning, Since: time.Now(),
-				Reason: problem + fault.Public(err)}
+		case ctx.Err() != nil:
+		case written:
+			f.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(),
+				Reason: reasonNotPruned.Text(where, fault.Public(err))}
+		default:
+			f.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(),
+				Reason: reasonFailed.Text(where, fault.Public(err))}
 		}
 	}()
 	if passphrase == "" {
@@ -216,65 +239,96 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 			return errNoPassphrase
 		}
 	}
-	if err = os.MkdirAll(dir, 0o700); err != nil {
-		return &fault.Error{Code: fault.Forbidden, Op: "backup.write", Subject: dir, Err: err,
-			Text: "the folder " + dir + " is not there and cannot be made: make it and give it to the server's user, or name another one in backup.folder"}
-	}
-	err = backupfile.Write(filepath.Join(dir, name), func(w io.Writer) error {
-		return f.host.WriteBackup(ctx, &counter{w, f}, passphrase)
-	})
+	store, err := f.store()
 	if err != nil {
 		return err
 	}
-	if f.guarded() {
-		return nil
+	defer store.Close()
+	err = f.host.StoreBackup(ctx, store, name, passphrase, f.r.Live().Bool(setFiles), func(done, _ int64) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.writes.Bytes = done
+	})
+	if written = err == nil; !written || f.guarded() {
+		return err
 	}
-	problem = "" // the error says that the backup is written
-	return backupfile.Thin(dir, info.Name, int(f.r.Live().Int(setKeep)))
+	return backupstore.Prune(ctx, store, info.Name, int(f.r.Live().Int(setKeep)), f.host.Pool())
 }
 
-var errWriting = fault.New(fault.Conflict, "backup.write", "", "this node is writing a backup already; wait until it is finished")
+var errWriting = fault.New(fault.Conflict, "backup.write", "", "this node is already writing a backup; retry when it has finished")
 
-// counter tells how much of a backup is written.
-type counter struct {
-	io.Writer
-	f *Feature
-}
-
-// Write implements io.Writer.
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.Writer.Write(p)
-	c.f.mu.Lock()
-	defer c.f.mu.Unlock()
-	c.f.writes.Bytes += int64(n)
-	return n, err
+// FilesBackedUp notes how many uploaded files no node could supply to the backup that has just finished.
+func (f *Feature) FilesBackedUp(unreadable int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unreadable, f.incomplete = unreadable, time.Now()
 }
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
+	all := f.restoreAlarms()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.failed == nil {
-		return f.restoreAlarms()
+	if f.failed != nil {
+		all = append(all, *f.failed)
 	}
-	return append(f.restoreAlarms(), *f.failed)
+	if f.unreadable > 0 {
+		all = append(all, monitor.Alarm{Name: alarmIncomplete, Severity: monitor.Warning, Since: f.incomplete,
+			Reason: reasonIncomplete.Text(f.unreadable)})
+	}
+	return all
 }
 
-// local returns the backups of this node, the latest first, and those that were handed over.
-func (f *Feature) local() ([]backupfile.File, error) {
-	files, err := backupfile.List(f.folder())
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	pending := 0.0
+	if restore.Pending(f.r.State()) {
+		pending = 1
+	}
+	all := []metric.Sample{metric.Gauge("muster_restore_unconfirmed", "Whether this is a restored cluster that awaits muster backup confirm-restore.", pending)}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.succeeded.IsZero() {
+		all = append(all, metric.Gauge("muster_backup_last_success_timestamp_seconds", "Unix time at which this node last stored a backup since its start.", float64(f.succeeded.Unix())))
+	}
+	return all
+}
+
+// annotate adds this node's name and its verification results to stored backups.
+func (f *Feature) annotate(files []backupfile.File) {
 	name := f.node()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range files {
+		files[i].Node = name
 		if c, ok := f.checks[files[i].Name]; ok && c.written.Equal(files[i].Written) && c.bytes == files[i].Bytes {
 			now := *c.check
 			files[i].Check = &now
 		}
 	}
+}
+
+// finished removes the backups that others lists as being written.
+func finished(files, others []backupfile.File) []backupfile.File {
+	return slices.DeleteFunc(files, func(b backupfile.File) bool {
+		return slices.ContainsFunc(others, func(o backupfile.File) bool { return o.Partial && o.Name == b.Name })
+	})
+}
+
+// local returns the backups of this node, the latest first, and those that were handed over.
+func (f *Feature) local() ([]backupfile.File, error) {
+	var writing []backupfile.File // taken first, so that it is listed whenever its retention has not run yet
+	f.mu.Lock()
 	if f.writes != nil {
-		files = slices.Insert(files, 0, *f.writes)
+		writing = append(writing, *f.writes)
 	}
+	f.mu.Unlock()
+	files, err := backupstore.Backups(context.Background(), f.directory())
+	f.annotate(files)
+	files = append(writing, finished(files, writing)...)
+	name := f.node()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, h := range slices.Backward(f.handed) {
 		now := *h.Check
 		h.Check = &now
@@ -290,14 +344,14 @@ func (f *Feature) local() ([]backupfile.File, error) {
 const maxHanded = 5
 
 // begin checks a backup in the background. done is closed when that has ended.
-func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadCloser, passphrase string) (done <-chan struct{}, err error) {
+func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadCloser, from backupstore.Store, passphrase string) (done <-chan struct{}, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case f.ctx == nil:
-		err = fault.New(fault.Unavailable, "backup.check", "", "this node checks no backups just now")
+		err = fault.New(fault.Unavailable, "backup.check", "", "this node is starting or stopping and cannot verify backups")
 	case f.busy:
-		err = fault.New(fault.Conflict, "backup.check", file.Name, "this node is checking a backup already; wait until it is finished")
+		err = fault.New(fault.Conflict, "backup.check", file.Name, "this node is already verifying a backup; retry when it has finished")
 	}
 	if err != nil {
 		r.Close()
@@ -319,7 +373,7 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 		defer close(ended)
 		defer cancel()
 		defer r.Close()
-		contents, result, err := f.check(ctx, file.Name, r, passphrase, check)
+		contents, result, err := f.check(ctx, file.Name, r, from, passphrase, check)
 		f.mu.Lock()
 		check.Result, check.Ended, f.busy = result, time.Now(), false
 		if err != nil {
@@ -333,13 +387,13 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 	return ended, nil
 }
 
-func (f *Feature) check(ctx context.Context, name string, r io.Reader, passphrase string, c *backupfile.Check) (contents backupfile.Contents, result backupfile.Result, err error) {
+func (f *Feature) check(ctx context.Context, name string, r io.Reader, from backupstore.Store, passphrase string, c *backupfile.Check) (contents backupfile.Contents, result backupfile.Result, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			result, err = backupfile.Damaged, fault.New(fault.BadRequest, "backup.check", name, fmt.Sprint("the backup cannot be read: ", v))
 		}
 	}()
-	return f.host.CheckBackup(ctx, r, name, passphrase, func(done, total int64) {
+	return f.host.CheckBackup(ctx, r, from, name, passphrase, func(done, total int64) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		c.Done, c.Total = done, total

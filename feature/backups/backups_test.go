@@ -31,3 +31,15 @@ func TestSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestDestinations(t *testing.T) {
+	for text, ok := range map[string]bool{
+		"": true, "https://s3.example.com/bucket": true, "http://127.0.0.1:9000/bucket/a/b/": true, "sftp://muster@vault/srv/muster": true, "sftp://muster@vault:2222/~/muster": true,
+		"/backup": false, "s3://bucket/prefix": false, "https://s3.example.com": false, "https://key@s3.example.com/bucket": false, "https://s3.example.com/bucket?x": false,
+		"sftp://vault/srv": false, "sftp://muster:secret@vault/srv": false, "sftp://muster:se/cret@vault/srv": false, "sftp://muster@vault/": false,
+	} {
+		if err := checkDestination(text); (err == nil) != ok {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

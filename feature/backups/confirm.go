@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"muster/fsm/cluster"
@@ -39,7 +38,6 @@ func (f *Feature) restoreAlarms() []monitor.Alarm {
 		return nil
 	}
 	from := info.Sources[len(info.Sources)-1]
-	return []monitor.Alarm{{Name: "restore-unconfirmed", Severity: monitor.Warning, Since: info.Restored,
-		Reason: fmt.Sprintf("this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back and scheduled backups are suspended. "+
-			"If it replaces the original, run muster backup confirm-restore", from.Name, from.Taken.Format(time.RFC3339))}}
+	return []monitor.Alarm{{Name: alarmUnconfirmed, Severity: monitor.Warning, Since: info.Restored,
+		Reason: reasonUnconfirmed.Text(from.Name, from.Taken.Format(time.RFC3339))}}
 }

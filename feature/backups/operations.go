@@ -1,17 +1,18 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/backupfile"
+	"muster/internal/backupstore"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -26,12 +27,15 @@ const (
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("backup.list", operation.Administrator, "List the backups that the nodes keep, with what a check said of them.", f.list),
-		operation.New("backup.check", operation.Administrator, "Have a node check a backup that it keeps: whether it can be restored, and what is in it.", f.checkKept),
-		operation.Change("backup.write", operation.Administrator, "Have this node write a backup into its folder now.", f.writeNow),
-		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase of the backups that nodes write into their folders.", f.setPassphrase),
+		operation.New("backup.list", operation.Administrator, "List stored backups and their verification results.", f.list),
+		operation.New("backup.check", operation.Administrator, "Verify a stored backup and show its contents.", f.checkKept),
+		operation.Change("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow),
+		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase that encrypts scheduled and stored backups.", f.setPassphrase),
 		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
-		operation.Change("backup.forget", operation.Administrator, "Forget that passphrase.", f.forgetPassphrase),
+		operation.Change("backup.forget", operation.Administrator, "Delete the stored backup passphrase.", f.forgetPassphrase),
+		operation.Change("backup.secret", operation.Administrator, "Set the S3 secret access key or SFTP password for backup.destination.", f.setSecret),
+		operation.Change("backup.forget-secret", operation.Administrator, "Delete the stored secret for backup.destination.", f.forgetSecret),
+		operation.New("backup.test", operation.Administrator, "Test this node's access to the backup directory or backup.destination.", f.test),
 	}
 }
 
@@ -42,6 +46,9 @@ type Nothing struct{}
 type Kept struct {
 	Text    string            `json:"text,omitempty"`
 	Backups []backupfile.File `json:"backups"`
+
+	// UnreadableFiles is the number of uploaded files that the latest backup by the answering node lacks.
+	UnreadableFiles int64 `json:"unreadable_files,omitempty"`
 }
 
 func (f *Feature) answerList([]byte) []byte {
@@ -49,6 +56,9 @@ func (f *Feature) answerList([]byte) []byte {
 		return nil
 	}
 	out := backupfile.Folder{Node: f.node(), Path: f.folder(), Daily: f.r.Live().String(setDaily), Keep: int(f.r.Live().Int(setKeep))}
+	if f.destination() != "" {
+		out.Daily = ""
+	}
 	var err error
 	if out.Backups, err = f.local(); err != nil {
 		out.Problem = fault.Public(err)
@@ -57,7 +67,7 @@ func (f *Feature) answerList([]byte) []byte {
 	return answer
 }
 
-// Folders asks all nodes for their backups. Those of an older release say nothing.
+// Folders asks all nodes for their backups, and adds those at the destination under this node's name. Nodes of an older release do not answer.
 func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -68,7 +78,27 @@ func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 		}
 	}
 	slices.SortFunc(all, func(a, b backupfile.Folder) int { return strings.Compare(a.Node, b.Node) })
+	if url := f.destination(); url != "" && f.host != nil {
+		remote := f.remoteFolder(context.WithoutCancel(ctx), url)
+		remote.Backups = finished(remote.Backups, backupfile.Latest(all))
+		all = append(all, remote)
+	}
 	return all
+}
+
+func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folder {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	out := backupfile.Folder{Node: f.node(), Path: url, Keep: int(f.r.Live().Int(setKeep))}
+	var err error
+	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
+		out.Problem = fault.Public(err)
+	}
+	f.annotate(out.Backups)
+	for i := range out.Backups {
+		out.Backups[i].Remote = url
+	}
+	return out
 }
 
 func (f *Feature) list(ctx context.Context, _ *Nothing) (*Kept, error) {
@@ -81,14 +111,17 @@ func (f *Feature) list(ctx context.Context, _ *Nothing) (*Kept, error) {
 		}
 	}
 	out.Text = strings.Join(problems, "; ")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	out.UnreadableFiles = f.unreadable
 	return out, nil
 }
 
 // Chosen names a backup.
 type Chosen struct {
-	Name       string `json:"name" arg:"" help:"Name of the backup, as muster backup list shows it."`
-	Node       string `json:"node" help:"Node that keeps it. Only needed if several have one of that name."`
-	Passphrase string `json:"passphrase" secret:"" help:"Its passphrase. Without one, that of daily backups."`
+	Name       string `json:"name" arg:"" help:"Backup name, as shown by muster backup list."`
+	Node       string `json:"node" help:"Node that stores the backup. Required only if the name is ambiguous."`
+	Passphrase string `json:"passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
 }
 
 // order is what one node asks of another.
@@ -128,16 +161,19 @@ func (f *Feature) checkHere(ctx context.Context, name, passphrase string) error 
 	if err != nil {
 		return err
 	}
-	file, err := backupfile.Open(f.folder(), name)
+	file, err := f.open(ctx, name)
 	if err != nil {
 		return err
 	}
-	info, err := file.Stat()
-	if err != nil {
-		file.Close()
-		return fault.Wrap(err, fault.Internal, "backup.check", name)
+	stored, _ := backupstore.Backups(ctx, f.directory()) // opening has reported any failure
+	if remote, _ := f.stored(ctx, shownAge); f.destination() != "" {
+		stored = append(stored, remote...)
 	}
-	_, err = f.begin(ctx, backupfile.File{Name: name, Bytes: info.Size(), Written: info.ModTime()}, file, passphrase)
+	listed := backupfile.File{Name: name, Bytes: file.size}
+	if i := slices.IndexFunc(stored, func(b backupfile.File) bool { return b.Name == name }); i >= 0 {
+		listed = stored[i]
+	}
+	_, err = f.begin(ctx, listed, file, file.store, passphrase)
 	return err
 }
 
@@ -148,18 +184,18 @@ func (f *Feature) orDaily(passphrase string) (string, error) {
 	}
 	passphrase, err := f.host.Open(secretName)
 	if err == nil && passphrase == "" {
-		err = fault.New(fault.NotAcceptable, "backup.check", "", "the passphrase is missing, and none is set for daily backups")
+		err = fault.New(fault.NotAcceptable, "backup.check", "", "no passphrase was given and none is stored")
 	}
 	return passphrase, err
 }
 
-var errNoFolder = fault.New(fault.Unavailable, "backup.check", "", "this node keeps no backups")
+var errNoFolder = fault.New(fault.Unavailable, "backup.check", "", "backups are not available on this node")
 
 // Check has a node begin to check a backup that it keeps. Folders tells how far that is.
 func (f *Feature) Check(ctx context.Context, node, name, passphrase string) error {
 	n, ok := cluster.NodeByName(f.r.State(), node)
 	if !ok {
-		return fault.New(fault.NotFound, "backup.check", node, "no node is called "+node)
+		return fault.New(fault.NotFound, "backup.check", node, "there is no node "+node)
 	}
 	by := operation.CallerOf(ctx)
 	body, err := json.Marshal(order{name, passphrase, by.Name, by.Surface, by.Role})
@@ -182,12 +218,16 @@ func (f *Feature) Check(ctx context.Context, node, name, passphrase string) erro
 	return nil
 }
 
-// Kept opens a backup of this node's folder.
-func (f *Feature) Kept(name string) (*os.File, error) {
+// Kept opens a backup in this node's directory or at the destination, and returns its size.
+func (f *Feature) Kept(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	if f.host == nil {
-		return nil, errNoFolder
+		return nil, 0, errNoFolder
 	}
-	return backupfile.Open(f.folder(), name)
+	file, err := f.open(ctx, name)
+	if err != nil {
+		return nil, 0, err
+	}
+	return file, file.size, nil
 }
 
 // CheckHanded checks a backup that somebody hands over and that is not kept. It
@@ -201,7 +241,7 @@ func (f *Feature) CheckHanded(ctx context.Context, name string, r io.Reader, pas
 		return nil, err
 	}
 	in, out := io.Pipe()
-	done, err = f.begin(ctx, backupfile.File{Name: name, Written: time.Now(), Handed: true}, in, passphrase)
+	done, err = f.begin(ctx, backupfile.File{Name: name, Written: time.Now(), Handed: true}, in, nil, passphrase)
 	if err != nil {
 		return nil, err
 	}
@@ -231,9 +271,9 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 	file, several := find()
 	switch {
 	case file == nil:
-		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "no node keeps a backup "+in.Name+": muster backup list shows them")
+		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "there is no stored backup "+in.Name+"; see muster backup list")
 	case several:
-		return nil, fault.New(fault.BadRequest, "backup.check", in.Name, "several nodes keep a backup "+in.Name+": name one of them")
+		return nil, fault.New(fault.BadRequest, "backup.check", in.Name, "several nodes store a backup "+in.Name+"; select one with --node")
 	}
 	in.Node = file.Node
 	if err := f.Check(ctx, file.Node, file.Name, in.Passphrase); err != nil {
@@ -249,14 +289,14 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 		}
 	}
 	if file == nil {
-		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "the backup is gone")
+		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "the backup was deleted during verification")
 	}
 	return file, nil
 }
 
 // Written says which passphrase a backup gets.
 type Written struct {
-	Passphrase string `json:"passphrase" secret:"" help:"Its passphrase. Without one, that of daily backups."`
+	Passphrase string `json:"passphrase" secret:"" help:"Backup passphrase (default: the stored one)."`
 }
 
 // Done says what was done.
@@ -271,6 +311,8 @@ func (f *Feature) WriteNow(passphrase string) error {
 	switch {
 	case f.ctx == nil || f.host == nil:
 		return errNoFolder
+	case f.destination() != "" && f.guarded():
+		return backupstore.ErrProtected
 	case f.writes != nil:
 		return errWriting
 	case passphrase != "" && len(passphrase) < backupfile.MinPassphrase:
@@ -285,7 +327,7 @@ func (f *Feature) WriteNow(passphrase string) error {
 
 var (
 	errShort        = fault.New(fault.NotAcceptable, "backup.passphrase", "", fmt.Sprintf("the passphrase needs at least %d characters", backupfile.MinPassphrase))
-	errNoPassphrase = fault.New(fault.NotAcceptable, "backup.write", "", "there is no passphrase for it: muster backup passphrase sets one")
+	errNoPassphrase = fault.New(fault.NotAcceptable, "backup.write", "", "no passphrase is stored; set one with muster backup passphrase")
 )
 
 func (f *Feature) hasPassphrase() bool {
@@ -297,12 +339,12 @@ func (f *Feature) writeNow(_ context.Context, in *Written) (*Done, error) {
 	if err := f.WriteNow(in.Passphrase); err != nil {
 		return nil, err
 	}
-	return &Done{"The backup is being written into " + f.folder() + ". muster backup list shows when it is complete."}, nil
+	return &Done{"Writing a backup to " + cmp.Or(f.destination(), f.folder()) + ". muster backup list shows when it is complete."}, nil
 }
 
 // Secret is a new passphrase.
 type Secret struct {
-	Passphrase string `json:"passphrase" secret:"" required:"" help:"The passphrase. Keep it elsewhere too: without it no backup can be read."`
+	Passphrase string `json:"passphrase" secret:"" required:"" help:"New passphrase. Store it outside the cluster too: a restore requires it."`
 }
 
 // SetPassphrase seals the passphrase of the backups that nodes write into their folders.
@@ -327,9 +369,9 @@ func (f *Feature) setPassphrase(ctx context.Context, in *Secret) (*Done, error) 
 	if err := f.SetPassphrase(ctx, in.Passphrase); err != nil {
 		return nil, err
 	}
-	return &Done{"The passphrase is set. muster settings set backup.daily 02:30 has every node write a backup then."}, nil
+	return &Done{"The passphrase is stored. Schedule daily backups with muster settings set backup.daily 02:30."}, nil
 }
 
 func (f *Feature) forgetPassphrase(ctx context.Context, _ *Nothing) (*Done, error) {
-	return &Done{"The passphrase is forgotten."}, f.r.Propose(ctx, cluster.SecretEntry(secretName, nil))
+	return &Done{"The passphrase is deleted."}, f.r.Propose(ctx, cluster.SecretEntry(secretName, nil))
 }

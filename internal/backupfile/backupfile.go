@@ -45,10 +45,25 @@ func plain(r rune) rune {
 
 // Named reports whether a name is one that Name makes for a cluster.
 func Named(name, cluster string) bool {
-	rest, ours := strings.CutPrefix(name, begin(cluster))
-	at, complete := strings.CutSuffix(rest, Ending)
-	_, err := time.Parse(timeInName, at)
-	return ours && complete && err == nil
+	of, ok := ClusterOf(name)
+	return ok && of == strings.Map(plain, cluster)
+}
+
+// ClusterOf returns the cluster part of a name that Name made.
+func ClusterOf(name string) (cluster string, ok bool) {
+	rest, ours := strings.CutPrefix(name, "muster-")
+	rest, complete := strings.CutSuffix(rest, Ending)
+	split := len(rest) - len("-"+timeInName)
+	if !ours || !complete || split < 0 {
+		return "", false
+	}
+	_, err := time.Parse("-"+timeInName, rest[split:])
+	return rest[:split], err == nil
+}
+
+// Valid reports whether a name can be that of a complete backup, and stays in its directory.
+func Valid(name string) bool {
+	return strings.HasSuffix(name, Ending) && !strings.HasPrefix(name, ".") && !strings.Contains(name, "/")
 }
 
 // Write has a file made beside its place and moves it there when it is complete
@@ -64,6 +79,10 @@ func Write(path string, content func(io.Writer) error) error {
 	err = errors.Join(err, tmp.Sync(), tmp.Close())
 	if err == nil {
 		err = os.Rename(tmp.Name(), path)
+	}
+	if d, err := os.Open(dir); err == nil {
+		_ = d.Sync() // makes the name durable; some network file systems refuse it
+		d.Close()
 	}
 	return err
 }
@@ -82,7 +101,7 @@ func Thin(dir, cluster string, keep int) error {
 	}
 	for _, old := range ours[:max(0, len(ours)-keep)] {
 		if err := os.Remove(old); err != nil {
-			return &fault.Error{Code: fault.Forbidden, Op: "backup", Subject: old, Text: "the backup is written, and the old one " + old + " cannot be deleted", Err: err}
+			return &fault.Error{Code: fault.Forbidden, Op: "backup", Subject: old, Text: "the backup was written, but the old backup " + old + " cannot be deleted", Err: err}
 		}
 	}
 	return nil
@@ -92,6 +111,7 @@ func Thin(dir, cluster string, keep int) error {
 type File struct {
 	Name    string    `json:"name"`
 	Node    string    `json:"node"`
+	Remote  string    `json:"remote,omitempty"` // URL of the destination that holds it; Node can read it there
 	Bytes   int64     `json:"bytes"`
 	Written time.Time `json:"written"`
 	Partial bool      `json:"partial,omitempty"` // it is being written
@@ -159,42 +179,4 @@ func Latest(folders []Folder) []File {
 	}
 	slices.SortStableFunc(all, func(a, b File) int { return b.Written.Compare(a.Written) })
 	return all
-}
-
-// List returns the backups in a folder, the latest first. A folder that is not there has none.
-func List(dir string) ([]File, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, &fault.Error{Code: fault.Forbidden, Op: "backup.list", Subject: dir, Text: "the folder " + dir + " cannot be read", Err: err}
-	}
-	var all []File
-	for _, e := range entries {
-		if !e.Type().IsRegular() || !strings.HasSuffix(e.Name(), Ending) || strings.HasPrefix(e.Name(), ".") {
-			continue
-		}
-		if info, err := e.Info(); err == nil { // else it went meanwhile
-			all = append(all, File{Name: e.Name(), Bytes: info.Size(), Written: info.ModTime()})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b File) int { return b.Written.Compare(a.Written) })
-	return all, nil
-}
-
-// Open opens a backup of a folder.
-func Open(dir, name string) (*os.File, error) {
-	missing := fault.New(fault.NotFound, "backup.open", name, "there is no backup "+name+" in "+dir)
-	if !strings.HasSuffix(name, Ending) || filepath.Base(name) != name {
-		return nil, missing
-	}
-	f, err := os.OpenInRoot(dir, name)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return nil, missing
-	case err != nil:
-		return nil, &fault.Error{Code: fault.Forbidden, Op: "backup.open", Subject: name, Text: "the backup " + name + " cannot be read", Err: err}
-	}
-	return f, nil
 }

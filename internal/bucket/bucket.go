@@ -1,6 +1,6 @@
 // Package bucket keeps large files in a bucket of an S3-compatible store.
 //
-// Callers: feature/files, which knows whose they are. Invariants: a file is in
+// Callers: feature/files, and internal/backupstore. Invariants: a file is in
 // the bucket whole or not at all; memory does not grow with its size; only the
 // address that was given is ever contacted, and nothing but the key that was
 // given is used for it; a store that stands still ends in an error in minutes.
@@ -78,7 +78,7 @@ type Bucket struct {
 func Open(p Place) (*Bucket, error) {
 	store, name, err := Parse(p.Address)
 	if err != nil {
-		return nil, fault.New(fault.NotAcceptable, "bucket.open", p.Address, "the address of the bucket "+err.Error())
+		return nil, fault.New(fault.NotAcceptable, "bucket.open", p.Address, "the S3 bucket URL "+err.Error())
 	}
 	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{MinVersion: tls.VersionTLS12}}
 	if p.Authorities != "" {
@@ -93,7 +93,7 @@ func Open(p Place) (*Bucket, error) {
 		Creds: credentials.NewStaticV4(p.Key, p.Secret, ""), Secure: store.Scheme == "https", Region: p.Region, MaxRetries: tries, Transport: b.http,
 	})
 	if err != nil {
-		return nil, &fault.Error{Code: fault.NotAcceptable, Op: "bucket.open", Subject: p.Address, Text: "the address of the bucket cannot be used: " + err.Error(), Err: err}
+		return nil, &fault.Error{Code: fault.NotAcceptable, Op: "bucket.open", Subject: p.Address, Text: "invalid S3 bucket URL: " + err.Error(), Err: err}
 	}
 	return b, nil
 }
@@ -281,12 +281,12 @@ func (b *Bucket) Sweep(ctx context.Context, prefix string, before time.Time, wan
 
 // reasons are what a store's refusals mean for who set it up.
 var reasons = map[string]string{
-	"NoSuchBucket":          "there is no bucket of that name",
-	"AccessDenied":          "the key may not do this: its policy must allow to list the bucket, and to get, put and delete objects",
-	"InvalidAccessKeyId":    "the store does not know the key",
-	"SignatureDoesNotMatch": "the secret does not belong to the key",
-	"RequestTimeTooSkewed":  "the clocks of this machine and of the store differ too much",
-	"PermanentRedirect":     "the bucket is at another address, or in another region",
+	"NoSuchBucket":          "the bucket does not exist",
+	"AccessDenied":          "access denied: the access key needs s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject",
+	"InvalidAccessKeyId":    "unknown access key ID",
+	"SignatureDoesNotMatch": "the secret access key does not match the access key ID",
+	"RequestTimeTooSkewed":  "the clocks of this host and the S3 server differ too much",
+	"PermanentRedirect":     "the bucket is at another endpoint or in another region",
 }
 
 // failed puts a store's error into words. What is the caller's own passes.
@@ -299,7 +299,7 @@ func (b *Bucket) failed(op string, err error) error {
 	}
 	answer := minio.ToErrorResponse(err)
 	if answer.Code == "NoSuchKey" {
-		return &fault.Error{Code: fault.NotFound, Op: "bucket." + op, Subject: b.name, Text: "the file is not in the bucket", Err: err}
+		return &fault.Error{Code: fault.NotFound, Op: "bucket." + op, Subject: b.name, Text: "the object does not exist in the bucket", Err: err}
 	}
 	why := cmp.Or(reasons[answer.Code], answer.Message, err.Error())
 	var op2 *net.OpError

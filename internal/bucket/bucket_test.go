@@ -120,7 +120,7 @@ func TestTold(t *testing.T) {
 	if steps, err := try(open(t, s, s.Key)); err != nil || len(steps) != 5 || len(s.Objects()) > 0 {
 		t.Errorf("%q %v", steps, err)
 	}
-	if steps, err := try(open(t, s, "other")); err == nil || !strings.HasPrefix(steps[len(steps)-1], "write a file") || !strings.Contains(fault.Public(err), "does not know the key") {
+	if steps, err := try(open(t, s, "other")); err == nil || !strings.HasPrefix(steps[len(steps)-1], "write a file") || !strings.Contains(fault.Public(err), "unknown access key ID") {
 		t.Errorf("with another key: %q %v", steps, err)
 	}
 	if err := open(t, s, s.Key).Reach(t.Context()); err != nil {

@@ -26,14 +26,14 @@ func (b *Bucket) Try(ctx context.Context, key string, did func(step string, err 
 	}
 	got, err := b.read(ctx, key, size, 7)
 	if err == nil && !bytes.Equal(got, content[7:]) {
-		err = errors.New("something else came back")
+		err = errors.New("the content read differs from the content written")
 	}
 	_, listed := b.Sweep(ctx, key, time.Unix(0, 0), func(string) bool { return true })
 	removed := b.Remove(ctx, key)
 	for _, step := range []struct {
 		what string
 		err  error
-	}{{"read a part of it", err}, {"list the files of this cluster", listed}, {"remove it", removed}} {
+	}{{"read a byte range", err}, {"list the files of this cluster", listed}, {"delete the test file", removed}} {
 		if err := did(step.what, step.err); err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (b *Bucket) connect(ctx context.Context, did func(step string, err error) e
 	}
 	trust := b.trust.Clone()
 	trust.ServerName = b.store.Hostname()
-	return did("encrypt with TLS as "+trust.ServerName, tls.Client(c, trust).HandshakeContext(ctx))
+	return did("complete the TLS handshake with "+trust.ServerName, tls.Client(c, trust).HandshakeContext(ctx))
 }
 
 type memory struct{ *bytes.Reader }

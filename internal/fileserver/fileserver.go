@@ -1,6 +1,6 @@
 // Package fileserver writes copies of files to a server that speaks SFTP.
 //
-// Callers: feature/files, which has a copy of each file kept outside. Invariants:
+// Callers: feature/files for its compliance copies, and internal/backupstore. Invariants:
 // a server whose key is not the expected one learns nothing, not even a password;
 // a copy appears under its name only when it is whole; memory does not grow with
 // its size; a server that stands still ends in an error in minutes.
@@ -8,6 +8,7 @@ package fileserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -38,7 +39,10 @@ type Place struct {
 	Address  string             // sftp://muster@files.example.com/srv/muster
 	HostKeys string             // as ssh-keyscan prints them
 	Password string             // "": only the key is offered
-	Key      ed25519.PrivateKey // with which the login is signed
+	Key      ed25519.PrivateKey // with which the login is signed; nil: none
+	Identity []byte             // a private key in an OpenSSH format, in place of Key
+
+	HostKeySetting string // what holds HostKeys, for error messages; "": files.copies_host_key
 
 	Protected bool // another cluster may own the files: nothing is written or deleted (fsm/restore.Pending)
 }
@@ -108,15 +112,15 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 	}
 	user, address, dir, err := Parse(p.Address)
 	if err != nil {
-		return nil, fault.New(fault.NotAcceptable, "copies.dial", p.Address, "the address of the file server "+err.Error())
+		return nil, fault.New(fault.NotAcceptable, "copies.dial", p.Address, "the SFTP URL "+err.Error())
 	}
 	known, err := ParseKeys(p.HostKeys)
 	if err != nil {
 		return nil, fault.New(fault.NotAcceptable, "copies.dial", address, err.Error())
 	}
-	signer, err := ssh.NewSignerFromKey(p.Key)
+	signers, err := p.signers()
 	if err != nil {
-		return nil, fault.Wrap(err, fault.Internal, "copies.dial", address)
+		return nil, &fault.Error{Code: fault.BadRequest, Op: "copies.dial", Subject: address, Text: "the SSH private key is unusable: " + strings.TrimPrefix(err.Error(), "ssh: "), Err: err}
 	}
 	conn, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address)
 	if of := (*net.OpError)(nil); errors.As(err, &of) {
@@ -126,9 +130,9 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 		return nil, err
 	}
 	var wrongKey error
-	config := &ssh.ClientConfig{User: user, Timeout: dialTime, HostKeyAlgorithms: algorithms(known), Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)},
+	config := &ssh.ClientConfig{User: user, Timeout: dialTime, HostKeyAlgorithms: algorithms(known), Auth: []ssh.AuthMethod{ssh.PublicKeys(signers...)},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
-			wrongKey = check(key, known)
+			wrongKey = check(key, known, cmp.Or(p.HostKeySetting, "files.copies_host_key"))
 			return wrongKey
 		}}
 	if p.Password != "" {
@@ -142,32 +146,44 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 	if err != nil {
 		_ = conn.Close()
 		if wrongKey != nil {
-			return nil, did("recognise the server", failed(address, wrongKey))
+			return nil, did("verify the host key", failed(address, wrongKey))
 		}
 		return nil, did("log in as "+user, failed(address, err))
 	}
 	s := &Server{dir: dir, protected: p.Protected, ssh: ssh.NewClient(c, channels, requests)}
-	if err := errors.Join(did("recognise the server", nil), did("log in as "+user, nil)); err != nil {
+	if err := errors.Join(did("verify the host key", nil), did("log in as "+user, nil)); err != nil {
 		return nil, err
 	}
 	s.sftp, err = sftp.NewClient(s.ssh, sftp.UseConcurrentWrites(true)) // what breaks off stays under another name
-	if err := did("speak SFTP", failed(address, err)); err != nil {
+	if err := did("start the SFTP session", failed(address, err)); err != nil {
 		_ = s.ssh.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
+func (p Place) signers() ([]ssh.Signer, error) {
+	switch {
+	case p.Identity != nil:
+		signer, err := ssh.ParsePrivateKey(p.Identity)
+		return []ssh.Signer{signer}, err
+	case p.Key != nil:
+		signer, err := ssh.NewSignerFromKey(p.Key)
+		return []ssh.Signer{signer}, err
+	}
+	return nil, nil
+}
+
 // check recognises a server by its key.
-func check(key ssh.PublicKey, known []ssh.PublicKey) error {
+func check(key ssh.PublicKey, known []ssh.PublicKey, setting string) error {
 	if slices.ContainsFunc(known, func(k ssh.PublicKey) bool { return bytes.Equal(k.Marshal(), key.Marshal()) }) {
 		return nil
 	}
 	line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 	if len(known) == 0 {
-		return fmt.Errorf("it is not known yet. It shows the key %s (%s): compare that with the server's own, and set files.copies_host_key to it", line, ssh.FingerprintSHA256(key))
+		return fmt.Errorf("no host key is configured. The server presents %s (%s); verify it, then set %s to it", line, ssh.FingerprintSHA256(key), setting)
 	}
-	return fmt.Errorf("it shows another key than files.copies_host_key has: %s (%s). Somebody may stand between, or the server has a new one", line, ssh.FingerprintSHA256(key))
+	return fmt.Errorf("the host key does not match %s: the server presents %s (%s). Its key has changed, or the connection is intercepted", setting, line, ssh.FingerprintSHA256(key))
 }
 
 // algorithms has the server show a key of a type that is known.
@@ -207,7 +223,7 @@ func (s *Server) Write(name string, size int64, at time.Time, content io.Reader)
 		return *broken
 	}
 	if n := read.n.Load(); err == nil && n != size {
-		err = fmt.Errorf("%d of %d bytes were there", n, size)
+		err = fmt.Errorf("the source had %d of %d bytes", n, size)
 	}
 	if err == nil {
 		err = s.whole(part, size)

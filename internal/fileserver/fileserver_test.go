@@ -79,12 +79,12 @@ func TestRecognised(t *testing.T) {
 		key            byte
 		step, says     string
 	}{
-		"with the key":       {own, "", 2, "speak SFTP", ""},
-		"as scanned":         {"# a comment\nfiles.example.com " + own + "\n", "", 2, "speak SFTP", ""},
-		"with a password":    {own, fileservertest.Password, 3, "speak SFTP", ""},
+		"with the key":       {own, "", 2, "start the SFTP session", ""},
+		"as scanned":         {"# a comment\nfiles.example.com " + own + "\n", "", 2, "start the SFTP session", ""},
+		"with a password":    {own, fileservertest.Password, 3, "start the SFTP session", ""},
 		"with nothing":       {own, "", 3, "log in as muster", "unable to authenticate"},
-		"not known yet":      {"", "secret", 2, "recognise the server", own},
-		"another than known": {line(t, key(4)), "secret", 2, "recognise the server", "Somebody may stand between"},
+		"not known yet":      {"", "secret", 2, "verify the host key", own},
+		"another than known": {line(t, key(4)), "secret", 2, "verify the host key", "does not match files.copies_host_key"},
 	} {
 		last := ""
 		s, err := fileserver.Dial(t.Context(), fileserver.Place{Address: "sftp://muster@" + address + "/x", HostKeys: tt.keys, Password: tt.password, Key: key(tt.key)},

@@ -35,6 +35,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/backupfile"
+	"muster/internal/backupstore"
 	"muster/internal/fault"
 	"muster/internal/store"
 	"muster/log"
@@ -57,6 +58,8 @@ type Manifest struct {
 	Alone       bool      `json:"alone,omitempty"` // the node heard no leader: what others confirmed may be missing
 	State                 // of the control log
 	Messages    *State    `json:"messages,omitempty"` // of the message log; nil: left out
+
+	Uploads *UploadSet `json:"uploads,omitempty"` // nil: uploaded files are left out
 }
 
 // State is one log's state in a backup.
@@ -80,13 +83,19 @@ func (s *State) Size() (n int64) {
 	return n
 }
 
-// Total is the size of all states in bytes.
+// Total is the size of all states and uploaded files in bytes.
 func (m *Manifest) Total() (n int64) {
 	for _, p := range m.parts() {
 		n += p.Size()
 	}
+	if m.Uploads != nil {
+		n += m.Uploads.Bytes
+	}
 	return n
 }
+
+// embeds reports whether uploaded files follow the states.
+func (m *Manifest) embeds() bool { return m.Uploads != nil && m.Uploads.Pool == "" }
 
 // parts are the states in the order in which their files stand in the backup.
 func (m *Manifest) parts() []*State {
@@ -107,6 +116,7 @@ type sealedManifest struct {
 const (
 	formatControl  = 1 // the control log's state
 	formatMessages = 2 // and the message log's
+	formatUploads  = 3 // one or both states, then uploaded files
 )
 
 // OpenMachine makes a log's machine, with all modules, over a store.
@@ -123,6 +133,8 @@ type Machines struct {
 	Adopt func(control fsm.Reader, r *Report) []*log.Entry
 	// Counted are the tables whose rows Verify and Restore count, under these names.
 	Counted []Counted
+	// Uploads describes the file store.
+	Uploads Uploads
 }
 
 // Counted is a table whose rows are told of.
@@ -142,7 +154,8 @@ type Report struct {
 	Manifest
 	Counts []Count `json:"counts"`
 
-	NotRestored []string `json:"not_restored,omitempty"` // what a restore could not carry over, a line each
+	UploadReport UploadReport `json:"uploaded_files"`
+	NotRestored  []string     `json:"not_restored,omitempty"` // what a restore could not carry over, a line each
 }
 
 // Progress hears how many bytes of how many are done; it may be nil.
@@ -153,14 +166,16 @@ type Checkpointer interface{ Checkpoint(dir string) error }
 
 // Source is what a backup is made of.
 type Source struct {
-	Control  Checkpointer
-	Message  Checkpointer // nil: messages are left out
-	Machines Machines
-	Identity *pki.Identity
-	Temp     string           // folder on the stores' file system, for the checkpoints' hard links
-	Software string           // release, for the manifest
-	Alone    bool             // Manifest.Alone
-	Begin    func(size int64) // hears the size of the whole file before its first byte; may be nil
+	Control    Checkpointer
+	Message    Checkpointer // nil: messages are left out
+	OpenUpload OpenUpload   // nil: uploaded files are left out
+	Machines   Machines
+	Identity   *pki.Identity
+	Temp       string           // folder on the stores' file system, for the checkpoints' hard links
+	Software   string           // release, for the manifest
+	Alone      bool             // Manifest.Alone
+	Uploaded   func(UploadSet)  // receives the outcome for uploaded files before the last byte is written; may be nil
+	Begin      func(size int64) // hears the size of the whole file before its first byte; may be nil
 }
 
 // tempPrefix begins the names of the folders of checkpoints in Source.Temp.
@@ -183,35 +198,61 @@ func Sweep(temp string) error {
 	return nil
 }
 
-// Write makes a backup. The cluster goes on meanwhile; each log's state is that of one moment.
+// Write streams a backup, with its uploaded files embedded. The cluster goes on meanwhile; each log's state is that of one moment.
 func Write(ctx context.Context, w io.Writer, passphrase pki.Secret, src Source, progress Progress) (*Manifest, error) {
-	if err := checkPassphrase(passphrase); err != nil {
-		return nil, err
-	}
-	dirs, err := take(src)
-	defer os.RemoveAll(dirs.root)
+	j, err := start(ctx, passphrase, src, progress)
+	defer j.close()
 	if err != nil {
 		return nil, err
 	}
-	m, err := describe(dirs, src)
+	size, err := j.seal()
 	if err != nil {
 		return nil, err
-	}
-	doc, err := json.Marshal(m)
-	if err != nil {
-		return nil, writeFault(err)
 	}
 	if src.Begin != nil {
-		src.Begin(sealedSize(4 + int64(len(doc)) + m.Total()))
+		src.Begin(size)
 	}
-	s, err := newSealer(w, passphrase, cost)
-	if err != nil {
-		return nil, err
+	return &j.m.Manifest, writeFault(j.write(w))
+}
+
+// job is a backup that is being written.
+type job struct {
+	src        Source
+	passphrase pki.Secret
+	dirs       folders
+	m          *sealedManifest
+	doc        []byte // m as it is stored
+	embedded   int64  // bytes that the uploaded files take if they are embedded
+	meter      *meter
+}
+
+// start takes the checkpoints. The caller closes the job even if it fails.
+func start(ctx context.Context, passphrase pki.Secret, src Source, progress Progress) (j *job, err error) {
+	j = &job{src: src, passphrase: passphrase}
+	if err := checkPassphrase(passphrase); err != nil {
+		return j, err
 	}
-	if err := writeContent(ctx, s, dirs, m, doc, progress); err != nil {
-		return nil, writeFault(err)
+	if j.dirs, err = take(src); err != nil {
+		return j, err
 	}
-	return &m.Manifest, writeFault(s.Close())
+	if err = j.describe(); err == nil {
+		j.meter = &meter{ctx: ctx, total: j.m.Total(), tell: progress}
+	}
+	return j, err
+}
+
+func (j *job) close() { _ = os.RemoveAll(j.dirs.root) }
+
+// seal fixes the manifest and returns the size of the backup file.
+func (j *job) seal() (size int64, err error) {
+	if j.m.embeds() {
+		j.m.Format, size = formatUploads, j.embedded
+	}
+	for _, part := range j.m.parts() {
+		size += part.Size()
+	}
+	j.doc, err = json.Marshal(j.m)
+	return sealedSize(4 + int64(len(j.doc)) + size), writeFault(err)
 }
 
 // folders are where the states' files are.
@@ -249,24 +290,34 @@ func writeFault(err error) error {
 }
 
 // describe lists the checkpoints' files and reads their indexes and digests.
-func describe(dirs folders, src Source) (*sealedManifest, error) {
+func (j *job) describe() (err error) {
+	dirs, src := j.dirs, j.src
 	m := &sealedManifest{Manifest: Manifest{Format: formatControl, Created: time.Now().UTC().Truncate(time.Second), Software: src.Software, Alone: src.Alone},
 		ClusterKey: hex.EncodeToString(src.Identity.ClusterKey)}
-	var err error
+	j.m = m
 	m.State, err = look(dirs.control, src.Machines.Control, func(machine *fsm.Machine) error {
 		info, ok := cluster.Get(machine)
 		if !ok {
 			return fault.New(fault.Unavailable, "backup.write", "", "this node has not caught up yet")
 		}
 		m.ClusterID, m.ClusterName = info.ID, info.Name
-		return nil
+		if src.OpenUpload == nil {
+			return nil
+		}
+		m.Uploads = &UploadSet{}
+		return src.Machines.Uploads.each(machine, func(u Upload) error {
+			m.Uploads.Count++
+			m.Uploads.Bytes += u.Size
+			j.embedded += embeddedSize(u)
+			return nil
+		})
 	})
 	if err != nil || src.Message == nil {
-		return m, err
+		return err
 	}
 	messages, err := look(dirs.message, src.Machines.Message, nil)
 	m.Format, m.Messages = formatMessages, &messages
-	return m, err
+	return err
 }
 
 // look describes one state in a folder.
@@ -304,19 +355,33 @@ func inspect(dir string, open OpenMachine, fn func(*fsm.Machine) error) error {
 	return fn(m)
 }
 
-func writeContent(ctx context.Context, w io.Writer, dirs folders, m *sealedManifest, doc []byte, progress Progress) error {
-	if _, err := w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(doc))), doc...)); err != nil {
+func (j *job) write(to io.Writer) error {
+	w, err := newSealer(to, j.passphrase, cost)
+	if err != nil {
 		return err
 	}
-	meter := &meter{ctx: ctx, total: m.Total(), tell: progress}
-	for i, dir := range dirs.of(&m.Manifest) {
-		for _, f := range m.parts()[i].Files {
-			if err := copyIn(io.MultiWriter(w, meter), filepath.Join(dir, f.Name), f.Size); err != nil {
+	if _, err := w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(j.doc))), j.doc...)); err != nil {
+		return err
+	}
+	for i, dir := range j.dirs.of(&j.m.Manifest) {
+		for _, f := range j.m.parts()[i].Files {
+			if err := copyIn(io.MultiWriter(w, j.meter), filepath.Join(dir, f.Name), f.Size); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	if j.m.embeds() {
+		err := inspect(j.dirs.control, j.src.Machines.Control, func(control *fsm.Machine) error {
+			return j.src.Machines.Uploads.each(control, func(u Upload) error { return j.m.Uploads.embed(w, j.meter, j.src.OpenUpload, u) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if j.m.Uploads != nil && j.src.Uploaded != nil {
+		j.src.Uploaded(*j.m.Uploads)
+	}
+	return w.Close()
 }
 
 func copyIn(w io.Writer, path string, size int64) error {
@@ -340,15 +405,16 @@ type meter struct {
 }
 
 // Write implements io.Writer.
-func (m *meter) Write(p []byte) (int, error) {
+func (m *meter) Write(p []byte) (int, error) { return len(p), m.advance(int64(len(p))) }
+
+func (m *meter) advance(n int64) error {
 	if err := m.ctx.Err(); err != nil {
-		return 0, err
+		return err
 	}
-	m.done += int64(len(p))
-	if m.tell != nil {
+	if m.done += n; m.tell != nil && n > 0 {
 		m.tell(m.done, m.total)
 	}
-	return len(p), nil
+	return nil
 }
 
 // Input is where a backup is read from.
@@ -356,12 +422,25 @@ type Input struct {
 	Path   string
 	Stream io.Reader // read once, from its beginning to its end, instead of the file at Path; nil: the file
 
+	// Store is where Stream comes from, for the pool of uploaded files. The pool of a file at Path is next to it.
+	Store backupstore.Store
+	// AllowMissing accepts a pool that lacks files.
+	AllowMissing bool
+
 	// Spare is how many bytes shall stay free where the backup is unpacked.
 	Spare int64
 
 	// Older is tried if the passphrase does not fit: what earlier releases took for
 	// the passphrase in the same file. Empty: nothing else.
 	Older pki.Secret
+}
+
+// pool returns the store that holds the backup's pool; nil if it is unknown.
+func (in Input) pool() backupstore.Store {
+	if in.Stream == nil {
+		return backupstore.Directory{Path: filepath.Dir(in.Path)}
+	}
+	return in.Store
 }
 
 // open returns the backup's bytes. A stream whose sender stalls is given up when ctx ends.
@@ -391,51 +470,89 @@ func Verify(ctx context.Context, in Input, passphrase pki.Secret, machines Machi
 		return nil, fault.Wrap(err, fault.Internal, "backup.verify", in.Path)
 	}
 	defer os.RemoveAll(root)
-	dirs := foldersIn(root)
-	m, err := unpack(ctx, in, passphrase, dirs, progress)
-	if err != nil {
+	b := &unpacked{dirs: foldersIn(root), sink: &sink{}}
+	if err := b.unpack(ctx, in, passphrase, progress); err != nil {
 		return nil, err
 	}
-	return check(dirs, m, machines, nil)
+	return check(b.dirs, b.m, machines, func(control *fsm.Machine, r *Report) (err error) {
+		if b.pooled() {
+			if r.UploadReport.Unchecked = in.pool() == nil; !r.UploadReport.Unchecked {
+				err = b.readPool(in, control, machines.Uploads)
+			}
+		}
+		if err == nil {
+			_, err = b.sink.report(control, machines.Uploads, 0, &r.UploadReport)
+		}
+		return err
+	})
 }
 
-// unpack authenticates a backup and writes its files into the folders, which it makes.
-func unpack(ctx context.Context, in Input, passphrase pki.Secret, dirs folders, progress Progress) (*sealedManifest, error) {
-	path := in.Path
+// unpacked is a backup that is being verified or restored.
+type unpacked struct {
+	dirs  folders
+	sink  *sink
+	m     *sealedManifest
+	key   pki.Secret // the cluster key
+	meter *meter
+}
+
+func (b *unpacked) pooled() bool { return b.m.Uploads != nil && !b.m.embeds() }
+
+// unpack authenticates a backup, writes its states into the folders, which it creates, and hands embedded files to the sink.
+func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, progress Progress) error {
 	f, err := in.open(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
 	o, err := newOpener(f, passphrase)
-	if err != nil {
-		return nil, readFault(path, err)
+	if err == nil {
+		o.older = in.Older
+		b.m, err = readManifest(o)
 	}
-	o.older = in.Older
-	m, err := readManifest(o)
-	if err != nil {
-		return nil, readFault(path, err)
+	if err == nil {
+		b.meter = &meter{ctx: ctx, total: b.m.Total(), tell: progress}
+		err = b.readContent(o, in.Spare)
 	}
-	meter := &meter{ctx: ctx, total: m.Total(), tell: progress}
-	for i, dir := range dirs.of(&m.Manifest) {
+	if err != nil {
+		return readFault(in.Path, err)
+	}
+	return nil
+}
+
+func (b *unpacked) readContent(r io.Reader, spare int64) (err error) {
+	m := b.m
+	if b.key, err = hex.DecodeString(m.ClusterKey); err != nil || len(b.key) != pki.KeySize {
+		return errManifest
+	}
+	need := m.Total() + spare
+	if m.Uploads != nil && b.sink.dir == "" {
+		need -= m.Uploads.Bytes
+	}
+	for i, dir := range b.dirs.of(&m.Manifest) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, readFault(path, err)
+			return err
 		}
 		if i == 0 {
-			if err := room(dir, m.Total()+in.Spare); err != nil {
-				return nil, err
+			if err := room(dir, need); err != nil {
+				return err
 			}
 		}
 		for _, file := range m.parts()[i].Files {
-			if err := copyOut(io.TeeReader(o, meter), filepath.Join(dir, file.Name), file.Size); err != nil {
-				return nil, readFault(path, err)
+			if err := copyOut(io.TeeReader(r, b.meter), filepath.Join(dir, file.Name), file.Size); err != nil {
+				return err
 			}
 		}
 	}
-	if n, err := o.Read(make([]byte, 1)); n != 0 || err != io.EOF {
-		return nil, readFault(path, errChanged)
+	for i := int64(0); m.embeds() && i < m.Uploads.Count; i++ {
+		if err := b.sink.extract(r, b.meter); err != nil {
+			return err
+		}
 	}
-	return m, nil
+	if n, err := r.Read(make([]byte, 1)); n != 0 || err != io.EOF {
+		return errChanged
+	}
+	return nil
 }
 
 // room refuses what would fill the disk of a folder.
@@ -445,7 +562,7 @@ func room(dir string, need int64) error {
 		return nil
 	}
 	return &fault.Error{Code: fault.Unavailable, Op: "backup.read", Subject: dir, Err: syscall.ENOSPC,
-		Text: fmt.Sprintf("unpacked, the backup needs %d MB in %s, and %d MB are free: nothing was changed", need/1e6+1, dir, use.AvailBytes/1e6)}
+		Text: fmt.Sprintf("unpacking the backup needs %d MB in %s, but only %d MB are free; nothing was changed", need/1e6+1, dir, use.AvailBytes/1e6)}
 }
 
 // Judge says what an error of Verify means for the backup.
@@ -506,8 +623,10 @@ func cutShort(err error) error {
 
 var safeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
 
+var errManifest = fault.New(fault.BadRequest, "backup.open", "", "the backup's manifest is malformed")
+
 func readManifest(r io.Reader) (*sealedManifest, error) {
-	bad := fault.New(fault.BadRequest, "backup.open", "", "the backup's manifest is malformed")
+	bad := errManifest
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, cutShort(err)
@@ -524,10 +643,10 @@ func readManifest(r io.Reader) (*sealedManifest, error) {
 	if json.Unmarshal(doc, &m) != nil {
 		return nil, bad
 	}
-	if m.Format != formatControl && m.Format != formatMessages {
-		return nil, fault.New(fault.NotSupported, "backup.open", "", fmt.Sprintf("the backup's format %d is not known here; use the release that made it, or a newer one", m.Format))
+	if m.Format < formatControl || m.Format > formatUploads {
+		return nil, fault.New(fault.NotSupported, "backup.open", "", fmt.Sprintf("unsupported backup format %d; use the release that wrote it, or a newer one", m.Format))
 	}
-	if (m.Messages != nil) != (m.Format == formatMessages) {
+	if m.embeds() != (m.Format == formatUploads) || !m.embeds() && (m.Messages != nil) != (m.Format == formatMessages) {
 		return nil, bad
 	}
 	for _, part := range m.parts() {

@@ -174,7 +174,7 @@ func TestManifestRefusals(t *testing.T) {
 		}
 	}
 	newer := fine
-	newer.Format = 3
+	newer.Format = 4
 	if _, err := readManifest(manifestStream(newer)); !fault.Is(err, fault.NotSupported) {
 		t.Errorf("a newer format: %v", err)
 	}

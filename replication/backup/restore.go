@@ -2,9 +2,9 @@ package backup
 
 import (
 	"context"
-	"encoding/hex"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"muster/fsm"
@@ -39,8 +39,10 @@ func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 	if err := replication.EmptyFolder(opts.Dir); err != nil {
 		return nil, nil, err
 	}
-	r, id, err := restore(ctx, opts)
+	files := opts.Machines.Uploads.sinkIn(opts.Dir)
+	r, id, err := restore(ctx, opts, files)
 	if err != nil {
+		files.discard()
 		_ = os.RemoveAll(replication.LogDir(opts.Dir, replication.ControlLog))
 		_ = os.RemoveAll(replication.LogDir(opts.Dir, replication.MessageLog))
 		return nil, nil, err
@@ -48,22 +50,31 @@ func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 	return r, id, nil
 }
 
-func restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, error) {
+func restore(ctx context.Context, opts RestoreOptions, files *sink) (*Report, *pki.Identity, error) {
 	dirs := folders{control: filepath.Join(replication.LogDir(opts.Dir, replication.ControlLog), "restoring"),
 		message: filepath.Join(replication.LogDir(opts.Dir, replication.MessageLog), "restoring")}
-	m, err := unpack(ctx, opts.Input, opts.Passphrase, dirs, opts.Progress)
-	if err != nil {
+	b := &unpacked{dirs: dirs, sink: files}
+	if err := b.unpack(ctx, opts.Input, opts.Passphrase, opts.Progress); err != nil {
 		return nil, nil, err
 	}
-	oldKey, err := hex.DecodeString(m.ClusterKey)
-	if err != nil || len(oldKey) != pki.KeySize {
-		return nil, nil, fault.New(fault.BadRequest, "backup.restore", opts.Input.Path, "the backup's manifest is malformed")
-	}
+	m := b.m
 	var f *replication.Foundation
 	var later [][]*log.Entry // not in the first record: the cluster version rises only when that is committed
 	report, err := check(dirs, m, opts.Machines, func(machine *fsm.Machine, r *Report) (err error) {
-		if f, err = found(machine, m, oldKey, opts); err == nil && opts.Machines.Adopt != nil {
-			later = append(later, opts.stamp(f, opts.Machines.Adopt(machine, r)))
+		if f, err = found(machine, m, b.key, opts); err != nil {
+			return err
+		}
+		if b.pooled() {
+			if err := b.readPool(opts.Input, machine, opts.Machines.Uploads); err != nil {
+				return err
+			}
+		}
+		later, err = files.report(machine, opts.Machines.Uploads, f.Identity.NodeID, &r.UploadReport)
+		if opts.Machines.Adopt != nil {
+			later = slices.Insert(later, 0, opts.Machines.Adopt(machine, r))
+		}
+		for _, record := range later {
+			opts.stamp(f, record)
 		}
 		return err
 	})
@@ -80,7 +91,7 @@ func restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 }
 
 // stamp fills in the envelopes of entries that the restore writes.
-func (opts RestoreOptions) stamp(f *replication.Foundation, entries []*log.Entry) []*log.Entry {
+func (opts RestoreOptions) stamp(f *replication.Foundation, entries []*log.Entry) {
 	now := time.Now()
 	for _, e := range entries {
 		e.Node, e.Time, e.Actor, e.Surface = f.Identity.NodeID, now, "system", "restore"
@@ -88,7 +99,6 @@ func (opts RestoreOptions) stamp(f *replication.Foundation, entries []*log.Entry
 			e.Actor, e.Surface = opts.Actor, "cli"
 		}
 	}
-	return entries
 }
 
 // begin makes an unpacked state the beginning of a log.

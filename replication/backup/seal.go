@@ -54,9 +54,9 @@ const maxChunks = 1 << 32
 
 // What is wrong with a file is known better once a piece of it could be opened: the passphrase is right then.
 var (
-	errClosed  = fault.New(fault.Unauthorized, "backup.open", "", "the passphrase is wrong, or the backup was changed or cut short")
-	errChanged = fault.New(fault.Unauthorized, "backup.open", "", "the backup was cut short or changed, its passphrase is right: copy it again, or take another one")
-	errEmpty   = fault.New(fault.BadRequest, "backup.open", "", "the backup is empty: did the command fail that should have written it?")
+	errClosed  = fault.New(fault.Unauthorized, "backup.open", "", "the passphrase is wrong, or the backup is damaged or truncated")
+	errChanged = fault.New(fault.Unauthorized, "backup.open", "", "the backup is damaged or truncated (the passphrase is correct); copy it again, or use another backup")
+	errEmpty   = fault.New(fault.BadRequest, "backup.open", "", "the backup is empty; check the command that wrote it")
 )
 
 // sealer encrypts what is written to it. Close writes the last chunk.
@@ -170,7 +170,7 @@ func newOpener(r io.Reader, passphrase pki.Secret) (*opener, error) {
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, err
 	case err != nil || string(h[:len(magic)]) != magic:
-		return nil, fault.New(fault.BadRequest, "backup.open", "", "this is no backup that this release can read")
+		return nil, fault.New(fault.BadRequest, "backup.open", "", "this file is not a backup that this release can read")
 	}
 	gcm, err := cipherOf(h, passphrase)
 	return &opener{r: bufio.NewReaderSize(r, chunkSize+tagSize+1), gcm: gcm, header: h}, err

@@ -9,10 +9,12 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	"muster/feature/backups"
+	"muster/feature/files"
 	messagestate "muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/backupfile"
+	"muster/internal/backupstore"
 	"muster/internal/fault"
 	"muster/log"
 	"muster/replication"
@@ -27,6 +29,7 @@ func BackupMachines() backup.Machines {
 		Message: func(s fsm.Store) (*fsm.Machine, error) { return fsm.New(s, log.Message, modules.Message()...) },
 		Forget:  forgetSessions,
 		Adopt:   adoptBackup,
+		Uploads: backupUploads(),
 		Counted: []backup.Counted{
 			{Name: "users", Table: user.Table},
 			{Name: "messages", Table: messagestate.Messages},
@@ -78,20 +81,34 @@ var _ backups.Host = archivist{}
 // Folder implements backups.Host. Packages make this folder for their timer.
 func (k archivist) Folder() string { return filepath.Clean(k.n.o.Config.Data) + "-backups" }
 
-// WriteBackup implements backups.Host.
-func (k archivist) WriteBackup(ctx context.Context, w io.Writer, passphrase string) error {
-	return k.n.backup(ctx, w, adminapi.BackupRequest{Passphrase: passphrase}, nil)
+// Spare implements backups.Host.
+func (k archivist) Spare() int64 { return 2 * k.n.reserveBytes() }
+
+// Pool implements backups.Host.
+func (k archivist) Pool() backupstore.Pool { return backup.PoolOf(k.n.identity.ClusterKey) }
+
+// SFTPKeySeed implements backups.Host.
+func (k archivist) SFTPKeySeed() []byte { return partsAs[*files.Feature](k.n)[0].SFTPKeySeed() }
+
+// StoreBackup implements backups.Host.
+func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files bool, progress func(done, total int64)) error {
+	return k.n.takeBackup(ctx, adminapi.BackupRequest{Files: files}, func(src backup.Source) (*backup.Manifest, error) {
+		return backup.Store(ctx, to, name, pki.Secret(passphrase), src, progress)
+	})
 }
 
 // CheckBackup implements backups.Host. It unpacks the backup in the system's temporary folder, and leaves the node its reserve.
-func (k archivist) CheckBackup(ctx context.Context, r io.Reader, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error) {
-	m, err := backup.Verify(ctx, backup.Input{Path: name, Stream: r, Spare: 2 * k.n.reserveBytes()}, pki.Secret(passphrase), BackupMachines(), progress)
+func (k archivist) CheckBackup(ctx context.Context, r io.Reader, from backupstore.Store, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error) {
+	m, err := backup.Verify(ctx, backup.Input{Path: name, Stream: r, Store: from, Spare: k.Spare()}, pki.Secret(passphrase), BackupMachines(), progress)
 	if err != nil {
 		return backupfile.Contents{}, backup.Judge(err), err
 	}
 	c := backupfile.Contents{Cluster: m.ClusterName, ClusterID: m.ClusterID, Created: m.Created, Release: m.Software, Format: m.Format, Messages: m.Messages != nil, Alone: m.Alone}
 	for _, one := range m.Counts {
 		c.Counts = append(c.Counts, backupfile.Count{Name: one.Name, Count: int64(one.Count)})
+	}
+	if m.Uploads != nil && !m.UploadReport.Unchecked {
+		c.Counts = append(c.Counts, backupfile.Count{Name: "uploaded files", Count: m.UploadReport.Present})
 	}
 	return c, backupfile.Whole, nil
 }
@@ -110,11 +127,27 @@ const backupCatchUp = 5 * time.Second
 
 // backup writes an encrypted backup of the cluster's state; the node goes on meanwhile.
 func (n *Node) backup(ctx context.Context, w io.Writer, req adminapi.BackupRequest, begin func(size int64)) error {
+	return n.takeBackup(ctx, req, func(src backup.Source) (*backup.Manifest, error) {
+		src.Begin = begin
+		return backup.Write(ctx, w, pki.Secret(req.Passphrase), src, nil)
+	})
+}
+
+// takeBackup lets write read the cluster's state, one backup at a time.
+func (n *Node) takeBackup(ctx context.Context, req adminapi.BackupRequest, write func(backup.Source) (*backup.Manifest, error)) error {
 	if !n.backingUp.TryLock() {
-		return fault.New(fault.Conflict, "node.backup", "", "this node is writing a backup already; wait until it is finished")
+		return fault.New(fault.Conflict, "node.backup", "", "this node is already writing a backup; retry when it has finished")
 	}
 	defer n.backingUp.Unlock()
-	src := backup.Source{Control: n.state, Machines: BackupMachines(), Identity: n.identity, Temp: n.o.Config.Data, Software: n.o.Release, Begin: begin}
+	src := backup.Source{Control: n.state, Machines: BackupMachines(), Identity: n.identity, Temp: n.o.Config.Data, Software: n.o.Release}
+	if stores := partsAs[*files.Feature](n); req.Files && len(stores) > 0 {
+		src.OpenUpload = stores[0].OpenForBackup
+		src.Uploaded = func(set backup.UploadSet) {
+			for _, f := range partsAs[*backups.Feature](n) {
+				f.FilesBackedUp(set.Unreadable)
+			}
+		}
+	}
 	groups := []*replication.Group{n.group}
 	if !req.NoMessages {
 		src.Message, groups = n.messageState, append(groups, n.messages)
@@ -125,7 +158,7 @@ func (n *Node) backup(ctx context.Context, w io.Writer, req adminapi.BackupReque
 			src.Alone = true
 		}
 	}
-	m, err := backup.Write(ctx, w, pki.Secret(req.Passphrase), src, nil)
+	m, err := write(src)
 	if err != nil {
 		n.logger.Error("backup_failed", "error", err)
 		return err

@@ -13,7 +13,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -125,8 +124,8 @@ func (k *keeper) CheckHanded(_ context.Context, name string, r io.Reader, passph
 }
 
 // Kept implements console.Backups.
-func (k *keeper) Kept(name string) (*os.File, error) {
-	return nil, fault.New(fault.NotFound, "test", name, "")
+func (k *keeper) Kept(_ context.Context, name string) (io.ReadCloser, int64, error) {
+	return nil, 0, fault.New(fault.NotFound, "test", name, "")
 }
 
 // HasPassphrase implements console.Backups.

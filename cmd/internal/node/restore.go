@@ -3,8 +3,10 @@ package node
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
+	filestate "muster/feature/files/state"
 	"muster/fsm"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
@@ -37,4 +39,24 @@ func nodeSettings(r fsm.Reader, node uint32) (names []string) {
 		return true
 	})
 	return names
+}
+
+// backupUploads describes the file store to package backup.
+func backupUploads() backup.Uploads {
+	return backup.Uploads{
+		Dir: filesDir,
+		Each: func(control fsm.Reader, fn func(backup.Upload) bool) {
+			filestate.Each(control, "", func(f filestate.File) bool {
+				return fn(backup.Upload{Name: f.Copy, Size: f.Size, Digest: f.Digest, External: f.Object != ""})
+			})
+		},
+		Hold: func(node uint32, names []string) *log.Entry {
+			var held []filestate.File
+			for _, name := range names {
+				id, _, _ := strings.Cut(name, ".")
+				held = append(held, filestate.File{ID: id, Holders: []uint32{node}})
+			}
+			return filestate.HoldEntry(held...)
+		},
+	}
 }

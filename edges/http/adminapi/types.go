@@ -404,4 +404,5 @@ type Rebalance struct {
 type BackupRequest struct {
 	Passphrase string `json:"passphrase"`
 	NoMessages bool   `json:"no_messages,omitempty"` // leave archives and waiting messages out
+	Files      bool   `json:"files,omitempty"`       // include uploaded files
 }

@@ -39,17 +39,13 @@ func backupOperations(b Backups) []operation.Operation {
 		_, err := b.CheckHanded(ctx, in.name, in.from, in.passphrase)
 		return err
 	})
-	send := declare(backupSend.Name, "Download a backup stored on this node.", func(_ context.Context, in *backupInput) error {
-		f, err := b.Kept(in.name)
+	send := declare(backupSend.Name, "Download a backup stored on this node.", func(ctx context.Context, in *backupInput) error {
+		f, size, err := b.Kept(ctx, in.name)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		info, err := f.Stat()
-		if err != nil {
-			return fault.Wrap(err, fault.Internal, backupSend.Name, in.name)
-		}
-		in.to.SetSize(info.Size())
+		in.to.SetSize(size)
 		_, err = io.Copy(in.to, f)
 		return fault.Wrap(err, fault.Unavailable, backupSend.Name, in.name)
 	})

@@ -7,7 +7,6 @@ import (
 	"mime"
 	nethttp "net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/restore"
 	"muster/internal/backupfile"
 	"muster/internal/fault"
 )
@@ -28,8 +28,8 @@ type Backups interface {
 	Check(ctx context.Context, node, name, passphrase string) error
 	// CheckHanded checks a backup that comes from r and is not kept. It returns when it needs no more of r.
 	CheckHanded(ctx context.Context, name string, r io.Reader, passphrase string) (done <-chan struct{}, err error)
-	// Kept opens a backup of this node's folder.
-	Kept(name string) (*os.File, error)
+	// Kept opens a backup in this node's directory or at the destination, and returns its size.
+	Kept(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	HasPassphrase() bool
 }
 
@@ -38,10 +38,12 @@ type backupsPage struct {
 	All         []backupfile.File
 	Passphrase  bool // daily backups have one
 	Daily, Keep string
+	Restored    bool // the restore awaits confirmation
 }
 
 func showBackups(q *request) error {
 	page := backupsPage{Folders: q.c.o.Backups.Folders(q.Context()), Passphrase: q.c.o.Backups.HasPassphrase()}
+	page.Restored = restore.Pending(q.c.o.State)
 	page.All = backupfile.Latest(page.Folders)
 	page.Daily, _, _ = config.Effective(q.c.o.State, "backup.daily", 0)
 	page.Keep, _, _ = config.Effective(q.c.o.State, "backup.keep", 0)
@@ -57,7 +59,7 @@ func makeBackup(q *request) error {
 	info, _ := cluster.Get(q.c.o.State)
 	q.w.Header().Set("Content-Disposition", `attachment; filename="`+backupfile.Name(info.Name, q.c.now())+`"`)
 	file := http.NewDownload(q.w)
-	_, err := execute(q, http.BackupCreate, adminapi.CreateBackup{To: file, Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == ""}})
+	_, err := execute(q, http.BackupCreate, adminapi.CreateBackup{To: file, Body: adminapi.BackupRequest{Passphrase: passphrase, NoMessages: q.PostFormValue("messages") == "", Files: q.PostFormValue("files") != ""}})
 	if file.Finish(err) != nil {
 		return q.again(showBackups, err)
 	}
@@ -70,6 +72,14 @@ func writeBackup(q *request) error {
 		return q.again(showBackups, err)
 	}
 	return q.done(Root+"backups", "backup.begun", q.c.o.Node)
+}
+
+// confirmRestore confirms that this restored cluster replaces the original.
+func confirmRestore(q *request) error {
+	if err := q.call("backup.confirm-restore", nil, nil); err != nil {
+		return q.again(showBackups, err)
+	}
+	return q.done(Root+"backups", "backup.confirmed")
 }
 
 // setDaily says when nodes write backups, and with which passphrase.

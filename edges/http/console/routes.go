@@ -77,6 +77,7 @@ func init() { // the handlers show links to one another
 		{"GET " + Root + "backups", "backup.list", showBackups},
 		{"POST " + Root + "backups", "backup.create", makeBackup},
 		{"POST " + Root + "backups/write", "backup.write", writeBackup},
+		{"POST " + Root + "backups/confirm", "backup.confirm-restore", confirmRestore},
 		{"POST " + Root + "backups/daily", "settings.set", setDaily},
 		{handBackup, "backup.upload", checkHanded},
 		{"GET " + Root + "backups/{node}/{name}", "backup.list", showBackup},

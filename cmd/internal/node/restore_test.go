@@ -1,0 +1,562 @@
+package node
+
+import (
+	"crypto/sha1"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net"
+	nethttp "net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/modules"
+	"muster/edges/http/adminapi"
+	directory "muster/feature/directory/state"
+	message "muster/feature/message/state"
+	notify "muster/feature/notify/state"
+	pubsub "muster/feature/pubsub/state"
+	push "muster/feature/push/state"
+	rooms "muster/feature/rooms/state"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/restore"
+	"muster/fsm/user"
+	"muster/internal/fileserver/fileservertest"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/replication/backup"
+	"muster/replication/pki"
+)
+
+const labPassphrase = "open sesame"
+
+// A restoredView reads part of the service through a public interface. Its answer must contain want, and be the same
+// after a restore. tables are those behind it: the test fails unless they have rows, and keep them.
+type restoredView struct {
+	tables string
+	read   func(l *lab) string
+	want   string
+}
+
+// await reads the view until its answer is ok or a timeout passes, and returns the last answer.
+func (v restoredView) await(l *lab, ok func(string) bool) (got string) {
+	end := time.Now().Add(viewTimeout)
+	for got = v.read(l); !ok(got) && time.Now().Before(end); got = v.read(l) {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return got
+}
+
+const viewTimeout = 30 * time.Second
+
+func viaAPI(method, path, body string) func(*lab) string {
+	return func(l *lab) string { return l.admin(method, path, body) }
+}
+
+func viaOperation(name, body string) func(*lab) string {
+	return viaAPI("POST", "/operations/"+name, body)
+}
+
+func viaIQ(name, attributes, payload string) func(*lab) string {
+	return func(l *lab) string {
+		c := l.sessionOf(name, "reader")
+		defer c.Close()
+		return c.iq(attributes, payload)
+	}
+}
+
+// only keeps the matches of a pattern, for answers that also contain the time or the node.
+func only(pattern string, read func(*lab) string) func(*lab) string {
+	return func(l *lab) string { return strings.Join(regexp.MustCompile(pattern).FindAllString(read(l), -1), " ") }
+}
+
+const (
+	labRoom   = "team@conference.x.test"
+	pubsubGet = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:test:notes'/></pubsub>"
+)
+
+var restoredViews = map[string]restoredView{
+	"users":           {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
+	"domains":         {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
+	"settings":        {"config.settings", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
+	"roster":          {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
+	"blocking":        {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
+	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
+	"vCard":           {"vcard.cards", viaIQ("lea", "type='get'", "<vCard xmlns='vcard-temp'/>"), "Lele"},
+	"PEP":             {"pubsub.nodes pubsub.items pubsub.order pubsub.accounts pubsub.contributed pubsub.retracted", viaIQ("lea", "type='get'", pubsubGet), "guest note"},
+	"PEP subscribers": {"pubsub.people pubsub.guests pubsub.leases", viaIQ("lea", "type='get'", "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><subscriptions node='urn:test:notes'/></pubsub>"), "bob@x.test"},
+	"archive":         {"message.messages message.archives message.origins message.past message.past-ids message.past-times", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'/>"), "imported line"},
+	"archive by peer": {"message.with message.past-with", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>"+
+		"<field var='with'><value>bob@x.test</value></field></x></query>"), "while you were away"},
+	"archive settings": {"archive.prefs", viaIQ("lea", "type='get'", "<prefs xmlns='urn:xmpp:mam:2'/>"), "nobody@x.test"},
+	"offline messages": {"message.inboxes", viaIQ("bob", "type='get'", "<offline xmlns='http://jabber.org/protocol/offline'><fetch/></offline>"), "while you were away"},
+	"rooms":            {"rooms.rooms rooms.counts rooms.affiliations rooms.users rooms.nicks", viaOperation("room.show", `{"room":"`+labRoom+`"}`), "bob@x.test"},
+	"node room names":  {"", (*lab).nodeRoomService, "conference"},
+	"file list":        {"files.owned files.usages", only(`"(id|name|size|bytes|owner)": ?[^,]*`, viaOperation("file.list", `{"user":"lea@x.test"}`)), "contract.txt"},
+	"file log":         {"files.trail", only(`contract.txt`, viaOperation("file.log", "{}")), "contract.txt"},
+	"roles":            {"roles.roles", viaOperation("role.list", "{}"), "carol@x.test"},
+	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
+	"abuse reports":    {"reports.reports", viaOperation("report.list", "{}"), "spam@peer.test"},
+	"saved reports":    {"reports.kept reports.contents", viaOperation("report.saved", "{}"), "overview"},
+	"LDAP groups":      {"directory.groups directory.people directory.head", only(`(?s)"groups".*`, viaOperation("directory.groups", "{}")), "Sales"},
+	"SIP password":     {"", viaOperation("phone.password", `{"user":"lea@x.test"}`), "password"},
+	"CUCM":             {"sync.people sync.lines sync.reach sync.managers", only(`berlin|"enabled": ?\d+`, viaOperation("sync.status", "{}")), "berlin"},
+	"alarm history":    {"notify.events", only(`test-alarm`, viaOperation("alarm.history", "{}")), "test-alarm"},
+	"audit log":        {"audit.notes audit.count", only(`room\.\w+`, viaOperation("audit.list", `{"text":"room."}`)), "room.create"},
+	"SFTP client key":  {"", viaOperation("file.key", "{}"), "ssh-ed25519"},
+	"component secret": {"", only(`"secret": ?"\w+"`, viaOperation("component.list", "{}")), "secret"},
+	"SNMPv3 engine":    {"", only(`engine 0x\w+`, viaOperation("alarm.test", `{"channel":"snmp"}`)), "engine 0x"},
+	"SCRAM decoy salt": {"", only(`,s=[^,]*`, (*lab).scramChallenge), ",s="},
+}
+
+// otherTables are the tables that no view reads, with what covers them or why a restore does not carry them.
+var otherTables = map[string]string{
+	"files.files":      "the downloads",
+	"push.services":    "the push notification",
+	"token.clients":    "the FAST token",
+	"token.users":      "the FAST token",
+	"roles.ended":      "the console session that was logged out",
+	"restore.info":     "written by the restore; TestTrialRestore",
+	"restore.deferred": "written after the restore; TestTrialRestore",
+	"cluster.secrets":  "restoredSecrets",
+
+	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history": "the nodes are new",
+	"message.sessions message.inputs message.ended message.refusals":                                                                                                "client sessions end",
+	"user.tombstones sync.about notify.open notify.cursors":                                                                                                         "progress of background work, which continues",
+}
+
+// unlistedTables can be read only with Exchange or a SIP trunk, so only their rows are compared.
+var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners")
+
+// growingTables gain or change rows when the restored cluster runs, so only their views are compared.
+var growingTables = strings.Fields("audit.count files.trail notify.events message.inboxes")
+
+// restoredSecrets has, for each stored secret, the operation that sets it.
+var restoredSecrets = map[string]string{
+	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret",
+	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
+	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
+	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", pki.SecretFakeSalt: "",
+}
+
+// transientSecrets are operations whose secret input is not stored as a cluster secret.
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.create user.import")
+
+// keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
+// a probe or an entry of restoredSecrets in this test before it is added here.
+var keyUsers = strings.Fields(`
+	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
+	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
+	edges/http/console/session.go edges/server/component.go edges/server/dialback.go edges/sip/auth.go edges/xmpp/authenticate.go edges/xmpp/tokens.go
+	feature/backups/destination.go feature/backups/operations.go feature/calendar/operations.go feature/calls/calls.go feature/directory/directory.go
+	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sync/operations.go`)
+
+// TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
+func TestRestoreGivesBackTheService(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "cucm")
+	probes := l.fill()
+	before := map[string]string{}
+	for name, view := range restoredViews {
+		if before[name] = view.await(l, func(got string) bool { return strings.Contains(got, view.want) }); !strings.Contains(before[name], view.want) {
+			t.Errorf("%s is not filled: %s", name, before[name])
+		}
+	}
+	for name, works := range probes {
+		l.await(name+" never works", works)
+	}
+	rows, secrets := l.rows(), l.secretValues()
+	if got, want := slices.Sorted(maps.Keys(secrets)), slices.Sorted(maps.Keys(restoredSecrets)); !slices.Equal(got, want) {
+		t.Errorf("the cluster stores the secrets %v, the test covers %v", got, want)
+	}
+
+	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true})
+	conf := l.o.Config
+	l.Kill()
+	l.check(os.RemoveAll(conf.Data))
+	report := l.restore(conf, backup.Input{Path: file})
+	if u := report.UploadReport; u.Listed != 3 || u.Present != 3 {
+		t.Errorf("uploaded files: %+v", u)
+	}
+	if len(report.NotRestored) != 1 || !strings.Contains(report.NotRestored[0], "backup.keep") {
+		t.Errorf("not restored: %q", report.NotRestored)
+	}
+
+	after := l.rows()
+	for name, view := range restoredViews {
+		if got := view.await(l, func(got string) bool { return got == before[name] }); got != before[name] {
+			t.Errorf("%s after the restore:\n%s\nbefore:\n%s", name, got, before[name])
+		}
+	}
+	for _, table := range filledTables() {
+		if len(rows[table]) == 0 {
+			t.Errorf("the test leaves %s empty", table)
+		}
+		for key, value := range rows[table] {
+			if got, ok := after[table][key]; !slices.Contains(growingTables, table) && (!ok || got != value) {
+				t.Errorf("row %q of %s changed", key, table)
+			}
+		}
+	}
+	for name, works := range probes {
+		l.await(name+" does not survive the restore", works)
+	}
+	if got := l.secretValues(); !maps.Equal(got, secrets) {
+		t.Errorf("secrets after the restore: %q", got)
+	}
+	if audit := l.admin("POST", "/operations/audit.list", `{"text":"backup.restore"}`); !strings.Contains(audit, "local:7") {
+		t.Errorf("the restore is not audited: %s", audit)
+	}
+}
+
+func filledTables() []string {
+	tables := slices.Clone(unlistedTables)
+	for _, view := range restoredViews {
+		tables = append(tables, strings.Fields(view.tables)...)
+	}
+	return tables
+}
+
+// TestRestoreTestIsComplete fails for a table, secret or derived credential that TestRestoreGivesBackTheService does not cover.
+func TestRestoreTestIsComplete(t *testing.T) {
+	covered := append(filledTables(), strings.Fields(strings.Join(slices.Collect(maps.Keys(otherTables)), " "))...)
+	for _, m := range slices.Concat(modules.Control(), modules.Message()) {
+		for _, table := range m.Tables {
+			if !slices.Contains(covered, table.Name()) {
+				t.Errorf("table %s: fill it in lab.fill and read it in restoredViews", table.Name())
+			}
+		}
+	}
+	setters := slices.Collect(maps.Values(restoredSecrets))
+	for _, o := range modules.Operations(modules.Features("test")) {
+		names, secret := []string{o.Name}, false
+		for _, f := range o.Fields() {
+			if secret = secret || f.Secret; f.Name == "of" {
+				names = nil
+				for _, v := range f.Values {
+					names = append(names, o.Name+" "+v)
+				}
+			}
+		}
+		for _, name := range names {
+			if secret && !slices.Contains(setters, name) && !slices.Contains(transientSecrets, name) {
+				t.Errorf("%s takes a secret: add it to restoredSecrets", name)
+			}
+		}
+	}
+	uses := regexp.MustCompile(`SecretEntry\(|KeepSecret\(|\.ClusterKey\b|(hmac\.New|sha256\.Sum256|hkdf\.Key)\(.*\.Key\b`)
+	root := os.DirFS("../../..")
+	for _, dir := range []string{"cmd/internal/node", "edges", "feature", "internal", "monitor"} {
+		err := fs.WalkDir(root, dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			source, err := fs.ReadFile(root, path)
+			if uses.Match(source) && !slices.Contains(keyUsers, path) {
+				t.Errorf("%s stores a secret or uses the cluster key: see keyUsers", path)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// fill puts data into every feature, and returns probes of the credentials that clients and other systems then hold.
+func (l *lab) fill() map[string]func() bool {
+	l.set("directory.servers", "ldaps://"+l.listenClosed())
+	l.set("directory.groups", "(cn=*)")
+	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
+	l.fillSecrets()
+	l.fillClientData()
+	for _, call := range [][2]string{
+		{"room.create", `{"room":"` + labRoom + `","owner":"bob@x.test"}`},
+		{"role.set", `{"user":"carol@x.test","role":"reader"}`},
+		{"report.make", `{"kind":"overview","keep":true}`},
+		{"calendar.person", `{"user":"carol@x.test","calendar":"on","mailbox":"c.jones@corp.test"}`},
+		{"phone.line", `{"user":"lea@x.test","number":"8001"}`},
+	} {
+		l.admin("POST", "/operations/"+call[0], call[1])
+	}
+	l.set("rooms.node_names", "true")
+	l.commit(rooms.SetEntry(rooms.Change{Room: jid.MustParse(labRoom), Limit: 10, People: []rooms.Person{{JID: labUser.String(), Affiliation: rooms.Member, Nick: "Lea"}}}))
+	l.commit(config.SetEntry("backup.keep", "3", l.Identity().NodeID),
+		notify.NoteEntry([]notify.Alarm{{Name: "test-alarm", Severity: "warning", Reason: "a test", Since: time.Now(), Nodes: []string{"n1"}, Stage: 1}}, nil))
+
+	probes := map[string]func() bool{}
+	for _, kind := range grantKinds {
+		if slices.Contains([]string{"FAST token", "console session", "API token", "API token created with a token"}, kind.name) {
+			probes[kind.name] = kind.obtain(l)
+		}
+	}
+	for name, content := range map[string]string{"contract.txt": "signed", "empty.txt": "", "large.bin": strings.Repeat("0123456789", 20_000)} {
+		probes["the download URL of "+name] = l.serves(l.upload(name, content), content)
+	}
+	ended := l.cookie()
+	l.https("POST", "/console/logout", "", "Cookie", ended)
+	probes["the logout"] = func() bool { return !l.gets("/console/users", "Cookie", ended)() }
+	phone := l.phone()
+	probes["the SIP password"] = func() bool {
+		phone.labConn = l.dial(l.o.Config.Addresses("sip")["listen"], 1, false)
+		return strings.HasPrefix(phone.request("OPTIONS", "", ""), "200")
+	}
+	probes["the CUCM password"] = func() bool { return strings.Contains(l.admin("POST", "/operations/sync.status", "{}"), "up to date") }
+	probes["the SFTP client key"] = l.acceptsClientKey()
+	probes["the dialback key"] = l.confirmsDialback()
+	probes["the component secret and push registration"] = l.pushes()
+	return probes
+}
+
+func (l *lab) fillSecrets() {
+	for _, setter := range restoredSecrets {
+		if name, of, _ := strings.Cut(setter, " "); name != "" && name != "sync.password" {
+			o, err := l.router.Executor().Lookup(name)
+			l.check(err)
+			in := map[string]string{}
+			for _, f := range o.Fields() {
+				if f.Secret {
+					in[f.Name] = "secret of " + setter
+				} else if f.Name == "of" {
+					in["of"] = of
+				}
+			}
+			l.admin("POST", "/operations/"+name, toJSON(in))
+		}
+	}
+	l.admin("POST", "/operations/sync.connect", toJSON(map[string]string{"name": "berlin", "servers": l.listenClosed(), "user": "axl"}))
+	l.admin("POST", "/operations/sync.password", `{"callmanager":"berlin","password":"secret of berlin"}`)
+	cert, err := os.ReadFile(l.o.Config.Cert)
+	l.check(err)
+	key, err := os.ReadFile(l.o.Config.Key)
+	l.check(err)
+	l.admin("POST", "/certificates", toJSON(map[string]any{"file": "cert.pem", "certificate": cert, "key": key}))
+	traps, err := net.ListenPacket("udp", "127.0.0.1:0")
+	l.check(err)
+	l.t.Cleanup(func() { traps.Close() })
+	l.set("notify.snmp_version", "3")
+	l.set("notify.snmp_user", "muster")
+	l.set("notify.snmp", traps.LocalAddr().String())
+}
+
+// listenClosed returns the address of a server that closes every connection.
+func (l *lab) listenClosed() string {
+	ln := l.listen()
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			c.Close()
+		}
+	}()
+	return ln.Addr().String()
+}
+
+func (l *lab) fillClientData() {
+	c := l.session("filler")
+	defer c.Close()
+	c.exchange("<presence type='subscribed' to='bob@x.test'/><message type='chat' to='bob@x.test'><body>while you were away</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>", "")
+	for _, payload := range []string{
+		"<query xmlns='jabber:iq:roster'><item jid='bob@x.test' name='Robert'><group>Team</group></item></query>",
+		"<query xmlns='jabber:iq:roster'><item jid='old@x.test'/></query>",
+		"<query xmlns='jabber:iq:roster'><item jid='old@x.test' subscription='remove'/></query>",
+		"<block xmlns='urn:xmpp:blocking'><item jid='spam@peer.test'><report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'/></item></block>",
+		"<query xmlns='jabber:iq:private'><note xmlns='urn:test'>private note</note></query>",
+		"<vCard xmlns='vcard-temp'><NICKNAME>Lele</NICKNAME></vCard>",
+		"<prefs xmlns='urn:xmpp:mam:2' default='always'><always/><never><jid>nobody@x.test</jid></never></prefs>",
+	} {
+		if answer := c.iq("type='set'", payload); strings.Contains(answer, "<error") {
+			l.t.Fatal(payload, answer)
+		}
+	}
+	const node = "urn:test:notes"
+	bob, open := jid.MustParse("bob@x.test"), []pubsub.Given{{Name: pubsub.PublishModel, Values: []string{"open"}}, {Name: pubsub.AccessModel, Values: []string{"open"}}, {Name: pubsub.MaxItems, Values: []string{"max"}}}
+	l.commit(pubsub.PublishEntry(labUser, node, open, pubsub.Item{ID: "own", XML: []byte("<x xmlns='urn:test'/>")}, pubsub.Item{ID: "old", XML: []byte("<x xmlns='urn:test'/>")}),
+		pubsub.ContributeEntry(labUser, node, bob, nil, []pubsub.Item{{ID: "guest", XML: []byte("<x xmlns='urn:test'>guest note</x>")}}, true),
+		pubsub.SubscribeWithEntry(labUser, node, bob, "subscribed", []pubsub.Given{{Name: pubsub.Expire, Values: []string{time.Now().Add(time.Hour).UTC().Format(time.RFC3339)}}}),
+		pubsub.RetractEntry(labUser, node, true, "old"))
+	_, err := l.router.MessageLog().Propose(l.t.Context(), message.PastEntry(message.Past{Owner: labUser.String(), Other: "bob@x.test", Sent: true, ID: "1600000000000000", Time: time.Now().Add(-time.Hour),
+		XML: []byte("<message xmlns='jabber:client' from='lea@x.test/old' to='bob@x.test'><body>imported line</body></message>")}))
+	l.check(err)
+}
+
+// acceptsClientKey probes an SFTP server that knows the cluster's present public key.
+func (l *lab) acceptsClientKey() func() bool {
+	l.set("backup.destination", l.sftpServer("backup.sftp_host_key", l.t.TempDir()))
+	return func() bool { return strings.Contains(l.admin("POST", "/operations/backup.test", "{}"), "can list") }
+}
+
+// sftpServer starts a server that accepts the cluster's key, stores its host key in a setting, and returns the URL of dir.
+func (l *lab) sftpServer(setting, dir string) string {
+	server := fileservertest.New(l.t, submatch(`"key": ?"(.*?)"`, strings.ReplaceAll(l.admin("POST", "/operations/file.key", "{}"), `\u002b`, "+")))
+	l.set(setting, server.Key)
+	return "sftp://muster@" + server.Address + dir
+}
+
+// confirmsDialback probes whether the cluster confirms a dialback key that it sent earlier.
+func (l *lab) confirmsDialback() func() bool {
+	c := l.sessionOf("bob", "federating")
+	defer c.Close()
+	c.exchange("<iq type='get' id='v' to='peer.test'><ping xmlns='urn:xmpp:ping'/></iq>", "")
+	l.check(l.partner.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
+	raw, err := l.partner.Accept()
+	l.check(err)
+	defer raw.Close()
+	out := &labConn{Conn: raw, l: l}
+	out.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
+	out.exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
+	out.Conn = tls.Server(raw, l.tls)
+	key := out.exchange(partnerHeader+"<stream:features/>", ">([0-9a-f]+)</db:result>")
+	return func() bool {
+		in := l.dial(l.o.Config.Addresses("server")["tls_listen"], 1, true)
+		defer in.Close()
+		in.exchange(partnerHeader, "</stream:features>")
+		return in.exchange("<db:verify from='peer.test' to='x.test' id='1'>"+key+"</db:verify>", `type=['"](\w+)`) == "valid"
+	}
+}
+
+// pushes probes whether a push gateway logs in with its present secret and receives a notification for a new message.
+func (l *lab) pushes() func() bool {
+	l.commit(push.EnableEntry(jid.MustParse("carol@x.test"), push.Service{JID: jid.MustParse("bot.x.test"), Node: "device-7"}))
+	secret := submatch(`"secret": ?"(.*?)"`, l.admin("POST", "/operations/component.list", "{}"))
+	return func() bool {
+		gateway, bob := l.dial(l.o.Config.Addresses("component")["listen"], 1, false), l.sessionOf("bob", "sender")
+		defer gateway.Close()
+		defer bob.Close()
+		id := gateway.exchange(streamHeader("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
+		gateway.exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+secret))), "<handshake/>")
+		bob.exchange("<message type='chat' to='carol@x.test'><body>wake up</body></message>", "")
+		_, ok := gateway.try("", "device-7")
+		return ok
+	}
+}
+
+// nodeRoomService asks for the MUC service that is named after the first node of the original cluster.
+func (l *lab) nodeRoomService() string {
+	to := "to='conference-1-" + restore.OriginID(l.State())[:8] + ".x.test'"
+	return only(`<identity[^>]*>`, viaIQ("lea", "type='get' "+to, "<query xmlns='http://jabber.org/protocol/disco#info'/>"))(l)
+}
+
+// scramChallenge returns the server's first SCRAM message for a user who does not exist.
+func (l *lab) scramChallenge() string {
+	c := l.streamOf("ghost")
+	defer c.Close()
+	challenge, _ := base64.StdEncoding.DecodeString(c.exchange(sasl2("SCRAM-SHA-256", "n,,n=ghost,r=0123456789abcdef", ""), ">([^<>]*)</challenge>"))
+	return string(challenge)
+}
+
+// iq sends a request and returns everything up to the end of its answer.
+func (c *labConn) iq(attributes, payload string) string {
+	return c.exchange("<iq id='view' "+attributes+">"+payload+"</iq>", `(.*?<iq[^>]* id=['"]view['"][^>]*(?:/>|[^/]>.*?</iq>|>.*?</iq>))`)
+}
+
+func toJSON(v any) string {
+	text, _ := json.Marshal(v) // of maps and strings
+	return string(text)
+}
+
+// admin calls the REST API on the node's socket.
+func (l *lab) admin(method, path, body string) string {
+	l.t.Helper()
+	var in any
+	if body != "" {
+		in = json.RawMessage(body)
+	}
+	var out json.RawMessage
+	if err := adminapi.NewClient(l.o.Config.Data).Call(l.t.Context(), method, path, in, &out); err != nil {
+		l.t.Fatal(path, ": ", err)
+	}
+	return string(out)
+}
+
+// upload stores a file as lea and returns the path of its URL.
+func (l *lab) upload(name, content string) string {
+	c := l.session("upload")
+	defer c.Close()
+	put := submatch(`<put url=['"]https://[^/]+(.*?)['"]`, c.iq("type='get' to='upload.x.test'", fmt.Sprintf("<request xmlns='urn:xmpp:http:upload:0' filename='%s' size='%d'/>", name, len(content))))
+	if res := l.https("PUT", put, content); res.StatusCode != nethttp.StatusCreated {
+		l.t.Fatal("upload: ", res.Status)
+	}
+	path, _, _ := strings.Cut(put, "?")
+	return path
+}
+
+func (l *lab) serves(path, content string) func() bool {
+	return func() bool {
+		res := l.https("GET", path, "")
+		got, err := io.ReadAll(res.Body)
+		return err == nil && res.StatusCode == nethttp.StatusOK && string(got) == content
+	}
+}
+
+// download writes a backup to a file.
+func (l *lab) download(req adminapi.BackupRequest) string {
+	body, size, err := adminapi.NewClient(l.o.Config.Data).Stream(l.t.Context(), "POST", "/backup", req)
+	l.check(err)
+	defer body.Close()
+	content, err := io.ReadAll(body)
+	if err != nil || int64(len(content)) != size {
+		l.t.Fatalf("%d of %d bytes: %v", len(content), size, err)
+	}
+	l.await("the backup does not end", l.backingUp.TryLock)
+	l.backingUp.Unlock()
+	file := filepath.Join(l.t.TempDir(), "backup.mbk")
+	l.check(os.WriteFile(file, content, 0o600))
+	return file
+}
+
+func restoreOptions(conf bootstrap.Config, in backup.Input) backup.RestoreOptions {
+	return backup.RestoreOptions{Input: in, Passphrase: pki.Secret(labPassphrase), Dir: conf.Data, Actor: "local:7", Machines: BackupMachines(),
+		Node: cluster.Member{Name: conf.Name, ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}
+}
+
+// restore makes the lab's node one that is restored from a backup.
+func (l *lab) restore(conf bootstrap.Config, in backup.Input) *backup.Report {
+	report, _, err := backup.Restore(l.t.Context(), restoreOptions(conf, in))
+	l.check(err)
+	l.restart(conf)
+	return report
+}
+
+func (l *lab) restart(conf bootstrap.Config) {
+	l.start(Options{Config: conf, Logger: quiet(), Edges: modules.Edges()})
+	l.await("the node is never ready", l.isReady)
+}
+
+// rows returns the content of all tables.
+func (l *lab) rows() map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for r, mods := range map[*fsm.Machine][]fsm.Module{l.machine: modules.Control(), l.messageMachine: modules.Message()} {
+		for _, m := range mods {
+			for _, table := range m.Tables {
+				all[table.Name()] = map[string]string{}
+				r.Scan(table, nil, nil, func(k, v []byte) bool { all[table.Name()][string(k)] = string(v); return true })
+			}
+		}
+	}
+	return all
+}
+
+// secretValues returns the stored secrets in clear, which no interface does. The CA is new after a restore.
+func (l *lab) secretValues() map[string]string {
+	all := l.rows()[cluster.SecretTable.Name()]
+	delete(all, pki.SecretCAKey)
+	for name := range all {
+		if name != pki.SecretFakeSalt {
+			plain, err := vault{l.Node}.Open(name)
+			l.check(err)
+			all[name] = plain
+		}
+	}
+	return all
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/internal/backupfile"
+	"muster/internal/backupstore"
+	"muster/internal/fault"
+	"muster/replication/backup"
+	"muster/replication/pki"
+)
+
+// backupSource is the backup that verify and restore read, with the credentials for a remote one.
+type backupSource struct {
+	File string `arg:"" help:"Backup file, or - for standard input. A directory or a URL as in backup.destination selects its latest backup; append /NAME for another."`
+	passphraseFlag
+
+	S3Key        string `name:"s3-key" placeholder:"ID" help:"S3 access key ID."`
+	S3Region     string `name:"s3-region" placeholder:"REGION" help:"S3 region (default: ask the server)."`
+	S3CAFile     string `name:"s3-ca-file" type:"path" placeholder:"FILE" help:"CA certificates (PEM) for verifying the S3 server (default: the system trust store)."`
+	SFTPHostKey  string `name:"sftp-host-key" placeholder:"KEY" help:"Host key of the SFTP server, as ssh-keyscan prints it."`
+	SFTPIdentity string `name:"sftp-identity" type:"path" placeholder:"FILE" help:"Unencrypted SSH private key for the SFTP login."`
+	SecretFile   string `type:"path" placeholder:"FILE" help:"File whose first line is the S3 secret access key or SFTP password (default: $$MUSTER_BACKUP_SECRET, else a prompt)."`
+}
+
+// read opens the backup, obtains its passphrase and calls fn.
+func (s *backupSource) read(a *app, fn func(backup.Input, pki.Secret) error) error {
+	store, name, err := s.store(a)
+	if err != nil {
+		return err
+	}
+	var in backup.Input
+	if store == nil {
+		in, err = a.backupInput(s.File)
+	} else {
+		defer store.Close()
+		if name == "" {
+			name, err = latestBackup(a, store)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	passphrase, older, err := a.passphrase(s.PassphraseFile, false)
+	if err != nil {
+		return err
+	}
+	if store != nil {
+		r, _, err := store.Get(a.ctx, name)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		in = backup.Input{Path: strings.TrimSuffix(store.String(), "/") + "/" + name, Stream: r, Store: store}
+	}
+	in.Older = pki.Secret(older)
+	return fn(in, pki.Secret(passphrase))
+}
+
+// store returns the store that the argument names, and the backup in it if it names one. It is nil for a local file.
+func (s *backupSource) store(a *app) (_ backupstore.Store, name string, err error) {
+	if !backupstore.IsURL(s.File) {
+		if info, err := os.Stat(s.File); err == nil && info.IsDir() && s.File != pipe {
+			return backupstore.Directory{Path: s.File}, "", nil
+		}
+		return nil, "", nil
+	}
+	r := backupstore.Remote{URL: s.File, AccessKey: s.S3Key, Region: s.S3Region, HostKeys: s.SFTPHostKey, HostKeySetting: "--sftp-host-key"}
+	if dir, file := path.Split(s.File); backupfile.Valid(file) {
+		r.URL, name = dir, file
+	}
+	if _, err := backupstore.Open(r); err != nil { // before any prompt
+		return nil, "", err
+	}
+	if !strings.HasPrefix(strings.ToLower(r.URL), "sftp:") && s.S3Key == "" {
+		return nil, "", fault.New(fault.BadRequest, "backup", "", "reading a backup from S3 requires --s3-key")
+	}
+	ca, err := readOptional(s.S3CAFile)
+	if r.CA = string(ca); err == nil {
+		r.Identity, err = readOptional(s.SFTPIdentity)
+	}
+	if err == nil {
+		r.Secret, err = s.secret(a)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	store, err := backupstore.Open(r)
+	return store, name, err
+}
+
+func (s *backupSource) secret(a *app) (string, error) {
+	if s.SecretFile != "" {
+		secret, _, err := readSecretFile(s.SecretFile)
+		if err != nil {
+			return "", cannotRead(s.SecretFile, err)
+		}
+		return secret, nil
+	}
+	if secret := os.Getenv("MUSTER_BACKUP_SECRET"); secret != "" || s.SFTPIdentity != "" {
+		return secret, nil
+	}
+	if f, ok := a.in.(*os.File); !ok || !isTerminal(f) {
+		return "", fault.New(fault.BadRequest, "backup", "", "no credential for the backup destination: use --secret-file, MUSTER_BACKUP_SECRET or --sftp-identity")
+	}
+	return a.readSecret("S3 secret access key or SFTP password")
+}
+
+func readOptional(file string) ([]byte, error) {
+	if file == "" {
+		return nil, nil
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, cannotRead(file, err)
+	}
+	return content, nil
+}
+
+func cannotRead(file string, err error) error {
+	return &fault.Error{Code: fault.NotFound, Op: "backup", Subject: file, Text: "cannot read " + file, Err: err}
+}
+
+// latestBackup picks by the time in the name, which survives copying. It does not choose between clusters.
+func latestBackup(a *app, store backupstore.Store) (string, error) {
+	all, err := backupstore.Backups(a.ctx, store)
+	if err != nil {
+		return "", err
+	}
+	latest := map[string]string{}
+	for _, b := range all {
+		if cluster, ok := backupfile.ClusterOf(b.Name); ok {
+			latest[cluster] = max(latest[cluster], b.Name)
+		}
+	}
+	names := slices.Sorted(maps.Values(latest))
+	switch len(names) {
+	case 0:
+		return "", fault.New(fault.NotFound, "backup", store.String(), store.String()+" contains no backup named muster-CLUSTER-TIME.mbk; name the file")
+	case 1:
+		return names[0], nil
+	}
+	return "", fault.New(fault.BadRequest, "backup", store.String(), store.String()+" contains backups of several clusters; append one of these names: "+strings.Join(names, ", "))
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+
+	"muster/cmd/internal/node"
+	"muster/internal/plural"
+	"muster/replication/backup"
+	"muster/replication/pki"
+)
+
+type restoreCmd struct {
+	backupSource
+	Name              string `help:"Name of the new cluster (default: the name in the backup)."`
+	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
+	NewKey            bool   `help:"Replace the cluster key, for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
+	Quiet             bool   `short:"q" help:"Do not show progress."`
+}
+
+// Run creates a new single-node cluster from the backup.
+func (c *restoreCmd) Run(a *app) error {
+	conf, err := a.bootstrapFile()
+	if err != nil {
+		return err
+	}
+	return c.read(a, func(in backup.Input, passphrase pki.Secret) error {
+		in.AllowMissing = c.AllowMissingFiles
+		r, id, err := backup.Restore(a.ctx, backup.RestoreOptions{Input: in, Passphrase: passphrase, Dir: conf.Data, Node: member(conf), Name: c.Name,
+			NewKey: c.NewKey, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(a.out, "restored: %snew cluster %s; %s is the home node of all users\n\nNot restored:\n", describeBackup(r), id.ClusterID, conf.Name)
+		for _, line := range c.notRestored(r, conf.Data) {
+			fmt.Fprintln(a.out, "  -", line)
+		}
+		fmt.Fprintf(a.out, "\nCredentials revoked after %s, such as API tokens and old passwords, are valid again.\n"+
+			"Check muster token list and muster user list, and revoke them again.\n\n"+
+			"Next:\n"+
+			"  1. Start musterd --config %s, then add the other nodes with muster node token.\n"+
+			"  2. If this cluster replaces the original, run muster backup confirm-restore. Until then it deletes and\n"+
+			"     overwrites nothing in S3, SFTP or CUCM, and writes no scheduled backups. Do not confirm a trial restore.\n", clock(r.Created), a.config)
+		return nil
+	})
+}
+
+// notRestored lists what the backup could not carry.
+func (c *restoreCmd) notRestored(r *backup.Report, data string) (lines []string) {
+	if r.Messages == nil {
+		lines = append(lines, "message archives and offline messages: the backup has none")
+	}
+	if missing := r.UploadReport.Listed - r.UploadReport.Present; missing > 0 {
+		why := "missing or damaged in the backup"
+		if r.Uploads == nil {
+			why = "the backup was written without --files or by an earlier release"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s. If you have a copy of the nodes' files directories, merge it into %s/files",
+			plural.Count(missing, "uploaded file", "uploaded files"), why, data))
+	}
+	if c.NewKey {
+		lines = append(lines, "SIP passwords, component secrets, the SFTP client key and FAST tokens: --new-key changed them")
+	}
+	lines = append(lines, r.NotRestored...)
+	return append(lines, "nodes, redundancy groups and home node assignments; client sessions; musterd.yaml and the certificate files that it names")
+}

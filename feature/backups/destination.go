@@ -1,0 +1,247 @@
+package backups
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/backupfile"
+	"muster/internal/backupstore"
+	"muster/internal/fault"
+	"muster/internal/fileserver"
+)
+
+var (
+	setDestination = config.String("backup.destination", "", checkDestination, config.Cluster,
+		"Remote location for stored backups: https://HOST/BUCKET/PREFIX for S3, or sftp://USER@HOST/DIRECTORY. One node writes the daily backup there. Empty: each node uses backup.folder.")
+	setS3Key = config.String("backup.s3_key", "", checkWord, config.Cluster,
+		"Access key ID for an S3 backup destination. Set its secret with muster backup secret.")
+	setS3Region = config.String("backup.s3_region", "", checkWord, config.Cluster,
+		"Region of an S3 backup destination, such as eu-central-1. Empty: ask the server.")
+	setS3CA = config.String("backup.s3_authorities", "", checkCA, config.Cluster,
+		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use the system trust store.").Long()
+	setHostKey = config.String("backup.sftp_host_key", "", checkHostKeys, config.Cluster,
+		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster backup test shows the server's key.")
+)
+
+// destinationSecret is the name of the S3 secret access key or SFTP password among the cluster's secrets.
+const destinationSecret = "backup.destination"
+
+// checkDestination uses no library, because nodes of different releases must agree on the result.
+func checkDestination(text string) error {
+	scheme, rest, _ := strings.Cut(text, "://")
+	authority, dir, _ := strings.Cut(rest, "/")
+	user, host, hasUser := strings.Cut(authority, "@")
+	switch {
+	case text == "":
+		return nil
+	case hasUser && strings.Contains(user, ":"), strings.Contains(dir, "@"):
+		return errors.New("must not contain a password; set it with muster backup secret")
+	case strings.Trim(dir, "/.~") == "", strings.ContainsAny(text, "?#%\\"), strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }):
+	case scheme == "sftp" && user != "" && host != "", (scheme == "https" || scheme == "http") && !hasUser && authority != "":
+		return nil
+	}
+	return errors.New("must be https://HOST/BUCKET/PREFIX for S3 (the prefix is optional) or sftp://USER@HOST/DIRECTORY")
+}
+
+func checkWord(text string) error {
+	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '/' }) {
+		return errors.New("must be one word of ASCII characters")
+	}
+	return nil
+}
+
+func checkCA(text string) error {
+	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
+		return errors.New("must be PEM certificates, which begin with -----BEGIN CERTIFICATE-----")
+	}
+	return nil
+}
+
+func checkHostKeys(text string) error {
+	_, err := fileserver.ParseKeys(text)
+	return err
+}
+
+func (f *Feature) destination() string { return f.r.Live().String(setDestination) }
+
+func (f *Feature) directory() backupstore.Directory {
+	return backupstore.Directory{Path: f.folder(), Spare: f.host.Spare()}
+}
+
+// store opens the place to which this node writes backups. The caller closes it.
+func (f *Feature) store() (backupstore.Store, error) {
+	url := f.destination()
+	if url == "" {
+		return f.directory(), nil
+	}
+	secret, err := f.host.Open(destinationSecret)
+	if err != nil {
+		return nil, err
+	}
+	live := f.r.Live()
+	return backupstore.Open(backupstore.Remote{URL: url, Secret: secret, Protected: f.guarded(),
+		AccessKey: live.String(setS3Key), Region: live.String(setS3Region), CA: live.String(setS3CA),
+		HostKeys: live.String(setHostKey), HostKeySetting: "backup.sftp_host_key", Key: ed25519.NewKeyFromSeed(f.host.SFTPKeySeed())})
+}
+
+// writesDaily reports whether this node writes the scheduled backups: every node to its own directory, but only
+// one to a destination, the first that is up and has a schedule. A witness writes none.
+func (f *Feature) writesDaily() bool {
+	if me, _ := cluster.NodeByID(f.r.State(), f.r.Node()); f.destination() == "" {
+		return !me.Witness
+	}
+	for _, n := range cluster.Nodes(f.r.State()) {
+		if n.Up && !n.Witness && setDaily.Get(f.r.State(), n.ID) != "" {
+			return n.ID == f.r.Node()
+		}
+	}
+	return false
+}
+
+// listing caches the backups at the destination, because the scheduler and the console ask every few seconds.
+type listing struct {
+	mu    sync.Mutex
+	url   string
+	at    time.Time
+	files []backupfile.File
+	err   error
+}
+
+// How old a cached listing may be.
+const (
+	shownAge     = 10 * time.Second // for administrators
+	scheduledAge = 10 * time.Minute // for the scheduler
+)
+
+// stored returns the backups in the store, the latest first.
+func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfile.File, error) {
+	url := f.destination()
+	if url == "" {
+		return backupstore.Backups(ctx, f.directory())
+	}
+	l := &f.listing
+	l.mu.Lock()
+	files, err, fresh := l.files, l.err, l.url == url && time.Since(l.at) < maxAge
+	l.mu.Unlock()
+	if fresh {
+		return slices.Clone(files), err
+	}
+	store, err := f.store()
+	if files = nil; err == nil {
+		defer store.Close()
+		files, err = backupstore.Backups(ctx, store)
+	}
+	if err != nil {
+		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: "cannot list " + url + ": " + fault.Public(err), Err: err}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.url, l.at, l.files, l.err = url, time.Now(), files, err
+	return slices.Clone(files), err
+}
+
+func (l *listing) invalidate() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.at = time.Time{}
+}
+
+// opened is a stored backup that is being read.
+type opened struct {
+	io.ReadCloser
+	store backupstore.Store
+	size  int64
+}
+
+// Close implements io.Closer.
+func (o *opened) Close() error {
+	defer o.store.Close()
+	return o.ReadCloser.Close()
+}
+
+// open opens a backup in this node's directory or, failing that, at the destination.
+func (f *Feature) open(ctx context.Context, name string) (*opened, error) {
+	if !backupfile.Valid(name) {
+		return nil, fault.New(fault.NotFound, "backup.open", name, "there is no backup "+name)
+	}
+	var store backupstore.Store = f.directory()
+	r, size, err := store.Get(ctx, name)
+	if fault.Is(err, fault.NotFound) && f.destination() != "" {
+		if store, err = f.store(); err != nil {
+			return nil, err
+		}
+		r, size, err = store.Get(ctx, name)
+	}
+	if err != nil {
+		store.Close()
+		return nil, err
+	}
+	return &opened{r, store, size}, nil
+}
+
+// DestinationSecret is the credential for the backup destination.
+type DestinationSecret struct {
+	Secret string `json:"secret" secret:"" required:"" help:"S3 secret access key, or SFTP password."`
+}
+
+func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, error) {
+	if f.host == nil {
+		return nil, errNoFolder
+	}
+	defer f.listing.invalidate()
+	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.KeepSecret(ctx, f.host, destinationSecret, in.Secret)
+}
+
+func (f *Feature) forgetSecret(ctx context.Context, _ *Nothing) (*Done, error) {
+	return &Done{"The secret is deleted."}, f.r.Propose(ctx, cluster.SecretEntry(destinationSecret, nil))
+}
+
+// testTime bounds a test of the destination: operations must answer within half a minute.
+const testTime = 20 * time.Second
+
+// test lists the store, then writes, reads and deletes a small file.
+func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
+	if f.host == nil {
+		return nil, errNoFolder
+	}
+	ctx, cancel := context.WithTimeout(ctx, testTime)
+	defer cancel()
+	store, err := f.store()
+	if err != nil {
+		return nil, err
+	}
+	defer store.Close()
+	failed := func(step string, err error) (*Done, error) {
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "backup.test", Subject: store.String(), Text: "cannot " + step + " " + store.String() + ": " + fault.Public(err), Err: err}
+	}
+	if _, err := backupstore.Backups(ctx, store); err != nil {
+		return failed("list", err)
+	}
+	if f.guarded() {
+		return &Done{"This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed."}, nil
+	}
+	name, content := "muster-test-"+f.node()+".txt", "Muster backup destination test\n"
+	if err := store.Put(ctx, name, int64(len(content)), strings.NewReader(content)); err != nil {
+		return failed("write to", err)
+	}
+	r, _, err := store.Get(ctx, name)
+	if err == nil {
+		_, err = io.CopyN(io.Discard, r, int64(len(content)))
+		r.Close()
+	}
+	if err != nil {
+		return failed("read from", err)
+	}
+	if err := store.Delete(ctx, name); err != nil {
+		return failed("delete from", err)
+	}
+	return &Done{"This node can list, write, read and delete files in " + store.String() + "."}, nil
+}

@@ -1,0 +1,111 @@
+package backupstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/internal/backupfile"
+	"muster/internal/fault"
+)
+
+// Directory is a store on a local or mounted file system.
+type Directory struct {
+	Path  string
+	Spare int64 // bytes that must stay free
+}
+
+// Put implements Store.
+func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) error {
+	target := filepath.Join(d.Path, name)
+	if err := os.MkdirAll(filepath.Dir(target), 0o700); err != nil {
+		return &fault.Error{Code: fault.Forbidden, Op: "backup.write", Subject: d.Path, Err: err,
+			Text: "cannot create the backup directory " + filepath.Dir(target) + ": create it for the service user, or change backup.folder"}
+	}
+	if use, err := vfs.Default.GetDiskUsage(d.Path); err == nil && use.AvailBytes < uint64(size+d.Spare) {
+		return fault.New(fault.Unavailable, "backup.write", d.Path,
+			fmt.Sprintf("%s has only %d MB free: free some space, lower backup.keep, or set backup.destination", d.Path, use.AvailBytes/1e6))
+	}
+	return backupfile.Write(target, func(w io.Writer) error {
+		n, err := io.Copy(w, r)
+		if err == nil && n != size {
+			err = io.ErrUnexpectedEOF
+		}
+		return err
+	})
+}
+
+// Get implements Store.
+func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, int64, error) {
+	f, err := os.OpenInRoot(d.Path, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, 0, fault.New(fault.NotFound, "backup.open", name, name+" does not exist in "+d.Path)
+	}
+	if err != nil {
+		return nil, 0, d.failed("read", name, err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, 0, d.failed("read", name, err)
+	}
+	return f, info.Size(), nil
+}
+
+// List implements Store.
+func (d Directory) List(_ context.Context, dir string, deep bool, fn func(Object)) error {
+	return walk(d.readDir, dir, deep, fn)
+}
+
+func (d Directory) readDir(dir string) (all []fs.FileInfo, err error) {
+	entries, err := os.ReadDir(filepath.Join(d.Path, dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, d.failed("read", dir, err)
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // otherwise it was deleted meanwhile
+			all = append(all, info)
+		}
+	}
+	return all, nil
+}
+
+// Delete implements Store.
+func (d Directory) Delete(_ context.Context, name string) error {
+	if err := os.Remove(filepath.Join(d.Path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return d.failed("delete", name, err)
+	}
+	return nil
+}
+
+// Close implements Store.
+func (Directory) Close() {}
+
+// String implements Store.
+func (d Directory) String() string { return d.Path }
+
+func (d Directory) failed(verb, name string, err error) error {
+	name = filepath.Join(d.Path, name)
+	return &fault.Error{Code: fault.Forbidden, Op: "backup." + verb, Subject: name, Text: "cannot " + verb + " " + name, Err: err}
+}
+
+// walk lists the regular files of a directory tree.
+func walk(readDir func(string) ([]fs.FileInfo, error), dir string, deep bool, fn func(Object)) error {
+	entries, err := readDir(dir)
+	for _, e := range entries {
+		switch name := path.Join(dir, e.Name()); {
+		case e.Mode().IsRegular():
+			fn(Object{name, e.Size(), e.ModTime()})
+		case e.IsDir() && deep && err == nil:
+			err = walk(readDir, name, deep, fn)
+		}
+	}
+	return err
+}

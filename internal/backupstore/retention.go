@@ -1,0 +1,116 @@
+package backupstore
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/internal/backupfile"
+	"muster/internal/fault"
+)
+
+// Pool is the directory, next to the backups, in which they share uploaded files. Each backup has an index there that
+// lists its files, one ID per line, so retention needs no passphrase.
+type Pool string
+
+// Object returns the name of the file with an ID.
+func (p Pool) Object(id string) string { return path.Join(string(p), id[:2], id) }
+
+// Index returns the name of a backup's index. It is written before the backup's files.
+func (p Pool) Index(backup string) string { return p.indexes() + backup + indexEnding }
+
+func (p Pool) indexes() string { return string(p) + "/index/" }
+
+const indexEnding = ".txt"
+
+// unfinishedTime is how long the index of a backup that does not exist, or a temporary file, is left alone:
+// another node may still be writing it.
+const unfinishedTime = 7 * 24 * time.Hour
+
+// Prune deletes all but the latest keep backups of a cluster, then the files of the pool that no backup needs.
+func Prune(ctx context.Context, s Store, cluster string, keep int, pool Pool) error {
+	backups, err := Backups(ctx, s)
+	if err != nil {
+		return err
+	}
+	retained := map[string]bool{} // by index; false: deleted just now
+	var ours []string
+	for _, b := range backups {
+		if retained[pool.Index(b.Name)] = true; backupfile.Named(b.Name, cluster) {
+			ours = append(ours, b.Name)
+		}
+	}
+	slices.Sort(ours) // the names contain the time
+	for _, name := range ours[:max(0, len(ours)-keep)] {
+		if err := s.Delete(ctx, name); err != nil {
+			return err
+		}
+		retained[pool.Index(name)] = false
+	}
+	return pool.collect(ctx, s, retained)
+}
+
+// collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
+// meanwhile is either not seen, or seen together with its index.
+func (p Pool) collect(ctx context.Context, s Store, retained map[string]bool) error {
+	recent := func(o Object) bool { return time.Since(o.Modified) < unfinishedTime }
+	temporary := func(o Object) bool { return strings.HasPrefix(path.Base(o.Name), ".") }
+	unused := map[string]bool{}
+	err := s.List(ctx, string(p), true, func(o Object) {
+		if temporary(o) && !recent(o) || !temporary(o) && !strings.HasPrefix(o.Name, p.indexes()) {
+			unused[o.Name] = true
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var indexes []Object
+	if err := s.List(ctx, path.Clean(p.indexes()), false, func(o Object) { indexes = append(indexes, o) }); err != nil {
+		return err
+	}
+	for _, index := range indexes {
+		switch keep, known := retained[index.Name]; {
+		case temporary(index):
+		case keep || !known && recent(index):
+			if err := readIndex(ctx, s, index.Name, func(id string) { delete(unused, p.Object(id)) }); err != nil {
+				return err
+			}
+		default:
+			unused[index.Name] = true
+		}
+	}
+	for name := range unused {
+		if err := s.Delete(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// IDSize is the length of a file's ID in a pool: hexadecimal digits.
+const IDSize = 32
+
+func readIndex(ctx context.Context, s Store, name string, fn func(id string)) error {
+	r, _, err := s.Get(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	line := make([]byte, IDSize+1)
+	for in := bufio.NewReader(r); ; {
+		_, err := io.ReadFull(in, line)
+		if err == io.EOF {
+			return nil
+		}
+		id := string(line[:IDSize])
+		if err != nil || line[IDSize] != '\n' || strings.Trim(id, "0123456789abcdef") != "" {
+			return &fault.Error{Code: fault.Unavailable, Op: "backup.prune", Subject: name, Err: err,
+				Text: "the index " + name + " is unreadable, so no uploaded files were pruned"}
+		}
+		fn(id)
+	}
+}

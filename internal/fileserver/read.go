@@ -1,0 +1,45 @@
+package fileserver
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+
+	"muster/internal/fault"
+)
+
+// readAhead is the size of one read in bytes. The client splits it into concurrent requests, which hides latency.
+const readAhead = 1 << 20
+
+// Open opens a file and returns its size. Fault: NotFound.
+func (s *Server) Open(name string) (io.ReadCloser, int64, error) {
+	name = path.Join(s.dir, name)
+	f, err := s.sftp.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, 0, fault.New(fault.NotFound, "sftp.open", name, name+" does not exist on the SFTP server")
+	}
+	if err != nil {
+		return nil, 0, failed(name, err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		_ = f.Close()
+		return nil, 0, failed(name, err)
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{bufio.NewReaderSize(f, int(min(max(info.Size(), 0), readAhead))), f}, info.Size(), nil
+}
+
+// ReadDir lists a directory. One that does not exist is empty.
+func (s *Server) ReadDir(name string) ([]fs.FileInfo, error) {
+	name = path.Join(s.dir, name)
+	all, err := s.sftp.ReadDir(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return all, failed(name, err)
+}

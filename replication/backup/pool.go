@@ -1,0 +1,169 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"muster/fsm"
+	"muster/internal/backupstore"
+	"muster/internal/fault"
+	"muster/replication/pki"
+)
+
+// Stored backups share a pool of uploaded files. Its names and keys derive from the cluster key, which only the
+// encrypted manifests contain: the pool reveals no download URL, and a new passphrase does not invalidate it.
+// A pooled file has the envelope of a backup, with its own magic and random bytes in place of the Argon2 parameters.
+
+const poolMagic = "MUSTERUP\x01"
+
+func derive(clusterKey pki.Secret, parts ...string) []byte {
+	mac := hmac.New(sha256.New, clusterKey)
+	mac.Write([]byte("muster backup pool\x00" + strings.Join(parts, "\x00")))
+	return mac.Sum(nil)
+}
+
+// PoolOf returns the pool of the cluster with a key.
+func PoolOf(clusterKey pki.Secret) backupstore.Pool {
+	return backupstore.Pool("muster-files-" + hex.EncodeToString(derive(clusterKey, "name")[:6]))
+}
+
+func poolID(clusterKey pki.Secret, u Upload) string {
+	return hex.EncodeToString(derive(clusterKey, "id", u.Name, string(u.Digest))[:backupstore.IDSize/2])
+}
+
+func poolCipher(clusterKey pki.Secret, id string, header []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(derive(clusterKey, "key", id, string(header)))
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+// Store writes a backup into a store. Uploaded files go into the store's pool unless they are there already.
+func Store(ctx context.Context, to backupstore.Store, name string, passphrase pki.Secret, src Source, progress Progress) (*Manifest, error) {
+	j, err := start(ctx, passphrase, src, progress)
+	defer j.close()
+	if err != nil {
+		return nil, err
+	}
+	if j.m.Uploads != nil {
+		err := inspect(j.dirs.control, src.Machines.Control, func(control *fsm.Machine) error { return j.fillPool(to, name, control) })
+		if err != nil {
+			return nil, writeFault(err)
+		}
+	}
+	size, err := j.seal()
+	if err == nil {
+		err = backupstore.Write(ctx, to, name, size, j.write)
+	}
+	return &j.m.Manifest, writeFault(err)
+}
+
+// fillPool writes the backup's index, then the files that the pool lacks.
+func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) error {
+	ctx, key, set, uploads := j.meter.ctx, j.src.Identity.ClusterKey, j.m.Uploads, j.src.Machines.Uploads
+	pool := PoolOf(key)
+	set.Pool = string(pool)
+	err := backupstore.Write(ctx, to, pool.Index(backup), set.Count*(backupstore.IDSize+1), func(w io.Writer) error {
+		out := bufio.NewWriter(w)
+		_ = uploads.each(control, func(u Upload) error { // Flush returns the error again
+			_, err := out.WriteString(poolID(key, u) + "\n")
+			return err
+		})
+		return out.Flush()
+	})
+	if err != nil {
+		return err
+	}
+	stored := map[string]int64{}
+	if err := to.List(ctx, string(pool), true, func(o backupstore.Object) { stored[o.Name] = o.Size }); err != nil {
+		return err
+	}
+	return uploads.each(control, func(u Upload) (err error) {
+		id, done := poolID(key, u), j.meter.done+u.Size
+		if stored[pool.Object(id)] != sealedSize(u.Size) {
+			err = backupstore.Write(ctx, to, pool.Object(id), sealedSize(u.Size), func(w io.Writer) error { return j.sealUpload(w, id, u) })
+		}
+		if unreadable(err) {
+			set.omit(err)
+		} else if err != nil {
+			return err
+		}
+		return j.meter.advance(done - j.meter.done)
+	})
+}
+
+// sealUpload withholds the last chunk of a damaged file, so the store never completes it.
+func (j *job) sealUpload(w io.Writer, id string, u Upload) error {
+	header := append([]byte(poolMagic), pki.NewSecret(headerSize-len(poolMagic))...)
+	gcm, err := poolCipher(j.src.Identity.ClusterKey, id, header)
+	if err != nil {
+		return err
+	}
+	if _, err := w.Write(header); err != nil {
+		return err
+	}
+	s := &sealer{w: w, gcm: gcm, header: header}
+	if _, err := j.src.OpenUpload.fetch(j.meter.ctx, io.MultiWriter(s, j.meter), u); err != nil {
+		return err
+	}
+	return s.Close()
+}
+
+// readPool hands the pooled files of a backup to its sink. It fails if files are missing or damaged that the backup
+// did store, unless the caller accepts that.
+func (b *unpacked) readPool(in Input, control fsm.Reader, uploads Uploads) error {
+	pool, from := PoolOf(b.key), in.pool()
+	var lost []string // the first few
+	err := uploads.each(control, func(u Upload) error {
+		id, done := poolID(b.key, u), b.meter.done+u.Size
+		err := error(errClosed)
+		if from != nil {
+			err = b.readPooled(from, pool.Object(id), id, u)
+		}
+		switch {
+		case fault.Is(err, fault.NotFound), errors.Is(err, errClosed), errors.Is(err, errChanged), errors.Is(err, errDigest):
+			if len(lost) < 3 {
+				lost = append(lost, pool.Object(id))
+			}
+		case err != nil:
+			return readFault(in.Path, err)
+		}
+		return b.meter.advance(done - b.meter.done)
+	})
+	set := b.m.Uploads
+	if missing := set.Count - set.Omitted - b.sink.intact; err == nil && missing > 0 && !in.AllowMissing {
+		return fault.New(fault.BadRequest, "backup.read", in.Path, fmt.Sprintf("%d of %d uploaded files are missing or damaged in the directory %s, "+
+			"which must be next to the backup (for example %s); muster restore --allow-missing-files restores everything else", missing, set.Count, pool, strings.Join(lost, ", ")))
+	}
+	return err
+}
+
+func (b *unpacked) readPooled(from backupstore.Store, name, id string, u Upload) error {
+	r, size, err := from.Get(b.meter.ctx, name)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if size != sealedSize(u.Size) {
+		return errChanged
+	}
+	header := make([]byte, headerSize)
+	if _, err := io.ReadFull(r, header); err != nil {
+		return err
+	}
+	gcm, err := poolCipher(b.key, id, header)
+	if err != nil {
+		return err
+	}
+	return b.sink.put(io.TeeReader(&opener{r: bufio.NewReaderSize(r, chunkSize+tagSize+1), gcm: gcm, header: header}, b.meter), u)
+}

@@ -1,0 +1,274 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/fsm"
+	"muster/internal/blob"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Upload is a file that a user has uploaded.
+type Upload struct {
+	Name     string // in the nodes' file store
+	Size     int64
+	Digest   []byte // SHA-256
+	External bool   // stored in an S3 bucket, and therefore not in backups
+}
+
+// Uploads is what a backup needs to know about the file store.
+type Uploads struct {
+	Dir string // below the data directory
+	// Each calls fn for the files of a control state until it returns false. nil: there is no file store.
+	Each func(control fsm.Reader, fn func(Upload) bool)
+	// Hold returns the entry that assigns up to holdEntry files to a node.
+	Hold func(node uint32, names []string) *log.Entry
+}
+
+// OpenUpload reads an uploaded file from any node. Fault: Gone if it has been deleted since the checkpoint.
+type OpenUpload func(ctx context.Context, name string) (io.ReadCloser, error)
+
+// UploadSet describes the uploaded files of a backup.
+type UploadSet struct {
+	Count int64 `json:"count"`
+	Bytes int64 `json:"bytes"`
+	// Pool is the directory next to the backup that holds them; "": they follow the states in the backup itself.
+	Pool string `json:"pool,omitempty"`
+	// Omitted counts the files that were deleted during the backup or that no node could supply, Unreadable only the
+	// latter. A backup without a pool records this with each file, so its stored manifest has neither.
+	Omitted    int64 `json:"omitted,omitempty"`
+	Unreadable int64 `json:"unreadable,omitempty"`
+}
+
+// UploadReport says what a verification or restore found of the files that the state lists.
+type UploadReport struct {
+	Listed    int64 `json:"listed"`              // stored on nodes
+	Present   int64 `json:"present"`             // of these: intact in the backup, or after a restore on the node
+	External  int64 `json:"external,omitempty"`  // stored in an S3 bucket
+	Unchecked bool  `json:"unchecked,omitempty"` // they are in a pool that was not available
+}
+
+// Bounds of the records that assign restored files to the new node.
+const (
+	holdEntry  = 256 // files in one entry
+	holdRecord = 16  // entries in one record
+)
+
+// An embedded file is the length of its name (one byte), the name, its size, its digest, its content, and one byte
+// that is 1 if the content is valid. An unreadable file is padded with zeros, so the backup has the announced size.
+func embeddedSize(u Upload) int64 { return int64(1+len(u.Name)+8+sha256.Size+1) + u.Size }
+
+// each calls fn for the files on the nodes' disks until it fails.
+func (us Uploads) each(control fsm.Reader, fn func(Upload) error) (err error) {
+	if us.Each != nil {
+		us.Each(control, func(u Upload) bool {
+			if !u.External {
+				err = fn(u)
+			}
+			return err == nil
+		})
+	}
+	return err
+}
+
+// omit counts a file that is left out.
+func (s *UploadSet) omit(cause error) {
+	if s.Omitted++; !fault.Is(cause, fault.Gone) {
+		s.Unreadable++
+	}
+}
+
+// unreadableError is a failure of a file's source, which unlike one of the destination does not end the backup.
+type unreadableError struct{ error }
+
+func (e unreadableError) Unwrap() error { return e.error }
+
+var errDigest = errors.New("the content does not match its checksum")
+
+// copyUpload copies a file and checks its digest. Failures to read are unreadableErrors.
+func copyUpload(w io.Writer, r io.Reader, u Upload) (int64, error) {
+	sum := sha256.New()
+	n, err := io.Copy(io.MultiWriter(w, sum), markedReader{io.LimitReader(r, u.Size)})
+	if err == nil && (n != u.Size || !bytes.Equal(sum.Sum(nil), u.Digest)) {
+		err = unreadableError{errDigest}
+	}
+	return n, err
+}
+
+type markedReader struct{ io.Reader }
+
+func (r markedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = unreadableError{err}
+	}
+	return n, err
+}
+
+// fetch copies a file from the cluster.
+func (open OpenUpload) fetch(ctx context.Context, w io.Writer, u Upload) (int64, error) {
+	r, err := open(ctx, u.Name)
+	if err != nil {
+		return 0, unreadableError{err}
+	}
+	defer r.Close()
+	return copyUpload(w, r, u)
+}
+
+func unreadable(err error) bool { return errors.As(err, new(unreadableError)) }
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+// embed writes one file into the backup.
+func (s *UploadSet) embed(w io.Writer, meter *meter, open OpenUpload, u Upload) error {
+	head := append([]byte{byte(len(u.Name))}, u.Name...)
+	if _, err := w.Write(append(binary.BigEndian.AppendUint64(head, uint64(u.Size)), u.Digest...)); err != nil {
+		return err
+	}
+	content, valid := io.MultiWriter(w, meter), byte(1)
+	n, err := open.fetch(meter.ctx, content, u)
+	if unreadable(err) {
+		s.omit(err)
+		valid = 0
+		_, err = io.CopyN(content, zeros{}, u.Size-n)
+	}
+	if err == nil {
+		_, err = w.Write([]byte{valid})
+	}
+	return err
+}
+
+// sink receives the files of a backup.
+type sink struct {
+	dir     string // of the file store; "": the files are only verified
+	shelf   *blob.Shelf
+	created bool  // dir did not exist before
+	intact  int64 // files received
+}
+
+func (s *sink) open() (err error) {
+	if s.shelf == nil {
+		_, missing := os.Stat(s.dir)
+		s.created = missing != nil
+		s.shelf, err = blob.Open(vfs.Default, s.dir, func() int64 { return 0 })
+	}
+	return err
+}
+
+// discard removes the file store after a failed restore, unless the administrator had put it there.
+func (s *sink) discard() {
+	if s.created {
+		_ = os.RemoveAll(s.dir)
+	}
+}
+
+// put keeps a file if its content is intact.
+func (s *sink) put(r io.Reader, u Upload) error {
+	if s.dir == "" {
+		_, err := copyUpload(io.Discard, r, u)
+		if err == nil {
+			s.intact++
+		}
+		return err
+	}
+	if err := s.open(); err != nil {
+		return err
+	}
+	draft, err := s.shelf.Begin(u.Name, u.Size)
+	if errors.Is(err, blob.ErrFull) {
+		return fault.New(fault.Unavailable, "backup.restore", s.dir, "the disk of "+s.dir+" is too small for the uploaded files; nothing was restored")
+	}
+	if err != nil {
+		return err
+	}
+	defer draft.Abort()
+	if _, err = copyUpload(draft, r, u); err == nil {
+		if _, err = draft.Finish(); err == nil {
+			s.intact++
+		}
+	}
+	return err
+}
+
+// extract reads one embedded file.
+func (s *sink) extract(r io.Reader, meter *meter) error {
+	var one [1]byte
+	if _, err := io.ReadFull(r, one[:]); err != nil {
+		return cutShort(err)
+	}
+	n := int(one[0])
+	head := make([]byte, n+8+sha256.Size)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return cutShort(err)
+	}
+	u := Upload{Name: string(head[:n]), Size: int64(binary.BigEndian.Uint64(head[n:])), Digest: head[n+8:]}
+	if u.Size < 0 || !safeName.MatchString(u.Name) {
+		return errMismatch
+	}
+	err := s.put(io.TeeReader(r, meter), u)
+	var source unreadableError
+	if errors.As(err, &source) && source.error != errDigest {
+		return cutShort(source.error)
+	} else if err != nil && source.error == nil {
+		return err
+	}
+	if _, err := io.ReadFull(r, one[:]); err != nil {
+		return cutShort(err)
+	}
+	if err != nil && one[0] == 1 {
+		return errMismatch
+	}
+	return nil
+}
+
+// report counts the files of a state. For a restore it also returns the records that assign those on disk to the new node.
+func (s *sink) report(control fsm.Reader, us Uploads, node uint32, r *UploadReport) (records [][]*log.Entry, err error) {
+	if us.Each == nil {
+		return nil, nil
+	}
+	if _, err := os.Stat(s.dir); err == nil { // files can also be copied there by hand
+		if err := s.open(); err != nil {
+			return nil, err
+		}
+	}
+	var held []string
+	us.Each(control, func(u Upload) bool {
+		if u.External {
+			r.External++
+			return true
+		}
+		if r.Listed++; s.shelf != nil && s.shelf.Has(u.Name, u.Size) {
+			held = append(held, u.Name)
+		}
+		return true
+	})
+	r.Present = max(s.intact, int64(len(held)))
+	var entries []*log.Entry
+	for names := range slices.Chunk(held, holdEntry) {
+		entries = append(entries, us.Hold(node, names))
+	}
+	return slices.Collect(slices.Chunk(entries, holdRecord)), nil
+}
+
+func (us Uploads) sinkIn(data string) *sink {
+	if us.Dir == "" {
+		return &sink{}
+	}
+	return &sink{dir: filepath.Join(data, us.Dir)}
+}
