@@ -187,7 +187,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"file.drains":   {{shows: "No drain"}},
 		"file.problems": {{shows: "under-replicated"}},
 		"file.status":   {{shows: "n1"}},
-		"file.verify":   {{}},
+		"file.verify":   {{shows: "Scrub started", noop: true}},
 
 		"group.list": {{cli: "group list", web: "GET groups", shows: group}},
 		"group.put": {{in: object{"name": group, "body": object{"nodes": []string{"n1"}, "ha": true}}, cli: "group put " + group + " n1", web: "POST groups?nodes=n1&ha=1&name=" + group,
