@@ -47,8 +47,8 @@ const (
 )
 
 // forgetSessions returns the records that end all sessions of a state. Their
-// ids were sealed with the old cluster's key and their nodes are gone: nobody
-// can resume one, and each would wait for its client's time to end. What they had
+// nodes are gone and their clients have moved on since the backup: nobody
+// may resume one, and each would wait for its client's time to end. What they had
 // not confirmed is in the inboxes.
 func forgetSessions(r fsm.Reader) (records [][]*log.Entry) {
 	var all []messagestate.Ended
