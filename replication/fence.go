@@ -107,7 +107,7 @@ func (k *Gatekeeper) removals(f *pki.Fence) (entries []*log.Entry) {
 	for _, n := range cluster.Nodes(k.Machine) {
 		if slices.Contains(f.Lost, n.ID) {
 			lost = append(lost, n)
-		} else {
+		} else if !n.Witness {
 			heirs = append(heirs, n)
 		}
 	}

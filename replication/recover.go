@@ -28,7 +28,7 @@ type Recovery struct {
 	Node      cluster.Node   // where it was planned
 	Survivors []cluster.Node // including Node
 	Others    []cluster.Node // the lost nodes
-	Doubtful  []cluster.Node // those of Others that are likely to have survived
+	Doubtful  []cluster.Node // those of Others in a survivor's site, or that took part in an interrupted recovery
 	Logs      []RecoveredLog // the control log first
 
 	dir string // of a stopped node

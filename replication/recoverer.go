@@ -221,7 +221,8 @@ func planFrom(self uint32, found map[uint32]*survivor, earlier *pki.Fence) (*Rec
 	}
 	unfinished := earlier != nil && slices.ContainsFunc(plan.Others, func(n cluster.Node) bool { return slices.Contains(earlier.Lost, n.ID) })
 	for _, n := range plan.Others {
-		if unfinished && earlier.Survivors[n.ID] != "" {
+		beside := n.Site != "" && slices.ContainsFunc(plan.Survivors, func(s cluster.Node) bool { return s.Site == n.Site })
+		if beside || unfinished && earlier.Survivors[n.ID] != "" {
 			plan.Doubtful = append(plan.Doubtful, n)
 		}
 	}

@@ -48,6 +48,7 @@ func TestRecoveryPlan(t *testing.T) {
 		{name: "both logs have a quorum", edit: func(f reports) { voters(f, 0, 4); voters(f, 1, 4) }, want: "no recovery is needed"},
 		{name: "a lost node answers another survivor", edit: func(f reports) { f[6].Reaches = []uint32{2, 4, 5, 6} }, want: "n2 is not lost: n6 reaches it"},
 		{name: "survivors are partitioned", edit: func(f reports) { f[5].Reaches = []uint32{4, 5} }, want: "n5 cannot reach n6"},
+		{name: "a node in a surviving site is missing", edit: func(f reports) { f[4].Nodes[2].Site, f[4].Nodes[4].Site = "west", "west" }, want: "doubtful: n3"},
 		{name: "a survivor of an interrupted recovery is missing", edit: func(f reports) {
 			delete(f, 6)
 			f[4].Reaches, f[5].Reaches = []uint32{4, 5}, []uint32{4, 5}

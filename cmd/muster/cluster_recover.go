@@ -189,6 +189,11 @@ func awaitRecovery(a *app, r *replication.Recovery) error {
 
 // recoveryWaitsFor names the next step of a recovery; "" when it is complete.
 func recoveryWaitsFor(s adminapi.Status, r *replication.Recovery) string {
+	onlyWitness := len(cluster.Serving(r.Survivors)) == 0 // the lost publisher stays listed until a node joins
+	if onlyWitness && len(s.Nodes) <= 2 && !slices.ContainsFunc(s.Logs, func(l adminapi.LogReplication) bool { return l.Leader == "" }) &&
+		slices.ContainsFunc(s.Nodes, func(n adminapi.ReplicationNode) bool { return n.Role == "leader" }) {
+		return ""
+	}
 	if len(s.Nodes) > len(r.Survivors) {
 		return "waiting for a leader to remove the lost nodes"
 	}
@@ -206,7 +211,7 @@ func recoveryWaitsFor(s adminapi.Status, r *replication.Recovery) string {
 			return "waiting for the surviving nodes to become voters"
 		}
 	}
-	if !s.Ready {
+	if !s.Ready && !r.Node.Witness {
 		return "waiting for services: " + s.Reason
 	}
 	return ""
