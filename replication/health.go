@@ -103,7 +103,7 @@ func (g *Group) Status() Status {
 		s.Reason, s.Since = g.lacks()
 	}
 	if s.Reason == "" && s.LastContact > g.cfg.Timing.NoQuorum {
-		s.Reason, s.Since = "this node hears no leader", time.Now().Add(-s.LastContact)
+		s.Reason, s.Since = "no contact with a leader", time.Now().Add(-s.LastContact)
 	}
 	return s
 }
@@ -195,7 +195,7 @@ func (g *Group) ask(ctx context.Context, m Member) NodeHealth {
 		return h
 	}
 	g.dialFailed(err) // a follower opens no Raft connection on which it could hear that it was removed
-	h = NodeHealth{Node: m.ID, Name: m.Name, Reason: "the node is not reached: " + fault.Public(err)}
+	h = NodeHealth{Node: m.ID, Name: m.Name, Reason: "unreachable: " + fault.Public(err)}
 	h.Since = g.unreached(m.ID, true)
 	return h
 }

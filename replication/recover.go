@@ -30,9 +30,13 @@ type Recovery struct {
 	Others    []cluster.Node // the lost nodes
 	Doubtful  []cluster.Node // those of Others in a survivor's site, or that took part in an interrupted recovery
 	Logs      []RecoveredLog // the control log first
+	Files     *FileLoss      // nil: not counted
 
 	dir string // of a stopped node
 }
+
+// FileLoss counts uploaded files: all that the planning node knows, and those without a surviving replica.
+type FileLoss struct{ All, Lost int }
 
 // RecoveredLog is the most advanced surviving copy of a log.
 type RecoveredLog struct {

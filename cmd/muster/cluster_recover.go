@@ -152,7 +152,11 @@ func explain(a *app, r *replication.Recovery, stopped bool) {
 			}
 		}
 	}
-	fmt.Fprintln(a.out, "Uploaded files that are stored only on the lost nodes become unavailable.")
+	if r.Files == nil {
+		fmt.Fprintln(a.out, "Uploaded files that are stored only on the lost nodes become unavailable.")
+	} else {
+		fmt.Fprintf(a.out, "Uploaded files without a surviving replica: %d of %d.\n", r.Files.Lost, r.Files.All)
+	}
 	fmt.Fprintln(a.out, "\nThe lost nodes are removed from the cluster and refused if they return.\nIf they may still be running, shut them down or block client access to them first.")
 	if stopped && len(r.Others) > 0 {
 		fmt.Fprintln(a.out, "musterd is stopped here, so this node continues alone. If other nodes survived, do not confirm:\nstart musterd on all surviving nodes and run this command again.")

@@ -1,6 +1,9 @@
 package node
 
-import "muster/internal/phrase"
+import (
+	"muster/internal/phrase"
+	"muster/replication/mesh"
+)
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
@@ -14,6 +17,7 @@ var (
 	textNodeDiffersCause          = phrase.New("alarm.node-differs.cause", "this node's data differs from the majority in %s")
 	textNodeDown                  = phrase.New("alarm.node-down", "node %s is down: start musterd there, or remove the node with muster node remove")
 	textNodePutBack               = phrase.New("alarm.node-put-back", "node %s restarted with missing Raft log entries, possibly after a VM snapshot rollback (restore a backup instead of reverting snapshots)")
+	_                             = phrase.New("node.excluded", mesh.Excluded)
 	textNodeRemoved               = phrase.New("alarm.node-removed", "%s; other nodes serve its users. Shut it down, or empty its data directory and rejoin with a new join token")
 	textRecordsLost               = phrase.New("alarm.records-lost", "committed entries after index %d of the %s log, up to index %d, are lost: the nodes were rolled back to older copies of their data")
 	textTablesDiffer              = phrase.New("alarm.tables-differ", "the tables %v of the %s log differ between nodes at the same index; run muster replication status")

@@ -1,12 +1,16 @@
 package node
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	nethttp "net/http"
+	"slices"
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	files "muster/feature/files/state"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/replication"
@@ -23,7 +27,7 @@ func (n *Node) answerRecovery(w nethttp.ResponseWriter, r *nethttp.Request) {
 		err  error
 	)
 	if r.Method != nethttp.MethodPost {
-		plan, err = n.recoverer.Plan(r.Context())
+		plan, err = n.planRecovery(r.Context())
 	} else if err = json.NewDecoder(io.LimitReader(r.Body, http.MaxBody)).Decode(&lost); err != nil {
 		err = fault.New(fault.BadRequest, "cluster.recover", "", "the request must list the ids of the lost nodes")
 	} else {
@@ -36,6 +40,22 @@ func (n *Node) answerRecovery(w nethttp.ResponseWriter, r *nethttp.Request) {
 		answer = adminapi.Error{Code: code.String(), Text: fault.Public(err)}
 	}
 	_ = json.NewEncoder(w).Encode(answer) // the client is gone; the recovery does not depend on it
+}
+
+func (n *Node) planRecovery(ctx context.Context) (*replication.Recovery, error) {
+	plan, err := n.recoverer.Plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan.Files = &replication.FileLoss{}
+	files.Each(n.machine, "", func(f files.File) bool {
+		plan.Files.All++
+		if f.Object == "" && !slices.ContainsFunc(plan.Survivors, func(s cluster.Node) bool { return slices.Contains(f.Holders, s.ID) }) {
+			plan.Files.Lost++
+		}
+		return true
+	})
+	return plan, nil
 }
 
 // exclude takes this node out of service for good: the cluster was recovered without it.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
+	"muster/replication/pki"
 )
 
 // machine is a data folder on which a test starts and stops a node, with real files and TLS.
@@ -138,7 +140,15 @@ func TestSiteRecovery(t *testing.T) {
 	a.boot()
 	b.boot()
 
-	plan, err := a.recoverer.Plan(t.Context())
+	// A first attempt was interrupted when only one survivor had stored the fence.
+	fence, _ := json.Marshal(pki.Fence{ID: "first", Lost: []uint32{1, 2, 3}, Survivors: map[uint32]string{4: pki.KeyHash(a.Identity().Cert), 5: pki.KeyHash(b.Identity().Cert)}})
+	if _, err := a.Group().Call(t.Context(), 5, "recovery-fence", fence); err != nil {
+		t.Fatal(err)
+	}
+	b.kill()
+	b.boot()
+
+	plan, err := a.planRecovery(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -98,15 +98,15 @@ func classify(n replication.NodeHealth, commit, first uint64, differs bool) (sta
 	case n.Status.Halted != "":
 		return stateFailed, n.Status.Halted
 	case differs:
-		return stateBad, "its tables differ from the other nodes'"
+		return stateBad, textTablesDiffer.Text()
 	case n.Status.Leader == 0:
-		return stateNotStarted, "hears no leader"
+		return stateNotStarted, textNoLeader.Text()
 	case !member:
-		return stateCount, "is not yet a member of the log's group"
+		return stateCount, textNotInRaft.Text()
 	case n.Status.CopySize > 0:
 		return stateCount, n.Status.Copying()
 	case n.Status.Applied+1 < first:
-		return stateCount, "waits for a snapshot"
+		return stateCount, textAwaitsSnapshot.Text()
 	case lag > MaxLag:
 		return stateBad, plural.Count(lag, "entry", "entries") + " behind"
 	}

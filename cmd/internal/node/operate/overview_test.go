@@ -43,7 +43,7 @@ func TestClassify(t *testing.T) {
 		{"not reached, with a reason", edit(func(h *replication.NodeHealth) { h.Reachable, h.Reason = false, "refused" }), false, stateFailed, "refused"},
 		{"halted", edit(func(h *replication.NodeHealth) { h.Status.Halted = "kind 99" }), false, stateFailed, "kind 99"},
 		{"tables differ", healthy(2), true, stateBad, "differ"},
-		{"no leader", edit(func(h *replication.NodeHealth) { h.Status.Leader = 0 }), false, stateNotStarted, "hears no leader"},
+		{"no leader", edit(func(h *replication.NodeHealth) { h.Status.Leader = 0 }), false, stateNotStarted, "no contact with a leader"},
 		{"no member yet", edit(func(h *replication.NodeHealth) { h.Status.Voter = false }), false, stateCount, "not yet a member"},
 		{"non-voter", edit(func(h *replication.NodeHealth) { h.Status.Voter, h.Status.NonVoters = false, []uint32{2} }), false, stateGood, ""},
 		{"copies the state", edit(func(h *replication.NodeHealth) { h.Status.Copied, h.Status.CopySize = 41<<20, 120<<20 }), false, stateCount, "41 of 120 MiB"},
