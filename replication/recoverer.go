@@ -12,6 +12,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/replication/mesh"
 	"muster/replication/pki"
 )
 
@@ -179,6 +180,9 @@ func (r *Recoverer) Plan(ctx context.Context) (*Recovery, error) {
 }
 
 func (r *Recoverer) plan(ctx context.Context) (*Recovery, map[uint32]*survivor, error) {
+	if r.keeper.Mesh.Isolated() {
+		return nil, nil, refusal(fault.Gone, "%s. Join it to that cluster as a new node; to continue with this side instead, see the disaster recovery guide", mesh.Excluded)
+	}
 	found, err := r.survey(ctx, cluster.Nodes(r.keeper.Machine))
 	if err != nil {
 		return nil, nil, err

@@ -18,7 +18,7 @@ var (
 	textNodeDown                  = phrase.New("alarm.node-down", "node %s is down: start musterd there, or remove the node with muster node remove")
 	textNodePutBack               = phrase.New("alarm.node-put-back", "node %s restarted with missing Raft log entries, possibly after a VM snapshot rollback (restore a backup instead of reverting snapshots)")
 	_                             = phrase.New("node.excluded", mesh.Excluded)
-	textNodeRemoved               = phrase.New("alarm.node-removed", "%s; other nodes serve its users. Shut it down, or empty its data directory and rejoin with a new join token")
+	textNodeRemoved               = phrase.New("alarm.node-removed", "%s; other nodes serve its users. Shut it down, or empty its data directory, except for the uploads in files/, and rejoin with a new join token")
 	textRecordsLost               = phrase.New("alarm.records-lost", "committed entries after index %d of the %s log, up to index %d, are lost: the nodes were rolled back to older copies of their data")
 	textTablesDiffer              = phrase.New("alarm.tables-differ", "the tables %v of the %s log differ between nodes at the same index; run muster replication status")
 	textFailedOver                = phrase.New("alarm.node-failed-over", "node %s: %s (%s); %s")
