@@ -64,7 +64,7 @@ func certain(f ReadyFacts) string {
 	case f.Stopping:
 		return "this node is being stopped"
 	case f.Removed:
-		return "this node was removed from the cluster: empty its data folder and join again with a new token"
+		return "this node was removed from the cluster: empty its data directory, except for files/, and rejoin with a new join token"
 	case f.Disk != "":
 		return f.Disk
 	}

@@ -22,7 +22,7 @@ func TestReady(t *testing.T) {
 	}{
 		{"all is well", func(*ReadyFacts) {}, ""},
 		{"stopping", func(f *ReadyFacts) { f.Stopping = true }, "being stopped"},
-		{"removed", func(f *ReadyFacts) { f.Removed = true }, "removed from the cluster: empty its data folder"},
+		{"removed", func(f *ReadyFacts) { f.Removed = true }, "removed from the cluster: empty its data directory, except for files/"},
 		{"full disk", func(f *ReadyFacts) { f.Disk = "the disk is full" }, "the disk is full"},
 		{"waits for its log", stop(1, Starting, "waits for the control log: at index 4 of 9"), "clients is STARTING since 2026-05-01 11:59:00 UTC: waits for the control log: at index 4 of 9"},
 		{"client service stopped on purpose", stop(1, Stopped, ReasonCommanded), "by order of an administrator: muster services start clients"},

@@ -148,7 +148,7 @@ func (m *Mesh) admitPeer(conn net.Conn, peer uint32, stream string) func() {
 	}
 	if m.cfg.Member(peer) == Removed {
 		m.cfg.Logger.Warn("mesh_peer_refused", "node", peer, "reason", "removed")
-		m.refuse(conn, refusedRemoved, fmt.Sprintf("node %d was removed from the cluster; empty its data folder and join again with a new token", peer))
+		m.refuse(conn, refusedRemoved, fmt.Sprintf("node %d was removed from the cluster; empty its data directory, except for files/, and rejoin with a new join token", peer))
 		return nil
 	}
 	m.mu.Lock()
