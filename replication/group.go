@@ -61,7 +61,6 @@ type Group struct {
 	leaderEnd  context.CancelFunc
 	peers      map[uint32]peerState // what the leader knows of the others
 	known      map[uint32]bool      // members at the last look
-	witness    atomic.Bool          // the node table lists this node as a witness
 	asking     atomic.Bool          // a sole voter has not heard yet what the others know of it
 	configured raft.Configuration   // that log and snapshot held when they were opened
 	holding    map[uint32]time.Time // removals that Config.Hold delays, since when

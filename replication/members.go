@@ -206,7 +206,6 @@ func (g *Group) reconcileLoop() {
 			return
 		}
 		g.dropRemoved()
-		g.noteWitness()
 		if !g.IsLeader() {
 			g.forgetPeers()
 			continue

@@ -56,9 +56,6 @@ func (g *Group) setPatience() error {
 	if room, _ := g.cfg.room(); room != RoomForAll {
 		heartbeat, election = patience*heartbeat, patience*election
 	}
-	if g.witness.Load() {
-		heartbeat, election = max(heartbeat, witnessPatience*t.Heartbeat), max(election, witnessPatience*t.Election)
-	}
 	if g.asking.Load() {
 		heartbeat, election = max(heartbeat, aloneWait), max(election, aloneWait)
 	}
