@@ -228,14 +228,22 @@ func (a *Actor) lookAtDoubt(at *Attached, input uint64, after time.Duration) {
 			if at.gone || at.current != input || a.r.ctx.Err() != nil {
 				return
 			}
-			if a.ReadOnly() && at.session != nil {
-				at.session.disconnect()
-				at.session.doubted(0) // its patience begins anew
-			}
+			a.disconnectInDoubt(at)
 			a.lookAtDoubt(at, input, doubtPatience)
 		}})
 	})
 }
+
+func (a *Actor) disconnectInDoubt(at *Attached) {
+	if a.ReadOnly() && at != nil && at.session != nil {
+		at.session.disconnect()
+		at.session.doubted(0) // its patience begins anew
+	}
+}
+
+// InDoubt reports that an RPC for the session's input has timed out with an unknown outcome. On an isolated node
+// it disconnects the client, which can then resume on a node that knows the outcome.
+func (c *Ctx) InDoubt() { c.disconnectInDoubt(c.Session) }
 
 // end brings the outcome to the actor. start: the caller sees to it that the actor runs.
 func (w *write) end(res fsm.Result) (start bool) {

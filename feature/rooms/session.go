@@ -349,10 +349,18 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 		case err == nil:
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.say(c, p, q, try+1)
+		case committed(c, p, q):
+		case fault.Is(err, fault.Timeout) && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
+			c.InDoubt()
+			f.say(c, p, q, try)
 		default:
-			if _, kept := message.ByOrigin(c.Messages(), p.From.Bare().String(), origin(p.To.Bare(), q)); !kept {
-				c.ReplyFault(p, err)
-			}
+			c.ReplyFault(p, err)
 		}
 	})
+}
+
+// committed reports whether this node's message log has a client's message to a room.
+func committed(c *router.Ctx, p *stanza.Packet, q *question) bool {
+	_, ok := message.ByOrigin(c.Messages(), p.From.Bare().String(), origin(p.To.Bare(), q))
+	return ok
 }
