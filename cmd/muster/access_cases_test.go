@@ -268,7 +268,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sync.connect":    {{in: berlin, prepare: first("sync.disconnect", object{"name": "berlin"})}},
 		"sync.disconnect": {{in: object{"name": "berlin"}, prepare: first("sync.connect", berlin)}},
 		"sync.forget":     {{in: object{"days": 30}, noop: true}},
-		"sync.now":        {{cli: "sync now --no-wait", fails: "no call manager"}},
+		"sync.now":        {{cli: "sync now --no-wait", fails: "CUCM is not configured"}},
 		"sync.password":   {{in: password}},
 		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "see muster sync status"}},
 		"token.create":    {{in: object{"name": "probe"}, prepare: first("token.revoke", object{"name": "probe"}), shows: "muster_"}},
