@@ -45,6 +45,7 @@ func Changes() []Change {
 		{5, "Nodes can have a site, and a witness can join the cluster."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
+		{5, "The last 100 setting changes are stored with their full values, so that the console can revert long ones."},
 		{5, "MUC rooms can be opened to federation and store invitations of federated users."},
 		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
 		{5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once."},

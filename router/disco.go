@@ -55,6 +55,20 @@ func (g *Registry) DiscoForm(scope Scope, form func() []byte) {
 	g.forms[scope] = append(g.forms[scope], form)
 }
 
+// Pager returns up to limit items whose JID sorts after the given one, in that order.
+type Pager func(c *Ctx, after string, limit int) []Item
+
+// DiscoPager makes pager the only source of a scope's items, for lists that can exceed one stanza.
+func (g *Registry) DiscoPager(scope Scope, pager Pager) {
+	if g.pagers == nil {
+		g.pagers = map[Scope]Pager{}
+	}
+	g.pagers[scope] = pager
+}
+
+// PagerOf returns the scope's pager; nil if it has none.
+func (g *Registry) PagerOf(scope Scope) Pager { return g.pagers[scope] }
+
 // DiscoItem adds a source of service discovery items; it runs in the asking user's actor.
 func (g *Registry) DiscoItem(scope Scope, items func(c *Ctx) []Item) {
 	g.items[scope] = append(g.items[scope], items)

@@ -79,6 +79,7 @@ type Registry struct {
 	features     map[Scope][]string
 	forms        map[Scope][]func() []byte
 	items        map[Scope][]func(*Ctx) []Item
+	pagers       map[Scope]Pager
 	streamXML    []func() []byte
 	atBind       map[Wish]Mark
 	sometimes    map[Scope][]conditional

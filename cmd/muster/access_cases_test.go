@@ -156,7 +156,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"certs.list":   {{cli: "certs list", web: "GET certificates", shows: "x.test"}},
 		"certs.reload": {{cli: "certs reload", web: "POST certificates", noop: true}},
 
-		"cluster.diagnose":   {{cli: "diagnose " + r.config.Data + ".zip"}},
+		"cluster.diagnose":   {{cli: "diagnose " + r.config.Data + ".zip", web: "POST diagnostics"}},
 		"cluster.events":     {{web: "GET live", shows: "event:"}},
 		"cluster.statistics": {{xmpp: "get-server-stats", shows: "nodesnum"}},
 		"cluster.status":     {{cli: "status", web: "GET ", shows: "n1"}},
@@ -188,6 +188,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"file.problems": {{shows: "under-replicated"}},
 		"file.status":   {{shows: "n1"}},
 		"file.verify":   {{shows: "Scrub started", noop: true}},
+
+		"file.test-bucket": {{web: "POST integrations/files?test=1", fails: "no bucket to test"}},
 
 		"group.list": {{cli: "group list", web: "GET groups", shows: group}},
 		"group.put": {{in: object{"name": group, "body": object{"nodes": []string{"n1"}, "ha": true}}, cli: "group put " + group + " n1", web: "POST groups?nodes=n1&ha=1&name=" + group,
@@ -241,6 +243,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 
 		"room.affiliation": {{in: object{"room": lobby, "jid": carol, "affiliation": "member"}, prepare: freshCarol}},
 		"room.attendance":  {{in: ofLobby, shows: "Ally"}},
+		"room.configure":   {{in: object{"room": lobby, "name": "Foyer"}, prepare: first("room.configure", object{"room": lobby, "name": "Lobby"})}},
 		"room.create":      {{in: newTeam, prepare: first("room.destroy", team)}},
 		"room.destroy":     {{in: team, prepare: first("room.create", newTeam)}},
 		"room.import": {{in: object{"rows": []string{`{"room":"team","owners":"bob"}`}, "domain": "x.test"},

@@ -184,6 +184,7 @@ func failed(result reflect.Value) error {
 func (a *app) printResult(v reflect.Value) error {
 	t := newTable(a.out)
 	var lists []reflect.Value
+	more := false
 	for _, f := range shownFields(v.Type()) {
 		value := v.FieldByIndex(f.Index)
 		switch {
@@ -193,6 +194,8 @@ func (a *app) printResult(v reflect.Value) error {
 			if value.String() != "" {
 				t.row(value.String())
 			}
+		case f.Name == "More" && value.Kind() == reflect.Bool:
+			more = value.Bool()
 		case f.Name == "Failed" && value.Kind() == reflect.Bool: // the text says so, and the exit status
 		case !value.IsZero() || value.Kind() == reflect.Bool:
 			t.row(label(f), cell(value))
@@ -205,6 +208,9 @@ func (a *app) printResult(v reflect.Value) error {
 		if err := a.printList(list); err != nil {
 			return err
 		}
+	}
+	if more {
+		fmt.Fprintln(a.out, "The list is incomplete. To see more, narrow the query or raise its limit (see --help).")
 	}
 	return nil
 }

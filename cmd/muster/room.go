@@ -36,7 +36,7 @@ func (c *roomImportCmd) Run(a *app) error {
 			column string
 			to     **bool
 		}{{sheet.MembersOnly.Name, &row.MembersOnly}, {sheet.Moderated.Name, &row.Moderated}, {sheet.Hidden.Name, &row.Hidden}} {
-			yes, ok := yesOrNo(v[f.column])
+			yes, ok := sheet.YesOrNo(v[f.column])
 			if !ok {
 				return row, fault.New(fault.BadRequest, "room.import", row.Room, f.column+" is "+v[f.column]+", and can only be yes or no")
 			}
@@ -61,15 +61,4 @@ func (c *roomImportCmd) Run(a *app) error {
 		return out.Outcomes, im.node.Call(ctx, http.MethodPost, "/operations/room.import", &in, &out)
 	}
 	return im.run()
-}
-
-// yesOrNo reads what people write into a column that is one or the other; nothing is no.
-func yesOrNo(s string) (yes, ok bool) {
-	switch strings.ToLower(strings.TrimSpace(s)) {
-	case "yes", "y", "true", "1", "x", "on", "ja", "j", "wahr", "oui", "vrai", "si", "sí", "sì", "sim", "tak", "是", "はい", "да", "так", "evet":
-		return true, true
-	case "", "no", "n", "false", "0", "-", "off", "nein", "falsch", "non", "faux", "não", "nee", "nie", "否", "いいえ", "нет", "ні", "hayır":
-		return false, true
-	}
-	return false, false
 }

@@ -16,6 +16,7 @@ import (
 
 	"muster/edges"
 	"muster/fsm/config"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
 	"muster/monitor"
@@ -210,7 +211,9 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 // Examine implements freebusy.Server. It has connections of its own.
 func (c *Client) Examine(ctx context.Context, mailbox string) []freebusy.Step {
 	tell := &steps{ctx: ctx, all: []freebusy.Step{}}
-	w, err := c.account().way()
+	w, err := New(c.live.With(draft.Settings(ctx)), func() (string, error) {
+		return draft.Secret(ctx, freebusy.SecretName, func(string) (string, error) { return c.secret() })
+	}).account().way()
 	if err != nil {
 		tell.try("settings", func(context.Context) (string, error) { return "", err })
 		return tell.all

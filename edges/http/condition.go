@@ -61,6 +61,11 @@ func ConditionOf(ctx context.Context) (fsm.Condition, bool) {
 	return c, ok
 }
 
+// WithCondition returns a context in which a change takes effect only while c holds.
+func WithCondition(ctx context.Context, c fsm.Condition) context.Context {
+	return context.WithValue(ctx, conditionKey{}, c)
+}
+
 // conditional reads a request's demands, and returns the request with them and the ETag of what it is about; "" if it has none.
 func conditional(pattern string, r *nethttp.Request, s fsm.Reader) (*nethttp.Request, string, error) {
 	method, path, _ := strings.Cut(pattern, " ")
@@ -87,7 +92,7 @@ func conditional(pattern string, r *nethttp.Request, s fsm.Reader) (*nethttp.Req
 	case want == "*":
 		return r, tag, nil
 	}
-	return r.WithContext(context.WithValue(r.Context(), conditionKey{}, c)), tag, nil
+	return r.WithContext(WithCondition(r.Context(), c)), tag, nil
 }
 
 // names reports whether a list of ETags has one. A weak one never matches.

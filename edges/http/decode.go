@@ -2,7 +2,6 @@ package http
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	nethttp "net/http"
 	"reflect"
@@ -11,6 +10,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 // MaxPage is the largest page of users or sessions that may be asked for.
@@ -57,15 +57,10 @@ func decodeQuery(name, text string, tag reflect.StructTag, field any) (err error
 
 // decodeBody refuses unknown fields.
 func decodeBody(r *nethttp.Request, v any) error {
-	dec := json.NewDecoder(r.Body)
-	dec.DisallowUnknownFields()
-	err := dec.Decode(v)
+	err := operation.DecodeJSON("admin.read", r.Body, v)
 	var large *nethttp.MaxBytesError
-	switch {
-	case errors.As(err, &large):
+	if errors.As(err, &large) {
 		return fault.New(fault.TooLarge, "admin.read", r.URL.Path, "the request is too large; send it in parts")
-	case err != nil:
-		return &fault.Error{Code: fault.BadRequest, Op: "admin.read", Subject: r.URL.Path, Text: "the body is not the JSON wanted: " + err.Error(), Err: err}
 	}
-	return nil
+	return err
 }

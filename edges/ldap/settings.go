@@ -14,7 +14,7 @@ import (
 // same entry, whatever release of a library it was built with.
 var (
 	setServers = config.String("directory.servers", "", checkServers, config.Node,
-		"LDAP servers for authentication, comma-separated, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.")
+		"LDAP servers for authentication, comma-separated, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.").List(config.Commas)
 	setKind = config.Enum("directory.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
 		"LDAP server type. Selects the default user search filter and attribute mapping.")
 	setBase = config.String("directory.base", "", nil, config.Cluster,
@@ -32,7 +32,7 @@ var (
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long.")
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
-		"IM domains whose users authenticate against LDAP, comma-separated. Empty: all domains.")
+		"IM domains whose users authenticate against LDAP, comma-separated. Empty: all domains.").List(config.Commas)
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
 		"Overrides for the LDAP attributes shown in user search and vCards: phone=ipPhone,photo=. Fields: name, first, last, email, phone, mobile, title, department, company, photo. An empty attribute hides the field.")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,

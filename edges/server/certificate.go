@@ -7,12 +7,17 @@ import (
 	"strings"
 	"time"
 
+	"muster/fsm/config"
 	"muster/internal/fault"
 )
 
 // judge says why a certificate does not prove that a server speaks for a domain; nil if it does. What it was issued for
 // (servers or clients) does not matter: authorities make none for clients any more, and one server is the other's client.
 func (s *Server) judge(chain []*x509.Certificate, domain string) error {
+	return s.judgeWith(s.n.Live, chain, domain)
+}
+
+func (s *Server) judgeWith(live *config.Live, chain []*x509.Certificate, domain string) error {
 	refuse := func(text string, cause error) error {
 		return &fault.Error{Code: fault.Unauthorized, Op: "server.trust", Subject: domain, Text: text, Err: cause}
 	}
@@ -23,7 +28,7 @@ func (s *Server) judge(chain []*x509.Certificate, domain string) error {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	roots.AppendCertsFromPEM([]byte(s.n.Live.String(setAuthorities)))
+	roots.AppendCertsFromPEM([]byte(live.String(setAuthorities)))
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		between.AddCert(c)

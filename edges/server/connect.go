@@ -101,8 +101,8 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 	}
 	if err == nil {
 		err = tell.run("its certificate", func() error {
-			err := s.judge(st.conn.(*tls.Conn).ConnectionState().PeerCertificates, key.remote)
-			if s.n.Live.String(setTrust) == trustDialback {
+			err := s.judgeWith(s.settings(ctx), st.conn.(*tls.Conn).ConnectionState().PeerCertificates, key.remote)
+			if s.settings(ctx).String(setTrust) == trustDialback {
 				return nil // DNS said where it is
 			}
 			return err

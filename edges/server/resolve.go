@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"muster/fsm/config"
+	"muster/internal/draft"
 	"muster/internal/fault"
 )
 
@@ -37,7 +39,7 @@ type resolver interface {
 
 // targets finds the servers of a domain, the preferred one first (RFC 6120 section 3.2, XEP-0368).
 func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
-	hosts, _ := parseHosts(s.n.Live.String(setHosts)) // checked when it was set
+	hosts, _ := parseHosts(s.settings(ctx).String(setHosts)) // checked when it was set
 	if named := hosts[domain]; len(named) > 0 {
 		return named, nil
 	}
@@ -53,7 +55,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 	var all []record
 	none := 0 // how often the domain says that it has no such service
 	for _, service := range []string{"xmpps-server", "xmpp-server"} {
-		_, found, err := s.dns().LookupSRV(ctx, service, "tcp", domain)
+		_, found, err := s.dns(ctx).LookupSRV(ctx, service, "tcp", domain)
 		var what *net.DNSError
 		if err != nil && !(errors.As(err, &what) && what.IsNotFound) {
 			return nil, &fault.Error{Code: fault.Unavailable, Op: "server.resolve", Subject: domain, Text: "DNS does not answer for " + domain, Err: err}
@@ -86,15 +88,15 @@ func portText(port uint16) string {
 }
 
 // dns returns what asks the DNS server of the settings, or the system's.
-func (s *Server) dns() resolver {
+func (s *Server) dns(ctx context.Context) resolver {
 	if s.resolver != nil {
 		return s.resolver
 	}
-	return s.systemDNS()
+	return s.systemDNS(ctx)
 }
 
-func (s *Server) systemDNS() *net.Resolver {
-	server := s.n.Live.String(setDNS)
+func (s *Server) systemDNS(ctx context.Context) *net.Resolver {
+	server := s.settings(ctx).String(setDNS)
 	if server == "" {
 		return net.DefaultResolver
 	}
@@ -106,7 +108,7 @@ func (s *Server) systemDNS() *net.Resolver {
 
 // dial connects to a target.
 func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialTime, Resolver: s.systemDNS()}
+	d := net.Dialer{Timeout: dialTime, Resolver: s.systemDNS(ctx)}
 	conn, err := d.DialContext(ctx, "tcp", t.String())
 	if err == nil {
 		return conn, nil
@@ -125,4 +127,9 @@ func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
 		text += ", and no record _xmpp-server._tcp." + t.host + " in DNS names another place"
 	}
 	return nil, &fault.Error{Code: code, Op: "server.dial", Subject: t.String(), Text: text, Err: err}
+}
+
+// settings returns the settings in force, with the unsaved ones of a connection test.
+func (s *Server) settings(ctx context.Context) *config.Live {
+	return s.n.Live.With(draft.Settings(ctx))
 }

@@ -24,11 +24,21 @@ import (
 )
 
 // trunks is the setting sip.trunks as it was read last.
-type trunks struct{ read atomic.Pointer[trunkList] }
+type trunks struct {
+	read atomic.Pointer[trunkList]
+	seen sync.Map // entry of sip.trunks or sip.trunk_names → time.Time of its last request
+}
+
+func (t *trunks) lastSeen(entry string) (time.Time, bool) {
+	v, _ := t.seen.Load(entry)
+	at, ok := v.(time.Time)
+	return at, ok
+}
 
 type trunkList struct {
 	text     string
 	networks []netip.Prefix
+	entries  []string // the networks as written
 }
 
 func parseTrunks(text string) (all []netip.Prefix, err error) {
@@ -51,19 +61,22 @@ func checkTrunks(text string) error {
 	return err
 }
 
-func (t *trunks) has(text string, ip netip.Addr) bool {
+func (t *trunks) has(text string, ip netip.Addr) bool { return t.entryOf(text, ip) != "" }
+
+// entryOf returns the entry of the setting that contains ip; "" if none does.
+func (t *trunks) entryOf(text string, ip netip.Addr) string {
 	list := t.read.Load()
 	if list == nil || list.text != text {
 		all, _ := parseTrunks(text) // it was checked when it was set
-		list = &trunkList{text, all}
+		list = &trunkList{text, all, strings.Fields(text)}
 		t.read.Store(list)
 	}
-	for _, p := range list.networks {
+	for i, p := range list.networks {
 		if p.Contains(ip) {
-			return true
+			return list.entries[i]
 		}
 	}
-	return false
+	return ""
 }
 
 // mayLogIn reports whether a user exists and is not disabled: a trunk speaks for nobody else either.

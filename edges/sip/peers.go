@@ -19,7 +19,7 @@ import (
 
 var (
 	setTrunkNames = config.String("sip.trunk_names", "", nil, config.Cluster,
-		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen, space-separated. Empty: none.")
+		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen, space-separated. Empty: none.").List(config.Spaces)
 	setAuthorities = config.String("sip.authorities", "", checkAuthorities, config.Cluster,
 		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.").Long()
 )
@@ -140,7 +140,7 @@ func (s *service) mutualTLS() *tls.Config {
 		own := conf.Clone()
 		own.GetConfigForClient = nil
 		own.VerifyConnection = func(state tls.ConnectionState) error {
-			anchor, err := s.judge(state.PeerCertificates)
+			anchor, err := judge(s.Live, state.PeerCertificates)
 			if err != nil {
 				s.Logger.Warn("sip_certificate_refused", "from", at, "error", err)
 				return err
@@ -168,23 +168,29 @@ func (s *service) towards(name string, at netip.AddrPort) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.Certs.Certificate(), nil },
 		InsecureSkipVerify:   true, // the following does it
 		VerifyConnection: func(state tls.ConnectionState) error {
-			anchor, err := s.judge(state.PeerCertificates)
-			if err != nil {
-				return err
+			anchor, err := verifyGateway(s.Live, state.PeerCertificates, name)
+			if err == nil {
+				s.peers.note(at, state.PeerCertificates[0], anchor)
 			}
-			leaf := state.PeerCertificates[0]
-			if !isFor(leaf, name, strings.Fields(s.Live.String(setTrunkNames)), anchor != systemAnchor) {
-				return fmt.Errorf("its certificate is for %s %v, not for %s: add a name that it has to the setting sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
-			}
-			s.peers.note(at, leaf, anchor)
-			return nil
+			return err
 		},
 	}
 }
 
+// verifyGateway checks the certificate of a peer that this node connected to by name.
+func verifyGateway(live *config.Live, chain []*x509.Certificate, name string) (anchor string, err error) {
+	if anchor, err = judge(live, chain); err != nil {
+		return "", err
+	}
+	if leaf := chain[0]; !isFor(leaf, name, strings.Fields(live.String(setTrunkNames)), anchor != systemAnchor) {
+		return "", fmt.Errorf("its certificate is for %s %v, not for %s: add a name that it has to the setting sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
+	}
+	return anchor, nil
+}
+
 // judge says whether a certificate is from somebody who is trusted. What it was made for does not matter: call managers have
 // one for all. anchor is the CA of sip.authorities that verified it, or systemAnchor.
-func (s *service) judge(chain []*x509.Certificate) (anchor string, err error) {
+func judge(live *config.Live, chain []*x509.Certificate) (anchor string, err error) {
 	if len(chain) == 0 {
 		return "", errors.New("there is no certificate")
 	}
@@ -193,7 +199,7 @@ func (s *service) judge(chain []*x509.Certificate) (anchor string, err error) {
 		between.AddCert(c)
 	}
 	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	options.Roots.AppendCertsFromPEM([]byte(s.Live.String(setAuthorities)))
+	options.Roots.AppendCertsFromPEM([]byte(live.String(setAuthorities)))
 	paths, err := chain[0].Verify(options)
 	if err == nil {
 		return anchorOf(paths[0][len(paths[0])-1]), nil

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -29,7 +30,8 @@ func passwordGrant(password string) string {
 
 // trunkGrant returns the grant of a trusted trunk, or "" if the source is none.
 func (s *service) trunkGrant(transport string, source netip.AddrPort) string {
-	if s.trunks.has(s.Live.String(setTrunks), source.Addr()) {
+	if entry := s.trunks.entryOf(s.Live.String(setTrunks), source.Addr()); entry != "" {
+		s.trunks.seen.Store(entry, time.Now())
 		return grantAddress + " " + source.Addr().String()
 	}
 	if transport != "TLS" {
@@ -38,6 +40,7 @@ func (s *service) trunkGrant(transport string, source netip.AddrPort) string {
 	if p := s.peers.at(source); p.leaf != nil && s.trusts(p.anchor) {
 		for name := range strings.FieldsSeq(s.Live.String(setTrunkNames)) {
 			if hasName(p.leaf, name) {
+				s.trunks.seen.Store(name, time.Now())
 				return grantCertificate + " " + p.anchor + " " + name
 			}
 		}

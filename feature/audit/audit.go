@@ -48,6 +48,7 @@ type Query struct {
 // List is a part of the record.
 type List struct {
 	Notes []Note `json:"notes"`
+	More  bool   `json:"more,omitempty"`
 }
 
 // Note is one note as shown.
@@ -83,7 +84,7 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 	}
 	out := &List{Notes: []Note{}}
 	audit.Back(f.router.State(), 0, func(n audit.Note) bool {
-		if n.Time.Before(since) || len(out.Notes) == limit {
+		if n.Time.Before(since) {
 			return false
 		}
 		one := Note{Time: n.Time, Who: n.Actor, Through: n.Surface, Node: names[n.Node], Operation: n.Operation, Subject: n.Subject, Outcome: "done", From: n.From}
@@ -91,6 +92,9 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 			one.Outcome = "refused: " + n.Text
 		}
 		if q.Text == "" || strings.Contains(strings.ToLower(strings.Join([]string{one.Who, one.Operation, one.Subject, one.Outcome, one.From}, "\n")), strings.ToLower(q.Text)) {
+			if out.More = len(out.Notes) == limit; out.More {
+				return false
+			}
 			out.Notes = append(out.Notes, one)
 		}
 		return true

@@ -32,7 +32,7 @@ import (
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.
-const SecretName = "calendar.password"
+const SecretName = freebusy.SecretName
 
 var (
 	setInterval = config.Duration("calendar.interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
@@ -42,7 +42,7 @@ var (
 	setSpread = config.Duration("calendar.spread", 10*time.Second, 0, time.Minute, config.Cluster,
 		"Maximum per-user delay of meeting presence changes, which spreads the load when many meetings start together.")
 	setMeans = config.String("calendar.meeting", "busy out-of-office", checkMeans, config.Cluster,
-		"Free/busy states that count as being in a meeting: any of busy, out-of-office, tentative, working-elsewhere.")
+		"Free/busy states that count as being in a meeting: any of busy, out-of-office, tentative, working-elsewhere.").List(config.Spaces)
 	setMailbox = config.String("calendar.mailbox", "", checkMailbox, config.Cluster,
 		"Mailbox address template. {user} and {domain} are taken from the JID: {user}@corp.example.com. Empty: the user's email address, or else the JID.")
 )
@@ -153,13 +153,15 @@ func (f *Feature) look() {
 }
 
 // mailbox returns the address of a user's mailbox; "" if the calendar is not to be looked at.
-func (f *Feature) mailbox(u user.User) string {
+func (f *Feature) mailbox(u user.User) string { return f.mailboxWith(f.router.Live(), u) }
+
+func (f *Feature) mailboxWith(live *config.Live, u user.User) string {
 	p := state.Of(f.router.State(), u.Name)
 	who, err := jid.Parse(u.Name)
 	if err != nil || p.Off || !u.Presence {
 		return ""
 	}
-	pattern := f.router.Live().String(setMailbox)
+	pattern := live.String(setMailbox)
 	switch {
 	case p.Mailbox != "":
 		return p.Mailbox

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/metric"
@@ -237,14 +238,14 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		if mailbox = f.mailbox(u); mailbox == "" {
+		if mailbox = f.mailboxWith(f.router.Live().With(draft.Settings(ctx)), u); mailbox == "" {
 			return &Report{Text: "The calendar of " + u.Name + " is left alone: the user has no presence, or does not want it to be read (muster calendar person).", Steps: []Step{}}, nil
 		}
 		if !state.ValidMailbox(mailbox) {
 			return &Report{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not the address of a mailbox.", Failed: true, Steps: []Step{}}, nil
 		}
 	}
-	if !f.On() {
+	if f.server == nil || !f.On() && !draft.In(ctx) {
 		return &Report{Text: noServer, Failed: true, Steps: []Step{}}, nil
 	}
 	out := &Report{Text: textCalendarTestPassed.Text(), Steps: []Step{}}

@@ -41,7 +41,7 @@ const Resource = "Status"
 
 var (
 	setOrder = config.String("presence.order", defaultOrder, checkOrder, config.Cluster,
-		"Priority order of the rules that compose a user's presence from clients, phones, calendars and overrides. Omitted rules are ignored.")
+		"Priority order of the rules that compose a user's presence from clients, phones, calendars and overrides. Omitted rules are ignored.").List(config.Spaces)
 	setEndpoints = config.Enum("presence.endpoints", byState, places(), config.Cluster,
 		"Priority of presence published by API clients (muster endpoint set): by its state like any other source, before the named rule of presence.order, or last.")
 	setShow = config.Enum("presence.engaged", "dnd", []string{"dnd", "away", "xa"}, config.Cluster,

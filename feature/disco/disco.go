@@ -109,6 +109,10 @@ func (f *Feature) items(scope router.Scope) router.IQHandler {
 		if !ok {
 			return
 		}
+		if pager := f.reg.PagerOf(scope); pager != nil && node == "" {
+			c.Reply(answerPage(c, iq, pager))
+			return
+		}
 		list, ok := f.list(c, scope, node)
 		if !ok {
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "no such node")))

@@ -31,9 +31,9 @@ var (
 	policy = config.Enum("federation.policy", closed, []string{closed, listed, open}, config.Cluster,
 		"XMPP federation (s2s) policy: no remote domains (off), only those in federation.partners, or all (open).")
 	partners = config.String("federation.partners", "", checkDomains, config.Cluster,
-		"Remote domains allowed to federate, space-separated. *.example.com matches all subdomains.").Long()
+		"Remote domains allowed to federate, space-separated. *.example.com matches all subdomains.").List(config.Spaces).Long()
 	refused = config.String("federation.refused", "", checkDomains, config.Cluster,
-		"Remote domains denied federation regardless of federation.policy, space-separated.").Long()
+		"Remote domains denied federation regardless of federation.policy, space-separated.").List(config.Spaces).Long()
 	patience = config.Duration("federation.patience", 48*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
 		"Maximum time a message is queued for an unreachable remote domain before it bounces.")
 )
@@ -169,8 +169,12 @@ func (f *Feature) Open() bool {
 }
 
 // Talks reports whether the cluster talks to the server of a domain.
-func (f *Feature) Talks(domain string) bool {
-	live := f.r.Live()
+func (f *Feature) Talks(domain string) bool { return f.talksWith(f.r.Live(), domain) }
+
+// Reaches reports whether stanzas may be sent to a remote or component domain.
+func (f *Feature) Reaches(domain string) bool { return f.Talks(domain) || f.Component(domain) != "" }
+
+func (f *Feature) talksWith(live *config.Live, domain string) bool {
 	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" {
 		return false
 	}

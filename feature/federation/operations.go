@@ -13,6 +13,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -26,6 +27,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("federation.test", operation.Reader, "Test federation with a remote domain and show each step's result.", f.opTest),
 		operation.New("federation.dns", operation.Reader, "Print the DNS records that clients and remote servers need to find this cluster.", f.opDNS),
 		f.componentList(),
+		operation.New("component.test", operation.Reader, "Check that each external component is connected.", f.opComponentTest),
 	}
 }
 
@@ -121,10 +123,11 @@ func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 		return nil, fault.New(fault.BadRequest, "federation.test", in.Domain, in.Domain+" is no domain")
 	}
 	domain := other.Domain
-	out := &Steps{Failed: !f.Talks(domain)}
+	live := f.r.Live().With(draft.Settings(ctx))
+	out := &Steps{Failed: !f.talksWith(live, domain)}
 	allowed := Step{Step: "the settings allow " + domain, OK: !out.Failed}
 	if !allowed.OK {
-		allowed.Problem = f.silence(domain)
+		allowed.Problem = f.silence(live, domain)
 	}
 	out.Steps = append(out.Steps, allowed)
 	if f.ways.Probe == nil || !allowed.OK {
@@ -142,8 +145,7 @@ func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 }
 
 // silence says why this cluster does not talk to a domain.
-func (f *Feature) silence(domain string) string {
-	live := f.r.Live()
+func (f *Feature) silence(live *config.Live, domain string) string {
 	switch {
 	case f.Component(domain) != "":
 		return "a program serves it that connects to this cluster: see muster component list"
@@ -232,7 +234,9 @@ func (f *Feature) webRecords(domain string) (out []Record) {
 }
 
 // opDNS lists SRV records of all nodes that others can reach, for each domain, and where browsers connect.
-func (f *Feature) opDNS(context.Context, *Nothing) (*Records, error) {
+func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
 	var domains []string
 	for _, domain := range f.r.IMDomains() {
 		domains = append(domains, domain)
@@ -248,9 +252,14 @@ func (f *Feature) opDNS(context.Context, *Nothing) (*Records, error) {
 		}
 	}
 	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()))}
+	uploads, _, _ := config.Effective(f.r.State(), "files.enabled", 0)
+	uploadURL, _, _ := config.Effective(f.r.State(), "files.address", 0)
 	for _, domain := range domains {
 		if f.r.IsLocalDomain(domain) {
 			out.Records = append(out.Records, f.webRecords(domain)...)
+			if uploads == "true" && uploadURL == "" {
+				out.Records = append(out.Records, uploadRecords(ctx, domain, cluster.Nodes(f.r.State()), net.DefaultResolver.LookupNetIP)...)
+			}
 		}
 	}
 	return out, nil

@@ -107,7 +107,7 @@ func (l *line) idle() {
 
 // tell makes one attempt to tell what the channel has not been told yet.
 func (f *Feature) tell(ctx context.Context, l *line) {
-	s, to, secrets, err := f.destination(l.channel)
+	s, to, secrets, err := f.destination(ctx, l.channel)
 	if err != nil {
 		f.r.Logger().Error("notify_secret_unreadable", "channel", l.channel, "error", err)
 		return

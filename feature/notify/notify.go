@@ -23,6 +23,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/operation"
@@ -129,8 +130,8 @@ func secretName(of string) string { return "notify." + of }
 const privacySecret = "snmp-privacy"
 
 // destination returns a sender to what the settings say now, and what makes it differ from another; nil if there is none.
-func (f *Feature) destination(channel string) (s sender, what string, secrets []string, err error) {
-	live := f.r.Live()
+func (f *Feature) destination(ctx context.Context, channel string) (s sender, what string, secrets []string, err error) {
+	live := f.r.Live().With(draft.Settings(ctx))
 	authorities := live.String(setAuthorities)
 	var set string
 	switch channel {
@@ -148,7 +149,7 @@ func (f *Feature) destination(channel string) (s sender, what string, secrets []
 	if set == "" {
 		return nil, "", nil, nil
 	}
-	secret, err := f.host.Open(secretName(channel))
+	secret, err := draft.Secret(ctx, secretName(channel), f.host.Open)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -167,7 +168,7 @@ func (f *Feature) destination(channel string) (s sender, what string, secrets []
 		to, _ := parseServer(set, syslogPorts)
 		s = newSyslog(to, f.host.Name(), authorities)
 	case snmp:
-		second, err := f.host.Open(secretName(privacySecret))
+		second, err := draft.Secret(ctx, secretName(privacySecret), f.host.Open)
 		if err != nil {
 			return nil, "", nil, err
 		}
@@ -237,7 +238,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 		if in.Channel != "" && in.Channel != name {
 			continue
 		}
-		s, _, secrets, err := f.destination(name)
+		s, _, secrets, err := f.destination(ctx, name)
 		if err == nil && s == nil {
 			continue
 		}
@@ -323,6 +324,7 @@ type Happened struct {
 // History is what happened, the latest first.
 type History struct {
 	Events []Happened `json:"events"`
+	More   bool       `json:"more,omitempty"`
 }
 
 func (f *Feature) history(_ context.Context, in *Past) (*History, error) {
@@ -333,7 +335,7 @@ func (f *Feature) history(_ context.Context, in *Past) (*History, error) {
 	out := &History{Events: []Happened{}}
 	all := state.Events(f.r.State(), 0, state.MaxEvents)
 	for _, e := range slices.Backward(all) {
-		if len(out.Events) == most {
+		if out.More = len(out.Events) == most; out.More {
 			break
 		}
 		what := cleared

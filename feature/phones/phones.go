@@ -21,6 +21,7 @@ type Feature struct {
 	router   *router.Router
 	password func(u jid.JID) (string, error)
 	changed  []func()
+	trunks   trunks
 }
 
 var (
@@ -40,6 +41,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
+	reg.OnAskNode(askPeers, f.localPeers)
 	for _, t := range []*fsm.Table{state.Lines, callmanager.LineTable} {
 		reg.Watch(t, func(fsm.Change) {
 			for _, fn := range f.changed {
@@ -91,6 +93,8 @@ func (f *Feature) UsePhonePasswords(password func(u jid.JID) (string, error)) { 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
+		operation.New("sip.status", operation.Reader, "Show the state of SIP trunks and presence gateways on each node.", f.peers),
+		operation.New("sip.test", operation.HelpDesk, "Check this node's SIP listeners and send OPTIONS to each presence gateway.", f.testPeers),
 		operation.Change("phone.password", operation.HelpDesk, "Show a user's SIP credentials. The SIP password changes when the account password does.", f.show),
 		operation.Change("phone.rotate", operation.HelpDesk, "Replace a user's SIP password and show the new one. Phones using the old password are signed out.", f.rotate),
 		operation.Change("phone.line", operation.HelpDesk, "Set or clear a user's directory number for line state (BLF).", f.line),

@@ -49,6 +49,7 @@ const (
 type Feature struct {
 	r                          *router.Router
 	followed                   followed
+	allowed                    func(domain string) bool
 	sent, refused, switchedOff atomic.Uint64
 	requests                   sync.Map // ID → request
 	forwarding                 atomic.Int64

@@ -62,6 +62,7 @@ type Filter struct {
 // Reports are the reports.
 type Reports struct {
 	Reports []Line `json:"reports"`
+	More    bool   `json:"more,omitempty"`
 }
 
 // Line is one report.
@@ -83,7 +84,7 @@ func (f *Feature) list(_ context.Context, in *Filter) (*Reports, error) {
 		if in.About != "" && r.Reported.Bare().String() != in.About && r.Reported.Domain != in.About {
 			continue
 		}
-		if len(out.Reports) == maxListed {
+		if out.More = len(out.Reports) == maxListed; out.More {
 			break
 		}
 		out.Reports = append(out.Reports, Line{r.Time.Format("2006-01-02 15:04:05"), r.Reported.String(), r.Reporter.String(),

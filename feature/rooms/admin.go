@@ -238,7 +238,11 @@ func (f *Feature) roomChanged(ch fsm.Change) {
 				}
 				return
 			}
+			wasPersistent := r.row && r.config.Persistent
 			r.reconfigured(c)
+			if wasPersistent {
+				r.emptied(c) // room.configure can make an empty room temporary
+			}
 		})
 	})
 }

@@ -37,6 +37,7 @@ func (r *room) attend(c *router.Ctx, o *occupant, what string) {
 // Attendance is who came to a room and left it.
 type Attendance struct {
 	Entries []AttendanceEntry `json:"entries"`
+	More    bool              `json:"more,omitempty"`
 }
 
 // AttendanceEntry is one coming or going.
@@ -70,7 +71,7 @@ func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendan
 	if err != nil {
 		return nil, err
 	}
-	out := &Attendance{Entries: []AttendanceEntry{}}
+	out := &Attendance{Entries: []AttendanceEntry{}, More: !page.Complete}
 	for i := range page.Messages {
 		if e, ok := attendanceOf(&page.Messages[i]); ok {
 			out.Entries = append(out.Entries, e)

@@ -17,18 +17,15 @@ import (
 	"muster/router/stanza"
 )
 
-// maxListed is how many rooms service discovery lists: clients show no more, and a stanza holds no more.
-const maxListed = 1000
-
 // items lists the rooms that the requester may find.
-func (f *Feature) items(c *router.Ctx) []router.Item {
+func (f *Feature) items(c *router.Ctx, after string, limit int) []router.Item {
 	var all []router.Item
 	listed := f.lister(c.State(), c.From())
-	state.Scan(c.State(), "", func(r state.Room) bool {
+	state.Scan(c.State(), after, func(r state.Room) bool {
 		if r.JID.Domain == c.User().Domain && listed(&r) {
 			all = append(all, router.Item{JID: r.JID, Name: title(&r)})
 		}
-		return len(all) < maxListed
+		return len(all) < limit
 	})
 	return all
 }

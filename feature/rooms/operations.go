@@ -3,6 +3,7 @@ package rooms
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"muster/feature/rooms/state"
@@ -21,6 +22,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("room.occupants", operation.Reader, "List a room's current occupants.", f.opOccupants),
 		f.attendance(),
 		f.importing(),
+		operation.Change("room.configure", operation.Administrator, "Change a room's configuration. Options that are left out keep their values.", f.opConfigure),
 		operation.Change("room.create", operation.Administrator, "Create a persistent MUC room.", f.opCreate),
 		operation.Change("room.destroy", operation.Administrator, "Delete a room and its message archive permanently.", f.opDestroy),
 		operation.Change("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
@@ -30,13 +32,16 @@ func (f *Feature) Operations() []operation.Operation {
 
 // RoomQuery says which rooms are wanted.
 type RoomQuery struct {
-	After string `json:"after" help:"Only rooms after this JID, for paging."`
-	Limit int    `json:"limit" help:"Maximum number of rooms (default: 100)."`
+	Search string `json:"search" help:"List only rooms whose JID, name or description contains this text."`
+	After  string `json:"after" help:"Only rooms after this JID, for paging."`
+	Limit  int    `json:"limit" help:"Maximum number of rooms (default: 100)."`
 }
 
 // RoomList is a part of the rooms.
 type RoomList struct {
+	Text  string     `json:"text,omitempty"` // says that the list is cut off
 	Rooms []RoomLine `json:"rooms"`
+	Next  string     `json:"next,omitempty"` // the value of After for the next page
 }
 
 // RoomLine is a room in a list.
@@ -83,8 +88,14 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 	}
 	limit = min(limit, maxList)
 	out := &RoomList{Rooms: []RoomLine{}}
+	search := strings.ToLower(strings.TrimSpace(q.Search))
 	state.Scan(f.r.State(), q.After, func(r state.Room) bool {
+		if search != "" && !strings.Contains(strings.ToLower(r.JID.String()+"\n"+r.Config.Name+"\n"+r.Config.Description), search) {
+			return true
+		}
 		if len(out.Rooms) == limit {
+			out.Next = out.Rooms[limit-1].Room
+			out.Text = "More rooms exist. Raise --limit, or pass the following JID to --after."
 			return false
 		}
 		out.Rooms = append(out.Rooms, RoomLine{Room: r.JID.String(), Name: r.Config.Name, Persistent: r.Config.Persistent, Occupants: counts[r.JID.String()]})
@@ -104,20 +115,25 @@ func (f *Feature) named(op, name string) (jid.JID, error) {
 
 // RoomDetails is a room as the log has it.
 type RoomDetails struct {
-	Room         string       `json:"room"`
-	Name         string       `json:"name"`
-	Description  string       `json:"description"`
-	Subject      string       `json:"subject"`
-	Persistent   bool         `json:"persistent"`
-	Public       bool         `json:"public"`
-	MembersOnly  bool         `json:"members_only"`
-	Moderated    bool         `json:"moderated"`
-	Password     bool         `json:"password"`
-	Anonymous    bool         `json:"anonymous"`
-	Federated    bool         `json:"federated"`
-	Invited      []string     `json:"invited,omitempty"` // federated users
-	Created      time.Time    `json:"created"`
-	Affiliations []RoomPerson `json:"affiliations"`
+	Room            string       `json:"room"`
+	Name            string       `json:"name"`
+	Description     string       `json:"description"`
+	Subject         string       `json:"subject"`
+	Persistent      bool         `json:"persistent"`
+	Public          bool         `json:"public"`
+	MembersOnly     bool         `json:"members_only"`
+	Moderated       bool         `json:"moderated"`
+	Password        bool         `json:"password"`
+	Anonymous       bool         `json:"anonymous"`
+	Archive         bool         `json:"archive"`
+	OpenSubject     bool         `json:"open_subject"`
+	OpenInvites     bool         `json:"open_invites"`
+	PrivateMessages string       `json:"private_messages"`
+	MaxOccupants    int          `json:"max_occupants"` // 0: the cluster's limit
+	Federated       bool         `json:"federated"`
+	Invited         []string     `json:"invited,omitempty"` // federated users
+	Created         time.Time    `json:"created"`
+	Affiliations    []RoomPerson `json:"affiliations"`
 }
 
 // RoomPerson is what somebody is to a room.
@@ -138,6 +154,8 @@ func (f *Feature) opShow(_ context.Context, q *RoomName) (*RoomDetails, error) {
 	}
 	out := &RoomDetails{Room: q.Room, Name: r.Config.Name, Description: r.Config.Description, Subject: r.Subject.Text, Persistent: r.Config.Persistent,
 		Public: !r.Config.Hidden, MembersOnly: r.Config.MembersOnly, Moderated: r.Config.Moderated, Password: r.Config.Password != "",
+		Archive: !r.Config.Unlogged, OpenSubject: r.Config.OpenSubject, OpenInvites: r.Config.OpenInvites,
+		PrivateMessages: pmNames[min(int(r.Config.PrivateMessages), pmNobody)], MaxOccupants: int(r.Config.MaxOccupants),
 		Anonymous: r.Config.Anonymous, Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []RoomPerson{}}
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, RoomPerson{p.JID, p.Affiliation.String(), p.Nick})

@@ -33,7 +33,7 @@ import (
 // The settings.
 var (
 	hostNames = config.String("rooms.names", "conference", checkNames, config.Cluster,
-		"Subdomains of each IM domain that host MUC rooms, space-separated. The first is advertised to clients.")
+		"Subdomains of each IM domain that host MUC rooms, space-separated. The first is advertised to clients.").List(config.Spaces)
 	creators = config.Enum("rooms.create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
 		"Who may create a MUC room by joining it.")
 	maxPersistent = config.Int(state.LimitSetting, 5000, 1, 100_000, config.Cluster,
@@ -129,7 +129,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Receive: f.receive, Stored: f.stored, Begin: f.begin, Leave: f.left})
 	reg.Identity(scope, "conference", "text", "Rooms")
 	reg.Advertise(scope, stanza.NSMUC, stanza.NSVCard, nsOccupantID, nsUnique, nsHats)
-	reg.DiscoItem(scope, f.items)
+	reg.DiscoPager(scope, f.items)
 	reg.HandleIQ(scope, stanza.NSPing, "ping", func(c *router.Ctx, iq *stanza.Packet) { c.Reply(iq.Result(nil)) })
 	reg.HandleIQ(scope, nsUnique, "unique", unique)
 	f.serveSearch(reg, scope)

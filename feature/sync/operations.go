@@ -56,10 +56,14 @@ var noCallManager = textSyncOff.Text()
 func (f *Feature) there() bool { return f.cm != nil && len(f.cm.All()) > 0 }
 
 func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*Report, error) {
-	if !f.there() {
+	var steps []Step
+	if f.cm != nil {
+		steps = f.cm.Examine(ctx)
+	}
+	if len(steps) == 0 {
 		return &Report{Text: noCallManager, Failed: true, Steps: []Step{}}, nil
 	}
-	out := &Report{Text: textSyncTestPassed.Text(), Steps: f.cm.Examine(ctx)}
+	out := &Report{Text: textSyncTestPassed.Text(), Steps: steps}
 	for _, s := range out.Steps {
 		if !s.OK {
 			out.Failed = true

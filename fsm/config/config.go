@@ -41,7 +41,7 @@ type InUse func(tx *fsm.Tx, domain string) error
 func Module(inUse ...InUse) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/config",
-		Tables: []*fsm.Table{DomainTable, SettingTable},
+		Tables: []*fsm.Table{DomainTable, SettingTable, historyTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    addDomain,
 			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },
@@ -145,6 +145,7 @@ func setSetting(tx *fsm.Tx, e *log.Entry) error {
 	if err := d.check(body.Value, tx.Version()); err != nil {
 		return err
 	}
+	record(tx, e, &body, &body.Value)
 	tx.Put(SettingTable, settingKey(body.Name, body.Node), []byte(body.Value))
 	return nil
 }
@@ -157,6 +158,7 @@ func resetSetting(tx *fsm.Tx, e *log.Entry) error {
 	if _, err := declared(tx, &body); err != nil {
 		return err
 	}
+	record(tx, e, &body, nil)
 	tx.Delete(SettingTable, settingKey(body.Name, body.Node))
 	return nil
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,26 @@ func (l *Live) Update(changes []fsm.Change) bool {
 		}
 	}
 	return false
+}
+
+// With returns a snapshot in which the given values replace those in force; invalid ones are ignored.
+// Without values it returns l itself.
+func (l *Live) With(unsaved map[string]string) *Live {
+	if len(unsaved) == 0 {
+		return l
+	}
+	values := maps.Clone(*l.values.Load())
+	// order: each value goes to its own place
+	for name, text := range unsaved {
+		if d := registry[name]; d != nil {
+			if v, err := d.parse(text); err == nil {
+				values[name] = v
+			}
+		}
+	}
+	out := &Live{r: l.r, node: l.node}
+	out.values.Store(&values)
+	return out
 }
 
 func (l *Live) value(d *Declaration) any {

@@ -45,6 +45,8 @@ type Declaration struct {
 	parse func(value string) (any, error)
 	def   any
 	long  bool // from cluster version 4 on it may have maxLong
+
+	separator Separator // "": not a list
 }
 
 var registry = map[string]*Declaration{}

@@ -23,15 +23,24 @@ func (s *StringSetting) Users() *StringSetting {
 func RemoveUser(tx *fsm.Tx, name string) {
 	for _, setting := range userLists {
 		tx.Scan(SettingTable, fsm.Prefix(setting), nil, func(key, value []byte) bool {
-			all := strings.Fields(string(value))
-			rest := slices.DeleteFunc(all, func(word string) bool {
-				j, err := jid.Parse(word)
-				return err == nil && j.String() == name
-			})
-			if len(rest) < len(all) {
-				tx.Put(SettingTable, key, []byte(strings.Join(rest, " ")))
+			if rest := withoutUser(string(value), name); rest != string(value) {
+				tx.Put(SettingTable, key, []byte(rest))
 			}
 			return true
 		})
 	}
+	removeFromHistory(tx, name)
+}
+
+// withoutUser returns a list without a bare JID; unchanged if it does not contain it.
+func withoutUser(list, name string) string {
+	all := strings.Fields(list)
+	rest := slices.DeleteFunc(all, func(word string) bool {
+		j, err := jid.Parse(word)
+		return err == nil && j.String() == name
+	})
+	if len(rest) == len(all) {
+		return list
+	}
+	return strings.Join(rest, " ")
 }

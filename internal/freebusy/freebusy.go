@@ -123,3 +123,6 @@ func At(spans []Span, t time.Time) (Span, bool) {
 	}
 	return Span{}, false
 }
+
+// SecretName is the name of the calendar server's password among the cluster's secrets.
+const SecretName = "calendar.password"

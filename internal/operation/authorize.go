@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -63,6 +64,11 @@ func (x *Executor) authorize(ctx context.Context, o Operation, in any) error {
 	accounts, malformed := x.normalize(o, in)
 	if err := requireRole(by, o.Role); err != nil {
 		return err
+	}
+	if draft.In(ctx) { // it can send a stored secret to another server
+		if err := requireRole(by, Administrator); err != nil {
+			return err
+		}
 	}
 	if r, ok := in.(Restricted); ok {
 		if err := requireRole(by, r.RequiredRole()); err != nil {

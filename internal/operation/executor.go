@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/fileid"
 )
@@ -67,7 +68,7 @@ func (x *Executor) Lookup(name string) (Operation, error) {
 
 // Do runs an operation as the context's caller. in is a pointer to its input and is normalized in place.
 func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
-	if a, ok := in.(Auditable); ok && a.Audited() {
+	if a, ok := in.(Auditable); ok && a.Audited() || draft.In(ctx) {
 		o.Sensitive = true
 	}
 	out, err := x.run(ctx, o, in)
@@ -75,6 +76,9 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		return out, err
 	}
 	subject, outcome := o.Subject(in), err
+	if draft.In(ctx) {
+		subject = strings.TrimSpace(subject + " with unsaved " + strings.Join(draft.Describe(ctx), " "))
+	}
 	if b, ok := out.(Batch); ok {
 		var detail string
 		detail, outcome = b.AuditOutcome()

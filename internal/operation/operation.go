@@ -6,7 +6,7 @@
 //
 // In what comes out, a field Text is the answer in a sentence, and a field
 // Failed (a bool) says that what was tried does not work: the command line then
-// has an exit status for scripts.
+// has an exit status for scripts. A field More (a bool) says that a list was cut off.
 //
 // Callers: features declare (New), package node binds them to a running node,
 // the interfaces read Fields and call the Executor. Invariants: a declaration is complete
@@ -17,6 +17,7 @@ package operation
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -241,10 +242,8 @@ func (o Operation) check(in any) error {
 // Read decodes JSON input; unknown fields are refused. No input at all is that of an operation without fields.
 func (o Operation) Read(r io.Reader) (any, error) {
 	in := reflect.New(o.in).Interface()
-	dec := json.NewDecoder(r)
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(in); err != nil && err != io.EOF {
-		return nil, &fault.Error{Code: fault.BadRequest, Op: o.Name, Text: "the input is not the JSON wanted: " + err.Error(), Err: err}
+	if err := DecodeJSON(o.Name, r, in); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
 	}
 	return in, nil
 }

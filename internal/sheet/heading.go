@@ -117,7 +117,7 @@ func findHeading(records []record, o plan) heading {
 
 // check tells a heading from a row. It returns false for a row, and an error
 // for what may be either, or leaves a column open.
-func (h heading) check(records []record, columns []Column) (bool, error) {
+func (h heading) check(records []record, columns []Column, form bool) (bool, error) {
 	if h.at < 0 || h.known == 0 {
 		return false, nil
 	}
@@ -125,8 +125,12 @@ func (h heading) check(records []record, columns []Column) (bool, error) {
 	if missing := h.missing(columns); missing != "" {
 		for cell, c := range h.is {
 			if c >= 0 && (columns[c].Required || h.known > 1) {
-				return false, fmt.Errorf("line %d has the heading %q, but no column is headed %q: write that above the column; if line %d is no heading, add --no-heading",
-					r.line, clean(r.cells[cell]), missing, r.line)
+				remedy := "add --no-heading"
+				if form {
+					remedy = `select "The file has no header row"`
+				}
+				return false, fmt.Errorf("line %d has the heading %q, but no column is headed %q: write that above the column; if line %d is no heading, %s",
+					r.line, clean(r.cells[cell]), missing, r.line, remedy)
 			}
 		}
 		return false, nil

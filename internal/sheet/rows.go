@@ -43,7 +43,7 @@ func (t *Table) fill(records []record, o plan) error {
 	h := heading{at: -1}
 	if !o.NoHeading {
 		found := findHeading(records, o)
-		ok, err := found.check(records, o.Columns)
+		ok, err := found.check(records, o.Columns, o.Form)
 		if err != nil {
 			return err
 		}

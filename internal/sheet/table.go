@@ -37,6 +37,7 @@ type Options struct {
 	Columns   []Column
 	Encoding  string // of a text file that does not mark it; "" for UTF-8
 	NoHeading bool   // the first line is a row, whatever it looks like
+	Form      bool   // the file comes from a web form, so errors name no command-line flags
 }
 
 // Row is a row whose wanted cells are all there.
@@ -149,7 +150,10 @@ func foreign(raw []byte) string {
 // codePage explains a text whose encoding nothing names. It shows the first
 // word of it that is no secret, as the usual code pages read it.
 func codePage(raw []byte, e *text.CodePageError, o plan) error {
-	const remedy = `add --encoding with the right one, or save the file as "CSV UTF-8"`
+	remedy := `add --encoding with the right one, or save the file as "CSV UTF-8"`
+	if o.Form {
+		remedy = `select the character encoding and upload the file again, or save it as "CSV UTF-8"`
+	}
 	wide, _ := charmap.ISO8859_1.NewDecoder().Bytes(raw) // keeps each byte apart: good enough to find the columns
 	s, _, err := text.Decode(wide, "")
 	if err != nil {

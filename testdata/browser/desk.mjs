@@ -30,6 +30,22 @@ export async function browse(complain, args = []) {
   return { browser, page };
 }
 
+/** Holds a page to what all of them promise. */
+export async function inspectPage(page, path, problems) {
+  for (const theme of ["light", "dark"]) {
+    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
+    await page.evaluate(axe);
+    const { violations } = await page.evaluate(() => axe.run(document, { resultTypes: ["violations"] }));
+    for (const v of violations.filter((v) => ["serious", "critical"].includes(v.impact)))
+      problems.push(`${path} (${theme}): ${v.help}: ${v.nodes.map((n) => n.target).slice(0, 3).join(", ")}`);
+  }
+  for (const width of [360, 1440]) {
+    await page.setViewport({ width, height: 900 });
+    const over = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+    if (over > 0) problems.push(`${path}: ${over} px too wide at ${width} px`);
+  }
+}
+
 /** Presses a button or a link, and waits for the next page. */
 export async function press(page, selector) {
   await Promise.all([page.waitForNavigation(), page.click(selector)]);

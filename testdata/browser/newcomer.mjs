@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { axe, browse, chat, choose, cluster, console_, demo, logIn, muster, press, says } from "./desk.mjs";
+import { browse, chat, choose, cluster, console_, demo, inspectPage, logIn, muster, press, says } from "./desk.mjs";
 
 const problems = [];
 const { browser, page } = await browse((text) => problems.push(text));
@@ -15,21 +15,7 @@ const step = async (name, fn) => {
   console.log(`ok   ${name} (${((Date.now() - start) / 1000).toFixed(1)} s)`);
 };
 
-/** Holds a page to what all of them promise. */
-async function inspect(path) {
-  for (const theme of ["light", "dark"]) {
-    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
-    await page.evaluate(axe);
-    const { violations } = await page.evaluate(() => axe.run(document, { resultTypes: ["violations"] }));
-    for (const v of violations.filter((v) => ["serious", "critical"].includes(v.impact)))
-      problems.push(`${path} (${theme}): ${v.help}: ${v.nodes.map((n) => n.target).slice(0, 3).join(", ")}`);
-  }
-  for (const width of [360, 1440]) {
-    await page.setViewport({ width, height: 900 });
-    const over = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
-    if (over > 0) problems.push(`${path}: ${over} px too wide at ${width} px`);
-  }
-}
+const inspect = (path) => inspectPage(page, path, problems);
 
 try {
   await step("a wrong password is refused", async () => {

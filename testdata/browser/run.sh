@@ -76,6 +76,8 @@ node "$HERE/newcomer.mjs"
 node "$HERE/chat.mjs"
 packages profanity tmux # what somebody at a terminal talks with
 node "$HERE/walk.mjs"
+packages slapd
+node "$HERE/integrations.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 PROBE=$ROOT/.cache/api

@@ -76,7 +76,7 @@ func Features(release string) []router.Feature {
 		nodes,
 		marks,
 		displayed.New(),
-		push.New(),
+		push.New().UseFederation(remote.Reaches),
 		calls.New(),
 		reports.New(),
 		people,

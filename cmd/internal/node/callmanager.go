@@ -6,6 +6,7 @@ import (
 	"muster/edges/axl"
 	callmanager "muster/feature/sync"
 	"muster/feature/sync/state"
+	"muster/internal/draft"
 	"muster/monitor"
 )
 
@@ -69,6 +70,7 @@ func (s source) SyncFacts() monitor.SyncFacts {
 // Examine implements callmanager.CallManager.
 func (p phoneSystem) Examine(ctx context.Context) []callmanager.Step {
 	steps := []callmanager.Step{}
+	p.first = axl.New(p.n.live.With(draft.Settings(ctx)), func() (string, error) { return draft.Secret(ctx, callmanager.SecretName, p.Open) })
 	p.each(func(_ string, m *axl.Manager) {
 		for _, s := range m.Examine(ctx) {
 			steps = append(steps, callmanager.Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	nethttp "net/http"
 	"os"
 	"runtime"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/diagnosis"
+	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -135,28 +135,23 @@ func (n *Node) answerDiagnosis(w nethttp.ResponseWriter, r *nethttp.Request) {
 	profile, _ := time.ParseDuration(r.URL.Query().Get("profile"))                                      // none: 0
 	_ = nethttp.NewResponseController(w).SetWriteDeadline(time.Now().Add(2*diagnosisTime + maxProfile)) // a profile takes its time
 	w.Header().Set("Content-Type", "application/zip")
-	if _, err := n.router.Executor().Do(r.Context(), n.diagnoseOperation(), &diagnoseInput{profile, w}); err != nil {
+	if _, err := n.router.Executor().Do(r.Context(), n.diagnoseOperation(), &adminapi.Diagnose{Profile: profile, To: w}); err != nil {
 		n.logger.Warn("diagnosis_broken_off", "error", err)
 		panic(nethttp.ErrAbortHandler) // the client must not take a part for the whole
 	}
 }
 
-type diagnoseInput struct {
-	profile time.Duration
-	to      io.Writer
-}
-
-// diagnoseOperation has no REST route: only the administrative socket offers it.
+// diagnoseOperation has no REST route: only the administrative socket and the console offer it.
 func (n *Node) diagnoseOperation() operation.Operation {
 	o := operation.Custom("cluster.diagnose", operation.Administrator, "Collect state, logs and profiles from all nodes.", n.collectDiagnosis)
 	o.Sensitive = true
 	return o
 }
 
-func (n *Node) collectDiagnosis(ctx context.Context, in *diagnoseInput) (*struct{}, error) {
-	ctx, cancel := context.WithTimeout(ctx, diagnosisTime+min(in.profile, maxProfile))
+func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, diagnosisTime+min(in.Profile, maxProfile))
 	defer cancel()
-	request, _ := json.Marshal(diagnosisQuery{in.profile}) // a number always can be
+	request, _ := json.Marshal(diagnosisQuery{in.Profile}) // a number always can be
 	var (
 		mu    sync.Mutex
 		asked sync.WaitGroup
@@ -176,7 +171,7 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *diagnoseInput) (*struct
 		})
 	}
 	asked.Wait()
-	f := diagnosis.New(in.to, n.secrets()...)
+	f := diagnosis.New(in.To, n.secrets()...)
 	for name, archive := range all {
 		f.Include(name+"/", archive)
 	}

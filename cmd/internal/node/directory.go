@@ -11,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/auth/sasl"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/person"
@@ -71,7 +72,12 @@ func (p people) Seal(name, secret string) ([]byte, error) {
 // Examine implements directory.Client.
 func (p people) Examine(ctx context.Context, who jid.JID, password string) []directory.Step {
 	steps := []directory.Step{}
-	for _, s := range p.Directory.Examine(ctx, who, password) {
+	d := p.Directory
+	if draft.In(ctx) {
+		d = ldap.New(ldap.Options{Live: p.n.live.With(draft.Settings(ctx)), Logger: p.n.logger,
+			Secret: func() (string, error) { return draft.Secret(ctx, directory.SecretName, vault{p.n}.Open) }})
+	}
+	for _, s := range d.Examine(ctx, who, password) {
 		steps = append(steps, directory.Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
 	}
 	return steps

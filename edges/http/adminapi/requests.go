@@ -142,3 +142,9 @@ func (c *ChangeUser) RequiredRole() operation.Role {
 	}
 	return operation.HelpDesk
 }
+
+// Diagnose is the input of cluster.diagnose.
+type Diagnose struct {
+	Profile time.Duration // of the CPU profile; 0: none
+	To      io.Writer     // receives the ZIP archive
+}

@@ -137,7 +137,7 @@ type Setting struct {
 
 // SettingChange sets a setting's value, for one node or (Node "") the cluster.
 type SettingChange struct {
-	Value string `json:"value"`
+	Value string `json:"value" scalar:""` // requests may also send a number or a boolean
 	Node  string `json:"node,omitempty"`
 }
 

@@ -3,9 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -51,7 +49,7 @@ type checkGroup struct {
 }
 
 // record is a line of a DNS zone.
-type record struct{ Line, Note string }
+type record struct{ Record string }
 
 func showChecks(q *request) error {
 	start := time.Now()
@@ -79,7 +77,7 @@ func showChecks(q *request) error {
 		page.Bad = append(page.Bad, f)
 	}
 	slices.SortStableFunc(page.Bad, func(a, b finding) int { return int(b.Level) - int(a.Level) })
-	page.Records, page.Took = q.records(p), time.Since(start)
+	page.Records, page.Took = q.records(), time.Since(start)
 	return q.page("checks", page)
 }
 
@@ -135,7 +133,7 @@ func (q *request) findings(p *picture) []finding {
 		days := int(c.NotAfter.Sub(q.c.now()) / (24 * time.Hour))
 		check("certificates", c.Problem == "", warning, finding{Title: q.texts.both("check.certificate", name, q.texts.count("system.days", days)), Problem: c.Problem, Cause: say("check.certificatecause", c.File), Fix: say("check.certificatefix"), URL: Root + "certificates", Link: say("nav.certificates")})
 	}
-	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.userFindings())
+	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.userFindings(), q.integrationFindings(p.Status.Alarms))
 }
 
 // userFindings looks at every account.
@@ -163,7 +161,7 @@ func (q *request) userFindings() []finding {
 		f := finding{Group: "users", Title: good, Level: well}
 		if len(who) > 0 {
 			f.Title = bad
-			f.Level, f.Problem, f.Cause, f.Fix = l, q.texts.count("check."+name+"problem", len(who)), strings.Join(who[:min(len(who), checkedUsers)], ", "), say("check."+name+"fix")
+			f.Level, f.Problem, f.Cause, f.Fix = l, q.texts.count("check."+name+"problem", len(who)), (&view{q: q}).Few(who, checkedUsers), say("check."+name+"fix")
 			if !q.may(operation.HelpDesk) { // names are for those who look after people
 				f.Cause = ""
 				return f
@@ -180,23 +178,9 @@ func (q *request) setDirectory() string {
 	return value
 }
 
-// records are the DNS records by which clients find the nodes, ready for the zone.
-func (q *request) records(p *picture) (out []record) {
-	for _, domain := range config.Domains(q.c.o.State) {
-		for _, kind := range []struct{ listener, service string }{{"client-tls", "_xmpps-client"}, {"client", "_xmpp-client"}} {
-			for _, n := range p.Nodes {
-				host, port, err := net.SplitHostPort(n.Listeners[kind.listener])
-				if number, bad := strconv.Atoi(port); err != nil || bad != nil || number == 0 {
-					continue
-				}
-				r := record{}
-				if net.ParseIP(host) != nil || host == "" {
-					r.Note, host = host, n.Name+"."+domain
-				}
-				r.Line = fmt.Sprintf("%s._tcp.%s. 3600 IN SRV 5 0 %s %s.", kind.service, domain, port, strings.TrimSuffix(host, "."))
-				out = append(out, r)
-			}
-		}
-	}
-	return out
+// records are the DNS records that muster domain list --dns prints.
+func (q *request) records() []record {
+	var out struct{ Records []record }
+	_ = q.call("federation.dns", nil, &out) // the checks are useful without them
+	return out.Records
 }

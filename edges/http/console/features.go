@@ -2,12 +2,15 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	nethttp "net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"muster/fsm/user"
 	"muster/internal/operation"
@@ -77,6 +80,8 @@ type operationView struct {
 	URL    string
 	Out    []block // its answer
 	Ran    bool
+	Failed bool // its output says that a test failed
+	More   bool // its output says that a list is cut off
 	Fields []operation.Field
 }
 
@@ -131,7 +136,7 @@ func needsInput(o operation.Operation) bool {
 // operationPage is the form of an operation, and its answer once it ran.
 type operationPage struct {
 	operationView
-	Feature feature
+	Parent  navLink         // the task page that it belongs to
 	Related []operationView // what else can be done with the same thing
 	Subject string
 }
@@ -141,6 +146,9 @@ func showOperation(q *request) error {
 	page, err := q.operationPage()
 	if err != nil {
 		return err
+	}
+	if page.Name == "room.import" && q.Method == nethttp.MethodGet {
+		return q.leave(Root + roomImport.Path)
 	}
 	given := slices.ContainsFunc(page.Fields, func(f operation.Field) bool { return q.URL.Query().Get(f.Name) != "" })
 	if !page.Changes && q.problem == nil && (given || !needsInput(page.Operation)) {
@@ -161,7 +169,7 @@ func (q *request) operationPage() (page operationPage, err error) {
 	}
 	page.operationView = q.view(o, nil)
 	name, _, _ := strings.Cut(o.Name, ".")
-	page.Feature = feature{Name: name, Title: q.title(name)}
+	page.Parent = q.parentOf(o.Name)
 	if len(page.Fields) == 0 || !page.Fields[0].Positional {
 		return page, nil
 	}
@@ -189,7 +197,7 @@ func doOperation(q *request) error {
 		return q.again(showOperation, err)
 	}
 	if page.Changes && page.Output() == page.Input() { // it says no more than the form
-		return q.done(Root+"features/"+page.Feature.Name, "do.done", page.Label)
+		return q.done(page.Parent.URL, "do.done", page.Label)
 	}
 	if page.Changes {
 		q.said = q.texts.say("do.done", page.Label)
@@ -199,27 +207,51 @@ func doOperation(q *request) error {
 
 // run carries an operation out with what the form or the address says.
 func (q *request) run(v *operationView) error {
-	if err := q.ParseForm(); err != nil {
+	if err := q.parseForm(); err != nil {
 		return err
 	}
 	values := map[string][]string{}
 	for _, f := range v.Fields {
 		if text := q.Form[f.Name]; len(text) > 0 {
 			if f.Type == "list" {
-				text = strings.Fields(text[0])
+				text = splitList(text[0])
 			}
 			values[f.Name] = text
 		}
 	}
+	return q.runView(q.Context(), v, values)
+}
+
+// splitList reads a list field: items separated by commas or white space, or one JSON object on each line.
+func splitList(text string) []string {
+	if strings.HasPrefix(strings.TrimSpace(text), "{") {
+		return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
+	}
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// convert copies a value into one of another type through JSON.
+func convert(from, to any) error {
+	text, err := json.Marshal(from)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, to)
+}
+
+// runView runs an operation with the given form values and keeps its output in v.
+func (q *request) runView(ctx context.Context, v *operationView, values map[string][]string) error {
 	in, err := v.Fill(values)
 	if err != nil {
 		return err
 	}
-	out, err := q.c.o.Executor.Do(q.Context(), v.Operation, in)
+	out, err := q.c.o.Executor.Do(ctx, v.Operation, in)
 	if err != nil {
 		return err
 	}
-	v.Out, v.Ran = q.blocks(out, v.Operation), true
+	var flags struct{ Failed, More any }
+	_ = convert(out, &flags) // an output that is no object has none
+	v.Out, v.Ran, v.Failed, v.More = q.blocks(out, v.Operation), true, flags.Failed == true, flags.More == true
 	return nil
 }
 
@@ -232,7 +264,7 @@ type block struct {
 }
 
 // cell is a value. Those that name something lead to its page.
-type cell struct{ Text, URL string }
+type cell struct{ Text, URL, Icon string }
 
 // blocks takes an answer apart, in the order of its fields.
 func (q *request) blocks(out any, o operation.Operation) []block {
@@ -252,6 +284,7 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 		c := q.cell(p)
 		switch {
 		case c.Text == "" || c.Text == "-" || c.Text == "–": // nothing to say
+		case (p.name == "failed" || p.name == "more") && json.Unmarshal(p.value, new(bool)) == nil: // shown as a verdict or a note
 		case p.name == "text":
 			lead = append(lead, block{Lead: q.texts.server(c.Text)})
 		default:
@@ -310,6 +343,9 @@ func (q *request) cell(p pair) cell {
 	case nil:
 		return cell{}
 	case bool:
+		if p.name == "ok" {
+			return cell{Text: q.texts.say(map[bool]string{true: "do.passed", false: "do.failed"}[v]), Icon: map[bool]string{true: "ok", false: "bad"}[v]}
+		}
 		return cell{Text: q.texts.say(map[bool]string{true: "do.yes", false: "do.no"}[v])}
 	case float64:
 		if v == float64(int64(v)) {
@@ -321,7 +357,7 @@ func (q *request) cell(p pair) cell {
 			return cell{Text: q.texts.moment(at.In(q.zone), q.c.now().In(q.zone))}
 		}
 		if strings.Contains(v, "@") && q.may(operation.HelpDesk) && user.Exists(q.c.o.State, v) {
-			return cell{v, userURL(v)}
+			return cell{Text: v, URL: userURL(v)}
 		}
 		if slices.Contains(saidByServer, p.name) {
 			v = q.texts.server(v)

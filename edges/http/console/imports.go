@@ -6,12 +6,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/sheet"
@@ -19,7 +18,7 @@ import (
 
 // Limits of imports.
 const (
-	importBatch  = 50        // users that one step creates
+	importBatch  = 50        // rows that one step imports
 	importsKept  = 8         // that this node remembers
 	importKeep   = time.Hour // for which one that waits for its start keeps the passwords of its table
 	previewRows  = 5
@@ -28,14 +27,17 @@ const (
 
 // job is an import, from the upload to its end. It lives on the node that took the file.
 type job struct {
+	Kind             *importKind
 	ID, File, Format string
 	By               string
-	Columns          []sheet.Use
-	Preview          []adminapi.NewUser
+	Columns          []string // of the preview
+	Preview          [][]string
 	Total            int // rows that can be tried
 
+	domain string
+
 	mu       sync.Mutex
-	users    []adminapi.NewUser // that are still to be created
+	items    []any // that are still to be created
 	begun    time.Time
 	ended    time.Time
 	created  int
@@ -62,10 +64,10 @@ func (j *job) Progress() progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := progress{job: j, Started: !j.begun.IsZero(), Ended: !j.ended.IsZero(), Created: j.created, Existed: j.existed, Wrong: len(j.problems) + j.more,
-		Problems: append([]string(nil), j.problems...), More: j.more, Broken: j.broken, New: len(j.users)}
-	p.Done = j.Total - len(j.users)
+		Problems: append([]string(nil), j.problems...), More: j.more, Broken: j.broken, New: len(j.items)}
+	p.Done = j.Total - len(j.items)
 	if p.Started && !p.Ended && p.Done > 0 {
-		p.Left = time.Since(j.begun) / time.Duration(p.Done) * time.Duration(len(j.users))
+		p.Left = time.Since(j.begun) / time.Duration(p.Done) * time.Duration(len(j.items))
 	}
 	return p
 }
@@ -97,7 +99,7 @@ func (i *imports) add(j *job) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		if j.begun.IsZero() {
-			j.users, j.ended = nil, time.Now()
+			j.items, j.ended = nil, time.Now()
 		}
 	})
 }
@@ -113,80 +115,98 @@ func (i *imports) get(id string) *job {
 	return nil
 }
 
-// latest returns the import that runs; nil if none does.
+// latest returns the user import that runs; nil if none does.
 func (i *imports) latest() *job {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := len(i.jobs) - 1; n >= 0; n-- {
-		if p := i.jobs[n].Progress(); p.Started && !p.Ended {
+		if p := i.jobs[n].Progress(); p.Kind == userImport && p.Started && !p.Ended {
 			return i.jobs[n]
 		}
 	}
 	return nil
 }
 
-func importForm(q *request) error { return q.page("import", map[string]any{"Domain": q.domain()}) }
+// encodings are offered for CSV files that are not in Unicode.
+var encodings = []string{"windows-1252", "windows-1250", "windows-1251", "windows-1253", "windows-1254", "macintosh", "gb18030", "big5", "shift_jis", "euc-kr"}
 
-// upload reads a table, checks every row as its import would, and shows the outcome. Nothing is written.
-func upload(q *request) error {
-	j, err := q.readTable()
-	if err != nil {
-		return q.again(importForm, err)
-	}
-	q.c.imports.add(j)
-	return q.leave(Root + "import/" + j.ID)
+func (k *importKind) form(q *request) error {
+	return q.page("import", map[string]any{"Kind": k, "Domain": q.domain(), "Example": strings.ReplaceAll(k.Example, "DOMAIN", q.domain()), "Encodings": encodings})
 }
 
-func (q *request) readTable() (*job, error) {
+// upload reads a table, checks every row as its import would, and shows the outcome. Nothing is written.
+func (k *importKind) upload(q *request) error {
+	j, err := q.readTable(k)
+	if err != nil {
+		return q.again(k.form, err)
+	}
+	q.c.imports.add(j)
+	return q.leave(Root + k.jobs + j.ID)
+}
+
+func (q *request) readTable(k *importKind) (*job, error) {
 	file, head, err := q.FormFile("file")
 	if err != nil {
 		if q.MultipartForm == nil && !strings.Contains(err.Error(), "no such file") {
 			return nil, err
 		}
-		return nil, fault.New(fault.BadRequest, "user.import", "", q.texts.say("import.nofile"))
+		return nil, fault.New(fault.BadRequest, k.audit, "", q.texts.say("import.nofile"))
 	}
 	defer file.Close()
-	t, err := sheet.Read(io.Reader(file), head.Filename, sheet.Options{Columns: []sheet.Column{sheet.User, sheet.Password, sheet.DisplayName, sheet.Email}})
+	t, err := sheet.Read(file, head.Filename, sheet.Options{Columns: k.columns, Encoding: q.FormValue("encoding"), NoHeading: q.FormValue("noheading") != "", Form: true})
 	if err != nil {
 		return nil, err
 	}
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // never fails
-	j := &job{ID: hex.EncodeToString(id), File: head.Filename, Format: t.Format, Columns: t.Uses, By: q.who.User}
+	j := &job{Kind: k, ID: hex.EncodeToString(id), File: head.Filename, Format: t.Format, By: q.who.User, domain: q.domain()}
 	for _, p := range t.Problems {
 		j.problem(q.texts.say("import.line", p.Line, p.Text))
 	}
-	users, lines := make([]adminapi.NewUser, 0, len(t.Rows)), make([]int, 0, len(t.Rows))
+	var items []any
+	var rows []sheet.Row
+	parse := k.parser(q)
 	for _, r := range t.Rows {
-		u := adminapi.NewUser{JID: r.Values["user"], Password: r.Values["password"], DisplayName: r.Values["name"], Email: r.Values["e-mail"]}
-		if !strings.Contains(u.JID, "@") {
-			u.JID += "@" + q.domain()
+		if item, err := parse(r.Values); err != nil {
+			j.problem(q.texts.say("import.line", r.Line, fault.Public(err)))
+		} else if item != nil {
+			items, rows = append(items, item), append(rows, r)
 		}
-		users, lines = append(users, u), append(lines, r.Line)
 	}
-	for start := 0; start < len(users); start += adminapi.MaxBatch {
-		part := users[start:min(start+adminapi.MaxBatch, len(users))]
-		out, err := execute(q, http.UserCreateCheck, adminapi.Body[[]adminapi.NewUser]{Body: part})
+	for _, c := range k.columns {
+		if !c.Secret && slices.ContainsFunc(t.Uses, func(u sheet.Use) bool { return u.Column == c.Name }) {
+			j.Columns = append(j.Columns, c.Name)
+		}
+	}
+	for start := 0; start < len(items); start += adminapi.MaxBatch {
+		out, err := k.send(q.Context(), q.c.o.Executor, j.domain, items[start:min(start+adminapi.MaxBatch, len(items))], true)
 		if err != nil {
 			return nil, err
 		}
 		for i, o := range out {
 			switch o.Code {
 			case "":
-				j.users = append(j.users, part[i])
+				j.accept(items[start+i], rows[start+i])
 			case fault.Conflict.String():
 				j.existed++
 			default:
-				j.problem(q.texts.say("import.line", lines[start+i], o.Text))
+				j.problem(q.texts.say("import.line", rows[start+i].Line, o.Text))
 			}
 		}
 	}
-	j.Total = len(j.users)
-	for _, u := range j.users[:min(previewRows, len(j.users))] {
-		u.Password = ""
-		j.Preview = append(j.Preview, u)
-	}
 	return j, nil
+}
+
+// accept adds a row that passed the check.
+func (j *job) accept(item any, row sheet.Row) {
+	j.items = append(j.items, item)
+	if j.Total++; j.Total <= previewRows {
+		var cells []string
+		for _, name := range j.Columns {
+			cells = append(cells, row.Values[name])
+		}
+		j.Preview = append(j.Preview, cells)
+	}
 }
 
 func showImport(q *request) error {
@@ -197,7 +217,7 @@ func showImport(q *request) error {
 	return q.page("importing", j.Progress())
 }
 
-// startImport creates the users of a table in the background: the page shows how far it is.
+// startImport imports a table in the background: the page shows how far it is.
 func startImport(q *request) error {
 	j := q.c.imports.get(q.PathValue("id"))
 	if j == nil {
@@ -212,20 +232,20 @@ func startImport(q *request) error {
 	if fresh {
 		q.c.tasks.start(q.Context(), func(ctx context.Context) { q.c.create(ctx, j) }) // not while the node stops
 	}
-	return q.leave(Root + "import/" + j.ID)
+	return q.leave(Root + j.Kind.jobs + j.ID)
 }
 
-// create brings a job's users into the cluster. What existed before or exists now is counted, so that it can be begun again.
+// create brings a job's items into the cluster. What existed before or exists now is counted, so that it can be begun again.
 func (c *Console) create(ctx context.Context, j *job) {
 	err := c.createAll(ctx, j)
 	j.mu.Lock()
-	j.users, j.ended = nil, time.Now()
+	j.items, j.ended = nil, time.Now()
 	if err != nil {
 		j.broken = fault.Public(err)
 	}
 	subject := fmt.Sprintf("%s: %d created, %d existed, %d refused", j.File, j.created, j.existed, len(j.problems)+j.more)
 	j.mu.Unlock()
-	_ = c.o.Executor.Audit(ctx, "user.import", subject, err) // logged there
+	_ = c.o.Executor.Audit(ctx, j.Kind.audit, subject, err) // logged there
 }
 
 func (c *Console) createAll(ctx context.Context, j *job) (err error) {
@@ -237,13 +257,13 @@ func (c *Console) createAll(ctx context.Context, j *job) (err error) {
 	}()
 	for {
 		j.mu.Lock()
-		part := j.users[:min(importBatch, len(j.users))]
+		part := j.items[:min(importBatch, len(j.items))]
 		j.mu.Unlock()
 		if len(part) == 0 {
 			return nil
 		}
 		step, cancel := context.WithTimeout(ctx, time.Minute)
-		out, err := http.UserCreate.Do(step, c.o.Executor, adminapi.Body[[]adminapi.NewUser]{Body: part})
+		out, err := j.Kind.send(step, c.o.Executor, j.domain, part, false)
 		cancel()
 		if err != nil {
 			return err
@@ -259,7 +279,7 @@ func (c *Console) createAll(ctx context.Context, j *job) (err error) {
 				j.problem(o.Subject + ": " + o.Text)
 			}
 		}
-		j.users = j.users[len(part):]
+		j.items = j.items[len(part):]
 		j.mu.Unlock()
 	}
 }

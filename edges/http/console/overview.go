@@ -4,11 +4,9 @@ import (
 	"fmt"
 	nethttp "net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/edges/http/adminapi"
-	"muster/fsm/config"
 	"muster/monitor"
 )
 
@@ -99,9 +97,7 @@ func (q *request) systems(p *picture) []system {
 		out = append(out, c)
 	}
 	for _, c := range connections {
-		if line, ok := q.connection(c, p.Status.Alarms); ok {
-			out = append(out, line)
-		}
+		out = append(out, q.connection(c, p.Status.Alarms))
 	}
 	releases := map[string]bool{}
 	for _, n := range p.Status.Nodes {
@@ -114,36 +110,21 @@ func (q *request) systems(p *picture) []system {
 	return append(out, release)
 }
 
-type connection struct {
-	name, setting string
-	off           string   // what the setting says while there is none
-	alarms        []string // how the names of its alarms begin
-	url           string
-}
+// connection is a line of the overview for an integration.
+type connection struct{ name, integration string }
 
-// connections are the services beside the cluster. One whose setting this release does not have is left out.
-var connections = []connection{
-	{"directory", "directory.servers", "", []string{"directory"}, "features/directory"},
-	{"callmanager", "callmanager.servers", "", []string{"sync-"}, "features/sync"},
-	{"phones", "sip.trunks", "", []string{"sip-"}, "features/phone"},
-	{"calendar", "calendar.kind", "off", []string{"calendar"}, "features/calendar"},
-	{"federation", "federation.policy", "off", []string{"federation", "server-limited"}, "features/federation"},
-}
+var connections = []connection{{"directory", "ldap"}, {"callmanager", "cucm"}, {"phones", "sip"}, {"calendar", "calendars"}, {"federation", "federation"}}
 
-// connection says how it is with a service beside the cluster; false if this release knows none such.
-func (q *request) connection(c connection, alarms []monitor.Alarm) (system, bool) {
-	line := system{Name: c.name, Icon: "off", Text: q.texts.say("system.none"), URL: Root + c.url}
-	value, _, ok := config.Effective(q.c.o.State, c.setting, 0)
-	if !ok || value == c.off {
-		return line, ok
-	}
-	line.Icon, line.Text = "ok", q.texts.say("system.used")
-	if slices.ContainsFunc(alarms, func(a monitor.Alarm) bool {
-		return slices.ContainsFunc(c.alarms, func(start string) bool { return strings.HasPrefix(a.Name, start) })
-	}) {
+func (q *request) connection(c connection, alarms []monitor.Alarm) system {
+	in := integrations[slices.IndexFunc(integrations, func(in integration) bool { return in.name == c.integration })]
+	line := system{Name: c.name, Icon: "off", Text: q.texts.say("system.none"), URL: Root + in.path()}
+	switch {
+	case len(in.alarmsOf(alarms)) > 0:
 		line.Icon, line.Text = "warn", q.texts.say("system.look")
+	case q.configured(in):
+		line.Icon, line.Text = "ok", q.texts.say("system.used")
 	}
-	return line, true
+	return line
 }
 
 func chooseLanguage(q *request) error {

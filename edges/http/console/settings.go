@@ -2,26 +2,20 @@ package console
 
 import (
 	"cmp"
-	"math"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/log"
 )
 
-// Settings that nobody can change yet have a reason; all others a form field that follows from their declaration.
-
 type settingsPage struct {
 	Areas   []area
+	Pages   []navLink // other pages that match the search
 	Which   string
 	Search  string
 	Node    string // whose values are shown; "": the cluster's
@@ -29,47 +23,39 @@ type settingsPage struct {
 	All     int
 	Changed int
 	History []settingChange
-	Pending []pending // what would be saved
-	Bad     bool      // something of it cannot be
+	Older   bool          // the history has more entries
+	Pending []settingView // what would be saved
+	Bad     bool          // something of it cannot be
 }
 
 // area is the settings whose names begin alike.
 type area struct {
 	Name     string
+	Group    string // the navigation group; set on its first area only
+	URL      string // of its integration page, if it has one
 	Settings []settingView
 }
 
-type settingView struct {
-	adminapi.Setting
-	Shown   string // the value as people write it
-	Usual   string // the default, likewise
-	Lowest  string
-	Highest string
-	Edited  string // what was written into its field; the value, if nothing was
-	Wrong   string
-	Later   string         // why it cannot be changed yet
-	Last    *settingChange // who changed it last
+// areaGroups orders the areas as the navigation does. An area that is not listed comes last in the first group.
+var areaGroups = []struct{ name, areas string }{
+	{"system", "ha cluster assign backup disk cache health monitor log proxy contact"},
+	{"users", "account register session c2s web chat roster blocking search vcard pubsub"},
+	{"messaging", "archive offline message rooms multicast bytestreams"},
+	{"presence", "presence"},
+	{"integrations", "directory callmanager sip calendar federation components files push calls notify"},
+	{"security", "console audit certificates"},
 }
 
-// Changed reports whether it differs from the default.
-func (s settingView) Changed() bool { return s.Source != "default" }
-
-// pending is a change that is not saved yet.
-type pending struct {
-	Name, From, To, Wrong string
+func areaRank(name string) (group, place int) {
+	for group, g := range areaGroups {
+		if place := slices.Index(strings.Fields(g.areas), name); place >= 0 {
+			return group, place
+		}
+	}
+	return 0, len(areaGroups[0].areas)
 }
 
-// settingChange is a note of the audit log about a setting.
-type settingChange struct {
-	Name, Value, Node string // Value "": back to the default
-	Reset             bool
-	Before            string // what it was until then
-	WasReset          bool   // the default
-	Who, Through      string
-	At                time.Time
-}
-
-const historyLooked = 5000 // notes that are looked through for changes of settings
+const historyShown = 20 // changes
 
 func showSettings(q *request) error {
 	node := q.FormValue("node")
@@ -94,22 +80,39 @@ func showSettings(q *request) error {
 		if v.Changed() {
 			page.Changed++
 		}
-		if v.Edited != v.Shown {
-			page.Pending = append(page.Pending, pending{s.Name, v.Shown, v.Edited, v.Wrong})
+		if v.Dirty() {
+			page.Pending = append(page.Pending, v)
 			page.Bad = page.Bad || v.Wrong != ""
 		}
-		if !q.settingWanted(v, page) {
+		name, _, _ := strings.Cut(s.Name, ".")
+		if !q.settingWanted(v, name, page) {
 			continue
 		}
-		name, _, _ := strings.Cut(s.Name, ".")
 		if n := len(page.Areas); n == 0 || page.Areas[n-1].Name != name {
-			page.Areas = append(page.Areas, area{Name: name})
+			page.Areas = append(page.Areas, area{Name: name, URL: integrationOfArea(name)})
 		}
 		a := &page.Areas[len(page.Areas)-1]
 		a.Settings = append(a.Settings, v)
 	}
-	page.History = page.History[:min(20, len(page.History))]
+	groupAreas(page.Areas)
+	page.Pages = q.findPages(page.Search)
+	page.Older = len(page.History) > historyShown
+	page.History = page.History[:min(historyShown, len(page.History))]
 	return q.page("settings", page)
+}
+
+func groupAreas(all []area) {
+	slices.SortStableFunc(all, func(a, b area) int {
+		groupA, placeA := areaRank(a.Name)
+		groupB, placeB := areaRank(b.Name)
+		return cmp.Or(groupA-groupB, placeA-placeB)
+	})
+	previous := -1
+	for i := range all {
+		if group, _ := areaRank(all[i].Name); group != previous {
+			all[i].Group, previous = areaGroups[group].name, group
+		}
+	}
 }
 
 // version is the cluster's.
@@ -118,52 +121,26 @@ func (q *request) version() log.ClusterVersion {
 	return info.Version
 }
 
-func (q *request) settingWanted(v settingView, page settingsPage) bool {
+func (q *request) settingWanted(v settingView, area string, page settingsPage) bool {
 	switch {
-	case v.Edited != v.Shown:
+	case v.Dirty():
 		return true
 	case page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
 		return false
 	}
-	return page.Search == "" || strings.Contains(strings.ToLower(v.Name+" "+v.Doc+" "+q.texts.server(v.Doc)+" "+v.Value), strings.ToLower(page.Search))
+	return hasWords(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
 }
 
-func (q *request) settingView(s adminapi.Setting) settingView {
-	v := settingView{Setting: s, Shown: written(s.Type, s.Value), Usual: written(s.Type, s.Default), Lowest: written(s.Type, s.Min), Highest: written(s.Type, s.Max)}
-	if s.Max == strconv.FormatInt(math.MaxInt64, 10) {
-		v.Highest = "" // no limit that people know
-	}
-	v.Edited = v.Shown
-	if q.PostForm.Has(s.Name) {
-		v.Edited = strings.ReplaceAll(strings.TrimSpace(q.PostForm.Get(s.Name)), "\r\n", "\n")
-	}
-	if v.Edited != v.Shown {
-		if err := config.ValidateSetting(s.Name, v.Edited); err != nil {
-			v.Wrong = fault.Public(err)
-		}
-	}
-	if err := fault.Reword(config.Known(s.Name, q.version())); err != nil {
-		v.Later = fault.Public(err)
-	}
-	return v
-}
-
-// written is a value as people write it: 5m and not 5m0s.
-func written(kind, value string) string {
-	if kind != "duration" {
-		return value
-	}
-	value = strings.Replace(value, "m0s", "m", 1)
-	return strings.Replace(value, "h0m", "h", 1)
+// hasWords reports whether every word of a search occurs in one of the texts, in any letter case.
+func hasWords(search string, texts ...string) bool {
+	all := strings.ToLower(strings.Join(texts, "\n"))
+	return !slices.ContainsFunc(strings.Fields(strings.ToLower(search)), func(word string) bool { return !strings.Contains(all, word) })
 }
 
 // saveSettings shows what would change, and changes it when that was confirmed.
 func saveSettings(q *request) error {
-	if err := q.ParseForm(); err != nil {
-		return err
-	}
-	if q.PostFormValue("confirm") == "" {
-		return showSettings(q)
+	if err := q.parseForm(); err != nil {
+		return q.again(showSettings, err)
 	}
 	node := q.PostFormValue("node")
 	list, err := execute(q, http.SettingsList, adminapi.OnNode{Node: node})
@@ -172,22 +149,34 @@ func saveSettings(q *request) error {
 	}
 	var edited []settingView
 	for _, s := range list {
-		if v := q.settingView(s); v.Edited != v.Shown {
-			if v.Wrong != "" {
-				return showSettings(q)
-			}
+		if v := q.settingView(s); v.Dirty() {
 			edited = append(edited, v)
 		}
 	}
+	if err := q.refusal(edited); err != nil || q.PostFormValue("confirm") == "" {
+		return q.again(showSettings, err)
+	}
 	for _, v := range edited {
-		if err := q.setSetting(v.Name, v.Edited, node); err != nil {
+		if err := q.saveSetting(v, node); err != nil {
 			return q.again(showSettings, err)
 		}
 	}
-	if len(edited) == 1 {
-		return q.done(settingsURL(node), "settings.savedone", edited[0].Name, cmp.Or(edited[0].Edited, "–"))
+	switch len(edited) {
+	case 0:
+		return q.done(settingsURL(node), "settings.unchanged")
+	case 1:
+		return q.done(settingsURL(node), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
 	}
 	return q.done(settingsURL(node), "settings.saved", len(edited))
+}
+
+// abbreviate shortens a long value for a table or a message, and marks the cut.
+func abbreviate(text string) string {
+	const most = 120 // characters
+	if r := []rune(text); len(r) > most {
+		return string(r[:most]) + "…"
+	}
+	return text
 }
 
 func settingsURL(node string) string {
@@ -209,48 +198,10 @@ func revertSetting(q *request) error {
 	if q.PostFormValue("reset") != "" {
 		_, err = execute(q, http.SettingsReset, adminapi.NameOnNode{Name: name, Node: node})
 	} else {
-		err = q.setSetting(name, q.PostFormValue("value"), node)
+		err = q.setSetting(name, strings.ReplaceAll(q.PostFormValue("value"), "\r\n", "\n"), node)
 	}
 	if err != nil {
 		return q.again(showSettings, err)
 	}
 	return q.done(settingsURL(node), "settings.reverted", name)
-}
-
-// settingHistory returns who changed which setting, the latest first, as the audit log has it.
-func (q *request) settingHistory() []settingChange {
-	var all []settingChange
-	looked := 0
-	nodes := q.nodeNames()
-	audit.Back(q.c.o.State, 0, func(n audit.Note) bool {
-		looked++
-		if n.Code == 0 && (n.Operation == "settings.set" || n.Operation == "settings.reset") {
-			c := settingChange{Reset: n.Operation == "settings.reset", Who: n.Actor, Through: n.Surface, At: n.Time}
-			c.read(n.Subject, nodes)
-			all = append(all, c)
-		}
-		return looked < historyLooked
-	})
-	for i := range all {
-		all[i].WasReset = true
-		for _, older := range all[i+1:] {
-			if older.Name == all[i].Name && older.Node == all[i].Node {
-				all[i].Before, all[i].WasReset = older.Value, older.Reset
-				break
-			}
-		}
-	}
-	return all
-}
-
-// read takes a note's subject apart: "ha.fallback_rate = 500 on node2".
-func (c *settingChange) read(subject string, nodes map[uint32]string) {
-	for _, node := range nodes { // order: a subject ends with one node's name at the most
-		for _, before := range []string{" on ", " node "} {
-			if rest, ok := strings.CutSuffix(subject, before+node); ok {
-				subject, c.Node = rest, node
-			}
-		}
-	}
-	c.Name, c.Value, _ = strings.Cut(subject, " = ")
 }

@@ -96,31 +96,6 @@ func (v *view) Lang() string { return v.q.texts.code }
 // Path is where the page is.
 func (v *view) Path() string { return v.q.URL.Path }
 
-// parts are the pages that belong to a part of the console with another name.
-var parts = map[string]string{"import": "users", "invite": "nodes", "groups": "nodes", "do": "features"}
-
-// At marks the link to the page's own part of the console.
-func (v *view) At(part string) template.HTMLAttr {
-	rest := strings.TrimPrefix(v.q.URL.Path, Root)
-	first, more, _ := strings.Cut(rest, "/")
-	if at, ok := parts[first]; ok {
-		more, _, _ = strings.Cut(more, ".")
-		rest = at + "/" + more
-	}
-	if rest == part || part != "" && strings.HasPrefix(rest, part+"/") {
-		return `aria-current="page"`
-	}
-	return ""
-}
-
-// AtMore marks the link to the features that have none of their own.
-func (v *view) AtMore() template.HTMLAttr {
-	if v.At("features/room") != "" {
-		return ""
-	}
-	return v.At("features")
-}
-
 // With returns the view of a part of the page.
 func (v *view) With(data any) *view {
 	part := *v
@@ -323,6 +298,17 @@ func (v *view) Same(name string, role operation.Role) bool {
 // Ms writes milliseconds.
 func (v *view) Ms(f float64) string { return fmt.Sprintf("%.1f ms", f) }
 
+// Short abbreviates a long value.
+func (v *view) Short(s string) string { return abbreviate(s) }
+
+// Certificates reports whether a field holds certificates.
+func (v *view) Certificates(name string) bool { return holdsCertificates(name) }
+
+// Choice is the label of one value of a setting or option.
+func (v *view) Choice(name, value string) string {
+	return cmp.Or(v.q.texts.lines["choice."+name+"."+value], v.q.texts.lines["choice."+value], value)
+}
+
 // Cap begins a text with a capital letter.
 func (v *view) Cap(s string) string { return capital(s) }
 
@@ -351,7 +337,7 @@ func (v *view) Few(list []string, n int) string {
 // Field is what an operation's field is called.
 func (v *view) Field(name string) string { return v.q.field(name) }
 
-// HasSecret reports whether a field holds what no address may.
+// HasSecret reports whether a field holds what does not belong in a URL.
 func (v *view) HasSecret(fields []operation.Field) bool {
 	return slices.ContainsFunc(fields, func(f operation.Field) bool { return f.Secret })
 }

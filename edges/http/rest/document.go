@@ -235,6 +235,8 @@ func (s *schemas) fields(t reflect.Type, in bool, into object) {
 		case !f.IsExported() || name == "-":
 		case name == "":
 			into[f.Name] = s.of(f.Type, in)
+		case in && strings.Contains(string(f.Tag), `scalar:""`):
+			into[name] = object{"type": []string{"string", "number", "boolean"}}
 		default:
 			into[name] = s.of(f.Type, in)
 		}

@@ -127,6 +127,99 @@ func (x *Setting) GetNode() uint32 {
 	return 0
 }
 
+// A row of config.history.
+type Change struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Node          uint32                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	Before        *string                `protobuf:"bytes,3,opt,name=before,proto3,oneof" json:"before,omitempty"` // absent: it was not set
+	After         *string                `protobuf:"bytes,4,opt,name=after,proto3,oneof" json:"after,omitempty"`   // absent: it was reset
+	Actor         string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
+	Surface       string                 `protobuf:"bytes,6,opt,name=surface,proto3" json:"surface,omitempty"`
+	Time          int64                  `protobuf:"varint,7,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_fsm_config_configpb_config_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_config_configpb_config_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_fsm_config_configpb_config_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Change) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Change) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Change) GetBefore() string {
+	if x != nil && x.Before != nil {
+		return *x.Before
+	}
+	return ""
+}
+
+func (x *Change) GetAfter() string {
+	if x != nil && x.After != nil {
+		return *x.After
+	}
+	return ""
+}
+
+func (x *Change) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Change) GetSurface() string {
+	if x != nil {
+		return x.Surface
+	}
+	return ""
+}
+
+func (x *Change) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 var File_fsm_config_configpb_config_proto protoreflect.FileDescriptor
 
 const file_fsm_config_configpb_config_proto_rawDesc = "" +
@@ -137,7 +230,17 @@ const file_fsm_config_configpb_config_proto_rawDesc = "" +
 	"\aSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\rR\x04nodeB\x1cZ\x1amuster/fsm/config/configpbb\x06proto3"
+	"\x04node\x18\x03 \x01(\rR\x04node\"\xc1\x01\n" +
+	"\x06Change\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\rR\x04node\x12\x1b\n" +
+	"\x06before\x18\x03 \x01(\tH\x00R\x06before\x88\x01\x01\x12\x19\n" +
+	"\x05after\x18\x04 \x01(\tH\x01R\x05after\x88\x01\x01\x12\x14\n" +
+	"\x05actor\x18\x05 \x01(\tR\x05actor\x12\x18\n" +
+	"\asurface\x18\x06 \x01(\tR\asurface\x12\x12\n" +
+	"\x04time\x18\a \x01(\x03R\x04timeB\t\n" +
+	"\a_beforeB\b\n" +
+	"\x06_afterB\x1cZ\x1amuster/fsm/config/configpbb\x06proto3"
 
 var (
 	file_fsm_config_configpb_config_proto_rawDescOnce sync.Once
@@ -151,10 +254,11 @@ func file_fsm_config_configpb_config_proto_rawDescGZIP() []byte {
 	return file_fsm_config_configpb_config_proto_rawDescData
 }
 
-var file_fsm_config_configpb_config_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_fsm_config_configpb_config_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_fsm_config_configpb_config_proto_goTypes = []any{
 	(*Domain)(nil),  // 0: muster.fsm.config.Domain
 	(*Setting)(nil), // 1: muster.fsm.config.Setting
+	(*Change)(nil),  // 2: muster.fsm.config.Change
 }
 var file_fsm_config_configpb_config_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -169,13 +273,14 @@ func file_fsm_config_configpb_config_proto_init() {
 	if File_fsm_config_configpb_config_proto != nil {
 		return
 	}
+	file_fsm_config_configpb_config_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_config_configpb_config_proto_rawDesc), len(file_fsm_config_configpb_config_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

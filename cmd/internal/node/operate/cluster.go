@@ -49,6 +49,7 @@ func (o *Operator) SetSetting(ctx context.Context, name string, c adminapi.Setti
 	if err != nil {
 		return adminapi.Done{}, err
 	}
+	c.Value = config.Normalize(name, c.Value)
 	if err := errors.Join(o.known(name), config.ValidateSetting(name, c.Value)); err != nil {
 		return adminapi.Done{}, err
 	}

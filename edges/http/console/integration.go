@@ -1,0 +1,286 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/edges/http"
+	"muster/edges/http/adminapi"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/monitor"
+)
+
+// The page type of all integrations: status, form, connection test.
+
+// testTime limits a connection test, so that its result is written before http.WriteTime ends.
+const testTime = 25 * time.Second
+
+type integrationPage struct {
+	Name       string
+	Configured bool
+	Alarms     []monitor.Alarm
+	Status     *operationView
+	NoStatus   string // why the status is unavailable
+	Sections   []formSection
+	Overrides  []nodeValue
+	CanTest    bool
+	SavedOnly  bool
+	TestInput  string
+	Tested     *operationView
+	Tasks      []operationView
+
+	in integration
+}
+
+type formSection struct {
+	Title  string
+	Folded bool
+	Fields []formField
+}
+
+// formField is a setting or a secret.
+type formField struct {
+	Setting *settingView
+	Secret  *secretView
+}
+
+type secretView struct {
+	Name      string
+	Stored    bool
+	Removable bool
+	Retype    bool // it was sent, and pages never contain a secret
+
+	secret
+	value  string
+	remove bool
+}
+
+// nodeValue is a setting that has another value on one node.
+type nodeValue struct{ Node, Name, Title string }
+
+// configured reports whether an integration is in use. One without switches always is.
+func (q *request) configured(in integration) bool {
+	if in.name == "cucm" && q.hasSecretWithPrefix(secrets["secret.cucm"].stored+".") { // further CUCM clusters have no settings
+		return true
+	}
+	nodes := append([]cluster.Node{{}}, cluster.Nodes(q.c.o.State)...)
+	return len(in.switches) == 0 || slices.ContainsFunc(config.All(), func(d config.Declaration) bool {
+		return slices.Contains(in.switches, d.Name) && slices.ContainsFunc(nodes, func(n cluster.Node) bool {
+			value, _, _ := config.Effective(q.c.o.State, d.Name, n.ID)
+			return value != d.Default
+		})
+	})
+}
+
+func (q *request) hasSecretWithPrefix(prefix string) (found bool) {
+	q.c.o.State.Scan(cluster.SecretTable, []byte(prefix), nil, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// alarmsOf returns those of the active alarms that concern an integration.
+func (in integration) alarmsOf(active []monitor.Alarm) []monitor.Alarm {
+	return slices.DeleteFunc(slices.Clone(active), func(a monitor.Alarm) bool {
+		return !slices.ContainsFunc(in.alarms, func(prefix string) bool { return strings.HasPrefix(a.Name, prefix) })
+	})
+}
+
+// integrationForm builds the page's form, with the edits of a posted one.
+func (q *request) integrationForm() (*integrationPage, error) {
+	i := slices.IndexFunc(integrations, func(in integration) bool { return in.name == q.PathValue("integration") })
+	if i < 0 {
+		return nil, notFound(q)
+	}
+	in := integrations[i]
+	list, err := execute(q, http.SettingsList, adminapi.OnNode{})
+	if err != nil {
+		return nil, err
+	}
+	page := &integrationPage{Name: in.name, in: in, TestInput: in.testInput, CanTest: q.mayRun(in.test), SavedOnly: in.savedOnly}
+	for _, s := range append(slices.Clone(in.sections), section{"advanced", in.unlisted(list)}) {
+		out := formSection{Title: s.title, Folded: s.title == "advanced"}
+		for _, name := range s.fields {
+			if j := slices.IndexFunc(list, func(s adminapi.Setting) bool { return s.Name == name }); j >= 0 {
+				v := q.settingView(list[j])
+				out.Fields, out.Folded = append(out.Fields, formField{Setting: &v}), out.Folded && !v.Dirty()
+				page.Overrides = append(page.Overrides, q.overrides(v)...)
+			} else if s, ok := secrets[name]; ok {
+				out.Fields = append(out.Fields, formField{Secret: q.secretView(name, s)})
+			}
+		}
+		if len(out.Fields) > 0 {
+			page.Sections = append(page.Sections, out)
+		}
+	}
+	return page, nil
+}
+
+// unlisted returns the settings of the integration's area that no page has in a section.
+func (in integration) unlisted(list []adminapi.Setting) (names []string) {
+	for _, s := range list {
+		if strings.HasPrefix(s.Name, in.area+".") && !slices.ContainsFunc(integrations, func(other integration) bool {
+			return slices.ContainsFunc(other.sections, func(sec section) bool { return slices.Contains(sec.fields, s.Name) })
+		}) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+func (q *request) overrides(v settingView) (all []nodeValue) {
+	for _, n := range cluster.Nodes(q.c.o.State) {
+		if _, source, _ := config.Effective(q.c.o.State, v.Name, n.ID); source == "node" {
+			all = append(all, nodeValue{n.Name, v.Name, v.Title})
+		}
+	}
+	return all
+}
+
+func (q *request) secretView(name string, s secret) *secretView {
+	v := &secretView{Name: name, secret: s, value: q.PostForm.Get(name)}
+	_, v.Stored = cluster.Secret(q.c.o.State, s.stored)
+	v.Removable, v.Retype = v.Stored && s.remove != "", v.value != ""
+	v.remove = v.Removable && v.value == "" && q.PostForm.Has("remove:"+name)
+	return v
+}
+
+// edits returns the fields that were changed.
+func (p *integrationPage) edits() (settings []settingView, secrets []*secretView) {
+	for _, s := range p.Sections {
+		for _, f := range s.Fields {
+			if f.Setting != nil && f.Setting.Dirty() {
+				settings = append(settings, *f.Setting)
+			} else if f.Secret != nil && (f.Secret.value != "" || f.Secret.remove) {
+				secrets = append(secrets, f.Secret)
+			}
+		}
+	}
+	return settings, secrets
+}
+
+func showIntegration(q *request) error {
+	page, err := q.integrationForm()
+	if err != nil {
+		return err
+	}
+	return q.showIntegration(page)
+}
+
+// showIntegration adds the status to a form and shows the page.
+func (q *request) showIntegration(page *integrationPage) error {
+	page.Configured = q.configured(page.in)
+	if p := q.c.watch.now(q.Context(), askTime); p != nil {
+		page.Alarms = page.in.alarmsOf(p.Status.Alarms)
+	}
+	if page.Configured && q.mayRun(page.in.status) {
+		var err error
+		if page.Status, err = q.runWith(q.Context(), page.in.status, nil); err != nil {
+			page.NoStatus = fault.Public(err)
+		}
+	}
+	for _, name := range page.in.tasks {
+		if o, err := q.operation(name); err == nil && q.may(o.Role) {
+			page.Tasks = append(page.Tasks, q.view(o, nil))
+		}
+	}
+	return q.page("integration", page)
+}
+
+// runWith runs an operation with the given form values and prepares its output for a page.
+func (q *request) runWith(ctx context.Context, name string, values map[string][]string) (*operationView, error) {
+	o, err := q.c.o.Executor.Lookup(name)
+	if err != nil {
+		return nil, err
+	}
+	v := q.view(o, nil)
+	if err := q.runView(ctx, &v, values); err != nil {
+		return nil, err
+	}
+	return &v, nil
+}
+
+// postIntegration tests or saves the form.
+func postIntegration(q *request) error {
+	if err := q.parseForm(); err != nil {
+		return q.again(showIntegration, err)
+	}
+	page, err := q.integrationForm()
+	if err != nil {
+		return err
+	}
+	if q.PostForm.Has("test") {
+		page.Tested, q.problem = q.testIntegration(page)
+		return q.showIntegration(page)
+	}
+	settings, secrets := page.edits()
+	if err := q.saveIntegration(page.in, settings, secrets); err != nil {
+		return q.again(showIntegration, err)
+	}
+	if len(settings)+len(secrets) == 0 {
+		return q.done(Root+page.in.path(), "settings.unchanged")
+	}
+	return q.done(Root+page.in.path(), "integrations.saved")
+}
+
+func (q *request) testIntegration(page *integrationPage) (*operationView, error) {
+	settings, secrets := page.edits()
+	unsaved := draft.Values{Settings: map[string]string{}, Secrets: map[string]string{}}
+	for _, v := range settings {
+		if v.Wrong != "" {
+			return nil, q.refusal([]settingView{v})
+		}
+		unsaved.Settings[v.Name] = config.Normalize(v.Name, v.Edited)
+	}
+	for _, s := range secrets {
+		unsaved.Secrets[s.stored] = s.value
+	}
+	ctx, cancel := context.WithTimeout(draft.With(q.Context(), unsaved), testTime)
+	defer cancel()
+	if page.in.savedOnly && draft.In(ctx) {
+		return nil, fault.New(fault.NotAcceptable, page.in.test, "", q.texts.say("integrations.savefirst"))
+	}
+	return q.runWith(ctx, page.in.test, map[string][]string{page.in.testInput: {strings.TrimSpace(q.PostForm.Get("test:input"))}})
+}
+
+// saveIntegration writes the switches last, so that the cluster does not connect with half a configuration.
+func (q *request) saveIntegration(in integration, settings []settingView, secrets []*secretView) error {
+	if err := q.refusal(settings); err != nil {
+		return err
+	}
+	save := func(switches bool) error {
+		for _, v := range settings {
+			if slices.Contains(in.switches, v.Name) == switches {
+				if err := q.saveSetting(v, ""); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	if err := save(false); err != nil {
+		return err
+	}
+	for _, s := range secrets {
+		name, input := s.secret.remove, map[string]any{}
+		if !s.remove {
+			name, input[s.field] = s.set, s.value
+		}
+		if s.of != "" {
+			input["of"] = s.of
+		}
+		if err := q.call(name, input, nil); err != nil {
+			return err
+		}
+	}
+	return save(true)
+}
+
+// Hint is the help of a setting on its integration page, where the description would refer to the CLI or to other keys.
+func (v *view) Hint(name string) string { return v.q.texts.lines["hint."+name] }

@@ -1,0 +1,189 @@
+package console
+
+// integration declares the page of an outside system, and its Troubleshooter checks.
+// Its texts are integration.NAME (the title) and integrationabout.NAME; those of its fields are label.KEY.
+type integration struct {
+	name     string   // in the URL
+	area     string   // settings with this prefix that no section lists appear under "Advanced"
+	switches []string // it is configured if one of these settings differs from its default; they are saved last
+	sections []section
+	alarms   []string // prefixes of its alarms' names
+
+	status    string // operation whose output is shown and refreshed; it must be cheap and not audited
+	test      string // operation behind "Test connection"; it reads unsaved values through package draft
+	testInput string // a field of that operation that the page asks for
+	savedOnly bool   // the test cannot use unsaved values
+	check     string // operation that the Troubleshooter runs; it must have no side effects and a field Failed
+	checkEach string // a list setting: check runs once for each item, which it gets as testInput
+
+	tasks []string // further operations, offered as links
+	forms []string // paths of generated pages that belong to it, as in navEntry.also
+}
+
+// section is a titled part of the form. A field is the name of a setting or of a secret in secrets.
+type section struct {
+	title  string // key in the texts' section "section"
+	fields []string
+}
+
+// secret describes how a form field becomes one of the cluster's secrets.
+type secret struct {
+	stored string // its name in the secret table
+	set    string // the operation that stores it
+	field  string // that operation's field for the value
+	of     string // that operation's field "of", if it has one
+	remove string // the operation that deletes it, if there is one
+}
+
+var secrets = map[string]secret{
+	"secret.ldap":         {"ldap.bind", "directory.password", "password", "", ""},
+	"secret.cucm":         {"callmanager.password", "sync.password", "password", "", ""},
+	"secret.calendar":     {"calendar.password", "calendar.password", "password", "", ""},
+	"secret.turn":         {"calls.turn", "calls.secret", "secret", "", ""},
+	"secret.bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget"},
+	"secret.copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget"},
+	"secret.backup":       {"backup.destination", "backup.secret", "secret", "", "backup.forget-secret"},
+	"secret.webhook":      {"notify.webhook", "alarm.secret", "secret", "webhook", "alarm.forget"},
+	"secret.mail":         {"notify.mail", "alarm.secret", "secret", "mail", "alarm.forget"},
+	"secret.snmp":         {"notify.snmp", "alarm.secret", "secret", "snmp", "alarm.forget"},
+	"secret.snmp_privacy": {"notify.snmp-privacy", "alarm.secret", "secret", "snmp-privacy", "alarm.forget"},
+}
+
+var integrations = []integration{
+	{
+		name: "ldap", area: "directory", switches: []string{"directory.servers"}, alarms: []string{"directory"},
+		sections: []section{
+			{"connection", []string{"directory.kind", "directory.servers", "directory.authorities", "directory.bind_dn", "secret.ldap"}},
+			{"users", []string{"directory.base", "directory.filter", "directory.make_accounts"}},
+			{"groups", []string{"directory.groups_base", "directory.groups"}},
+		},
+		status: "directory.groups", test: "directory.test", testInput: "user", check: "directory.test",
+		tasks: []string{"directory.test", "directory.sync", "directory.poll", "directory.suspended", "directory.accept"},
+		forms: []string{"features/directory", "do/directory."},
+	},
+	{
+		name: "cucm", area: "callmanager", switches: []string{"callmanager.servers"}, alarms: []string{"sync-"},
+		sections: []section{
+			{"connection", []string{"callmanager.servers", "callmanager.certificate", "callmanager.user", "secret.cucm"}},
+			{"synchronization", []string{"callmanager.domain", "callmanager.interval", "callmanager.assignment", "callmanager.write_assignment"}},
+		},
+		status: "sync.status", test: "sync.preflight", check: "sync.preflight",
+		tasks: []string{"sync.preflight", "sync.now", "sync.confirm", "sync.resolve", "sync.forget", "sync.connect", "sync.password", "sync.disconnect"},
+		forms: []string{"features/sync", "do/sync."},
+	},
+	{
+		name: "sip", area: "sip", switches: []string{"sip.trunks", "sip.trunk_names", "sip.gateways"}, alarms: []string{"sip-"},
+		sections: []section{
+			{"trunks", []string{"sip.trunks", "sip.trunk_names"}},
+			{"gateways", []string{"sip.gateways", "sip.gateway_tls"}},
+			{"tls", []string{"sip.authorities"}},
+		},
+		status: "sip.status", test: "sip.test", check: "sip.test",
+		tasks: []string{"sip.test", "phone.line"},
+		forms: []string{"features/sip", "do/sip."},
+	},
+	{
+		name: "calendars", area: "calendar", switches: []string{"calendar.kind"}, alarms: []string{"calendar"},
+		sections: []section{
+			{"connection", []string{"calendar.kind", "calendar.servers", "calendar.certificate", "calendar.user", "secret.calendar", "calendar.mailbox"}},
+			{"microsoft365", []string{"calendar.tenant", "calendar.login"}},
+			{"icalendar", []string{"calendar.url"}},
+		},
+		status: "calendar.status", test: "calendar.test", testInput: "user", check: "calendar.test",
+		tasks: []string{"calendar.test", "calendar.person"},
+		forms: []string{"features/calendar", "do/calendar."},
+	},
+	{
+		name: "federation", area: "federation", switches: []string{"federation.policy"}, alarms: []string{"federation", "server-limited"},
+		sections: []section{
+			{"policy", []string{"federation.policy", "federation.partners", "federation.refused"}},
+			{"tls", []string{"federation.trust", "federation.authorities"}},
+			{"routing", []string{"federation.hosts", "federation.dns"}},
+		},
+		status: "federation.status", test: "federation.test", testInput: "domain", check: "federation.test", checkEach: "federation.partners",
+		tasks: []string{"federation.test", "federation.dns"},
+		forms: []string{"features/federation", "do/federation."},
+	},
+	{
+		name: "components", area: "components", switches: []string{"components.domains"},
+		sections: []section{
+			{"components", []string{"components.domains"}},
+			{"permissions", []string{"components.privileges", "components.informed", "components.delegations"}},
+		},
+		status: "component.test", test: "component.test", check: "component.test",
+		tasks: []string{"component.list"},
+		forms: []string{"features/component", "do/component."},
+	},
+	{
+		name: "files", area: "files", switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
+		sections: []section{
+			{"uploads", []string{"files.enabled", "files.address", "files.max_size", "files.quota", "files.expiry"}},
+			{"bucket", []string{"files.storage", "files.bucket", "files.bucket_region", "files.bucket_key", "secret.bucket", "files.bucket_authorities"}},
+			{"scanning", []string{"files.check", "files.check_required"}},
+		},
+		test:  "file.test-bucket",
+		tasks: []string{"file.status", "file.problems", "file.verify", "file.list", "file.release"},
+		forms: []string{"do/file."},
+	},
+	{
+		name: "file-copies", switches: []string{"files.copies"}, alarms: []string{"files-copies"},
+		sections: []section{{"connection", []string{"files.copies", "files.copies_host_key", "secret.copies"}}},
+		test:     "file.test", savedOnly: true,
+		tasks: []string{"file.key"},
+		forms: []string{"do/file.key"},
+	},
+	{
+		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
+		sections: []section{
+			{"connection", []string{"backup.destination", "secret.backup", "backup.files"}},
+			{"s3", []string{"backup.s3_key", "backup.s3_region", "backup.s3_authorities"}},
+			{"sftp", []string{"backup.sftp_host_key"}},
+		},
+		test: "backup.test", savedOnly: true,
+		forms: []string{"do/backup.test", "do/backup.secret", "do/backup.forget-secret"},
+	},
+	{
+		name: "push", area: "push",
+		sections: []section{{"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}}},
+		status:   "push.status", test: "federation.test", testInput: "domain", check: "push.status",
+		forms: []string{"features/push", "do/push."},
+	},
+	{
+		name: "turn", area: "calls", switches: []string{"calls.servers"},
+		sections: []section{{"connection", []string{"calls.servers", "secret.turn", "calls.credentials"}}},
+		forms:    []string{"features/calls", "do/calls."},
+	},
+	{
+		name: "alarms", area: "notify", switches: []string{"notify.webhook", "notify.mail_server", "notify.syslog", "notify.snmp"}, alarms: []string{"notify-"},
+		sections: []section{
+			{"alarms", []string{"notify.severity", "notify.after"}},
+			{"email", []string{"notify.mail_server", "notify.mail_to", "notify.mail_from", "notify.mail_user", "secret.mail"}},
+			{"webhook", []string{"notify.webhook", "secret.webhook"}},
+			{"syslog", []string{"notify.syslog"}},
+			{"snmp", []string{"notify.snmp", "notify.snmp_version", "notify.snmp_user", "notify.snmp_auth", "secret.snmp", "notify.snmp_privacy", "secret.snmp_privacy"}},
+			{"tls", []string{"notify.authorities"}},
+		},
+		test:  "alarm.test",
+		tasks: []string{"alarm.history"},
+		forms: []string{"features/alarm", "do/alarm."},
+	},
+}
+
+func (in integration) path() string { return "integrations/" + in.name }
+
+func integrationEntries() (all []navEntry) {
+	for _, in := range integrations {
+		all = append(all, navEntry{"integration." + in.name, in.path(), "settings.list", in.forms})
+	}
+	return all
+}
+
+// integrationOfArea returns the URL of the page that edits an area's settings; "" if there is none.
+func integrationOfArea(area string) string {
+	for _, in := range integrations {
+		if in.area == area {
+			return Root + in.path()
+		}
+	}
+	return ""
+}

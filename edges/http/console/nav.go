@@ -1,0 +1,135 @@
+package console
+
+import (
+	"slices"
+	"strings"
+)
+
+// navEntry is a page of the navigation.
+type navEntry struct {
+	label     string   // key of its text
+	path      string   // below Root
+	operation string   // the page is offered to the roles that may run it
+	also      []string // other paths that belong to it; "do/room." stands for all generated forms of rooms
+}
+
+type navSection struct {
+	name, icon string
+	entries    []navEntry
+}
+
+// navigation is the console by task.
+var navigation = []navSection{
+	{"system", "nodes", []navEntry{
+		{"nav.nodes", "nodes", "node.list", []string{"invite", "groups"}},
+		{"nav.domains", "domains", "domain.list", nil},
+		{"nav.backups", "backups", "backup.list", []string{"do/backup."}},
+		{"nav.settings", "settings", "settings.list", nil},
+	}},
+	{"users", "people", []navEntry{
+		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
+		{"import.title", "import", "user.create", nil},
+		{"importrosters.title", "rosters/import", "roster.import", nil},
+		{"feature.user", "features/user", "user.export", []string{"do/user."}},
+		{"feature.pubsub", "features/pubsub", "pubsub.list", []string{"do/pubsub."}},
+	}},
+	{"messaging", "chat", []navEntry{
+		{"feature.room", "rooms", "room.list", []string{"features/room", "do/room."}},
+		{"feature.file", "features/file", "file.list", []string{"do/file.list", "do/file.show", "do/file.delete", "do/file.release"}},
+		{"do.file.log", "do/file.log", "file.log", nil},
+		{"feature.report", "features/report", "report.list", []string{"do/report.list", "do/report.close"}},
+	}},
+	{"presence", "phone", []navEntry{
+		{"feature.presence", "presence", "presence.list", []string{"features/presence", "do/presence."}},
+		{"feature.phone", "features/phone", "phone.password", []string{"do/phone."}},
+		{"feature.endpoint", "features/endpoint", "endpoint.set", []string{"do/endpoint."}},
+	}},
+	{"integrations", "part", integrationEntries()},
+	{"security", "key", []navEntry{
+		{"nav.certificates", "certificates", "certs.list", nil},
+		{"feature.token", "tokens", "token.list", []string{"features/token", "do/token."}},
+		{"nav.logins", "logins", "login.list", nil},
+		{"nav.audit", "audit", "audit.list", []string{"do/audit."}},
+	}},
+	{"diagnostics", "checks", []navEntry{
+		{"nav.checks", "checks", "cluster.status", nil},
+		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
+		{"nav.reports", "reports", "report.saved", nil},
+		{"diagnostics.title", "diagnostics", "cluster.diagnose", nil},
+		{"nav.features", "features", "settings.list", []string{"do/"}},
+	}},
+}
+
+// entryOf returns the entry that a path below Root belongs to: the one with the longest match.
+func entryOf(path string) (best navEntry) {
+	longest := 0
+	for _, section := range navigation {
+		for _, e := range section.entries {
+			for _, own := range append([]string{e.path}, e.also...) {
+				open := strings.HasSuffix(own, ".") || strings.HasSuffix(own, "/")
+				if len(own) > longest && (path == own || strings.HasPrefix(path, own+"/") || open && strings.HasPrefix(path, own)) {
+					best, longest = e, len(own)
+				}
+			}
+		}
+	}
+	return best
+}
+
+type navLink struct {
+	Label, URL string
+	Current    bool
+}
+
+type navGroup struct {
+	Name, Icon string
+	Links      []navLink
+	Open       bool
+}
+
+// navigation returns the pages that the reader may open.
+func (q *request) navigation() (all []navGroup) {
+	current := entryOf(strings.TrimPrefix(q.URL.Path, Root)).path
+	for _, section := range navigation {
+		g := navGroup{Name: section.name, Icon: section.icon}
+		for _, e := range section.entries {
+			if q.mayRun(e.operation) {
+				g.Links = append(g.Links, navLink{q.texts.say(e.label), Root + e.path, e.path == current})
+				g.Open = g.Open || e.path == current
+			}
+		}
+		if len(g.Links) > 0 {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// mayRun reports whether this node has an operation and the reader may run it.
+func (q *request) mayRun(name string) bool {
+	o, err := q.c.o.Executor.Lookup(name)
+	return err == nil && q.may(o.Role)
+}
+
+// findPages returns the pages whose label matches a search.
+func (q *request) findPages(search string) (all []navLink) {
+	if search == "" {
+		return nil
+	}
+	for _, g := range q.navigation() {
+		all = append(all, slices.DeleteFunc(g.Links, func(l navLink) bool { return l.Current || !hasWords(search, l.Label) })...)
+	}
+	return all
+}
+
+// parentOf returns the task page that an operation's generated form leads back to.
+func (q *request) parentOf(operation string) navLink {
+	e := entryOf("do/" + operation)
+	if !q.mayRun(e.operation) || e.path == "do/"+operation {
+		e = entryOf("features")
+	}
+	return navLink{Label: q.texts.say(e.label), URL: Root + e.path}
+}
+
+// Navigation returns the groups of the side bar.
+func (v *view) Navigation() []navGroup { return v.q.navigation() }

@@ -1,0 +1,62 @@
+package federation
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"muster/fsm/cluster"
+	"muster/internal/draft"
+)
+
+// ComponentReport is the output of component.test. Unlike component.list it reveals no secrets.
+type ComponentReport struct {
+	Text       string           `json:"text"`
+	Failed     bool             `json:"failed"`
+	Components []ComponentState `json:"components"`
+}
+
+// ComponentState describes one component domain.
+type ComponentState struct {
+	Domain string `json:"domain"`
+	OK     bool   `json:"ok"`
+	Result string `json:"result"`
+}
+
+// opComponentTest checks what the cluster can check: components open the connection themselves.
+func (f *Feature) opComponentTest(ctx context.Context, _ *Nothing) (*ComponentReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	var listeners []string
+	for _, n := range cluster.Nodes(f.r.State()) {
+		for _, name := range []string{"component", "component-tls"} {
+			if address := n.Addrs[name]; address != "" {
+				listeners = append(listeners, address)
+			}
+		}
+	}
+	connected := f.connected(ctx)
+	out := &ComponentReport{Text: "Components connect to " + strings.Join(listeners, ", ") + ".", Components: []ComponentState{}}
+	for entry := range strings.FieldsSeq(f.r.Live().With(draft.Settings(ctx)).String(componentDomains)) {
+		domain, _, _ := strings.Cut(strings.ToLower(entry), "#")
+		c := ComponentState{Domain: domain}
+		switch i := slices.IndexFunc(connected, func(c Component) bool { return c.Domain == domain }); {
+		case f.r.IsLocalDomain(domain):
+			c.Result = "this is an IM domain of the cluster; choose another name"
+		case i >= 0:
+			c.OK, c.Result = true, "connected to "+connected[i].Node
+		case len(listeners) == 0:
+			c.Result = "no node accepts component connections"
+		case f.Component(domain) == "":
+			c.OK, c.Result = true, "the domain is available; the component can connect after you save"
+		default:
+			c.Result = "not connected; check that the component is running and has the right secret"
+		}
+		out.Failed = out.Failed || !c.OK
+		out.Components = append(out.Components, c)
+	}
+	if len(listeners) == 0 {
+		out.Text = "No node has a component listener. Set component.listen or component.tls_listen in musterd.yaml."
+	}
+	return out, nil
+}

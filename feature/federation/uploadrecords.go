@@ -1,0 +1,39 @@
+package federation
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+
+	"muster/fsm/cluster"
+)
+
+// uploadRecords returns the address records that default upload URLs need. Those URLs name the IM
+// domain itself, which the SRV records do not make resolvable. lookup resolves a node's host name.
+func uploadRecords(ctx context.Context, domain string, nodes []cluster.Node, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) (out []Record) {
+	add := func(line string) {
+		if !slices.Contains(out, Record{line}) {
+			out = append(out, Record{line})
+		}
+	}
+	for _, n := range nodes {
+		host, _, err := net.SplitHostPort(n.Addrs["https"])
+		if err != nil || host == domain {
+			continue
+		}
+		add("; File upload URLs use the name " + domain + ". If it already points to another server, set files.address instead.")
+		addresses, _ := lookup(ctx, "ip", host) // a failure is reported below
+		if len(addresses) == 0 {
+			add("; " + host + " does not resolve here. Add its IP address as: " + domain + ". 3600 IN A <address>")
+		}
+		for _, address := range addresses {
+			kind := "AAAA"
+			if address = address.Unmap(); address.Is4() {
+				kind = "A"
+			}
+			add(domain + ". 3600 IN " + kind + " " + address.String())
+		}
+	}
+	return out
+}

@@ -1,0 +1,112 @@
+package phones
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+)
+
+const (
+	askPeers     = "phones.peers"
+	askPeersTime = 3 * time.Second
+)
+
+// trunks is the SIP edge's view of trunks and presence gateways.
+type trunks struct {
+	status func(report func(kind, address, state string, since time.Time))
+	test   func(ctx context.Context, report func(server, step, result string, took time.Duration, err error))
+}
+
+// UseTrunks connects the SIP edge. Call it before the router starts.
+func (f *Feature) UseTrunks(
+	status func(report func(kind, address, state string, since time.Time)),
+	test func(ctx context.Context, report func(server, step, result string, took time.Duration, err error))) {
+	f.trunks = trunks{status, test}
+}
+
+// NoInput is the input of operations that need none.
+type NoInput struct{}
+
+// Peers is the output of sip.status.
+type Peers struct {
+	Peers []Peer `json:"peers"`
+}
+
+// Peer is a SIP trunk or presence gateway as one node sees it.
+type Peer struct {
+	Address string     `json:"address"`
+	Kind    string     `json:"kind"` // "trunk" or "gateway"
+	Node    string     `json:"node"`
+	State   string     `json:"state"`
+	Time    *time.Time `json:"time"` // of a trunk's last request, or since when a gateway is down
+}
+
+func (f *Feature) localPeers([]byte) []byte {
+	all := []Peer{}
+	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
+	if f.trunks.status != nil {
+		f.trunks.status(func(kind, address, state string, since time.Time) {
+			p := Peer{Address: address, Kind: kind, Node: me.Name, State: state}
+			if !since.IsZero() {
+				p.Time = &since
+			}
+			all = append(all, p)
+		})
+	}
+	out, _ := json.Marshal(all) // strings and times
+	return out
+}
+
+func (f *Feature) peers(ctx context.Context, _ *NoInput) (*Peers, error) {
+	ctx, cancel := context.WithTimeout(ctx, askPeersTime)
+	defer cancel()
+	out := &Peers{Peers: []Peer{}}
+	for _, answer := range f.router.AskNodes(ctx, askPeers, nil) { // order: sorted below
+		var part []Peer
+		if json.Unmarshal(answer, &part) == nil {
+			out.Peers = append(out.Peers, part...)
+		}
+	}
+	slices.SortFunc(out.Peers, func(a, b Peer) int {
+		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Node, b.Node))
+	})
+	return out, nil
+}
+
+// TestReport is the output of sip.test.
+type TestReport struct {
+	Text   string `json:"text"`
+	Failed bool   `json:"failed"`
+	Steps  []Step `json:"steps"`
+}
+
+// Step is one step of a connection test.
+type Step struct {
+	Server       string `json:"server"`
+	Step         string `json:"step"`
+	OK           bool   `json:"ok"`
+	Milliseconds int64  `json:"ms"`
+	Result       string `json:"result"`
+}
+
+func (f *Feature) testPeers(ctx context.Context, _ *NoInput) (*TestReport, error) {
+	if f.trunks.test == nil {
+		return nil, fault.New(fault.Unavailable, "sip.test", "", "this node has no SIP service")
+	}
+	out := &TestReport{Text: "All steps succeeded.", Steps: []Step{}}
+	f.trunks.test(ctx, func(server, step, result string, took time.Duration, err error) {
+		if err != nil {
+			out.Text, out.Failed, result = "At least one step failed.", true, err.Error()
+		}
+		out.Steps = append(out.Steps, Step{server, step, err == nil, took.Milliseconds(), result})
+	})
+	if len(out.Steps) == 0 {
+		out.Text, out.Failed = "No SIP trunk or presence gateway is configured.", true
+	}
+	return out, nil
+}

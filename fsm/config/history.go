@@ -1,0 +1,85 @@
+package config
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/config/configpb"
+	"muster/log"
+)
+
+const (
+	historySince = 5
+	// MaxHistory is the number of setting changes that are stored. Each holds two values of up to 64 KiB.
+	MaxHistory = 100
+)
+
+var historyTable = fsm.NewTable("config.history").Since(historySince) // sequence number → Change
+
+// Change is a change of a setting. Unlike its audit entry, it holds both values in full.
+type Change struct {
+	Name           string
+	Node           uint32  // 0: the cluster
+	Before, After  *string // nil: not set
+	Actor, Surface string  // Actor "": a deleted user
+	Time           time.Time
+}
+
+// History returns the latest changes, newest first. It starts with cluster version 5.
+func History(r fsm.Reader) (all []Change) {
+	r.Scan(historyTable, nil, nil, func(_, v []byte) bool {
+		var row configpb.Change
+		fsm.Decode(historyTable, v, &row)
+		all = append(all, Change{row.Name, row.Node, row.Before, row.After, row.Actor, row.Surface, time.Unix(0, row.Time)})
+		return true
+	})
+	slices.Reverse(all)
+	return all
+}
+
+// record adds a change to the history. Call it before the value is written.
+func record(tx *fsm.Tx, e *log.Entry, s *configpb.Setting, after *string) {
+	if tx.Version() < historySince {
+		return
+	}
+	row := &configpb.Change{Name: s.Name, Node: s.Node, After: after, Actor: fsm.Text(e.Actor), Surface: fsm.Text(e.Surface), Time: e.Time.UnixNano()}
+	old, had := tx.Get(SettingTable, settingKey(s.Name, s.Node))
+	if had == (after != nil) && (!had || string(old) == *after) {
+		return
+	}
+	if had {
+		row.Before = new(string(old))
+	}
+	var last uint64
+	tx.Scan(historyTable, nil, nil, func(k, _ []byte) bool {
+		last = binary.BigEndian.Uint64(k)
+		return true
+	})
+	tx.Save(historyTable, binary.BigEndian.AppendUint64(nil, last+1), row)
+	if last >= MaxHistory {
+		tx.Delete(historyTable, binary.BigEndian.AppendUint64(nil, last+1-MaxHistory))
+	}
+}
+
+// removeFromHistory keeps a revert from granting rights to a later account with a deleted user's name.
+func removeFromHistory(tx *fsm.Tx, name string) {
+	tx.Scan(historyTable, nil, nil, func(k, v []byte) bool {
+		var row configpb.Change
+		fsm.Decode(historyTable, v, &row)
+		if row.Actor == name {
+			row.Actor = ""
+		}
+		for _, value := range []*string{row.Before, row.After} {
+			if value != nil && slices.Contains(userLists, row.Name) {
+				*value = withoutUser(*value, name)
+			}
+		}
+		if encoded := fsm.Encode(&row); !bytes.Equal(encoded, v) {
+			tx.Put(historyTable, k, encoded)
+		}
+		return true
+	})
+}

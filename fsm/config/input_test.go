@@ -1,0 +1,97 @@
+package config_test
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
+	"muster/log"
+)
+
+func checkURLs(text string) error {
+	for word := range strings.FieldsSeq(text) {
+		if !strings.Contains(word, ":") {
+			return errors.New("must be URLs")
+		}
+	}
+	return nil
+}
+
+var (
+	_ = config.String("test.words", "", nil, config.Cluster, "A list.").List(config.Spaces)
+	_ = config.String("test.urls", "", checkURLs, config.Cluster, "A list.").List(config.Spaces)
+	_ = config.String("test.commas", "", nil, config.Cluster, "A list.").List(config.Commas)
+	_ = config.String("test.prose", "", nil, config.Cluster, "A text.")
+	_ = config.Duration("test.age", 0, 0, 1000*24*time.Hour, config.Cluster, "A duration.")
+)
+
+func TestNormalize(t *testing.T) {
+	for _, c := range []struct{ name, typed, want string }{
+		{"test.words", "a, b,c\nd,", "a b c d"},
+		{"test.words", "a\nb", "a\nb"},
+		{"test.urls", "xmpp:a,mailto:b", "xmpp:a mailto:b"},
+		{"test.urls", "https://x/a,b, xmpp:c", "https://x/a,b xmpp:c"},
+		{"test.commas", "a b\nc, d", "a,b,c,d"},
+		{"test.commas", "a, b", "a, b"},
+		{"test.commas", "", ""},
+		{"test.prose", "a, b 3d", "a, b 3d"},
+		{"test.age", "90d", "2160h0m0s"},
+		{"test.age", "1d12h", "36h0m0s"},
+		{"test.age", "0.5d", "12h0m0s"},
+		{"test.age", "90s", "90s"},
+		{"test.age", "d", "d"},
+		{"test.age", "1d-2h", "1d-2h"},
+		{"test.age", "999999d", "999999d"},
+	} {
+		if got := config.Normalize(c.name, c.typed); got != c.want {
+			t.Errorf("%s: %q became %q, want %q", c.name, c.typed, got, c.want)
+		}
+	}
+}
+
+// FuzzNormalize: what was valid stays valid, and a displayed duration reads back unchanged.
+func FuzzNormalize(f *testing.F) {
+	for _, seed := range []string{"90d", "1d12h", "2160h", "1m30s", "a:b,c:d", "a:b,c"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, typed string) {
+		for _, name := range []string{"test.words", "test.urls", "test.commas", "test.age"} {
+			if stored := config.Normalize(name, typed); config.ValidateSetting(name, typed) == nil && config.ValidateSetting(name, stored) != nil {
+				t.Errorf("%s: %q became the invalid %q", name, typed, stored)
+			}
+		}
+		if want, err := time.ParseDuration(typed); err == nil {
+			shown := config.Declaration{Type: "duration"}.Display(typed)
+			if got, _ := time.ParseDuration(config.Normalize("test.age", shown)); got != want {
+				t.Errorf("%q is shown as %q, which reads as %v", typed, shown, got)
+			}
+		}
+	})
+}
+
+func TestHistory(t *testing.T) {
+	at := func(version log.ClusterVersion) *fsmtest.Rig {
+		r := fsmtest.New(t, cluster.Module(), config.Module())
+		r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", Version: version, CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
+		r.Must(config.SetEntry("test.prose", "first", 0), config.SetEntry("test.prose", "first", 0), config.ResetEntry("test.prose", 0))
+		return r
+	}
+	if got := config.History(at(4).M); len(got) != 0 {
+		t.Errorf("version 4 stores %+v", got)
+	}
+	r := at(5)
+	if got := config.History(r.M); len(got) != 2 || got[0].After != nil || *got[0].Before != "first" || got[1].Before != nil {
+		t.Errorf("history %+v", got)
+	}
+	for i := range config.MaxHistory + 5 {
+		r.Must(config.SetEntry("test.prose", strconv.Itoa(i), 0))
+	}
+	if got := config.History(r.M); len(got) != config.MaxHistory || *got[0].After != strconv.Itoa(config.MaxHistory+4) {
+		t.Errorf("%d changes, the latest %+v", len(got), got[0])
+	}
+}
