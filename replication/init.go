@@ -58,6 +58,9 @@ func Found(name string, first cluster.Member, node uint32, replaces string) (*Fo
 
 // FoundWithKey is Found with a given cluster key. A restore keeps the key, because credentials derive from it.
 func FoundWithKey(name string, first cluster.Member, node uint32, replaces string, key pki.Secret) (*Foundation, error) {
+	if err := cluster.CheckFirstNode(first); err != nil {
+		return nil, err
+	}
 	now := time.Now()
 	id := &pki.Identity{ClusterID: hex.EncodeToString(pki.NewSecret(16)), NodeID: node, Name: first.Name, ClusterKey: key}
 	ca, err := pki.NewCA(id.ClusterID, now)

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
 )
 
 // topology parses one site per node. A site in capitals is the primary one, "w" is a witness without a site, and "-" is no site.
@@ -104,5 +107,22 @@ func TestVotesOfALostSite(t *testing.T) {
 		if got, _ := settleVoters(t, s); got != want {
 			t.Errorf("site a down for %v: %s, want %s", down, got, want)
 		}
+	}
+}
+
+func TestInitRefusesABadPlacementAndCanBeRepeated(t *testing.T) {
+	dir := t.TempDir()
+	for _, tc := range []struct {
+		site    string
+		witness bool
+		want    fault.Code
+	}{{"Data Center 1", false, fault.BadRequest}, {"east", true, fault.NotAllowed}} {
+		node := cluster.Member{Name: "n1", ClusterAddr: "n1:7400", Site: tc.site, Witness: tc.witness}
+		if _, err := Init(InitOptions{Dir: dir, Domain: "x.test", Node: node}); !fault.Is(err, tc.want) {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+	if _, err := Init(InitOptions{Dir: dir, Domain: "x.test", Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7400", Site: "East"}}); err != nil {
+		t.Error(err)
 	}
 }

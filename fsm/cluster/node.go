@@ -28,11 +28,8 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkInit(tx, &body); err != nil {
 		return err
 	}
-	if err := checkPlacement("cluster.init", log.ClusterVersion(body.Version), body.Node); err != nil {
+	if err := checkFirstPlacement(log.ClusterVersion(body.Version), body.Node); err != nil {
 		return err
-	}
-	if body.Node.Witness {
-		return refuseWitness("cluster.init", body.Node.Name, "be the first node of a cluster")
 	}
 	var row clusterpb.InfoRow
 	if fsm.Load(tx, InfoTable, nil, &row) {

@@ -49,6 +49,16 @@ func checkPlacement(op string, version log.ClusterVersion, m *clusterpb.Member) 
 	return checkSite(op, m.Name, m.Site)
 }
 
+// CheckFirstNode validates the site and role of the node that creates a cluster, before its log is written.
+func CheckFirstNode(m Member) error { return checkFirstPlacement(log.NewestVersion, m.encode()) }
+
+func checkFirstPlacement(version log.ClusterVersion, m *clusterpb.Member) error {
+	if err := checkPlacement("cluster.init", version, m); err != nil || !m.Witness {
+		return err
+	}
+	return refuseWitness("cluster.init", m.Name, "be the first node of a cluster")
+}
+
 func checkSite(op, node, site string) error {
 	if site != "" && !siteName.MatchString(site) {
 		return fault.New(fault.BadRequest, op, node, siteRule)
