@@ -32,7 +32,7 @@ func GivenName(node string) string {
 	if node == "" {
 		return "certificate"
 	}
-	return "certificate/" + node
+	return "certificate." + node
 }
 
 // Given is what stands there, sealed.
