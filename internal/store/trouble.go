@@ -16,7 +16,7 @@ import (
 
 // Remedy is what an administrator does about a store that is damaged. Nothing
 // less is safe: what is missing may have been acknowledged, and only the other nodes have it.
-const Remedy = "remove this node from the cluster (muster node remove, on another node), empty its data folder and join it again with a new token"
+const Remedy = "remove this node from the cluster (muster node remove, on another node), empty its data directory, except for files/, and join it again with a new token"
 
 var errDamaged = errors.New("damaged")
 

@@ -172,7 +172,7 @@ func (id *Identity) check() error {
 }
 
 func damaged(file string, err error) error {
-	return &fault.Error{Code: fault.Internal, Op: "pki.load", Subject: file, Text: file + " is damaged; empty the data folder and join the cluster again with a token", Err: err}
+	return &fault.Error{Code: fault.Internal, Op: "pki.load", Subject: file, Text: file + " is damaged; empty the data directory, except for files/, and join the cluster again with a token", Err: err}
 }
 
 func readPEM(dir, name string) ([]byte, error) {

@@ -403,7 +403,7 @@ func (n *Node) close() error {
 
 // onRemoved raises the alarm of a node that is no member any more; it can only be joined anew.
 func (n *Node) onRemoved(reason string) {
-	n.logger.Error("node_removed", "reason", reason, "remedy", "empty the data folder and join again with a new token")
+	n.logger.Error("node_removed", "reason", reason, "remedy", "empty the data directory, except for files/, and join again with a new token")
 	n.alarms.Raise(monitor.Alarm{Name: alarmRemoved, Severity: monitor.Critical,
 		Reason: textNodeRemoved.Text(reason)})
 	n.removed.Store(true)
