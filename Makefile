@@ -71,7 +71,10 @@ crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 fo
 	$(GO) test -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
 chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that resume; SHORT=1, PEERS=1 for ejabberd beside it
-	$(GO) test -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers)$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+	$(GO) test -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+
+wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
+	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
 
 scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),300,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)

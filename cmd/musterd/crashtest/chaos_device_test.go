@@ -44,9 +44,10 @@ type device struct {
 	mechanism string
 	source    net.IP
 	places    []place
-	blind     bool // sends again what is not acknowledged even if it has bounced, as most libraries do
-	seat      int  // place where it begins
-	at        int  // place where it is, or was last
+	blind     bool          // sends again what is not acknowledged even if it has bounced, as most libraries do
+	seat      int           // place where it begins
+	at        int           // place where it is, or was last
+	step      time.Duration // between its messages; 0: sayStep
 	partners  []*device
 	room      *hall // where it talks, in place of partners; nil: nowhere
 

@@ -33,16 +33,21 @@ func (f *chaos) runRooms(t *testing.T, c *trial, report *table) {
 	back := comebacks(c.devices, c.at)
 	sum := c.books.sum()
 	judge(t, f, sum, back, stuck)
+	checkHalls(t, halls, c.books)
+	addChaosRow(report, f.id, f.name, sum, back, stuck, c)
+}
+
+// checkHalls checks that each room's occupants received one order, and that its archive has every acknowledged message.
+func checkHalls(t *testing.T, halls []*hall, b *books) {
 	for _, h := range halls {
 		if len(h.wrong) > 0 {
 			t.Errorf("%s: %d messages in another order: %s", h.name, len(h.wrong), strings.Join(h.wrong[:min(len(h.wrong), 5)], "; "))
 		}
 		kept := h.people[0].archived(t)
-		for _, p := range c.books.parcels {
+		for _, p := range b.parcels {
 			if p.room == h && !p.acked.IsZero() && p.bounced.IsZero() && !kept[p.id] {
 				t.Errorf("%s, acknowledged %s, is not in the archive", p.id, p.acked.Format(time.TimeOnly))
 			}
 		}
 	}
-	addChaosRow(report, f.id, f.name, sum, back, stuck, c)
 }

@@ -82,6 +82,7 @@ type testCluster struct {
 	web    *http.Client
 	front  func(n *node) string // address at which the others reach a new node; nil: its own
 	bin    string               // folder of the binaries that new nodes run
+	host   string               // IP address of new nodes; "": loopback
 
 	mu    sync.Mutex
 	procs []*process
@@ -203,7 +204,9 @@ func (c *testCluster) lay(t *testing.T, name string) *node {
 	n := &node{cluster: c, name: name, dir: filepath.Join(c.dir, name), bin: c.bin}
 	n.data, n.config, n.logFile = filepath.Join(n.dir, "data"), filepath.Join(n.dir, "musterd.yaml"), filepath.Join(n.dir, "musterd.log")
 	for _, a := range []*string{&n.clientAddr, &n.tlsAddr, &n.httpsAddr, &n.clusterAddr} {
-		*a = freeport.Address(t)
+		if *a = freeport.Address(t); c.host != "" {
+			*a = c.host + (*a)[strings.LastIndex(*a, ":"):]
+		}
 	}
 	if err := os.MkdirAll(n.data, 0o700); err != nil {
 		t.Fatal(err)
@@ -232,10 +235,10 @@ func (c *testCluster) lay(t *testing.T, name string) *node {
 }
 
 // join makes n a member through the node via, with a token of it.
-func (n *node) join(via *node) {
+func (n *node) join(via *node, flags ...string) {
 	n.cluster.t.Helper()
 	token := strings.TrimSpace(via.mustMuster("node", "token"))
-	out, errs, status := n.musterIn(token+"\n", "node", "join", via.clusterAddr, "--token-file", "-")
+	out, errs, status := n.musterIn(token+"\n", append([]string{"node", "join", via.clusterAddr, "--token-file", "-"}, flags...)...)
 	if status != 0 {
 		n.cluster.t.Fatalf("%s joins: %s%s", n.name, out, errs)
 	}

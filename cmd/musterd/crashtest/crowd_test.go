@@ -3,6 +3,7 @@
 package crashtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -118,7 +119,7 @@ func everybody(devices []*device, fn func(d *device)) {
 // talk sends a message every step until ctx ends.
 func (d *device) talk(ctx context.Context, after time.Duration) {
 	time.Sleep(after)
-	tick := time.NewTicker(sayStep)
+	tick := time.NewTicker(cmp.Or(d.step, sayStep))
 	defer tick.Stop()
 	for {
 		select {
@@ -175,11 +176,13 @@ func (c *testCluster) crowd(size int) []*device {
 		users = append(users, u)
 		made = append(made, adminapi.NewUser{JID: u.JID(), Password: string(u.Password)})
 	}
-	var outcomes []adminapi.Outcome
-	c.nodes[0].must(http.MethodPost, "/users", made, &outcomes)
-	for _, o := range outcomes {
-		if o.Code != "" {
-			t.Fatalf("%s: %s %s", o.Subject, o.Code, o.Text)
+	for batch := range slices.Chunk(made, adminapi.MaxBatch) {
+		var outcomes []adminapi.Outcome
+		c.nodes[0].must(http.MethodPost, "/users", batch, &outcomes)
+		for _, o := range outcomes {
+			if o.Code != "" {
+				t.Fatalf("%s: %s %s", o.Subject, o.Code, o.Text)
+			}
 		}
 	}
 	var places []place
