@@ -87,5 +87,9 @@ scale: build ## Failover, fallback and rolling restart at the rated size; SHORT=
 check: ## All that CI runs
 	.ci/run
 
+reference: ## Regenerate docs/reference, sort the translations and list the missing ones
+	$(GO) test -trimpath ./cmd/muster -run '^TestReference$$' -args -update-reference
+	$(GO) test -trimpath -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
+
 generate: ## Write the messages of log entries anew (needs protoc)
 	protoc --plugin=protoc-gen-go=$$($(GO) tool -n protoc-gen-go) --go_out=. --go_opt=paths=source_relative $$(git ls-files '*.proto')

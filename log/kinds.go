@@ -34,13 +34,13 @@ type Change struct {
 // Changes returns what the versions changed: a line here for each comparison with Tx.Version in a handler.
 func Changes() []Change {
 	return []Change{
-		{2, "A deleted person leaves the contact lists of others."},
-		{2, "Who asks for the presence of a colleague without an account is answered when there is one."},
-		{2, "Contact lists have no limit where roster.max_contacts is not set; it was 1000."},
-		{2, "Of two administrators who remove each other at the same moment one stays."},
-		{3, "A publication costs the same when its node is full."},
-		{4, "Settings with trusted authorities, and with partners of the federation, may be 64 KiB long; it was 4 KiB."},
-		{4, "Users may let others publish in their nodes."},
+		{2, "A deleted user is removed from other users' rosters."},
+		{2, "A subscription request to an LDAP group member without an account is answered once the account exists."},
+		{2, "Rosters are unlimited unless roster.max_contacts is set; the limit was 1000."},
+		{2, "If two administrators remove each other concurrently, one remains."},
+		{3, "Publishing to a full PEP node is as fast as to an empty one."},
+		{4, "Settings for CA certificates and federation partners may be 64 KiB long; the limit was 4 KiB."},
+		{4, "Users may allow others to publish to their PEP nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},

@@ -102,7 +102,7 @@ func contact(f ReadyFacts) (why string, steady bool) {
 		}
 		steady = steady && q.Unheard <= contactStep
 		if q.Unheard > f.Delay && why == "" {
-			why = fmt.Sprintf("this node has no contact with the majority since %s: %s are refused here; muster alarms says more", clock(f.Now.Add(-q.Unheard)), q.stops())
+			why = fmt.Sprintf("this node has had no quorum since %s: %s are rejected; see muster alarms", clock(f.Now.Add(-q.Unheard)), q.stops())
 		}
 	}
 	return why, steady

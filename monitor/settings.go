@@ -21,7 +21,7 @@ var (
 	AutoFallback = config.Bool("ha.auto_fallback", true, config.Cluster,
 		"Fall back users automatically once their node is healthy again. Off: run muster ha fallback.")
 	FallbackDelay = config.Duration("ha.fallback_delay", time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time a failed-over node and its critical services must be up before automatic fallback starts.")
+		"Time a failed-over node and its critical services must be up before automatic fallback starts. 0: no delay.")
 	FallbackRate = config.Int("ha.fallback_rate", 500, 1, 100_000, config.Cluster,
 		"Fallback rate, in users per second.")
 	RebalanceRate = config.Int("assign.rebalance_rate", 100, 1, 10_000, config.Cluster,

@@ -70,7 +70,7 @@ func (r *Router) askWhile(ctx context.Context, to jid.JID, question string, body
 		select {
 		case <-time.After(askPause):
 		case <-ctx.Done():
-			return nil, fault.New(fault.Timeout, "router.ask", to.String(), "nobody answers for "+to.String()+" just now; try again")
+			return nil, fault.New(fault.Timeout, "router.ask", to.String(), to.String()+" is temporarily unavailable; try again")
 		}
 	}
 }
@@ -114,7 +114,7 @@ func awaitAnswer(ctx context.Context, ch <-chan askAnswer, question string) askA
 	case a := <-ch:
 		return a
 	case <-ctx.Done():
-		return askAnswer{err: fault.New(fault.Timeout, "router.ask", question, "no answer in time; try again")}
+		return askAnswer{err: fault.New(fault.Timeout, "router.ask", question, "the request timed out; try again")}
 	}
 }
 
@@ -124,7 +124,7 @@ const sinceAsk = log.ClusterVersion(2)
 // knowsQuestions says why a node will not answer, so that nobody waits for it; nil if it will.
 func (r *Router) knowsQuestions(node uint32, question string) error {
 	if n, ok := r.homes.Node(node); ok && n.NewestVersion < sinceAsk {
-		return fault.New(fault.NotSupported, "router.ask", question, "node "+n.Name+" runs a release that cannot answer this; upgrade it first")
+		return fault.New(fault.NotSupported, "router.ask", question, "node "+n.Name+" runs a release that does not support this request; upgrade it first")
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (r *Router) knowsQuestions(node uint32, question string) error {
 func (r *Router) askHere(to jid.JID, epoch uint64, question string, body []byte, answer func(askAnswer)) *Actor {
 	h := r.reg.asks[question]
 	if h == nil {
-		answer(askAnswer{err: fault.New(fault.NotSupported, "router.ask", question, "this node's release does not know that question")})
+		answer(askAnswer{err: fault.New(fault.NotSupported, "router.ask", question, "this node's release does not support this request")})
 		return nil
 	}
 	call := func(a *Actor) {
@@ -165,7 +165,7 @@ func (r *Router) askHere(to jid.JID, epoch uint64, question string, body []byte,
 		a := r.actors.need(r, to, epoch)
 		done, start := a.enqueue(event{call: call, epoch: epoch})
 		if done == refused {
-			answer(askAnswer{err: fault.New(fault.Overloaded, "router.ask", to.String(), "too much is waiting there; try again later")})
+			answer(askAnswer{err: fault.New(fault.Overloaded, "router.ask", to.String(), "the recipient's queue is full; try again later")})
 		}
 		switch {
 		case start:

@@ -185,7 +185,7 @@ func (r *Router) attachHere(req *attachment, epoch uint64) {
 		case posted:
 			return
 		case refused:
-			r.answerAttach(req, nil, fault.New(fault.Overloaded, "session.bind", req.user.String(), "too much is waiting for this user"))
+			r.answerAttach(req, nil, fault.New(fault.Overloaded, "session.bind", req.user.String(), "this user's queue is full"))
 			return
 		}
 		r.actors.remove(a)

@@ -171,7 +171,7 @@ func (a *Actor) crowded() bool {
 }
 
 func errCrowded(a *Actor) error {
-	return fault.New(fault.Overloaded, "actor.async", a.user.String(), "too much is under way for this user; try again")
+	return fault.New(fault.Overloaded, "actor.async", a.user.String(), "too many requests are pending for this user; try again")
 }
 
 // await counts something that the actor waits for, and holds the session's input; finished ends it.
@@ -231,5 +231,5 @@ func (a *Actor) finished(c *Ctx, from jid.JID, done func(*Ctx, error), err error
 }
 
 func isolatedFault(op string, user jid.JID) error {
-	return fault.New(fault.NoQuorum, op, user.String(), "this server is cut off from the cluster; try again later")
+	return fault.New(fault.NoQuorum, op, user.String(), "this node is partitioned from the cluster; try again later")
 }

@@ -159,7 +159,7 @@ func (r *Router) AskNode(ctx context.Context, node uint32, question string, body
 func (r *Router) answerNode(question string, body []byte) ([]byte, error) {
 	h := r.reg.nodeAsks[question]
 	if h == nil {
-		return nil, fault.New(fault.NotSupported, "router.ask", question, "this node's release does not know that question")
+		return nil, fault.New(fault.NotSupported, "router.ask", question, "this node's release does not support this request")
 	}
 	return h(body), nil
 }

@@ -83,7 +83,7 @@ func (r *Router) graceOver() {
 	}
 	for _, s := range r.sessions.all() {
 		if !s.exemptFrom(true) {
-			s.terminate(stanza.StreamSystemShutdown, "this server is cut off from the cluster; please connect to another one")
+			s.terminate(stanza.StreamSystemShutdown, "this node is partitioned from the cluster; connect to another node")
 		}
 	}
 }

@@ -218,7 +218,7 @@ func (r *Router) Summon(user jid.JID, fn func(c *Ctx)) error {
 		case posted:
 			return nil
 		case refused:
-			return fault.New(fault.Overloaded, "actor.summon", user.String(), "too much is waiting for this user")
+			return fault.New(fault.Overloaded, "actor.summon", user.String(), "this user's queue is full")
 		}
 		r.actors.remove(a)
 	}

@@ -20,7 +20,7 @@ var (
 	settingMaxSessions = config.Int("session.max_per_user", 10, 1, 1000, config.Cluster,
 		"Maximum concurrent sessions per user.")
 	settingLinger = config.Duration("session.resume_grace", 30*time.Second, 0, 10*time.Minute, config.Cluster,
-		"Time for which the presence of a failed node's sessions is retained, so that clients can resume on another node unnoticed.")
+		"Time for which the presence of a failed node's sessions is retained, so that clients can resume on another node unnoticed. 0: they go offline immediately.")
 	settingGrace = config.Duration("session.isolation_grace", 30*time.Second, time.Second, time.Hour, config.Cluster,
 		"Time a partitioned node keeps its sessions open before closing them, so that clients reconnect to other nodes.")
 )

@@ -136,7 +136,7 @@ func write(b *strings.Builder, d *xml.Decoder, t xml.StartElement, scope string)
 			return nil
 		}
 		if b.Len() > maxElement {
-			return fault.New(fault.TooLarge, "user.import", t.Name.Local, "the file has an element "+t.Name.Local+" of more than two megabytes")
+			return fault.New(fault.TooLarge, "user.import", t.Name.Local, "the file has an element "+t.Name.Local+" larger than 2 MB")
 		}
 	}
 }

@@ -204,10 +204,10 @@ func importAccounts(a *app, file string, quiet bool) error {
 	fmt.Fprintf(a.out, "%s: %d created, %s added, %s added to archives, %s in %s\n",
 		plural.Count(total, "account", "accounts"), im.created, plural.Count(im.changed, "thing", "things"), plural.Count(im.messages, "message", "messages"), plural.Count(im.problems, "problem", "problems"), time.Since(begun).Round(100*time.Millisecond))
 	if im.old > 0 {
-		fmt.Fprintf(a.out, "%s older than archive.max_age allows, and left out.\n", plural.Count(im.old, "message was", "messages were"))
+		fmt.Fprintf(a.out, "%s older than archive.max_age and skipped.\n", plural.Count(im.old, "message was", "messages were"))
 	}
 	if im.later > 0 {
-		fmt.Fprintf(a.out, "%s left out: archives need a newer cluster version. When all nodes run this release, raise it with `muster cluster version raise`, and import again.\n", plural.Count(im.later, "archived message was", "archived messages were"))
+		fmt.Fprintf(a.out, "%s skipped: archives require a newer cluster version. Upgrade all nodes, run `muster cluster version raise` and import again.\n", plural.Count(im.later, "archived message was", "archived messages were"))
 	}
 	return nil
 }
@@ -286,7 +286,7 @@ func (im *accountsImport) take(ctx context.Context, p transfer.Piece) error {
 			fmt.Fprintf(im.a.errs, "\r%s: %s\n", p.User, text)
 		}
 	}
-	im.line.show(fmt.Sprintf("%d created, %d things and %d messages added%s", im.created, im.changed, im.messages, im.read.progress()))
+	im.line.show(fmt.Sprintf("%d created, %d items and %d messages added%s", im.created, im.changed, im.messages, im.read.progress()))
 	return nil
 }
 
@@ -371,7 +371,7 @@ func (r *accountReader) file(name string) error {
 		}
 		if err != nil {
 			if _, bad := err.(*xml.SyntaxError); bad {
-				return fault.New(fault.BadRequest, "user.import", name, name+" is no XML: "+err.Error())
+				return fault.New(fault.BadRequest, "user.import", name, name+" is not valid XML: "+err.Error())
 			}
 			return err
 		}
@@ -383,7 +383,7 @@ func (r *accountReader) element(d *xml.Decoder, start xml.StartElement) error {
 	case start.Name.Local == "include" && start.Name.Space == nsInclude:
 		name := attr(start, "href")
 		if !filepath.IsLocal(name) {
-			return fault.New(fault.BadRequest, "user.import", name, "the file includes "+name+", which is not beside it")
+			return fault.New(fault.BadRequest, "user.import", name, "the file includes "+name+", which is not in the same directory")
 		}
 		return r.file(filepath.Join(r.dir, name))
 	case start.Name.Space != nsAccounts && start.Name.Space != nsAccountsOld:

@@ -32,7 +32,7 @@ func (certsListCmd) Run(a *app) error {
 	t := newTable(a.out, "NODE", "CERTIFICATE", "FOR", "VALID UNTIL", "PROBLEM")
 	for _, n := range all {
 		if n.Certificates == nil {
-			t.row(n.Node, "-", "-", "-", "it does not answer")
+			t.row(n.Node, "-", "-", "-", "no response")
 		}
 		for _, c := range n.Certificates {
 			t.row(n.Node, first(c.Names), orDash(c.For), clock(c.NotAfter), orDash(c.Problem))
@@ -84,7 +84,7 @@ func (c *certsCheckCmd) Run(a *app) error {
 	}
 	err = printCertificates(a, []adminapi.Certificate{{For: "clients", Names: st.Names, NotAfter: st.NotAfter, Problem: v.Text, Notes: st.Notes}})
 	if err == nil && v.Refused {
-		err = fault.New(fault.NotAcceptable, "certs.check", c.Cert, "clients would refuse this certificate")
+		err = fault.New(fault.NotAcceptable, "certs.check", c.Cert, "clients would reject this certificate")
 	}
 	return err
 }

@@ -167,9 +167,9 @@ func TestUsers(t *testing.T) {
 	}
 	s.input = "new password\n"
 	s.w.Logins.Sessions = 2
-	contains(t, s.must("user", "passwd", "bob"), "has a new password (log index ", "2 sessions ended, and all tokens are void")
+	contains(t, s.must("user", "passwd", "bob"), "has a new password (log index ", "2 sessions ended, and all login tokens were revoked")
 	before, _ := user.Get(s.w.Rig.M, "bob@example.test")
-	contains(t, s.must("user", "passwd", "bob", "--keep-sessions"), "2 sessions and all tokens go on")
+	contains(t, s.must("user", "passwd", "bob", "--keep-sessions"), "2 sessions and all login tokens remain valid")
 	if u, _ := user.Get(s.w.Rig.M, "bob@example.test"); !u.Kept.Sessions || !reflect.DeepEqual(u.TokenKeys(), before.TokenKeys()) {
 		t.Errorf("kept %+v", u.Kept)
 	}
@@ -179,7 +179,7 @@ func TestUsers(t *testing.T) {
 		t.Errorf("told to end the sessions of %v", s.w.Ended)
 	}
 	s.must("settings", "set", "account.end_sessions_on_password", "false")
-	contains(t, s.must("user", "passwd", "bob"), "2 sessions opened with the old one go on")
+	contains(t, s.must("user", "passwd", "bob"), "2 sessions opened with the old password remain")
 	if u, _ := user.Get(s.w.Rig.M, "bob@example.test"); !scramOf(u.SHA256).Matches(scram.SHA256, "new password") {
 		t.Error("bob's password was not changed")
 	}
@@ -228,7 +228,7 @@ func TestSettings(t *testing.T) {
 	}
 	s.fails(fault.NotAcceptable, "from 1s to 24h", "settings", "set", "monitor.publisher_timeout", "soon")
 	s.fails(fault.NotAcceptable, "is cluster-wide", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "node2")
-	s.fails(fault.NotFound, "no node is called", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "x")
+	s.fails(fault.NotFound, "there is no node", "settings", "set", "monitor.publisher_timeout", "2s", "--node", "x")
 	s.fails(fault.NotFound, "lists", "settings", "set", "no.such", "1")
 	s.fails(fault.NotFound, "no setting no.such", "settings", "get", "no.such")
 	var list []adminapi.Setting
@@ -246,7 +246,7 @@ func TestDomains(t *testing.T) {
 	s.must("domain", "remove", "second.test")
 	s.must("user", "create", "a")
 	s.fails(fault.Conflict, "has users", "domain", "remove", "example.test")
-	s.fails(fault.BadRequest, "no domain name", "domain", "add", "a@b")
+	s.fails(fault.BadRequest, "not a valid domain name", "domain", "add", "a@b")
 }
 
 func TestNodes(t *testing.T) {
@@ -268,7 +268,7 @@ func TestNodes(t *testing.T) {
 	if released := s.w.Messages.Released; !slices.Equal(released, []uint32{1}) {
 		t.Errorf("released: %v", released)
 	}
-	s.fails(fault.NotFound, "no node is called x", "node", "remove", "x")
+	s.fails(fault.NotFound, "there is no node x", "node", "remove", "x")
 	s.fails(fault.BadRequest, "for: must be", "node", "token", "--for", "9999h")
 }
 
@@ -281,11 +281,11 @@ func TestRemoveANodeThatVotes(t *testing.T) {
 	}
 	votes := fault.New(fault.Unavailable, "x", "", "node2 still has a vote in the message log")
 	s.w.Messages.Refuse = []error{votes, nil, votes}
-	s.fails(fault.Unavailable, "node2 is not removed: node2 still has a vote in the message log", "node", "remove", "node2")
+	s.fails(fault.Unavailable, "node2 was not removed: node2 still has a vote in the message log", "node", "remove", "node2")
 	if n := len(cluster.Nodes(s.w.Rig.M)); n != 2 {
 		t.Errorf("%d nodes are left", n)
 	}
-	s.fails(fault.Unavailable, "node2 is removed, but may still have a vote; leave it running", "node", "remove", "node2")
+	s.fails(fault.Unavailable, "node2 was removed but may still be a Raft voter; leave it running", "node", "remove", "node2")
 	if n := len(cluster.Nodes(s.w.Rig.M)); n != 1 {
 		t.Errorf("%d nodes are left", n)
 	}
@@ -302,7 +302,7 @@ func TestGroupsAndAssignment(t *testing.T) {
 	s.must("assign", "mode", "balanced")
 	contains(t, s.must("assign", "rebalance"), "2 users are to be moved")
 	contains(t, s.must("ha"), "Rebalancing since", "2 users left to move, at most 100 a second")
-	contains(t, s.must("assign", "rebalance", "--stop"), "no more users are moved")
+	contains(t, s.must("assign", "rebalance", "--stop"), "rebalancing stopped")
 	if _, ordered := cluster.BalanceOrdered(s.w.Rig.M); ordered {
 		t.Error("the rebalancing was not called off")
 	}
@@ -313,7 +313,7 @@ func TestGroupsAndAssignment(t *testing.T) {
 	contains(t, s.must("group", "list", "--json"), `"ha": true`)
 	s.must("group", "put", "spare", "--no-ha")
 	s.must("group", "remove", "spare")
-	s.fails(fault.NotFound, "no node is called", "group", "put", "x", "y")
+	s.fails(fault.NotFound, "there is no node", "group", "put", "x", "y")
 	s.fails(fault.Conflict, "", "group", "remove", "both")
 }
 
@@ -322,7 +322,7 @@ func TestServices(t *testing.T) {
 	s.w.Alarms.Raise(monitor.Alarm{Name: "services-waiting", Severity: monitor.Warning, Reason: "waits", IndexNow: 4, IndexWanted: 9, Estimate: 5 * time.Second})
 	contains(t, s.must("services"), "client-connections", "[STARTING]", "waits for the control log", "[STARTED]", "services-waiting", "4/9", "5s")
 	contains(t, s.must("services", "list", "--json"), `"state": "STARTING"`, `"essential": true`)
-	contains(t, s.must("services", "stop", "client-connections"), "stop is ordered (log index ")
+	contains(t, s.must("services", "stop", "client-connections"), "stop requested (log index ")
 	if got := cluster.StoppedServices(s.w.Rig.M, 1); len(got) != 1 || got[0] != "client-connections" {
 		t.Errorf("stopped are %v", got)
 	}
@@ -331,7 +331,7 @@ func TestServices(t *testing.T) {
 		t.Errorf("stopped are %v", got)
 	}
 	s.fails(fault.NotFound, "muster services lists them", "services", "stop", "x")
-	s.fails(fault.NotAllowed, "cannot be stopped by itself", "services", "stop", "router")
+	s.fails(fault.NotAllowed, "cannot be stopped on its own", "services", "stop", "router")
 }
 
 func TestOverride(t *testing.T) {
@@ -431,7 +431,7 @@ func TestOfflineCommandsNeedABootstrapFile(t *testing.T) {
 	s := newShell(t)
 	s.fails(fault.BadRequest, "--config", "cluster", "init", "--domain", "x.test")
 	s.fails(fault.BadRequest, "--config", "node", "join", "a:1", "--token-file", "-")
-	s.fails(fault.NotFound, "cannot be read", "--config", "/none", "cluster", "init", "--domain", "x.test")
+	s.fails(fault.NotFound, "cannot read", "--config", "/none", "cluster", "init", "--domain", "x.test")
 }
 
 func TestReadSecretLimits(t *testing.T) {

@@ -30,9 +30,9 @@ func (c *versionShowCmd) Run(a *app) error {
 	case v.Possible > v.Version:
 		fmt.Fprintf(a.out, "; every node can run %d: muster cluster version raise\n\n", v.Possible)
 	case v.Newest > v.Version:
-		fmt.Fprintf(a.out, "; %d needs a newer release on the nodes that run less\n\n", v.Newest)
+		fmt.Fprintf(a.out, "; %d requires upgrading the nodes that do not support it\n\n", v.Newest)
 	default:
-		fmt.Fprint(a.out, ", the newest that this release knows\n\n")
+		fmt.Fprint(a.out, ", the newest that this release supports\n\n")
 	}
 	t := newTable(a.out, "NODE", "RELEASE", "UP", "RUNS UP TO")
 	for _, n := range v.Nodes {

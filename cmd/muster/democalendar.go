@@ -43,7 +43,7 @@ func (c *demoCalendarCmd) Run(a *app) error {
 		o.Mailboxes = append(o.Mailboxes, u.JID)
 	}
 	if len(o.Mailboxes) == 0 {
-		return fault.New(fault.NotFound, "demo.calendar", c.Dir, "the cluster in "+c.Dir+" has nobody whose calendar could be played")
+		return fault.New(fault.NotFound, "demo.calendar", c.Dir, "the cluster in "+c.Dir+" has no users whose calendars could be simulated")
 	}
 	file := filepath.Join(c.Dir, "calendar.pem")
 	s, err := c.listen(address, file, filepath.Join(c.Dir, "calendar.key"), o)
@@ -74,7 +74,7 @@ func (c *demoCalendarCmd) listen(address, file, keyFile string, o exchange.Optio
 func (c *demoCalendarCmd) describe(a *app, s *exchange.Server, file, muster string, o exchange.Options) {
 	say := func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) }
 	say("An Exchange server with %s listens on %s. Its user muster has the password %s.", plural.Count(len(o.Mailboxes), "mailbox", "mailboxes"), s.Address, calendarPassword)
-	say("\nThese commands have the cluster read its calendars:")
+	say("\nThese commands connect the cluster to it:")
 	say("  %s settings set calendar.certificate -- \"$(cat %s)\"", muster, file)
 	say("  %s settings set calendar.servers %s", muster, s.Address)
 	say("  %s settings set calendar.user muster", muster)
@@ -83,7 +83,7 @@ func (c *demoCalendarCmd) describe(a *app, s *exchange.Server, file, muster stri
 	user, _, _ := strings.Cut(o.Mailboxes[0], "@")
 	say("  %s calendar test %s     shows each step", muster, user)
 	say("  %s settings set calendar.streams 1     changes are seen within seconds", muster)
-	say("\nIt plays others as well. Microsoft 365:")
+	say("\nIt also simulates Microsoft 365:")
 	say("  %s settings set calendar.servers %s", muster, s.Address) // else the real one would be asked
 	say("  %s settings set calendar.login %s", muster, s.Address)
 	say("  %s settings set calendar.tenant %s", muster, calendarTenant)
@@ -92,10 +92,10 @@ func (c *demoCalendarCmd) describe(a *app, s *exchange.Server, file, muster stri
 	say("  %s settings set calendar.url 'https://%s/freebusy/{mailbox}.ifb'", muster, s.Address)
 	say("  %s settings set calendar.kind icalendar", muster)
 	order := "curl -k -X POST 'https://" + s.Address + "/simulation/"
-	say("\nWhat is in calendars (in and for: minutes; as: Busy, OOF, Tentative, Free, WorkingElsewhere):")
+	say("\nAdd calendar entries (in and for: minutes; as: Busy, OOF, Tentative, Free, WorkingElsewhere):")
 	say("  %smeet/%s?in=0&for=30&as=Busy'", order, user)
 	say("  %sclear/%s'", order, user)
-	say("\nFaults, on and off:")
+	say("\nTurn faults on and off:")
 	for _, f := range exchange.Faults {
 		say("  %s%s/on'%s %s", order, f[0], strings.Repeat(" ", 10-len(f[0])), f[1])
 	}

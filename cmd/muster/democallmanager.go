@@ -46,7 +46,7 @@ func (c *demoCallManagerCmd) Run(a *app) error {
 	base := "callmanager"
 	if c.Name != "" {
 		if base += "-" + c.Name; !state.ManagerName.MatchString(c.Name) {
-			return fault.New(fault.NotAcceptable, "demo.callmanager", c.Name, "--name must be small letters, digits and hyphens, such as berlin")
+			return fault.New(fault.NotAcceptable, "demo.callmanager", c.Name, "--name must be lowercase letters, digits and hyphens, such as berlin")
 		}
 	}
 	var nodes []string
@@ -61,7 +61,7 @@ func (c *demoCallManagerCmd) Run(a *app) error {
 	defer s.Close()
 	c.describe(a, s, file, fmt.Sprintf("%s --data %s", os.Args[0], cluster.Nodes[0].Data))
 	<-a.ctx.Done()
-	fmt.Fprintln(a.out, "the call manager has stopped")
+	fmt.Fprintln(a.out, "the CUCM simulator has stopped")
 	return nil
 }
 
@@ -82,8 +82,8 @@ func (c *demoCallManagerCmd) listen(address, file, keyFile string, nodes []strin
 
 func (c *demoCallManagerCmd) describe(a *app, s *callmanager.Server, file, muster string) {
 	say := func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) }
-	say("A call manager with %d people listens on %s. Its user muster has the password %s.", c.Users+len(unusual), s.Address, passwordOfTrial)
-	say("\nThese commands make its people users of the cluster:")
+	say("A CUCM simulator with %d users listens on %s. Its user muster has the password %s.", c.Users+len(unusual), s.Address, passwordOfTrial)
+	say("\nThese commands synchronize its users:")
 	if c.Name != "" {
 		say("  %s sync connect %s --servers %s --user muster --certificate=\"$(cat %s)\"", muster, c.Name, s.Address, file)
 		say("  echo %s | %s sync password --callmanager %s", passwordOfTrial, muster, c.Name)
@@ -94,15 +94,15 @@ func (c *demoCallManagerCmd) describe(a *app, s *callmanager.Server, file, muste
 		say("  %s settings set callmanager.servers %s", muster, s.Address)
 	}
 	say("  %s sync preflight      shows each step", muster)
-	say("  %s sync now            reads everybody, and shows how far it is", muster)
-	say("  %s user passwd user00001@DOMAIN     lets one of them log in, where there is no directory", muster)
+	say("  %s sync now            runs a full synchronization and shows its progress", muster)
+	say("  %s user passwd user00001@DOMAIN     sets a local password if LDAP is not used", muster)
 	order := "curl -k -X POST https://" + s.Address + "/simulation/"
-	say("\nWhat happens at the call manager (%s … do it to people):", "add, remove, disable, enable, phone, nophone, assign")
+	say("\nSimulate changes in CUCM (%s … apply to users):", "add, remove, disable, enable, phone, nophone, assign")
 	say("  %sdisable/user00001", order)
-	say("\nFaults, on and off:")
+	say("\nTurn faults on and off:")
 	for _, f := range callmanager.Faults {
 		say("  %s%s/on%s %s", order, f[0], strings.Repeat(" ", 10-len(f[0])), f[1])
 	}
-	say("  %srestart     the list of changes begins anew", order)
+	say("  %srestart     resets the AXL change queue", order)
 	say("Ctrl-C stops it.")
 }

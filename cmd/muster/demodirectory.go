@@ -80,8 +80,8 @@ func (c *demoDirectoryCmd) directory(cluster *demo.Cluster) slapd.Directory {
 func (c *demoDirectoryCmd) describe(a *app, cluster *demo.Cluster, d slapd.Directory, servers []*slapd.Server, authority string) {
 	say := func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) }
 	muster := fmt.Sprintf("%s --data %s", os.Args[0], cluster.Nodes[0].Data)
-	say("Two directory servers with %d people listen on %s and %s. Everybody's password there is %s.", len(d.People), servers[0].URL, servers[1].URL, slapd.Password)
-	say("\nThese commands let people log in with it:")
+	say("Two LDAP servers with %d users listen on %s and %s. Every user's password is %s.", len(d.People), servers[0].URL, servers[1].URL, slapd.Password)
+	say("\nThese commands enable LDAP authentication:")
 	say("  %s settings set directory.authorities -- \"$(cat %s)\"", muster, authority)
 	say("  %s settings set directory.base %s", muster, d.Base())
 	say("  %s settings set directory.bind_dn %s", muster, d.Reader())
@@ -93,7 +93,7 @@ func (c *demoDirectoryCmd) describe(a *app, cluster *demo.Cluster, d slapd.Direc
 	say("\nThen:")
 	say("  %s directory test user00001      shows each step with each server", muster)
 	say("  %s settings set directory.groups_base %s", muster, d.Groups())
-	say("  %s settings set directory.groups '(cn=team-*)'      colleagues are in each other's contact lists", muster)
-	say("  kill %d      stops the first server: people go on with the second", servers[0].PID)
+	say("  %s settings set directory.groups '(cn=team-*)'      adds group members to each other's rosters", muster)
+	say("  kill %d      stops the first server: logins fail over to the second", servers[0].PID)
 	say("Ctrl-C stops both.")
 }

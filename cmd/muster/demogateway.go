@@ -57,7 +57,7 @@ func (m *callManager) wait(a *app, c *demoPhoneCmd, activities []string, what st
 	defer packets.Close()
 	go func() { _ = server.ServeTCP(ln) }()
 	go func() { _ = server.ServeUDP(packets) }()
-	fmt.Fprintf(a.out, "%s@%s %s, says the call manager at %s to those who ask. This has the cluster ask:\n  muster settings set sip.gateways %s\nCtrl-C hangs up.\n",
+	fmt.Fprintf(a.out, "%s@%s %s, as reported by the simulated presence gateway at %s. To subscribe to it, run:\n  muster settings set sip.gateways %s\nCtrl-C hangs up.\n",
 		m.user.User, m.user.Host, what, c.Gateway, c.Gateway)
 	ctx, cancel := a.ctx, context.CancelFunc(func() {})
 	if c.For > 0 {

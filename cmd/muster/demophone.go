@@ -42,7 +42,7 @@ func (c *demoPhoneCmd) Run(a *app) error {
 		}
 	}
 	if len(m.nodes) == 0 {
-		return fault.New(fault.Unavailable, "demo.phone", c.Dir, "that cluster was made before there were phones; muster demo run --clean makes a new one")
+		return fault.New(fault.Unavailable, "demo.phone", c.Dir, "this demo cluster has no SIP listener; re-create it with muster demo run --clean")
 	}
 	ua, err := sipgo.NewUA(sipgo.WithUserAgent("Muster-Demo-Call-Manager"))
 	if err != nil {
@@ -53,12 +53,12 @@ func (c *demoPhoneCmd) Run(a *app) error {
 		return err
 	}
 	m.ua = ua
-	activities, what := []string{"available"}, "has a phone that nobody uses"
+	activities, what := []string{"available"}, "has an idle phone"
 	switch {
 	case c.OffHook:
 		activities, what = []string{"on-the-phone"}, "is on the phone"
 	case c.DND:
-		activities, what = []string{"dnd"}, "does not want to be disturbed"
+		activities, what = []string{"dnd"}, "is set to do not disturb"
 	}
 	if c.Gateway != "" {
 		return m.wait(a, c, activities, what)
@@ -70,7 +70,7 @@ func (m *callManager) stay(a *app, c *demoPhoneCmd, activities []string, what st
 	if err := m.publish(a.ctx, activities, demoExpires); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s@%s %s, says the call manager to %s. Ctrl-C hangs up.\n", m.user.User, m.user.Host, what, m.nodes[0])
+	fmt.Fprintf(a.out, "%s@%s %s, as published by the CUCM simulator to %s. Ctrl-C hangs up.\n", m.user.User, m.user.Host, what, m.nodes[0])
 	ctx, cancel := a.ctx, context.CancelFunc(func() {})
 	if c.For > 0 {
 		ctx, cancel = context.WithTimeout(ctx, c.For)

@@ -41,11 +41,7 @@ func (c *diagnoseCmd) Run(a *app) error {
 		return &fault.Error{Code: fault.Conflict, Op: "diagnose", Subject: c.File, Text: "cannot write " + c.File, Err: err}
 	}
 	f := diagnosis.New(out)
-	f.Text("README.txt", fmt.Appendf(nil, `Made by muster %s on %s.
-A folder for each node that answered, and here/ for the machine on which the command ran.
-There are names of nodes and users, their addresses, settings and logs; no passwords, keys, messages or contacts.
-go tool pprof reads the files that end in .pprof.
-`, version, now.UTC().Format(time.RFC3339)))
+	f.Text("README.txt", fmt.Appendf(nil, "Created by muster %s on %s.\nThere is one directory for each node that responded, and here/ for the machine that ran the command.\nIt contains node and user names, addresses, settings and logs, but no passwords, keys, messages or rosters.\nRead the .pprof files with go tool pprof.\n", version, now.UTC().Format(time.RFC3339)))
 	unanswered := c.ask(a, f)
 	if unanswered != nil {
 		f.Text("here/no-answer.txt", []byte(describe(unanswered)+"\n"))
@@ -56,9 +52,9 @@ go tool pprof reads the files that end in .pprof.
 		return err
 	}
 	if unanswered != nil {
-		fmt.Fprintln(a.errs, "muster:", describe(unanswered)+"; the file has what can be seen without it")
+		fmt.Fprintln(a.errs, "muster:", describe(unanswered)+"; the archive contains only what is available without it")
 	}
-	fmt.Fprintf(a.out, "%s is written. It has no passwords, keys or messages, but names of users and machines: send it to people you trust.\n", c.File)
+	fmt.Fprintf(a.out, "Wrote %s. It contains no passwords, keys or messages, but it does contain user and host names: share it only with people you trust.\n", c.File)
 	return nil
 }
 

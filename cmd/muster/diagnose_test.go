@@ -25,7 +25,7 @@ func TestDiagnose(t *testing.T) {
 		return all
 	}
 	dead, alive := filepath.Join(p.dir, "dead.zip"), filepath.Join(p.dir, "alive.zip")
-	contains(t, p.must("diagnose", dead, "--log", p.config), "there is no data folder", "dead.zip is written")
+	contains(t, p.must("diagnose", dead, "--log", p.config), "there is no data directory", "dead.zip. It contains no passwords")
 	contains(t, names(dead), "README.txt", "here/no-answer.txt", "here/musterd.yaml", "here/data-folder.txt", "here/log.txt")
 	p.fails(fault.Conflict, "cannot write", "diagnose", dead)
 	p.must("cluster", "init", "--domain", "x.test")

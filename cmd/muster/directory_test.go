@@ -12,11 +12,11 @@ func TestUsersOfADirectory(t *testing.T) {
 	s.fails(fault.NotAcceptable, "set directory.servers first", "user", "create", "dora", "--directory")
 	s.w.Directory = true
 	contains(t, s.must("user", "create", "dora", "--directory"), "dora@example.test created\n")
-	contains(t, s.must("user", "show", "dora"), "log-in    possible", "that of the company's directory")
+	contains(t, s.must("user", "show", "dora"), "log-in    possible", "password  LDAP")
 	s.input = "one of her own\n"
 	s.must("user", "passwd", "dora")
-	contains(t, s.must("user", "show", "dora"), "kept here")
-	contains(t, s.must("user", "passwd", "dora", "--directory"), "password of the directory")
+	contains(t, s.must("user", "show", "dora"), "password  local")
+	contains(t, s.must("user", "passwd", "dora", "--directory"), "authenticates against LDAP")
 	if u, _ := user.Get(s.w.Rig.M, "dora@example.test"); !u.SHA256.IsZero() || !u.SHA1.IsZero() {
 		t.Error("the password here is still there")
 	}

@@ -83,8 +83,8 @@ func TestRosterImport(t *testing.T) {
 	if status != partStatus {
 		t.Errorf("status %d", status)
 	}
-	contains(t, out, "0 made, 1 existed already, 2 failed", "no user x@example.test", "nobody is a contact of their own")
-	s.fails(fault.BadRequest, "can only be both", "roster", "import", s.file("a,b,to\n"))
+	contains(t, out, "0 made, 1 existed already, 2 failed", "no user x@example.test", "users cannot be their own contact")
+	s.fails(fault.BadRequest, "must be both", "roster", "import", s.file("a,b,to\n"))
 }
 
 // TestImportPreview: --dry-run says what was understood and what would happen, and nothing happens.
@@ -106,7 +106,7 @@ func TestImportPreview(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("the rows that are left out: %v, %v", info, err)
 	}
-	s.fails(fault.Conflict, "exists already: name a new file", "user", "import", "--problems", left, people)
+	s.fails(fault.Conflict, "already exists: choose a new file", "user", "import", "--problems", left, people)
 
 	// Mended, the rows that were left out come in by the same command.
 	raw, err := os.ReadFile(left)
@@ -139,7 +139,7 @@ func TestImportNames(t *testing.T) {
 func TestImportRefusesRepetition(t *testing.T) {
 	s := newShell(t)
 	out, _, status := s.run("user", "import", "-q", s.file("user,password,e-mail\nAnn,pw,ann@corp.test\nann@Example.test,other,\n"))
-	contains(t, out, "1 created", "line 3: ann@Example.test stands in the table already")
+	contains(t, out, "1 created", "line 3: ann@Example.test appears in an earlier row")
 	u, _ := user.Get(s.w.Rig.M, "ann@example.test")
 	if status != partStatus || u.Email != "ann@corp.test" || !scramOf(u.SHA256).Matches(scram.SHA256, "pw") {
 		t.Errorf("status %d, %+v", status, u)
@@ -161,8 +161,8 @@ func TestImportOfNames(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw,J?rg\nb,pw\nc,pw,Carl\n"))
 	names := s.file("Benutzer;Nachname;Vorname;E-Mail\na;Weiß;Jörg;\nb;;;b@corp.test\nc;;Carl;\n")
-	contains(t, s.must("user", "import", "--names", "-n", names), "2 to be changed, 1 were right already, 0 failed")
-	contains(t, s.must("user", "import", "--names", "-q", names), "2 changed, 1 were right already, 0 failed")
+	contains(t, s.must("user", "import", "--names", "-n", names), "2 to be changed, 1 unchanged, 0 failed")
+	contains(t, s.must("user", "import", "--names", "-q", names), "2 changed, 1 unchanged, 0 failed")
 	a, _ := user.Get(s.w.Rig.M, "a@example.test")
 	b, _ := user.Get(s.w.Rig.M, "b@example.test")
 	if a.DisplayName != "Jörg Weiß" || b.Email != "b@corp.test" || b.DisplayName != "" || !scramOf(a.SHA256).Matches(scram.SHA256, "pw") {

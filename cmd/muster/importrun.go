@@ -84,7 +84,7 @@ func sendBatch[T any](ctx context.Context, b []item[T], send func(context.Contex
 	for attempt := 1; ; attempt++ {
 		got, err := send(ctx, values)
 		if err == nil && len(got) != len(b) {
-			return fault.New(fault.Internal, "import", "", fmt.Sprintf("the node told what became of %d of %d", len(got), len(b)))
+			return fault.New(fault.Internal, "import", "", fmt.Sprintf("the node returned results for %d of %d rows", len(got), len(b)))
 		}
 		if err == nil {
 			for i, o := range got {

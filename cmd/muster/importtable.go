@@ -59,7 +59,7 @@ type item[T any] struct {
 func (im *importer[T]) run() error {
 	if im.Problems != "" {
 		if _, err := os.Lstat(im.Problems); err == nil {
-			return fault.New(fault.Conflict, "import", im.Problems, im.Problems+" exists already: name a new file for the rows that are left out")
+			return fault.New(fault.Conflict, "import", im.Problems, im.Problems+" already exists: choose a new file for the rejected rows")
 		}
 	}
 	items, err := im.read()
@@ -204,7 +204,7 @@ func (im *importer[T]) finish(p *progress, done string) error {
 		if err := im.writeProblems(); err != nil {
 			return err
 		}
-		text += "; they stand in " + im.Problems
+		text += "; they were written to " + im.Problems
 	}
 	return &outcome{partStatus, text}
 }
@@ -215,7 +215,7 @@ func (im *importer[T]) writeProblems() error {
 		err = errors.Join(im.table.WriteProblems(f), f.Close())
 	}
 	if err != nil {
-		return &fault.Error{Code: fault.BadRequest, Op: "import", Subject: im.Problems, Text: "cannot write the rows that were left out to " + im.Problems, Err: err}
+		return &fault.Error{Code: fault.BadRequest, Op: "import", Subject: im.Problems, Text: "cannot write the rejected rows to " + im.Problems, Err: err}
 	}
 	return nil
 }

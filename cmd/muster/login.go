@@ -34,7 +34,7 @@ func (c *loginListCmd) Run(a *app) error {
 	}
 	t := newTable(a.out, "USER", "ADDRESS", "NODE", "FAILURES", "SINCE", "LAST", "NEXT TRY", "CREDENTIAL")
 	for _, l := range got.Locks {
-		t.row(orElse(l.Account, "(who never logged in there)"), orElse(l.Address, "(where it never logged in)"), l.Node, strconv.Itoa(l.Failures), clock(l.Since), clock(l.Last), clock(l.Next), orElse(l.Credential, "password"))
+		t.row(orElse(l.Account, "(users with no earlier login from it)"), orElse(l.Address, "(from addresses with no earlier login)"), l.Node, strconv.Itoa(l.Failures), clock(l.Since), clock(l.Last), clock(l.Next), orElse(l.Credential, "password"))
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -53,7 +53,7 @@ func orElse(s, other string) string {
 // missing names the nodes without which an answer may lack something.
 func missing(out io.Writer, l adminapi.Logins) {
 	if len(l.Missing) > 0 {
-		fmt.Fprintln(out, "no answer from "+strings.Join(l.Missing, ", ")+": what happened there is missing")
+		fmt.Fprintln(out, "no answer from "+strings.Join(l.Missing, ", ")+": its records are missing")
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *loginUnlockCmd) Run(a *app) (err error) {
 		return err
 	}
 	if got.Unlocked == 0 {
-		fmt.Fprintln(a.out, subject+" was not locked; its failures are forgotten")
+		fmt.Fprintln(a.out, subject+" was not locked out; its failure count was reset")
 	} else {
 		fmt.Fprintf(a.out, "%s may log in again (locks lifted: %d)\n", subject, got.Unlocked)
 	}
@@ -161,9 +161,9 @@ func showAccess(out io.Writer, u adminapi.User) {
 	fmt.Fprintln(out, "  log-in    "+access(u))
 	switch {
 	case u.Directory:
-		fmt.Fprintln(out, "  password  that of the company's directory; muster directory test "+u.JID+" tries it")
+		fmt.Fprintln(out, "  password  LDAP; test it with muster directory test "+u.JID)
 	case u.Password:
-		fmt.Fprintln(out, "  password  kept here")
+		fmt.Fprintln(out, "  password  local")
 	}
 	for _, l := range u.Access.Locks {
 		from := "from " + l.Address
@@ -174,10 +174,10 @@ func showAccess(out io.Writer, u adminapi.User) {
 		if l.Credential == "sip" {
 			credential = "SIP password"
 		}
-		fmt.Fprintf(out, "    held back on %s %s: %s since %s (%s); muster login unlock %s lifts it\n", l.Node, from, plural.Count(l.Failures, "failure", "failures"), clock(l.Since), credential, u.JID)
+		fmt.Fprintf(out, "    locked out on %s %s: %s since %s (%s); clear it with muster login unlock %s\n", l.Node, from, plural.Count(l.Failures, "failure", "failures"), clock(l.Since), credential, u.JID)
 	}
-	showVisits(out, "last log-ins", u.Access.Logins)
-	showVisits(out, "last refusals", u.Access.Refusals)
+	showVisits(out, "last logins", u.Access.Logins)
+	showVisits(out, "last failures", u.Access.Refusals)
 	missing(out, *u.Access)
 }
 
@@ -185,7 +185,7 @@ func showAccess(out io.Writer, u adminapi.User) {
 func access(u adminapi.User) string {
 	switch {
 	case !u.IM:
-		return "not possible: the account is disabled; muster user enable " + u.JID + " lets it in"
+		return "not possible: the account is disabled; enable it with muster user enable " + u.JID
 	case u.Suspended == "replaced":
 		return "not possible: the LDAP entry was replaced; if it is the same person, run muster directory accept " + u.JID
 	case u.Suspended != "":
@@ -193,7 +193,7 @@ func access(u adminapi.User) string {
 	case !u.Password && !u.Directory:
 		return "not possible: the account has no password; muster user passwd " + u.JID + " sets one"
 	case len(u.Access.Locks) > 0:
-		return "held back in part: too many failures"
+		return "partly locked out: too many failures"
 	}
 	return "possible"
 }

@@ -23,7 +23,7 @@ func TestLastAdministrator(t *testing.T) {
 	s.fails(fault.NotAllowed, "last administrator", "user", "delete", "alice") // who cannot log in administers nothing
 	s.must("user", "delete", "bob")
 	s.must("user", "create", "carol", "--admin")
-	contains(t, s.must("user", "admin", "alice", "--revoke"), "no administrator any more")
+	contains(t, s.must("user", "admin", "alice", "--revoke"), "no longer an administrator")
 	contains(t, s.must("user", "delete", "alice"), "alice deleted")
 	if !user.Exists(s.w.Rig.M, "carol@example.test") {
 		t.Error("carol is gone")
@@ -47,7 +47,7 @@ func TestWhyCanSheNotLogIn(t *testing.T) {
 		Missing:  []string{"node3"},
 	}
 	show := s.must("user", "show", "alice")
-	contains(t, show, "held back on node1 from 192.0.2.7: 5 failures", "muster login unlock alice@example.test lifts it",
+	contains(t, show, "locked out on node1 from 192.0.2.7: 5 failures", "clear it with muster login unlock alice@example.test",
 		"from 192.0.2.1 with Gajim on Laptop (SCRAM-SHA-256, node2)", "from 192.0.2.7 (PLAIN, node1): wrong password (3 times)", "no answer from node3")
 	if strings.Contains(show, "earlier alice") || s.w.Asked.User != "alice@example.test" {
 		t.Errorf("asked %+v, shown\n%s", s.w.Asked, show)
@@ -63,7 +63,7 @@ func TestWhyCanSheNotLogIn(t *testing.T) {
 	}
 	s.fails(fault.NotFound, "no user", "login", "unlock", "nobody")
 	s.must("user", "disable", "alice")
-	contains(t, s.must("user", "show", "alice"), "not possible: the account is disabled; muster user enable alice@example.test lets it in")
+	contains(t, s.must("user", "show", "alice"), "not possible: the account is disabled; enable it with muster user enable alice@example.test")
 }
 
 func TestShowSuspensionAndLockedCredential(t *testing.T) {

@@ -95,15 +95,20 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
+// newParser returns the parser of the command line. It calls exit after printing help or the release.
+func newParser(c *cli, out, errs io.Writer, exit func(int)) (*kong.Kong, error) {
+	return kong.New(c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
+		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
+		kong.Vars{"version": "muster " + version}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(exit))
+}
+
 // run is main without the process around it. It returns the exit status.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
 	var c cli
 	operations := modules.Operations(modules.Features(version))
 	c.addOperations(operations)
 	status := -1
-	parser, err := kong.New(&c, kong.Name("muster"), kong.UsageOnError(), kong.Writers(out, errs),
-		kong.Description("Administer a Muster cluster. Commands reach the local node through the socket in its data directory."),
-		kong.Vars{"version": "muster " + version}, kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Exit(func(code int) { status = code }))
+	parser, err := newParser(&c, out, errs, func(code int) { status = code })
 	if err != nil {
 		fmt.Fprintln(errs, "muster:", err)
 		return exitStatus(err)

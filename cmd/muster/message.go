@@ -52,7 +52,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 		fmt.Fprintln(a.out, foundNothing(&q))
 	}
 	if len(got.Missing) > 0 {
-		fmt.Fprintln(a.out, "no answer from "+strings.Join(got.Missing, ", ")+": what happened there is missing")
+		fmt.Fprintln(a.out, "no answer from "+strings.Join(got.Missing, ", ")+": its records are missing")
 	}
 	return nil
 }
@@ -61,11 +61,11 @@ func (c *messageTraceCmd) Run(a *app) error {
 func foundNothing(q *adminapi.TraceQuery) string {
 	switch {
 	case q.User == "":
-		return "no such message: the cluster did not take it, or it was removed and the nodes have forgotten it"
+		return "no such message: the cluster never accepted it, or it was deleted and its trace has expired"
 	case q.Until.IsZero():
-		return q.User + " has sent and got no messages since " + clock(q.Since) + "; --since looks further back"
+		return q.User + " has sent and received no messages since " + clock(q.Since) + "; use --since to search further back"
 	}
-	return q.User + " sent and got no messages from " + clock(q.Since) + " to " + clock(q.Until)
+	return q.User + " sent and received no messages from " + clock(q.Since) + " to " + clock(q.Until)
 }
 
 // moment reads a time of today, or a day with its time, in this machine's zone.
@@ -100,11 +100,11 @@ func way(t *adminapi.Trace) string {
 	}
 	switch {
 	case t.Waits:
-		b.WriteString("    waits: no client of the recipient has confirmed it\n")
+		b.WriteString("    queued: no client of the recipient has acknowledged it\n")
 	case t.Kept:
-		b.WriteString("    waits no longer: a client of the recipient has it, or reads it in the archive\n")
+		b.WriteString("    delivered: a client of the recipient received it or can fetch it from the archive\n")
 	case t.Gone:
-		b.WriteString("    removed since: too old, too many, or in nobody's archive and delivered\n")
+		b.WriteString("    deleted: by retention limits, or delivered and not archived\n")
 	}
 	if len(t.Archives) > 0 {
 		b.WriteString("    in the archive of " + strings.Join(t.Archives, " and ") + "\n")

@@ -5,7 +5,7 @@ import "testing"
 // TestTraceFindsNothing: what there is not is named: a user's messages, or the one with that id.
 func TestTraceFindsNothing(t *testing.T) {
 	s := newShell(t)
-	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and got no messages since ", "--since")
-	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"), "sent and got no messages from 2026-01-02 14:49:00 to 2026-01-02 15:19:00")
+	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no messages since ", "--since")
+	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"), "sent and received no messages from 2026-01-02 14:49:00 to 2026-01-02 15:19:00")
 	contains(t, s.must("message", "trace", "m-1"), "no such message")
 }

@@ -51,8 +51,7 @@ func (c *clusterInitCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "cluster %s (%s) founded in %s with the domain %s\n"+
-		"next: start musterd --config %s, then muster --config %s user create --admin admin\n",
+	fmt.Fprintf(a.out, "cluster %s (%s) created in %s with the domain %s\nnext: start musterd --config %s, then muster --config %s user create --admin admin\n",
 		c.Name, id.ClusterID, conf.Data, c.Domain, a.config, a.config)
 	return nil
 }

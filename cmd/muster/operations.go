@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -33,10 +34,27 @@ func (c *cli) addOperations(all []operation.Operation) {
 		case plugins != nil:
 			*plugins = append(*plugins, reflect.New(commands).Interface())
 		default:
-			tag := fmt.Sprintf(`cmd:"" name:%q help:%q`, group, summary(groups[group]))
+			tag := fmt.Sprintf(`cmd:"" name:%q help:%q`, group, cmp.Or(groupHelp[group], summary(groups[group])))
 			c.Plugins = append(c.Plugins, reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Group", Type: commands, Tag: reflect.StructTag(tag)}})).Interface())
 		}
 	}
+}
+
+// groupHelp describes the command groups that consist only of declared operations.
+var groupHelp = map[string]string{
+	"audit":      "Read the audit log.",
+	"calendar":   "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",
+	"calls":      "Manage the TURN secret for audio and video calls.",
+	"component":  "List external components (XEP-0114).",
+	"directory":  "Manage LDAP authentication, groups and account polling.",
+	"endpoint":   "Publish presence for users from external sources.",
+	"federation": "Show and test XMPP federation (s2s).",
+	"file":       "Manage uploaded files and file storage.",
+	"phone":      "Manage users' SIP credentials and directory numbers.",
+	"presence":   "Show, explain and override composed presence.",
+	"pubsub":     "List and delete users' PEP data.",
+	"role":       "Manage administrative roles.",
+	"token":      "Manage REST API tokens.",
 }
 
 // summary says what a group can do: "Create, list, show."
@@ -175,7 +193,7 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 // failed is the exit status of a trial that did not work.
 func failed(result reflect.Value) error {
 	if f := result.FieldByName("Failed"); f.IsValid() && f.Kind() == reflect.Bool && f.Bool() {
-		return &outcome{failedStatus, "what was tried does not work"}
+		return &outcome{failedStatus, "the test failed"}
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func readLine(r io.Reader) (string, error) {
 	}
 	line = strings.TrimRight(strings.TrimPrefix(line, byteOrderMark), "\r\n")
 	if len(line) > maxSecret {
-		return "", fault.New(fault.TooLarge, "password", "", "a secret has at most 1024 bytes")
+		return "", fault.New(fault.TooLarge, "password", "", "a secret must not exceed 1024 bytes")
 	}
 	return line, nil
 }
@@ -140,7 +140,7 @@ func (a *app) askPassphrase(isNew bool) (string, error) {
 	}
 	again, err := a.readSecret("passphrase again")
 	if err == nil && again != p {
-		err = fault.New(fault.BadRequest, "passphrase", "", "the two differ")
+		err = fault.New(fault.BadRequest, "passphrase", "", "the two entries do not match")
 	}
 	return p, err
 }

@@ -48,7 +48,7 @@ func (f reportForm) print(a *app, r report.Report) error {
 		return err
 	}
 	if r.ID != "" {
-		fmt.Fprintln(a.errs, "kept as "+r.ID)
+		fmt.Fprintln(a.errs, "saved as "+r.ID)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type roomImportCmd struct {
 
 // Run creates the rooms of the table. A room that exists keeps its settings, and gets the people that it lacks.
 func (c *roomImportCmd) Run(a *app) error {
-	im := &importer[rooms.RoomRow]{app: a, tableFlags: c.tableFlags, file: c.File, what: "rows", done: "taken in", same: "were there already",
+	im := &importer[rooms.RoomRow]{app: a, tableFlags: c.tableFlags, file: c.File, what: "rows", done: "imported", same: "existed already",
 		columns: []sheet.Column{sheet.Room, sheet.Owner, sheet.Members, sheet.DisplayName, sheet.Description, sheet.MembersOnly, sheet.Moderated, sheet.Hidden}}
 	im.parse = func(v map[string]string) (rooms.RoomRow, error) {
 		row := rooms.RoomRow{Room: v[sheet.Room.Name], Name: v[sheet.DisplayName.Name], Description: v[sheet.Description.Name],
@@ -38,7 +38,7 @@ func (c *roomImportCmd) Run(a *app) error {
 		}{{sheet.MembersOnly.Name, &row.MembersOnly}, {sheet.Moderated.Name, &row.Moderated}, {sheet.Hidden.Name, &row.Hidden}} {
 			yes, ok := sheet.YesOrNo(v[f.column])
 			if !ok {
-				return row, fault.New(fault.BadRequest, "room.import", row.Room, f.column+" is "+v[f.column]+", and can only be yes or no")
+				return row, fault.New(fault.BadRequest, "room.import", row.Room, f.column+" is "+v[f.column]+", but must be yes or no")
 			}
 			if strings.TrimSpace(v[f.column]) != "" {
 				*f.to = &yes

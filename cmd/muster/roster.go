@@ -26,7 +26,7 @@ func (c *rosterImportCmd) Run(a *app) error {
 	complete := im.completer()
 	im.parse = func(values map[string]string) (p adminapi.Pair, err error) {
 		if s := values[sheet.Subscription.Name]; s != "" && s != "both" {
-			return p, fault.New(fault.BadRequest, "roster.import", s, "the subscription is "+s+", and can only be both")
+			return p, fault.New(fault.BadRequest, "roster.import", s, "the subscription is "+s+", but must be both")
 		}
 		if p.User, err = complete(values[sheet.User.Name]); err == nil {
 			p.Contact, err = complete(values[sheet.Contact.Name])

@@ -61,7 +61,7 @@ type serviceStopCmd struct {
 func (c *serviceStopCmd) Run(a *app) error { return a.setService(c.Name, c.Node, "stop") }
 
 func (a *app) setService(name, node, verb string) error {
-	return a.change(http.MethodPost, "/services/"+url.PathEscape(name)+"/"+verb+"?node="+url.QueryEscape(node), nil, name+": "+verb+" is ordered")
+	return a.change(http.MethodPost, "/services/"+url.PathEscape(name)+"/"+verb+"?node="+url.QueryEscape(node), nil, name+": "+verb+" requested")
 }
 
 type overrideCmd struct {
@@ -77,7 +77,7 @@ func (c *overrideCmd) Run(a *app) error {
 	if c.End {
 		return a.change(http.MethodDelete, "/override?"+q.Encode(), nil, "the override has ended")
 	}
-	return a.change(http.MethodPost, "/override?"+q.Encode(), nil, "gates are open for "+c.For.String())
+	return a.change(http.MethodPost, "/override?"+q.Encode(), nil, "startup gates are overridden for "+c.For.String())
 }
 
 type alarmCmd struct {

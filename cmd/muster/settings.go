@@ -123,7 +123,7 @@ type settingsResetCmd struct {
 
 // Run resets a setting.
 func (c *settingsResetCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/settings/"+url.PathEscape(c.Name)+"?node="+url.QueryEscape(c.Node), nil, c.Name+" is at its default")
+	return a.change(http.MethodDelete, "/settings/"+url.PathEscape(c.Name)+"?node="+url.QueryEscape(c.Node), nil, c.Name+" was reset to its default")
 }
 
 type domainCmd struct {
@@ -164,7 +164,7 @@ type domainAddCmd struct {
 
 // Run adds a domain.
 func (c *domainAddCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" is served; its certificate must cover the name")
+	return a.change(http.MethodPut, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" was added; the server certificate must cover it")
 }
 
 type domainRemoveCmd struct {
@@ -173,7 +173,7 @@ type domainRemoveCmd struct {
 
 // Run removes a domain.
 func (c *domainRemoveCmd) Run(a *app) error {
-	return a.change(http.MethodDelete, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" is not served any more")
+	return a.change(http.MethodDelete, "/domains/"+url.PathEscape(c.Domain), nil, c.Domain+" was removed")
 }
 
 type groupCmd struct {
@@ -235,7 +235,7 @@ type assignModeCmd struct {
 
 // Run sets the mode.
 func (c *assignModeCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/assignment/mode/"+c.Mode, nil, "mode "+c.Mode+"; users keep their homes until muster assign rebalance")
+	return a.change(http.MethodPut, "/assignment/mode/"+c.Mode, nil, "mode "+c.Mode+"; existing users keep their home nodes until muster assign rebalance")
 }
 
 type assignUserCmd struct {
@@ -264,7 +264,7 @@ type rebalanceCmd struct {
 // Run orders a rebalancing, which goes on in the background.
 func (c *rebalanceCmd) Run(a *app) error {
 	if c.Stop {
-		return a.change(http.MethodDelete, "/assignment/rebalance", nil, "no more users are moved")
+		return a.change(http.MethodDelete, "/assignment/rebalance", nil, "rebalancing stopped")
 	}
 	var d adminapi.Done
 	if err := a.node.Call(a.ctx, http.MethodPost, "/assignment/rebalance", nil, &d); err != nil {

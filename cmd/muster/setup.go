@@ -50,7 +50,7 @@ func (c setupCmd) Run(a *app) error {
 			return err
 		}
 	} else {
-		q.say("%s says how this node is reached; it stays as it is.", path)
+		q.say("Using the existing configuration file %s.", path)
 	}
 	conf, err := bootstrap.Load(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func (c setupCmd) Run(a *app) error {
 	a.data, a.from, a.node = conf.Data, path, adminapi.NewClient(conf.Data)
 	service := serviceUserOf(conf.Data)
 	if pki.Exists(conf.Data) {
-		q.say("This node belongs to a cluster already.")
+		q.say("This node already belongs to a cluster.")
 	} else {
 		err = q.enter(conf, domain)
 	}
@@ -91,7 +91,7 @@ func (q *questions) ask(question, usual string, check func(string) error) (strin
 		line, err := q.in.ReadString('\n')
 		if err != nil && (!errors.Is(err, io.EOF) || line == "") {
 			fmt.Fprintln(q.a.out)
-			return "", fault.New(fault.BadRequest, "setup", "", "the input ended before all was answered; muster setup goes on where it was")
+			return "", fault.New(fault.BadRequest, "setup", "", "the input ended before all questions were answered; run muster setup again to continue")
 		}
 		if line = strings.TrimSpace(line); line == "" {
 			line = usual
@@ -106,14 +106,14 @@ func (q *questions) ask(question, usual string, check func(string) error) (strin
 
 func isDomain(text string) error {
 	if d, err := jid.Parse(text); err != nil || !d.IsDomain() {
-		return fault.New(fault.BadRequest, "setup", text, "that is no domain such as example.com")
+		return fault.New(fault.BadRequest, "setup", text, "enter a domain such as example.com")
 	}
 	return nil
 }
 
 func isHost(text string) error {
 	if text == "" || strings.ContainsAny(text, " /:@") && net.ParseIP(text) == nil {
-		return fault.New(fault.BadRequest, "setup", text, "that is neither a name nor an IP address")
+		return fault.New(fault.BadRequest, "setup", text, "enter a host name or an IP address")
 	}
 	return nil
 }
@@ -121,9 +121,9 @@ func isHost(text string) error {
 // writeFile makes the bootstrap file. The domain is known here already if a certificate had to be made for it.
 func (q *questions) writeFile(path string) (domain string, err error) {
 	conf := bootstrap.Default()
-	q.say("This sets up a node of Muster. Enter takes what stands in brackets.\n")
+	q.say("This sets up a Muster node. Press Enter to accept the default in brackets.\n")
 	host, _ := os.Hostname()
-	if host, err = q.ask("Name or address at which other nodes and clients reach this machine", host, isHost); err != nil {
+	if host, err = q.ask("Host name or IP address at which other nodes and clients reach this machine", host, isHost); err != nil {
 		return "", err
 	}
 	name, _, _ := strings.Cut(strings.ToLower(host), ".")
@@ -137,7 +137,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 	if name, err = q.ask("Name of this node in the cluster", name, check); err != nil {
 		return "", err
 	}
-	cert, err := q.ask("Certificate for your IM domain that clients will see (file; none: one is made to begin with)", "", func(text string) error {
+	cert, err := q.ask("Server certificate for your IM domain (file; empty: generate a temporary one)", "", func(text string) error {
 		if text == "" {
 			return nil
 		}
@@ -153,7 +153,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 	}
 	key := ""
 	if cert == "" {
-		if domain, err = q.ask("IM domain: people will be NAME@", domainOf(host), isDomain); err != nil {
+		if domain, err = q.ask("IM domain, as in NAME@DOMAIN", domainOf(host), isDomain); err != nil {
 			return "", err
 		}
 		if cert, key, err = q.makeCertificate(folder, domain, host); err != nil {
@@ -163,7 +163,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 		if cert, err = filepath.Abs(cert); err != nil {
 			return "", fault.Wrap(err, fault.BadRequest, "setup", cert)
 		}
-		if key, err = q.ask("Its private key (file; none if the certificate's file holds it)", "", func(text string) error {
+		if key, err = q.ask("Private key (file; empty if the certificate file contains it)", "", func(text string) error {
 			return openable(cert, text)
 		}); err != nil {
 			return "", err
@@ -194,7 +194,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 }
 
 func cannotWrite(path string, err error) error {
-	return &fault.Error{Code: fault.Forbidden, Op: "setup", Subject: path, Text: path + " cannot be written: run this as root, or name another bootstrap file with --config", Err: err}
+	return &fault.Error{Code: fault.Forbidden, Op: "setup", Subject: path, Text: "cannot write " + path + ": run this as root, or specify another configuration file with --config", Err: err}
 }
 
 // openable reports whether a certificate can be used with a key.
@@ -223,20 +223,20 @@ func (q *questions) makeCertificate(folder, domain, host string) (cert, key stri
 	}
 	cert, key = filepath.Join(folder, "cert.pem"), filepath.Join(folder, "key.pem")
 	if _, err := os.Stat(key); err == nil {
-		return "", "", fault.New(fault.Conflict, "setup", key, key+" is there already: name the certificate that belongs to it, or move it away")
+		return "", "", fault.New(fault.Conflict, "setup", key, key+" already exists: specify its certificate, or move it away")
 	}
 	if err := certs.WriteFiles(cert, key, append(chain, ca.PEM()...), private); err != nil {
 		return "", "", err
 	}
-	q.say("%s is made for %s. Clients will ask whether to trust it: put a certificate of a public authority there when you have one.", cert, domain)
+	q.say("Generated %s for %s. Clients will show a warning until you replace it with a certificate from a trusted CA.", cert, domain)
 	return cert, key, nil
 }
 
 // enter founds a cluster or joins one.
 func (q *questions) enter(conf bootstrap.Config, domain string) error {
-	address, err := q.ask("Cluster port of a running node, to join its cluster (none: a new cluster is founded)", "", func(text string) error {
+	address, err := q.ask("Cluster address of a running node to join (host:port; empty: create a new cluster)", "", func(text string) error {
 		if _, _, err := net.SplitHostPort(text); err != nil && text != "" {
-			return fault.New(fault.BadRequest, "setup", text, "that is no address such as node1.example.com:7400")
+			return fault.New(fault.BadRequest, "setup", text, "enter an address such as node1.example.com:7400")
 		}
 		return nil
 	})
@@ -248,24 +248,24 @@ func (q *questions) enter(conf bootstrap.Config, domain string) error {
 	}
 	if domain == "" {
 		host, _, _ := net.SplitHostPort(conf.ClusterAdvertise)
-		if domain, err = q.ask("IM domain: people will be NAME@", domainOf(host), isDomain); err != nil {
+		if domain, err = q.ask("IM domain, as in NAME@DOMAIN", domainOf(host), isDomain); err != nil {
 			return err
 		}
 	}
-	name, err := q.ask("Name of the cluster, for people", strings.Split(domain, ".")[0], func(string) error { return nil })
+	name, err := q.ask("Display name of the cluster", strings.Split(domain, ".")[0], func(string) error { return nil })
 	if err != nil {
 		return err
 	}
 	if _, err := replication.Init(replication.InitOptions{Dir: conf.Data, ClusterName: name, Node: q.member(conf), Domain: domain}); err != nil {
 		return err
 	}
-	q.say("\nThe cluster %s is founded for %s.", name, domain)
+	q.say("\nCreated the cluster %s for %s.", name, domain)
 	return nil
 }
 
 func (q *questions) join(conf bootstrap.Config, address string) error {
 	var token pki.Token
-	_, err := q.ask("Invitation, which muster node token prints there", "", func(text string) (err error) {
+	_, err := q.ask("Join token (run muster node token on that node)", "", func(text string) (err error) {
 		token, err = pki.ParseToken(text)
 		return err
 	})
@@ -293,7 +293,7 @@ func (q *questions) finish(conf bootstrap.Config) error {
 	if len(page.Users) == 0 {
 		name, err := q.ask("\nName of the first administrator", "admin", func(text string) error {
 			if text == "" || strings.ContainsAny(text, " @") {
-				return fault.New(fault.BadRequest, "setup", text, "a name without its domain")
+				return fault.New(fault.BadRequest, "setup", text, "enter a user name without the domain")
 			}
 			return nil
 		})
@@ -304,12 +304,12 @@ func (q *questions) finish(conf bootstrap.Config) error {
 			return err
 		}
 	}
-	q.say("\nDNS records by which clients and other servers find this cluster:\n")
+	q.say("\nDNS records that clients and remote servers need to find this cluster:\n")
 	if err := (&domainListCmd{DNS: true}).Run(a); err != nil {
 		return err
 	}
 	if https := conf.Listeners()["https"]; https != "" {
-		q.say("\nhttps://%s/ is the web console. muster status shows how the cluster is.", https)
+		q.say("\nhttps://%s/ is the web console. muster status shows the cluster status.", https)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func TestSetup(t *testing.T) {
 	if status != 0 {
 		t.Fatal(out)
 	}
-	contains(t, out, "it stays as it is", "that is no domain", "The cluster Office is founded for x.test", "musterd --config "+first.config, "boss@x.test created with password", "_xmpps-client._tcp.x.test. 3600 IN SRV")
+	contains(t, out, "Using the existing configuration file", "enter a domain", "Created the cluster Office for x.test", "musterd --config "+first.config, "boss@x.test created with password", "_xmpps-client._tcp.x.test. 3600 IN SRV")
 	if out, status = first.setup(nil); status != 0 || strings.Contains(out, "created") {
 		t.Errorf("the second time: %s", out)
 	}
@@ -83,7 +83,7 @@ func TestSetup(t *testing.T) {
 	if status != 0 {
 		t.Fatal(out)
 	}
-	contains(t, out, "that is no address", "second is node 2 of the cluster")
+	contains(t, out, "enter an address", "second is node 2 of the cluster")
 }
 
 // TestSetupWritesTheFile: with nothing there, a few answers give a bootstrap file and a certificate that a server takes.
@@ -91,7 +91,7 @@ func TestSetupWritesTheFile(t *testing.T) {
 	dir := t.TempDir()
 	p := &place{t: t, dir: dir, config: filepath.Join(dir, "etc", "musterd.yaml")}
 	out, status := p.setup(nil, "two words", "im1.example.com", "", "/no/such/file", "", "")
-	if status == 0 || !strings.Contains(out, "muster setup goes on where it was") {
+	if status == 0 || !strings.Contains(out, "run muster setup again") {
 		t.Errorf("the input ended: %d %s", status, out)
 	}
 	conf, err := bootstrap.Load(p.config)
@@ -104,5 +104,5 @@ func TestSetupWritesTheFile(t *testing.T) {
 	if s, err := os.Stat(conf.Key); err != nil || s.Mode().Perm() != 0o600 {
 		t.Errorf("the key: %v %v", s, err)
 	}
-	contains(t, out, "neither a name nor an IP address", "/no/such/file", "is made for example.com")
+	contains(t, out, "enter a host name or an IP address", "/no/such/file", "for example.com. Clients will show a warning")
 }

@@ -23,19 +23,19 @@ func (q *questions) start() error {
 		return nil
 	}
 	if a.config == defaultConfig && os.Geteuid() == 0 && exec.CommandContext(a.ctx, "systemctl", "cat", serviceName).Run() == nil {
-		q.say("Starting the service %s, now and whenever this machine starts.", serviceName)
+		q.say("Starting the service %s and enabling it at boot.", serviceName)
 		if out, err := exec.CommandContext(a.ctx, "systemctl", "enable", "--now", serviceName).CombinedOutput(); err != nil {
 			return &fault.Error{Code: fault.Unavailable, Op: "setup", Subject: serviceName, Err: err,
-				Text: fmt.Sprintf("the service does not start: %s; journalctl -u %s says why", strings.TrimSpace(string(out)), serviceName)}
+				Text: fmt.Sprintf("the service failed to start: %s; see journalctl -u %s", strings.TrimSpace(string(out)), serviceName)}
 		}
 		return nil
 	}
-	q.say("\nStart the server, in another terminal or as a service; this goes on when it runs:\n\n    musterd --config %s\n", a.config)
+	q.say("\nStart the server in another terminal or as a service; setup continues once it is running:\n\n    musterd --config %s\n", a.config)
 	for !answers() {
 		select {
 		case <-time.After(waitStep):
 		case <-a.ctx.Done():
-			return fault.New(fault.Timeout, "setup", "", "interrupted: muster setup goes on where it was")
+			return fault.New(fault.Timeout, "setup", "", "interrupted: run muster setup again to continue")
 		}
 	}
 	return nil

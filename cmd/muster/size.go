@@ -72,7 +72,7 @@ type size struct {
 // Run says what nodes a cluster needs.
 func (c *sizeCmd) Run(a *app) error {
 	if c.Users < 1 || c.ClientsPerUser <= 0 || c.Contacts < 0 || c.MessagesPer < 0 || c.Users > 10_000_000 || c.ClientsPerUser > 100 || c.Contacts > 100_000 || c.MessagesPer > 1e6 {
-		return fault.New(fault.BadRequest, "size", "", "these numbers describe no organisation: at least one user, more than no client for each")
+		return fault.New(fault.BadRequest, "size", "", "the number of users and of clients per user must be greater than zero")
 	}
 	s := c.size()
 	if c.JSON {
@@ -124,7 +124,7 @@ func (c *sizeCmd) warnings(s size, inGroup int) (all []string) {
 	limit := func(what string, have, most int) {
 		switch {
 		case have > most:
-			all = append(all, fmt.Sprintf("%s: %s are more than the %s of the largest cluster; make several, and let them talk to each other (docs/operator/federation.md)", what, thousands(have), thousands(most)))
+			all = append(all, fmt.Sprintf("%s: %s exceed the maximum of %s per cluster; deploy several federated clusters (docs/operator/federation.md)", what, thousands(have), thousands(most)))
 		case float64(have) > warnShare*float64(most):
 			all = append(all, fmt.Sprintf("%s: %s are %d %% of the limit of %s", what, thousands(have), 100*have/most, thousands(most)))
 		}

@@ -34,7 +34,7 @@ func TestSize(t *testing.T) {
 		{12_000, 3, 1, 15_000, ""},
 		{50_001, 6, 3, 25_000, ""},
 		{70_000, 6, 3, 25_000, "users: 70,000 are 93 %"},
-		{100_000, 8, 4, 25_000, "make several"},
+		{100_000, 8, 4, 25_000, "deploy several"},
 	} {
 		s := (&sizeCmd{Users: tc.users, ClientsPerUser: 1.5, Contacts: 75, MessagesPer: 25}).size()
 		if s.Nodes != tc.nodes || s.Groups != tc.groups || s.Class != tc.class || !strings.Contains(strings.Join(s.Warnings, "\n"), tc.warning) || tc.warning == "" && len(s.Warnings) > 0 {

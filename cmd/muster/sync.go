@@ -46,7 +46,7 @@ func (c *syncNowCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "%d people, %d of them are users here. %s\n", s.People, s.Enabled, s.Text)
+	fmt.Fprintf(a.out, "%d users in CUCM, %d of them enabled here. %s\n", s.People, s.Enabled, s.Text)
 	return nil
 }
 

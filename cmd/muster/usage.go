@@ -23,13 +23,13 @@ func misused(parser *kong.Kong, err error, args []string, errs io.Writer) {
 		node = parser.Model.Node
 	}
 	if len(node.Children) > 0 && strings.HasPrefix(err.Error(), "expected ") { // it ended where a command is missing
-		fmt.Fprintf(errs, "%s: say what to do:\n\n", node.FullPath())
+		fmt.Fprintf(errs, "%s: specify a command:\n\n", node.FullPath())
 		cmd.Stdout = errs
 		if cmd.PrintUsage(false) == nil {
 			return
 		}
 	}
-	text := strings.Replace(err.Error(), `expected string value but got "EOL" (<EOL>)`, "a value is missing behind it", 1)
+	text := strings.Replace(err.Error(), `expected string value but got "EOL" (<EOL>)`, "a value is missing", 1)
 	if unknown, ok := strings.CutPrefix(text, "unexpected argument "); ok {
 		text = unknown + " is one argument too many"
 		if len(node.Children) > 0 {

@@ -193,7 +193,7 @@ type userAdminCmd struct {
 func (c *userAdminCmd) Run(a *app) error {
 	is, done := !c.Revoke, "is an administrator"
 	if c.Revoke {
-		done = "is no administrator any more"
+		done = "is no longer an administrator"
 	}
 	return a.changeUser(c.User, adminapi.UserChange{Admin: &is}, done)
 }
@@ -212,7 +212,7 @@ func (c *userPasswdCmd) Run(a *app) error {
 		return err
 	}
 	if c.Directory {
-		return a.change(http.MethodPatch, path, adminapi.UserChange{Directory: true}, c.User+" logs in with the password of the directory from now on")
+		return a.change(http.MethodPatch, path, adminapi.UserChange{Directory: true}, c.User+" now authenticates against LDAP")
 	}
 	password, made, err := c.read(a, false)
 	if err != nil {
@@ -229,11 +229,11 @@ func (c *userPasswdCmd) Run(a *app) error {
 	fmt.Fprintf(a.out, "%s (log index %d)\n", done, d.Index)
 	switch {
 	case c.KeepSessions:
-		fmt.Fprintf(a.out, "%s and all tokens go on; muster sessions end %s ends the sessions\n", sessions(d.Sessions), c.User)
+		fmt.Fprintf(a.out, "%s and all login tokens remain valid; end the sessions with muster sessions end %s\n", sessions(d.Sessions), c.User)
 	case d.Kept:
-		fmt.Fprintf(a.out, "%s opened with the old one go on, since account.end_sessions_on_password is off; muster sessions end %s ends them\n", sessions(d.Sessions), c.User)
+		fmt.Fprintf(a.out, "%s opened with the old password remain, because account.end_sessions_on_password is off; end them with muster sessions end %s\n", sessions(d.Sessions), c.User)
 	default:
-		fmt.Fprintf(a.out, "%s ended, and all tokens are void: each client needs the new password\n", sessions(d.Sessions))
+		fmt.Fprintf(a.out, "%s ended, and all login tokens were revoked: each client needs the new password\n", sessions(d.Sessions))
 	}
 	if len(d.Uncounted) > 0 {
 		fmt.Fprintln(a.out, "sessions on "+strings.Join(d.Uncounted, ", ")+" are not counted: no answer from there")

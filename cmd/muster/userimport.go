@@ -68,7 +68,7 @@ func (c *userImportCmd) Run(a *app) error {
 // setNames changes names and e-mail addresses as the table says; empty cells change nothing.
 func (c *userImportCmd) setNames(a *app) error {
 	name, email := sheet.DisplayName, sheet.Email
-	im := &importer[adminapi.Names]{app: a, tableFlags: c.tableFlags, file: c.File, what: "users", done: "changed", same: "were right already", path: "/users/names",
+	im := &importer[adminapi.Names]{app: a, tableFlags: c.tableFlags, file: c.File, what: "users", done: "changed", same: "unchanged", path: "/users/names",
 		columns: []sheet.Column{sheet.User, name, email, sheet.GivenName, sheet.FamilyName}}
 	complete, seen := im.completer(), map[string]bool{}
 	im.parse = func(values map[string]string) (n adminapi.Names, err error) {
@@ -90,7 +90,7 @@ func once(seen map[string]bool, address string) error {
 		key = j.String()
 	}
 	if seen[key] {
-		return fault.New(fault.BadRequest, "user.import", address, address+" stands in the table already, further up")
+		return fault.New(fault.BadRequest, "user.import", address, address+" appears in an earlier row")
 	}
 	seen[key] = true
 	return nil

@@ -55,13 +55,13 @@ func locate(c *cli, cmd *kong.Context) (where, error) {
 	conf, err := bootstrap.Load(c.Config)
 	if err == nil && data && !sameFolder(c.Data, conf.Data) {
 		return where{}, fault.New(fault.BadRequest, "muster", "", fmt.Sprintf(
-			"--data %s and --config %s contradict each other: the file names the data folder %s. Leave one of the two out", c.Data, c.Config, conf.Data))
+			"--data %s and --config %s contradict each other: the file names the data directory %s. Omit one of them", c.Data, c.Config, conf.Data))
 	}
 	return where{conf.Data, c.Config, c.Config}, err
 }
 
 func emptyFlag(name string) error {
-	return fault.New(fault.BadRequest, "muster", "", name+" is empty; was it meant to come from a variable that is not set?")
+	return fault.New(fault.BadRequest, "muster", "", name+" is empty; is a shell variable unset?")
 }
 
 // given reports whether a flag stands on the command line.
@@ -89,12 +89,12 @@ func sameFolder(a, b string) bool {
 // bootstrapFile reads the bootstrap file, which commands that work without a running node need.
 func (a *app) bootstrapFile() (bootstrap.Config, error) {
 	if a.config == "" {
-		return bootstrap.Config{}, fault.New(fault.BadRequest, "muster", "", "name the node's bootstrap file with --config; muster cluster example prints one")
+		return bootstrap.Config{}, fault.New(fault.BadRequest, "muster", "", "specify the node's configuration file with --config; muster cluster example prints a template")
 	}
 	conf, err := bootstrap.Load(a.config)
 	if err == nil && !sameFolder(conf.Data, a.data) { // musterd goes by the file alone
 		return conf, fault.New(fault.BadRequest, "muster", "", fmt.Sprintf(
-			"%s names the data folder %s, the bootstrap file %s the folder %s: name the node that is meant with --config alone", a.from, a.data, a.config, conf.Data))
+			"%s names the data directory %s, but the configuration file %s names %s: select the node with --config alone", a.from, a.data, a.config, conf.Data))
 	}
 	return conf, err
 }
@@ -109,15 +109,15 @@ func (a *app) unanswered(err error) error {
 	text := ""
 	switch {
 	case f.Code == fault.Forbidden:
-		text = "no permission for the data folder " + a.data + ": run this as the server's user" + ownerOf(info) + " or as root"
+		text = "no permission for the data directory " + a.data + ": run this as the server's user" + ownerOf(info) + " or as root"
 	case f.Code != fault.Unavailable:
 		return err
 	case errors.Is(staterr, os.ErrNotExist):
-		text = "there is no data folder " + a.data
+		text = "there is no data directory " + a.data
 	case staterr == nil && !pki.Exists(a.data):
-		text = "no node answers in " + a.data + ": is musterd running? The folder belongs to no cluster"
+		text = "no node answers in " + a.data + ": is musterd running? The directory belongs to no cluster"
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
-		text = "no node answers in " + a.data + ": is musterd running? Start it with its bootstrap file; its log says why it ended"
+		text = "no node answers in " + a.data + ": is musterd running? Start it, or check its log for why it stopped"
 	default:
 		return err
 	}
@@ -126,7 +126,7 @@ func (a *app) unanswered(err error) error {
 		if a.from == "" {
 			from = "the default"
 		}
-		text += " (this folder is " + from + "; --data FOLDER names another one, --config FILE that of a bootstrap file)"
+		text += " (this directory is " + from + "; select another with --data DIR or --config FILE)"
 	}
 	return &fault.Error{Code: f.Code, Op: f.Op, Subject: f.Subject, Text: text, Err: f.Err}
 }

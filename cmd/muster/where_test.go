@@ -99,8 +99,8 @@ func TestWhyNobodyAnswers(t *testing.T) {
 		flags []string
 		want  []string
 	}{
-		{"no folder", []string{"--data", "/none"}, []string{"there is no data folder /none", "named by --data"}},
-		{"another folder", []string{"--data", empty}, []string{empty + ": is musterd running? The folder belongs to no cluster", "--config FILE"}},
+		{"no folder", []string{"--data", "/none"}, []string{"there is no data directory /none", "named by --data"}},
+		{"another folder", []string{"--data", empty}, []string{empty + ": is musterd running? The directory belongs to no cluster", "--config FILE"}},
 		{"no server", []string{"--config", founded.config}, []string{"is musterd running? Start it", founded.config}},
 	} {
 		var said bytes.Buffer

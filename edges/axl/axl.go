@@ -100,7 +100,7 @@ func (c *Client) negotiate(ctx context.Context) error {
 			return err
 		}
 	}
-	return fault.New(fault.NotSupported, "callmanager.version", c.Server, "the call manager speaks none of the versions "+versions[len(versions)-1]+" to "+versions[0]+" of its interface")
+	return fault.New(fault.NotSupported, "callmanager.version", c.Server, "CUCM supports none of the AXL versions "+versions[len(versions)-1]+" to "+versions[0])
 }
 
 // tags are what is asked of a person; every version has them, in this order. Values mean nothing, but the schema wants some.
@@ -230,13 +230,13 @@ func (c *Client) Changes(ctx context.Context, from Position) (Changes, error) {
 	}
 	err := c.call(ctx, "listChange", start+changed, &answer)
 	if _, refused := codeOf(err); refused && start != "" {
-		return Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "the call manager's list of changes has begun anew", Err: err}
+		return Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "CUCM reset its AXL change queue", Err: err}
 	}
 	if err != nil {
 		return Changes{}, err
 	}
 	if start != "" && answer.Queue != from.Queue {
-		return Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "the call manager's list of changes has begun anew")
+		return Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "CUCM reset its AXL change queue")
 	}
 	out := Changes{Next: Position{answer.Queue, answer.Next}, More: answer.Last >= answer.Next && answer.Next > from.Next}
 	for _, ch := range answer.Changes {

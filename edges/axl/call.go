@@ -92,7 +92,7 @@ func (c *Client) call(ctx context.Context, operation, body string, answer any) e
 			return c.explain(operation, err)
 		}
 		if c.busy != nil {
-			c.busy("the call manager is busy, and is asked again in " + pause.String())
+			c.busy("CUCM is throttling requests; retrying in " + pause.String())
 		}
 		select {
 		case <-time.After(pause):
@@ -157,7 +157,7 @@ func read(r io.Reader, answer any) error {
 	for {
 		token, err := d.Token()
 		if err == io.EOF {
-			err = errors.New("the answer has no content")
+			err = errors.New("the response is empty")
 		}
 		if err != nil {
 			return err
@@ -188,28 +188,28 @@ func (c *Client) explain(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	code, text := fault.Unavailable, "the call manager "+c.Server+" cannot be reached: "+reason(err)
+	code, text := fault.Unavailable, "CUCM "+c.Server+" cannot be reached: "+reason(err)
 	var (
 		s status
 		r *refusal
 	)
 	switch {
 	case errors.As(err, &r) && isBusy(err): // for want of memory
-		text = "the call manager " + c.Server + " is busy: " + r.Text
+		text = "CUCM " + c.Server + " is busy: " + r.Text
 	case r != nil:
-		code, text = fault.NotAcceptable, "the call manager "+c.Server+" refuses "+operation+": "+r.Error()
+		code, text = fault.NotAcceptable, "CUCM "+c.Server+" rejected "+operation+": "+r.Error()
 	case errors.As(err, &s):
 		switch s {
 		case http.StatusUnauthorized:
-			code, text = fault.Unauthorized, "the call manager "+c.Server+" refuses the user name or the password: callmanager.user names the user, muster sync password sets the password"
+			code, text = fault.Unauthorized, "CUCM "+c.Server+" rejected the user name or the password: check callmanager.user, and set the password with muster sync password"
 		case http.StatusForbidden:
-			code, text = fault.Forbidden, "the user "+c.user+" may not use the interface of the call manager "+c.Server+": give it a group with the role Standard AXL API Access there"
+			code, text = fault.Forbidden, "the user "+c.user+" has no AXL access on CUCM "+c.Server+": add it to a group with the role Standard AXL API Access"
 		case http.StatusNotFound:
-			code, text = fault.NotFound, c.Server+" has no administrative interface: activate the Cisco AXL Web Service on that server, or name another port"
+			code, text = fault.NotFound, c.Server+" has no AXL service: activate the Cisco AXL Web Service on that server, or specify another port"
 		case http.StatusServiceUnavailable:
-			text = "the call manager " + c.Server + " is busy, as with a bulk job: try again in some minutes"
+			text = "CUCM " + c.Server + " is busy, possibly with a bulk job: try again in a few minutes"
 		default:
-			text = "the call manager " + c.Server + " answers with " + s.Error()
+			text = "CUCM " + c.Server + " responded with " + s.Error()
 		}
 	case errors.Is(err, context.Canceled):
 		code = fault.Timeout

@@ -92,7 +92,7 @@ func (m *Manager) examineInterface(server string, how *tls.Config, step func(str
 	var answer error
 	if !step("HTTP", func(ctx context.Context) (string, error) {
 		if answer = c.negotiate(ctx); fault.Is(answer, fault.Unauthorized) || fault.Is(answer, fault.Forbidden) || answer == nil {
-			return "the administrative interface answers", nil
+			return "the AXL service responds", nil
 		}
 		return "", answer
 	}) {

@@ -42,9 +42,9 @@ func (a Account) Check() error {
 	case err != nil:
 		return errors.New("the servers " + err.Error())
 	case len(servers) == 0:
-		return errors.New("there is no server")
+		return errors.New("no server is specified")
 	case a.User == "":
-		return errors.New("there is no user")
+		return errors.New("no application user is specified")
 	}
 	if err := checkCertificate(a.Certificate); err != nil {
 		return errors.New("the certificate " + err.Error())
@@ -69,7 +69,7 @@ func (m *Manager) login() (user, password string, err error) {
 		return "", "", errors.New("callmanager.user is empty: muster settings set callmanager.user NAME")
 	}
 	if password, err = m.secret(); err == nil && password == "" {
-		err = errors.New("the call manager's user " + user + " has no password: muster sync password" + m.hint + " sets it")
+		err = errors.New("the CUCM application user " + user + " has no password: set it with muster sync password" + m.hint)
 	}
 	return user, password, err
 }
@@ -79,7 +79,7 @@ func (m *Manager) Connect(ctx context.Context, busy func(why string)) (*Client, 
 	a := m.account()
 	servers, err := parseServers(a.Servers)
 	if err != nil || len(servers) == 0 {
-		return nil, fault.New(fault.NotFound, "callmanager.connect", "", "there is no call manager: muster settings set callmanager.servers names it")
+		return nil, fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set callmanager.servers")
 	}
 	user, password, err := m.login()
 	if err != nil {

@@ -78,7 +78,7 @@ func (s *service) Start(context.Context) error {
 	ln, err := s.n.Listen(address)
 	if err != nil {
 		return &fault.Error{Code: fault.Unavailable, Op: "bytestreams.start", Subject: address, Err: err,
-			Text: "cannot listen on " + address + " (bytestreams.listen): is another server there?"}
+			Text: "cannot listen on " + address + " (bytestreams.listen): is the port in use?"}
 	}
 	s.mu.Lock()
 	s.ln = ln

@@ -150,7 +150,7 @@ func (a account) way() (way, error) {
 	case icalendar:
 		return newPublished(a)
 	}
-	return nil, incomplete("no calendar server is named: muster settings set calendar.kind exchange")
+	return nil, incomplete("no calendar server is configured: muster settings set calendar.kind exchange")
 }
 
 // incomplete is the fault of settings that do not suffice.
@@ -203,7 +203,7 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 	}
 	t, ok := w.(teller)
 	if !ok {
-		return fault.New(fault.NotSupported, "calendar.tell", "", "this kind of calendar server does not tell of changes")
+		return fault.New(fault.NotSupported, "calendar.tell", "", "this calendar type does not support change notifications")
 	}
 	return t.tell(ctx, mailboxes, changed)
 }

@@ -58,7 +58,7 @@ func newExchange(a account) (way, error) {
 	servers, err := parseServers(a.servers, exchangePath)
 	switch {
 	case err != nil || len(servers) == 0:
-		return nil, incomplete("no Exchange server is named: muster settings set calendar.servers mail.example.com")
+		return nil, incomplete("no Exchange server is configured: muster settings set calendar.servers mail.example.com")
 	case a.user == "":
 		return nil, incomplete("calendar.user is empty: muster settings set calendar.user NAME")
 	case a.missing != nil:
@@ -117,9 +117,9 @@ func (e *exchange) examine(ctx context.Context, mailbox string, tell *steps) {
 		if !tell.try("HTTP", func(ctx context.Context) (string, error) {
 			from := time.Now().UTC().Truncate(24 * time.Hour)
 			if got, err = e.ask(ctx, s, []string{asked}, from, from.Add(72*time.Hour)); fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Forbidden) {
-				return "Exchange Web Services answer", nil
+				return "Exchange Web Services (EWS) respond", nil
 			}
-			return "Exchange Web Services answer", err
+			return "Exchange Web Services (EWS) respond", err
 		}) {
 			continue
 		}
@@ -177,7 +177,7 @@ func (e *exchange) ask(ctx context.Context, s *exchangeServer, mailboxes []strin
 	case err != nil:
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "calendar.ask", Subject: host, Text: "the answer of the calendar server " + host + " cannot be read: " + err.Error(), Err: err}
 	case len(got) != len(mailboxes):
-		return refuse(fault.Unavailable, fmt.Sprintf("the calendar server %s answers for %d mailboxes instead of %d", host, len(got), len(mailboxes)))
+		return refuse(fault.Unavailable, fmt.Sprintf("the calendar server %s returned %d mailboxes instead of %d", host, len(got), len(mailboxes)))
 	}
 	return got, nil
 }
@@ -190,13 +190,13 @@ func (e *exchange) problem(s *exchangeServer, status int) error {
 	case http.StatusOK, http.StatusInternalServerError:
 		return nil
 	case http.StatusUnauthorized:
-		return refuse(fault.Unauthorized, "the calendar server "+host+" refuses the user name or the password: calendar.user names the account, muster calendar password sets the password")
+		return refuse(fault.Unauthorized, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password")
 	case http.StatusForbidden:
 		return refuse(fault.Forbidden, "the account "+e.user+" may not use Exchange Web Services at "+host)
 	case http.StatusNotFound:
 		return refuse(fault.NotFound, host+" has no Exchange Web Services at "+s.at.Path+": is it an Exchange server?")
 	case http.StatusBadRequest:
-		return refuse(fault.NotAcceptable, "the calendar server "+host+" does not understand the question")
+		return refuse(fault.NotAcceptable, "the calendar server "+host+" rejected the request as invalid")
 	}
 	return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(status))
 }
@@ -218,7 +218,7 @@ func (r *refusal) explain(host, user string) error {
 	case r.code == codeBusy:
 		return &freebusy.Wait{For: r.wait, Why: "the calendar server " + host + " is busy"}
 	case r.code == "ErrorAccessDenied" || strings.HasPrefix(r.code, "ErrorImpersonat"):
-		code, text = fault.Forbidden, "the account "+user+" may not see at "+host+" when people are busy: "+r.Error()
+		code, text = fault.Forbidden, "the account "+user+" may not read free/busy data at "+host+": "+r.Error()
 	case strings.HasPrefix(r.code, "ErrorInvalid") || r.code == "ErrorSchemaValidation" || r.code == "ErrorMailboxDataArrayTooBig":
 		code = fault.NotAcceptable
 	}
@@ -268,7 +268,7 @@ func readAvailability(r io.Reader, from time.Time) ([]freebusy.Answer, error) {
 	}
 	err := element(xml.NewDecoder(r), "GetUserAvailabilityResponse", &all)
 	if err == io.EOF {
-		err = errors.New("it has no content")
+		err = errors.New("the response is empty")
 	}
 	if err != nil {
 		return nil, err
@@ -359,7 +359,7 @@ func exchangeTime(text string) (time.Time, error) {
 	}
 	t, err := time.Parse(exchangeTimes, text)
 	if err != nil {
-		return t, fmt.Errorf("the server writes a time as %.40q", text)
+		return t, fmt.Errorf("the server returned an invalid time %.40q", text)
 	}
 	return t, nil
 }

@@ -46,7 +46,7 @@ func newGraph(a account) (way, error) {
 	case a.tenant == "":
 		return nil, incomplete("calendar.tenant is empty: muster settings set calendar.tenant example.onmicrosoft.com")
 	case a.user == "":
-		return nil, incomplete("calendar.user is empty: muster settings set calendar.user gives it the application's ID")
+		return nil, incomplete("calendar.user is empty: set it to the application (client) ID")
 	case a.missing != nil:
 		return nil, a.missing
 	case a.password == "":
@@ -98,7 +98,7 @@ func (g *graph) bearer(ctx context.Context, anew bool) (string, error) {
 		return g.token, nil
 	case err == nil && body.Error != "":
 		why, _, _ := strings.Cut(body.Description, "\r\n")
-		return "", fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s does not let the application log in: %.300s (%.40s). calendar.tenant and calendar.user name it, muster calendar password sets its secret", host, why, body.Error))
+		return "", fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster calendar password", host, why, body.Error))
 	}
 	return "", fault.New(fault.Unavailable, "calendar.login", host, host+" answers with HTTP status "+strconv.Itoa(res.status)+" instead of a token")
 }
@@ -129,7 +129,7 @@ func (t graphTime) read() (time.Time, error) {
 	}
 	at, err := time.Parse(graphTimes, strings.TrimSuffix(t.Time, "Z"))
 	if err != nil {
-		return at, fmt.Errorf("the server writes a time as %.40q", t.Time)
+		return at, fmt.Errorf("the server returned an invalid time %.40q", t.Time)
 	}
 	return at, nil
 }
@@ -233,11 +233,11 @@ func refusedByGraph(host string, res *answer) error {
 	case http.StatusNotFound:
 		return errNoAsker
 	case http.StatusUnauthorized:
-		return fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" does not take the application's token: "+said)
+		return fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the application's token: "+said)
 	case http.StatusForbidden:
 		return fault.New(fault.Forbidden, "calendar.ask", host, "the application may not read calendars: give it the application permission Calendars.ReadBasic.All, with the consent of an administrator ("+said+")")
 	case http.StatusBadRequest:
-		return fault.New(fault.NotAcceptable, "calendar.ask", host, "the calendar server "+host+" does not take the question: "+said)
+		return fault.New(fault.NotAcceptable, "calendar.ask", host, "the calendar server "+host+" rejected the request: "+said)
 	}
 	return fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
 }
@@ -251,7 +251,7 @@ func readSchedules(body []byte, from time.Time) (map[string]freebusy.Answer, err
 		return nil, err
 	}
 	if all.Value == nil {
-		return nil, errors.New("it has no content")
+		return nil, errors.New("the response is empty")
 	}
 	out := map[string]freebusy.Answer{}
 	for _, s := range all.Value {

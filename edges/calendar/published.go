@@ -34,7 +34,7 @@ func newPublished(a account) (way, error) {
 	}
 	u, err := url.Parse(placeFor(a.url, "u@example.com"))
 	if err != nil {
-		return nil, incomplete("calendar.url is no address")
+		return nil, incomplete("calendar.url is not a valid URL")
 	}
 	p := &published{account: a, at: u}
 	p.rt, err = transport(u, a.certificate)
@@ -73,7 +73,7 @@ func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer,
 	case res.status == http.StatusForbidden:
 		a.Err = freebusy.ErrRefused
 	case res.status == http.StatusUnauthorized:
-		return a, fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" refuses the user name or the password: calendar.user names the account, muster calendar password sets the password")
+		return a, fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password")
 	case res.status >= http.StatusInternalServerError:
 		return a, fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
 	default:
@@ -123,7 +123,7 @@ func readPublished(body []byte) (spans []freebusy.Span, err error) {
 		}
 	}
 	if !found {
-		return nil, errors.New("the address has no free/busy information (VFREEBUSY)")
+		return nil, errors.New("the URL returned no free/busy information (VFREEBUSY)")
 	}
 	return spans, nil
 }
@@ -161,7 +161,7 @@ func readPeriod(text string) (s freebusy.Span, err error) {
 		}
 	}
 	if err != nil {
-		return s, fmt.Errorf("the server writes a time as %.60q", text)
+		return s, fmt.Errorf("the server returned an invalid time %.60q", text)
 	}
 	return s, nil
 }

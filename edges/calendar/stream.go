@@ -131,7 +131,7 @@ func (e *exchange) subscribe(ctx context.Context, s *exchangeServer, mailbox, fi
 	if err = element(xml.NewDecoder(io.LimitReader(res.Body, maxAnswer)), "SubscribeResponse", &got); err == nil {
 		switch {
 		case len(got.Messages) != 1:
-			err = errors.New("it is about something else")
+			err = errors.New("unexpected response")
 		case got.Messages[0].ID == "":
 			m := got.Messages[0]
 			err = &refusal{m.Code, strings.TrimSpace(m.Text), m.backOff()}
@@ -192,13 +192,13 @@ func (e *exchange) explain(s *exchangeServer, err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &r) && (strings.HasPrefix(r.code, "ErrorImpersonat") || r.code == "ErrorAccessDenied"):
-		return fault.New(fault.Forbidden, "calendar.tell", host, "the account "+e.user+" may not act for other people at "+host+", which calendar.streams needs: give it the role ApplicationImpersonation")
+		return fault.New(fault.Forbidden, "calendar.tell", host, "the account "+e.user+" lacks impersonation rights at "+host+", which calendar.streams requires: give it the role ApplicationImpersonation")
 	case errors.As(err, &r) && r.code == "ErrorNonExistentMailbox":
 		return fault.New(fault.NotFound, "calendar.tell", host, r.Error())
 	case errors.As(err, &r):
 		return r.explain(host, e.user)
 	}
-	return &fault.Error{Code: fault.Unavailable, Op: "calendar.tell", Subject: host, Text: "the calendar server " + host + " does not go on telling of changes: " + err.Error(), Err: err}
+	return &fault.Error{Code: fault.Unavailable, Op: "calendar.tell", Subject: host, Text: "the calendar server " + host + " ended the streaming subscription: " + err.Error(), Err: err}
 }
 
 // readEvents reads what the server writes on a connection, one document after the other, until it ends that. changed is

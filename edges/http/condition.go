@@ -73,7 +73,7 @@ func conditional(pattern string, r *nethttp.Request, s fsm.Reader) (*nethttp.Req
 	row := tagged[path]
 	if row == nil || s == nil {
 		if want != "" && method != nethttp.MethodGet {
-			return r, "", fault.New(fault.Stale, "admin.match", r.URL.Path, "nothing at this path has an ETag: send the request without If-Match")
+			return r, "", fault.New(fault.Stale, "admin.match", r.URL.Path, "this resource has no ETag: send the request without If-Match")
 		}
 		return r, "", nil
 	}
@@ -84,11 +84,11 @@ func conditional(pattern string, r *nethttp.Request, s fsm.Reader) (*nethttp.Req
 	case method == nethttp.MethodGet, want == "" && none != "*":
 		return r, tag, nil
 	case none == "*" && c.Tag != "":
-		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "it exists already")
+		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "the resource already exists")
 	case want != "" && want != "*" && !names(want, tag):
-		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "somebody else changed this meanwhile: read it again, and its new ETag")
+		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "the resource was changed in the meantime: fetch it again for its new ETag")
 	case want == "*" && c.Tag == "":
-		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "it does not exist")
+		return r, tag, fault.New(fault.Stale, "admin.match", r.URL.Path, "the resource does not exist")
 	case want == "*":
 		return r, tag, nil
 	}

@@ -133,7 +133,7 @@ func ListenSocket(data string) (net.Listener, error) {
 	path := filepath.Join(data, adminapi.SocketName)
 	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		c.Close()
-		return nil, fault.New(fault.Conflict, "admin.listen", path, "another musterd runs on this data folder; stop it first")
+		return nil, fault.New(fault.Conflict, "admin.listen", path, "another musterd is using this data directory; stop it first")
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fault.Wrap(err, fault.Forbidden, "admin.listen", path)
@@ -141,7 +141,7 @@ func ListenSocket(data string) (net.Listener, error) {
 	ln, err := net.Listen("unix", path)
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "admin.listen", Subject: path,
-			Text: "the socket cannot be opened; a data folder's path may have at most 90 bytes", Err: err}
+			Text: "cannot open the admin socket; the data directory's path must not exceed 90 bytes", Err: err}
 	}
 	if err := os.Chmod(path, 0o600); err != nil { // until here the folder's own mode, 0700, protects it
 		ln.Close()

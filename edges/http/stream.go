@@ -64,7 +64,7 @@ func Follow(w nethttp.ResponseWriter, r *nethttp.Request, interval time.Duration
 func Tell(w nethttp.ResponseWriter, r *nethttp.Request, next func(ctx context.Context, most time.Duration) ([]Event, error)) error {
 	if followers.Add(1) > maxFollowers {
 		followers.Add(-1)
-		return fault.New(fault.Overloaded, "http.follow", r.URL.Path, "too many follow this node's events: ask now and then, or another node")
+		return fault.New(fault.Overloaded, "http.follow", r.URL.Path, "this node has too many event streams: poll instead, or use another node")
 	}
 	defer followers.Add(-1)
 	ctx, cancel := context.WithTimeout(r.Context(), followFor)

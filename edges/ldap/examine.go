@@ -68,7 +68,7 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 		return
 	}
 	var name string
-	err = tell.step("find the person", func() (string, error) {
+	err = tell.step("find the user", func() (string, error) {
 		name, err = d.findOn(p, l, who)
 		return name, err
 	})
@@ -96,7 +96,7 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 	}
 	found, err := l.Search(p.search(who))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
-		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the directory lets nobody search without an account: set directory.bind_dn, then muster directory password ("+err.Error()+")")
+		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, then run muster directory password ("+err.Error()+")")
 	}
 	name, _, err := p.choose(who, found, err)
 	return name, err

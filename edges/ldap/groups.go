@@ -63,9 +63,9 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	p := d.plan()
 	switch {
 	case len(p.servers) == 0:
-		return nil, fault.New(fault.Unavailable, "directory.groups", "", "there is no directory: muster settings set directory.servers names one")
+		return nil, fault.New(fault.Unavailable, "directory.groups", "", "LDAP is not configured: set directory.servers")
 	case p.groupsBase == "":
-		return nil, fault.New(fault.Unavailable, "directory.groups", "", "directory.base is empty, and so is directory.groups_base")
+		return nil, fault.New(fault.Unavailable, "directory.groups", "", "both directory.base and directory.groups_base are empty")
 	case p.untrusting != nil:
 		return nil, p.untrusting
 	}
@@ -77,7 +77,7 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	}
 	err := p.readWith(ctx, d.login(p), func(l *link) error { return r.read(l, tell) })
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Unavailable, Op: "directory.groups", Text: "the directory's groups cannot be read: " + plainly(err).Error(), Err: err}
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "directory.groups", Text: "LDAP groups cannot be read: " + plainly(err).Error(), Err: err}
 	}
 	return r.result(domains), nil
 }
@@ -116,8 +116,7 @@ func (r *roll) read(l *link, tell func(people, groups int)) error {
 	return r.findPeople(l, tell)
 }
 
-var errLimit = errors.New("the directory does not let directory.bind_dn read that many entries: let it, or have directory.groups name fewer groups " +
-	"(OpenLDAP: limits dn.exact=\"…\" size=unlimited)")
+var errLimit = errors.New("the LDAP size limit for directory.bind_dn was exceeded: raise it, or narrow directory.groups (OpenLDAP: limits dn.exact=\"…\" size=unlimited)")
 
 // isLimit reports whether a server gave less than there is.
 func isLimit(err error) bool {
@@ -223,7 +222,7 @@ func (r *roll) knows(key string) bool {
 	return ok
 }
 
-var errCrowd = errors.New("the directory has more than a million people under directory.base")
+var errCrowd = errors.New("the LDAP directory has more than a million users under directory.base")
 
 func (r *roll) readPeople(l *link, base string, scope int, more func()) error {
 	search := ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, 0, 0, false, "(&"+strings.NewReplacer("{user}", "*", "{address}", "*", "{domain}", "*").Replace(r.plan.filter)+r.plan.active+")",

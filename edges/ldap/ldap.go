@@ -126,7 +126,7 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 	case d.places <- struct{}{}:
 		defer func() { <-d.places }()
 	case <-waiting.C:
-		return Person{}, fault.New(fault.Overloaded, "directory.check", who.String(), "too many people log in at once: try again in a moment")
+		return Person{}, fault.New(fault.Overloaded, "directory.check", who.String(), "too many concurrent logins: try again in a moment")
 	}
 	name, person, err := d.find(ctx, p, who)
 	if err == nil {
@@ -165,7 +165,7 @@ func (d *Directory) find(ctx context.Context, p *plan, who jid.JID) (name string
 func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string, Person, error) {
 	switch {
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded) || err == nil && len(found.Entries) > 1:
-		return "", Person{}, fault.New(fault.Unavailable, "directory.find", who.String(), "the directory has more than one person of that name: ask your administrator")
+		return "", Person{}, fault.New(fault.Unavailable, "directory.find", who.String(), "several LDAP entries match this user name: ask your administrator")
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject):
 		return "", Person{}, &fault.Error{Code: fault.Unavailable, Op: "directory.find", Subject: who.String(), Text: unusable, Err: errors.New("directory.base " + p.base + " does not exist")}
 	case fault.Is(err, fault.Internal): // not one of ours
@@ -184,10 +184,10 @@ func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string,
 }
 
 // unusable is what people are told while the directory does not let this server search.
-const unusable = "the directory of your organisation cannot be used now: ask your administrator"
+const unusable = "the LDAP directory is unavailable: ask your administrator"
 
 func unknown(who jid.JID) error {
-	return fault.New(fault.Unauthorized, "directory.find", who.String(), "the directory has no such person")
+	return fault.New(fault.Unauthorized, "directory.find", who.String(), "no such user in the LDAP directory")
 }
 
 // login returns what logs a connection in as the account that searches.
@@ -217,15 +217,15 @@ var reasons = map[string]struct {
 	code fault.Code
 	text string
 }{
-	"525": {fault.Unauthorized, "the directory has no such person"},
-	"52e": {fault.Unauthorized, "wrong password, says the directory"},
-	"530": {fault.Forbidden, "your organisation does not let you log in at this time"},
-	"531": {fault.Forbidden, "your organisation does not let you log in from here"},
-	"532": {fault.Gone, "your password has expired: change it as you do for your computer"},
-	"533": {fault.Forbidden, "your account in the directory of your organisation is disabled"},
-	"701": {fault.Forbidden, "your account in the directory of your organisation has expired"},
-	"773": {fault.Gone, "your password must be changed before you can log in: change it as you do for your computer"},
-	"775": {fault.Unauthorized, "the directory has locked the account: too many wrong passwords there"},
+	"525": {fault.Unauthorized, "no such user in the LDAP directory"},
+	"52e": {fault.Unauthorized, "wrong password (rejected by LDAP)"},
+	"530": {fault.Forbidden, "your directory account does not allow logins at this time"},
+	"531": {fault.Forbidden, "your directory account does not allow logins from this computer"},
+	"532": {fault.Gone, "your password has expired: change it in your organization's directory"},
+	"533": {fault.Forbidden, "your directory account is disabled"},
+	"701": {fault.Forbidden, "your directory account has expired"},
+	"773": {fault.Gone, "your password must be changed in your organization's directory before you can log in"},
+	"775": {fault.Unauthorized, "your directory account is locked after too many wrong passwords"},
 }
 
 // judge says what the directory's answer to a password means.
@@ -240,7 +240,7 @@ func judge(who jid.JID, err error) error {
 				return fault.New(r.code, "directory.check", who.String(), r.text)
 			}
 		}
-		return fault.New(fault.Unauthorized, "directory.check", who.String(), "wrong password, says the directory")
+		return fault.New(fault.Unauthorized, "directory.check", who.String(), "wrong password (rejected by LDAP)")
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultInappropriateAuthentication):
 		return unknown(who)
 	}
@@ -250,7 +250,7 @@ func judge(who jid.JID, err error) error {
 // explained replaces a refusal by what it says to people.
 func explained(err error) error {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
-		return errors.New("the directory refuses the password of directory.bind_dn: muster directory password sets it (" + err.Error() + ")")
+		return errors.New("the LDAP server rejected the password of directory.bind_dn: set it with muster directory password (" + err.Error() + ")")
 	}
 	return err
 }

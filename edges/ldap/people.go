@@ -162,7 +162,7 @@ func (p *plan) readWith(ctx context.Context, login func(*link) error, fn func(*l
 }
 
 func errSlow() error {
-	return fault.New(fault.Unavailable, "directory.read", "", "the directory of your organisation does not answer in time")
+	return fault.New(fault.Unavailable, "directory.read", "", "the LDAP directory timed out")
 }
 
 // attributes returns those that a card is made of, and the one with the user name; the picture comes by itself.

@@ -243,4 +243,4 @@ func (p *plan) ask(ctx context.Context, login func(*link) error, fn func(*link) 
 }
 
 // noAnswer is what people are told.
-const noAnswer = "the directory of your organisation does not answer: try again in a moment"
+const noAnswer = "the LDAP directory is not responding: try again in a moment"

@@ -30,7 +30,7 @@ var (
 	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
 		"Timeout for an LDAP request, after which the next server is tried.")
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long.")
+		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long. 0: no caching.")
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
 		"IM domains whose users authenticate against LDAP, comma-separated. Empty: all domains.").List(config.Commas)
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,

@@ -247,16 +247,16 @@ func (s *components) login(st *stream) (*program, error) {
 	entry := s.fed.Component(domain)
 	switch {
 	case item.Kind != xmltok.StreamOpen || item.Local != "stream" || item.Space != stanza.NSStream || item.Default != stanza.NSClient:
-		return nil, &streamEnd{stanza.StreamInvalidNamespace, "a component begins with <stream:stream xmlns='" + nsComponent + "'/>"}
+		return nil, &streamEnd{stanza.StreamInvalidNamespace, "a component stream must start with <stream:stream xmlns='" + nsComponent + "'/>"}
 	case entry == "":
-		return nil, &streamEnd{stanza.StreamHostUnknown, "no program may have " + strconv.Quote(domain) + " (setting components.domains)"}
+		return nil, &streamEnd{stanza.StreamHostUnknown, strconv.Quote(domain) + " is not a configured component domain (setting components.domains)"}
 	}
 	if item, err = st.element(); err != nil {
 		return nil, err
 	}
 	sum := sha1.Sum([]byte(id + s.secret(entry)))
 	if item.Local != "handshake" || subtle.ConstantTimeCompare([]byte(hex.EncodeToString(sum[:])), []byte(strings.ToLower(textOf(&item)))) != 1 {
-		return nil, &streamEnd{stanza.StreamNotAuthorized, "this is not the secret of " + domain + " (muster component list)"}
+		return nil, &streamEnd{stanza.StreamNotAuthorized, "wrong secret for " + domain + " (see muster component list)"}
 	}
 	s.server.grants.add(st, func() *streamEnd {
 		if strings.EqualFold(s.fed.Component(domain), entry) {
@@ -278,7 +278,7 @@ func (s *components) login(st *stream) (*program, error) {
 	s.programs[domain] = p
 	s.mu.Unlock()
 	if old != nil {
-		old.stream.end(stanza.StreamConflict, "the program has connected again")
+		old.stream.end(stanza.StreamConflict, "replaced by a new connection of the component")
 	}
 	return p, nil
 }
@@ -297,9 +297,9 @@ func (s *components) hear(ctx context.Context, from *program) error {
 		p, err := stanza.FromElement(&item)
 		switch {
 		case p == nil:
-			return &streamEnd{stanza.StreamUnsupportedStanzaType, "this is no stanza"}
+			return &streamEnd{stanza.StreamUnsupportedStanzaType, "the element is not a stanza"}
 		case err != nil || p.From.Domain != from.domain:
-			return &streamEnd{stanza.StreamInvalidFrom, "what a program sends is from an address of its domain, " + from.domain}
+			return &streamEnd{stanza.StreamInvalidFrom, "the from address must be in the component's domain, " + from.domain}
 		}
 		s.server.count.in.Add(1)
 		if p = s.fed.Office(ctx, p); p == nil {
@@ -308,7 +308,7 @@ func (s *components) hear(ctx context.Context, from *program) error {
 		switch {
 		case p.From.Domain != from.domain: // in somebody's name
 		case !s.server.n.Router.Serves(p.To.Domain):
-			if reply := p.ErrorReply(stanza.NewError(stanza.RemoteServerNotFound, "programs reach the addresses of this cluster only")); reply != nil {
+			if reply := p.ErrorReply(stanza.NewError(stanza.RemoteServerNotFound, "components can only address JIDs of this cluster")); reply != nil {
 				_ = from.stream.write(reply.AppendTo(nil))
 			}
 			continue

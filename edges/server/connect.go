@@ -72,19 +72,19 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 	stop := context.AfterFunc(ctx, func() { st.conn.Close() })
 	defer stop()
 	if !t.direct {
-		err = tell.run("begin a stream", func() (err error) {
+		err = tell.run("open the stream", func() (err error) {
 			if f, _, err = st.greet(key); err != nil {
 				return beginning(err)
 			}
 			if !f.startTLS {
-				return fault.New(fault.NotSupported, "server.tls", key.remote, key.remote+" offers no TLS, and nothing is said without")
+				return fault.New(fault.NotSupported, "server.tls", key.remote, key.remote+" does not offer TLS, which is required")
 			}
 			if err = st.write([]byte("<starttls xmlns='" + stanza.NSTLS + "'/>")); err != nil {
 				return err
 			}
 			item, err := st.element()
 			if err == nil && item.Local != "proceed" {
-				err = fault.New(fault.Unavailable, "server.tls", key.remote, "it refuses to begin TLS")
+				err = fault.New(fault.Unavailable, "server.tls", key.remote, "the remote server rejected STARTTLS")
 			}
 			return err
 		})
@@ -109,7 +109,7 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 		})
 	}
 	if err == nil {
-		err = tell.run("begin anew behind TLS", func() (err error) {
+		err = tell.run("restart the stream after TLS", func() (err error) {
 			f, st.id, err = st.greet(key)
 			return beginning(err)
 		})
@@ -126,11 +126,11 @@ func beginning(err error) error {
 	text := ""
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, net.ErrClosed):
-		text = "it takes the connection and says nothing: is that the port for other servers?"
+		text = "the remote server accepted the connection but sent nothing: is this its s2s port?"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		text = "it closes the connection at once"
+		text = "the remote server closed the connection immediately"
 	case errors.Is(err, xmltok.ErrNotWellFormed):
-		text = "what answers there is no XMPP server"
+		text = "the peer is not an XMPP server"
 	default:
 		return err // it says so itself
 	}
@@ -147,7 +147,7 @@ func (st *stream) greet(key pair) (f features, id string, err error) {
 		return f, "", err
 	}
 	if item.Local != "stream" || item.Space != stanza.NSStream {
-		return f, "", fault.New(fault.Unavailable, "server.stream", key.remote, "what answers there is no XMPP server")
+		return f, "", fault.New(fault.Unavailable, "server.stream", key.remote, "the peer is not an XMPP server")
 	}
 	if id = item.Attr("id"); item.Attr("version") == "" {
 		return features{dialback: true}, id, nil // a server of old sends no features
@@ -199,7 +199,7 @@ func (s *Server) login(st *stream, key pair, f features, tell step) (features, e
 				continue
 			}
 			if item.Attr("type") != "valid" {
-				return fault.New(fault.Unauthorized, "server.login", key.remote, key.remote+" does not believe that this is the server of "+key.local+": are its DNS records and its port right?")
+				return fault.New(fault.Unauthorized, "server.login", key.remote, key.remote+" rejected dialback for "+key.local+"; check that domain's DNS records and s2s port")
 			}
 			return nil
 		}
@@ -216,7 +216,7 @@ func (st *stream) external(key pair) (features, error) {
 		return features{}, err
 	}
 	if item.Local != "success" {
-		return features{}, fault.New(fault.Unauthorized, "server.login", key.remote, "it does not take this server's certificate")
+		return features{}, fault.New(fault.Unauthorized, "server.login", key.remote, "the remote server rejected this server's certificate")
 	}
 	st.restart(st.conn)
 	f, id, err := st.greet(key)

@@ -80,7 +80,7 @@ func (s *Server) verify(ctx context.Context, local, remote, streamID, key string
 		}
 		st.end("", "")
 		if item.Attr("type") != "valid" {
-			return fault.New(fault.Unauthorized, "server.dialback", remote, "the server of "+remote+" does not know that stream")
+			return fault.New(fault.Unauthorized, "server.dialback", remote, "the authoritative server of "+remote+" did not confirm the dialback key")
 		}
 		return nil
 	}

@@ -79,7 +79,7 @@ func (in *incoming) serve(ctx context.Context) {
 		in.s.count.overrun.Add(1)
 		most := strconv.FormatInt(in.s.n.Live.Int(setStanzaBytes), 10)
 		in.counted().note(time.Now(), textServerLimitedSize.Text(most))
-		in.stream.end(stanza.StreamPolicyViolation, "a stanza may have "+most+" bytes here")
+		in.stream.end(stanza.StreamPolicyViolation, "a stanza must not exceed "+most+" bytes")
 		in.hearOut()
 	case fault.CodeOf(err) == fault.Internal || err == nil:
 	default:
@@ -147,13 +147,13 @@ func (in *incoming) open() error {
 	}
 	switch {
 	case item.Kind != xmltok.StreamOpen || item.Local != "stream" || item.Space != stanza.NSStream:
-		return &streamEnd{stanza.StreamInvalidNamespace, "a stream begins with <stream:stream/>"}
+		return &streamEnd{stanza.StreamInvalidNamespace, "a stream must start with <stream:stream/>"}
 	case item.Default != stanza.NSClient: // as which the decoder shows jabber:server
 		return &streamEnd{stanza.StreamInvalidNamespace, "this port is for servers; clients use 5222"}
 	case !in.s.fed.Ours(to):
 		return &streamEnd{stanza.StreamHostUnknown, "this server does not serve " + strconv.Quote(to)}
 	case from != "" && !in.s.fed.Talks(from):
-		return &streamEnd{stanza.StreamPolicyViolation, "this server does not talk to " + from}
+		return &streamEnd{stanza.StreamPolicyViolation, "federation with " + from + " is not allowed"}
 	case in.from != "" && from != "" && from != in.from:
 		return &streamEnd{stanza.StreamInvalidFrom, "the domain of a connection cannot change"}
 	}
@@ -299,7 +299,7 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 	case !in.s.fed.Ours(to):
 		return &streamEnd{stanza.StreamHostUnknown, "this server does not serve " + strconv.Quote(to)}
 	case !in.s.fed.Talks(from):
-		return &streamEnd{stanza.StreamPolicyViolation, "this server does not talk to " + from}
+		return &streamEnd{stanza.StreamPolicyViolation, "federation with " + from + " is not allowed"}
 	case len(in.pairs()) >= maxProved:
 		return &streamEnd{stanza.StreamPolicyViolation, "too many domains on one stream"}
 	}
@@ -334,9 +334,9 @@ func (in *incoming) take(ctx context.Context, item *xmltok.Item) error {
 	p, err := stanza.FromElement(item)
 	switch {
 	case p == nil:
-		return &streamEnd{stanza.StreamUnsupportedStanzaType, "this is no stanza"}
+		return &streamEnd{stanza.StreamUnsupportedStanzaType, "the element is not a stanza"}
 	case err != nil || p.From.IsZero() || p.To.IsZero():
-		return &streamEnd{stanza.StreamImproperAddressing, "a stanza between servers needs both addresses"}
+		return &streamEnd{stanza.StreamImproperAddressing, "an s2s stanza requires both from and to"}
 	}
 	in.mu.Lock()
 	known := in.proved[pair{p.To.Domain, p.From.Domain}]
@@ -347,7 +347,7 @@ func (in *incoming) take(ctx context.Context, item *xmltok.Item) error {
 	}
 	in.mu.Unlock()
 	if !known {
-		return &streamEnd{stanza.StreamInvalidFrom, "this stream does not speak for " + p.From.Domain}
+		return &streamEnd{stanza.StreamInvalidFrom, "this stream is not authenticated for " + p.From.Domain}
 	}
 	if !in.s.fed.Ours(p.To.Domain) {
 		return &streamEnd{stanza.StreamHostUnknown, "this server does not serve " + strconv.Quote(p.To.Domain)}

@@ -72,7 +72,7 @@ func (p *peer) take(now time.Time, bytes int, live *config.Live) (time.Duration,
 	case overrun > 0 && now.Sub(p.since) > overrun:
 		p.since = time.Time{}
 		p.trouble, p.told = textServerLimitedClosed.Text(), now
-		return 0, &streamEnd{stanza.StreamPolicyViolation, "more stanzas or bytes than this server takes, for " + overrun.String()}
+		return 0, &streamEnd{stanza.StreamPolicyViolation, "rate limit exceeded for " + overrun.String()}
 	case now.Sub(p.since) > tellAfter:
 		p.trouble, p.told = textServerLimitedRate.Text(), now
 	}
@@ -154,7 +154,7 @@ func (s *Server) crowded(in *incoming, domain string) error {
 	}
 	s.peer(domain).note(time.Now(), textServerLimitedStreams.Text())
 	s.count.overrun.Add(1)
-	return &streamEnd{stanza.StreamPolicyViolation, "too many streams of " + domain}
+	return &streamEnd{stanza.StreamPolicyViolation, "too many streams from " + domain}
 }
 
 // Alarms implements monitor.Reporter: who sends too much.

@@ -50,7 +50,7 @@ func (s *Server) carry(p *stanza.Packet, done func(error)) {
 	ctx := s.ctx
 	if ctx == nil || ctx.Err() != nil {
 		s.mu.Unlock()
-		done(fault.New(fault.Unavailable, "server.carry", key.remote, "this node does not reach other servers now"))
+		done(fault.New(fault.Unavailable, "server.carry", key.remote, "federation is currently unavailable on this node"))
 		return
 	}
 	l := s.links[key]
@@ -150,7 +150,7 @@ func (l *link) run(ctx context.Context) {
 // fail tells all who wait. The caller holds mu, which is released.
 func (l *link) fail(err error) {
 	if err == nil {
-		err = fault.New(fault.Unavailable, "server.link", l.key.remote, "this node stops")
+		err = fault.New(fault.Unavailable, "server.link", l.key.remote, "this node is shutting down")
 	}
 	l.s.count.failed.Add(1)
 	l.s.n.Logger.Info("server_not_reached", "domain", l.key.remote, "error", err)
@@ -193,7 +193,7 @@ func (l *link) connect(ctx context.Context) error {
 		l.unmanaged()
 	}
 	if !stop() && err == nil {
-		err = fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" took too long")
+		err = fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" timed out")
 	}
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func (l *link) counted(ctx context.Context, st *stream) error {
 		l.in.begin(st, true)
 	}
 	if item.Local != "enabled" {
-		return fault.New(fault.Unavailable, "server.link", l.key.remote, "it offers confirmations and refuses them")
+		return fault.New(fault.Unavailable, "server.link", l.key.remote, "the remote server offered stream management but refused to enable it")
 	}
 	l.manage(true)
 	l.mu.Lock()
@@ -302,7 +302,7 @@ func (l *link) talk(ctx context.Context, st *stream) error {
 		}
 		next, stuck := l.pause()
 		if stuck {
-			return fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" does not confirm what it is sent")
+			return fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" does not acknowledge stanzas")
 		}
 		idle := next == 0
 		if idle {
@@ -373,7 +373,7 @@ func (l *link) take(ctx context.Context, item *xmltok.Item) error {
 	case p == nil:
 		return nil // something of the stream that is not known here
 	case err != nil || p.From.IsZero() || p.To.IsZero():
-		return &streamEnd{stanza.StreamImproperAddressing, "a stanza between servers needs both addresses"}
+		return &streamEnd{stanza.StreamImproperAddressing, "an s2s stanza requires both from and to"}
 	case p.From.Domain != l.key.remote || p.To.Domain != l.key.local:
 		return &streamEnd{stanza.StreamInvalidFrom, "this stream is for " + l.key.remote + " and " + l.key.local}
 	}

@@ -56,7 +56,7 @@ func (o *outbox) add(one *parcel) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.waiting)+len(o.sent) >= maxWaiting || o.bytes+size > maxBytes {
-		return fault.New(fault.Overloaded, "server.carry", o.remote, "too much waits for "+o.remote+"; try again later")
+		return fault.New(fault.Overloaded, "server.carry", o.remote, "the outbound queue for "+o.remote+" is full; try again later")
 	}
 	o.waiting = append(o.waiting, one)
 	o.bytes += size

@@ -44,7 +44,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		return named, nil
 	}
 	if net.ParseIP(strings.Trim(domain, "[]")) != nil {
-		return nil, fault.New(fault.NotFound, "server.resolve", domain, "an address is no domain")
+		return nil, fault.New(fault.NotFound, "server.resolve", domain, "an IP address is not a domain")
 	}
 	ctx, cancel := context.WithTimeout(ctx, dnsTime)
 	defer cancel()
@@ -58,7 +58,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		_, found, err := s.dns(ctx).LookupSRV(ctx, service, "tcp", domain)
 		var what *net.DNSError
 		if err != nil && !(errors.As(err, &what) && what.IsNotFound) {
-			return nil, &fault.Error{Code: fault.Unavailable, Op: "server.resolve", Subject: domain, Text: "DNS does not answer for " + domain, Err: err}
+			return nil, &fault.Error{Code: fault.Unavailable, Op: "server.resolve", Subject: domain, Text: "the DNS lookup for " + domain + " failed", Err: err}
 		}
 		for _, r := range found { // in order of priority, at random by weight
 			if r.Target == "." {
@@ -69,7 +69,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		}
 	}
 	if len(all) == 0 && none > 0 {
-		return nil, fault.New(fault.NotFound, "server.resolve", domain, domain+" says in DNS that it has no XMPP server")
+		return nil, fault.New(fault.NotFound, "server.resolve", domain, "the DNS SRV record of "+domain+" states that it has no XMPP service")
 	}
 	if len(all) == 0 {
 		return []target{{host: domain, port: "5269", guessed: true}}, nil
@@ -114,17 +114,17 @@ func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
 		return conn, nil
 	}
 	var unknown *net.DNSError
-	code, text := fault.Unavailable, "nobody answers at "+t.String()
+	code, text := fault.Unavailable, "cannot connect to "+t.String()
 	switch {
 	case errors.As(err, &unknown) && unknown.IsNotFound:
-		code, text = fault.NotFound, "DNS knows no address of "+t.host
+		code, text = fault.NotFound, "DNS has no address for "+t.host
 	case errors.Is(err, syscall.ECONNREFUSED):
-		text = "nobody listens at " + t.String()
+		text = "connection refused at " + t.String()
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
-		text = "no answer from " + t.String() + ": does a firewall hold the connection back?"
+		text = "no answer from " + t.String() + ": is a firewall blocking the connection?"
 	}
 	if t.guessed {
-		text += ", and no record _xmpp-server._tcp." + t.host + " in DNS names another place"
+		text += ", and DNS has no SRV record _xmpp-server._tcp." + t.host
 	}
 	return nil, &fault.Error{Code: code, Op: "server.dial", Subject: t.String(), Text: text, Err: err}
 }

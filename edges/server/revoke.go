@@ -86,7 +86,7 @@ func (s *Server) grantDomain(st *stream, domain string, viaDNS bool) {
 	chain := st.peerChain()
 	s.grants.add(st, func() *streamEnd {
 		if !s.fed.Talks(domain) {
-			return &streamEnd{stanza.StreamPolicyViolation, "this server does not talk to yours any more"}
+			return &streamEnd{stanza.StreamPolicyViolation, "federation with your domain is no longer allowed"}
 		}
 		if viaDNS && s.n.Live.String(setTrust) == trustDialback {
 			return nil

@@ -196,7 +196,7 @@ func (s *Server) listen(ctx context.Context) {
 	for key, address := range s.n.Addresses {
 		ln, err := s.n.Listen(address)
 		if err != nil {
-			s.trouble = "other servers cannot connect: " + address + " (server." + key + ") cannot be opened; is another server there?"
+			s.trouble = "remote servers cannot connect: cannot listen on " + address + " (server." + key + "); is the port in use?"
 			s.n.Logger.Warn("server_listen_failed", "address", address, "error", err)
 			continue
 		}
@@ -270,7 +270,7 @@ func (s *Server) eachLink(tell func(domain, direction, state string, since time.
 			direction = "both"
 		}
 		if in.peer.slowed() {
-			state = "connected, and slowed down"
+			state = "connected, rate-limited"
 		}
 		in.mu.Unlock()
 		for _, p := range in.pairs() {

@@ -114,12 +114,12 @@ func (st *stream) element() (xmltok.Item, error) {
 var endings = map[string]string{
 	"host-unknown":             "it does not serve this domain",
 	"host-gone":                "it does not serve this domain any more",
-	"policy-violation":         "its rules do not let this server in",
-	"not-authorized":           "it does not let this server in",
-	"remote-connection-failed": "it cannot connect back to this server: are the DNS records and the port right here?",
-	"resource-constraint":      "it has no room for another stream now",
+	"policy-violation":         "its policy denies this server",
+	"not-authorized":           "it rejected this server's authentication",
+	"remote-connection-failed": "it cannot connect back to this server: check the local DNS records and s2s port",
+	"resource-constraint":      "it has reached its stream limit",
 	"system-shutdown":          "it is being shut down",
-	"internal-server-error":    "something is wrong with it",
+	"internal-server-error":    "it reported an internal error",
 }
 
 // streamError is what the other side says of the end of its stream.

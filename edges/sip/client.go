@@ -120,7 +120,7 @@ func (c *client) submit(ctx context.Context, p *stanza.Packet) (stanza.Condition
 	case cond := <-w.done:
 		return cond, nil
 	case <-ctx.Done():
-		return "", fault.New(fault.Timeout, "sip.message", c.user.String(), "it is not known yet what comes of the message; try again")
+		return "", fault.New(fault.Timeout, "sip.message", c.user.String(), "the delivery status is not known yet; try again")
 	}
 }
 
@@ -180,7 +180,7 @@ func (c *client) Deliver(p *stanza.Packet) error {
 		}
 	case c.key.contact == "":
 	case len(c.inbox) >= maxInbox:
-		return fault.New(fault.Overloaded, "sip.deliver", c.user.String(), "the phone does not take what is sent to it")
+		return fault.New(fault.Overloaded, "sip.deliver", c.user.String(), "the phone is not accepting messages")
 	default:
 		c.inbox = append(c.inbox, p)
 		if !c.busy {

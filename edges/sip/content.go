@@ -90,7 +90,7 @@ func (c *content) readTyping(body []byte) error {
 		Refresh int      `xml:"refresh"` // seconds
 	}
 	if len(body) > maxTypingNote || xml.Unmarshal(body, &note) != nil {
-		return unreadable("the note about writing cannot be read")
+		return unreadable("the isComposing document cannot be parsed")
 	}
 	if c.typing = typingIdle; strings.TrimSpace(note.State) == typingActive { // other states count as idle
 		c.typing = typingActive
@@ -106,11 +106,11 @@ var understood = []string{"From", "To", "cc", "DateTime", "Subject", "NS", "Requ
 func unwrap(body []byte) (c content, err error) {
 	outer, rest, ok := cutHeaders(body)
 	if !ok {
-		return c, unreadable("the envelope has no end")
+		return c, unreadable("the CPIM headers are not terminated")
 	}
 	inner, text, ok := cutHeaders(rest)
 	if !ok {
-		return c, unreadable("there is nothing in the envelope")
+		return c, unreadable("the CPIM message is empty")
 	}
 	for _, h := range outer {
 		if h.name == "Require" {
@@ -133,7 +133,7 @@ func unwrap(body []byte) (c content, err error) {
 		}
 	}
 	if strings.HasPrefix(strings.ToLower(contentType), wrapType) {
-		return c, unknownType("an envelope within one")
+		return c, unknownType("nested CPIM is not supported")
 	}
 	c, err = readContent(contentType, text)
 	c.wrapped = true

@@ -53,7 +53,7 @@ func flowOf(q *request) (flow, error) {
 		return flow{}, fault.New(fault.BadRequest, "sip.contact", "", "there is no Contact")
 	}
 	if strings.ContainsAny(c.Address.String(), " \t") {
-		return flow{}, fault.New(fault.BadRequest, "sip.contact", "", "the Contact has a blank")
+		return flow{}, fault.New(fault.BadRequest, "sip.contact", "", "the Contact header contains a space")
 	}
 	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: c.Address.String(), Trusted: q.trusted, Grant: q.grant}
 	for _, h := range q.GetHeaders("Record-Route") {

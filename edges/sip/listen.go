@@ -159,7 +159,7 @@ func (s *service) listen(r *run) (err error) {
 
 func cannot(address, key string, err error) error {
 	return &fault.Error{Code: fault.Unavailable, Op: "sip.start", Subject: address,
-		Text: "cannot listen on " + address + " (sip." + key + "): is another server there?", Err: err}
+		Text: "cannot listen on " + address + " (sip." + key + "): is the port in use?", Err: err}
 }
 
 // serve runs a listener until the edge stops; one that ends before that has failed.

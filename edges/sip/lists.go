@@ -137,10 +137,10 @@ func readList(b []byte) (uris []string, err error) {
 		}
 		switch t := token.(type) {
 		case xml.Directive:
-			return nil, unreadable("a list has no DTD")
+			return nil, unreadable("a resource list must not have a DTD")
 		case xml.StartElement:
 			if depth++; depth > 8 || depth == 1 && t.Name != (xml.Name{Space: ns, Local: "resource-lists"}) {
-				return nil, unreadable("this is no list of resources")
+				return nil, unreadable("the body is not a resource list")
 			}
 			rooted = true
 			if t.Name != (xml.Name{Space: ns, Local: "entry"}) {

@@ -183,7 +183,7 @@ func verifyGateway(live *config.Live, chain []*x509.Certificate, name string) (a
 		return "", err
 	}
 	if leaf := chain[0]; !isFor(leaf, name, strings.Fields(live.String(setTrunkNames)), anchor != systemAnchor) {
-		return "", fmt.Errorf("its certificate is for %s %v, not for %s: add a name that it has to the setting sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
+		return "", fmt.Errorf("its certificate is for %s %v, not for %s: add one of its names to sip.trunk_names", leaf.Subject.CommonName, leaf.DNSNames, name)
 	}
 	return anchor, nil
 }

@@ -92,7 +92,7 @@ func (st *stream) beginAuthentication(item *xmltok.Item) {
 func (st *stream) authenticated(step sasl.Step) {
 	q, account := st.neg.request, step.Account
 	if from := st.neg.from; !from.IsZero() && from.Bare() != account.User {
-		st.loginFailed(sasl.Step{Failure: sasl.InvalidAuthzid, Text: "your stream is that of somebody else"})
+		st.loginFailed(sasl.Step{Failure: sasl.InvalidAuthzid, Text: "the stream's from address does not match the authenticated user"})
 		return
 	}
 	given, ok := st.settleTokens(q, step)

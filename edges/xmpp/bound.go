@@ -131,7 +131,7 @@ func (r *run) containBosh(h http.Handler) http.Handler {
 // boshPage answers a browser that opens the address as a page.
 func (s *Server) boshPage(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Allow", "POST, OPTIONS")
-	http.Error(w, "This address is for XMPP clients over BOSH (XEP-0206). People without a client open /chat/.", http.StatusMethodNotAllowed)
+	http.Error(w, "This URL is for XMPP clients over BOSH (XEP-0206). The web chat is at /chat/.", http.StatusMethodNotAllowed)
 }
 
 // boshAllowed answers a browser that asks whether a page of another site may connect.
@@ -161,7 +161,7 @@ func (s *Server) welcomePage(w http.ResponseWriter, r *http.Request) bool {
 }
 
 func notWelcome(origin string) error {
-	return fault.New(fault.Forbidden, "xmpp.web", origin, "pages of "+origin+" may not connect here; the setting "+setOrigins.Name()+" names those that may")
+	return fault.New(fault.Forbidden, "xmpp.web", origin, "the origin "+origin+" is not allowed; see the setting "+setOrigins.Name())
 }
 
 // boshRequest answers a client's request.
@@ -305,7 +305,7 @@ func (st *stream) unwrap(in []byte, now time.Time) {
 		s.reached(st.bosh.Has())
 	}
 	if q.Restart && st.phase != phaseHeader {
-		st.end(stanza.StreamNotAuthorized, "no new stream is due", nil)
+		st.end(stanza.StreamNotAuthorized, "unexpected stream restart", nil)
 		return
 	}
 	if q.First || q.Restart {
@@ -316,7 +316,7 @@ func (st *stream) unwrap(in []byte, now time.Time) {
 	if !q.Empty {
 		st.parse(in, now)
 		if st.dec.Pending() > 0 && !st.ending.Load() {
-			st.end(stanza.StreamNotWellFormed, "the request ends before its element does", nil)
+			st.end(stanza.StreamNotWellFormed, "the request is truncated", nil)
 		}
 		st.partial.Store(0)
 	}

@@ -39,7 +39,7 @@ type comeback struct {
 func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []byte) []byte) (handled *uint32, err error) {
 	id, key, ok := parseResumeID(st.run.srv.o.Key, previd, st.user)
 	if !ok {
-		return nil, fault.New(fault.NotFound, "xmpp.resume", st.user.String(), "not an id of this user")
+		return nil, fault.New(fault.NotFound, "xmpp.resume", st.user.String(), "the resumption ID does not belong to this user")
 	}
 	defer st.acquireBindSlot()()
 	c := &comeback{st: st, h: h, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{}), q: router.ResumeRequest{

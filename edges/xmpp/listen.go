@@ -45,7 +45,7 @@ func (r *run) listen() error {
 
 func cannotListen(address string, err error) error {
 	return &fault.Error{Code: fault.Unavailable, Op: "xmpp.listen", Subject: address, Err: err,
-		Text: "the address " + address + " cannot be listened on: is it another's, or in use?"}
+		Text: "cannot listen on " + address + ": the port is in use, or the address is not local"}
 }
 
 func (r *run) accept(l net.Listener, direct bool) {

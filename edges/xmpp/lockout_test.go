@@ -48,7 +48,7 @@ func TestBruteForce(t *testing.T) {
 	for i := range addressLimit {
 		try(fmt.Sprint("nobody", i), "guess")
 	}
-	if got := try("carol", testPassword); !strings.Contains(got, "too many people failed to log in from your address") {
+	if got := try("carol", testPassword); !strings.Contains(got, "too many failed logins of different users from your address") {
 		t.Errorf("somebody who was never there: %s", got)
 	}
 	f.online("bob", "laptop") // who was there before

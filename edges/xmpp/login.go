@@ -67,7 +67,7 @@ func (st *stream) continueLogin(item *xmltok.Item) {
 	response, ok := decodeSASL(item)
 	switch {
 	case st.neg.exchange == nil || st.neg.rounds > maxRounds:
-		st.loginFailed(sasl.Step{Failure: sasl.MalformedRequest, Text: "no login is under way"})
+		st.loginFailed(sasl.Step{Failure: sasl.MalformedRequest, Text: "no authentication is in progress"})
 	case !ok:
 		st.loginFailed(sasl.Step{Failure: sasl.IncorrectEncoding})
 	default:

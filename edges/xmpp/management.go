@@ -245,7 +245,7 @@ func (st *stream) manage(s *session, el *xmltok.Item) {
 		st.acknowledged(s, el.Attr("h"))
 	case el.Local == "enable":
 		s.sendRaw(managementFailed("unexpected-request", nil))
-		st.end(stanza.StreamPolicyViolation, "stream management is on already", nil)
+		st.end(stanza.StreamPolicyViolation, "stream management is already enabled", nil)
 	default:
 		s.sendRaw(managementFailed("unexpected-request", nil))
 	}
@@ -254,7 +254,7 @@ func (st *stream) manage(s *session, el *xmltok.Item) {
 func (st *stream) acknowledged(s *session, h string) {
 	n, err := strconv.ParseUint(h, 10, 32)
 	if err != nil {
-		st.end(stanza.StreamBadFormat, "h is a number", nil)
+		st.end(stanza.StreamBadFormat, "h must be a number", nil)
 		return
 	}
 	s.mu.Lock()

@@ -26,7 +26,7 @@ func (o organisation) Check(ctx context.Context, who jid.JID, password string) e
 		return fault.New(fault.Unavailable, "directory", "", "no answer")
 	}
 	if who.Local != "dora" || password != "theirs" {
-		return fault.New(fault.Unauthorized, "directory", "", "wrong password, says the directory")
+		return fault.New(fault.Unauthorized, "directory", "", "wrong password (rejected by LDAP)")
 	}
 	return nil
 }

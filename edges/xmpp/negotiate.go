@@ -85,23 +85,23 @@ func language(tag string) string {
 func (st *stream) refuseHeader(item *xmltok.Item, to jid.JID, served bool) (stanza.StreamCondition, string) {
 	switch {
 	case st.phase != phaseHeader:
-		return stanza.StreamNotAuthorized, "no new stream header is due"
+		return stanza.StreamNotAuthorized, "unexpected stream header"
 	case item.Local != "stream":
-		return stanza.StreamBadFormat, "the stream header is <stream/>"
+		return stanza.StreamBadFormat, "the stream header must be <stream/>"
 	case item.Space != stanza.NSStream:
-		return stanza.StreamInvalidNamespace, "the stream header's namespace is " + stanza.NSStream
+		return stanza.StreamInvalidNamespace, "the stream namespace must be " + stanza.NSStream
 	case item.Default != stanza.NSClient && item.Default != stanza.NSStream:
-		return stanza.StreamInvalidNamespace, "the content namespace is " + stanza.NSClient
+		return stanza.StreamInvalidNamespace, "the content namespace must be " + stanza.NSClient
 	case !served:
 		return stanza.StreamHostUnknown, "this server does not serve that domain"
 	case to.Domain != st.domain:
 		return stanza.StreamHostUnknown, "the domain of a connection cannot change"
 	case st.secure && !st.neg.from.IsZero() && st.neg.from.Domain != to.Domain: // XEP-0388 section 2.1
-		return stanza.StreamInvalidFrom, "you belong to another domain"
+		return stanza.StreamInvalidFrom, "the stream's from address is in another domain"
 	case !versionOne(item.Attr("version")):
-		return stanza.StreamUnsupportedVersion, "version 1.0 is supported"
+		return stanza.StreamUnsupportedVersion, "only XMPP version 1.0 is supported"
 	case !st.user.IsZero() && !st.neg.from.IsZero() && st.neg.from.Bare() != st.user:
-		return stanza.StreamInvalidFrom, "you logged in as somebody else"
+		return stanza.StreamInvalidFrom, "the from address does not match the authenticated user"
 	}
 	return "", ""
 }
@@ -219,7 +219,7 @@ func (st *stream) handlePlain(item *xmltok.Item) verdict {
 	}
 	if st.run.turns.full(st.run.turnLimits()) {
 		st.run.srv.counters.refuse(refusedQueue)
-		st.end(stanza.StreamResourceConstraint, "too many clients log in; try again in a moment", nil)
+		st.end(stanza.StreamResourceConstraint, "too many concurrent logins; try again in a moment", nil)
 		return goOn
 	}
 	st.out.Lock()

@@ -53,7 +53,7 @@ func readLogin(item *xmltok.Item) (q *loginRequest, problem string) {
 	q.client = clientName(agent.Find(stanza.NSSASL2, "software").Text(), agent.Find(stanza.NSSASL2, "device").Text())
 	if id, given := agent.LookupAttr("id"); given {
 		if q.agent, given = token.ParseAgent(id); !given {
-			return q, "the id of a user agent is a UUID of version 4"
+			return q, "the user-agent id must be a version 4 UUID"
 		}
 	}
 	if r := el.Find(stanza.NSSM, "resume"); r != nil {
@@ -84,7 +84,7 @@ func (q *loginRequest) readToken(el *stanza.Element) (problem string) {
 	}
 	if count, given := fast.LookupAttr("count"); given {
 		if _, err := strconv.ParseUint(count, 10, 31); err != nil {
-			return "count is a number"
+			return "count must be a number"
 		}
 	}
 	switch fast.Attr("invalidate") {
@@ -92,10 +92,10 @@ func (q *loginRequest) readToken(el *stanza.Element) (problem string) {
 		q.invalidate = true
 	case "", "false", "0":
 	default:
-		return "invalidate is true or false"
+		return "invalidate must be true or false"
 	}
 	if q.agent == (token.Agent{}) {
-		return "a token belongs to a user agent with an id"
+		return "a token requires a user-agent id"
 	}
 	return ""
 }

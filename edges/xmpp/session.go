@@ -162,7 +162,7 @@ func (s *session) overflow() {
 	go s.end(false)
 }
 
-const unread = "too much waits for you to read it"
+const unread = "your outbound queue overflowed because the client is not reading"
 
 // push queues a stanza; it is counted from here on.
 func (s *session) push(p *stanza.Packet) {

@@ -293,7 +293,7 @@ func (st *stream) consume(in []byte) verdict {
 		return goOn
 	}
 	if st.flooded(len(in)) {
-		st.end(stanza.StreamPolicyViolation, "too much was sent without logging in", nil)
+		st.end(stanza.StreamPolicyViolation, "too much data before authentication", nil)
 		return goOn
 	}
 	st.pace(now)

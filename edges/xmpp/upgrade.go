@@ -117,7 +117,7 @@ func (r *run) letIn(st *stream) error {
 	}
 	if why != "" {
 		r.srv.counters.refuse(why)
-		return fault.New(fault.Overloaded, "xmpp.web", "", "too many clients connect; try again in a moment")
+		return fault.New(fault.Overloaded, "xmpp.web", "", "too many concurrent connection attempts; try again in a moment")
 	}
 	if err := r.waitTurn(st.unlimited); err != nil {
 		r.gate.leave(st.addr, st.unlimited)

@@ -64,7 +64,7 @@ func (st *stream) unframe(in []byte, now time.Time) {
 		case websocket.Ping:
 			st.web.control(websocket.Pong, p.Data)
 		case websocket.Binary:
-			st.unacceptable(websocket.Unsupported, "messages are text") // RFC 7395 section 3.2
+			st.unacceptable(websocket.Unsupported, "WebSocket messages must be text") // RFC 7395 section 3.2
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (st *stream) message(p websocket.Piece, now time.Time) {
 	}
 	st.web.elements = 0
 	if st.dec.Pending() > 0 && !st.ending.Load() {
-		st.end(stanza.StreamNotWellFormed, "the message ends before its element does", nil)
+		st.end(stanza.StreamNotWellFormed, "the WebSocket message is truncated", nil)
 	}
 }
 
@@ -96,7 +96,7 @@ func (st *stream) framing(item *xmltok.Item) bool {
 		return true
 	}
 	if st.web.elements++; st.web.elements > 1 {
-		st.end(stanza.StreamNotWellFormed, "a message is one element", nil)
+		st.end(stanza.StreamNotWellFormed, "a WebSocket message must contain exactly one element", nil)
 		return false
 	}
 	switch {
@@ -109,7 +109,7 @@ func (st *stream) framing(item *xmltok.Item) bool {
 	case item.Space == stanza.NSFraming && item.Local == "close":
 		st.hear()
 	case item.Space == stanza.NSFraming, st.phase == phaseHeader && item.Local == "open": // RFC 7395 section 3.3.2
-		st.end(stanza.StreamInvalidNamespace, "a stream is opened by <open/> of "+stanza.NSFraming, nil)
+		st.end(stanza.StreamInvalidNamespace, "a stream must be opened with <open/> in "+stanza.NSFraming, nil)
 	default:
 		return true
 	}

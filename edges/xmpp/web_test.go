@@ -296,7 +296,7 @@ func TestWebSocketRefused(t *testing.T) {
 		{"Origin", "https://other.example", http.StatusForbidden, "web.origins"},
 		{"Origin", "http://example.com", http.StatusForbidden, "web.origins"},
 		{"Origin", "null", http.StatusForbidden, "web.origins"},
-		{"Sec-WebSocket-Protocol", "chat", http.StatusBadRequest, "subprotocol is xmpp"},
+		{"Sec-WebSocket-Protocol", "chat", http.StatusBadRequest, "subprotocol must be xmpp"},
 		{"Sec-WebSocket-Version", "8", http.StatusUpgradeRequired, "13"},
 		{"Sec-WebSocket-Key", "short", http.StatusBadRequest, "16 bytes"},
 		{"Upgrade", "h2c", http.StatusUpgradeRequired, "for WebSocket clients"},

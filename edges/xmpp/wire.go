@@ -52,7 +52,7 @@ func (waitError) Timeout() bool   { return true }
 func (waitError) Temporary() bool { return true }
 
 // errNoTurn ends a connection that is not let in.
-var errNoTurn = fault.New(fault.Overloaded, "xmpp.login", "", "too many clients log in")
+var errNoTurn = fault.New(fault.Overloaded, "xmpp.login", "", "too many concurrent logins")
 
 func newWire(c net.Conn) *wire { return &wire{Conn: c} }
 

@@ -87,14 +87,14 @@ func fin(page *message.Page, back, unstable bool) []byte {
 func parsePrefs(el *stanza.Element) (state.Prefs, *stanza.Error) {
 	policy, ok := state.ParsePolicy(el.Attr("default"))
 	if !ok {
-		return state.Prefs{}, badRequest("the default is always, never or roster")
+		return state.Prefs{}, badRequest("the default must be always, never or roster")
 	}
 	p := state.Prefs{Default: policy}
 	for name, list := range map[string]*[]string{"always": &p.Always, "never": &p.Never} {
 		for _, e := range el.Find(stanza.NSMAM, name).All(stanza.NSMAM, "jid") {
 			j, err := jid.Parse(strings.TrimSpace(e.Text()))
 			if err != nil {
-				return p, stanza.NewError(stanza.JIDMalformed, "malformed address in the list "+name)
+				return p, stanza.NewError(stanza.JIDMalformed, "malformed JID in the list "+name)
 			}
 			*list = append(*list, j.String())
 		}

@@ -85,7 +85,7 @@ func Keeps(live *config.Live, control fsm.Reader, owner, other jid.JID) bool {
 func ownOnly(h router.IQHandler) router.IQHandler {
 	return func(c *router.Ctx, iq *stanza.Packet) {
 		if !c.Own() {
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "an archive is for its owner only")))
+			c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "only the owner may access this archive")))
 			return
 		}
 		h(c, iq)
@@ -125,7 +125,7 @@ func query(c *router.Ctx, iq *stanza.Packet) {
 		req.Start = since
 	}
 	if !c.Own() && req.With != "" { // whose message it is may be a secret of the room
-		c.Reply(iq.ErrorReply(badRequest("name a person of the room by the nickname, as in " + c.User().String() + "/nickname")))
+		c.Reply(iq.ErrorReply(badRequest("specify an occupant JID, such as " + c.User().String() + "/nickname")))
 		return
 	}
 	var page message.Page

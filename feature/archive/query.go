@@ -74,7 +74,7 @@ func parseQuery(el *stanza.Element, owner jid.JID, pageSize int) (*request, *sta
 // readForm reads the filter.
 func (req *request) readForm(x *stanza.Element, owner jid.JID) *stanza.Error {
 	if x.Attr("type") != "submit" {
-		return badRequest("a query's form is of type submit")
+		return badRequest("the query form must be of type submit")
 	}
 	values := map[string][]string{}
 	for _, f := range x.All(stanza.NSData, "field") {
@@ -93,7 +93,7 @@ func (req *request) readForm(x *stanza.Element, owner jid.JID) *stanza.Error {
 		}
 	}
 	if t := values["FORM_TYPE"]; len(t) == 0 || t[0] != stanza.NSMAM {
-		return badRequest("the form is not a query of an archive")
+		return badRequest("the form is not a MAM query")
 	}
 	delete(values, "FORM_TYPE")
 	// order: refusals differ only in which of several mistakes they name
@@ -123,7 +123,7 @@ func (req *request) setField(name string, list []string, owner jid.JID) *stanza.
 		req.AfterID = value
 	case "ids":
 		if len(list) == 0 || len(list) > MaxPage {
-			return badRequest("name the messages that you want, " + strconv.Itoa(MaxPage) + " at the most")
+			return badRequest("specify between 1 and " + strconv.Itoa(MaxPage) + " message IDs")
 		}
 		req.IDs = list
 	case fieldText:
@@ -132,10 +132,10 @@ func (req *request) setField(name string, list []string, owner jid.JID) *stanza.
 		switch value {
 		case "", "0", "1", "true", "false":
 		default:
-			return badRequest("the form's field " + name + " is true or false")
+			return badRequest("the form's field " + name + " must be true or false")
 		}
 	default:
-		return stanza.NewError(stanza.FeatureNotImplemented, "the form's field "+name+" is not known here")
+		return stanza.NewError(stanza.FeatureNotImplemented, "unknown form field "+name)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (req *request) setWith(value string, owner jid.JID) *stanza.Error {
 	}
 	with, err := jid.Parse(value)
 	if err != nil {
-		return stanza.NewError(stanza.JIDMalformed, "the address in the form's field with is malformed")
+		return stanza.NewError(stanza.JIDMalformed, "malformed JID in the form field with")
 	}
 	if with.Bare() != owner || with.IsBare() {
 		req.With = with.Bare().String()
@@ -176,7 +176,7 @@ func (req *request) setText(value string) *stanza.Error {
 	words := strings.Fields(plain(value))
 	switch {
 	case len(value) > maxWords:
-		return badRequest("look for fewer words")
+		return badRequest("too many search words")
 	case len(words) == 0:
 		return nil
 	}
@@ -223,7 +223,7 @@ func setTime(t *time.Time, value string, more time.Duration) *stanza.Error {
 	}
 	parsed, err := time.Parse(time.RFC3339Nano, value)
 	if err != nil {
-		return badRequest("the time " + value + " is not as in 2026-01-31T12:00:00Z")
+		return badRequest("invalid time " + value + "; use the form 2026-01-31T12:00:00Z")
 	}
 	*t = parsed.UTC().Truncate(precision).Add(more)
 	return nil
@@ -235,12 +235,12 @@ func (req *request) readSet(set *stanza.Element, pageSize int) *stanza.Error {
 	if text := strings.TrimSpace(set.Find(stanza.NSRSM, "max").Text()); text != "" {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return badRequest("the greatest number of messages is not a number")
+			return badRequest("max must be a number")
 		}
 		req.Max = min(int(n), MaxPage)
 	}
 	if set.Find(stanza.NSRSM, "index") != nil {
-		return stanza.NewError(stanza.FeatureNotImplemented, "pages are found by ids, not by numbers")
+		return stanza.NewError(stanza.FeatureNotImplemented, "paging by index is not supported; use message IDs")
 	}
 	req.After = strings.TrimSpace(set.Find(stanza.NSRSM, "after").Text())
 	before := set.Find(stanza.NSRSM, "before")

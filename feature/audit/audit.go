@@ -115,5 +115,5 @@ func moment(s string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fault.New(fault.BadRequest, "audit.list", s, "since: write how long ago (90m, 12h) or a time (2026-01-31, 2026-01-31 15:04)")
+	return time.Time{}, fault.New(fault.BadRequest, "audit.list", s, "since must be a duration (90m, 12h) or a time (2026-01-31, 2026-01-31 15:04)")
 }

@@ -124,7 +124,7 @@ func admit(c *router.Ctx, iq *stanza.Packet, typ string) *stanza.Error {
 	case !c.Own():
 		return stanza.NewError(stanza.ServiceUnavailable, "") // as for a user who does not exist
 	case iq.Type != typ:
-		return stanza.NewError(stanza.BadRequest, "the request is of type "+typ)
+		return stanza.NewError(stanza.BadRequest, "the request must be of type "+typ)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func change(local string) router.IQHandler {
 			jids, told, refusal = parse(iq, c.User())
 		}
 		if refusal == nil && local == "block" && len(jids) == 0 {
-			refusal = stanza.NewError(stanza.BadRequest, "name the addresses to block")
+			refusal = stanza.NewError(stanza.BadRequest, "specify the JIDs to block")
 		}
 		if refusal != nil {
 			c.Reply(iq.ErrorReply(refusal))
@@ -176,7 +176,7 @@ func parse(iq *stanza.Packet, by jid.JID) (jids []jid.JID, told []reports.Report
 		}
 		r := reports.Report{Reporter: by, Reported: j, Reason: report.Attr("reason"), Text: report.Find(stanza.NSReporting, "text").Text()}
 		if r.Reason == "" {
-			return nil, nil, stanza.NewError(stanza.BadRequest, "a report has a reason")
+			return nil, nil, stanza.NewError(stanza.BadRequest, "a report requires a reason")
 		}
 		for _, id := range report.All(stanza.NSStanzaID, "stanza-id") {
 			r.Messages = append(r.Messages, id.Attr("id"))

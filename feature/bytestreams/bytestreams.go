@@ -91,7 +91,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return "proxy"
 	})
 	scope := reg.Serve(router.Host{Name: "bytestreams", Serves: serves, Domains: domains})
-	reg.Identity(scope, "proxy", "bytestreams", "Transfer of files between clients")
+	reg.Identity(scope, "proxy", "bytestreams", "File transfer proxy")
 	reg.Advertise(scope, namespace)
 	reg.HandleIQ(scope, namespace, "query", f.handle)
 	reg.OnAskNode(question, f.activate)
@@ -122,13 +122,13 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	host, port, ok := f.address()
 	switch {
 	case !ok:
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "no node takes such connections now")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "no node currently offers the file transfer proxy")))
 	case iq.Type == stanza.TypeGet: // XEP-0065 section 6.3
 		b := stanza.NewBuilder("").Open("query", namespace)
 		b.Leaf("streamhost", "", "jid", iq.To.String(), "host", host, "port", strconv.Itoa(port))
 		c.Reply(iq.Result(b.Bytes()))
 	case query.Attr("sid") == "" || query.Find(namespace, "activate") == nil:
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "name the stream and whom it is with")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "specify the stream ID and the target JID")))
 	default:
 		name := streamName(query.Attr("sid"), iq.From.String(), query.Find(namespace, "activate").Text())
 		go f.askAll(iq, name)
@@ -152,7 +152,7 @@ func (f *Feature) askAll(iq *stanza.Packet, name string) {
 			return
 		}
 	}
-	f.r.RoutePacket(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "not both clients are connected")))
+	f.r.RoutePacket(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "both clients must be connected before activation")))
 }
 
 // activate joins the two clients of a stream, if they wait here.

@@ -40,7 +40,7 @@ var (
 	setKeep = config.Duration("calendar.keep", 4*time.Hour, time.Minute, 24*time.Hour, config.Cluster,
 		"Time for which cached calendar data stays valid while the calendar server is unavailable.")
 	setSpread = config.Duration("calendar.spread", 10*time.Second, 0, time.Minute, config.Cluster,
-		"Maximum per-user delay of meeting presence changes, which spreads the load when many meetings start together.")
+		"Maximum per-user delay of meeting presence changes, which spreads the load when many meetings start together. 0: no delay.")
 	setMeans = config.String("calendar.meeting", "busy out-of-office", checkMeans, config.Cluster,
 		"Free/busy states that count as being in a meeting: any of busy, out-of-office, tentative, working-elsewhere.").List(config.Spaces)
 	setMailbox = config.String("calendar.mailbox", "", checkMailbox, config.Cluster,

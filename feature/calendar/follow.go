@@ -268,7 +268,7 @@ func (w *watch) ask(ctx context.Context, batch []*person) result {
 		if place, ok := at[i]; ok {
 			out.answers[i] = got[place]
 		} else {
-			out.answers[i].Err = errors.New("this is not the address of a mailbox")
+			out.answers[i].Err = errors.New("invalid mailbox address")
 		}
 	}
 	return out
@@ -284,7 +284,7 @@ func (w *watch) read(ctx context.Context, mailboxes []string, parts *int) ([]fre
 	w.note(err)
 	switch {
 	case err == nil && len(got) != len(mailboxes):
-		return nil, fault.New(fault.Unavailable, "calendar.read", "", "the calendar server answers for other mailboxes than it was asked for")
+		return nil, fault.New(fault.Unavailable, "calendar.read", "", "the calendar server returned other mailboxes than requested")
 	case err == nil || !fault.Is(err, fault.NotAcceptable):
 		return got, err
 	case len(mailboxes) == 1:

@@ -115,7 +115,7 @@ func (w *watch) groups(all []*stream, streams int, t freebusy.Teller) (groups []
 // listen has the server tell of some people, again and again.
 func (w *watch) listen(ctx context.Context, t freebusy.Teller, mailboxes []string) {
 	for pause := firstPause; ctx.Err() == nil; {
-		err := errors.New("it ended in a bug")
+		err := errors.New("internal error")
 		w.f.router.Guard("calendar changes", func() { err = t.Tell(ctx, mailboxes, w.changed) })
 		if ctx.Err() != nil {
 			return

@@ -3,7 +3,6 @@ package calendar
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -56,9 +55,9 @@ func (f *Feature) choose(ctx context.Context, off bool) (*Done, error) {
 		return nil, err
 	}
 	if off {
-		return &Done{"Your calendar is left alone."}, nil
+		return &Done{"Your calendar no longer affects your presence."}, nil
 	}
-	return &Done{"Your contacts see when you have a meeting, if your organisation's calendars are read."}, nil
+	return &Done{"Your contacts see when you are in a meeting, provided the calendar integration is configured."}, nil
 }
 
 const (
@@ -68,7 +67,7 @@ const (
 )
 
 // noServer is what to do where there is none.
-const noServer = "No calendars are read: muster settings set calendar.kind exchange, and calendar.servers, name a server."
+var noServer = textCalendarOff.Text()
 
 // Nothing is the input of operations that need none.
 type Nothing struct{}
@@ -139,13 +138,13 @@ func (w *watch) report(now time.Time) *known {
 	case out.off:
 		out.Text = noServer
 	case w.trouble != nil:
-		out.Text = "Calendars cannot be read. muster calendar test shows each step."
+		out.Text = textCalendarFailing.Text()
 	case w.last.IsZero():
-		out.Text = "Calendars are being read for the first time."
+		out.Text = textCalendarStarting.Text()
 	default:
-		out.Text = fmt.Sprintf("Calendars are read. %d of %d people are in a meeting.", out.InMeeting, out.People)
+		out.Text = textCalendarWorking.Text(out.InMeeting, out.People)
 		if w.deaf != nil {
-			out.Text += " Changes are seen by calendar.interval only: " + sentence(w.deaf) + "."
+			out.Text += " Streaming notifications are unavailable, so changes are polled: " + sentence(w.deaf) + "."
 		}
 	}
 	return out
@@ -191,7 +190,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 			return &s, nil
 		}
 	}
-	return &Status{Text: "No node reads calendars just now: try again in a moment.", Mailboxes: []Mailbox{}}, nil
+	return &Status{Text: textCalendarNoNode.Text(), Mailboxes: []Mailbox{}}, nil
 }
 
 // Query says how far to go.
@@ -239,10 +238,10 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 			return nil, err
 		}
 		if mailbox = f.mailboxWith(f.router.Live().With(draft.Settings(ctx)), u); mailbox == "" {
-			return &Report{Text: "The calendar of " + u.Name + " is left alone: the user has no presence, or does not want it to be read (muster calendar person).", Steps: []Step{}}, nil
+			return &Report{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person).", Steps: []Step{}}, nil
 		}
 		if !state.ValidMailbox(mailbox) {
-			return &Report{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not the address of a mailbox.", Failed: true, Steps: []Step{}}, nil
+			return &Report{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address.", Failed: true, Steps: []Step{}}, nil
 		}
 	}
 	if f.server == nil || !f.On() && !draft.In(ctx) {
@@ -255,7 +254,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 			out.Failed = true
 			out.Text = textCalendarTestFailed.Text(s.Server, s.Step)
 			if s.Server == "" {
-				out.Text = "It cannot be tried: a setting is missing."
+				out.Text = textCalendarTestIncomplete.Text()
 			}
 		}
 	}
@@ -293,12 +292,12 @@ type Done struct {
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
 	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "calendar.password", "", "this node keeps no secrets")
+		return nil, fault.New(fault.Unavailable, "calendar.password", "", "this node cannot store secrets")
 	}
 	if err := f.router.KeepSecret(ctx, f.vault, SecretName, in.Password); err != nil {
 		return nil, err
 	}
-	return &Done{"The password is set. muster calendar test shows whether the server takes it."}, nil
+	return &Done{textCalendarPasswordSet.Text()}, nil
 }
 
 // quiet is how long a server may be silent before an alarm tells it: a restart is none.

@@ -4,8 +4,15 @@ import "muster/internal/phrase"
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
-	textCalendarFailed       = phrase.New("alarm.calendar-failed", "calendars cannot be read, so no user is shown as in a meeting: %s. Diagnose with muster calendar test")
-	textCalendarFailedCached = phrase.New("alarm.calendar-failed.cached", "calendars cannot be read: %s. Cached meetings still apply; diagnose with muster calendar test")
-	textCalendarTestFailed   = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
-	textCalendarTestPassed   = phrase.New("calendar.test-passed", "All checks passed.")
+	textCalendarFailed         = phrase.New("alarm.calendar-failed", "calendars cannot be read, so no user is shown as in a meeting: %s. Diagnose with muster calendar test")
+	textCalendarFailedCached   = phrase.New("alarm.calendar-failed.cached", "calendars cannot be read: %s. Cached meetings still apply; diagnose with muster calendar test")
+	textCalendarTestFailed     = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
+	textCalendarTestPassed     = phrase.New("calendar.test-passed", "All checks passed.")
+	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster calendar test.")
+	textCalendarNoNode         = phrase.New("calendar.no-node", "No node is reading calendars. Try again in a moment.")
+	textCalendarOff            = phrase.New("calendar.off", "The calendar integration is off. Set calendar.kind and calendar.servers to turn it on.")
+	textCalendarPasswordSet    = phrase.New("calendar.password-set", "The password is set. Verify it with muster calendar test.")
+	textCalendarStarting       = phrase.New("calendar.starting", "Calendars are being read for the first time.")
+	textCalendarTestIncomplete = phrase.New("calendar.test-incomplete", "The test cannot run because a setting is missing.")
+	textCalendarWorking        = phrase.New("calendar.working", "Calendars are up to date. %d of %d users are in a meeting.")
 )

@@ -111,7 +111,7 @@ func (f *Feature) credentials(c *router.Ctx, iq *stanza.Packet) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload).Find(stanza.NSExtDisco, "service")
 	if el == nil || el.Attr("host") == "" || el.Attr("type") == "" {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "name the host and the type of the service")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "specify the host and type of the service")))
 		return
 	}
 	f.answer(c, iq, "credentials", func(s server) bool {
@@ -125,7 +125,7 @@ func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, local string, wanted 
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 		return
 	case iq.Type != stanza.TypeGet:
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "the request is of type get")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "the request must be of type get")))
 		return
 	}
 	all, name, password, until := f.offered(c.User())
@@ -164,10 +164,10 @@ type Done struct {
 
 func (f *Feature) setSecret(ctx context.Context, in *Secret) (*Done, error) {
 	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "calls.secret", "", "this node keeps no secrets")
+		return nil, fault.New(fault.Unavailable, "calls.secret", "", "this node cannot store secrets")
 	}
 	if err := f.r.KeepSecret(ctx, f.vault, SecretName, in.Secret); err != nil {
 		return nil, err
 	}
-	return &Done{"The secret is set: clients are told of the TURN servers in calls.servers."}, nil
+	return &Done{textCallsSecretSet.Text()}, nil
 }

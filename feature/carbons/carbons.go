@@ -51,7 +51,7 @@ func turn(on bool) func(*router.Ctx, *stanza.Packet) {
 		case !c.Own():
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 		case iq.Type != stanza.TypeSet:
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "copies are turned on and off by a set")))
+			c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "enabling or disabling carbons requires an IQ of type set")))
 		default:
 			if err := c.SetMark(c.Session, mark, value); err != nil {
 				c.Reply(iq.ErrorReply(stanza.FromFault(err)))

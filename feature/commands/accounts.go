@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	oneAccount   = field{name: "accountjid", kind: jidSingle, label: "The account's address", required: true}
-	manyAccounts = field{name: "accountjids", kind: jidMulti, label: "The accounts' addresses", required: true}
-	newPassword  = field{name: "password", kind: textPrivate, label: "The new password", required: true}
+	oneAccount   = field{name: "accountjid", kind: jidSingle, label: "Account JID", required: true}
+	manyAccounts = field{name: "accountjids", kind: jidMulti, label: "Account JIDs", required: true}
+	newPassword  = field{name: "password", kind: textPrivate, label: "New password", required: true}
 )
 
 // accountCommands are those that change accounts (XEP-0133 sections 4.1 to 4.6).
@@ -24,20 +24,20 @@ func accountCommands() []command {
 	return []command{
 		{node: "add-user", name: "Add User", ask: "Fill in this form to add a user.", operation: "user.create", run: addUser, form: []field{
 			oneAccount, newPassword,
-			{name: "password-verify", kind: textPrivate, label: "The password again", required: true},
+			{name: "password-verify", kind: textPrivate, label: "Retype password", required: true},
 			{name: "email", kind: textSingle, label: "E-mail address"},
 			{name: "given_name", kind: textSingle, label: "Given name"},
 			{name: "surname", kind: textSingle, label: "Family name"},
 		}},
-		{node: "delete-user", name: "Delete User", ask: "Delete accounts with all that is stored for them.",
+		{node: "delete-user", name: "Delete User", ask: "Delete accounts with all their data.",
 			operation: "user.delete", run: onAccounts("deleted", func(user string) object { return object{"user": user} }), form: []field{manyAccounts}},
-		{node: "disable-user", name: "Disable User", ask: "Log accounts out and keep them out; their data stays.",
+		{node: "disable-user", name: "Disable User", ask: "Disable accounts and end their sessions. Their data is retained.",
 			operation: "user.change", run: onAccounts("disabled", enable(false)), form: []field{manyAccounts}},
-		{node: "reenable-user", name: "Re-Enable User", ask: "Let disabled accounts log in again.",
+		{node: "reenable-user", name: "Re-Enable User", ask: "Enable disabled accounts.",
 			operation: "user.change", run: onAccounts("enabled", enable(true)), form: []field{manyAccounts}},
-		{node: "end-user-session", name: "End User Session", ask: "End a session (full address), or all of an account (bare address).",
+		{node: "end-user-session", name: "End User Session", ask: "End one session (full JID), or all sessions of an account (bare JID).",
 			operation: "sessions.end", run: endSessions, form: []field{manyAccounts}},
-		{node: "change-user-password", name: "Change User Password", ask: "Give an account a new password.",
+		{node: "change-user-password", name: "Change User Password", ask: "Set a new password for an account.",
 			operation: "user.change", run: changePassword, form: []field{oneAccount, newPassword}},
 	}
 }
@@ -74,7 +74,7 @@ func changePassword(ctx context.Context, r request) outcome {
 	err = r.call(ctx, object{"user": account.String(), "body": object{"password": r.one("password")}}, &done)
 	note := "The password was changed."
 	if done.Sessions > 0 && !done.Kept {
-		note = fmt.Sprintf("The password was changed; clients of %s that were online: %d. They have to log in again.", account, done.Sessions)
+		note = fmt.Sprintf("The password was changed. Clients of %s that were online and must log in again: %d.", account, done.Sessions)
 	}
 	return outcome{err: err, note: note}
 }
@@ -87,7 +87,7 @@ func onAccounts(done string, input func(user string) object) func(context.Contex
 			return outcome{err: err}
 		}
 		if slices.ContainsFunc(list, func(j jid.JID) bool { return j.Bare() == r.user }) {
-			return outcome{err: fault.New(fault.NotAllowed, "command.run", r.user.String(), "leave your own account to another administrator")}
+			return outcome{err: fault.New(fault.NotAllowed, "command.run", r.user.String(), "you cannot do this to your own account; ask another administrator")}
 		}
 		err = r.callEach(ctx, list, func(j jid.JID) object { return input(j.Bare().String()) })
 		return outcome{err: err, note: "The accounts were " + done + "."}

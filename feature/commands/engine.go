@@ -68,9 +68,9 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	by := f.caller(c)
 	switch {
 	case iq.Type != stanza.TypeSet:
-		refuse(c, iq, stanza.BadRequest, "", "commands are run by a set")
+		refuse(c, iq, stanza.BadRequest, "", "commands require an IQ of type set")
 	case (cmd == nil || cmd.own == nil) && by.Role == "":
-		refuse(c, iq, stanza.Forbidden, "", "this is for administrators")
+		refuse(c, iq, stanza.Forbidden, "", "this command requires administrator rights")
 	case cmd == nil:
 		refuse(c, iq, stanza.ItemNotFound, "", "no such command")
 	case !f.allows(by, cmd):
@@ -96,7 +96,7 @@ func (f *Feature) step(c *router.Ctx, iq *stanza.Packet, el *stanza.Element, cmd
 	if session == "" {
 		switch {
 		case action != "" && action != "execute":
-			refuse(c, iq, stanza.BadRequest, "bad-action", "begin with execute")
+			refuse(c, iq, stanza.BadRequest, "bad-action", "the first action must be execute")
 		case cmd.ask == "":
 			f.run(c, iq, cmd, rand.Text(), nil)
 		default:
@@ -115,7 +115,7 @@ func (f *Feature) proceed(c *router.Ctx, iq *stanza.Packet, el *stanza.Element, 
 	switch action {
 	case "", "execute", "complete", "next", "cancel":
 	default:
-		refuse(c, iq, stanza.BadRequest, "bad-action", "the command has one step")
+		refuse(c, iq, stanza.BadRequest, "bad-action", "the command has only one step")
 		return
 	}
 	in := submitted(el)
@@ -128,7 +128,7 @@ func (f *Feature) proceed(c *router.Ctx, iq *stanza.Packet, el *stanza.Element, 
 		}
 	}
 	if !opensOf(c).take(session, cmd, iq.From.String(), time.Now()) {
-		refuse(c, iq, stanza.NotAllowed, "session-expired", "begin the command again")
+		refuse(c, iq, stanza.NotAllowed, "session-expired", "the command session is invalid or has expired; start the command again")
 		return
 	}
 	if action == "cancel" {

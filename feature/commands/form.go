@@ -61,7 +61,7 @@ func (v values) addresses(name string) ([]jid.JID, error) {
 	for _, s := range v[name] {
 		j, err := jid.Parse(s)
 		if err != nil || j.Local == "" {
-			return nil, fault.New(fault.BadRequest, "command.form", name, "not the address of an account: "+jid.ExplainUser(s))
+			return nil, fault.New(fault.BadRequest, "command.form", name, "not the JID of an account: "+jid.ExplainUser(s))
 		}
 		out = append(out, j)
 	}
@@ -134,7 +134,7 @@ func (cmd *command) check(v values) error {
 		return fault.New(fault.BadRequest, "command.form", cmd.node, "fill in the form and submit it")
 	}
 	if t := v.one("FORM_TYPE"); t != "" && t != cmp.Or(cmd.space, stanza.NSAdmin) {
-		return fault.New(fault.BadRequest, "command.form", cmd.node, "this is another form")
+		return fault.New(fault.BadRequest, "command.form", cmd.node, "the form does not belong to this command")
 	}
 	for _, f := range cmd.form {
 		if f.required && v.one(f.name) == "" {

@@ -18,7 +18,7 @@ import (
 // maxListed is the longest list that one answer holds: it has to fit into a stanza.
 const maxListed = 2000
 
-var howMany = field{name: "max_items", kind: listSingle, label: "How many to show",
+var howMany = field{name: "max_items", kind: listSingle, label: "Maximum number of items",
 	options: []string{"25", "50", "100", "200", "500", "1000", strconv.Itoa(maxListed)}}
 
 // listCommands are those that count and list accounts (XEP-0133 sections 4.10 to 4.22).
@@ -42,7 +42,7 @@ func listCommands() []command {
 		if k.node == "active-users" || k.node == "idle-users" {
 			node = "get-" + k.node // as XEP-0133 names them
 		}
-		all = append(all, command{node: node, name: "Get List of " + k.name, ask: "How many should be shown?",
+		all = append(all, command{node: node, name: "Get List of " + k.name, ask: "Choose how many users to list.",
 			form: []field{howMany}, operation: opSelect, run: listed(k.list, "The "+k.label, k.node)})
 	}
 	return all

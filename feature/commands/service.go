@@ -13,11 +13,11 @@ import (
 // serviceCommands are those about one account, and about the service as a whole.
 func serviceCommands() []command {
 	return []command{
-		{node: "get-user-roster", name: "Get User Roster", ask: "Whose roster?", form: []field{manyAccounts}, operation: opSummary, run: getRoster},
-		{node: "get-user-lastlogin", name: "Get User Last Login Time", ask: "Whose last login?", form: []field{manyAccounts}, operation: opSummary, run: lastLogin},
-		{node: "user-stats", name: "Get User Statistics", ask: "Whose statistics?", form: []field{oneAccount}, operation: opSummary, run: userStats},
+		{node: "get-user-roster", name: "Get User Roster", ask: "Enter the JID of the user.", form: []field{manyAccounts}, operation: opSummary, run: getRoster},
+		{node: "get-user-lastlogin", name: "Get User Last Login Time", ask: "Enter the JID of the user.", form: []field{manyAccounts}, operation: opSummary, run: lastLogin},
+		{node: "user-stats", name: "Get User Statistics", ask: "Enter the JID of the user.", form: []field{oneAccount}, operation: opSummary, run: userStats},
 		{node: "get-server-stats", name: "Get Server Statistics", operation: opStats, run: serverStats},
-		{node: "announce", name: "Send Announcement to Online Users", ask: "What should everybody who is online be told?", operation: opAnnounce, run: announce,
+		{node: "announce", name: "Send Announcement to Online Users", ask: "Enter the announcement for all online users.", operation: opAnnounce, run: announce,
 			form: []field{
 				{name: "subject", kind: textSingle, label: "Subject"},
 				{name: "announcement", kind: textMulti, label: "Announcement", required: true},

@@ -133,13 +133,13 @@ func compose(inputs []Input, order, endpoints string) Presence {
 		if rule != ruleEndpoint {
 			place++
 		} else if by != nil {
-			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("%s says so, and presence.endpoints (%s) has it decide here", by, endpoints)}
+			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("reported by %s, which takes priority because presence.endpoints is %s", by, endpoints)}
 		}
 		if by != nil {
-			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("%s says so, and of all that is known the rule %q comes first (number %d of presence.order)", by, rule, place)}
+			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("reported by %s; %q is the first matching rule (number %d in presence.order)", by, rule, place)}
 		}
 	}
-	return Presence{State: Offline, Why: "no client, phone or override says that the user is there"}
+	return Presence{State: Offline, Why: "no client, phone or override reports the user as available"}
 }
 
 // String names an input within a sentence.

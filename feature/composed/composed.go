@@ -234,7 +234,7 @@ func (f *Feature) compose(inputs []Input) Presence {
 	count := counting(inputs, f.router.Live().Bool(setMeetingAlone))
 	now := compose(count, f.router.Live().String(setOrder), f.router.Live().String(setEndpoints))
 	if now.By == nil && len(count) < len(inputs) {
-		now.Why += ", and a meeting alone does not count (presence.meeting_alone)"
+		now.Why += ", and a meeting alone is not shown (presence.meeting_alone)"
 	}
 	return now
 }

@@ -21,7 +21,7 @@ func (f *Feature) Say(ctx context.Context, u jid.JID, name, state, note string, 
 func (f *Feature) Prolong(ctx context.Context, u jid.JID, name string, until time.Time) error {
 	err := f.ask(ctx, u, change{ID: endpointPrefix + name, Keep: true, Known: true, Until: until})
 	if fault.Is(err, fault.NotFound) { // it ended, or was lost with all nodes
-		return fault.New(fault.NotFound, "endpoint.renew", u.String(), "there is no endpoint "+name+" of "+u.String()+" any more: set its presence again")
+		return fault.New(fault.NotFound, "endpoint.renew", u.String(), "the endpoint "+name+" of "+u.String()+" has expired or does not exist: set its presence again")
 	}
 	return err
 }

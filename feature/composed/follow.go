@@ -67,7 +67,7 @@ func (f *Feature) named(addresses []string) (all []jid.JID, err error) {
 
 func (f *Feature) list(_ context.Context, in *People) (*Roll, error) {
 	if in.Limit < 0 || in.Limit > maxPeople || len(in.Users) > maxPeople {
-		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "one answer has at most 10000 people")
+		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "a response is limited to 10000 users")
 	}
 	out := &Roll{People: []Person{}}
 	if len(in.Users) > 0 {
@@ -131,7 +131,7 @@ func (f *Feature) followPeople(_ context.Context, in *People) (operation.Followe
 	}
 	f.mu.Unlock()
 	if full {
-		return nil, fault.New(fault.Overloaded, "presence.list", "", "too many programs follow presence at this node: ask another one")
+		return nil, fault.New(fault.Overloaded, "presence.list", "", "this node has too many presence event streams: use another node")
 	}
 	if r.only == nil { // who changes from now on is told of, whether it is seen here or not
 		f.present("", func(p Person) bool {

@@ -68,7 +68,7 @@ func (f *Feature) Publish(ctx context.Context, u jid.JID, tag string, d *pidf.Do
 	}
 	people := f.People(u)
 	if len(people) == 0 {
-		return "", fault.New(fault.NotFound, "presence.publish", u.String(), "nobody here has the address, line or device "+u.String())
+		return "", fault.New(fault.NotFound, "presence.publish", u.String(), "no user has the JID, line or device "+u.String())
 	}
 	home, _ := f.router.HomeOf(people[0])
 	newTag = fmt.Sprintf("%d.%s.%s", home.Node, c.ID, rand.Text()[:8])
@@ -118,7 +118,7 @@ func (f *Feature) Report(ctx context.Context, u jid.JID, source string, d *pidf.
 }
 
 func errStale(u jid.JID) error {
-	return fault.New(fault.Stale, "presence.publish", u.String(), "there is no such publication any more; publish the whole state again")
+	return fault.New(fault.Stale, "presence.publish", u.String(), "the publication has expired; publish the full state again")
 }
 
 // phoneInput is what a document says of somebody, as one input.
@@ -185,11 +185,11 @@ func (f *Feature) write(u jid.JID, c change) error {
 	case c.If != "" && (!ok || have.Tag != c.If):
 		return errStale(u)
 	case !ok && c.Known:
-		return fault.New(fault.NotFound, "presence.publish", u.String(), "there is nothing to prolong")
+		return fault.New(fault.NotFound, "presence.publish", u.String(), "there is no publication to refresh")
 	case !ok && c.Keep: // there is nothing to prolong
 		return nil
 	case !ok && !c.Remove && f.count(u, c.Input.Of) >= maxInputs:
-		return fault.New(fault.TooLarge, "presence.publish", u.String(), "too many phones and programs publish for "+u.String())
+		return fault.New(fault.TooLarge, "presence.publish", u.String(), "too many phones and API clients publish presence for "+u.String())
 	}
 	if c.Keep {
 		have.Tag, c.Input = c.Input.Tag, have

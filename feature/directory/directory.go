@@ -122,7 +122,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 		return nil, err
 	}
 	if f.client == nil {
-		return nil, fault.New(fault.Unavailable, "directory.test", "", "this node has no directory")
+		return nil, fault.New(fault.Unavailable, "directory.test", "", "LDAP is not available on this node")
 	}
 	out := &Report{Steps: f.client.Examine(ctx, who, q.Password)}
 	works := map[string]bool{}
@@ -157,7 +157,7 @@ func (f *Feature) person(name string) (jid.JID, error) {
 	if !strings.Contains(name, "@") {
 		domains := config.Domains(f.router.State())
 		if len(domains) != 1 {
-			return jid.JID{}, fault.New(fault.BadRequest, "directory.test", name, "the cluster does not have one domain: write name@domain")
+			return jid.JID{}, fault.New(fault.BadRequest, "directory.test", name, "the cluster does not have exactly one domain: use the form name@domain")
 		}
 		name += "@" + domains[0]
 	}
@@ -180,10 +180,10 @@ type Done struct {
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
 	if f.client == nil {
-		return nil, fault.New(fault.Unavailable, "directory.password", "", "this node has no directory")
+		return nil, fault.New(fault.Unavailable, "directory.password", "", "LDAP is not available on this node")
 	}
 	if err := f.router.KeepSecret(ctx, f.client, SecretName, in.Password); err != nil {
 		return nil, err
 	}
-	return &Done{"The password is set. muster directory test shows whether the directory takes it."}, nil
+	return &Done{textDirectoryPasswordSet.Text()}, nil
 }

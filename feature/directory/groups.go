@@ -3,7 +3,6 @@ package directory
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -185,8 +184,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	}
 	d := compare(f.router.State(), groups)
 	if !agreed && d.left > fewMoves && d.left*mostLeaving > d.members {
-		return fault.New(fault.Conflict, "directory.groups", "", fmt.Sprintf(
-			"%d of %d places in groups would be lost, which looks like a mistake in the directory or in directory.groups. Nothing was changed. If it is right: muster directory sync --agree", d.left, d.members))
+		return fault.New(fault.Conflict, "directory.groups", "", textDirectoryGroupsLosses.Text(d.left, d.members))
 	}
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, len(d.entries), 0 })
 	for batch := range slices.Chunk(d.entries, maxBatch) {
@@ -196,8 +194,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 		f.reading.set(func(p *Progress) { p.Written += len(batch) })
 	}
 	if len(d.tooMany) > 0 {
-		return fault.New(fault.TooLarge, "directory.groups", "", fmt.Sprintf("too large for a contact list, and left as they were (%d people at most): %s. "+
-			"Leave them out of directory.groups", state.MaxMembers, strings.Join(d.tooMany[:min(len(d.tooMany), 5)], ", ")))
+		return fault.New(fault.TooLarge, "directory.groups", "", textDirectoryGroupsTooLarge.Text(state.MaxMembers, strings.Join(d.tooMany[:min(len(d.tooMany), 5)], ", ")))
 	}
 	return nil
 }

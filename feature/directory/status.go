@@ -47,9 +47,9 @@ func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
 	out.Problem, out.Node = p.Problem, p.Node
 	switch {
 	case p.State == reads:
-		out.Text = fmt.Sprintf("The directory is being read: %s and %s so far.", plural.Count(p.Groups, "group", "groups"), plural.Count(p.People, "person", "people"))
+		out.Text = fmt.Sprintf("Reading LDAP: %s and %s so far.", plural.Count(p.Groups, "group", "groups"), plural.Count(p.People, "person", "people"))
 	case p.State == writes:
-		out.Text = fmt.Sprintf("Contact lists are being changed: %d of %d groups.", p.Written, p.Changed)
+		out.Text = textDirectoryGroupsWriting.Text(p.Written, p.Changed)
 	case p.Problem != "":
 		out.Text = textDirectoryGroupsStale.Text()
 	case p.State == off:
@@ -89,12 +89,12 @@ type Order struct {
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	if f.client == nil || f.client.GroupsWanted() == "" {
-		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no groups are to be read: muster settings set directory.groups '(cn=team-*)' names some")
+		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: run muster settings set directory.groups '(cn=team-*)'")
 	}
 	if f.reader(ctx, &order{in.Agree}) == nil {
-		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node reads the groups just now: try again in a moment")
+		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node is synchronizing LDAP groups: try again in a moment")
 	}
-	return &Done{"The groups are being read. muster directory groups shows how far that is."}, nil
+	return &Done{textDirectoryGroupsStarted.Text()}, nil
 }
 
 // groupMetrics returns the metrics of groups. Only the node that reads the groups knows how old they are.

@@ -149,7 +149,7 @@ func (f *Feature) admit(c *router.Ctx, iq *stanza.Packet, scope router.Scope) (n
 		return "", false
 	}
 	if iq.Type != stanza.TypeGet {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "service discovery is of type get")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "service discovery requires an IQ of type get")))
 		return "", false
 	}
 	query, _ := iq.Payload()

@@ -119,7 +119,7 @@ func (f *Feature) about(op, address, name string) (jid.JID, error) {
 	case !f.router.IsUser(u.Bare()):
 		return u, fault.New(fault.NotFound, op, address, "there is no user "+address)
 	case len([]rune(name)) > maxName || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) || strings.TrimSpace(name) != name:
-		return u, fault.New(fault.BadRequest, op, address, "an endpoint's name has at most 64 characters, and no blanks around it")
+		return u, fault.New(fault.BadRequest, op, address, "an endpoint name must be at most 64 characters, without leading or trailing spaces")
 	}
 	return u.Bare(), nil
 }

@@ -139,7 +139,7 @@ func (f *Feature) hand(p *stanza.Packet, node *uint32) error {
 			break
 		}
 	}
-	return fault.New(fault.Unavailable, "components.hand", p.To.Domain, "the program of "+p.To.Domain+" is not connected")
+	return fault.New(fault.Unavailable, "components.hand", p.To.Domain, "the component "+p.To.Domain+" is not connected")
 }
 
 func (f *Feature) taken(body []byte) []byte {

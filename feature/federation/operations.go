@@ -120,7 +120,7 @@ type Step struct {
 func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 	other, err := jid.Parse(in.Domain)
 	if err != nil || !other.IsDomain() {
-		return nil, fault.New(fault.BadRequest, "federation.test", in.Domain, in.Domain+" is no domain")
+		return nil, fault.New(fault.BadRequest, "federation.test", in.Domain, in.Domain+" is not a valid domain")
 	}
 	domain := other.Domain
 	live := f.r.Live().With(draft.Settings(ctx))
@@ -148,17 +148,17 @@ func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 func (f *Feature) silence(live *config.Live, domain string) string {
 	switch {
 	case f.Component(domain) != "":
-		return "a program serves it that connects to this cluster: see muster component list"
+		return "it is the domain of an external component: see muster component list"
 	case f.r.IsLocalDomain(domain) || f.r.Serves(domain):
-		return "this cluster serves it itself"
+		return "it is a local domain"
 	case within(live.String(refused), domain):
-		return "it is among the domains of federation.refused"
+		return "it is listed in federation.refused"
 	case live.String(policy) == closed:
-		return "this cluster talks to no other servers: muster settings set federation.policy partners, and name it in federation.partners"
+		return "federation is off: run muster settings set federation.policy partners, and add the domain to federation.partners"
 	case live.String(policy) == listed:
-		return "it is not among the domains of federation.partners"
+		return "it is not listed in federation.partners"
 	}
-	return "its addresses are those of people here: see federation.email_domains"
+	return "it is a local email domain: see federation.email_domains"
 }
 
 // unreachedTime is for how long a partner may be away without an alarm: servers are upgraded.

@@ -48,7 +48,7 @@ func TestJournalOfRefusals(t *testing.T) {
 		for _, e := range s.feature.Journal().Find(func(e *message.Event) bool { return e.Reason != "" }) {
 			got = append(got, e.ID+" "+e.What+": "+e.Reason)
 		}
-		if want := []string{"m1 refused: there is no such user", "m2 left to the recipient's node: that client of the recipient is not online, and the message is for no other"}; !slices.Equal(got, want) {
+		if want := []string{"m1 refused: there is no such user", "m2 left to the recipient's node: the addressed resource is offline, and the message cannot be delivered to another one"}; !slices.Equal(got, want) {
 			t.Errorf("got %q", got)
 		}
 	})

@@ -105,7 +105,7 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	case !f.r.IsUser(to):
 		f.unkept(p, Refused, "there is no such user")
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
-		f.unkept(p, Left, "that client of the recipient is not online, and the message is for no other")
+		f.unkept(p, Left, "the addressed resource is offline, and the message cannot be delivered to another one")
 	case !f.r.ScreenStored(to, p).Passes():
 		f.unkept(p, Left, "the recipient blocks the sender")
 	default:

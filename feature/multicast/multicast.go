@@ -55,7 +55,7 @@ func (f *Feature) distribute(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	if p.Kind == stanza.KindPresence && p.Type != "" && p.Type != stanza.TypeUnavailable {
-		c.Reply(p.ErrorReply(stanza.NewError(stanza.BadRequest, "ask each person for their presence yourself")))
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.BadRequest, "presence probes cannot be multicast")))
 		return true
 	}
 	list, refusal := read(p.Element(header), f.limit())
@@ -92,22 +92,22 @@ func read(el *stanza.Element, limit int) (list, *stanza.Error) {
 			continue
 		}
 		if e.Attr("uri") != "" {
-			return nil, stanza.NewError(stanza.JIDMalformed, "only addresses of XMPP are reached: "+e.Attr("uri"))
+			return nil, stanza.NewError(stanza.JIDMalformed, "only XMPP addresses are supported: "+e.Attr("uri"))
 		}
 		to, err := jid.Parse(e.Attr("jid"))
 		if err != nil || to.IsZero() {
-			return nil, stanza.NewError(stanza.JIDMalformed, "this is no address: "+strconv.Quote(e.Attr("jid")))
+			return nil, stanza.NewError(stanza.JIDMalformed, "invalid JID: "+strconv.Quote(e.Attr("jid")))
 		}
 		a.to = to
 		if a.due = e.Attr("delivered") != "true" && !seen[to]; a.due {
 			if seen[to] = true; len(seen) > limit {
-				return nil, stanza.NewError(stanza.NotAcceptable, "a message goes to at most "+strconv.Itoa(limit)+" people at once")
+				return nil, stanza.NewError(stanza.NotAcceptable, "a multicast message is limited to "+strconv.Itoa(limit)+" recipients")
 			}
 		}
 		all = append(all, a)
 	}
 	if len(seen) == 0 {
-		return nil, stanza.NewError(stanza.BadRequest, "the list names nobody who has not got the message yet")
+		return nil, stanza.NewError(stanza.BadRequest, "the address list has no undelivered recipients")
 	}
 	return all, nil
 }

@@ -22,7 +22,7 @@ type mailer struct {
 
 func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 	if s.password == "" && s.user != "" {
-		return t.did("log in as "+s.user, errors.New("muster alarm secret mail has set no password"))
+		return t.did("log in as "+s.user, errors.New("no password is set; run muster alarm secret mail"))
 	}
 	secure := trust(s.server.host, s.trusts)
 	first := secure
@@ -43,7 +43,7 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 		return err
 	}
 	if s.server.scheme == "smtp" {
-		err := errors.New("the server does not offer it; smtp+plain:// does without encryption")
+		err := errors.New("the server does not offer STARTTLS; smtp+plain:// sends without encryption")
 		if ok, _ := c.Extension("STARTTLS"); ok {
 			err = c.StartTLS(secure)
 		}
@@ -70,7 +70,7 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 			err = w.Close()
 		}
 	}
-	if err := t.did("hand over the mail", err); err != nil {
+	if err := t.did("send the message", err); err != nil {
 		return err
 	}
 	_ = c.Quit() // the mail is taken
@@ -110,7 +110,7 @@ func (a *loginAuth) Next(_ []byte, more bool) ([]byte, error) {
 	case a.asked == 2:
 		return []byte(a.password), nil
 	}
-	return nil, errors.New("the server asks for more than name and password")
+	return nil, errors.New("the server requires an unsupported authentication step")
 }
 
 // text is the mail: its id is that of the last message, so that one that comes twice is seen as such.
@@ -118,7 +118,7 @@ func (s mailer) text(all []Message) []byte {
 	last := all[len(all)-1]
 	subject := last.title()
 	if len(all) > 1 {
-		subject = fmt.Sprintf("%s: %d changes of alarms, the last: %s", last.Cluster, len(all), strings.TrimPrefix(last.title(), last.Cluster+": "))
+		subject = fmt.Sprintf("%s: %d alarm changes, most recently: %s", last.Cluster, len(all), strings.TrimPrefix(last.title(), last.Cluster+": "))
 	}
 	_, domain, _ := strings.Cut(s.from, "@")
 	var b bytes.Buffer

@@ -258,14 +258,14 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	}
 	switch {
 	case set == 0 && in.Channel != "":
-		return nil, fault.New(fault.NotFound, "alarm.test", in.Channel, "there is no destination for "+in.Channel+": muster settings list notify shows what to set")
+		return nil, fault.New(fault.NotFound, "alarm.test", in.Channel, "no destination is configured for "+in.Channel+": see muster settings list notify")
 	case set == 0:
-		return nil, fault.New(fault.NotFound, "alarm.test", "", "alarms have no destination: set notify.webhook, notify.mail_server and notify.mail_to, notify.syslog or notify.snmp with muster settings set")
+		return nil, fault.New(fault.NotFound, "alarm.test", "", "no alarm destination is configured: set notify.webhook, notify.mail_server and notify.mail_to, notify.syslog or notify.snmp with muster settings set")
 	case failed > 0:
 		out.Failed = true
 		out.Text = fmt.Sprintf("%d of %d destinations were not reached from %s.", failed, set, f.host.Name())
 	default:
-		out.Text = fmt.Sprintf("The test alarm was sent from %s. The real ones come from the control log's leader: try this there, too.", f.host.Name())
+		out.Text = textNotifyTestSent.Text(f.host.Name())
 	}
 	return out, nil
 }
@@ -283,17 +283,17 @@ type Done struct {
 
 func (f *Feature) secret(ctx context.Context, in *Secret) (*Done, error) {
 	if f.host == nil {
-		return nil, fault.New(fault.Unavailable, "alarm.secret", "", "this node keeps no secrets")
+		return nil, fault.New(fault.Unavailable, "alarm.secret", "", "this node cannot store secrets")
 	}
 	if in.Of == snmp || in.Of == privacySecret {
 		if len(in.Secret) < minSNMPPassword && f.r.Live().String(setSNMPVersion) == "3" {
-			return nil, fault.New(fault.NotAcceptable, "alarm.secret", in.Of, fmt.Sprintf("a password of SNMPv3 has %d characters or more", minSNMPPassword))
+			return nil, fault.New(fault.NotAcceptable, "alarm.secret", in.Of, fmt.Sprintf("an SNMPv3 password must have at least %d characters", minSNMPPassword))
 		}
 	}
 	if err := f.r.KeepSecret(ctx, f.host, secretName(in.Of), in.Secret); err != nil {
 		return nil, err
 	}
-	return &Done{"The secret is set. muster alarm test shows whether it is right."}, nil
+	return &Done{textNotifySecretSet.Text()}, nil
 }
 
 // Forgotten names a secret.
@@ -302,7 +302,7 @@ type Forgotten struct {
 }
 
 func (f *Feature) forget(ctx context.Context, in *Forgotten) (*Done, error) {
-	return &Done{"The secret is forgotten."}, f.r.Propose(ctx, cluster.SecretEntry(secretName(in.Of), nil))
+	return &Done{textNotifySecretDeleted.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretName(in.Of), nil))
 }
 
 // Past says how much of the past.

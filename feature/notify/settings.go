@@ -14,7 +14,7 @@ var (
 	setSeverity = config.Enum("notify.severity", string(monitor.Warning), []string{string(monitor.Warning), string(monitor.Critical)}, config.Cluster,
 		"Minimum severity of alarms sent by webhook, email, syslog and SNMP.")
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
-		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping.")
+		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")
 	setAuthorities = config.String("notify.authorities", "", checkAuthorities, config.Cluster,
 		"CA certificates (PEM) for verifying alarm destinations. Empty: use the system trust store.").Long()
 

@@ -73,11 +73,11 @@ func (s trapper) open(ctx context.Context, t *trail) (*gosnmp.GoSNMP, error) {
 		}
 		what, missing = fmt.Sprintf("sign as %s with engine 0x%s", s.user, hex.EncodeToString([]byte(s.engine))), s.auth != "none" && len(s.secret) < minSNMPPassword
 		if missing && s.secret != "" {
-			return nil, t.did(what, fmt.Errorf("a password has %d characters or more: muster alarm secret snmp sets it", minSNMPPassword))
+			return nil, t.did(what, fmt.Errorf("the password must have at least %d characters: set it with muster alarm secret snmp", minSNMPPassword))
 		}
 	}
 	if missing {
-		return nil, t.did(what, errors.New("muster alarm secret snmp has set none"))
+		return nil, t.did(what, errors.New("no community is set; run muster alarm secret snmp"))
 	}
 	if err := t.did(what, nil); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (s trapper) send(ctx context.Context, t *trail, all []Message) error {
 	defer g.Conn.Close()
 	for _, m := range all {
 		_, err := g.SendTrap(gosnmp.SnmpTrap{Variables: s.variables(m)})
-		if err := t.did("send the trap (UDP does not tell whether it arrived)", err); err != nil {
+		if err := t.did("send the trap (UDP delivery is unconfirmed)", err); err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,7 @@ func newSyslog(to server, node, authorities string) sender {
 			}
 			defer c.Close()
 			_, err = c.Write([]byte(strings.ToValidUTF8(text[:min(len(text), maxPacket)], "")))
-			return t.did("send the line (UDP does not tell whether it arrived)", err)
+			return t.did("send the message (UDP delivery is unconfirmed)", err)
 		}
 		secure := trust(to.host, authorities)
 		if to.scheme == "tcp" {
@@ -43,7 +43,7 @@ func newSyslog(to server, node, authorities string) sender {
 		if _, err = fmt.Fprintf(c, "%d %s", len(text), text); err == nil {
 			err = refused(c)
 		}
-		return t.did("send the line", err)
+		return t.did("send the message", err)
 	})
 }
 

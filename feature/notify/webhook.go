@@ -24,11 +24,11 @@ func newWebhook(address, secret, authorities string) sender {
 			return t.did("write JSON", err)
 		}
 		if strings.Contains(address, secretMark) && secret == "" {
-			return t.did("fill in {secret}", errors.New("muster alarm secret webhook has set none"))
+			return t.did("fill in {secret}", errors.New("no secret is set; run muster alarm secret webhook"))
 		}
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.ReplaceAll(address, secretMark, secret), bytes.NewReader(body))
 		if err != nil {
-			return t.did("read the address", errors.New("it is no address"))
+			return t.did("parse the URL", errors.New("invalid URL"))
 		}
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("User-Agent", "Muster")
@@ -68,9 +68,9 @@ func refusal(code int, status, said string) error {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		return fmt.Errorf("the answer is %s, which leads elsewhere: set that address if it is right", status)
+		return fmt.Errorf("the response is %s, a redirect: set notify.webhook to its target if that is correct", status)
 	}
-	return fmt.Errorf("the answer is %s %s", status, strings.TrimSpace(printable(said)))
+	return fmt.Errorf("the response is %s %s", status, strings.TrimSpace(printable(said)))
 }
 
 // printable replaces what would break a line.

@@ -107,7 +107,7 @@ func load(c *router.Ctx, n uint64) *stanza.Packet {
 
 func handle(c *router.Ctx, iq *stanza.Packet) {
 	if !c.Own() {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "what waits is for its owner only")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "only the owner may access offline messages")))
 		return
 	}
 	payload, _ := iq.Payload()
@@ -134,9 +134,9 @@ func wanted(typ string, el *stanza.Element, waiting []uint64) ([]uint64, *stanza
 	}
 	if len(items) == 0 || len(items) > len(waiting) {
 		if len(items) > 0 {
-			return nil, stanza.NewError(stanza.ItemNotFound, "not all of these messages wait")
+			return nil, stanza.NewError(stanza.ItemNotFound, "some of these offline messages do not exist")
 		}
-		return nil, stanza.NewError(stanza.BadRequest, "name the messages to "+action+", or "+all+" all")
+		return nil, stanza.NewError(stanza.BadRequest, "specify the messages to "+action+", or use "+all+" for all")
 	}
 	byNode := make(map[string]uint64, len(waiting))
 	for _, n := range waiting {
@@ -147,9 +147,9 @@ func wanted(typ string, el *stanza.Element, waiting []uint64) ([]uint64, *stanza
 		n, ok := byNode[item.Attr("node")]
 		switch {
 		case item.Attr("action") != action:
-			return nil, stanza.NewError(stanza.BadRequest, "the action is "+action)
+			return nil, stanza.NewError(stanza.BadRequest, "the action must be "+action)
 		case !ok:
-			return nil, stanza.NewError(stanza.ItemNotFound, "no such message waits")
+			return nil, stanza.NewError(stanza.ItemNotFound, "no such offline message")
 		}
 		numbers = append(numbers, n)
 	}
@@ -168,7 +168,7 @@ func show(c *router.Ctx, iq *stanza.Packet, numbers []uint64) {
 			continue
 		}
 		if size += len(m.XML); size > maxBytes && len(out) > 0 {
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "this is too much at once; view the messages one by one")))
+			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "too many messages for one request; retrieve them individually")))
 			return
 		}
 		if p, err := stanza.ParsePacket(m.XML); err == nil {

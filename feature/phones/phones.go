@@ -133,7 +133,7 @@ func (f *Feature) show(_ context.Context, in *Who) (*Login, error) {
 		return nil, err
 	}
 	if f.password == nil {
-		return nil, fault.New(fault.Unavailable, "phone.password", in.User, "this node does not speak SIP")
+		return nil, fault.New(fault.Unavailable, "phone.password", in.User, "SIP is not enabled on this node")
 	}
 	password, err := f.password(u.Bare())
 	if err != nil {

@@ -35,7 +35,7 @@ func answer(c *router.Ctx, iq *stanza.Packet) {
 	case !c.Own():
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 	case iq.Type != stanza.TypeGet:
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "a ping is of type get")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "a ping must be of type get")))
 	default:
 		c.Reply(iq.Result(nil))
 	}

@@ -34,12 +34,12 @@ func check(p *stanza.Packet) (int8, *stanza.Error) {
 		switch c.Local {
 		case "show":
 			if shows++; shows > 1 || !knownShow(text(p, c)) {
-				return 0, stanza.NewError(stanza.BadRequest, "show is one of away, chat, dnd, xa")
+				return 0, stanza.NewError(stanza.BadRequest, "show must be one of away, chat, dnd, xa")
 			}
 		case "priority":
 			n, err := strconv.ParseInt(text(p, c), 10, 8)
 			if prios++; prios > 1 || err != nil {
-				return 0, stanza.NewError(stanza.BadRequest, "priority is a whole number from -128 to 127")
+				return 0, stanza.NewError(stanza.BadRequest, "priority must be an integer from -128 to 127")
 			}
 			priority = int8(n)
 		}

@@ -25,7 +25,7 @@ func (f *Feature) direct(c *router.Ctx, p *stanza.Packet) {
 	if c.Session.Mark(key) == "" {
 		n := directed(c.Session)
 		if int64(*n) >= c.Router().Live().Int(MaxDirected) {
-			c.Reply(p.ErrorReply(stanza.NewError(stanza.PolicyViolation, "directed presence to too many addresses")))
+			c.Reply(p.ErrorReply(stanza.NewError(stanza.PolicyViolation, "directed presence to too many JIDs")))
 			return
 		}
 		if err := c.SetMark(c.Session, key, "on"); err != nil {

@@ -40,7 +40,7 @@ func (f *Feature) dispatch(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	default:
 		typ, ok := rosterstate.ParseType(p.Type)
 		if !ok || p.To.IsZero() {
-			return stanza.NewError(stanza.BadRequest, "no such type of presence, or nobody to send it to")
+			return stanza.NewError(stanza.BadRequest, "unknown presence type, or missing recipient")
 		}
 		return f.subscription(c, p, typ)
 	}

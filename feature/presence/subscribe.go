@@ -24,7 +24,7 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 	case bare.From == bare.To:
 		return nil // everybody watches themselves
 	case typ == rosterstate.Subscribe && !reached:
-		return stanza.NewError(stanza.RemoteServerNotFound, "this server does not reach "+bare.To.Domain)
+		return stanza.NewError(stanza.RemoteServerNotFound, "federation with "+bare.To.Domain+" is not available")
 	case typ == rosterstate.Subscribe && bare.To.Local == "":
 		return stanza.NewError(stanza.ServiceUnavailable, "the server itself has no presence")
 	}

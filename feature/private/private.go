@@ -78,7 +78,7 @@ func (f *Feature) sharedAs(el *stanza.Element) Shared {
 // that the protocol gives another meaning (XEP-0049 section 2).
 func check(typ string, elements []*stanza.Element) *stanza.Error {
 	if len(elements) == 0 || typ == stanza.TypeGet && len(elements) > 1 {
-		return stanza.NewError(stanza.BadRequest, "name the element that you want")
+		return stanza.NewError(stanza.BadRequest, "specify the element to retrieve")
 	}
 	if len(elements) > state.MaxElements {
 		return stanza.NewError(stanza.PolicyViolation, "too many elements")

@@ -49,18 +49,18 @@ func refusalFor(r fsm.Reader, owner jid.JID, n state.Node, who jid.JID) *stanza.
 		return nil
 	case model == "presence":
 		if !isContact {
-			return special(stanza.NotAuthorized, "this is for those who see the user's presence", "presence-subscription-required")
+			return special(stanza.NotAuthorized, "this node requires a presence subscription to its owner", "presence-subscription-required")
 		}
 	case model == "roster":
 		if !isContact || !shares(item.Groups, n.Config[state.Groups]) {
-			return special(stanza.NotAuthorized, "this is for certain groups of contacts", "not-in-roster-group")
+			return special(stanza.NotAuthorized, "this node is restricted to certain roster groups", "not-in-roster-group")
 		}
 	case model == "authorize":
 		if len(running(listed)) == 0 {
 			return special(stanza.NotAuthorized, "the user has not allowed you to read this", "not-subscribed")
 		}
 	default:
-		return special(stanza.NotAllowed, "this node is for its owner's list of people", "closed-node")
+		return special(stanza.NotAllowed, "you are not on this node's access list", "closed-node")
 	}
 	return nil
 }

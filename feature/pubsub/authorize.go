@@ -20,10 +20,10 @@ const maxRequests = 20
 
 // requestForm is the form in which the owner decides.
 func requestForm(owner, who jid.JID, node string) *stanza.Packet {
-	b := stanza.NewBuilder("").Open("x", stanza.NSData, "type", "form").TextElement("title", "", "A subscription is asked for")
-	b.TextElement("instructions", "", who.String()+" asks to be told of what you publish in "+node+".")
+	b := stanza.NewBuilder("").Open("x", stanza.NSData, "type", "form").TextElement("title", "", "Subscription request")
+	b.TextElement("instructions", "", who.String()+" requests a subscription to your node "+node+".")
 	for _, f := range [][]string{{"hidden", "FORM_TYPE", "", authorization}, {"text-single", "pubsub#node", "Node", node},
-		{"jid-single", "pubsub#subscriber_jid", "Who asks", who.String()}, {"boolean", "pubsub#allow", "Allow it", "false"}} {
+		{"jid-single", "pubsub#subscriber_jid", "Subscriber JID", who.String()}, {"boolean", "pubsub#allow", "Allow the subscription", "false"}} {
 		b.Open("field", "", "type", f[0], "var", f[1], "label", f[2]).TextElement("value", "", f[3]).Close()
 	}
 	return stanza.WithInner(stanza.KindMessage, "", "", owner, jid.JID{}, b.Bytes())
@@ -72,7 +72,7 @@ func (f *Feature) decided(c *router.Ctx, p *stanza.Packet) bool {
 	}
 	who, err := jid.Parse(values["pubsub#subscriber_jid"])
 	if err != nil || !slices.ContainsFunc(state.GetPerson(c.State(), c.User(), node, who).Subscriptions, func(s state.Subscription) bool { return s.JID == who && s.Pending }) {
-		c.Reply(p.ErrorReply(stanza.NewError(stanza.ItemNotFound, "nobody waits for that")))
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.ItemNotFound, "no pending subscription request from this JID")))
 		return true
 	}
 	c.Propose(func(c *router.Ctx, res fsm.Result) {

@@ -36,7 +36,7 @@ func readForm(el *stanza.Element, formType string) ([]state.Given, *stanza.Error
 		case name != "FORM_TYPE":
 			given = append(given, state.Given{Name: name, Values: values})
 		case len(values) != 1 || values[0] != formType:
-			return nil, stanza.NewError(stanza.BadRequest, "the form's type is "+formType)
+			return nil, stanza.NewError(stanza.BadRequest, "the form type must be "+formType)
 		}
 	}
 	return given, nil

@@ -32,7 +32,7 @@ func (q *request) withOptions(el *stanza.Element) ([]state.Given, *stanza.Error)
 		return o.Name == state.ShowValues && len(o.Values) > 0 && len(o.Values) < everyState || o.Name == state.Expire && slices.Contains(o.Values, state.WhilePresent)
 	}
 	if slices.ContainsFunc(given, ofPresence) && !q.c.Router().IsLocalDomain(q.asker.Domain) {
-		return nil, special(stanza.BadRequest, "what depends on your presence is for people of this server", "invalid-options")
+		return nil, special(stanza.BadRequest, "presence-based subscription options are available to local users only", "invalid-options")
 	}
 	return given, refusal
 }
@@ -40,7 +40,7 @@ func (q *request) withOptions(el *stanza.Element) ([]state.Given, *stanza.Error)
 // badOptions is the answer where an entry with options was refused.
 func badOptions(err error) *stanza.Error {
 	if fault.Is(err, fault.NotAcceptable) {
-		return special(stanza.BadRequest, stanza.FromFault(err).Text, "invalid-options")
+		return special(stanza.BadRequest, stanza.FromFault(fault.Reword(err)).Text, "invalid-options")
 	}
 	return fromFault(err)
 }
@@ -51,11 +51,11 @@ func (q *request) subscribed() (s state.Subscription, refusal *stanza.Error) {
 		return s, q.hide(refusal)
 	}
 	if q.action.Attr("jid") == "" {
-		return s, q.hide(special(stanza.BadRequest, "name the address that is subscribed", "jid-required"))
+		return s, q.hide(special(stanza.BadRequest, "specify the subscribed JID", "jid-required"))
 	}
 	who, refusal := q.subscriber()
 	if refusal != nil {
-		return s, q.hide(stanza.NewError(stanza.Forbidden, "this is for whoever subscribed"))
+		return s, q.hide(stanza.NewError(stanza.Forbidden, "only the subscriber may access these options"))
 	}
 	if _, ok := state.GetNode(q.c.State(), q.c.User(), q.node); !ok {
 		return s, unknown()

@@ -73,7 +73,7 @@ func (q *request) configure() *stanza.Error {
 // create handles XEP-0060 section 8.1.
 func (q *request) create() *stanza.Error {
 	if q.node == "" {
-		return special(stanza.NotAcceptable, "name the node", "nodeid-required")
+		return special(stanza.NotAcceptable, "a node name is required", "nodeid-required")
 	}
 	options, refusal := readForm(q.whole.Find(stanza.NSPubSub, "configure"), nodeConfig)
 	if refusal != nil {
@@ -154,7 +154,7 @@ func (q *request) people(what string, entry func(u jid.JID, node string, who jid
 	for _, el := range q.action.All(stanza.NSPubSubOwner, what) {
 		who, err := jid.Parse(el.Attr("jid"))
 		if err != nil || el.Attr(what) == "" {
-			return stanza.NewError(stanza.BadRequest, "each "+what+" has an address and a value")
+			return stanza.NewError(stanza.BadRequest, "each "+what+" requires a JID and a value")
 		}
 		entries = append(entries, entry(q.c.User(), q.node, who, el.Attr(what)))
 	}

@@ -76,7 +76,7 @@ func (q *request) publish() *stanza.Error {
 	var items []state.Item
 	all := q.action.All(stanza.NSPubSub, "item")
 	if len(all) > maxAtOnce {
-		return special(stanza.NotAllowed, "at most "+strconv.Itoa(maxAtOnce)+" items are published at once", "max-items-exceeded")
+		return special(stanza.NotAllowed, "at most "+strconv.Itoa(maxAtOnce)+" items can be published at once", "max-items-exceeded")
 	}
 	for _, el := range all {
 		it := state.Item{ID: el.Attr("id")}
@@ -84,11 +84,11 @@ func (q *request) publish() *stanza.Error {
 		case 0:
 		case 1:
 			if payload[0].Space == stanza.NSClient { // where it is sent again its namespace would be another one
-				return special(stanza.BadRequest, "the payload is of a namespace of its own", "invalid-payload")
+				return special(stanza.BadRequest, "the payload must have its own namespace", "invalid-payload")
 			}
 			it.XML = payload[0].Append(nil)
 		default:
-			return special(stanza.BadRequest, "an item has one payload", "invalid-payload")
+			return special(stanza.BadRequest, "an item must have exactly one payload", "invalid-payload")
 		}
 		items = append(items, it)
 	}
@@ -147,7 +147,7 @@ func (q *request) retract() *stanza.Error {
 		}
 	}
 	if len(ids) == 0 {
-		return special(stanza.BadRequest, "name the item to remove", "item-required")
+		return special(stanza.BadRequest, "specify the item to retract", "item-required")
 	}
 	if v := q.view(); v != nil {
 		return q.write(v, nil, nil)

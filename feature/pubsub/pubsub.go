@@ -131,14 +131,14 @@ func (q *request) serve(known map[action]handler) *stanza.Error {
 		}
 		q.action, q.node = el, el.Attr("node")
 		if h.own && !q.own() {
-			return q.hide(stanza.NewError(stanza.Forbidden, "only its owner may do that"))
+			return q.hide(stanza.NewError(stanza.Forbidden, "only the node's owner may do this"))
 		}
 		return h.serve(q)
 	}
 	if !q.own() {
 		return q.hide(stanza.NewError(stanza.BadRequest, ""))
 	}
-	return special(stanza.FeatureNotImplemented, "no such request", "unsupported")
+	return special(stanza.FeatureNotImplemented, "unsupported request", "unsupported")
 }
 
 func (q *request) own() bool { return q.asker == q.c.User() }
@@ -175,7 +175,7 @@ func (q *request) result(inner func(b *stanza.Builder)) {
 // named refuses a request without a node.
 func (q *request) named() *stanza.Error {
 	if q.node == "" {
-		return special(stanza.BadRequest, "name a node", "nodeid-required")
+		return special(stanza.BadRequest, "a node name is required", "nodeid-required")
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func readPage(whole, items *stanza.Element) (page, *stanza.Error) {
 	if max != "" {
 		n, err := strconv.Atoi(max)
 		if err != nil || n < 0 {
-			return want, stanza.NewError(stanza.BadRequest, "the number of items is a whole number")
+			return want, stanza.NewError(stanza.BadRequest, "max_items must be an integer")
 		}
 		want.max = n
 	}
@@ -94,7 +94,7 @@ func (q *request) find(n state.Node, want page) (found []state.Item, index int, 
 		for _, id := range want.ids {
 			it, ok := state.GetItem(r, owner, n.Name, id)
 			if size += len(it.XML); size > maxAnswer && len(found) > 0 {
-				return nil, 0, stanza.NewError(stanza.ResourceConstraint, "this is too much at once; ask for fewer items")
+				return nil, 0, stanza.NewError(stanza.ResourceConstraint, "the result is too large; request fewer items")
 			}
 			if ok {
 				found = append(found, it)

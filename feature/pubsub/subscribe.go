@@ -14,7 +14,7 @@ import (
 func (q *request) subscriber() (jid.JID, *stanza.Error) {
 	who, err := jid.Parse(q.action.Attr("jid"))
 	if err != nil || who.Bare() != q.asker {
-		return who, special(stanza.BadRequest, "you can subscribe yourself only", "invalid-jid")
+		return who, special(stanza.BadRequest, "you can only subscribe your own JID", "invalid-jid")
 	}
 	return who, nil
 }
@@ -43,7 +43,7 @@ func (q *request) subscribe() *stanza.Error {
 	entry, how := state.SubscribeEntry(q.c.User(), n.Name, who, kind), q.whole.Find(stanza.NSPubSub, "options")
 	if how != nil {
 		if how.Attr("node") != "" || how.Attr("jid") != "" {
-			return stanza.NewError(stanza.BadRequest, "the options are for the subscription beside them: they name no node and no address")
+			return stanza.NewError(stanza.BadRequest, "options in a subscription request must not have a node or jid attribute")
 		}
 		given, refusal := q.withOptions(how)
 		if refusal != nil {

@@ -130,11 +130,11 @@ func serviceOf(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) (jid.JID, *
 	case !c.Own():
 		return service, stanza.NewError(stanza.ServiceUnavailable, "")
 	case iq.Type != stanza.TypeSet:
-		return service, stanza.NewError(stanza.BadRequest, "push services are turned on and off by a set")
+		return service, stanza.NewError(stanza.BadRequest, "enabling or disabling push requires an IQ of type set")
 	case err != nil || service.IsZero():
-		return service, stanza.NewError(stanza.BadRequest, "name the push service's address")
+		return service, stanza.NewError(stanza.BadRequest, "specify the JID of the push service")
 	case service.Bare() == c.User():
-		return service, stanza.NewError(stanza.BadRequest, "an account cannot wake itself")
+		return service, stanza.NewError(stanza.BadRequest, "an account cannot be its own push service")
 	}
 	return service, nil
 }

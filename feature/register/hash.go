@@ -29,7 +29,7 @@ func (h hasher) derive(ctx context.Context, policy auth.Policy, name, password s
 	case h <- struct{}{}:
 		defer func() { <-h }()
 	case <-ctx.Done():
-		return sha256, sha1, fault.New(fault.Overloaded, "register.hash", name, "too many new passwords at once: try again in a moment")
+		return sha256, sha1, fault.New(fault.Overloaded, "register.hash", name, "too many concurrent password changes: try again in a moment")
 	}
 	return policy.Verifiers(password, scram.DefaultIterations)
 }

@@ -69,7 +69,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	el := iq.Element(payload)
 	if el.Find(stanza.NSRegister, "remove") != nil {
 		if !f.on() {
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "accounts are deleted by administrators here")))
+			c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "only administrators can delete accounts")))
 			return
 		}
 		cancel(c, iq, el)
@@ -83,11 +83,11 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 // keeps the answer, and gives it before the stream error.
 func cancel(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	if len(el.Elements()) != 1 {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "remove stands alone")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "remove must be the only element")))
 		return
 	}
 	if u, ok := user.Get(c.State(), c.User().String()); ok && user.IsLastAdmin(c.State(), u) {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "you are the last administrator: make somebody else one first")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "you are the last administrator: make another user an administrator first")))
 		return
 	}
 	if err := c.SetLastWord(c.Session, iq.Result(nil)); err != nil {
@@ -107,14 +107,14 @@ func (f *Feature) changePassword(c *router.Ctx, iq *stanza.Packet, el *stanza.El
 	name, password := el.Find(stanza.NSRegister, "username"), el.Find(stanza.NSRegister, "password")
 	switch {
 	case name == nil || password == nil || password.Text() == "":
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "name and new password are needed")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "a user name and a new password are required")))
 		return
 	case name.Text() != c.User().Local:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this is not your account")))
 		return
 	}
 	if u, ok := user.Get(c.State(), c.User().String()); ok && u.SHA256.IsZero() {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "your password is that of your organisation's directory: change it there")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "your password is managed by your organization's LDAP directory: change it there")))
 		return
 	}
 	var sha256, sha1 user.Verifier

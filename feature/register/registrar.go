@@ -55,9 +55,9 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	name := account.String()
 	switch {
 	case !r.Open():
-		return fault.New(fault.NotAllowed, "register.create", name, "accounts are made by the administrator")
+		return fault.New(fault.NotAllowed, "register.create", name, "only administrators can create accounts")
 	case account.Local == "" || !account.IsBare() || !config.IsDomain(r.state, account.Domain):
-		return fault.New(fault.NotAcceptable, "register.create", name, "this cannot be the name of an account")
+		return fault.New(fault.NotAcceptable, "register.create", name, "invalid user name")
 	case user.Exists(r.state, name):
 		return fault.New(fault.Conflict, "register.create", name, "the name is taken: choose another one")
 	}
@@ -66,7 +66,7 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	}
 	now := time.Now()
 	if !r.quota.take(remote, int(r.live.Int(PerAddress)), now) {
-		return fault.New(fault.Overloaded, "register.create", name, "too many accounts were made from your address: try again in an hour")
+		return fault.New(fault.Overloaded, "register.create", name, "too many registrations from your IP address: try again in an hour")
 	}
 	err := r.create(ctx, name, password)
 	if err != nil && !fault.Is(err, fault.Timeout) { // the outcome of a timeout is unknown

@@ -42,7 +42,7 @@ func (s *Shelf) allow(ctx context.Context, kind string) error {
 	case i < 0:
 		return fault.New(fault.NotFound, "report.make", kind, "there is no report "+kind)
 	case !operation.CallerOf(ctx).May(s.Kinds[i].Role):
-		return fault.New(fault.Forbidden, "report.make", kind, "this report is for the role "+string(s.Kinds[i].Role))
+		return fault.New(fault.Forbidden, "report.make", kind, "this report requires the role "+string(s.Kinds[i].Role))
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func (f *Feature) make(ctx context.Context, in *Wanted) (*report.Report, error) 
 func withShelf[In, Out any](f *Feature, do func(context.Context, *Shelf, *In) (*Out, error)) func(context.Context, *In) (*Out, error) {
 	return func(ctx context.Context, in *In) (*Out, error) {
 		if f.shelf == nil {
-			return nil, fault.New(fault.Unavailable, "report", "", "this node makes no reports")
+			return nil, fault.New(fault.Unavailable, "report", "", "reports are not available on this node")
 		}
 		return do(ctx, f.shelf, in)
 	}

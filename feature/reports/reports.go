@@ -122,11 +122,11 @@ type Closed struct {
 func (f *Feature) close(ctx context.Context, in *Closed) (*Closed, error) {
 	by, err := jid.Parse(in.By)
 	if err != nil {
-		return nil, fault.New(fault.BadRequest, "report.close", in.By, "that is no address")
+		return nil, fault.New(fault.BadRequest, "report.close", in.By, "invalid JID")
 	}
 	reported, err := jid.Parse(in.Reported)
 	if err != nil {
-		return nil, fault.New(fault.BadRequest, "report.close", in.Reported, "that is no address")
+		return nil, fault.New(fault.BadRequest, "report.close", in.Reported, "invalid JID")
 	}
 	return in, f.r.Propose(ctx, state.CloseEntry(by, reported))
 }

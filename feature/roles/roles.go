@@ -83,7 +83,7 @@ func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {
 		return nil, err
 	}
 	if one, ok := user.Get(f.router.State(), u.Bare().String()); ok && one.Admin && in.Role != "none" {
-		return nil, fault.New(fault.NotAcceptable, "role.set", one.Name, one.Name+" is an administrator and may do everything: take that away first, with muster user admin --revoke")
+		return nil, fault.New(fault.NotAcceptable, "role.set", one.Name, one.Name+" is an administrator and already has all rights: first run muster user admin --revoke")
 	}
 	return in, f.router.Propose(ctx, state.SetEntry(u.Bare().String(), words[in.Role]))
 }

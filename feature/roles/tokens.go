@@ -24,12 +24,12 @@ func (f *Feature) Program(secret string) (name string, role operation.Role, err 
 	t, ok := state.TokenOf(f.router.State(), secret)
 	switch {
 	case !ok:
-		return "", "", fault.New(fault.Unauthorized, "token.use", "", "this token is not known: muster token create makes one")
+		return "", "", fault.New(fault.Unauthorized, "token.use", "", "unknown token: create one with muster token create")
 	case !time.Now().Before(t.Expires):
 		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" has expired")
 	}
 	if local := len(t.Owner) > 6 && t.Owner[:6] == "local:"; !local && f.Role(t.Owner) != operation.Administrator {
-		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was made by "+t.Owner+", who is no administrator any more")
+		return "", "", fault.New(fault.Unauthorized, "token.use", t.Name, "the token "+t.Name+" was created by "+t.Owner+", who is no longer an administrator")
 	}
 	return tokenCaller + t.Name, t.Role, nil
 }

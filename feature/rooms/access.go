@@ -68,11 +68,11 @@ func (a access) decide(do right) *stanza.Error {
 	case toStay:
 		switch {
 		case a.locked:
-			return stanza.NewError(stanza.ItemNotFound, "the room is being set up")
+			return stanza.NewError(stanza.ItemNotFound, "the room is locked until its owner configures it")
 		case a.affiliation == state.Outcast:
 			return stanza.NewError(stanza.Forbidden, "you are banned from this room")
 		case cfg.MembersOnly && !member:
-			return stanza.NewError(stanza.RegistrationRequired, "this room is for its members")
+			return stanza.NewError(stanza.RegistrationRequired, "this room is members-only")
 		}
 		return require(!a.outsider || !a.inviteOnly || member || a.invited, stanza.RegistrationRequired, "federated users need an invitation to join this room")
 	case toJoin:
@@ -80,7 +80,7 @@ func (a access) decide(do right) *stanza.Error {
 			return refusal
 		}
 		return require(cfg.Password == "" || admin || subtle.ConstantTimeCompare([]byte(a.password), []byte(cfg.Password)) == 1,
-			stanza.NotAuthorized, "this room wants a password")
+			stanza.NotAuthorized, "this room requires a password")
 	case toRegister:
 		// Membership is permanent and includes voice, so it must not be derived from a right that can be taken away.
 		gains := cfg.MembersOnly || cfg.Moderated || a.role == visitor

@@ -21,7 +21,7 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 	}
 	items := query.All(stanza.NSMUCAdmin, "item")
 	if len(items) == 0 {
-		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "say who"))
+		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "a JID or nickname is required"))
 		return
 	}
 	if iq.Type == stanza.TypeGet {
@@ -130,7 +130,7 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 		}
 	}
 	if !ok || err != nil || who.IsZero() {
-		return p, stanza.NewError(stanza.BadRequest, "say who is to be what")
+		return p, stanza.NewError(stanza.BadRequest, "each item requires a JID or nickname and an affiliation")
 	}
 	by, have := r.person(c, from).Affiliation, state.PersonOf(c.State(), r.jid, who)
 	if who.Bare() == r.founder && !r.row {
@@ -138,13 +138,13 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 	}
 	switch {
 	case by < state.Admin:
-		return p, stanza.NewError(stanza.Forbidden, "only administrators and owners of the room may do that")
+		return p, stanza.NewError(stanza.Forbidden, "only room admins and owners may do that")
 	case by == state.Admin && (have.Affiliation >= state.Admin || is >= state.Admin):
-		return p, stanza.NewError(stanza.NotAllowed, "only owners may change who are administrators and owners")
+		return p, stanza.NewError(stanza.NotAllowed, "only owners may change the admin and owner lists")
 	case is == state.Outcast && who.Bare() == from.Bare():
 		return p, stanza.NewError(stanza.Conflict, "you cannot ban yourself")
 	case r.f.isRoom(who):
-		return p, stanza.NewError(stanza.NotAcceptable, "a room is nothing to a room")
+		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}
 	p = state.Person{JID: who.Bare().String(), Affiliation: is, Reason: item.Find(stanza.NSMUCAdmin, "reason").Text()}
 	if is >= state.Member && item.Attr("jid") != "" {
@@ -161,17 +161,17 @@ func (r *room) grant(c *router.Ctx, from jid.JID, item *stanza.Element) (func(c 
 	by := r.person(c, from).Affiliation
 	switch {
 	case !ok || nick == "":
-		return nil, stanza.NewError(stanza.BadRequest, "say who is to have which role")
+		return nil, stanza.NewError(stanza.BadRequest, "each item requires a nickname and a role")
 	case by < state.Admin && (at == nil || at.who.role != moderator):
 		return nil, stanza.NewError(stanza.Forbidden, "only moderators may do that")
 	case o == nil:
 		return nil, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname")
 	case o.is > by || o.is >= state.Admin && o.is == by && o.user != from.Bare() && by != state.Owner:
-		return nil, stanza.NewError(stanza.NotAllowed, "this person has more rights than you")
+		return nil, stanza.NewError(stanza.NotAllowed, "this occupant has a higher affiliation than you")
 	case o.is >= state.Admin && as != moderator && as != noRole:
-		return nil, stanza.NewError(stanza.NotAllowed, "administrators and owners of the room are its moderators")
+		return nil, stanza.NewError(stanza.NotAllowed, "room admins and owners are always moderators")
 	case (as == moderator || o.role == moderator && as != noRole) && by < state.Admin:
-		return nil, stanza.NewError(stanza.NotAllowed, "only administrators and owners of the room may change who are moderators")
+		return nil, stanza.NewError(stanza.NotAllowed, "only room admins and owners may grant or revoke the moderator role")
 	}
 	reason, actor := item.Find(stanza.NSMUCAdmin, "reason").Text(), ""
 	if at != nil {

@@ -67,8 +67,8 @@ type roomCommand struct {
 }
 
 var commands = []roomCommand{
-	{listHats, "Show the hats", true}, {listAssigned, "Show who has which hat", true}, {createHat, "Make or change a hat", false}, {destroyHat, "Destroy a hat", false},
-	{assignHat, "Give a hat of the list", false}, {unassignHat, "Take a hat back", false}, {donHat, "Give a hat", false}, {doffHat, "Take a hat", false},
+	{listHats, "List hats", true}, {listAssigned, "List hat assignments", true}, {createHat, "Create or change a hat", false}, {destroyHat, "Destroy a hat", false},
+	{assignHat, "Assign a defined hat", false}, {unassignHat, "Unassign a hat", false}, {donHat, "Assign a hat", false}, {doffHat, "Remove a hat", false},
 }
 
 // commandOf returns the command of a node; one without a title if there is none.
@@ -121,7 +121,7 @@ func (r *room) command(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	case cmd.title == "":
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such command"))
 	case !r.mayRun(c, cmd, iq.From):
-		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only owners of the room give hats and take them"))
+		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only room owners may manage hats"))
 	case el.Attr("action") == "cancel":
 		c.Reply(iq.Result(commandStatus(node, "canceled", nil)))
 	case node == listHats || node == listAssigned:
@@ -200,22 +200,22 @@ func (r *room) hatForm(node string) []byte {
 	for _, h := range r.hatList() {
 		choices = append(choices, h.Uri, h.Title)
 	}
-	const address = "The hat, an address such as http://example.com/hats#teacher"
+	const address = "Hat URI, such as http://example.com/hats#teacher"
 	switch node {
 	case createHat:
-		field(b, "text-single", "hats#title", "What people read, such as Teacher")
+		field(b, "text-single", "hats#title", "Title, such as Teacher")
 		field(b, "text-single", "hats#uri", address)
-		field(b, "text-single", "hats#hue", "Its colour in degrees, from 0 to 360")
+		field(b, "text-single", "hats#hue", "Hue in degrees, from 0 to 360")
 	case destroyHat:
-		choice(b, "list-single", "hats#uri", "The hat", choices)
+		choice(b, "list-single", "hats#uri", "Hat", choices)
 	case assignHat, unassignHat:
-		field(b, "jid-single", "hats#jid", "User address")
-		choice(b, "list-single", "hats#uri", "The hat", choices)
+		field(b, "jid-single", "hats#jid", "User JID")
+		choice(b, "list-single", "hats#uri", "Hat", choices)
 	default:
-		field(b, "jid-single", "accountjid", "User address")
+		field(b, "jid-single", "accountjid", "User JID")
 		field(b, "text-single", "hat", address)
 		if node == donHat {
-			field(b, "text-single", "title", "What people read, such as Teacher")
+			field(b, "text-single", "title", "Title, such as Teacher")
 		}
 	}
 	return b.Bytes()
@@ -239,7 +239,7 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 	if node != createHat && node != destroyHat {
 		who, err := jid.Parse(cmp.Or(form.one("hats#jid"), form.one("accountjid")))
 		if err != nil || who.Local == "" {
-			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "give a user's address"))
+			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "a user's JID is required"))
 			return
 		}
 		hat.Jid = who.Bare().String()
@@ -248,7 +248,7 @@ func (r *room) changeHats(c *router.Ctx, iq *stanza.Packet, node string, x *stan
 	cfg := proto.Clone(r.config).(*state.Config)
 	cfg.Hats = slices.DeleteFunc(cfg.Hats, r.orphaned)
 	if !turnHats(cfg, node, hat, hatIn(r.hatList(), hat.Uri)) {
-		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such hat; make it first"))
+		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such hat; create it first"))
 		return
 	}
 	r.change(c, state.Change{Config: cfg}, func(c *router.Ctx, err error) {
@@ -265,10 +265,10 @@ const huesSince = 4
 
 func wrongHat(h *state.Hat) *stanza.Error {
 	if uri, err := url.Parse(h.Uri); err != nil || uri.Scheme == "" {
-		return stanza.NewError(stanza.NotAcceptable, "name a hat such as http://example.com/hats#teacher")
+		return stanza.NewError(stanza.NotAcceptable, "a hat URI is required, such as http://example.com/hats#teacher")
 	}
 	if hue, err := strconv.ParseFloat(h.Hue, 64); h.Hue != "" && (err != nil || !(hue >= 0 && hue <= 360)) {
-		return stanza.NewError(stanza.NotAcceptable, "a colour is a number of degrees from 0 to 360")
+		return stanza.NewError(stanza.NotAcceptable, "the hue must be a number from 0 to 360")
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (f *Feature) opImport(ctx context.Context, q *RoomImport) (*RoomsImported, 
 		var row RoomRow
 		err := json.Unmarshal([]byte(text), &row)
 		if err != nil {
-			err = fault.New(fault.BadRequest, "room.import", "", "the row is not the JSON wanted")
+			err = fault.New(fault.BadRequest, "room.import", "", "the row is not a valid JSON object for a room")
 		} else {
 			err = f.importRow(ctx, &row, domain, q.Check)
 		}
@@ -119,9 +119,9 @@ func (f *Feature) importRow(ctx context.Context, row *RoomRow, domain string, ch
 	case exists && len(people) == 0:
 		return refuse(fault.Conflict, "the room exists already")
 	case !exists && (len(people) == 0 || people[0].Affiliation != state.Owner):
-		return refuse(fault.BadRequest, "say who owns the room")
+		return refuse(fault.BadRequest, "the room needs an owner")
 	case !exists && state.Persistent(f.r.State()) >= change.Limit || exists && have.Affiliations+len(people) > state.MaxAffiliations:
-		return refuse(fault.TooLarge, "there are as many persistent rooms, or people in this one, as there may be")
+		return refuse(fault.TooLarge, "the limit of persistent rooms, or of affiliations in this room, is reached")
 	case !exists:
 		change.Create = true
 		change.Config = row.config(f.r.Live())
@@ -144,7 +144,7 @@ func (f *Feature) roomNamed(text, domain string) (room jid.JID, name string, err
 	}
 	if !full {
 		if domain == "" {
-			return room, "", fault.New(fault.BadRequest, "room.import", text, "the room has no domain, and the cluster has several: write it out, or name one for all")
+			return room, "", fault.New(fault.BadRequest, "room.import", text, "the room has no domain, and the cluster has several: use the full JID or specify a default domain")
 		}
 		label, _, _ := strings.Cut(f.names(), " ")
 		service = label + "." + domain
@@ -160,9 +160,9 @@ func (f *Feature) userNamed(text, domain string) (jid.JID, error) {
 	j, err := jid.Parse(text)
 	switch {
 	case err != nil || j.Local == "":
-		return j, fault.New(fault.BadRequest, "room.import", text, fmt.Sprintf("%q is no address of a user", text))
+		return j, fault.New(fault.BadRequest, "room.import", text, fmt.Sprintf("%q is not a user's JID", text))
 	case f.isRoom(j):
-		return j, fault.New(fault.BadRequest, "room.import", text, text+" is a room, and rooms are no members of rooms")
+		return j, fault.New(fault.BadRequest, "room.import", text, text+" is a room and cannot be a member of a room")
 	case f.r.IsLocalDomain(j.Domain) && !f.r.IsUser(j.Bare()):
 		return j, fault.New(fault.NotFound, "room.import", text, "there is no user "+text)
 	}

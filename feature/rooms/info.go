@@ -191,7 +191,7 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	field(b, "text-single", "muc#roominfo_lang", "Language", cfg.Lang)
 	field(b, "boolean", "muc#roomconfig_changesubject", "Participants may change the subject", boolean(cfg.OpenSubject))
 	field(b, "boolean", "muc#roominfo_subjectmod", "Participants may change the subject", boolean(cfg.OpenSubject))
-	field(b, "text-single", "muc#maxhistoryfetch", "How many messages people get who enter", strconv.Itoa(r.historySize()))
+	field(b, "text-single", "muc#maxhistoryfetch", "Number of history messages sent on joining", strconv.Itoa(r.historySize()))
 	if cfg.Pubsub != "" {
 		field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room", cfg.Pubsub)
 	}
@@ -243,7 +243,7 @@ func (r *room) avatar(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 		return
 	}
 	if !r.exists() || r.person(c, iq.From).Affiliation < state.Owner {
-		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only owners of the room may give it an avatar"))
+		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only room owners may set the avatar"))
 		return
 	}
 	card := []byte{}
@@ -292,7 +292,7 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	case iq.Type == stanza.TypeGet && reserved != "":
 		c.Reply(iq.Result(stanza.NewBuilder("").Open("query", stanza.NSRegister).Leaf("registered", "").TextElement("username", "", reserved).Bytes()))
 	case iq.Type == stanza.TypeGet:
-		b := stanza.NewBuilder("").Open("query", stanza.NSRegister).TextElement("instructions", "", "Choose a nickname that is yours in this room.")
+		b := stanza.NewBuilder("").Open("query", stanza.NSRegister).TextElement("instructions", "", "Choose a nickname to reserve in this room.")
 		b.Open("x", stanza.NSData, "type", "form").TextElement("title", "", "Nickname in "+r.jid.Local)
 		field(b, "hidden", "FORM_TYPE", "", nsMUCRegForm)
 		b.Open("field", "", "type", "text-single", "var", "muc#register_roomnick", "label", "Nickname").Leaf("required", "")
@@ -305,11 +305,11 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 		form, refusal := readForm(x)
 		nick, err := jid.New("", "x", form.one("muc#register_roomnick"))
 		if refusal != nil || err != nil || nick.Resource == "" || badNick(nick.Resource) {
-			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "give a nickname, once"))
+			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "exactly one nickname is required"))
 			return
 		}
 		if r.taken(nick.Resource, iq.From.Bare()) {
-			r.refuse(c, iq, stanza.NewError(stanza.Conflict, "somebody else has this nickname"))
+			r.refuse(c, iq, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
 			return
 		}
 		r.reserve(c, iq, state.Person{JID: iq.From.Bare().String(), Affiliation: max(who.personal, state.Member), Nick: nick.Resource})
@@ -333,7 +333,7 @@ func (r *room) moderate(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	target, found := message.ByID(c.Messages(), r.jid.String(), id)
 	switch {
 	case at == nil || at.who.role != moderator:
-		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only moderators may take back what others said"))
+		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only moderators may retract other occupants' messages"))
 		return
 	case el.Find(nsRetract, "retract") == nil || !found:
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no such message"))

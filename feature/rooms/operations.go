@@ -108,7 +108,7 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 func (f *Feature) named(op, name string) (jid.JID, error) {
 	room, err := jid.Parse(name)
 	if err != nil || !room.IsBare() || f.r.MessageLog() == nil || !f.isRoom(room) {
-		return jid.JID{}, fault.New(fault.BadRequest, op, name, "a room's address is as in lobby@conference.example.com, below one of the cluster's domains")
+		return jid.JID{}, fault.New(fault.BadRequest, op, name, "a room JID must be in a MUC domain of this cluster, such as lobby@conference.example.com")
 	}
 	return room, nil
 }
@@ -230,7 +230,7 @@ func (f *Feature) opCreate(ctx context.Context, q *RoomNew) (*Done, error) {
 	}
 	owner, err := jid.Parse(q.Owner)
 	if err != nil || !f.r.IsUser(owner.Bare()) {
-		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is no user of this cluster")
+		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is not a user of this cluster")
 	}
 	cfg := newConfig(f.r.Live())
 	cfg.Name, cfg.Description, cfg.Persistent = q.Name, q.Description, true

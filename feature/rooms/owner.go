@@ -97,7 +97,7 @@ const prefix = "muc#roomconfig_"
 // read makes a change of a form. Fields that the form lacks keep their values, and those that nobody knows are passed over.
 func (r *room) read(c *router.Ctx, form values, by jid.JID) (ch state.Change, refusal *stanza.Error) {
 	if t := form.one("FORM_TYPE"); t != "" && t != nsRoomConfig {
-		return ch, stanza.NewError(stanza.BadRequest, "that form is no configuration of a room")
+		return ch, stanza.NewError(stanza.BadRequest, "the form is not a room configuration form")
 	}
 	cfg := proto.Clone(r.config).(*state.Config)
 	ch.Config = cfg
@@ -123,7 +123,7 @@ func (r *room) read(c *router.Ctx, form values, by jid.JID) (ch state.Change, re
 	case protected != "" && !isTrue(protected):
 		cfg.Password = ""
 	case isTrue(protected) && cfg.Password == "":
-		return ch, stanza.NewError(stanza.NotAcceptable, "give the password that the room is to want")
+		return ch, stanza.NewError(stanza.NotAcceptable, "a password-protected room requires a password")
 	}
 	var err *stanza.Error
 	ch.People, err = r.readPeople(c, form, by)
@@ -145,7 +145,7 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 	if form.has(prefix + "pubsub") {
 		node := form.one(prefix + "pubsub")
 		if node != "" && !strings.HasPrefix(node, "xmpp:") || len(node) > state.MaxName {
-			return stanza.NewError(stanza.NotAcceptable, "the room's publish-subscribe node is an address such as xmpp:alice@example.com?;node=plans")
+			return stanza.NewError(stanza.NotAcceptable, "the room's publish-subscribe node must be a URI such as xmpp:alice@example.com?;node=plans")
 		}
 		cfg.Pubsub = node
 	}
@@ -155,7 +155,7 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 	if v := form.one(prefix + "allowpm"); v != "" {
 		i := slices.Index(pmNames, v)
 		if i < 0 {
-			return stanza.NewError(stanza.NotAcceptable, "private messages are for "+strings.Join(pmNames, ", "))
+			return stanza.NewError(stanza.NotAcceptable, "the private message setting must be one of "+strings.Join(pmNames, ", "))
 		}
 		cfg.PrivateMessages = uint32(i)
 	}
@@ -171,7 +171,7 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 	if v := form.one(prefix + "maxusers"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 20)
 		if err != nil && v != "none" {
-			return stanza.NewError(stanza.NotAcceptable, "the greatest number of occupants is a number, or none")
+			return stanza.NewError(stanza.NotAcceptable, "the maximum number of occupants must be a number or none")
 		}
 		cfg.MaxOccupants = uint32(n)
 	}
@@ -179,7 +179,7 @@ func readTexts(cfg *state.Config, form values) *stanza.Error {
 		if v := form.one(name); v != "" {
 			n, err := strconv.ParseUint(v, 10, 31)
 			if err != nil {
-				return stanza.NewError(stanza.NotAcceptable, "the length of the history is a number")
+				return stanza.NewError(stanza.NotAcceptable, "the history length must be a number")
 			}
 			cfg.History = uint32(min(n, maxHistory)) + 1
 		}
@@ -203,7 +203,7 @@ func (r *room) readPeople(c *router.Ctx, form values, by jid.JID) (people []stat
 			}
 			j, err := jid.Parse(v)
 			if err != nil || j.Local == "" {
-				return nil, stanza.NewError(stanza.JIDMalformed, "the address "+v+" is malformed")
+				return nil, stanza.NewError(stanza.JIDMalformed, "malformed JID "+v)
 			}
 			listed[j.Bare().String()] = true
 			if r.personal(c, j) != l.is {
@@ -228,25 +228,25 @@ func (r *room) configForm(c *router.Ctx) []byte {
 	field(b, "text-single", prefix+"roomname", "Name", cfg.Name)
 	field(b, "text-single", prefix+"roomdesc", "Description", cfg.Description)
 	field(b, "text-single", prefix+"lang", "Language", cfg.Lang)
-	field(b, "boolean", prefix+"persistentroom", "Keep the room when everybody has left", boolean(cfg.Persistent))
-	field(b, "boolean", prefix+"publicroom", "Show the room to others", boolean(!cfg.Hidden))
+	field(b, "boolean", prefix+"persistentroom", "Persistent room", boolean(cfg.Persistent))
+	field(b, "boolean", prefix+"publicroom", "List the room publicly", boolean(!cfg.Hidden))
 	field(b, "boolean", prefix+"membersonly", "Members only", boolean(cfg.MembersOnly))
-	field(b, "boolean", prefix+"moderatedroom", "New people listen until a moderator lets them speak", boolean(cfg.Moderated))
-	field(b, "boolean", prefix+"passwordprotectedroom", "Want a password", boolean(cfg.Password != ""))
+	field(b, "boolean", prefix+"moderatedroom", "Moderated: visitors need voice to send messages", boolean(cfg.Moderated))
+	field(b, "boolean", prefix+"passwordprotectedroom", "Require a password", boolean(cfg.Password != ""))
 	field(b, "text-private", prefix+"roomsecret", "Password", cfg.Password)
-	choice(b, "list-single", prefix+"whois", "Who sees real addresses", []string{"anyone", "Everybody", "moderators", "Moderators"}, whois(cfg))
+	choice(b, "list-single", prefix+"whois", "Who can see real JIDs", []string{"anyone", "Everybody", "moderators", "Moderators"}, whois(cfg))
 	field(b, "boolean", prefix+"changesubject", "Participants may change the subject", boolean(cfg.OpenSubject))
 	field(b, "boolean", prefix+"allowinvites", "Members may invite others", boolean(cfg.OpenInvites))
 	choice(b, "list-single", prefix+"allowpm", "Who may send private messages",
 		[]string{"anyone", "Everybody", "participants", "Who may speak", "moderators", "Moderators", "none", "Nobody"}, pmNames[min(int(cfg.PrivateMessages), pmNobody)])
 	most := strconv.Itoa(r.capacity())
-	choice(b, "list-single", prefix+"maxusers", "Greatest number of occupants", []string{most, most, "10", "10", "50", "50", "200", "200", "none", "No own limit"}, most)
+	choice(b, "list-single", prefix+"maxusers", "Maximum number of occupants", []string{most, most, "10", "10", "50", "50", "200", "200", "none", "Server limit"}, most)
 	roles := []string{"moderator", "Moderators", "participant", "Participants", "visitor", "Visitors"}
-	choice(b, "list-multi", prefix+"presencebroadcast", "Whose presence is shown", roles, rolesWithout(cfg.Broadcast)...)
+	choice(b, "list-multi", prefix+"presencebroadcast", "Roles whose presence is broadcast", roles, rolesWithout(cfg.Broadcast)...)
 	choice(b, "list-multi", prefix+"getmemberlist", "Who may read the list of members", roles, rolesWithout(cfg.MemberList)...)
 	field(b, "boolean", prefix+"enablelogging", "Let occupants read the archive", boolean(!cfg.Unlogged))
-	field(b, "text-single", "muc#maxhistoryfetch", "How many messages people get who enter", strconv.Itoa(r.historySize()))
-	field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room, as in xmpp:alice@example.com?;node=plans", cfg.Pubsub)
+	field(b, "text-single", "muc#maxhistoryfetch", "Number of history messages sent on joining", strconv.Itoa(r.historySize()))
+	field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room, such as xmpp:alice@example.com?;node=plans", cfg.Pubsub)
 	field(b, "jid-multi", prefix+"roomadmins", "Administrators", r.holders(c, state.Admin)...)
 	field(b, "jid-multi", prefix+"roomowners", "Owners", r.holders(c, state.Owner)...)
 	return b.Bytes()
@@ -287,7 +287,7 @@ func destroyElement(venue, reason, password string) []byte {
 func (r *room) destroy(c *router.Ctx, iq *stanza.Packet, d *stanza.Element) {
 	venue := d.Attr("jid")
 	if j, err := jid.Parse(venue); venue != "" && (err != nil || j.Bare() == r.jid) {
-		r.refuse(c, iq, stanza.NewError(stanza.JIDMalformed, "the other room's address is malformed, or this room's own"))
+		r.refuse(c, iq, stanza.NewError(stanza.JIDMalformed, "the alternate room's JID is malformed or is this room's own"))
 		return
 	}
 	e := event{extra: destroyElement(venue, d.Find(stanza.NSMUCOwner, "reason").Text(), d.Find(stanza.NSMUCOwner, "password").Text())}

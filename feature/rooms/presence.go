@@ -244,7 +244,7 @@ func (r *room) takePresence(c *router.Ctx, q *question) {
 		r.leave(c, s, event{})
 	case p.Type != "": // probes and subscriptions are nothing to a room
 	case p.To.Resource == "":
-		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "enter a room with a nickname, as in room@service/nickname"))
+		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "a nickname is required to join: room@service/nickname"))
 	case s == nil:
 		r.enter(c, q)
 	case p.To.Resource != s.who.nick:
@@ -314,13 +314,13 @@ func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	info, _ := cluster.Get(c.State())
 	switch {
 	case info.Version < roomsSince:
-		return stanza.NewError(stanza.ServiceUnavailable, "there are no rooms yet: an administrator has to raise the cluster's version (muster cluster version)")
+		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
 	case !c.Router().IsLocalDomain(p.From.Domain):
-		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only people of this server may make one")
+		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
 	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From):
-		return stanza.NewError(stanza.NotAllowed, "only administrators may make rooms here")
+		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
 	case r.f.temporary() >= int(r.f.r.Live().Int(maxTemporary)):
-		return stanza.NewError(stanza.ResourceConstraint, "there are as many rooms as there may be at the moment: enter one that is there, or try again later")
+		return stanza.NewError(stanza.ResourceConstraint, "the limit of temporary rooms is reached: join an existing room, or try again later")
 	}
 	r.config, r.subject = nil, state.Subject{}
 	r.load(c)
@@ -343,9 +343,9 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 	}
 	switch {
 	case r.taken(nick, p.From.Bare()) || reserved && holder != p.From.Bare().String():
-		return stanza.NewError(stanza.Conflict, "somebody else has this nickname")
+		return stanza.NewError(stanza.Conflict, "this nickname is in use by another user")
 	case badNick(nick):
-		return stanza.NewError(stanza.NotAcceptable, "a nickname has to have visible characters, at most "+strconv.Itoa(maxNick)+" bytes")
+		return stanza.NewError(stanza.NotAcceptable, "a nickname must have visible characters and at most "+strconv.Itoa(maxNick)+" bytes")
 	case have == nil && len(r.occupants) >= r.capacity() && who.affiliation < state.Admin:
 		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
 	}
@@ -394,10 +394,10 @@ func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
 	holder, reserved := state.Holder(c.State(), r.jid, nick)
 	switch {
 	case r.nicks[nick] != nil || r.taken(nick, o.user) || reserved && holder != o.user.String():
-		r.refuse(c, p, stanza.NewError(stanza.Conflict, "somebody else has this nickname"))
+		r.refuse(c, p, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
 		return
 	case badNick(nick):
-		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "that is no nickname"))
+		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "invalid nickname"))
 		return
 	}
 	r.gone(c, o, o.seats, event{codes: []int{newNick}, nick: nick}, true)

@@ -24,7 +24,7 @@ func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
 	s, o := r.seats[p.From], r.nicks[p.To.Resource]
 	switch {
 	case p.MessageType() == stanza.TypeGroupchat:
-		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "what is for one person is no message of type groupchat"))
+		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a private message must not be of type groupchat"))
 	case s == nil:
 		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 	case o == nil:
@@ -71,7 +71,7 @@ func (r *room) toRoom(c *router.Ctx, p *stanza.Packet) {
 		r.voice(c, p, p.Element(ch))
 		return
 	}
-	r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a message to everybody in a room is of type groupchat"))
+	r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a message to all occupants must be of type groupchat"))
 }
 
 // invite checks an invitation, and returns what passes it on (XEP-0045 section 7.8.2).
@@ -82,7 +82,7 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	case s == nil:
 		return nil, stanza.NewError(stanza.NotAcceptable, "you are not in this room")
 	case err != nil || to.Local == "":
-		return nil, stanza.NewError(stanza.JIDMalformed, "say whom to invite")
+		return nil, stanza.NewError(stanza.JIDMalformed, "the invitation has no recipient")
 	case r.f.serves(to.Domain):
 		return nil, stanza.NewError(stanza.NotAcceptable, "a room cannot be invited")
 	case !r.occupantAccess(s.who).may(toInvite):
@@ -150,7 +150,7 @@ func (r *room) noteInvitation(invitee string, inviter jid.JID) {
 func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) {
 	to, err := jid.Parse(d.Attr("to"))
 	if err != nil {
-		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "say whose invitation it is"))
+		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "the decline has no recipient"))
 		return
 	}
 	var seats []*seat
@@ -195,7 +195,7 @@ func (r *room) voice(c *router.Ctx, p *stanza.Packet, x *stanza.Element) {
 	case err != nil:
 		r.refuse(c, p, err)
 	case form.one("FORM_TYPE") != nsRequest:
-		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "that form is nothing to a room"))
+		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "rooms do not accept this form"))
 	case s == nil:
 		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 	case form.has("muc#request_allow") && s.who.role == moderator:
@@ -204,7 +204,7 @@ func (r *room) voice(c *router.Ctx, p *stanza.Packet, x *stanza.Element) {
 			r.setRole(c, o, participant, "", s.who.nick)
 		}
 	case s.who.role != visitor:
-		r.refuse(c, p, stanza.NewError(stanza.NotAllowed, "you have a voice"))
+		r.refuse(c, p, stanza.NewError(stanza.NotAllowed, "you already have voice"))
 	default:
 		out := stanza.WithInner(stanza.KindMessage, "", "", r.jid, jid.JID{}, voiceForm(s.who))
 		for _, o := range r.occupants {
@@ -225,6 +225,6 @@ func voiceForm(o *occupant) []byte {
 	field(b, "list-single", "muc#role", "Requested role", "participant")
 	field(b, "jid-single", "muc#jid", "User ID", o.user.String())
 	field(b, "text-single", "muc#roomnick", "Room Nickname", o.nick)
-	field(b, "boolean", "muc#request_allow", "Let this person speak?", "0")
+	field(b, "boolean", "muc#request_allow", "Grant voice to this occupant?", "0")
 	return b.Bytes()
 }

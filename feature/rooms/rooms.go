@@ -41,7 +41,7 @@ var (
 	maxOccupants = config.Int("rooms.max_occupants", 1000, 2, 10_000, config.Cluster,
 		"Maximum occupants per MUC room, regardless of the room's configuration.")
 	historyLength = config.Int("rooms.history", 20, 0, maxHistory, config.Cluster,
-		"Number of history messages sent on joining a MUC room, unless the client or the room's configuration specifies it.")
+		"Number of history messages sent on joining a MUC room, unless the client or the room's configuration specifies it. 0: none.")
 	maxTemporary = config.Int("rooms.max_temporary", 20_000, 1, 1_000_000, config.Cluster,
 		"Maximum temporary (ad hoc) MUC rooms per node.")
 )

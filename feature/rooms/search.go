@@ -64,13 +64,13 @@ func readWish(form values) (w wish, refusal *stanza.Error) {
 	w.byAddress = key == byAddress
 	switch {
 	case all && q != "":
-		return w, fail(stanza.BadRequest, "conflicting-fields", "search for words, or ask for all rooms")
+		return w, fail(stanza.BadRequest, "conflicting-fields", "specify either search words or all rooms, not both")
 	case !all && !form.has("q"):
-		return w, fail(stanza.BadRequest, "no-search-conditions", "say what to search for")
+		return w, fail(stanza.BadRequest, "no-search-conditions", "search words are required")
 	case !all && len(w.words) == 0:
-		return w, fail(stanza.BadRequest, "invalid-search-terms", "give a word that the room's name, description or address has")
+		return w, fail(stanza.BadRequest, "invalid-search-terms", "enter a word from the room's name, description or JID")
 	case key != "" && key != byUsers && key != byAddress:
-		return w, fail(stanza.FeatureNotImplemented, "invalid-sort-key", "rooms can be sorted by their address or by how many people are there")
+		return w, fail(stanza.FeatureNotImplemented, "invalid-sort-key", "rooms can be sorted only by address or by number of occupants")
 	}
 	return w, nil
 }
@@ -157,8 +157,8 @@ func searchForm() []byte {
 	field(b, "boolean", "sinname", "Search in names", "1")
 	field(b, "boolean", "sindescription", "Search in descriptions", "1")
 	field(b, "boolean", "sinaddress", "Search in addresses", "1")
-	field(b, "text-single", "min_users", "Least number of people", "0")
-	choice(b, "list-single", "key", "Sort by", []string{byUsers, "Number of people", byAddress, "Address"}, byUsers)
+	field(b, "text-single", "min_users", "Minimum number of occupants", "0")
+	choice(b, "list-single", "key", "Sort by", []string{byUsers, "Number of occupants", byAddress, "Address"}, byUsers)
 	return b.Bytes()
 }
 
@@ -192,7 +192,7 @@ func (f *Feature) oldSearch(c *router.Ctx, iq *stanza.Packet) {
 	payload, _ := iq.Payload()
 	x := iq.Element(payload).Find(stanza.NSData, "x")
 	if iq.Type == stanza.TypeGet || x == nil {
-		b := stanza.NewBuilder("").Open("query", nsOldSearch).TextElement("instructions", "", "Give words that the room's name, description or address has.")
+		b := stanza.NewBuilder("").Open("query", nsOldSearch).TextElement("instructions", "", "Enter words from the room's name, description or address.")
 		b.Open("x", stanza.NSData, "type", "form").TextElement("title", "", "Search for rooms")
 		field(b, "hidden", "FORM_TYPE", "", nsOldSearch)
 		field(b, "text-single", "q", "Search for")

@@ -89,7 +89,7 @@ func seated(c *router.Ctx, body []byte, reply func([]byte, error)) {
 	at := c.SessionByResource(j.Resource)
 	switch {
 	case c.ReadOnly():
-		no(fault.Unavailable, "this node is cut off")
+		no(fault.Unavailable, "this node is partitioned from the cluster")
 	case err != nil || at == nil:
 		no(fault.Gone, "there is no such session")
 	case at.Mark(markKey(j)) != "":

@@ -116,7 +116,7 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	if c.ReadOnly() {
-		turnAway(c, p, fault.New(fault.NoQuorum, "rooms.presence", p.To.String(), "this server is cut off from the cluster; try again later"))
+		turnAway(c, p, fault.New(fault.NoQuorum, "rooms.presence", p.To.String(), "this node is partitioned from the cluster; try again later"))
 		return true
 	}
 	switch {
@@ -124,7 +124,7 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 		dropWish(c, c.Session, p.To)
 	case c.Session.Mark(markKey(p.To)) == "" || p.Has(stanza.NSMUC, "x"):
 		if c.SetMark(c.Session, wishKey(p.To), p.To.Resource) != nil {
-			turnAway(c, p, fault.New(fault.Overloaded, "rooms.presence", p.To.String(), "this client is in as many rooms as it may be; leave one first"))
+			turnAway(c, p, fault.New(fault.Overloaded, "rooms.presence", p.To.String(), "this session has joined the maximum number of rooms; leave one first"))
 			return true
 		}
 	}

@@ -93,7 +93,7 @@ func (r *room) maySay(o *occupant, p *stanza.Packet) *stanza.Error {
 	_, subject := newSubject(p)
 	switch {
 	case p.To.Resource != "":
-		return stanza.NewError(stanza.BadRequest, "what is for one person is no message of type groupchat")
+		return stanza.NewError(stanza.BadRequest, "a private message must not be of type groupchat")
 	case subject:
 		return r.occupantAccess(o).decide(toSetSubject)
 	}

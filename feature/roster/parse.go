@@ -20,7 +20,7 @@ func parseSet(iq *stanza.Packet) (change, *stanza.Error) {
 	query, _ := iq.Payload()
 	items := iq.Element(query).All(stanza.NSRoster, "item")
 	if len(items) != 1 {
-		return change{}, stanza.NewError(stanza.BadRequest, "a roster set holds exactly one item")
+		return change{}, stanza.NewError(stanza.BadRequest, "a roster set must contain exactly one item")
 	}
 	item := items[0]
 	address := item.Attr("jid")

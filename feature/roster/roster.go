@@ -136,7 +136,7 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 	entry := state.SetEntry(c.User(), ch.contact, ch.name, ch.groups)
 	if ch.remove {
 		if own, ok := state.Own(c.State(), c.User(), ch.contact); groups != nil && (!ok || own.Hidden) {
-			c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is a colleague of yours in "+strings.Join(groups, ", ")+", which the company keeps")))
+			c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is in the LDAP group "+strings.Join(groups, ", ")+" and cannot be removed")))
 			return
 		}
 		entry = state.RemoveEntry(c.User(), ch.contact)

@@ -90,7 +90,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	query := iq.Element(payload)
 	switch {
 	case !f.MayFind(iq.From):
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you may not search here")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you are not allowed to search for users")))
 		return
 	case iq.Type == stanza.TypeGet:
 		c.Reply(iq.Result(form()))
@@ -98,7 +98,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	}
 	wanted, asForm := read(query)
 	if !wanted.enough() {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAcceptable, "give at least two letters of a name or an address")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAcceptable, "enter at least two letters of a name or an address")))
 		return
 	}
 	part, refusal := readPage(query)
@@ -166,7 +166,7 @@ func (t terms) match(j jid.JID, u *user.User) bool {
 	return true
 }
 
-const instructions = "Give a part of a name or of an e-mail address."
+const instructions = "Enter part of a name or an email address."
 
 // form says what can be asked for.
 func form() []byte {

@@ -133,10 +133,10 @@ func (f *follower) assign(ctx context.Context, src Source, h *homes) (more bool,
 	m := compare(f.r.State(), f.name, h.at, servers, manual, back)
 	var wrong []string
 	if len(m.unknown) > 0 {
-		wrong = append(wrong, "the call manager assigns people to "+strings.Join(m.unknown, ", ")+", which is no node here: they stay where they are")
+		wrong = append(wrong, "CUCM assigns users to "+strings.Join(m.unknown, ", ")+", which is not a node of this cluster: their home nodes are unchanged")
 	}
 	if len(m.missing) > 0 {
-		wrong = append(wrong, "the call manager has no server for IM and presence that is called like "+strings.Join(m.missing, ", ")+": add it there (System, Server)")
+		wrong = append(wrong, "CUCM has no IM and Presence server matching "+strings.Join(m.missing, ", ")+": add it in CUCM under System > Server")
 	}
 	f.update(func(p *progress) { p.Homes = strings.Join(wrong, "; ") })
 	for node, users := range m.here { // order: each by itself
@@ -150,11 +150,11 @@ func (f *follower) assign(ctx context.Context, src Source, h *homes) (more bool,
 			f.step(done)
 		}
 	}
-	f.begins("writing assignments to the call manager", len(m.there))
+	f.begins("writing assignments to CUCM", len(m.there))
 	for i, w := range m.there[:min(len(m.there), writeSome)] {
 		if err := src.Assign(ctx, w[0], w[1]); err != nil {
 			f.update(func(p *progress) {
-				p.Homes = "the call manager does not take the assignment of " + w[0] + ": " + fault.Public(err)
+				p.Homes = "CUCM rejected the assignment of " + w[0] + ": " + fault.Public(err)
 			})
 			return false, ctx.Err() // people are followed all the same
 		}

@@ -128,7 +128,7 @@ func (f *follower) round(ctx context.Context, src Source) error {
 		}
 		f.succeeded()
 		if f.wait(ctx, f.interval) || time.Since(begun) > readAgain {
-			return fault.New(fault.Gone, "sync.round", "", "everybody is read again")
+			return fault.New(fault.Gone, "sync.round", "", "starting a full synchronization")
 		}
 	}
 	return ctx.Err()
@@ -155,7 +155,7 @@ func (f *follower) know(people map[string]Person, id string, p Person, there boo
 // read returns everybody of the call manager by UUID.
 func (f *follower) read(ctx context.Context, src Source) (map[string]Person, error) {
 	people := map[string]Person{}
-	f.begins("reading people", src.Count(ctx))
+	f.begins("reading users", src.Count(ctx))
 	err := src.People(ctx, func(page []Person) error {
 		for _, p := range page {
 			p.Source = f.name
@@ -234,7 +234,7 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 		h.stale[p.UserID], changed[id] = true, true
 	}
 	if len(changed) > askSingly && len(changed)*10 > len(b.people) {
-		return at, fault.New(fault.Gone, "sync.change", "", "there are so many changes that everybody is read again")
+		return at, fault.New(fault.Gone, "sync.change", "", "too many changes; starting a full synchronization")
 	}
 	ids := slices.Collect(maps.Keys(changed))
 	if err := f.ask(ctx, src, ids, b.people); err != nil {
@@ -258,9 +258,9 @@ func (f *follower) domain() (string, error) {
 	case name != "" && config.IsDomain(f.r.State(), name):
 		return name, nil
 	case name != "":
-		return "", fault.New(fault.NotFound, "sync.domain", name, "callmanager.domain is "+name+", which is no IM domain of the cluster: muster domain add adds it")
+		return "", fault.New(fault.NotFound, "sync.domain", name, "callmanager.domain is "+name+", which is not an IM domain of the cluster: add it with muster domain add")
 	case len(all) != 1:
-		return "", fault.New(fault.NotAcceptable, "sync.domain", "", fmt.Sprintf("the cluster has %d IM domains: muster settings set callmanager.domain says which one the call manager's people get", len(all)))
+		return "", fault.New(fault.NotAcceptable, "sync.domain", "", fmt.Sprintf("the cluster has %d IM domains: set callmanager.domain to the one for CUCM users", len(all)))
 	}
 	return all[0], nil
 }

@@ -75,10 +75,10 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	case in.Delete:
 		out.Text = plural.Count(len(out.Users), "user is", "users are") + " deleted with all data."
 	default:
-		out.Text = plural.Count(len(out.Users), "user", "users") + " can be deleted with all data: the same command with --delete does it."
+		out.Text = plural.Count(len(out.Users), "user", "users") + " can be deleted with all data: repeat the command with --delete."
 	}
 	if more {
-		out.Text += " There are more: repeat it."
+		out.Text += " There are more: run the command again."
 	}
 	return out, nil
 }

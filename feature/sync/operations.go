@@ -201,7 +201,7 @@ func (f *Feature) statusOf(p progress) *Status {
 	out := &Status{State: StateGood, Text: textSyncCurrent.Text(), Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
 		People: s.Read, Enabled: s.Enabled, Disabled: s.Disabled, Waiting: s.Losses, Problems: problems(s)}
 	if p.Unread != "" {
-		out.Problems = append(out.Problems, Problem{"", "people's lines and devices cannot be read, and stay as they are: " + p.Unread})
+		out.Problems = append(out.Problems, Problem{"", "lines and devices cannot be read and are unchanged: " + p.Unread})
 	}
 	if p.Homes != "" {
 		out.Problems = append(out.Problems, Problem{"", p.Homes})
@@ -227,7 +227,7 @@ func (f *Feature) statusOf(p progress) *Status {
 // called names a call manager within a sentence.
 func called(name string) string {
 	if name == "" {
-		return "that of the settings"
+		return "the default one"
 	}
 	return name
 }
@@ -236,20 +236,19 @@ func problems(s state.Status) []Problem {
 	out := []Problem{}
 	for _, p := range s.Pairs {
 		if p.UserSource != p.OtherSource {
-			out = append(out, Problem{p.Other, "is enabled in two call managers, " + called(p.OtherSource) + " and " + called(p.UserSource) + ", whose " + p.User + " has the address: " + p.Address +
-				". Disable one of the two for IM and presence, or change a user id"})
+			out = append(out, Problem{p.Other, "is enabled in two CUCM clusters, " + called(p.OtherSource) + " and " + called(p.UserSource) + ", whose user " + p.User + " holds the JID " + p.Address + ". Disable one of them for IM and Presence, or change a user ID"})
 			continue
 		}
-		out = append(out, Problem{p.Other, "has the same address as " + p.User + ", who keeps it: " + p.Address + ". Change one of the two user ids at the call manager"})
+		out = append(out, Problem{p.Other, "maps to the same JID as " + p.User + ", who keeps it: " + p.Address + ". Change one of the two user IDs in CUCM"})
 	}
 	if more := s.AllPairs - len(s.Pairs); more > 0 {
-		out = append(out, Problem{"", fmt.Sprintf("and %d more pairs with one address", more)})
+		out = append(out, Problem{"", fmt.Sprintf("and %d more pairs with the same JID", more)})
 	}
 	for _, r := range s.Refusals {
 		out = append(out, Problem{r.UserID, r.Why})
 	}
 	if more := s.AllRefusals - len(s.Refusals); more > 0 {
-		out = append(out, Problem{"", fmt.Sprintf("and %d more who cannot be users", more)})
+		out = append(out, Problem{"", fmt.Sprintf("and %d more who cannot be imported", more)})
 	}
 	for _, address := range s.Lost {
 		out = append(out, Problem{address, "will be disabled by muster sync confirm"})
@@ -293,11 +292,11 @@ func (f *Feature) now(ctx context.Context, _ *Nothing) (*Done, error) {
 	}
 	for end := time.Now().Add(beginTime); !f.wakeWorker(ctx, true); {
 		if ctx.Err() != nil || time.Now().After(end) {
-			return nil, fault.New(fault.Unavailable, "sync.now", "", "no node synchronises now: try again when the cluster has a leader (muster status)")
+			return nil, fault.New(fault.Unavailable, "sync.now", "", "no node is synchronizing: try again when the cluster has a leader (muster status)")
 		}
 		time.Sleep(lookStep / 5)
 	}
-	return &Done{"It has begun: muster sync status shows how far it is."}, nil
+	return &Done{textSyncStarted.Text()}, nil
 }
 
 // confirmTime is for how long a confirmation holds.
@@ -315,7 +314,7 @@ func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
 		}
 	}
 	if losses == 0 {
-		return nil, fault.New(fault.Conflict, "sync.confirm", "", "nobody waits for a confirmation")
+		return nil, fault.New(fault.Conflict, "sync.confirm", "", "no deprovisioned users await confirmation")
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTime)
 	defer cancel()
@@ -323,7 +322,7 @@ func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
 		return nil, err
 	}
 	f.wakeWorker(ctx, false) // else it notices at its next turn
-	return &Done{plural.Count(losses, "user is", "users are") + " being disabled. Their accounts and all data stay: muster sync forget deletes old ones."}, nil
+	return &Done{plural.Count(losses, "user is", "users are") + " being disabled. Their accounts and data are retained; delete them later with muster sync forget."}, nil
 }
 
 // Secret is a new password.
@@ -334,16 +333,16 @@ type Secret struct {
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
 	if f.cm == nil {
-		return nil, fault.New(fault.Unavailable, "sync.password", "", "this node cannot keep secrets")
+		return nil, fault.New(fault.Unavailable, "sync.password", "", "this node cannot store secrets")
 	}
 	name := SecretOf(in.CallManager)
 	if in.CallManager != "" && !f.further(in.CallManager) {
-		return nil, fault.New(fault.NotFound, "sync.password", in.CallManager, "there is no further call manager "+in.CallManager+": muster sync connect adds it")
+		return nil, fault.New(fault.NotFound, "sync.password", in.CallManager, "there is no additional CUCM cluster "+in.CallManager+": add it with muster sync connect")
 	}
 	if err := f.r.KeepSecret(ctx, f.cm, name, in.Password); err != nil {
 		return nil, err
 	}
-	return &Done{"The password is set. muster sync preflight shows whether the call manager takes it."}, nil
+	return &Done{textSyncPasswordSet.Text()}, nil
 }
 
 func (f *Feature) further(name string) bool {
@@ -361,7 +360,7 @@ type Further struct {
 func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
 	m := state.Manager{Name: in.Name, Servers: in.Servers, User: in.User, Certificate: in.Certificate}
 	if f.cm == nil {
-		return nil, fault.New(fault.Unavailable, "sync.connect", in.Name, "this node knows no call managers")
+		return nil, fault.New(fault.Unavailable, "sync.connect", in.Name, "CUCM synchronization is not available on this node")
 	}
 	if err := f.cm.Check(m); err != nil {
 		return nil, fault.New(fault.NotAcceptable, "sync.connect", in.Name, err.Error())
@@ -369,7 +368,7 @@ func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
 	if err := f.propose(ctx, state.ManagerEntry(m)); err != nil {
 		return nil, err
 	}
-	return &Done{"The call manager " + in.Name + " is known. muster sync password --callmanager " + in.Name + " sets its user's password, muster sync preflight shows whether it answers."}, nil
+	return &Done{textSyncConnected.Text(in.Name, in.Name)}, nil
 }
 
 // Which names a further call manager.
@@ -381,5 +380,5 @@ func (f *Feature) disconnect(ctx context.Context, in *Which) (*Done, error) {
 	if err := f.propose(ctx, state.ManagerEntry(state.Manager{Name: in.Name}), cluster.SecretEntry(SecretOf(in.Name), nil)); err != nil {
 		return nil, err
 	}
-	return &Done{"The call manager " + in.Name + " is forgotten. Its people stay users as they are; what it said of their lines goes with the next synchronisation."}, nil
+	return &Done{textSyncDisconnected.Text(in.Name)}, nil
 }

@@ -19,4 +19,8 @@ var (
 	textSyncTestFailed        = phrase.New("sync.test-failed", "The test of %s failed at the step: %s.")
 	textSyncTestPassed        = phrase.New("sync.test-passed", "All checks passed.")
 	textSyncWorking           = phrase.New("sync.working", "In progress: %s.")
+	textSyncConnected         = phrase.New("sync.connected", "CUCM cluster %s was saved. Set its password with muster sync password --callmanager %s, then test it with muster sync preflight.")
+	textSyncDisconnected      = phrase.New("sync.disconnected", "CUCM cluster %s was removed. Its users are unchanged, and their lines are removed at the next synchronization.")
+	textSyncPasswordSet       = phrase.New("sync.password-set", "The password is set. Verify it with muster sync preflight.")
+	textSyncStarted           = phrase.New("sync.started", "Synchronization has started. Follow it with muster sync status.")
 )

@@ -44,7 +44,7 @@ func (f *Feature) part(who jid.JID, u *user.User, after string) (*Part, error) {
 	case "items":
 		from, err := strconv.Atoi(place)
 		if err != nil || from < 0 {
-			return nil, fault.New(fault.BadRequest, "user.export", after, "that is no place in an export")
+			return nil, fault.New(fault.BadRequest, "user.export", after, "invalid paging position")
 		}
 		next = f.writeItems(b, who, from)
 	case "archive":
@@ -53,7 +53,7 @@ func (f *Feature) part(who jid.JID, u *user.User, after string) (*Part, error) {
 			return nil, err
 		}
 	default:
-		return nil, fault.New(fault.BadRequest, "user.export", after, "that is no place in an export")
+		return nil, fault.New(fault.BadRequest, "user.export", after, "invalid paging position")
 	}
 	return &Part{string(b.Bytes()), next}, nil
 }

@@ -94,14 +94,14 @@ func another(p message.Past) string {
 func readPast(forwarded *stanza.Element, owner jid.JID) (past message.Past, p *stanza.Packet, why string) {
 	stamp, err := time.Parse(time.RFC3339Nano, forwarded.Find(stanza.NSDelay, "delay").Attr("stamp"))
 	if err != nil || stamp.Year() < 1970 || stamp.Year() > 2200 {
-		return past, nil, "it has no time"
+		return past, nil, "it has no timestamp"
 	}
 	el := forwarded.Find(stanza.NSClient, "message")
 	if el == nil {
-		return past, nil, "it is no message"
+		return past, nil, "it is not a message"
 	}
 	if p, err = stanza.ParsePacket(el.Append(nil)); err != nil {
-		return past, nil, "no client could have sent it"
+		return past, nil, "it is not a valid client stanza"
 	}
 	if p.To.IsZero() {
 		p.To = owner

@@ -45,7 +45,7 @@ type imported struct {
 func (f *Feature) newImport(who jid.JID, xml string) (*imported, error) {
 	el, err := parse(xml)
 	if err != nil {
-		return nil, fault.New(fault.BadRequest, "user.import", who.String(), "the data of "+who.String()+" is no XML: "+err.Error())
+		return nil, fault.New(fault.BadRequest, "user.import", who.String(), "the data of "+who.String()+" is not valid XML: "+err.Error())
 	}
 	return &imported{f: f, r: f.r.State(), who: who, el: el, out: Taken{Left: []string{}}}, nil
 }
@@ -104,7 +104,7 @@ func credentials(el *stanza.Element) (v user.Verifier, err error) {
 		}
 	}
 	if len(v.StoredKey) != size || len(v.ServerKey) != size || len(v.Salt) == 0 {
-		return v, fault.New(fault.BadRequest, "user.import", "", "the keys for "+el.Attr("mechanism")+" are not whole")
+		return v, fault.New(fault.BadRequest, "user.import", "", "the keys for "+el.Attr("mechanism")+" are incomplete")
 	}
 	return v, nil
 }
@@ -133,7 +133,7 @@ func (im *imported) run(ctx context.Context) (*Taken, error) {
 		im.entries, im.about = im.entries[n:], im.about[n:]
 	}
 	if len(im.letters) > 0 {
-		if err := im.propose(ctx, im.f.r.MessageLog(), im.letters, slices.Repeat([]string{"a waiting message"}, len(im.letters))); err != nil {
+		if err := im.propose(ctx, im.f.r.MessageLog(), im.letters, slices.Repeat([]string{"an offline message"}, len(im.letters))); err != nil {
 			return nil, err
 		}
 	}
@@ -173,7 +173,7 @@ func (im *imported) collect(el *stanza.Element) {
 	case stanza.NSClient + " presence":
 		if from, err := jid.Parse(el.Attr("from")); err == nil && el.Attr("type") == "subscribe" {
 			if have, _ := roster.Own(im.r, im.who, from); !have.PendingIn && !have.Sub.HasFrom() {
-				im.add("a request of "+from.String(), roster.SubscriptionEntry(roster.Request{From: from, To: im.who, Type: roster.Subscribe, Payload: el.Append(nil)}))
+				im.add("a subscription request from "+from.String(), roster.SubscriptionEntry(roster.Request{From: from, To: im.who, Type: roster.Subscribe, Payload: el.Append(nil)}))
 			}
 		}
 	case stanza.NSVCard + " vCard":
@@ -207,14 +207,14 @@ func (im *imported) collect(el *stanza.Element) {
 		}
 	case nsScram + " scram-credentials": // create has them
 	default:
-		im.left(el.Local, "there is no place for it here")
+		im.left(el.Local, "this server does not support it")
 	}
 }
 
 func (im *imported) contact(item *stanza.Element) {
 	who, err := jid.Parse(item.Attr("jid"))
 	if err != nil || who.Bare() == im.who {
-		im.left("contact "+item.Attr("jid"), "that is no address of a contact")
+		im.left("contact "+item.Attr("jid"), "invalid contact JID")
 		return
 	}
 	who = who.Bare()
@@ -255,7 +255,7 @@ func (im *imported) card(el *stanza.Element) {
 	if card, ok := stored(el); ok {
 		im.add("vCard", append(entries, vcard.SetEntry(im.who, card))...)
 	} else {
-		im.left("vCard", "it is not as clients may send it")
+		im.left("vCard", "it is not a valid client stanza")
 	}
 }
 
@@ -275,7 +275,7 @@ func (im *imported) private(el *stanza.Element) {
 	if xml, ok := stored(el); ok {
 		im.add("private "+el.Space, private.SetEntry(im.who, el.Local, el.Space, xml))
 	} else {
-		im.left("private "+el.Space, "it is not as clients may send it")
+		im.left("private "+el.Space, "it is not a valid client stanza")
 	}
 }
 
@@ -336,7 +336,7 @@ func (im *imported) items(el *stanza.Element) {
 		if children := item.Elements(); len(children) > 0 {
 			var ok bool
 			if it.XML, ok = stored(children[0]); !ok {
-				im.left("item of "+node, "it is not as clients may send it")
+				im.left("item of "+node, "it is not a valid client stanza")
 				continue
 			}
 		}
@@ -350,7 +350,7 @@ func (im *imported) items(el *stanza.Element) {
 		case pubsub.OthersPublish(im.r):
 			im.add("item of "+author.Bare().String()+" in "+node, pubsub.ContributeEntry(im.who, node, author, nil, []pubsub.Item{it}, false))
 		default:
-			im.left("item of "+node, "it is somebody else's, and this needs a newer cluster version")
+			im.left("item of "+node, "it was published by another user, which requires a newer cluster version")
 		}
 	}
 }
@@ -369,7 +369,7 @@ func letterOrigin(content [32]byte) message.Origin {
 func (im *imported) letter(el *stanza.Element) {
 	p, err := stanza.ParsePacket(el.Append(nil))
 	if err != nil || p.From.IsZero() || im.f.r.MessageLog() == nil {
-		im.left("a waiting message", "it has no sender")
+		im.left("an offline message", "it has no sender")
 		return
 	}
 	if p.To.Bare() != im.who {

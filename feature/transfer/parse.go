@@ -20,7 +20,7 @@ func parse(text string) (*stanza.Element, error) {
 	el, err := element(d, token.(xml.StartElement), 1)
 	if err == nil {
 		if _, err = d.Token(); err == nil {
-			return nil, errors.New("there is more behind the end")
+			return nil, errors.New("there is data after the closing tag")
 		} else if err == io.EOF {
 			err = nil
 		}
@@ -33,7 +33,7 @@ const maxDepth = 50
 
 func element(d *xml.Decoder, start xml.StartElement, depth int) (*stanza.Element, error) {
 	if depth > maxDepth {
-		return nil, errors.New("it is too deep")
+		return nil, errors.New("it is nested too deeply")
 	}
 	el := &stanza.Element{Space: start.Name.Space, Local: start.Name.Local}
 	for _, a := range start.Attr {

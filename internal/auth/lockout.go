@@ -69,7 +69,7 @@ func (g *guard) check(account, peer string, shared bool) error {
 	case suspect > 0:
 		return holdBack(account, "too many failed logins of this account, which never logged in from your address: try again in %s", suspect)
 	}
-	return holdBack(account, "too many people failed to log in from your address: ask your administrator, or try again in %s", address)
+	return holdBack(account, "too many failed logins of different users from your address: ask your administrator, or try again in %s", address)
 }
 
 // suspect returns when another try is allowed by suspectAllowance.

@@ -126,9 +126,9 @@ func (s *Source) worse(from string, leaf *x509.Certificate, now time.Time) error
 		return nil
 	case now.Before(leaf.NotBefore):
 		s.again = leaf.NotBefore
-		return unusable(from, "holds a certificate that is valid only from "+leaf.NotBefore.Local().Format(time.DateTime)+" on, when it will be taken into use: is this machine's clock right?", nil)
+		return unusable(from, "contains a certificate that is not valid until "+leaf.NotBefore.Local().Format(time.DateTime)+" and will be used from then: check the system clock", nil)
 	}
-	return unusable(from, "holds a certificate that expired on "+day(leaf.NotAfter)+": put the renewed one there", nil)
+	return unusable(from, "contains a certificate that expired on "+day(leaf.NotAfter)+": install the renewed one", nil)
 }
 
 func day(t time.Time) string { return t.Local().Format(time.DateOnly) }

@@ -70,7 +70,7 @@ func parse(name string, raw []byte, secret opener) (*contents, error) {
 		return nil, unusable(name, err.Error(), errors.Unwrap(err))
 	}
 	if len(c.certs) > maxCerts {
-		return nil, unusable(name, fmt.Sprintf("holds %d certificates: take the server's own and its chain", len(c.certs)), nil)
+		return nil, unusable(name, fmt.Sprintf("contains %d certificates: include only the server certificate and its chain", len(c.certs)), nil)
 	}
 	return c, nil
 }
@@ -107,7 +107,7 @@ func (f Files) passphrase() (string, error) {
 	return line, nil
 }
 
-var errNoPassphrase = errors.New("is encrypted with a passphrase: write that to a file which only the server's user can read, and name the file as certificates.passphrase_file in the bootstrap file, or as --passphrase-file of muster certs check")
+var errNoPassphrase = errors.New("is encrypted with a passphrase: store it in a file that only the server's user can read, and specify that file as certificates.passphrase_file in musterd.yaml, or as --passphrase-file for muster certs check")
 
 // opener gives the passphrase of a file; it is asked only if one is needed.
 type opener func() (string, error)
@@ -188,7 +188,7 @@ func (c *contents) add(b *pem.Block, secret opener) error {
 	case strings.HasSuffix(b.Type, "PRIVATE KEY"):
 		return c.addKey(b.Bytes)
 	case strings.HasSuffix(b.Type, "CERTIFICATE REQUEST"):
-		c.other = "a certificate request, which goes to the authority: it answers with the certificate"
+		c.other = "a certificate signing request (CSR): submit it to your CA to obtain the certificate"
 	case b.Type == "PUBLIC KEY":
 		c.other = "a public key"
 	}
@@ -217,7 +217,7 @@ func (c *contents) parseDER(der []byte, secret opener) (known bool, err error) {
 		return true, c.addKey(plain)
 	}
 	if _, err := x509.ParseCertificateRequest(der); err == nil {
-		c.other = "a certificate request, which goes to the authority: it answers with the certificate"
+		c.other = "a certificate signing request (CSR): submit it to your CA to obtain the certificate"
 		return true, nil
 	}
 	return false, nil

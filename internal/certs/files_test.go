@@ -145,8 +145,8 @@ func TestRefusals(t *testing.T) {
 		{"empty", nil, key, "is empty"},
 		{"two keys", key, key, "holds no certificate, only a private key"},
 		{"two certificates", cert, cert, "holds no private key, only a certificate"},
-		{"a request", encode("CERTIFICATE REQUEST", request), key, "holds no certificate, but a certificate request"},
-		{"a binary request", request, key, "holds no certificate, but a certificate request"},
+		{"a request", encode("CERTIFICATE REQUEST", request), key, "holds no certificate, but a certificate signing request"},
+		{"a binary request", request, key, "holds no certificate, but a certificate signing request"},
 		{"cut off", cert[:len(cert)-40], key, "it has 1 BEGIN lines, and 0 parts that are whole"},
 		{"damaged", encode("CERTIFICATE", []byte("xyz")), key, "a certificate that cannot be read (number 1 in it)"},
 		{"a picture", []byte("\x89PNG\r\n\x1a\n"), key, "is neither PEM nor DER"},
@@ -179,7 +179,7 @@ func TestReloadKeepsWhatIsValid(t *testing.T) {
 	for _, tc := range []struct {
 		at   time.Time
 		want string
-	}{{time.Now().Add(-serverLife - time.Hour), "expired on"}, {time.Now().Add(clockSlack + 2*time.Second), "valid only from"}} {
+	}{{time.Now().Add(-serverLife - time.Hour), "expired on"}, {time.Now().Add(clockSlack + 2*time.Second), "not valid until"}} {
 		put(tc.at)
 		if err := s.Reload(); !strings.Contains(fault.Public(err), tc.want) || s.Certificate().Leaf.DNSNames[0] != "one.example" {
 			t.Errorf("serves %v after %v", s.Certificate().Leaf.DNSNames, err)

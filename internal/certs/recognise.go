@@ -30,7 +30,7 @@ func Recognise(host string, named []*x509.Certificate, setting string) *tls.Conf
 func recognise(s tls.ConnectionState, host string, named []*x509.Certificate, roots *x509.CertPool, setting string) error {
 	leaf, now := s.PeerCertificates[0], time.Now()
 	if now.After(leaf.NotAfter) {
-		return fmt.Errorf("its certificate has expired on %s: renew it there", leaf.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("its certificate expired on %s: renew it on that server", leaf.NotAfter.Format(time.DateOnly))
 	}
 	for _, c := range named {
 		if bytes.Equal(c.Raw, leaf.Raw) {
@@ -42,7 +42,7 @@ func recognise(s tls.ConnectionState, host string, named []*x509.Certificate, ro
 		between.AddCert(c)
 	}
 	if _, err := leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: between, CurrentTime: now}); err != nil {
-		return fmt.Errorf("its certificate is not trusted (%w): muster settings set %s takes it, if its SHA-256 is %X there, too", err, setting, sha256.Sum256(leaf.Raw))
+		return fmt.Errorf("its certificate is not trusted (%w): to trust it, add it to the setting %s after verifying that its SHA-256 fingerprint is %X", err, setting, sha256.Sum256(leaf.Raw))
 	}
 	return nil
 }

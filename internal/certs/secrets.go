@@ -43,8 +43,8 @@ var keySizes = map[string]int{"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.
 
 var (
 	errWrongPassphrase = errors.New("is encrypted, and the passphrase in certificates.passphrase_file does not open it")
-	errCipher          = errors.New("is encrypted in a way that is not supported: write it anew with openssl pkcs8 -topk8 -v2 aes256, or openssl pkcs12 -export")
-	errRounds          = fmt.Errorf("hashes its passphrase more than %d times: write it anew with less", maxRounds)
+	errCipher          = errors.New("uses an unsupported encryption: convert it with openssl pkcs8 -topk8 -v2 aes256, or openssl pkcs12 -export")
+	errRounds          = fmt.Errorf("uses more than %d key derivation iterations: export it again with fewer", maxRounds)
 )
 
 // encryptedKey is an EncryptedPrivateKeyInfo (RFC 5958 section 3).

@@ -47,7 +47,7 @@ func (r reason) Error() string { return string(r) }
 // What servers say of single mailboxes.
 const (
 	ErrNobody  = reason("the server has no such mailbox")
-	ErrRefused = reason("the server does not let this account see when the person is busy")
+	ErrRefused = reason("the service account may not read this user's free/busy data")
 )
 
 // Wait is the error of a server that asks to be left alone for a while.
@@ -58,7 +58,7 @@ type Wait struct {
 
 // Error implements error.
 func (w *Wait) Error() string {
-	return fmt.Sprintf("%s: it wants to be asked again in %v", w.Why, w.For.Round(time.Second))
+	return fmt.Sprintf("%s: retry after %v", w.Why, w.For.Round(time.Second))
 }
 
 // Step is something that was tried with a server, and how it went.

@@ -23,19 +23,19 @@ func ExplainUser(s string) string {
 	}
 	at := strings.LastIndexByte(s, '@')
 	if at < 0 || at == len(s)-1 {
-		return shown(s) + " is no user's address: write name@domain"
+		return shown(s) + " is not a user's JID: write name@domain"
 	}
 	local, domain := s[:at], s[at+1:]
 	if bare, resource, ok := strings.Cut(domain, "/"); ok && err == nil {
-		return "leave /" + resource + " out: a user's address is " + local + "@" + bare
+		return "omit /" + resource + ": a user's JID is " + local + "@" + bare
 	}
 	if _, err := New("", domain, ""); err != nil {
-		return shown(domain) + " is no domain"
+		return shown(domain) + " is not a valid domain"
 	}
 	if why := ExplainLocal(local, domain); why != "" {
 		return why
 	}
-	return shown(s) + " is no user's address: write name@domain"
+	return shown(s) + " is not a user's JID: write name@domain"
 }
 
 // ExplainLocal is ExplainUser for the name before the @ alone.

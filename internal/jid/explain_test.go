@@ -20,8 +20,8 @@ func TestExplainUser(t *testing.T) {
 		{"tab\tbed@example.com", []string{"U+0009"}},
 		{"alice", []string{"name@domain"}},
 		{"@example.com", []string{"empty"}},
-		{"alice@exa mple.com", []string{"no domain"}},
-		{"alice@example.com/phone", []string{"leave /phone out", "alice@example.com"}},
+		{"alice@exa mple.com", []string{"not a valid domain"}},
+		{"alice@example.com/phone", []string{"omit /phone", "alice@example.com"}},
 		{strings.Repeat("x", 2000) + "@example.com", []string{"1023 bytes"}},
 	} {
 		got := ExplainUser(tt.in)

@@ -75,11 +75,11 @@ func Parse(b []byte) (*Document, error) {
 			err = p.token(token)
 		}
 		if err != nil {
-			return nil, &fault.Error{Code: fault.BadRequest, Op: "pidf.parse", Text: "the body is no presence document", Err: err}
+			return nil, &fault.Error{Code: fault.BadRequest, Op: "pidf.parse", Text: "the body is not a PIDF presence document", Err: err}
 		}
 	}
 	if !p.rooted || len(p.stack) > 0 {
-		return nil, malformed("the body is no presence document")
+		return nil, malformed("the body is not a PIDF presence document")
 	}
 	return p.doc, nil
 }
@@ -98,7 +98,7 @@ type parser struct {
 func (p *parser) token(t xml.Token) error {
 	switch t := t.(type) {
 	case xml.Directive:
-		return malformed("a presence document has no DTD")
+		return malformed("a presence document must not have a DTD")
 	case xml.StartElement:
 		return p.open(t)
 	case xml.EndElement:

@@ -67,7 +67,7 @@ func (r Report) Pack() ([]byte, error) {
 		return nil, fault.Wrap(err, fault.Internal, "report.pack", r.Kind)
 	}
 	if b.Len() > MaxPacked {
-		return nil, fault.New(fault.TooLarge, "report.pack", r.Kind, "this report is too large to be kept in the cluster: save it as a file")
+		return nil, fault.New(fault.TooLarge, "report.pack", r.Kind, "this report is too large to save in the cluster: save it as a file")
 	}
 	return b.Bytes(), nil
 }

@@ -115,7 +115,7 @@ func (e *Exchange) bindingFlag(flag string) error {
 		return nil
 	case flag == "y":
 		if e.p.PlusOffered {
-			return fault.New(fault.Unauthorized, "scram.first", "", "the client did not see that channel binding is offered: somebody changed the list")
+			return fault.New(fault.Unauthorized, "scram.first", "", "channel binding downgrade detected: the client did not see it offered")
 		}
 		return nil
 	}

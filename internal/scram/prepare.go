@@ -30,7 +30,7 @@ type forms struct {
 // formsOf returns the forms of a password. The error is a fault with code NotAcceptable.
 func formsOf(password string) (f forms, err error) {
 	if len(password) > MaxPassword {
-		return f, fault.New(fault.NotAcceptable, "scram.prepare", "", "a password has at most 1024 bytes")
+		return f, fault.New(fault.NotAcceptable, "scram.prepare", "", "a password must not exceed 1024 bytes")
 	}
 	var typedErr, otherErr error
 	f.typed, typedErr = precis.OpaqueString.String(password)
@@ -41,7 +41,7 @@ func formsOf(password string) (f forms, err error) {
 		f.typed, f.other = f.other, ""
 	}
 	if f.typed == "" || !utf8.ValidString(password) {
-		return forms{}, fault.New(fault.NotAcceptable, "scram.prepare", "", "the password is empty or holds characters that a password cannot have")
+		return forms{}, fault.New(fault.NotAcceptable, "scram.prepare", "", "the password is empty or contains prohibited characters")
 	}
 	return f, nil
 }

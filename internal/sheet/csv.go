@@ -112,7 +112,7 @@ func split(s string, separator rune) []record {
 		}
 		line += bad.StartLine
 		out = append(out, record{line: line - 1, cells: []string{broken}, comment: strings.HasPrefix(broken, "#"),
-			problem: `a quotation mark stands alone: write a cell that holds one as "like ""this"""`})
+			problem: "unmatched quotation mark: quote the cell and double the mark, \"like \"\"this\"\"\""})
 	}
 	return out
 }

@@ -139,7 +139,7 @@ func (h heading) check(records []record, columns []Column, form bool) (bool, err
 		first := h.cell(i)
 		for cell := first + 1; first >= 0 && cell < len(h.is); cell++ {
 			if h.is[cell] == i && c.Required {
-				return false, fmt.Errorf("line %d: %q and %q may both be the column %q: rename the one that is not", r.line, clean(r.cells[first]), clean(r.cells[cell]), c.Name)
+				return false, fmt.Errorf("line %d: %q and %q may both be the column %q: rename one of them", r.line, clean(r.cells[first]), clean(r.cells[cell]), c.Name)
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (t *Table) fill(records []record, o plan) error {
 		}
 		if i < h.at {
 			if filled(r.cells) > 1 {
-				t.problem(r, fmt.Sprintf("stands above the heading, which is line %d", t.Heading))
+				t.problem(r, fmt.Sprintf("is above the heading, which is on line %d", t.Heading))
 			}
 			continue
 		}
@@ -195,7 +195,7 @@ func (c Column) check(value string) (good, wrong string) {
 	case len(value) > MaxCell:
 		return "", fmt.Sprintf("the %s is longer than %d bytes", c.Name, MaxCell)
 	case strings.ContainsRune(value, utf8.RuneError):
-		return "", "the " + c.Name + " has a letter that was lost when the file was saved: type it again"
+		return "", "the " + c.Name + " contains a character that was corrupted when the file was saved: retype it"
 	case shortened.MatchString(value):
 		return "", "the " + c.Name + " is a number that the spreadsheet shortened: format the column as text and type it again"
 	case !strings.ContainsFunc(value, unicode.IsControl):

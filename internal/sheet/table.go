@@ -163,10 +163,10 @@ func codePage(raw []byte, e *text.CodePageError, o plan) error {
 		for _, r := range t.Rows {
 			for _, c := range o.Columns {
 				if word := foreignWord(r.Values[c.Name]); word != nil && !c.Secret {
-					return fmt.Errorf("line %d has letters in a code page, and nothing says which: %s reads %s; %s", r.Line, c.Name, text.Readings(word), remedy)
+					return fmt.Errorf("line %d has characters in an unknown encoding: %s reads %s; %s", r.Line, c.Name, text.Readings(word), remedy)
 				}
 			}
 		}
 	}
-	return fmt.Errorf("line %d has letters in a code page, and nothing says which: windows-1252 is usual in Western Europe, windows-1250 in Central Europe; %s", e.Line, remedy)
+	return fmt.Errorf("line %d has characters in an unknown encoding: windows-1252 is usual in Western Europe, windows-1250 in Central Europe; %s", e.Line, remedy)
 }

@@ -116,7 +116,7 @@ func attr(el xml.StartElement, name string) string {
 // sheets returns the names and the parts of the sheets that are not hidden; there is at least one.
 func (w *workbook) sheets() (names, files []string, err error) {
 	if w.parts["xl/workbook.xml"] == nil {
-		return nil, nil, errors.New(`this is a ZIP archive or another program's document, no Excel workbook: save the table as "CSV UTF-8" or as .xlsx`)
+		return nil, nil, errors.New("this is a ZIP archive or another kind of document, not an Excel workbook: save the table as \"CSV UTF-8\" or as .xlsx")
 	}
 	var ids []string
 	err = w.walk("xl/workbook.xml", func(_ *xml.Decoder, el xml.StartElement) error {
@@ -297,7 +297,7 @@ func (w *workbook) value(c cell) (value, wrong string) {
 	case "str":
 		return unescape(c.Value), ""
 	case "e":
-		return c.Value, "is an error of a formula, " + c.Value
+		return c.Value, "contains the formula error " + c.Value
 	case "b":
 		return map[string]string{"1": "TRUE", "0": "FALSE"}[c.Value], ""
 	}
@@ -305,7 +305,7 @@ func (w *workbook) value(c cell) (value, wrong string) {
 		return "", ""
 	}
 	if c.Type == "d" || c.Style >= 0 && c.Style < len(w.special) && w.special[c.Style] {
-		return c.Value, "is a date or a formatted number to Excel, which stores something else than it shows: format the column as text and type it again"
+		return c.Value, "is stored by Excel as a date or a formatted number: format the column as text and type it again"
 	}
 	return number(c.Value)
 }

@@ -46,8 +46,8 @@ const words = `<si><t>ユーザー名</t><rPh sb="0" eb="1"><t>ヨミ</t></rPh><
 
 func TestWorkbook(t *testing.T) {
 	got := reads(t, book(t, staff, words, `<xf numFmtId="0"/><xf numFmtId="14"/>`), Options{Columns: people}, `4: user=1001 password=geheim1 name=山田 太郎
-5! the user is a date or a formatted number to Excel, which stores something else than it shows: format the column as text and type it again
-7! the user is an error of a formula, #N/A
+5! the user is stored by Excel as a date or a formatted number: format the column as text and type it again
+7! the user contains the formula error #N/A
 8! the user is a number of which Excel keeps 15 digits only: format the column as text and type it again
 `)
 	if got.Format != "Excel workbook, sheet Staff (one of 2 sheets; the others are not read)" || got.Heading != 2 {
@@ -69,7 +69,7 @@ func TestWorkbookRefused(t *testing.T) {
 		name, raw, want string
 		code            fault.Code
 	}{
-		{"another program's document", empty.String(), "another program's document", fault.BadRequest},
+		{"another kind of document", empty.String(), "another kind of document", fault.BadRequest},
 		{"cut off", book(t, staff, words, "")[:500], "the workbook cannot be read", fault.BadRequest},
 		{"a far column", book(t, `<row><c r="XFD1"><v>1</v></c></row>`, "", ""), "at most 256 columns", fault.TooLarge},
 		{"many cells", book(t, many.String(), "", ""), "more than 8388608 cells", fault.TooLarge},

@@ -41,7 +41,7 @@ func (e *CodePageError) Error() string {
 }
 
 // errBinary is for what is no text in any encoding.
-var errBinary = errors.New("this is no text")
+var errBinary = errors.New("this is not a text file")
 
 // Decode returns a text in UTF-8 without byte-order mark, with "\n" as its only
 // line end, and the name of the encoding that it had. page names the encoding of
@@ -115,7 +115,7 @@ func find(page string) (encoding.Encoding, string, error) {
 		enc, err = htmlindex.Get("windows-" + strings.TrimLeft(page, "cpwin-")) // cp1252, 1252
 	}
 	if err != nil {
-		return nil, "", fmt.Errorf("no encoding is called %q: give windows-1252 (Western Europe), windows-1250 (Central Europe), windows-1251 (Cyrillic), gb18030 or big5 (Chinese), shift_jis (Japanese), cp850 (Windows' console) or utf-16", page)
+		return nil, "", fmt.Errorf("unknown encoding %q: use windows-1252 (Western Europe), windows-1250 (Central Europe), windows-1251 (Cyrillic), gb18030 or big5 (Chinese), shift_jis (Japanese), cp850 (Windows console) or utf-16", page)
 	}
 	name, err := htmlindex.Name(enc)
 	return enc, name, err
@@ -198,7 +198,7 @@ func FirstLine(raw []byte) (string, error) {
 	s, _, err := Decode(raw, "")
 	var page *CodePageError
 	if errors.As(err, &page) {
-		return "", errors.New("it has letters that are not in UTF-8: save it as UTF-8")
+		return "", errors.New("it contains invalid UTF-8: save it as UTF-8")
 	}
 	if err != nil {
 		return "", err

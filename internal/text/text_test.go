@@ -67,9 +67,9 @@ func TestDecodeCodePages(t *testing.T) {
 
 func TestDecodeRefuses(t *testing.T) {
 	for _, tc := range []struct{ raw, page, want string }{
-		{"a", "klingon", "no encoding is called"},
+		{"a", "klingon", "unknown encoding"},
 		{"\xff\xfea\x00b", "", "cut off"},
-		{"\x00\x00\x00\x00", "", "no text"},
+		{"\x00\x00\x00\x00", "", "not a text file"},
 	} {
 		if _, _, err := Decode([]byte(tc.raw), tc.page); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q: %v", tc.raw, err)

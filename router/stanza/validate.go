@@ -22,14 +22,14 @@ func ValidateClient(p *Packet) *Error {
 func validateIQ(p *Packet) *Error {
 	switch {
 	case p.ID == "":
-		return NewError(BadRequest, "an iq needs an id")
+		return NewError(BadRequest, "an iq requires an id")
 	case p.Type == TypeGet || p.Type == TypeSet:
 		if len(p.Children) != 1 {
 			return NewError(BadRequest, "a request needs exactly one child element")
 		}
 	case p.Type == TypeResult:
 		if len(p.Children) > 1 {
-			return NewError(BadRequest, "a result has at most one child element")
+			return NewError(BadRequest, "a result must have at most one child element")
 		}
 	case p.Type == TypeError:
 	default:

@@ -126,7 +126,7 @@ async def second_one(cluster: Cluster, admin: Admin) -> str:
         admin("sync", "connect", "berlin", "--servers", berlin.address, "--user", berlin.user, f"--certificate={berlin.certificate.read_text()}")
         admin("sync", "password", "--callmanager", "berlin", text=berlin.password + "\n")
         await until(lambda: "berlinuser00001" in admin("user", "list"), 30, "its people come")
-        await until(lambda: "is enabled in two call managers" in admin("sync", "status"), 30, "who is in both is listed")
+        await until(lambda: "is enabled in two CUCM clusters" in admin("sync", "status"), 30, "who is in both is listed")
     finally:
         admin("sync", "disconnect", "berlin")
         berlin.stop()

@@ -61,7 +61,7 @@ class Cluster:
             return answer.status, answer.read()
 
     def health(self, name):
-        """The node's replication page, or None while it does not answer."""
+        """The node's replication page, or None while no response."""
         try:
             return json.loads(self._get(name, "/health/replication")[1])
         except (OSError, ValueError):

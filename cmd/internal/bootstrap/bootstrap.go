@@ -58,29 +58,29 @@ type Config struct {
 const Off = "off"
 
 // example, with what edges add to it, is a bootstrap file with every key, its default and what it is for.
-const example = `# Bootstrap file of a Muster node. All other settings are replicated: see "muster settings list".
-data: /var/lib/muster        # data folder; the node's identity and all of its state
+const example = `# Configuration file of a Muster node. All other settings are replicated: see "muster settings list".
+data: /var/lib/muster        # data directory: the node's identity and all of its state
 name: node1                  # unique in the cluster; default: the host's name
 
 cluster:
-  listen: :7400              # other nodes connect here (mutual TLS with the cluster's own CA)
-  advertise: node1:7400      # host:port at which the others reach it; default: name and port of listen
+  listen: :7400              # Raft and inter-node traffic, over mutual TLS with the cluster CA
+  advertise: node1:7400      # host:port at which other nodes connect; default: name, with the port of listen
 
 client:
-  listen: :5222              # XMPP clients, STARTTLS; "off" for none
-  advertise: node1:5222      # host:port at which clients reach it: where they are told to go on when another node
-                             # dies; default: host of cluster.advertise, port of listen; "off" tells them nothing
-  tls_listen: :5223          # XMPP clients, direct TLS; "off" for none
-  bosh_listen: off           # XMPP clients over BOSH that expect it on a port of its own, as :5280; https.listen has it as well
+  listen: :5222              # XMPP clients (c2s) with STARTTLS; "off" for none
+  advertise: node1:5222      # host:port advertised to clients for resuming here after another node fails;
+                             # default: host of cluster.advertise, port of listen; "off" advertises nothing
+  tls_listen: :5223          # XMPP clients (c2s) with direct TLS; "off" for none
+  bosh_listen: off           # separate port for BOSH clients, usually :5280; https.listen also serves BOSH
 
 https:
-  listen: :8443              # /health/live, /health/ready, /health/replication, /metrics; "off" for none
+  listen: :8443              # console, web chat, REST API, WebSocket, BOSH, file upload, /health, /metrics; "off" for none
 
-certificates:                # what clients see; reloaded on SIGHUP and by "muster certs reload"
+certificates:                # server certificate; reloaded on SIGHUP and by "muster certs reload"
   cert: /etc/muster/fullchain.pem
-  key: /etc/muster/key.pem   # readable by the server's user only; not needed if cert holds it too (.pfx)
-  # passphrase_file: /etc/muster/key.pass    # its first line opens an encrypted key or .pfx
-  # folder: /etc/muster/certificates         # further ones, for domains that have their own: sales.example.crt, .key
+  key: /etc/muster/key.pem   # readable by the server's user only; not needed if cert contains it (.pfx)
+  # passphrase_file: /etc/muster/key.pass    # first line: passphrase of an encrypted key or .pfx
+  # folder: /etc/muster/certificates         # additional certificates for individual domains: sales.example.crt, .key
 
 log:
   level: info                # debug, info, warn, error
@@ -109,7 +109,7 @@ func Load(path string) (Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Config{}, &fault.Error{Code: fault.NotFound, Op: "bootstrap.load", Subject: path,
-			Text: "the bootstrap file cannot be read; name it with --config", Err: err}
+			Text: "cannot read the configuration file; specify it with --config", Err: err}
 	}
 	defer f.Close()
 	buf := make([]byte, MaxFile+1)
@@ -122,7 +122,7 @@ func Load(path string) (Config, error) {
 		}
 	}
 	if n > MaxFile {
-		return Config{}, fault.New(fault.TooLarge, "bootstrap.load", path, "the file is larger than 64 KiB; is it a bootstrap file?")
+		return Config{}, fault.New(fault.TooLarge, "bootstrap.load", path, "the configuration file is larger than 64 KiB; check the path given with --config")
 	}
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -151,7 +151,7 @@ func Parse(text []byte, list ...edges.Edge) (Config, error) {
 	c := defaults(list)
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		return Config{}, fmt.Errorf("%s; the file must be YAML, see the example in the operator guide", strings.TrimPrefix(err.Error(), "yaml: "))
+		return Config{}, fmt.Errorf("%s; the file must be YAML, see muster cluster example", strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	if len(doc.Content) == 0 {
 		return c.check(nil)
@@ -170,7 +170,7 @@ func (c Config) check(errs []error) (Config, error) {
 		c.ClusterAdvertise = net.JoinHostPort(host, port)
 	}
 	if c.Cert == "" && c.Key+c.CertPassphrase+c.CertFolder != "" {
-		errs = append(errs, errors.New("certificates: cert is missing; it names the certificate for everybody whom no other is for"))
+		errs = append(errs, errors.New("certificates: cert is missing; it is the default server certificate"))
 	}
 	if len(errs) > 0 {
 		return Config{}, errors.Join(errs...)
@@ -203,14 +203,14 @@ func (s section) read(n *yaml.Node, path string) (errs []error) {
 		return nil // a section whose keys are all commented out
 	}
 	if n.Kind != yaml.MappingNode {
-		return []error{fmt.Errorf("line %d: %s must hold keys: %s", n.Line, orRoot(path), s.keys())}
+		return []error{fmt.Errorf("line %d: %s must be a mapping with the keys: %s", n.Line, orRoot(path), s.keys())}
 	}
 	seen := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		full := strings.TrimPrefix(path+"."+key.Value, ".")
 		if line, ok := seen[key.Value]; ok {
-			errs = append(errs, fmt.Errorf("line %d: %s stands already on line %d; remove one", key.Line, full, line))
+			errs = append(errs, fmt.Errorf("line %d: %s is already set on line %d; remove one", key.Line, full, line))
 			continue
 		}
 		seen[key.Value] = key.Line
@@ -232,7 +232,7 @@ func (s section) value(key, value *yaml.Node, full string) []error {
 		}
 		return nil
 	}
-	return []error{fmt.Errorf("line %d: unknown key %s; known here: %s", key.Line, full, s.keys())}
+	return []error{fmt.Errorf("line %d: unknown key %s; valid keys: %s", key.Line, full, s.keys())}
 }
 
 func (s section) keys() string {
@@ -280,7 +280,7 @@ var namePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9._-]{0,126}[a-z0-9])?$`)
 
 func name(s string) (string, error) {
 	if !namePattern.MatchString(s) {
-		return "", errors.New("is no node name; use lower-case letters, digits, dots, hyphens and underscores, at most 128")
+		return "", errors.New("is not a valid node name; use lower-case letters, digits, dots, hyphens and underscores, at most 128")
 	}
 	return s, nil
 }
@@ -288,7 +288,7 @@ func name(s string) (string, error) {
 func listen(s string) (string, error) {
 	_, port, err := net.SplitHostPort(s)
 	if err != nil {
-		return "", errors.New("is no address to listen on; write host:port or :port, an IPv6 address in brackets")
+		return "", errors.New("is not a listen address; write host:port or :port, an IPv6 address in brackets")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 && port != "0" {
 		return "", errors.New("has no port from 1 to 65535")
@@ -306,7 +306,7 @@ func listenOrOff(s string) (string, error) {
 func hostPort(s string) (string, error) {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || host == "" {
-		return "", errors.New("is no address that others can reach; write host:port with the node's name or IP address")
+		return "", errors.New("is not an address that others can reach; write host:port with the node's name or IP address")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", errors.New("has no port from 1 to 65535")
@@ -326,12 +326,12 @@ func level(s string) (l slog.Level, err error) {
 	case "debug", "info", "warn", "error":
 		return l, l.UnmarshalText([]byte(s))
 	}
-	return l, errors.New("is no log level; use debug, info, warn or error")
+	return l, errors.New("is not a log level; use debug, info, warn or error")
 }
 
 func format(s string) (string, error) {
 	if s != "text" && s != "json" {
-		return "", errors.New("is no log format; use text or json")
+		return "", errors.New("is not a log format; use text or json")
 	}
 	return s, nil
 }

@@ -182,7 +182,7 @@ func TestRunKillRestartClean(t *testing.T) {
 
 	p.Nodes = 3 // what is there wins
 	out, end = begin(t, p)
-	out.await(t, "holds a cluster of 2 nodes for demo.test")
+	out.await(t, "contains a cluster of 2 nodes for demo.test")
 	out.await(t, "What to do next")
 	if c3, err := Load(p.Dir); err != nil || c3.Admin != c.Admin || c3.Nodes[0].PID == c.Nodes[0].PID {
 		t.Errorf("the second run: %v, %+v", err, c3)

@@ -111,14 +111,14 @@ func file(dir string) string { return filepath.Join(dir, "cluster.json") }
 func Load(dir string) (*Cluster, error) {
 	b, err := os.ReadFile(file(dir))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fault.New(fault.NotFound, "demo.load", dir, "there is no cluster in "+dir+"; muster demo run --dir "+dir+" makes one")
+		return nil, fault.New(fault.NotFound, "demo.load", dir, "there is no cluster in "+dir+"; create one with muster demo run --dir "+dir)
 	}
 	if err != nil {
 		return nil, fault.Wrap(err, fault.Forbidden, "demo.load", dir)
 	}
 	c := &Cluster{dir: dir}
 	if err := json.Unmarshal(b, c); err != nil {
-		return nil, &fault.Error{Code: fault.BadRequest, Op: "demo.load", Subject: file(dir), Text: file(dir) + " is damaged; muster demo run --clean starts afresh", Err: err}
+		return nil, &fault.Error{Code: fault.BadRequest, Op: "demo.load", Subject: file(dir), Text: file(dir) + " is damaged; re-create it with muster demo run --clean", Err: err}
 	}
 	return c, nil
 }
@@ -152,12 +152,12 @@ func Clean(dir string) error {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, marker)); err != nil {
-		return fault.New(fault.Forbidden, "demo.clean", dir, dir+" was not made by muster demo: it is left alone; remove it yourself or name another folder")
+		return fault.New(fault.Forbidden, "demo.clean", dir, dir+" was not created by muster demo and is left unchanged; remove it or choose another directory")
 	}
 	if c, err := Load(dir); err == nil {
 		for _, n := range c.Nodes {
 			if n.running() {
-				return fault.New(fault.Conflict, "demo.clean", dir, fmt.Sprintf("%s still runs (process %d); stop it first", n.Name, n.PID))
+				return fault.New(fault.Conflict, "demo.clean", dir, fmt.Sprintf("%s is still running (process %d); stop it first", n.Name, n.PID))
 			}
 		}
 	}
@@ -187,7 +187,7 @@ func (p Plan) lay() (*Cluster, error) {
 		return nil, fault.Wrap(err, fault.BadRequest, "demo.run", p.Dir)
 	}
 	if _, err := os.Stat(filepath.Join(dir, marker)); err == nil {
-		return nil, fault.New(fault.Conflict, "demo.run", dir, dir+" holds a cluster that was not finished; muster demo run --clean starts afresh")
+		return nil, fault.New(fault.Conflict, "demo.run", dir, dir+" contains an incomplete cluster; re-create it with muster demo run --clean")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(err, fault.Forbidden, "demo.run", dir)

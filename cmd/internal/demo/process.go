@@ -38,7 +38,7 @@ func (n Node) running() bool {
 // reaches only the caller. exited gets its end.
 func (n Node) start(binary string) (pid int, exited <-chan error, err error) {
 	if n.running() {
-		return 0, nil, fault.New(fault.Conflict, "demo.start", n.Name, fmt.Sprintf("%s runs already (process %d)", n.Name, n.PID))
+		return 0, nil, fault.New(fault.Conflict, "demo.start", n.Name, fmt.Sprintf("%s is already running (process %d)", n.Name, n.PID))
 	}
 	out, err := os.OpenFile(n.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -49,7 +49,7 @@ func (n Node) start(binary string) (pid int, exited <-chan error, err error) {
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return 0, nil, &fault.Error{Code: fault.NotFound, Op: "demo.start", Subject: binary, Text: "cannot run " + binary + "; make build builds it", Err: err}
+		return 0, nil, &fault.Error{Code: fault.NotFound, Op: "demo.start", Subject: binary, Text: "cannot run " + binary + "; build it with make build", Err: err}
 	}
 	done := make(chan error, 1)
 	go func() { done <- cmd.Wait() }()

@@ -103,7 +103,7 @@ func (r *Runner) found(ctx context.Context) (err error) {
 		return err
 	}
 	if r.Plan.Ports != wanted {
-		r.say("Some of the usual ports are taken: this cluster has those %d above them.", r.Plan.Ports-wanted)
+		r.say("Some default ports are in use, so this cluster uses the port offset %d.", r.Plan.Ports-wanted)
 	}
 	if r.cluster, err = r.Plan.lay(); err != nil {
 		return err
@@ -232,11 +232,11 @@ func (r *Runner) ready(ctx context.Context, i int) error {
 // restart starts all nodes of the cluster that is there; those that run already are left alone.
 func (r *Runner) restart(ctx context.Context) error {
 	if len(r.cluster.Nodes) != r.Plan.Nodes || r.cluster.Domain != r.Plan.Domain {
-		r.say("%s holds a cluster of %s for %s: it is started; --clean makes a new one", r.Plan.Dir, plural.Count(len(r.cluster.Nodes), "node", "nodes"), r.cluster.Domain)
+		r.say("%s contains a cluster of %s for %s: starting it; use --clean for a new one", r.Plan.Dir, plural.Count(len(r.cluster.Nodes), "node", "nodes"), r.cluster.Domain)
 	}
 	for i, n := range r.cluster.Nodes {
 		if n.running() {
-			return fault.New(fault.Conflict, "demo.run", n.Name, fmt.Sprintf("%s runs already (process %d): stop that cluster first", n.Name, n.PID))
+			return fault.New(fault.Conflict, "demo.run", n.Name, fmt.Sprintf("%s is already running (process %d): stop that cluster first", n.Name, n.PID))
 		}
 		launched := r.launch(ctx, i)
 		if err := r.cluster.save(); err != nil { // also if it failed: whoever stops the cluster finds its processes there
@@ -364,7 +364,7 @@ func (r *Runner) describe() {
 	}
 	r.say("\nWhat to do next:")
 	r.say("  open %s in a browser, accept the trial certificate, and log in as admin", c.Nodes[0].console())
-	r.say("  open %schat/ in another window, and log in as %s: the chat for people without a client", c.Nodes[0].console(), localOf(c.Users[0].JID))
+	r.say("  open %schat/ in another window, and log in as %s to try the web chat", c.Nodes[0].console(), localOf(c.Users[0].JID))
 	r.say("  log in with any XMPP client: address as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
 	r.say("  %s", r.command("--data", c.Nodes[0].Data, "status"))
 	r.say("  %s", r.command("--data", c.Nodes[0].Data, "replication", "runtimestate"))

@@ -51,5 +51,5 @@ func lookUp(name string) (string, error) {
 		return filepath.Abs(found)
 	}
 	return "", &fault.Error{Code: fault.NotFound, Op: "demo.server", Subject: name,
-		Text: "there is no server " + name + " to run: put musterd beside muster or on the PATH, or name it with --binary (make build builds both)", Err: err}
+		Text: "cannot find the server " + name + ": put musterd next to muster or on the PATH, or specify it with --binary (make build builds both)", Err: err}
 }

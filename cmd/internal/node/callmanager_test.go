@@ -220,7 +220,7 @@ func TestSeveralCallManagers(t *testing.T) {
 	p.do("sync.password", &sync.Secret{Password: "another", CallManager: "berlin"})
 	p.await("the second one's people do not come", func() bool { return p.enabled() == 5 && p.status().State == sync.StateGood })
 	s := p.status()
-	if len(s.Problems) != 1 || s.Problems[0].User != "ada" || !strings.Contains(s.Problems[0].Problem, "two call managers") || s.People != 6 || s.Enabled != 5 {
+	if len(s.Problems) != 1 || s.Problems[0].User != "ada" || !strings.Contains(s.Problems[0].Problem, "two CUCM clusters") || s.People != 6 || s.Enabled != 5 {
 		t.Errorf("ada is in both: %+v", s)
 	}
 	p.await("no alarm tells of her", func() bool { return p.alarm("sync-duplicates/berlin") })

@@ -182,7 +182,7 @@ func (n *Node) certificateSamples() (out []metric.Sample) {
 		if c.NotAfter.IsZero() {
 			continue
 		}
-		label := metric.Label{Name: alarmCertificate, Value: c.alarm}
+		label := metric.Label{Name: "certificate", Value: c.alarm}
 		out = append(out, metric.Gauge("muster_certificate_valid_until_seconds", "Expiry of a certificate, in Unix time. The label value certificate is the default server certificate, and certificate/DOMAIN that of one domain.", float64(c.NotAfter.Unix()), label),
 			metric.Gauge("muster_certificate_problem", "1 if the certificate is invalid or expiring. The alarm of the same name gives the reason.", metric.Flag(c.Problem != ""), label))
 	}

@@ -90,7 +90,7 @@ func (p people) Check(ctx context.Context, who jid.JID, password string) error {
 		return err
 	}
 	if !p.n.live.Bool(ldap.MakeAccounts) {
-		return fault.New(fault.Forbidden, "directory.account", who.String(), "your password is right, but you have no account here: ask your administrator for one")
+		return fault.New(fault.Forbidden, "directory.account", who.String(), "your password is correct, but you have no account on this server: ask your administrator for one")
 	}
 	u := user.User{Name: who.String(), IM: true, Presence: true, DisplayName: person.Name, Email: person.Email}
 	if len(u.DisplayName) > user.MaxDisplayName {

@@ -211,7 +211,7 @@ func (n *Node) openCertificates() (err error) {
 	}
 	c := n.o.Config
 	if c.Cert == "" {
-		return fault.New(fault.BadRequest, "node.open", "certificates", "the bootstrap file names no certificate: set certificates.cert and certificates.key, which clients and browsers will see")
+		return fault.New(fault.BadRequest, "node.open", "certificates", "musterd.yaml names no server certificate: set certificates.cert and certificates.key")
 	}
 	main, err := certs.Open(certs.Files{Cert: c.Cert, Key: c.Key, Passphrase: c.CertPassphrase}, n.logger)
 	if err == nil {

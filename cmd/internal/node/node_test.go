@@ -223,7 +223,7 @@ func TestFounderWithoutMessageLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "no message log") {
+	if err := n.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "message log directory") {
 		t.Errorf("it starts: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func (network) Found(ctx context.Context, service, domain string) (all []string,
 		if dns.IsNotFound {
 			return nil, fault.New(fault.NotFound, "node.find", domain, fmt.Sprintf("there is no record _%s._tcp.%s", service, domain))
 		}
-		return nil, fault.New(fault.Unavailable, "node.find", domain, "the name server did not answer: "+dns.Err)
+		return nil, fault.New(fault.Unavailable, "node.find", domain, "the DNS server did not respond: "+dns.Err)
 	}
 	for _, r := range records {
 		if host := strings.ToLower(strings.TrimSuffix(r.Target, ".")); host != "" {

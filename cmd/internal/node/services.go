@@ -86,7 +86,7 @@ func (n *Node) serve() error {
 		ln, err := n.listen(address)
 		if err != nil {
 			return &fault.Error{Code: fault.Unavailable, Op: "node.start", Subject: address,
-				Text: "cannot listen on " + address + " (https.listen): is another server there?", Err: err}
+				Text: "cannot listen on " + address + " (https.listen): is the port in use?", Err: err}
 		}
 		console, err := n.openConsole()
 		if err != nil {

@@ -34,7 +34,7 @@ func (n *Node) openSpace() error {
 	dirs := []string{data, replication.LogDir(data, replication.ControlLog), replication.LogDir(data, replication.MessageLog)}
 	for _, dir := range dirs {
 		if err := n.o.FS.MkdirAll(dir, 0o700); err != nil {
-			return &fault.Error{Code: fault.Forbidden, Op: "node.open", Subject: data, Text: "the data folder " + data + " cannot be written", Err: err}
+			return &fault.Error{Code: fault.Forbidden, Op: "node.open", Subject: data, Text: "the data directory " + data + " is not writable", Err: err}
 		}
 	}
 	n.space = disk.New(disk.Options{FS: n.o.FS, Dirs: dirs, Reserve: n.reserveBytes, Logger: n.logger, OnChange: n.onSpace})
@@ -209,7 +209,7 @@ func (n *Node) openPresence(dir string) (err error) {
 func (n *Node) presenceFailed(f *fault.Error) {
 	if store.Damaged(f) {
 		_ = n.o.FS.RemoveAll(f.Subject) // else the next start finds it damaged
-		f = fault.New(f.Code, f.Op, f.Subject, "the store of presence, "+f.Subject+", was damaged ("+f.Err.Error()+"); it was removed and is made anew when the node is started again")
+		f = fault.New(f.Code, f.Op, f.Subject, "the presence store "+f.Subject+" was damaged ("+f.Err.Error()+"); it was deleted and is rebuilt at the next start")
 	}
 	n.storeFailed(f)
 }

@@ -172,7 +172,7 @@ func TestNodeOnFillingDisk(t *testing.T) {
 }
 
 // TestDamagedStores: a damaged state ends the process with one line; a damaged
-// store of presence is made anew, by this start or by the next.
+// store of presence is is rebuilt, by this start or by the next.
 func TestDamagedStores(t *testing.T) {
 	c, _ := founded(t)
 	var mu sync.Mutex
@@ -204,7 +204,7 @@ func TestDamagedStores(t *testing.T) {
 	}
 	defer n.Kill()
 	n.presenceFailed(&fault.Error{Code: fault.Internal, Op: "store.read", Subject: hot, Err: damage(t)})
-	if _, err := os.Stat(hot); !os.IsNotExist(err) || len(exits) != 2 || !strings.Contains(exits[1], "made anew") {
+	if _, err := os.Stat(hot); !os.IsNotExist(err) || len(exits) != 2 || !strings.Contains(exits[1], "is rebuilt") {
 		t.Errorf("damage found later: %v, exits %q", err, exits)
 	}
 }

@@ -24,7 +24,7 @@ type calendars struct {
 	mu      sync.Mutex
 	entries map[string][]freebusy.Span
 	locked  bool          // it refuses the password
-	silent  bool          // it does not answer
+	silent  bool          // no response
 	wait    time.Duration // that it wants to be left alone
 	dislike string        // a mailbox for whose sake it refuses a whole question
 	asked   []int         // how many mailboxes at a time

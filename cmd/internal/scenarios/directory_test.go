@@ -147,7 +147,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		w.change("x", true)
 		members(30, "is away")
 		w.change("x", false)
-		members(30, "30 of 30 places")
+		members(30, "30 of 30 group memberships")
 		w.change("x", false, directory.Group{ID: "1", Name: "All", TooMany: true})
 		members(30, "too large")
 		w.change("x", false)

@@ -345,7 +345,7 @@ func (c *trial) endedWell(n *node, what string) {
 		}
 		if strings.Contains(line, "level=ERROR") && strings.Contains(line, "giving_up") {
 			told++
-			if !strings.Contains(line, "join it again") && !strings.Contains(line, "made anew") {
+			if !strings.Contains(line, "join it again") && !strings.Contains(line, "is rebuilt") {
 				c.t.Errorf("%s: no remedy in %s", what, line)
 			}
 		}

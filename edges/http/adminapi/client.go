@@ -93,7 +93,7 @@ func (c *Client) unreachable(err error) error {
 	code := fault.Unavailable
 	switch {
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
-		text = "no node answers on " + c.socket + ": is musterd running? Name its data folder with --data"
+		text = "no node answers on " + c.socket + ": is musterd running? Specify its data directory with --data"
 	case errors.Is(err, syscall.EACCES):
 		text, code = "no permission for "+c.socket+": run this as the server's user or as root", fault.Forbidden
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -26,9 +26,9 @@ const Root = "/chat/"
 
 var (
 	setNotice = config.String("chat.notice", "", nil, config.Cluster,
-		"A notice below the form with which people log in to the web chat. Its first line is the heading. Empty: there is none.")
+		"Login banner shown below the web chat login form. Its first line is the heading. Empty: no banner.")
 	setPreview = config.Bool("chat.notify_text", false, config.Cluster,
-		"Whether notifications of the web chat, which lie open on the screen, show what somebody wrote besides who did.")
+		"Include the message text in web chat browser notifications, where bystanders may see it. Off: show only the sender.")
 )
 
 // Options are what a chat works with.

@@ -43,12 +43,12 @@ func document(o Options) []byte {
 			values = append(values, query{f.Name, f.Type, f.Help})
 		}
 		s.body(op.Event(), false)
-		add(events, op.Role, "Follow it as server-sent events: each is a "+nameOf(op.Event())+" that has changed, at first all of them. Connect again when the stream ends.", values, nil, nil, http.EventStream)
+		add(events, op.Role, "Available as server-sent events: first every "+nameOf(op.Event())+", then each one that changes. Reconnect when the stream ends.", values, nil, nil, http.EventStream)
 	}
 	s.of(reflect.TypeFor[problem](), false)
 	doc, _ := json.MarshalIndent(object{ // texts and numbers always can be
 		"openapi":    "3.1.0",
-		"info":       object{"title": "Muster", "version": o.Release, "description": "What administrators can do, for programs. muster token create makes a token.", "license": object{"name": "Apache-2.0", "identifier": "Apache-2.0"}},
+		"info":       object{"title": "Muster", "version": o.Release, "description": "Administration REST API. Create a token with muster token create.", "license": object{"name": "Apache-2.0", "identifier": "Apache-2.0"}},
 		"servers":    []any{object{"url": strings.TrimSuffix(Root, "/")}},
 		"security":   []any{object{"token": []string{}}},
 		"paths":      all,
@@ -111,10 +111,10 @@ func describe(method, at string, role operation.Role, help string, values []quer
 	if http.Tagged(at) {
 		switch method {
 		case "GET":
-			answer["headers"] = object{"ETag": object{"description": "Names the stored state, for If-Match", "schema": object{"type": "string"}}}
+			answer["headers"] = object{"ETag": object{"description": "Identifies the stored state, for If-Match", "schema": object{"type": "string"}}}
 		default:
 			params = append(params, object{"name": "If-Match", "in": "header", "required": false, "schema": object{"type": "string"},
-				"description": "An ETag: if somebody else has changed it meanwhile, nothing is changed and the answer is 412."})
+				"description": "An ETag. If the resource has changed since, nothing is changed and the response is 412."})
 		}
 	}
 	op := object{

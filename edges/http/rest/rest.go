@@ -96,7 +96,7 @@ func (a *API) on(pattern string) {
 // serve finds out who asks, and for what.
 func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 	kind, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	err := error(fault.New(fault.Unauthorized, "api.serve", r.URL.Path, "send a token, as Authorization: Bearer TOKEN; muster token create makes one"))
+	err := error(fault.New(fault.Unauthorized, "api.serve", r.URL.Path, "send a token as Authorization: Bearer TOKEN; create one with muster token create"))
 	var name string
 	var role operation.Role
 	if strings.EqualFold(kind, "Bearer") {
@@ -146,10 +146,10 @@ func (a *API) methods(r *nethttp.Request) []string {
 func missing(w nethttp.ResponseWriter, r *nethttp.Request, allowed []string) {
 	if len(allowed) > 0 {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		refuse(w, fault.New(fault.NotAllowed, "api.serve", r.URL.Path, "this path takes "+strings.Join(allowed, ", ")))
+		refuse(w, fault.New(fault.NotAllowed, "api.serve", r.URL.Path, "method not allowed; this path supports "+strings.Join(allowed, ", ")))
 		return
 	}
-	refuse(w, fault.New(fault.NotFound, "api.serve", r.URL.Path, "there is nothing at this path: see "+Root+"openapi.json"))
+	refuse(w, fault.New(fault.NotFound, "api.serve", r.URL.Path, "unknown path: see "+Root+"openapi.json"))
 }
 
 // problem is an error as RFC 9457 wants it, with the server's own code.

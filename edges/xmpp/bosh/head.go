@@ -56,9 +56,9 @@ func ParseHead(b []byte) (h Head, err error) {
 	n, item, err := d.Next(b)
 	switch {
 	case err != nil:
-		return h, fault.New(fault.BadRequest, "bosh.head", "", "the request is no XML element: "+fault.Public(err))
+		return h, fault.New(fault.BadRequest, "bosh.head", "", "the request is not an XML element: "+fault.Public(err))
 	case item.Kind != xmltok.StreamOpen || item.Local != "body" || item.Space != Namespace:
-		return h, fault.New(fault.BadRequest, "bosh.head", "", "a request is a <body/> of "+Namespace)
+		return h, fault.New(fault.BadRequest, "bosh.head", "", "a request must be a <body/> element in "+Namespace)
 	}
 	rest := bytes.TrimLeft(b[n:], " \t\r\n")
 	h.Empty = b[n-2] == '/' || bytes.HasPrefix(rest, []byte("</"))
@@ -68,7 +68,7 @@ func ParseHead(b []byte) (h Head, err error) {
 		}
 	}
 	if h.RID == 0 {
-		return h, fault.New(fault.BadRequest, "bosh.head", "", "a request has a number, rid, from 1 to 2^53-1")
+		return h, fault.New(fault.BadRequest, "bosh.head", "", "rid must be a number from 1 to 2^53-1")
 	}
 	return h, nil
 }
@@ -80,7 +80,7 @@ func (h *Head) set(a xmltok.Attr) string {
 	case " rid":
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil || n == 0 || n > maxRID {
-			return "a request has a number, rid, from 1 to 2^53-1"
+			return "rid must be a number from 1 to 2^53-1"
 		}
 		h.RID = n
 	case " wait":
@@ -90,18 +90,18 @@ func (h *Head) set(a xmltok.Attr) string {
 	case " hold":
 		n, err := strconv.ParseUint(v, 10, 31)
 		if err != nil {
-			return "hold is a number of requests"
+			return "hold must be a number"
 		}
 		h.Hold = int(n)
 	case " ack":
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			return "ack is the number of a request"
+			return "ack must be a request ID"
 		}
 		h.Ack = n
 	case " type":
 		if v != "terminate" && v != "error" {
-			return "type is terminate, or missing"
+			return "type must be terminate or absent"
 		}
 		h.Terminate = true
 	case nsXMPP + " restart":
@@ -141,7 +141,7 @@ func (h *Head) text(name string) *string {
 func seconds(d *time.Duration, v, name string) string {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil {
-		return name + " is a number of seconds"
+		return name + " must be a number of seconds"
 	}
 	*d = time.Duration(n) * time.Second
 	return ""

@@ -139,7 +139,7 @@ func (d *Decoder) begin() error {
 		d.left = uint64(binary.BigEndian.Uint16(d.head[2:]))
 	case 127:
 		if d.left = binary.BigEndian.Uint64(d.head[2:]); d.left > math.MaxInt64 {
-			return violated("a frame has less than 2^63 bytes")
+			return violated("the frame length must be less than 2^63")
 		}
 	default:
 		d.left = uint64(short)
@@ -155,18 +155,18 @@ func (d *Decoder) check(short byte) error {
 	case d.head[0]&reserved != 0:
 		return violated("no WebSocket extension was agreed on")
 	case d.head[1]&maskBit == 0:
-		return violated("a client's frames are masked")
+		return violated("client frames must be masked")
 	case d.op >= Close && (!d.final || short > maxControl):
-		return violated("a control frame is whole and has at most 125 bytes")
+		return violated("a control frame must be unfragmented and at most 125 bytes")
 	}
 	switch d.op {
 	case Continuation:
 		if d.message == 0 {
-			return violated("nothing is to be continued")
+			return violated("unexpected continuation frame")
 		}
 	case Text, Binary:
 		if d.message != 0 {
-			return violated("another message is not complete")
+			return violated("the previous fragmented message is incomplete")
 		}
 		d.message = d.op
 	case Close, Ping, Pong:

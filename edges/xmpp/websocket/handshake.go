@@ -23,11 +23,11 @@ func Check(r *http.Request, protocol string) error {
 	case r.ProtoMajor != 1 || !lists(r.Header, "Connection", "upgrade") || !lists(r.Header, "Upgrade", "websocket"):
 		return fault.New(fault.NotSupported, "websocket.open", "", "this address is for WebSocket clients")
 	case r.Header.Get("Sec-WebSocket-Version") != "13":
-		return fault.New(fault.NotSupported, "websocket.open", "", "the version of WebSocket is 13")
+		return fault.New(fault.NotSupported, "websocket.open", "", "the WebSocket version must be 13")
 	case err != nil || len(key) != keyBytes:
 		return fault.New(fault.BadRequest, "websocket.open", "", "the WebSocket key is not 16 bytes in base64")
 	case !lists(r.Header, "Sec-WebSocket-Protocol", protocol):
-		return fault.New(fault.BadRequest, "websocket.open", "", "the WebSocket subprotocol is "+protocol)
+		return fault.New(fault.BadRequest, "websocket.open", "", "the WebSocket subprotocol must be "+protocol)
 	}
 	return nil
 }

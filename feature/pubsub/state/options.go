@@ -68,28 +68,28 @@ func (o Option) Offered(v log.ClusterVersion) []string {
 var known = slices.Concat(options, subscriptionOptions)
 
 var subscriptionOptions = []Option{
-	{Deliver, "boolean", "You are told of changes", nil, yes},
-	{ShowValues, "list-multi", "Clients are told while they are", []string{"online", "chat", "away", "xa", "dnd"}, ""},
-	{IncludeBody, "boolean", "Messages have the item's text, for clients that do not know such items", nil, no},
-	{Expire, "text-single", "When it ends, as in 2030-12-31T23:59:59Z; presence for when you go; empty for never", nil, ""},
+	{Deliver, "boolean", "Deliver notifications", nil, yes},
+	{ShowValues, "list-multi", "Show values for which notifications are delivered", []string{"online", "chat", "away", "xa", "dnd"}, ""},
+	{IncludeBody, "boolean", "Include a message body for clients that do not support the payload", nil, no},
+	{Expire, "text-single", "Expiry: a time such as 2030-12-31T23:59:59Z, presence (when you go offline), or empty (never)", nil, ""},
 }
 
 var options = []Option{
-	{"pubsub#title", "text-single", "A name for the node", nil, ""},
-	{"pubsub#description", "text-single", "What the node is for", nil, ""},
-	{"pubsub#type", "text-single", "The namespace of its items", nil, ""},
-	{AccessModel, "list-single", "Who may read", []string{"presence", "open", "roster", "whitelist", "authorize"}, "presence"},
-	{Groups, "list-multi", "Groups of the contact list that may read, for the access model roster", nil, ""},
-	{PublishModel, "list-single", "Who may publish: whom you name, who subscribed, or all who may read", []string{"publishers", "subscribers", "open"}, "publishers"},
-	{PersistItems, "boolean", "Items are kept", nil, yes},
-	{MaxItems, "text-single", "How many items are kept; max for as many as the server allows", nil, "1"},
-	{SendLast, "list-single", "When the last item is sent by itself", []string{"on_sub_and_presence", "on_sub", "never"}, "on_sub_and_presence"},
-	{Notifications, "boolean", "Others are told of changes", nil, yes},
-	{Payloads, "boolean", "Items come with what tells of them", nil, yes},
-	{NotifyConfig, "boolean", "Others are told of a new configuration", nil, no},
-	{NotifyDelete, "boolean", "Others are told that the node is deleted", nil, yes},
-	{NotifyRetract, "boolean", "Others are told that items are removed", nil, yes},
-	{MessageType, "list-single", "The type of messages that tell of changes", []string{"headline", "normal"}, "headline"},
+	{"pubsub#title", "text-single", "Node title", nil, ""},
+	{"pubsub#description", "text-single", "Node description", nil, ""},
+	{"pubsub#type", "text-single", "Payload namespace", nil, ""},
+	{AccessModel, "list-single", "Access model", []string{"presence", "open", "roster", "whitelist", "authorize"}, "presence"},
+	{Groups, "list-multi", "Roster groups allowed by the roster access model", nil, ""},
+	{PublishModel, "list-single", "Who may publish: publishers, subscribers or all readers", []string{"publishers", "subscribers", "open"}, "publishers"},
+	{PersistItems, "boolean", "Persist items", nil, yes},
+	{MaxItems, "text-single", "Maximum number of items; max for the server limit", nil, "1"},
+	{SendLast, "list-single", "When to send the last published item", []string{"on_sub_and_presence", "on_sub", "never"}, "on_sub_and_presence"},
+	{Notifications, "boolean", "Deliver event notifications", nil, yes},
+	{Payloads, "boolean", "Include payloads in notifications", nil, yes},
+	{NotifyConfig, "boolean", "Notify subscribers of configuration changes", nil, no},
+	{NotifyDelete, "boolean", "Notify subscribers when the node is deleted", nil, yes},
+	{NotifyRetract, "boolean", "Notify subscribers when items are retracted", nil, yes},
+	{MessageType, "list-single", "Message type of notifications", []string{"headline", "normal"}, "headline"},
 }
 
 // maxText bounds a text option, and each group of a list.

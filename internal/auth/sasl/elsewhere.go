@@ -8,7 +8,7 @@ import (
 )
 
 // wrongKind is wrong for clients that prove a password without sending it, where some people's are elsewhere.
-const wrongKind = wrong + "; the password of your organisation's directory works only if your client sends it (PLAIN)"
+const wrongKind = wrong + "; an LDAP password requires a client that uses the PLAIN mechanism"
 
 // HasPassword reports whether the account's password is kept here.
 func (a Account) HasPassword() bool { return len(a.SHA256.StoredKey) > 0 || len(a.SHA1.StoredKey) > 0 }

@@ -25,7 +25,7 @@ func (o *outside) Check(_ context.Context, who jid.JID, password string) error {
 	case o.away != nil:
 		return o.away
 	case !ok || want != password:
-		return fault.New(fault.Unauthorized, "outside", who.Local, "wrong password, says the directory")
+		return fault.New(fault.Unauthorized, "outside", who.Local, "wrong password (rejected by LDAP)")
 	case who.Local == "late":
 		return fault.New(fault.Gone, "outside", who.Local, "your password has expired")
 	case who.Local == "stranger":

@@ -22,7 +22,7 @@ func (p Peer) resolve(name string) (jid.JID, error) {
 	}
 	server, err := jid.New("", domain, "")
 	if err == nil && server.Domain != p.Domain {
-		return jid.JID{}, fault.New(fault.Unauthorized, "sasl.name", name, "this server is "+p.Domain+": log in with a user name of it, not of "+server.Domain)
+		return jid.JID{}, fault.New(fault.Unauthorized, "sasl.name", name, "this server is "+p.Domain+": log in with a user name in that domain, not in "+server.Domain)
 	}
 	user, err := jid.New(local, p.Domain, "")
 	if err != nil || user.Local == "" {

@@ -49,7 +49,7 @@ func (p *plainChecker) check(ctx context.Context, name string, v scram.Verifier,
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
 	case <-ctx.Done():
-		return false, fault.New(fault.Overloaded, "sasl.plain", name, "too many logins at once: try again in a moment")
+		return false, fault.New(fault.Overloaded, "sasl.plain", name, "too many concurrent logins: try again in a moment")
 	}
 	ok := v.Matches(scram.SHA256, password)
 	if ok {

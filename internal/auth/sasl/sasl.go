@@ -183,7 +183,7 @@ func (e *Exchange) Continue(ctx context.Context, response []byte) Step {
 
 func (e *Exchange) next(ctx context.Context, response []byte) Step {
 	if e.step >= len(e.mechanism.steps) {
-		return failure(MalformedRequest, "no exchange is under way")
+		return failure(MalformedRequest, "no SASL exchange is in progress")
 	}
 	handle := e.mechanism.steps[e.step]
 	e.step++
@@ -298,7 +298,7 @@ func (e *Exchange) proved(authzid string, data []byte) Step {
 	if authzid != "" {
 		as, err := e.peer.resolve(authzid)
 		if err != nil || as != e.account.User {
-			return failure(InvalidAuthzid, "you may act as yourself only")
+			return failure(InvalidAuthzid, "the authorization identity must be your own JID")
 		}
 	}
 	if e.account.Disabled {
@@ -335,7 +335,7 @@ func (e *Exchange) reason() string {
 	case !e.exists:
 		return "there is no such user"
 	case !e.known && e.elsewhere():
-		return "the client does not send the password (SCRAM), so that the directory cannot check it: let it use PLAIN"
+		return "the client uses SCRAM, which cannot be verified against LDAP: configure it to use PLAIN"
 	case !e.known:
 		return "the account has no password"
 	}

@@ -35,7 +35,7 @@ const maxAuthcid = 1023
 func (e *Exchange) checkToken(_ context.Context, msg []byte) Step {
 	name, code, ok := bytes.Cut(msg, []byte{0})
 	if !ok || len(name) == 0 || len(name) > maxAuthcid || !utf8.Valid(name) || len(code) != sha256.Size {
-		return failure(MalformedRequest, "malformed message of a login by token")
+		return failure(MalformedRequest, "malformed token authentication message")
 	}
 	var binding []byte
 	if e.mechanism.binding != "" {
@@ -64,7 +64,7 @@ func (e *Exchange) checkToken(_ context.Context, msg []byte) Step {
 		return failure(CredentialsExpired, "the token has expired: log in with your password")
 	}
 	s := failure(NotAuthorized, wrongToken) // no guess, and so not counted: when all tokens become void each client comes with one that was good
-	if s.Reason = "the token is void: the password was changed, or the client is not the one that got it"; !e.exists {
+	if s.Reason = "the token is invalid: the password was changed, or it was issued to another client"; !e.exists {
 		s.Reason = "there is no such user"
 	}
 	return s

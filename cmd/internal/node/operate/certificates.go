@@ -134,7 +134,7 @@ func (o *Operator) InstallCertificate(ctx context.Context, c adminapi.NewCertifi
 		return out, err
 	}
 	if len(text) > maxGiven {
-		return out, fault.New(fault.TooLarge, "certs.install", out.File, "the chain is longer than clients can use: hand over the server's own certificate and those of the authorities between it and the root")
+		return out, fault.New(fault.TooLarge, "certs.install", out.File, "the certificate chain is too long: supply only the server certificate and its intermediate CA certificates")
 	}
 	given, err := json.Marshal(Given{File: out.File, By: operation.CallerOf(ctx).Name, At: now.UTC(), PEM: text})
 	if err != nil {
@@ -165,7 +165,7 @@ func (o *Operator) ForgetCertificate(ctx context.Context, node string) (adminapi
 		}
 	}
 	if len(entries) == 0 {
-		return adminapi.Done{}, fault.New(fault.NotFound, "certs.forget", node, "the files of the bootstrap file are in use already")
+		return adminapi.Done{}, fault.New(fault.NotFound, "certs.forget", node, "the certificate files named in musterd.yaml are already in use")
 	}
 	res, err := o.propose(ctx, entries...)
 	if err != nil {

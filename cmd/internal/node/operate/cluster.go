@@ -84,7 +84,7 @@ func (o *Operator) Domains(ctx context.Context) ([]string, error) {
 func (o *Operator) AddDomain(ctx context.Context, domain string) (adminapi.Done, error) {
 	j, err := jid.Parse(domain)
 	if err != nil || !j.IsDomain() {
-		return adminapi.Done{}, fault.New(fault.BadRequest, "admin.domain", domain, domain+" is no domain name")
+		return adminapi.Done{}, fault.New(fault.BadRequest, "admin.domain", domain, domain+" is not a valid domain name")
 	}
 	return o.change(ctx, config.AddDomainEntry(j.Domain))
 }
@@ -145,7 +145,7 @@ func (o *Operator) RemoveNode(ctx context.Context, name string, acceptFileLoss b
 	first, end := context.WithTimeout(ctx, releaseTime)
 	defer end()
 	if err := o.release(first, id); err != nil {
-		return adminapi.Done{}, &fault.Error{Code: fault.CodeOf(err), Op: "admin.node", Subject: name, Text: name + " is not removed: " + fault.Public(err), Err: err}
+		return adminapi.Done{}, &fault.Error{Code: fault.CodeOf(err), Op: "admin.node", Subject: name, Text: name + " was not removed: " + fault.Public(err), Err: err}
 	}
 	done, err := o.change(ctx, e)
 	if err != nil || id == o.p.Self { // who is removed cannot ask any more
@@ -153,7 +153,7 @@ func (o *Operator) RemoveNode(ctx context.Context, name string, acceptFileLoss b
 	}
 	if err := o.release(ctx, id); err != nil { // a new leader, which did not know of it, may have given a vote back meanwhile
 		return done, &fault.Error{Code: fault.CodeOf(err), Op: "admin.node", Subject: name,
-			Text: name + " is removed, but may still have a vote; leave it running until it has stopped: " + fault.Public(err), Err: err}
+			Text: name + " was removed but may still be a Raft voter; leave it running until it stops by itself: " + fault.Public(err), Err: err}
 	}
 	return done, nil
 }
@@ -271,9 +271,9 @@ func (o *Operator) SetService(ctx context.Context, name, node string, run bool) 
 	}
 	switch {
 	case !known:
-		return adminapi.Done{}, fault.New(fault.NotFound, "admin.service", name, "no service is called "+name+"; muster services lists them")
+		return adminapi.Done{}, fault.New(fault.NotFound, "admin.service", name, "there is no service "+name+"; muster services lists them")
 	case name == Essential:
-		return adminapi.Done{}, fault.New(fault.NotAllowed, "admin.service", name, name+" cannot be stopped by itself; stop the services above it, or the node")
+		return adminapi.Done{}, fault.New(fault.NotAllowed, "admin.service", name, name+" cannot be stopped on its own; stop the services that depend on it, or the node")
 	}
 	return o.change(ctx, cluster.ServiceEntry(id, name, !run))
 }

@@ -28,13 +28,13 @@ func (o *Operator) Trace(ctx context.Context, q adminapi.TraceQuery) (adminapi.T
 	}
 	switch {
 	case (q.User == "") == (q.ID == ""):
-		return refuse("name a user or the id of a message")
+		return refuse("specify a user or a message ID")
 	case len(q.ID) > maxNameID:
-		return refuse("that is too long for an id")
+		return refuse("the message ID is too long")
 	case q.User != "":
 		user, err := jid.Parse(strings.TrimSpace(q.User))
 		if err != nil || user.Local == "" {
-			return refuse("a user is written name@domain")
+			return refuse("a user must be a JID of the form name@domain")
 		}
 		q.User = user.Bare().String()
 	}

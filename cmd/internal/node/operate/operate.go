@@ -142,7 +142,7 @@ func (o *Operator) nodeID(name string) (uint32, error) {
 	}
 	n, ok := cluster.NodeByName(o.p.State, name)
 	if !ok {
-		return 0, fault.New(fault.NotFound, "admin.node", name, "no node is called "+name+"; muster node list shows them")
+		return 0, fault.New(fault.NotFound, "admin.node", name, "there is no node "+name+"; muster node list shows them")
 	}
 	return n.ID, nil
 }

@@ -23,15 +23,15 @@ import (
 
 // Kinds are the reports that Report makes.
 var Kinds = []report.Kind{
-	{Name: "overview", Help: "The cluster in a few lines.", Role: operation.Reader},
-	{Name: "nodes", Help: "How far each node is with each log, its disk and its release.", Role: operation.Reader},
-	{Name: "tables", Help: "Whether each table is the same on all nodes.", Role: operation.Reader},
-	{Name: "settings", Help: "Every setting with its value, its default and where the value comes from.", Role: operation.Reader},
-	{Name: "usage", Help: "What each node does: clients, messages, memory, free disk.", Role: operation.Reader},
-	{Name: "limits", Help: "Who has taken 80 % or more of what one may have.", Role: operation.HelpDesk},
-	{Name: "users", Help: "Everybody with rights, role and home.", Role: operation.HelpDesk},
-	{Name: "sessions", Help: "Who is online, where, and what others see.", Role: operation.HelpDesk},
-	{Name: "files", Help: "Who sent which file to whom, and who fetched it.", Role: operation.Auditor},
+	{Name: "overview", Help: "Summary of the cluster.", Role: operation.Reader},
+	{Name: "nodes", Help: "Log progress, disk usage and release of each node.", Role: operation.Reader},
+	{Name: "tables", Help: "Consistency of each replicated table across the nodes.", Role: operation.Reader},
+	{Name: "settings", Help: "All settings with their values, defaults and sources.", Role: operation.Reader},
+	{Name: "usage", Help: "Clients, messages, memory and free disk space per node.", Role: operation.Reader},
+	{Name: "limits", Help: "Users who have reached 80 % or more of a limit.", Role: operation.HelpDesk},
+	{Name: "users", Help: "All users with their rights, role and home node.", Role: operation.HelpDesk},
+	{Name: "sessions", Help: "Online users with their nodes and presence.", Role: operation.HelpDesk},
+	{Name: "files", Help: "File transfers with their senders, recipients and downloads.", Role: operation.Auditor},
 }
 
 // table is a report that is being made.

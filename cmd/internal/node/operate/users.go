@@ -54,7 +54,7 @@ func (o *Operator) needDirectory(name string) error {
 	if o.inDirectory(name) {
 		return nil
 	}
-	return fault.New(fault.NotAcceptable, "admin.user", name, "there is no directory for this domain: set directory.servers first")
+	return fault.New(fault.NotAcceptable, "admin.user", name, "LDAP is not configured for this domain: set directory.servers first")
 }
 
 // bare reads a user's address.
@@ -126,7 +126,7 @@ func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {
 	row := user.User{Name: j.String(), IM: !u.Disabled, Presence: !u.Disabled, Admin: u.Admin, DisplayName: u.DisplayName, Email: u.Email}
 	switch {
 	case u.Password != "" && u.Directory:
-		err = fault.New(fault.BadRequest, "admin.user", u.JID, "a user has a password here or in the directory, not both")
+		err = fault.New(fault.BadRequest, "admin.user", u.JID, "a user can have a local password or LDAP authentication, but not both")
 	case u.Password != "":
 		row.SHA256, row.SHA1, err = auth.NewVerifiers(o.p.State, u.Password, scram.DefaultIterations)
 	case u.Directory:
@@ -134,7 +134,7 @@ func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {
 	case u.SHA256 != nil && u.SHA1 != nil:
 		row.SHA256, row.SHA1 = stored(*u.SHA256), stored(*u.SHA1)
 	default:
-		err = fault.New(fault.BadRequest, "admin.user", u.JID, "a user needs a password, or the verifiers of one, or that of the company's directory (--directory)")
+		err = fault.New(fault.BadRequest, "admin.user", u.JID, "a user needs a password, SCRAM credentials or LDAP authentication (--directory)")
 	}
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 	}
 	if c.Directory {
 		if c.Password != nil {
-			return adminapi.Done{}, fault.New(fault.BadRequest, "admin.user", u.Name, "a user has a password here or in the directory, not both")
+			return adminapi.Done{}, fault.New(fault.BadRequest, "admin.user", u.Name, "a user can have a local password or LDAP authentication, but not both")
 		}
 		if err := o.needDirectory(u.Name); err != nil {
 			return adminapi.Done{}, err
@@ -253,12 +253,12 @@ func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair) ([]*log.Ent
 	}
 	a, b := jid.MustParse(u.Name), jid.MustParse(c.Name)
 	if a == b {
-		return nil, fault.New(fault.BadRequest, "admin.contact", u.Name, "nobody is a contact of their own")
+		return nil, fault.New(fault.BadRequest, "admin.contact", u.Name, "users cannot be their own contact")
 	}
 	ab, _ := roster.Own(o.p.State, a, b)
 	ba, _ := roster.Own(o.p.State, b, a)
 	if ab.Sub == roster.Both && ba.Sub == roster.Both {
-		return nil, fault.New(fault.Conflict, "admin.contact", u.Name, "they are contacts already")
+		return nil, fault.New(fault.Conflict, "admin.contact", u.Name, "they are already contacts")
 	}
 	return []*log.Entry{step(a, b, roster.Subscribe), step(b, a, roster.Subscribed), step(b, a, roster.Subscribe), step(a, b, roster.Subscribed)}, nil
 }

@@ -17,7 +17,7 @@ func (o *Operator) Version(ctx context.Context) (adminapi.ClusterVersion, error)
 	o.current(ctx)
 	info, ok := cluster.Get(o.p.State)
 	if !ok {
-		return adminapi.ClusterVersion{}, fault.New(fault.Unavailable, "admin.version", "", "this node has not heard of its cluster yet; try again in a moment")
+		return adminapi.ClusterVersion{}, fault.New(fault.Unavailable, "admin.version", "", "this node has not caught up with the cluster yet; try again in a moment")
 	}
 	out := adminapi.ClusterVersion{Version: uint32(info.Version), Messages: uint32(o.p.MessageVersion()),
 		Possible: uint32(log.NewestVersion), Newest: uint32(log.NewestVersion), Unlocks: unlocked(info.Version)}
@@ -57,16 +57,16 @@ func (o *Operator) RaiseVersion(ctx context.Context) (adminapi.ClusterVersion, e
 	var old []string
 	for _, n := range now.Nodes {
 		if n.Newest < now.Newest {
-			old = append(old, fmt.Sprintf("%s (release %s) runs version %d at most", n.Name, orElse(n.Software, "unknown"), n.Newest))
+			old = append(old, fmt.Sprintf("%s (release %s) supports version %d at most", n.Name, orElse(n.Software, "unknown"), n.Newest))
 		}
 	}
 	switch {
 	case now.Possible > now.Version:
 	case len(old) > 0:
-		return now, fault.New(fault.NotAcceptable, "admin.version", "", fmt.Sprintf("version %d stays in force: %s; install this node's release there and start it, or remove the node",
+		return now, fault.New(fault.NotAcceptable, "admin.version", "", fmt.Sprintf("the cluster stays at version %d: %s; upgrade and start that node, or remove it",
 			now.Version, strings.Join(old, ", ")))
 	default:
-		return now, fault.New(fault.Conflict, "admin.version", "", fmt.Sprintf("version %d is in force, and this release knows no newer one", now.Version))
+		return now, fault.New(fault.Conflict, "admin.version", "", fmt.Sprintf("the cluster is at version %d, the newest that this release supports", now.Version))
 	}
 	if _, err := o.change(ctx, cluster.VersionEntry(log.ClusterVersion(now.Possible))); err != nil {
 		return now, err
