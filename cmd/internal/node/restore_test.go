@@ -90,7 +90,7 @@ const (
 var restoredViews = map[string]restoredView{
 	"users":           {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
 	"domains":         {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
-	"settings":        {"config.settings", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
+	"settings":        {"config.settings config.history", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
 	"roster":          {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
 	"blocking":        {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
 	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
@@ -152,7 +152,7 @@ var restoredSecrets = map[string]string{
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret.
-var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.create user.import")
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.configure room.create user.import")
 
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.
