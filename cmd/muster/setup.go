@@ -185,7 +185,7 @@ func (q *questions) writeFile(path string) (domain string, err error) {
 	if key == "" {
 		text = []byte(strings.Replace(string(text), "    key: \"\"\n", "", 1))
 	}
-	text = append([]byte("# Made by muster setup. muster cluster example shows all that can stand here.\n"), text...)
+	text = append([]byte("# Written by muster setup. muster cluster example shows all keys.\n"), text...)
 	if err := errors.Join(os.WriteFile(path, text, 0o644), os.Chmod(path, 0o644)); err != nil {
 		return "", cannotWrite(path, err)
 	}

@@ -194,7 +194,7 @@ func getSetting(ctx context.Context, op Operator, in *adminapi.NameOnNode) (admi
 
 func setSetting(ctx context.Context, op Operator, in *adminapi.SetSetting) (adminapi.Done, error) {
 	if _, ok := ConditionOf(ctx); ok && in.Body.Node != in.TagNode {
-		return adminapi.Done{}, fault.New(fault.BadRequest, "admin.match", in.Body.Node, "with If-Match the node stands in the address too: ?node="+in.Body.Node)
+		return adminapi.Done{}, fault.New(fault.BadRequest, "admin.match", in.Body.Node, "with If-Match, the URL must also name the node: ?node="+in.Body.Node)
 	}
 	return op.SetSetting(ctx, in.Name, in.Body)
 }

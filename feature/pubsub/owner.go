@@ -159,7 +159,7 @@ func (q *request) people(what string, entry func(u jid.JID, node string, who jid
 		entries = append(entries, entry(q.c.User(), q.node, who, el.Attr(what)))
 	}
 	if len(entries) == 0 || len(entries) > maxChanges {
-		return stanza.NewError(stanza.BadRequest, "name 1 to 100 people")
+		return stanza.NewError(stanza.BadRequest, "specify 1 to 100 JIDs")
 	}
 	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
 		q.answer(nil)(c, res)

@@ -17,8 +17,8 @@ import (
 const (
 	goneDisabled  = "not enabled for IM and presence"
 	goneElsewhere = "another home cluster"
-	goneInactive  = "no longer in the company's directory"
-	goneRemoved   = "removed from the call manager"
+	goneInactive  = "no longer in the LDAP directory"
+	goneRemoved   = "deleted in CUCM"
 )
 
 // gone says why a person is no user here; "" if she is one.

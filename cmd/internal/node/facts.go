@@ -37,7 +37,7 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 	}
 	if s.n.removed.Load() { // its clients go on at the nodes that are members
 		f.Removed = true
-		f.Stopped[xmpp.ServiceName] = "the cluster, of which this node is no member any more"
+		f.Stopped[xmpp.ServiceName] = "the cluster, which removed this node"
 	}
 	if s.n.mesh.Isolated() { // trunks, components and remote servers must not reach the old side either
 		for _, edge := range s.n.edges {

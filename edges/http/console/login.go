@@ -16,9 +16,9 @@ import (
 // The notice of an organisation to those who log in.
 var (
 	noticeText = config.String("console.notice", "", nil, config.Cluster,
-		"A notice that everybody sees who logs in to the web console. Empty: there is none.")
+		"Login banner shown on the web console login page. Empty: no banner.")
 	noticeRead = config.Bool("console.notice_read", false, config.Cluster,
-		"Whoever logs in to the web console has to say that they have read the notice.")
+		"Require users to acknowledge the login banner before they log in to the web console.")
 )
 
 const (

@@ -29,7 +29,7 @@ const (
 )
 
 var idleTimeout = config.Duration("console.idle_timeout", 30*time.Minute, time.Minute, sessionLife, config.Cluster,
-	"How long an administrator may do nothing in the web console before it asks for the password again.")
+	"Idle timeout of a web console session, after which the user must log in again.")
 
 // session is who is logged in.
 type session struct {
