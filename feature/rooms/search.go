@@ -24,13 +24,14 @@ const (
 	nsOldSearch    = "jabber:iq:search"
 	byUsers        = "{urn:xmpp:channel-search:0:order}nusers"
 	byAddress      = "{urn:xmpp:channel-search:0:order}address"
-	searchPage     = 100 // rooms in an answer
+	ownRooms       = "{urn:muster:rooms}affiliated" // a form field (XEP-0068): no XEP lists the rooms of a member
+	searchPage     = 100                            // rooms in an answer
 )
 
 // found is a room that was found.
 type found struct {
 	state.Room
-	users int
+	users int // -1: not counted
 }
 
 // wish is what somebody looks for.
@@ -38,6 +39,7 @@ type wish struct {
 	words                      []string // in small letters; all must be there
 	name, description, address bool     // where
 	least                      int      // people in the room
+	own                        bool     // the requester's rooms, listed or not
 	byAddress                  bool     // else the fullest rooms come first
 }
 
@@ -61,7 +63,8 @@ func readWish(form values) (w wish, refusal *stanza.Error) {
 		w.least = n
 	}
 	key := form.one("key")
-	w.byAddress = key == byAddress
+	w.byAddress, w.own = key == byAddress, isTrue(form.one(ownRooms))
+	all = all || w.own && q == ""
 	switch {
 	case all && q != "":
 		return w, fail(stanza.BadRequest, "conflicting-fields", "specify either search words or all rooms, not both")
@@ -92,6 +95,9 @@ func (w *wish) fits(r *state.Room) bool {
 
 // look finds the rooms of a domain.
 func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish) []found {
+	if w.own {
+		return f.affiliated(who, w)
+	}
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
 	users := map[string]int{}
@@ -108,6 +114,16 @@ func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish)
 	})
 	if !w.byAddress { // they are in order of address
 		slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(b.users, a.users) })
+	}
+	return all
+}
+
+// affiliated finds a user's own rooms. Clients ask at every login, so it reads an index and does not count occupants.
+func (f *Feature) affiliated(who jid.JID, w *wish) (all []found) {
+	for _, r := range state.Affiliated(f.r.State(), who) {
+		if f.serves(r.JID.Domain) && w.fits(&r) {
+			all = append(all, found{r, -1})
+		}
 	}
 	return all
 }
@@ -154,6 +170,7 @@ func searchForm() []byte {
 	field(b, "hidden", "FORM_TYPE", "", nsSearchParams)
 	field(b, "text-single", "q", "Search for")
 	field(b, "boolean", "all", "Return all rooms", "0")
+	field(b, "boolean", ownRooms, "Only rooms that I am a member of", "0")
 	field(b, "boolean", "sinname", "Search in names", "1")
 	field(b, "boolean", "sindescription", "Search in descriptions", "1")
 	field(b, "boolean", "sinaddress", "Search in addresses", "1")
@@ -176,7 +193,10 @@ func searchResult(page []found, index, count int) []byte {
 				b.TextElement(t[0], "", t[1])
 			}
 		}
-		b.TextElement("nusers", "", strconv.Itoa(r.users)).TextElement("service-type", "", "xep-0045")
+		if r.users >= 0 {
+			b.TextElement("nusers", "", strconv.Itoa(r.users))
+		}
+		b.TextElement("service-type", "", "xep-0045")
 		b.TextElement("is-open", "", strconv.FormatBool(!r.Config.MembersOnly && r.Config.Password == "")).TextElement("anonymity-mode", "", anonymity).Close()
 	}
 	b.Open("set", stanza.NSRSM)

@@ -488,6 +488,25 @@ func TestRoomInvitations(t *testing.T) {
 	})
 }
 
+func TestSearchForOwnRooms(t *testing.T) {
+	withRoom(t, "unlisted", "membersonly=1 publicroom=0", func(m *mucRig) {
+		search := func(who, fields string) string {
+			return m.send(who, "<iq type='get' id='s' to='%s'><search xmlns='urn:xmpp:channel-search:0:search'>%s</search></iq>", m.room.Domain, dataForm("", fields))
+		}
+		const own = "{urn:muster:rooms}affiliated=1"
+		room, none := m.room.String(), "<count>0</count>"
+		m.has(search("alice", own), room)
+		m.has(search("alice", own+" q=other"), none)
+		m.has(search("bob", own), none)
+		m.affiliate("bob@"+domain, "member")
+		m.has(search("bob", own), room)
+		m.has(search("bob", "all=1"), none)
+		m.has(search("root", own), none)
+		m.affiliate("bob@"+domain, "outcast")
+		m.has(search("bob", own), none)
+	})
+}
+
 // TestBookmarksArePrivate covers a new node, and one that an earlier release left open and limited to one item (S52).
 func TestBookmarksArePrivate(t *testing.T) {
 	const node = "urn:xmpp:bookmarks:1"

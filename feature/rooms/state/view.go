@@ -54,6 +54,16 @@ func Scan(r fsm.Reader, after string, fn func(Room) bool) {
 	})
 }
 
+// Affiliated returns the rooms in which a user is a member, admin or owner by their own JID, in order of JID.
+func Affiliated(r fsm.Reader, who jid.JID) (all []Room) {
+	for _, name := range roomsOf(r, who.Bare().String()) {
+		if room, ok := Get(r, jid.MustParse(name)); ok && PersonOf(r, room.JID, who).Affiliation >= Member {
+			all = append(all, room)
+		}
+	}
+	return all
+}
+
 // DecodeChange tells which room a change is about, and whether its row is gone; ok is false for a change of another table.
 func DecodeChange(c fsm.Change) (room jid.JID, gone, ok bool) {
 	if c.Table != Rooms {
