@@ -117,6 +117,11 @@ func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]user.Di
 	return nil
 }
 
+// ObserveCreated reports the account state from a successful Check again, for a user whose account did not exist then.
+func (d *Directory) ObserveCreated(ctx context.Context, who jid.JID, person Person) {
+	d.observe(ctx, d.plan(), who, person.account, nil)
+}
+
 // observe reports what a login revealed about the account. seen is from the login's search, bind is the bind's result.
 func (d *Directory) observe(ctx context.Context, p *plan, who jid.JID, seen user.Directory, bind error) {
 	switch {

@@ -11,7 +11,8 @@ import (
 )
 
 // Each node ends its own sessions on revocation, connected or awaiting resumption, because only it knows
-// the credential that each was opened with. FAST tokens need no action: they derive from the password.
+// the credential that each was opened with. FAST tokens need no action: they derive from the password,
+// or from the recorded state of the LDAP entry.
 
 // grant identifies the credential that a client logged in with.
 type grant struct {

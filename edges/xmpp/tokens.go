@@ -102,8 +102,8 @@ func (t *tokens) Find(a sasl.Account, agent token.Agent, mechanism string, fits 
 // issue returns a token for a client, and its day and expiry; false if it can have none. used is the day of the
 // token that the client has, or 0: one of the same day would be the same token.
 func (t *tokens) issue(a sasl.Account, agent token.Agent, mechanism string, used uint32) (text string, expires time.Time, ok bool) {
-	if !a.HasPassword() {
-		return "", time.Time{}, false // nobody here would hear of a new password, or of an account that is closed where it is kept
+	if !a.MayUseTokens() {
+		return "", time.Time{}, false
 	}
 	s := t.standing(tokenClient{a.User.String(), agent})
 	today := token.DayOf(t.now())

@@ -70,6 +70,11 @@ func (f *Feature) recordsAccounts() bool {
 	return f.accounts != nil && info.Version >= user.SinceEpochs
 }
 
+// Follows reports whether the LDAP entries of a domain's users are polled, so that a change there revokes their access.
+func (f *Feature) Follows(domain string) bool {
+	return f.recordsAccounts() && f.router.Live().Duration(setAccountsInterval) > 0 && f.accounts.Polls(domain)
+}
+
 // followAccounts is the polling job.
 func (f *Feature) followAccounts(ctx context.Context) {
 	defer f.polled(nil, nil)

@@ -1,6 +1,8 @@
 package user
 
 import (
+	"fmt"
+
 	"muster/fsm"
 	"muster/fsm/user/userpb"
 	"muster/internal/fault"
@@ -59,6 +61,12 @@ func (d Directory) Observe(seen Directory) Directory {
 		d = Directory{seen.Status, seen.ID, max(d.PasswordSet, seen.PasswordSet)}
 	}
 	return d
+}
+
+// DirectoryTokenKeys returns what the tokens of an LDAP user derive from. It changes with every revocation of the login
+// and with every password change that the directory reports.
+func (u User) DirectoryTokenKeys() [2][]byte {
+	return [2][]byte{[]byte(u.Directory.ID), fmt.Appendf(nil, "%d %d", u.Epochs.Login, u.Directory.PasswordSet)}
 }
 
 // DirectoryEntry records the state of u's LDAP entry. It is refused as Stale if u changed since it was read.

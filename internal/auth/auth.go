@@ -38,6 +38,9 @@ type Options struct {
 	History    History               // nil: logins are not recorded
 	Alarms     *monitor.Alarms       // nil: no lockout alarms
 
+	// Followed reports whether the LDAP entries of a domain's users are polled. Only then do they get FAST tokens. nil: never.
+	Followed func(domain string) bool
+
 	// Propose commits upgraded verifiers of earlier releases. nil: they stay unchanged.
 	Propose func(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error)
 }
@@ -60,7 +63,7 @@ type Service struct {
 // New returns a service.
 func New(o Options) *Service {
 	if o.Accounts == nil {
-		o.Accounts = Users(o.State)
+		o.Accounts = users{o.State, o.Followed}
 	}
 	if o.Iterations == nil {
 		o.Iterations = neighbour(o.State)

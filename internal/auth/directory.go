@@ -8,10 +8,13 @@ import (
 	"muster/internal/scram"
 )
 
-type users struct{ r fsm.Reader }
+type users struct {
+	r        fsm.Reader
+	followed func(domain string) bool // see Options.Followed
+}
 
 // Users returns the users of the replicated state as those who may log in.
-func Users(r fsm.Reader) sasl.Directory { return users{r} }
+func Users(r fsm.Reader) sasl.Directory { return users{r: r} }
 
 // Account implements sasl.Directory.
 func (d users) Account(j jid.JID) (sasl.Account, bool) {
@@ -19,7 +22,11 @@ func (d users) Account(j jid.JID) (sasl.Account, bool) {
 	if !ok {
 		return sasl.Account{}, false
 	}
-	return sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Created: u.Created, Disabled: !u.Active(), Admin: u.Admin}, true
+	a := sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Created: u.Created, Disabled: !u.Active(), Admin: u.Admin}
+	if !u.HasPassword() && u.Directory.ID != "" && d.followed != nil && d.followed(j.Domain) {
+		a.Followed, a.TokenKeys = true, u.DirectoryTokenKeys()
+	}
+	return a, true
 }
 
 // maxNeighbours is how many users are looked at for one who has a password.

@@ -101,10 +101,16 @@ func (p people) Check(ctx context.Context, who jid.JID, password string) error {
 	}
 	e := user.CreateEntry(u)
 	e.Actor, e.Surface = u.Name, "xmpp"
-	if _, err = p.n.propose(ctx, e); fault.Is(err, fault.Conflict) {
-		return nil // another client of the same person was faster
+	if _, err = p.n.propose(ctx, e); err != nil && !fault.Is(err, fault.Conflict) { // Conflict: another client of the same person was faster
+		return err
 	}
-	return err
+	p.ObserveCreated(ctx, who, person)
+	return nil
+}
+
+// followed reports whether changes in LDAP revoke the access of a domain's users.
+func (p people) followed(domain string) bool {
+	return slices.ContainsFunc(partsAs[*directory.Feature](p.n), func(f *directory.Feature) bool { return f.Follows(domain) })
 }
 
 // Find implements search.Directory: who has no account can be written to if the first log-in makes one.

@@ -28,7 +28,7 @@ func (n *Node) openAuth() error {
 	}
 	n.logins = history.New(n.presence)
 	n.auth = auth.New(auth.Options{State: n.machine, Live: n.live, Key: parts.Key, Logger: n.logger,
-		Elsewhere: n.people, History: n.logins, Alarms: n.alarms, Propose: parts.Propose})
+		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Alarms: n.alarms, Propose: parts.Propose})
 	return nil
 }
 

@@ -39,9 +39,6 @@ var grantKinds = []grantKind{
 		}
 	}},
 	{"FAST token", "login", func(l *lab) func() bool {
-		if l.ldap != nil {
-			return nil
-		}
 		const mechanism = "HT-SHA-256-NONE"
 		token := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+mechanism+"'/>"), ` token=['"](.*?)['"]`)
 		mac := hmac.New(sha256.New, []byte(token))
@@ -241,6 +238,22 @@ func testRevocation(l *lab, trigger revocationTrigger) {
 		if !works() {
 			l.t.Error(name, "ended although it does not depend on the lost right")
 		}
+	}
+}
+
+// TestLDAPTokensRequirePolling: without polling, nothing would revoke the token of an LDAP user.
+func TestLDAPTokensRequirePolling(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "ldap")
+	l.set("directory.make_accounts", "true")
+	l.commit(user.DeleteEntry(labUser.String())) // the login that creates the account gets a token too
+	works := grantKinds[slices.IndexFunc(grantKinds, func(k grantKind) bool { return k.name == "FAST token" })].obtain(l)
+	l.await("the token never works", works)
+	l.set("directory.accounts_interval", "0s")
+	l.await("the token works without polling", func() bool { return !works() })
+	request := "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>"
+	if got := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, request), "(?s)(<success.*</success>)"); strings.Contains(got, "token=") {
+		t.Errorf("a token is issued without polling: %s", got)
 	}
 }
 

@@ -60,6 +60,7 @@ type Account struct {
 	SHA256, SHA1 scram.Verifier
 	TokenKeys    [2][]byte // what its tokens derive from
 	Created      time.Time // a later account of that name has another
+	Followed     bool      // an LDAP user whose entry is polled for revocations
 	Disabled     bool
 	Admin        bool // may administer the cluster
 }

@@ -27,6 +27,9 @@ type Tokens interface {
 	Find(a Account, agent token.Agent, mechanism string, fits func(token []byte) bool) (day uint32, v Validity)
 }
 
+// MayUseTokens reports whether this server would learn of a new password or a closed account, and so could revoke a token.
+func (a Account) MayUseTokens() bool { return a.HasPassword() || a.Followed }
+
 // maxAuthcid is the longest name in a login by token, in bytes.
 const maxAuthcid = 1023
 
@@ -46,7 +49,7 @@ func (e *Exchange) checkToken(_ context.Context, msg []byte) Step {
 	if err := e.find(string(name)); err != nil {
 		return e.refused(err)
 	}
-	e.known = e.known && e.account.HasPassword()
+	e.known = e.known && e.account.MayUseTokens()
 	var answer []byte
 	day, validity := e.a.o.Tokens.Find(e.account, e.peer.Agent, e.mechanism.name, func(key []byte) bool {
 		if !hmac.Equal(code, tokenCode(key, "Initiator", binding)) {
