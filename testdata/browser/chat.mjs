@@ -72,19 +72,19 @@ try {
   });
   await step("a wrong password is refused", async () => {
     await logIn(page, { node: 1, password: "guess" });
-    await reads("Name or password is wrong");
+    await reads("Incorrect username or password");
     await page.screenshot({ path: picture });
     await inspect("the door");
   });
   await step("the name alone logs in", async () => {
     await logIn(page, { node: 1, stay: true });
-    await reads("Whom would you like to write to?");
+    await reads("Start a conversation");
   });
   await step("a colleague asks to be a contact, and both see each other", async () => {
     await client.send(xml("presence", { type: "subscribe", to: alice.jid }));
     await press("[data-do=accept]");
     await client.send(xml("presence", { type: "subscribed", to: alice.jid }));
-    await reads("1 of 1 is here");
+    await reads("1 of 1 online");
   });
   await step("they talk, and markup stays text", async () => {
     await write("<img src=x onerror=alert(1)> & <b>hello</b>");
@@ -102,14 +102,14 @@ try {
     client.on("stanza", look);
     const told = (what, test) => until(`bob is told of ${what}`, () => seen.some(test));
     await client.send(xml("message", { type: "chat", to: alice.jid }, xml("composing", states)));
-    await reads("Bob is writing");
+    await reads("Bob is typing");
     await write("The round begins at ten", { id: "round" });
     await reads("The round begins at ten");
     await client.send(xml("message", { type: "chat", to: alice.jid, id: "round-2" }, xml("body", {}, "The round begins at eleven"), xml("replace", { xmlns: correct, id: "round" })));
     await reads("The round begins at eleven");
     await reads("edited");
     await client.send(xml("message", { type: "chat", to: alice.jid, id: "round-3" }, xml("retract", { xmlns: retract, id: "round" })));
-    await reads("Bob took this message back.");
+    await reads("Bob deleted this message.");
     await page.type("#text", "I come at elven");
     await told("writing", (s) => s.getChild("composing", states));
     await page.keyboard.press("Enter");
@@ -128,7 +128,7 @@ try {
     await page.waitForFunction(() => document.activeElement.closest(".msg"));
     await press(".acts [data-do=retract]");
     await told("a message that is taken back", (s) => s.getChild("retract", retract)?.attrs.id === id);
-    await reads("You took this message back.");
+    await reads("You deleted this message.");
     client.off("stanza", look);
   });
   await step("only the author or the room retracts a message, also in a room that strips nothing", async () => {
@@ -172,14 +172,14 @@ try {
     });
     await page.waitForFunction(() => !document.querySelector(".talks [aria-current]"));
     await write("Something that others need not read on the screen");
-    await page.waitForFunction(() => window.popped?.includes("Bob: wrote to you"), { polling: 100 });
+    await page.waitForFunction(() => window.popped?.includes("Bob: New message"), { polling: 100 });
   });
   await step("a second tab is logged in too, and both show what is said in one", async () => {
     const tab = await browser.newPage();
     tab.setDefaultTimeout(PATIENCE);
     await tab.setViewport({ width: 1440, height: 900 });
     await tab.goto(address(1) + "#" + encodeURIComponent(bob.jid));
-    await reads("You took this message back.", tab);
+    await reads("You deleted this message.", tab);
     await say("From the other tab", tab);
     await heard("From the other tab");
     await page.bringToFront();
@@ -267,7 +267,7 @@ try {
     await press("[data-do=invited]");
     await until("bob is invited", () => room.jid);
     await client.send(xml("presence", { to: `${room.jid}/Bob` }, xml("x", "http://jabber.org/protocol/muc")));
-    await page.waitForFunction(() => /Here 2/.test(document.querySelector(".card-side").innerText));
+    await page.waitForFunction(() => /Occupants 2/.test(document.querySelector(".card-side").innerText));
     await client.send(xml("message", { type: "groupchat", to: room.jid }, xml("body", {}, "@Alice the round begins")));
     await reads("the round begins");
     await inspect("a room");

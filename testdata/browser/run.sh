@@ -78,6 +78,7 @@ packages profanity tmux # what somebody at a terminal talks with
 node "$HERE/walk.mjs"
 packages slapd
 node "$HERE/integrations.mjs"
+node "$HERE/chat-basics.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 PROBE=$ROOT/.cache/api

@@ -81,7 +81,7 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	}
 	var out bytes.Buffer
 	if err := document.Execute(&out, p); err != nil {
-		nethttp.Error(w, "the page cannot be shown", nethttp.StatusInternalServerError)
+		nethttp.Error(w, "the web chat page could not be rendered", nethttp.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -1,12 +1,15 @@
 // The chat: the door, then the conversations. What people do comes here, and leads to what is shown.
 
 import { $, fill, put } from './dom.js';
+import { showAnnouncements } from './announcements.js';
 import { showCard } from './card.js';
 import { Composer } from './compose.js';
+import { Directory } from './directory.js';
 import { Leap } from './leap.js';
 import { link, showList, summary } from './list.js';
 import { resource } from './message.js';
 import { forgetPage, keepPage, pop } from './offline.js';
+import * as owner from './owner.js';
 import { Session, portraitSide } from './session.js';
 import * as sheets from './sheets.js';
 import { forget, kept, loggedOut, theme } from './store.js';
@@ -25,7 +28,7 @@ const paint = () => { const name = new URLSearchParams(location.search).get('the
 paint();
 
 const ui = { session: null, spoke };
-let composer, leap, due = false;
+let composer, leap, directory, due = false;
 
 function render() {
   if (due) return;
@@ -35,6 +38,7 @@ function render() {
     const s = ui.session;
     if (!s) return;
     if (ui.later && s.ready) { ui.later = false; route(); }
+    showAnnouncements(s);
     showList(s);
     showTalk(s);
     showCard(s);
@@ -49,7 +53,7 @@ function door(reason = '') {
   document.title = tr`Log in · Muster chat`;
   $('#chat').hidden = true;
   $('#door').hidden = false;
-  $('#why').textContent = domains.length > 1 ? tr`With your whole address, such as anna@${domains[0]}.` : tr`With your name and password at ${domains[0] ?? location.hostname}.`;
+  $('#why').textContent = domains.length > 1 ? tr`Use your full chat address (JID), such as anna@${domains[0]}.` : tr`Use your username and password for ${domains[0] ?? location.hostname}.`;
   say(reason);
   $($('#name').value ? '#pass' : '#name').focus();
 }
@@ -63,15 +67,15 @@ function say(text) {
 function addressOf(name) {
   const at = name.lastIndexOf('@');
   const known = at > 0 && domains.includes(name.slice(at + 1).toLowerCase());
-  if (at > 0 && !known) throw new Error(domains.length === 1 ? tr`This server is that of ${domains[0]}. Your name alone is enough.` : tr`This server serves ${domains.join(', ')}, and not ${name.slice(at + 1)}.`);
-  if (!known && domains.length !== 1) throw new Error(tr`Write your whole address, such as ${name}@${domains[0]}.`);
+  if (at > 0 && !known) throw new Error(domains.length === 1 ? tr`This server only serves ${domains[0]}. Enter your username without a domain.` : tr`This server serves ${domains.join(', ')}, not ${name.slice(at + 1)}.`);
+  if (!known && domains.length !== 1) throw new Error(tr`Enter your full chat address (JID), such as ${name}@${domains[0]}.`);
   const escaped = (known ? name.slice(0, at) : name).toLowerCase().replace(/[ "&'/:<>]/g, (c) => `\\${c.charCodeAt(0).toString(16)}`);
   return `${escaped}@${known ? name.slice(at + 1).toLowerCase() : domains[0]}`;
 }
 
 const told = (error) => ({
-  'not-authorized': tr`Name or password is wrong.`, 'account-disabled': tr`This account is switched off. Your administrator can switch it on again.`,
-  'credentials-expired': tr`Your log-in on this device has ended. Log in again, please.`,
+  'not-authorized': tr`Incorrect username or password.`, 'account-disabled': tr`This account is disabled. Contact your administrator.`,
+  'credentials-expired': tr`Your session on this device has expired. Please log in again.`,
 }[error.condition] ?? (error.text || error.message));
 
 async function enter(data) {
@@ -82,6 +86,7 @@ async function enter(data) {
     const jid = addressOf(data.get('name').trim());
     await begin(jid, { password: data.get('password'), stay: data.has('stay') });
     $('#pass').value = '';
+    if (data.has('stay') && !ui.session.token) sheets.problem(tr`The server issued no login token for your account. You will need your password again when you reload this page.`, tr`Cannot stay logged in`);
   } catch (error) {
     say(told(error));
     $('#pass').select();
@@ -92,16 +97,19 @@ async function enter(data) {
 
 async function begin(jid, how) {
   const s = await Session.enter(jid, how, nodes, {
-    changed: render, message: notify, asked: (i) => pop(s.name(i.by), tr`Invites you to a room`, '#', open), free: (who) => pop(s.name(who), tr`Free`, link(who), open),
+    changed: render, message: notify, asked: (i) => pop(s.name(i.by), tr`Invites you to a room`, '#', open), free: (who) => pop(s.name(who), tr`Available`, link(who), open),
+    announced: (a) => pop(tr`Announcement`, page.hasAttribute('data-preview') ? a.text || a.subject : tr`Open the chat to read it.`, '#', open),
+    closed: () => { history.replaceState(null, '', location.pathname + location.search); route(); },
     ended: (reason) => {
       if (['not-authorized', 'credentials-expired'].includes(reason.condition)) kept.set(undefined);
-      door(reason.withToken ? tr`Your log-in on this device has ended. Log in again, please.` : !reason.ended ? told(reason) : reason.text ? tr`You were logged out: ${reason.text.replace(/^ended by/, 'by')}.` : tr`You were logged out.`);
+      door(reason.withToken ? tr`Your session on this device has expired. Please log in again.` : !reason.ended ? told(reason) : reason.text ? tr`You were logged out: ${reason.text.replace(/^ended by/, 'by')}.` : tr`You were logged out.`);
     },
   });
   ui.session = s;
   if (s.stay) keepPage();
   composer ??= new Composer(ui);
   leap ??= new Leap(ui);
+  directory = new Directory(s);
   $('#door').hidden = true;
   $('#chat').hidden = false;
   route();
@@ -117,7 +125,7 @@ async function logOut() {
   paint();
   door();
   for (const field of document.querySelectorAll('input, textarea')) field.value = '';
-  for (const shown of ['.list-body', '.me', '#talk > header', '.words', '.hello', '.band', '.typing', '.with', '.picker', '.card-side', '#sheet', '#sought', '#found']) fill($(shown), []);
+  for (const shown of ['.announcements', '.barred', '.list-body', '.me', '#talk > header', '.words', '.hello', '.band', '.typing', '.with', '.picker', '.card-side', '#sheet', '#sought', '#found']) fill($(shown), []);
   composer.files.clear();
 }
 
@@ -135,7 +143,7 @@ function route() {
     if (s.ready) sheets.enterRoom(jid, s.name(jid)); else ui.later = true;
     jid = '';
   }
-  const talk = /^[^@\s]+@[^@\s]+$/.test(jid) && jid !== s.me ? s.talks.get(jid, !!s.rooms.at(jid)) : null;
+  const talk = (/^[^@\s]+@[^@\s]+$/.test(jid) || s.talks.all.has(jid)) && jid !== s.me ? s.talks.get(jid, !!s.rooms.at(jid)) : null;
   s.open = talk;
   choose('');
   if (talk) {
@@ -222,7 +230,7 @@ async function portray(file) {
   try {
     let blob;
     if (file) {
-      const picture = await createImageBitmap(file).catch(() => { throw new Error(tr`This file is no picture that browsers know.`); });
+      const picture = await createImageBitmap(file).catch(() => { throw new Error(tr`This file is not a supported image. Use JPEG, PNG, GIF or WebP.`); });
       const side = Math.min(picture.width, picture.height);
       const canvas = Object.assign(document.createElement('canvas'), { width: portraitSide, height: portraitSide });
       canvas.getContext('2d').drawImage(picture, (picture.width - side) / 2, (picture.height - side) / 2, side, side, 0, 0, portraitSide, portraitSide);
@@ -232,6 +240,47 @@ async function portray(file) {
     s.people.portrayed(s.me, blob);
     sheets.settings(s);
   } catch (error) { sheets.problem(error.message); }
+}
+
+// ---- rooms
+
+/** Joins a room, and asks for its password if it has one. */
+async function join({ jid, name }, typed) {
+  const s = ui.session;
+  const known = !!s.rooms.at(jid);
+  leap.close();
+  if (typed === undefined) sheets.closeSheet();
+  try {
+    await s.rooms.enter(jid, { name, password: typed ?? s.rooms.invitations.get(jid)?.password, persistent: s.rooms.memberships.has(jid) || undefined });
+  } catch (error) {
+    if (!known) s.rooms.leave(jid, true);
+    if (error.condition !== 'not-authorized') throw error;
+    sheets.roomPassword(jid, name || s.rooms.name(jid), typed !== undefined);
+    $('#room-password').select();
+    return;
+  }
+  if (typed !== undefined) sheets.closeSheet();
+  if (location.hash === link(jid)) route(); else location.hash = link(jid);
+  await s.rooms.save(jid);
+}
+
+const roomForm = (form) => {
+  const data = new FormData(form);
+  return { name: data.get('name').trim(), description: data.get('description')?.trim(), password: data.get('password').trim(), closed: data.has('closed') };
+};
+
+/** Saves only the edited settings, so that another owner's changes stay. An invite-only room is unlisted. */
+async function configureRoom(form) {
+  const s = ui.session;
+  const { jid } = form.dataset;
+  const edited = Object.fromEntries(Object.entries(roomForm(form)).filter(([key, value]) => value !== ui.configuration[key]));
+  if ('closed' in edited) edited.listed = !edited.closed;
+  await owner.configure(s, jid, edited);
+  sheets.closeSheet();
+  const room = s.rooms.at(jid);
+  Object.assign(room, { name: edited.name ?? room.name, title: edited.name ?? room.title, password: edited.password ?? room.password });
+  s.rooms.loadMemberships();
+  await s.rooms.save(jid);
 }
 
 // ---- notifications
@@ -246,7 +295,7 @@ function notify(talk, m) {
   if (s.settings.notify === 'never' || s.mood === 'dnd' || wanted === 'never' || (wanted === 'mention' && !m.mentions)) return;
   if (Date.now() - (s.elsewhere ?? 0) < 60_000) return; // another device is in use
   const who = talk.room ? tr`${resource(m.from)} in ${s.name(talk.jid)}` : s.name(talk.jid);
-  pop(who, page.hasAttribute('data-preview') ? summary(m) : tr`wrote to you`, link(talk.jid), open);
+  pop(who, page.hasAttribute('data-preview') ? summary(m) : tr`New message`, link(talk.jid), open);
 }
 
 /** After the first message that somebody sends it is clear why one would want notifications. */
@@ -260,7 +309,7 @@ const acts = {
   enter: (form) => enter(new FormData(form)),
   say: () => composer.send(),
   leap: () => leap.open(),
-  go: () => leap.close(),
+  go: () => { leap.close(); sheets.closeSheet(); },
   hurry: () => ui.session.stream.hurry(),
   theme: () => {
     const dark = page.dataset.theme ? page.dataset.theme === 'dark' : matchMedia('(prefers-color-scheme: dark)').matches;
@@ -277,12 +326,9 @@ const acts = {
   password: () => sheets.password(ui.session.me),
   'set-password': async (form) => {
     const data = new FormData(form);
-    try {
-      if (data.get('password') !== data.get('again')) throw new Error(tr`The two are not the same.`);
-      await ui.session.setPassword(data.get('password'));
-      sheets.closeSheet();
-      fill($('#sheet'), []); // it must not stay in the page
-    } catch (error) { const p = $('[role=alert]', form); p.textContent = error.message; p.hidden = false; }
+    if (data.get('password') !== data.get('again')) throw new Error(tr`The passwords do not match.`);
+    await ui.session.setPassword(data.get('password'));
+    sheets.closeSheet();
   },
   'no-portrait': () => portray(),
   allow: async () => { await Notification.requestPermission(); sheets.settings(ui.session); },
@@ -291,19 +337,38 @@ const acts = {
   accept: (el) => ui.session.people.accept(el.dataset.jid),
   decline: (el) => ui.session.people.decline(el.dataset.jid),
   add: (el) => ui.session.people.add(el.dataset.jid),
-  unfriend: ({ dataset: { jid } }) => sheets.sure(tr`Remove ${ui.session.name(jid)} from your contacts?`, tr`You no longer see each other’s state. What was said stays.`, 'unfriend-now', tr`Remove from contacts`, jid),
+  unfriend: ({ dataset: { jid } }) => sheets.sure(tr`Remove ${ui.session.name(jid)} from your contacts?`, tr`You will no longer see each other’s presence. The message history is kept.`, 'unfriend-now', tr`Remove from contacts`, jid),
   'unfriend-now': (el) => { sheets.closeSheet(); ui.session.people.remove(el.dataset.jid).catch((error) => sheets.problem(error.message)); },
-  join: async (el) => {
-    const s = ui.session;
-    const { jid, name } = el.dataset;
-    leap.close();
-    sheets.closeSheet();
-    try {
-      await s.rooms.enter(jid, { name, password: s.rooms.invitations.get(jid)?.password });
-      await s.rooms.save(jid);
-      if (location.hash === link(jid)) route(); else location.hash = link(jid);
-    } catch (error) { s.rooms.leave(jid, true); sheets.problem(error.message); }
+  join: (el) => join(el.dataset),
+  'join-with-password': (form) => join(form.dataset, new FormData(form).get('password').trim()),
+  directory: () => { leap.close(); directory.open(); },
+  'more-rooms': () => directory.more(),
+  'room-settings': async () => {
+    const { jid } = ui.session.open;
+    const configuration = await owner.configuration(ui.session, jid);
+    sheets.roomSettings(jid, ui.configuration = { ...configuration, name: configuration.name || ui.session.name(jid) });
   },
+  'configure-room': configureRoom,
+  'delete-room': ({ dataset: { jid } }) => sheets.sure(tr`Delete ${ui.session.name(jid)}?`, tr`The room and its message history are deleted for all members. This cannot be undone.`, 'delete-room-now', tr`Delete room`, jid),
+  'delete-room-now': ({ dataset: { jid } }) => { sheets.closeSheet(); return owner.destroy(ui.session, jid); },
+  members: async () => {
+    const room = ui.managed = ui.session.rooms.at(ui.session.open.jid);
+    await ui.session.rooms.loadMembers(room);
+    sheets.members(ui.session, room);
+  },
+  'remove-member': ({ dataset: { jid, name } }) => sheets.sure(tr`Remove ${name} from this room?`,
+    ui.managed.closed ? tr`They need a new invitation to join again.` : tr`This room is not invite-only, so they can join again.`, 'remove-member-now', tr`Remove`, jid),
+  'remove-member-now': async ({ dataset: { jid } }) => { await owner.remove(ui.session, ui.managed, jid); sheets.members(ui.session, ui.managed); },
+  block: ({ dataset: { jid } }) => sheets.sure(tr`Block ${ui.session.name(jid)}?`, tr`They can no longer send you direct messages or see your presence. You still see their messages in rooms.`, 'block-now', tr`Block`, jid),
+  'block-now': ({ dataset: { jid } }) => {
+    const { people, blocking } = ui.session;
+    sheets.closeSheet();
+    if (people.asking.has(jid)) people.decline(jid);
+    return blocking.set(jid, true);
+  },
+  unblock: (el) => ui.session.blocking.set(el.dataset.jid, false),
+  'unblock-listed': async (el) => { await acts.unblock(el); sheets.settings(ui.session); },
+  dismiss: (el) => ui.session.announcements.dismiss(el.dataset.id),
   await: ({ dataset: { jid } }) => {
     const { awaited } = ui.session.people;
     if (!awaited.delete(jid)) awaited.add(jid);
@@ -315,19 +380,17 @@ const acts = {
   refuse: (el) => { ui.session.rooms.invitations.delete(el.dataset.jid); render(); },
   'make-room': (el) => { leap.close(); sheets.newRoom(el.dataset.words); },
   'create-room': async (form) => {
-    const data = new FormData(form);
-    try {
-      const jid = await ui.session.rooms.make(data.get('name').trim(), data.has('closed'));
-      sheets.closeSheet();
-      location.hash = link(jid);
-    } catch (error) { const p = $('[role=alert]', form); p.textContent = error.message; p.hidden = false; }
+    const { name, ...options } = roomForm(form);
+    const jid = await ui.session.rooms.make(name, options);
+    sheets.closeSheet();
+    location.hash = link(jid);
   },
   topic: () => sheets.topic(ui.session.rooms.at(ui.session.open.jid).topic),
   'set-topic': (form) => { ui.session.rooms.setTopic(ui.session.open.jid, new FormData(form).get('topic').trim()); sheets.closeSheet(); },
   invite: () => leap.open({ invite: ui.session.open.jid }),
   invited: (el) => { ui.session.rooms.invite(leap.invite, el.dataset.jid); leap.close(); },
-  'leave-room': () => sheets.sure(tr`Leave ${ui.session.name(ui.session.open.jid)}?`, tr`You get no more of its messages. Into a room for invited people somebody has to invite you again.`, 'leave-now', tr`Leave this room`, ui.session.open.jid),
-  'leave-now': ({ dataset: { jid } }) => { sheets.closeSheet(); location.hash = ''; ui.session.rooms.leave(jid); },
+  'leave-room': () => sheets.sure(tr`Leave ${ui.session.name(ui.session.open.jid)}?`, tr`You will stop receiving its messages on all your devices. If you are a member, you can join again under Rooms.`, 'leave-now', tr`Leave room`, ui.session.open.jid),
+  'leave-now': ({ dataset: { jid } }) => { sheets.closeSheet(); ui.session.rooms.leave(jid); },
   card: () => { const el = $('.card-side'); el.hidden = !el.hidden; if ($('.app').clientWidth >= wide) ui.session.carded = !el.hidden; render(); },
   older: () => older(),
   search: (el) => leap.search(el.dataset.words),
@@ -360,19 +423,34 @@ const acts = {
   detach: (el) => composer.detach(Number(el.dataset.n)),
 };
 
+/** Runs the action of a button or form. A failure is shown in the form, or else in a dialog. */
+async function perform(el) {
+  try {
+    await acts[el.dataset.do](el);
+  } catch (error) {
+    if (error instanceof TypeError) reportError(error);
+    if (!ui.session) return;
+    const alert = el.closest('dialog[open]') && $('[role=alert]', el);
+    if (alert) put(alert, { textContent: error.message, hidden: false }); else sheets.problem(error.message);
+  }
+}
+
 document.addEventListener('click', (e) => {
   const el = e.target.closest('[data-do]');
   if (el?.dataset.do === 'view' && (e.ctrlKey || e.metaKey || e.shiftKey)) return; // as with any link
   if (el && el.localName !== 'form') {
     if (el.localName === 'a' && el.dataset.do !== 'go') e.preventDefault();
-    acts[el.dataset.do](el);
+    perform(el);
     return;
   }
   const msg = e.target.closest('.msg');
   if (msg && !e.target.closest('a, audio, video') && getSelection().isCollapsed) { choose(chosenKey() === msg.dataset.key ? '' : msg.dataset.key); render(); }
 });
 for (const d of document.querySelectorAll('dialog')) {
-  d.addEventListener('close', () => { if (document.activeElement === $('#text')) composer.focus(); });
+  d.addEventListener('close', () => {
+    if (d.id === 'sheet' && !d.open) fill(d, []); // a password must not stay in the page
+    if (document.activeElement === $('#text')) composer.focus();
+  });
   d.addEventListener('click', (e) => {
     const { left, right, top, bottom } = d.getBoundingClientRect();
     if (e.target === d && (e.clientX < left || e.clientX > right || e.clientY < top || e.clientY > bottom)) d.close();
@@ -382,7 +460,7 @@ document.addEventListener('submit', (e) => {
   const form = e.target.closest('form[data-do]');
   if (!form) return;
   e.preventDefault();
-  acts[form.dataset.do](form);
+  perform(form);
 });
 document.addEventListener('change', (e) => {
   const s = ui.session;
@@ -440,7 +518,7 @@ const awake = () => {
   if (!s) return;
   const visible = document.visibilityState === 'visible';
   s.stream.look(visible);
-  if (visible) { s.touched(); s.stream.hurry(); }
+  if (visible) { s.touched(); s.stream.hurry(); s.rooms.refreshMemberships(); }
   if (s.open && s.watching()) { s.talks.look(s.open); render(); }
 };
 document.addEventListener('visibilitychange', awake);

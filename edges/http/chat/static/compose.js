@@ -109,7 +109,7 @@ export class Composer {
   attach(files) {
     const { upload } = this.ui.session.services;
     const all = this.files.get(this.talk) ?? [];
-    for (const f of files) all.push({ file: f, preview: visible.test(f.type) && URL.createObjectURL(f), problem: f.size > upload.max ? tr`files may have up to ${size(upload.max)}` : '' });
+    for (const f of files) all.push({ file: f, preview: visible.test(f.type) && URL.createObjectURL(f), problem: f.size > upload.max ? tr`exceeds the size limit of ${size(upload.max)}` : '' });
     this.files.set(this.talk, all);
     this.show();
     this.focus();
@@ -149,7 +149,7 @@ export class Composer {
     const author = (m) => (m.mine ? tr`yourself` : this.talk.room ? resource(m.from) : session.name(this.talk.jid));
     const remove = (what, n) => h('button.tool', { type: 'button', 'data-do': n === undefined ? 'cancel' : 'detach', 'data-n': n, 'aria-label': what, title: what }, icon('close'));
     fill($('.with'), [
-      about && h('li', { 'data-key': 'about' }, icon(this.edits ? 'pen' : 'reply'), h('span.clip', null, this.edits ? tr`You edit your message` : tr`Reply to ${author(about)}: ${summary(about)}`), remove(this.edits ? tr`Leave it as it was` : tr`No reply`)),
+      about && h('li', { 'data-key': 'about' }, icon(this.edits ? 'pen' : 'reply'), h('span.clip', null, this.edits ? tr`Editing your message` : tr`Reply to ${author(about)}: ${summary(about)}`), remove(this.edits ? tr`Cancel editing` : tr`Cancel reply`)),
       ...files.map((f, n) => h('li', { class: f.problem ? 'bad' : '' }, f.problem ? icon('bad') : f.preview ? h('img', { src: f.preview, alt: '' }) : icon('report'), h('span.clip', null, f.file.name, ' ', h('small', null, f.problem || size(f.file.size))), remove(tr`Remove ${f.file.name}`, n))),
     ]);
     $('.with').hidden = !about && !files.length;

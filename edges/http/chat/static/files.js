@@ -130,7 +130,7 @@ export class Uploads {
       request.upload.onprogress = ({ loaded }) => { m.file.sent = from + loaded; this.session.changed(); };
       request.onload = () => {
         if (request.status < 300) resolve();
-        else reject(Object.assign(new Error(request.responseText.trim().slice(0, 200) || tr`the server did not take the file`), { passing: [409, 503].includes(request.status) }));
+        else reject(Object.assign(new Error(request.responseText.trim().slice(0, 200) || tr`the server rejected the file`), { passing: [409, 503].includes(request.status) }));
       };
       request.onerror = request.onabort = () => reject(Object.assign(new Error(tr`the connection was lost`), { passing: true }));
       request.send(from ? m.blob.slice(from) : m.blob);
@@ -152,5 +152,5 @@ export class Uploads {
 
 /** What a file is, for people. */
 export const about = ({ kind, size: bytes }) => [kinds.find(([test]) => test.test(kind))?.[1]() ?? tr`File`, size(bytes)].filter(Boolean).join(', ');
-const kinds = [[/^image\//, () => tr`Picture`], [/^video\//, () => tr`Video`], [/^audio\//, () => tr`Sound`], [/pdf/, () => 'PDF'], [/spreadsheet|excel|csv/, () => tr`Table`], [/presentation|powerpoint/, () => tr`Slides`], [/word|text/, () => tr`Text`],
+const kinds = [[/^image\//, () => tr`Image`], [/^video\//, () => tr`Video`], [/^audio\//, () => tr`Audio`], [/pdf/, () => 'PDF'], [/spreadsheet|excel|csv/, () => tr`Spreadsheet`], [/presentation|powerpoint/, () => tr`Presentation`], [/word|text/, () => tr`Document`],
   [/zip|tar|compressed/, () => tr`Archive`]];

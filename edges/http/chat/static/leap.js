@@ -1,6 +1,7 @@
 // Find or jump: people, rooms, and what was said. The server looks for the words, from the latest on, some thousand messages at a time.
 
 import { $, briefly, face, fill, h, icon } from './dom.js';
+import { occupants } from './directory.js';
 import { bare, read, resource } from './message.js';
 import { link } from './list.js';
 import { tr } from './texts.js';
@@ -32,7 +33,7 @@ export class Leap {
   open({ invite, inside } = {}) {
     Object.assign(this, { invite, inside, found: undefined, at: 0 });
     this.input.value = '';
-    this.input.placeholder = inside?.room ? tr`Words that were said in ${this.ui.session.name(inside.jid)}` : inside ? tr`Words that were said with ${this.ui.session.name(inside.jid)}` : invite ? tr`Whom to invite to ${this.ui.session.name(invite)}` : tr`A name, a room, or words that were said`;
+    this.input.placeholder = inside?.room ? tr`Search messages in ${this.ui.session.name(inside.jid)}` : inside ? tr`Search messages with ${this.ui.session.name(inside.jid)}` : invite ? tr`Search for a user to invite to ${this.ui.session.name(invite)}` : tr`Search users, rooms and messages`;
     this.input.setAttribute('aria-label', this.input.placeholder);
     fill($('#sought'), []);
     if (!$('#leap').open) $('#leap').showModal();
@@ -51,12 +52,15 @@ export class Leap {
     const has = (name, jid) => fold(name).split(/\s+/).some((part) => part.startsWith(fold(words))) || fold(name).startsWith(fold(words)) || (words && jid.startsWith(words.toLowerCase()));
     const people = new Map([...session.people.roster.keys(), ...[...session.talks.all.values()].filter((t) => !t.room).map((t) => t.jid)].filter((jid) => jid !== session.me).map((jid) => [jid, session.name(jid)]));
     const near = [...people].filter(([jid, name]) => has(name, jid)).map(([jid, name]) => ({ jid, name }));
-    const rooms = this.invite ? [] : [...session.rooms.all.values()].map((r) => ({ jid: r.jid, name: session.name(r.jid), room: true, people: r.people.size })).filter((r) => has(r.name, r.jid));
+    const rooms = this.invite ? [] : [
+      ...[...session.rooms.all.values()].map((r) => ({ jid: r.jid, name: session.name(r.jid), room: true, people: r.people.size })),
+      ...session.rooms.unjoined().map(({ jid, name }) => ({ jid, name, room: true, strange: true })),
+    ].filter((r) => has(r.name, r.jid));
     this.list(words, [...near, ...rooms]);
     if (!session.stream.online) return;
     await new Promise((resolve) => { setTimeout(resolve, 200); });
     if (this.run !== run) return;
-    const [colleagues, others] = await Promise.all([words ? session.people.find(words) : [], this.invite || !words ? [] : session.rooms.find(words).catch(() => [])]);
+    const [colleagues, others] = await Promise.all([words ? session.people.find(words) : [], this.invite || !words ? [] : session.rooms.find(words).then((page) => page.rooms, () => [])]);
     if (this.run !== run) return;
     const known = new Set([...near, ...rooms].map((x) => x.jid));
     this.list(words, [...near, ...rooms, ...colleagues.filter((p) => !known.has(p.jid)), ...others.filter((r) => !known.has(r.jid)).map((r) => ({ ...r, room: true, strange: true }))]);
@@ -66,15 +70,16 @@ export class Leap {
     const { session } = this.ui;
     const entry = (p) => {
       const state = p.room ? undefined : session.people.state(p.jid);
-      const about = p.room ? (p.people === 1 ? tr`One person is here` : p.people ? tr`${p.people} people are here` : tr`Nobody is here now`) : state?.line ?? p.jid;
-      const content = [face(p.jid, p.name, { room: p.room, state, picture: session.people.picture(p.jid) }), h('span', null, h('b', null, p.name), h('small', null, about)), h('small', null, p.room ? tr`Room` : tr`Person`)];
+      const about = p.room ? (p.people === undefined ? tr`You are a member` : occupants(p.people)) : state?.line ?? p.jid;
+      const content = [face(p.jid, p.name, { room: p.room, state, picture: session.people.picture(p.jid) }), h('span', null, h('b', null, p.name), h('small', null, about)), h('small', null, p.room ? tr`Room` : tr`User`)];
       return h('li', { 'data-key': p.jid }, this.invite ? h('a', { href: '#', 'data-do': 'invited', 'data-jid': p.jid }, content) : p.strange ? h('a', { href: '#', 'data-do': 'join', 'data-jid': p.jid, 'data-name': p.name }, content) : h('a', { href: link(p.jid), 'data-do': 'go' }, content));
     };
     const address = /^[^\s@/]+@[^\s@/]+$/.test(words) && !all.some((p) => p.jid === words) && [{ jid: words.toLowerCase(), name: words }];
     const act = (what, glyph, title, about, kind) => h('li', { 'data-key': what }, h('a', { href: '#', 'data-do': what, 'data-words': words }, icon(glyph), h('span', null, h('b', null, title), h('small', null, about)), h('small', null, kind)));
     fill($('#found'), [...all.slice(0, 8), ...(address || [])].map(entry).concat(this.invite ? [] : [
-      words.length > 1 && act('search', 'search', tr`“${words}” in what was said`, tr`All conversations`, tr`Search`),
-      act('make-room', 'plus', words ? tr`A new room “${words}”` : tr`A new room`, tr`For a ward, a project, a lunch`, tr`New`),
+      words.length > 1 && act('search', 'search', tr`Search messages for “${words}”`, tr`All conversations`, tr`Search`),
+      !words && act('directory', 'people', tr`Room directory`, tr`Browse your rooms and all listed rooms`, tr`Rooms`),
+      act('make-room', 'plus', words ? tr`Create room “${words}”` : tr`New room`, tr`Start a group chat`, tr`New`),
     ]));
     this.mark();
   }
@@ -128,8 +133,8 @@ export class Leap {
     const { session } = this.ui;
     const { hits, words, inside, from, back, problem } = this.found;
     const open = from.some((f) => !f.done);
-    fill($('#sought'), [h('p.row', null, h('span.faint', null, problem ?? [inside ? tr`${session.name(inside.jid)}: ` : '', busy ? tr`${hits.length} found so far …` : !hits.length ? tr`Nothing was found.` : open && back < Infinity ? tr`${hits.length} found since ${briefly(back)}.` : tr`${hits.length} found.`]),
-      !busy && open && h('button.link', { type: 'button', 'data-do': 'search-on' }, tr`Search further back`),
+    fill($('#sought'), [h('p.row', null, h('span.faint', null, problem ?? [inside ? tr`${session.name(inside.jid)}: ` : '', busy ? tr`${hits.length} found so far …` : !hits.length ? tr`No results.` : open && back < Infinity ? tr`${hits.length} found since ${briefly(back)}.` : tr`${hits.length} found.`]),
+      !busy && open && h('button.link', { type: 'button', 'data-do': 'search-on' }, tr`Search older messages`),
       !busy && !inside && session.open && h('button.link', { type: 'button', 'data-do': 'search-only' }, tr`Only ${session.name(session.open.jid)}`))]);
     fill($('#found'), hits.slice(0, shown).map((m) => {
       const mine = m.room ? session.rooms.isMe(m.room, m) : bare(m.from) === session.me;

@@ -4,6 +4,8 @@ import { $, briefly, face, fill, h, icon, iso, put } from './dom.js';
 import { local } from './message.js';
 import { tr } from './texts.js';
 
+const roomsListed = 8; // the room directory has the rest
+
 let order = []; // of the conversations, which does not change under the pointer
 
 export const link = (jid) => `#${encodeURIComponent(jid)}`;
@@ -19,24 +21,34 @@ export function showList(s) {
   fill($('.list-body'), [
     requests(s),
     recent.length > 0 && [h('h2', { 'data-key': 'recent' }, tr`Recent`), h('ul.talks', { 'data-key': 'talks' }, recent.map((t) => row(s, t)))],
+    s.ready && ownRooms(rooms),
     ...contacts(people),
     !s.ready && !recent.length && h('ul.talks', { 'data-key': 'blank', 'aria-hidden': 'true' }, ['w80', 'w60', 'w70'].map((w) => h('li.blank-row', null, h('span.ghost', { class: w })))),
-    s.ready && !people.roster.size && h('div.empty-list', { 'data-key': 'nobody' }, h('p', null, tr`Colleagues whom you add stand here, and how they can be reached. `), h('button.button.small', { 'data-do': 'leap' }, tr`Find a colleague`)),
+    s.ready && !people.roster.size && h('div.empty-list', { 'data-key': 'nobody' }, h('p', null, tr`Contacts that you add appear here with their presence. `), h('button.button.small', { 'data-do': 'leap' }, tr`Find a colleague`)),
   ]);
   put($('#house'), { textContent: s.domain.split('.')[0] });
   own(s);
-  const unread = recent.filter((t) => t.unread && !quiet(s, t)).length;
+  const unread = recent.filter((t) => t.unread && !quiet(s, t)).length + s.announcements.all.length;
   put(document, { title: `${unread ? `(${unread}) ` : ''}${s.open ? s.name(s.open.jid) : 'Muster chat'} · Muster`.replace('Muster chat · Muster', 'Muster chat') });
 }
 
-const quiet = (s, t) => t.room && !t.mentioned;
+const quiet = (s, t) => t.room && !t.mentioned && s.store.get(`notify.${t.jid}`) !== 'all';
 
-function requests({ people, rooms }) {
+/** The rooms that the user is a member of and has not joined, and the way to all others. */
+function ownRooms(rooms) {
+  const all = rooms.unjoined();
+  return [h('h2', { 'data-key': 'rooms' }, tr`Rooms`), h('ul.roster.rooms', { 'data-key': 'own rooms' },
+    all.slice(0, roomsListed).map((r) => h('li', { 'data-key': r.jid }, h('a', { href: link(r.jid), 'data-do': 'join', 'data-jid': r.jid, 'data-name': r.name }, icon('people', 'mark'), h('b.clip', null, r.name), h('span', null, tr`Join`)))),
+    h('li', { 'data-key': 'directory' }, h('a', { href: '#', 'data-do': 'directory' }, icon('search', 'mark'), h('b.clip', null, tr`Room directory`), all.length > roomsListed && h('span', null, tr`${all.length - roomsListed} more`))))];
+}
+
+function requests({ people, rooms, blocking }) {
   const items = [
-    ...[...people.freed].map((jid) => h('li', { 'data-key': `free ${jid}` }, h('p', null, h('b', null, people.name(jid)), tr` is free now.`),
-      h('div.row', null, h('button.button.small.main', { 'data-do': 'seize', 'data-jid': jid }, tr`Write`), h('button.button.small', { 'data-do': 'forgo', 'data-jid': jid }, tr`Close`)))),
+    ...[...people.freed].map((jid) => h('li', { 'data-key': `free ${jid}` }, h('p', null, h('b', null, people.name(jid)), tr` is now available.`),
+      h('div.row', null, h('button.button.small.main', { 'data-do': 'seize', 'data-jid': jid }, tr`Send message`), h('button.button.small', { 'data-do': 'forgo', 'data-jid': jid }, tr`Close`)))),
     ...[...people.asking].map(([jid, words]) => h('li', { 'data-key': `ask ${jid}` }, h('p', null, h('b', null, people.name(jid)), tr` would like to add you as a contact.`), words && h('p.faint', null, words),
-      h('div.row', null, h('button.button.small.main', { 'data-do': 'accept', 'data-jid': jid }, tr`Accept`), h('button.button.small', { 'data-do': 'decline', 'data-jid': jid }, tr`Decline`)))),
+      h('div.row', null, h('button.button.small.main', { 'data-do': 'accept', 'data-jid': jid }, tr`Accept`), h('button.button.small', { 'data-do': 'decline', 'data-jid': jid }, tr`Decline`),
+        blocking.supported && h('button.button.small', { 'data-do': 'block', 'data-jid': jid }, tr`Block`)))),
     ...[...rooms.invitations.values()].map((i) => h('li', { 'data-key': `invite ${i.room}` }, h('p', null, h('b', null, people.name(i.by)), tr` invites you to `, h('b', null, i.name || local(i.room)), tr`.`), i.reason && h('p.faint', null, i.reason),
       h('div.row', null, h('button.button.small.main', { 'data-do': 'join', 'data-jid': i.room }, tr`Join`), h('button.button.small', { 'data-do': 'refuse', 'data-jid': i.room }, tr`Decline`)))),
   ];
@@ -57,7 +69,7 @@ function row(s, t) {
     t.unread > 0 && h('span.unread', null, t.mentioned ? [h('span.sr', null, tr`you are mentioned: `), '@'] : [t.unread > 99 ? '99+' : `${t.unread}${t.more ? '+' : ''}`, h('span.sr', null, tr` new`)])));
 }
 
-export const summary = (m) => m.text || (m.file ? (m.file.kind?.startsWith('image/') ? tr`Picture` : m.file.name || tr`File`) : '');
+export const summary = (m) => m.text || (m.file ? (m.file.kind?.startsWith('image/') ? tr`Image` : m.file.name || tr`File`) : '');
 
 function contacts(people) {
   const groups = new Map();
@@ -67,8 +79,8 @@ function contacts(people) {
     const all = jids.map((jid) => ({ jid, name: people.name(jid), state: people.state(jid) }));
     const here = all.filter((p) => p.state && p.state.look !== 'off').length;
     all.sort((a, b) => (rank[a.state?.look ?? 'off'] - rank[b.state?.look ?? 'off']) || a.name.localeCompare(b.name));
-    return [h('h2', { 'data-key': `group ${group}` }, group || tr`Contacts`, h('span', null, here === 1 ? tr`${here} of ${all.length} is here` : tr`${here} of ${all.length} are here`)),
-      h('ul.roster', { 'data-key': `people ${group}` }, all.map(({ jid, name, state }) => h('li', { 'data-key': jid }, person(link(jid), name, state, people.roster.get(jid).ask && tr`Asked`))))];
+    return [h('h2', { 'data-key': `group ${group}` }, group || tr`Contacts`, h('span', null, tr`${here} of ${all.length} online`)),
+      h('ul.roster', { 'data-key': `people ${group}` }, all.map(({ jid, name, state }) => h('li', { 'data-key': jid }, person(link(jid), name, state, people.roster.get(jid).ask && tr`Request pending`))))];
   });
 }
 
@@ -85,9 +97,9 @@ export function own(s) {
   const state = s.people.composed() ?? moods[s.mood];
   fill($('.me'), [
     h('button', { 'data-do': 'presence', 'aria-haspopup': 'dialog' }, face(s.me, name, { state: s.stream.online ? state : undefined, picture: s.people.picture(s.me) }), h('span', null, h('b.clip', null, name), h('small.clip', null, s.stream.online ? s.settings.line || state.word : tr`Not connected`))),
-    h('button.tool', { 'data-do': 'theme', 'aria-label': tr`Light or dark`, title: tr`Light or dark` }, icon('theme')),
+    h('button.tool', { 'data-do': 'theme', 'aria-label': tr`Switch light or dark theme`, title: tr`Switch light or dark theme` }, icon('theme')),
     h('button.tool', { 'data-do': 'settings', 'aria-label': tr`Settings`, title: tr`Settings` }, icon('sliders')),
   ]);
 }
 
-export const moods = { free: { icon: 'online', look: 'free', get word() { return tr`Free`; } }, away: { icon: 'away', look: '', get word() { return tr`Away`; } }, dnd: { icon: 'dnd', look: '', get word() { return tr`Do not disturb`; } } };
+export const moods = { free: { icon: 'online', look: 'free', get word() { return tr`Available`; } }, away: { icon: 'away', look: '', get word() { return tr`Away`; } }, dnd: { icon: 'dnd', look: '', get word() { return tr`Do not disturb`; } } };

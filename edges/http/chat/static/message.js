@@ -78,7 +78,7 @@ export function write(id, to, room, what) {
     reply && xml`<reply xmlns='${ns.reply}' to='${reply.to}' id='${reply.id}'/>`,
     quote && xml`<fallback xmlns='${ns.fallback}' for='${ns.reply}'><body start='0' end='${[...quote].length}'/></fallback>`,
     what.replaces && xml`<replace xmlns='${ns.correct}' id='${what.replaces}'/>`,
-    what.retracts && xml`<retract xmlns='${ns.retract}' id='${what.retracts}'/><fallback xmlns='${ns.fallback}' for='${ns.retract}'/><body>took back a message, which your client does not know how to do</body><store xmlns='${ns.hints}'/>`,
+    what.retracts && xml`<retract xmlns='${ns.retract}' id='${what.retracts}'/><fallback xmlns='${ns.fallback}' for='${ns.retract}'/><body>The sender retracted a message, but your client does not support retractions.</body><store xmlns='${ns.hints}'/>`,
     what.reacts && xml`<reactions xmlns='${ns.reactions}' id='${what.reacts.id}'>${what.reacts.with.map((r) => xml`<reaction>${r}</reaction>`)}</reactions><store xmlns='${ns.hints}'/>`,
     file && xml`<x xmlns='${ns.oob}'><url>${file.url}</url></x><file-sharing xmlns='${ns.sfs}' disposition='inline'><file xmlns='${ns.file}'><name>${file.name}</name><media-type>${file.kind}</media-type><size>${file.size}</size>${
       file.width && xml`<width>${file.width}</width><height>${file.height}</height>`}</file><sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${file.url}'/></sources></file-sharing>`,

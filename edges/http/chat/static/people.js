@@ -9,7 +9,7 @@ const accountResource = 'Status'; // the server's own: made of phones, and of wh
 
 /** The shape and the word for each state. */
 export const states = {
-  free: { icon: 'online', look: 'free', get word() { return tr`Free`; } }, away: { icon: 'away', look: '', get word() { return tr`Away`; } }, dnd: { icon: 'dnd', look: '', get word() { return tr`Do not disturb`; } },
+  free: { icon: 'online', look: 'free', get word() { return tr`Available`; } }, away: { icon: 'away', look: '', get word() { return tr`Away`; } }, dnd: { icon: 'dnd', look: '', get word() { return tr`Do not disturb`; } },
   phone: { icon: 'phone', look: '', get word() { return tr`On the phone`; } }, off: { icon: 'offline', look: 'off', get word() { return tr`Offline`; } },
 };
 

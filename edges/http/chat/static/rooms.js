@@ -1,23 +1,27 @@
 // Rooms: the bookmarked ones are entered at log-in, others are found, made, or come as an invitation.
 
 import { bare, local, resource } from './message.js';
+import { configure } from './owner.js';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 import { refusal } from './stream.js';
 import { tr } from './texts.js';
 
 const search = 'urn:xmpp:channel-search:0:search';
+const affiliations = ['owner', 'admin', 'member'];
+const membershipAge = 60_000; // after which the user's rooms are read again when the page gets the focus
 
 export class Rooms {
   constructor(session) {
     this.session = session;
     this.all = new Map(); // address → {name, nick, here, people, topic, problem, saved, password}
     this.invitations = new Map(); // address → {room, by, reason, password}
+    this.memberships = new Map(); // JID → search result, for the rooms in which the user is a member, admin or owner
   }
 
   at(jid) { return this.all.get(jid); }
 
   /** Whether an address is that of a room here, in which one need not be. */
-  has(jid) { return this.all.has(jid) || jid.split('@')[1] === this.session.services.rooms; }
+  has(jid) { return this.all.has(jid) || this.memberships.has(jid) || jid.split('@')[1] === this.session.services.rooms; }
 
   joined(jid) { return !!this.all.get(jid)?.here; }
   nick(jid) { return this.all.get(jid)?.nick ?? this.session.name(this.session.me); }
@@ -25,10 +29,13 @@ export class Rooms {
     const room = this.all.get(jid);
     return room?.me && m.occupant ? m.occupant === room.me : resource(m.from) === this.nick(jid);
   }
-  mentions(jid, text) {
-    const nick = this.nick(jid).toLowerCase();
-    const at = (text ?? '').toLowerCase().indexOf(nick);
-    return at >= 0 && !/[\p{L}\p{N}]/u.test((text[at - 1] ?? ' ') + (text[at + nick.length] ?? ' '));
+  mentions(jid, text) { return this.mentionAt(jid, text) >= 0; }
+
+  /** Where a text has the user's nickname as a whole word; -1 if it does not. Chinese has no spaces, so its characters end a word. */
+  mentionAt(jid, text = '') {
+    const nick = this.nick(jid).replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
+    const letter = '(?!\\p{Script=Han})[\\p{L}\\p{N}]';
+    return text.search(new RegExp(`(?<!${letter})${nick}(?!${letter})`, 'iu'));
   }
 
   /** Takes the bookmarks, as a whole or one that changed. */
@@ -40,19 +47,25 @@ export class Rooms {
       if (!conference) continue;
       const known = this.all.get(jid);
       const auto = ['true', '1'].includes(conference.getAttribute('autojoin'));
-      if (known) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name }); if (!auto && known.here) this.leave(jid, true); continue; }
-      if (auto) this.enter(jid, { name: conference.getAttribute('name'), nick: textOf(conference, 'nick'), password: textOf(conference, 'password') || undefined, saved: true });
+      if (known) { Object.assign(known, { saved: true, name: conference.getAttribute('name') || known.name, password: textOf(conference, 'password') || known.password }); if (!auto && known.here) this.leave(jid, true); continue; }
+      if (!auto) continue;
+      const joined = child(child(conference, 'extensions'), 'joined', ns.chat);
+      this.enter(jid, {
+        name: conference.getAttribute('name'), nick: textOf(conference, 'nick'), password: textOf(conference, 'password') || undefined, saved: true,
+        tracked: !!joined, persistent: joined?.getAttribute('persistent') === 'true',
+      }).catch(() => {}); // the room shows the reason
     }
     this.session.changed();
   }
 
   /** Enters a room, or makes it. Resolves when one is in. */
-  enter(jid, { name, nick, password, saved = false, make } = {}) {
+  enter(jid, { name, nick, password, saved = false, make, persistent, tracked } = {}) {
     let room = this.all.get(jid);
     if (!room) this.all.set(jid, room = { jid, people: new Map(), topic: '' });
-    Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, make, problem: undefined });
+    Object.assign(room, { name: name || room.name, nick: nick || room.nick || this.session.name(this.session.me), password: password ?? room.password, saved: saved || room.saved, persistent: persistent ?? room.persistent, make, problem: undefined, deleted: false });
     const talk = this.session.talks.get(jid, true);
     talk.room = true; // also if somebody looked at it before it was known
+    talk.tracked ||= tracked;
     talk.since ??= Date.now() * (saved ? 0 : 1);
     this.invitations.delete(jid);
     return new Promise((resolve, reject) => { Object.assign(room, { resolve, reject }); this.#knock(room); });
@@ -76,6 +89,8 @@ export class Rooms {
     const codes = children(x, 'status').map((s) => s.getAttribute('code'));
     const item = child(x, 'item');
     const type = el.getAttribute('type');
+    const [user, affiliation] = [bare(item?.getAttribute('jid')), item?.getAttribute('affiliation')];
+    if (user && affiliations.includes(affiliation)) room.members?.set(user, affiliation); else room.members?.delete(user);
     if (type === 'error') this.#refused(room, refusal(el));
     else if (type === 'unavailable') {
       room.people.delete(nick);
@@ -94,14 +109,19 @@ export class Rooms {
     room.me = room.people.get(room.nick).occupant;
     room.problem = undefined;
     try {
-      if (created) await this.session.stream.set(xml`<query xmlns='${ns.mucOwner}'>${room.make ? form('http://jabber.org/protocol/muc#roomconfig', { 'muc#roomconfig_roomname': room.name, 'muc#roomconfig_persistentroom': 1, 'muc#roomconfig_membersonly': room.make.closed ? 1 : 0 }) : xml`<x xmlns='${ns.data}' type='submit'/>`}</query>`, room.jid);
-      room.here = true;
-      room.resolve?.();
+      if (created && room.make) await configure(this.session, room.jid, { name: room.name, persistent: true, ...room.make });
+      else if (created) { // a persistent room that was deleted meanwhile must not come back: cancelling destroys it again
+        await this.session.stream.set(xml`<query xmlns='${ns.mucOwner}'><x xmlns='${ns.data}' type='${room.persistent ? 'cancel' : 'submit'}'/></query>`, room.jid);
+        if (room.persistent) return;
+      }
       const talk = this.session.talks.get(room.jid, true);
+      const unmarked = !talk.seen && !talk.tracked;
+      Object.assign(room, { here: true, make: undefined, described: this.#describe(room) });
+      this.loadMembers(room);
+      room.resolve?.();
       if (talk.last) await this.#catchUp(talk); else await this.session.talks.older(talk);
+      if (unmarked) this.session.talks.track(talk);
       talk.last ||= talk.messages.findLast((m) => m.sid)?.sid ?? '';
-      if (!room.name) this.#name(room);
-      this.#belong(room);
     } catch (error) {
       if (!room.here) room.reject?.(error);
     }
@@ -119,25 +139,37 @@ export class Rooms {
   }
 
   /** Learns who belongs to a room, if one may know: those who are not here as well. */
-  async #belong(room) {
-    const lists = await Promise.all(['owner', 'admin', 'member'].map((is) => this.session.stream.get(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='${is}'/></query>`, room.jid).catch(() => null)));
+  async loadMembers(room) {
+    const lists = await Promise.all(affiliations.map((is) => this.session.stream.get(xml`<query xmlns='${ns.mucAdmin}'><item affiliation='${is}'/></query>`, room.jid).catch(() => null)));
     const items = lists.flatMap((answer) => children(child(answer, 'query'), 'item'));
-    room.members = items.map((i) => i.getAttribute('jid'));
-    for (const jid of room.members.slice(0, 20)) this.session.people.learn(jid);
+    room.members = new Map(items.map((i) => [i.getAttribute('jid'), i.getAttribute('affiliation')]));
+    for (const jid of [...room.members.keys()].slice(0, 20)) this.session.people.learn(jid);
     this.session.changed();
   }
 
   /** Those who belong to a room, or are invited, and are not in it now: [{jid, asked}]. */
   absent(jid) {
-    const { people, members = [], asked = [] } = this.all.get(jid);
+    const { people, members = new Map(), asked = [] } = this.all.get(jid);
     const here = new Set([...people.values()].map((p) => p.jid));
-    return [...new Set([...asked, ...members])].filter((p) => !here.has(p)).map((p) => ({ jid: p, asked: !!asked.has?.(p) }));
+    return [...new Set([...asked, ...members.keys()])].filter((p) => !here.has(p)).map((p) => ({ jid: p, asked: !!asked.has?.(p) }));
   }
 
-  async #name(room) {
-    const answer = await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid);
-    room.name = child(child(answer, 'query'), 'identity')?.getAttribute('name') ?? '';
+  /** Reads a room's current name and type. */
+  async #describe(room) {
+    const info = child(await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, room.jid).catch(() => null), 'query');
+    if (!info) return;
+    const has = (name) => children(info, 'feature').some((f) => f.getAttribute('var') === name);
+    const title = child(info, 'identity')?.getAttribute('name');
+    Object.assign(room, { title: title === room.jid.split('@')[0] ? '' : title, persistent: has('muc_persistent'), closed: has('muc_membersonly') });
     this.session.changed();
+  }
+
+  /** Handles a room's notice that its configuration changed (status code 104); false for any other message. */
+  reconfigured(el) {
+    const room = this.all.get(el.getAttribute('from'));
+    if (!room || child(el, 'body') || !children(child(el, 'x', ns.mucUser), 'status').some((s) => s.getAttribute('code') === '104')) return false;
+    room.described = this.#describe(room);
+    return true;
   }
 
   #refused(room, error) {
@@ -147,16 +179,21 @@ export class Rooms {
       return;
     }
     if (error.type === 'wait') { setTimeout(() => this.#knock(room), 3000); return; }
-    room.problem = { 'registration-required': tr`This room is for its members. Ask one of them to invite you.`, forbidden: tr`You may not enter this room any more.`, 'not-authorized': tr`This room has a password: ask somebody who is in it to invite you.`, 'service-unavailable': tr`The room is full.` }[error.condition] ?? (error.text || tr`The room cannot be entered now.`);
+    room.problem = { 'registration-required': tr`This room is invite-only. Ask its owner for an invitation.`, forbidden: tr`You are banned from this room.`, 'not-authorized': tr`This room requires a password.`, 'service-unavailable': tr`The room is full.` }[error.condition] ?? (error.text || tr`Could not join the room. Try again later.`);
     room.reject?.(Object.assign(error, { message: room.problem }));
   }
 
   #out(room, codes, x) {
     room.here = false;
     const reason = textOf(child(x, 'item'), 'reason');
-    const why = child(x, 'destroy') ? tr`This room was closed.` : codes.includes('301') ? tr`You were banned from this room.` : codes.includes('307') ? tr`You were taken out of this room.` : codes.includes('321') || codes.includes('322') ? tr`This room is for its members now.` : '';
-    if (why) room.problem = reason ? `${why} ${reason}` : why;
-    else if (!room.leaving) setTimeout(() => { if (this.all.has(room.jid) && !room.here && !room.problem) this.#knock(room); }, 2000); // the room's server went away
+    const why = child(x, 'destroy') ? tr`This room was deleted.` : codes.includes('301') ? tr`You are banned from this room.` : codes.includes('307') ? tr`You were removed from this room.` : codes.includes('321') || codes.includes('322') ? tr`You were removed from this invite-only room.` : '';
+    if (child(x, 'destroy')) { room.deleted = true; this.#unsave(room); }
+    if (why) {
+      room.problem = reason ? `${why} ${reason}` : why;
+      room.people.clear();
+      room.reject?.(new Error(room.problem));
+      this.loadMemberships();
+    } else if (!room.leaving) setTimeout(() => { if (this.all.has(room.jid) && !room.here && !room.problem) this.#knock(room); }, 2000); // the room's server went away
   }
 
   subject(jid, m) {
@@ -165,11 +202,20 @@ export class Rooms {
   }
   setTopic(jid, text) { this.session.stream.send(xml`<message type='groupchat' to='${jid}'><subject>${text}</subject></message>`); }
 
-  /** Keeps a room for all devices. */
-  save(jid) {
+  /** Bookmarks a room for all devices. The extension says that its unread messages are tracked, and whether it is persistent. */
+  async save(jid) {
     const room = this.all.get(jid);
+    await room.described;
+    if (this.all.get(jid) !== room) return; // left meanwhile
     room.saved = true;
-    return this.session.publish(ns.bookmarks, jid, xml`<conference xmlns='${ns.bookmarks}' name='${room.name ?? ''}' autojoin='true'><nick>${room.nick}</nick>${room.password && xml`<password>${room.password}</password>`}</conference>`);
+    await this.session.publish(ns.bookmarks, jid, xml`<conference xmlns='${ns.bookmarks}' name='${room.title || room.name}' autojoin='true'><nick>${room.nick}</nick>${room.password && xml`<password>${room.password}</password>`
+    }<extensions><joined xmlns='${ns.chat}' persistent='${String(!!room.persistent)}'/></extensions></conference>`);
+  }
+
+  #unsave(room) {
+    if (!room.saved) return;
+    room.saved = false;
+    this.session.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><retract node='${ns.bookmarks}' notify='true'><item id='${room.jid}'/></retract></pubsub>`).catch(() => {});
   }
 
   leave(jid, elsewhere = false) {
@@ -177,9 +223,11 @@ export class Rooms {
     if (!room) return;
     room.leaving = true;
     this.session.stream.send(xml`<presence type='unavailable' to='${jid}/${room.nick}'/>`);
-    if (!elsewhere && room.saved) this.session.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><retract node='${ns.bookmarks}' notify='true'><item id='${jid}'/></retract></pubsub>`).catch(() => {});
+    if (!elsewhere) this.#unsave(room);
     this.all.delete(jid);
     this.session.talks.all.delete(jid);
+    if (this.session.open?.jid === jid) this.session.on.closed();
+    this.loadMemberships();
     this.session.changed();
   }
 
@@ -199,7 +247,7 @@ export class Rooms {
     return true;
   }
   invited(invitation) {
-    if (!invitation.room || this.all.has(invitation.room)) return;
+    if (!invitation.room || (this.all.has(invitation.room) && !this.all.get(invitation.room).problem)) return;
     this.invitations.set(invitation.room, invitation);
     this.session.on.asked(invitation);
     this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, invitation.room).then((answer) => { // hidden ones do not say
@@ -209,24 +257,49 @@ export class Rooms {
     this.session.changed();
   }
 
-  name(jid) { return this.all.get(jid)?.name || local(jid); }
+  name(jid) { return this.all.get(jid)?.title || this.all.get(jid)?.name || this.memberships.get(jid)?.name || local(jid); }
 
-  /** Finds rooms by what they are called: [{jid, name, people}]. */
-  async find(words) {
-    if (!this.session.services.rooms) return [];
-    const answer = await this.session.stream.get(xml`<search xmlns='${search}'>${form('urn:xmpp:channel-search:0:search-params', words ? { q: words } : { all: true })}</search>`, this.session.services.rooms);
-    return children(child(answer, 'result'), 'item').map((i) => ({ jid: i.getAttribute('address'), name: textOf(i, 'name') || local(i.getAttribute('address')), people: Number(textOf(i, 'nusers')) || 0 }));
+  /** Returns a page of listed rooms, the fullest first unless sorted by JID, and the number of all matches. */
+  find(words, { after, sorted } = {}) { return this.#search({ ...(words ? { q: words } : { all: 1 }), ...(sorted && { key: '{urn:xmpp:channel-search:0:order}address' }) }, after); }
+
+  async #search(fields, after) {
+    const answer = await this.session.stream.get(xml`<search xmlns='${search}'>${after && xml`<set xmlns='${ns.rsm}'><after>${after}</after></set>`}${form('urn:xmpp:channel-search:0:search-params', fields)}</search>`, this.session.services.rooms);
+    const result = child(answer, 'result');
+    const rooms = children(result, 'item').map((i) => ({
+      jid: i.getAttribute('address'), name: textOf(i, 'name') || local(i.getAttribute('address')), description: textOf(i, 'description'), people: Number(textOf(i, 'nusers')) || 0, open: textOf(i, 'is-open') !== 'false',
+    }));
+    return { rooms, count: Number(textOf(child(result, 'set', ns.rsm), 'count')) || rooms.length };
   }
 
+  /** Reads the rooms that the user is affiliated with, including unlisted ones. On failure the last list stays. */
+  async loadMemberships() {
+    const started = this.membershipsRead = { at: Date.now() };
+    const all = new Map();
+    try {
+      for (let after, more = true; more;) {
+        const before = all.size;
+        const { rooms, count } = await this.#search({ '{urn:muster:rooms}affiliated': 1 }, after);
+        for (const r of rooms) all.set(after = r.jid, r);
+        more = all.size > before && all.size < count;
+      }
+    } catch { return; }
+    if (started !== this.membershipsRead) return;
+    this.memberships = all;
+    this.session.changed();
+  }
+  unjoined() { return [...this.memberships.values()].filter((r) => !this.all.has(r.jid)); }
+  refreshMemberships() { if (Date.now() - this.membershipsRead?.at > membershipAge) this.loadMemberships(); }
+
   /** Makes a room that stays, and returns its address. */
-  async make(name, closed) {
+  async make(name, { closed, password }) {
     const base = name.normalize('NFKD').toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '-').replace(/^-|-$/g, '') || 'room';
     for (let n = 1; ; n++) {
       const jid = `${base}${n > 1 ? `-${n}` : ''}@${this.session.services.rooms}`;
       const taken = await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).then(() => true, (error) => { if (error.condition !== 'item-not-found') throw error; return false; });
       if (taken) continue;
-      await this.enter(jid, { name, make: { closed } });
+      await this.enter(jid, { name, password, make: { closed, password, listed: closed ? false : undefined } });
       await this.save(jid);
+      this.loadMemberships();
       return jid;
     }
   }

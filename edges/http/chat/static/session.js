@@ -1,6 +1,8 @@
 // Somebody who is logged in: their stream, and all that comes over it.
 
+import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
+import { Blocking } from './blocking.js';
 import { bare } from './message.js';
 import { Uploads } from './files.js';
 import { People } from './people.js';
@@ -18,12 +20,14 @@ export const portraitSide = 256; // px of one's own picture
 const identity = 'client/web//Muster chat';
 
 export class Session {
-  /** on: changed(), message(talk, m), asked(invitation), free(jid), ended(reason). */
+  /** on: changed(), message(talk, m), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, ended(reason). */
   constructor(jid, { stay, agent, token, place: n }, nodes, on) {
     Object.assign(this, { on, stay, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, active: Date.now(), log: {} });
     this.store = new Store(jid, stay);
     this.settings = { receipts: true, typing: true, notify: 'all', show: 'auto', line: '', ...this.store.get('settings') };
     this.archive = new Archive(this);
+    this.announcements = new Announcements(this);
+    this.blocking = new Blocking(this);
     this.people = new People(this);
     this.rooms = new Rooms(this);
     this.talks = new Talks(this);
@@ -88,6 +92,7 @@ export class Session {
     this.announce();
     const settled = await Promise.allSettled([
       people.load(),
+      this.blocking.load(),
       this.#items(ns.displayed).then((items) => { for (const i of items) this.#mark(i); }),
       people.learn(this.me), // rooms are told
       this.#services(),
@@ -97,6 +102,7 @@ export class Session {
     const marked = this.#items(ns.bookmarks).then((items) => rooms.bookmarked(items), () => {});
     await talks.begin().catch((error) => { this.trouble = error.message; });
     await marked;
+    rooms.loadMemberships();
     for (const { to } of talks.waiting) if (talks.all.get(to)?.room && !rooms.at(to)) rooms.enter(to).catch(() => {});
     this.ready = true;
     if (!stream.online) return;
@@ -180,7 +186,7 @@ export class Session {
       }
       return;
     }
-    if (!this.rooms.mediated(el)) this.talks.take(el);
+    if (!this.announcements.take(el) && !this.rooms.reconfigured(el) && !this.rooms.mediated(el)) this.talks.take(el);
     this.changed();
   }
 
@@ -197,7 +203,8 @@ export class Session {
     const payload = el.firstElementChild;
     const reply = (content) => this.stream.send(xml`<iq type='result' id='${el.getAttribute('id')}'${from && xml` to='${from}'`}>${content}</iq>`);
     const own = !from || bare(from) === this.me;
-    if (payload?.namespaceURI === ns.roster && own) { this.people.pushed(payload); reply(''); } else if (payload?.namespaceURI === ns.ping) reply('');
+    const list = own && { [ns.roster]: this.people, [ns.blocking]: this.blocking }[payload?.namespaceURI];
+    if (list) { list.pushed(payload); reply(''); } else if (payload?.namespaceURI === ns.ping) reply('');
     else if (payload?.namespaceURI === ns.info) {
       const [category, type, , name] = identity.split('/');
       const node = payload.getAttribute('node');
@@ -229,7 +236,7 @@ export class Session {
     this.changed();
   }
 
-  name(jid) { return this.talks.all.get(jid)?.room || this.rooms.at(jid) ? this.rooms.name(jid) : this.people.name(jid); }
+  name(jid) { return this.talks.all.get(jid)?.room || this.rooms.at(jid) || this.rooms.memberships.has(jid) ? this.rooms.name(jid) : this.people.name(jid); }
 
   #end() {
     clearInterval(this.ticker);

@@ -2,16 +2,24 @@
 
 import { $, clock, face, fill, h, icon } from './dom.js';
 import { moods } from './list.js';
+import { removable } from './owner.js';
 import { languages, tongue, tr } from './texts.js';
 
-function sheet(title, ...content) {
+export function sheet(title, ...content) {
   const el = $('#sheet');
   el.setAttribute('aria-labelledby', 'sheet-title');
+  const another = !el.open || $('#sheet-title')?.textContent !== title;
+  if (another) fill(el, []); // a reused field would keep what was typed into it
   fill(el, [h('h2', { id: 'sheet-title' }, title), ...content]);
-  if (!el.open) el.showModal();
+  if (!el.open) el.showModal(); else if (another) $('[autofocus], input, select, button', el)?.focus();
 }
 export const closeSheet = () => $('#sheet').close();
 const close = (name = tr`Close`) => h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, name));
+
+const alert = (text) => h('p.notice.bad', { role: 'alert', hidden: !text }, text || '');
+const submit = (name, extra) => h('div.actions', null, extra, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, name));
+const entry = (jid, name, note, act, label) => h('li', { 'data-key': jid }, h('span', null, h('b.clip', null, name), h('small.clip', null, note)),
+  h('button.button.small', { type: 'button', 'data-do': act, 'data-jid': jid, 'data-name': name, 'aria-label': `${label}: ${name}` }, label));
 
 export function presence(s) {
   const composed = s.people.composed();
@@ -19,13 +27,13 @@ export function presence(s) {
     const on = s.settings.show === value;
     return h('li', null, h('button', { type: 'button', role: 'menuitemradio', 'aria-checked': String(on), 'data-do': 'show-as', 'data-with': value }, glyph, h('span', null, name, h('small', null, about)), on && icon('check')));
   };
-  sheet(tr`Others see “${composed?.word ?? moods[s.mood].word}”`,
-    composed && h('p.sub', null, tr`Your phones say so, or somebody set it by hand. It counts more than what you choose here.`),
-    h('div.menu', null, h('ul', { role: 'menu', 'aria-label': tr`How others see you` },
-      choice('auto', icon('auto'), tr`Automatic`, tr`Free, and away after ten minutes without you`), choice('free', icon('online', 'mark free'), tr`Free`, tr`Also when you do nothing here`),
-      choice('away', icon('away', 'mark'), tr`Away`, tr`Messages come in as ever`), choice('dnd', icon('dnd', 'mark'), tr`Do not disturb`, tr`No notifications on this device`))),
-    h('form', { 'data-do': 'line' }, h('div.field', null, h('label', { for: 'line' }, tr`A line for others`), h('input', { id: 'line', name: 'line', maxlength: '200', value: s.settings.line, placeholder: tr`Back at two`, autocomplete: 'off' })),
-      h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Show this line`))));
+  sheet(tr`Your presence: ${composed?.word ?? moods[s.mood].word}`,
+    composed && h('p.sub', null, tr`This status comes from your phone, your calendar or a manual setting. It overrides your choice here.`),
+    h('div.menu', null, h('ul', { role: 'menu', 'aria-label': tr`Presence` },
+      choice('auto', icon('auto'), tr`Automatic`, tr`Available, or Away after 10 minutes of inactivity`), choice('free', icon('online', 'mark free'), tr`Available`, tr`Even when you are inactive`),
+      choice('away', icon('away', 'mark'), tr`Away`, tr`You still receive messages`), choice('dnd', icon('dnd', 'mark'), tr`Do not disturb`, tr`No notifications on this device`))),
+    h('form', { 'data-do': 'line' }, h('div.field', null, h('label', { for: 'line' }, tr`Status message`), h('input', { id: 'line', name: 'line', maxlength: '200', value: s.settings.line, placeholder: tr`Back at 14:00`, autocomplete: 'off' })),
+      h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Save status`))));
 }
 
 export function settings(s) {
@@ -35,48 +43,68 @@ export function settings(s) {
   const portrait = s.people.picture(s.me);
   sheet(tr`Settings`,
     h('section.portrait', null, face(s.me, s.name(s.me), { classes: 'large', picture: portrait }), h('div', null, h('b.clip', null, s.name(s.me)), h('div.row', null,
-      h('button.button.small', { type: 'button', 'data-do': 'portrait' }, portrait ? tr`Another picture` : tr`Add a picture of you`), portrait && h('button.button.small', { type: 'button', 'data-do': 'no-portrait' }, tr`Remove it`)))),
+      h('button.button.small', { type: 'button', 'data-do': 'portrait' }, portrait ? tr`Change photo` : tr`Add profile photo`), portrait && h('button.button.small', { type: 'button', 'data-do': 'no-portrait' }, tr`Remove photo`)))),
     h('section', null, h('h3', null, tr`Notifications`), permission === 'granted'
-      ? h('label.field', null, h('span', null, tr`Tell me`), h('select', { 'data-change': 'setting', name: 'notify', id: 'notify-all' }, Object.entries({ all: tr`Of messages from people, and when I am mentioned`, never: tr`Nothing` }).map(([v, t]) => h('option', { value: v, selected: s.settings.notify === v }, t))))
+      ? h('label.field', null, h('span', null, tr`Notify me`), h('select', { 'data-change': 'setting', name: 'notify', id: 'notify-all' }, Object.entries({ all: tr`For direct messages and mentions`, never: tr`Never` }).map(([v, t]) => h('option', { value: v, selected: s.settings.notify === v }, t))))
       : permission === 'default' ? h('button.button', { type: 'button', 'data-do': 'allow' }, tr`Show notifications on this device`)
-        : h('p.mute', null, permission === 'denied' ? tr`Your browser keeps this page from showing any. Its settings for this page can change that.` : tr`This browser has none for pages.`)),
-    h('section.stack', null, h('h3', null, tr`What others learn`), box('receipts', tr`That I have got and read a message`, tr`Else nobody sees “Read” at what they write to you`), box('typing', tr`That I am writing`, tr`While you write`)),
+        : h('p.mute', null, permission === 'denied' ? tr`Notifications are blocked. Allow them in your browser’s site settings.` : tr`This browser does not support notifications.`)),
+    h('section.stack', null, h('h3', null, tr`Privacy`), box('receipts', tr`Send delivery and read receipts`, tr`Senders see when you have read their messages`), box('typing', tr`Send typing notifications`, tr`Others see when you are typing`)),
     h('section', null, h('label.field', null, h('span', null, h('b', null, 'Language · 语言')), h('select', { 'data-change': 'language', id: 'language' }, Object.entries(languages).map(([v, t]) => h('option', { value: v, selected: v === tongue() }, t))))),
     h('section', null, h('h3', null, tr`Connection`), h('dl.defs', null,
-      h('div', null, h('dt', null, tr`Connected`), h('dd', null, s.stream.online ? h('span.state.ok', null, icon('ok'), h('span', null, tr`Since ${clock(s.since)}`)) : tr`Not since ${clock(s.away)}`)),
-      moved && h('div', null, h('dt', null, tr`Last change`), h('dd', null, moved.took < 1500 ? tr`Another server took over at ${clock(moved.at)}, within a second. No message was lost.` : tr`Another server took over at ${clock(moved.at)}, within ${Math.round(moved.took / 1000)} seconds. No message was lost.`)),
-      h('div', null, h('dt', null, tr`Address`), h('dd.break', null, s.me)))),
-    s.services.passwords && h('section', null, h('button.button', { type: 'button', 'data-do': 'password' }, tr`Change the password`)),
+      h('div', null, h('dt', null, tr`Connected`), h('dd', null, s.stream.online ? h('span.state.ok', null, icon('ok'), h('span', null, tr`Since ${clock(s.since)}`)) : tr`Disconnected since ${clock(s.away)}`)),
+      moved && h('div', null, h('dt', null, tr`Last failover`), h('dd', null, moved.took < 1500 ? tr`Another server took over at ${clock(moved.at)}, within a second. No message was lost.` : tr`Another server took over at ${clock(moved.at)}, within ${Math.round(moved.took / 1000)} seconds. No message was lost.`)),
+      h('div', null, h('dt', null, tr`Chat address`), h('dd.break', null, s.me)))),
+    s.blocking.all.size > 0 && h('section', null, h('h3', null, tr`Blocked users`), h('ul.entries', null, [...s.blocking.all].sort().map((jid) => entry(jid, s.name(jid), jid, 'unblock-listed', tr`Unblock`)))),
+    s.services.passwords && h('section', null, h('button.button', { type: 'button', 'data-do': 'password' }, tr`Change password`)),
     h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'log-out' }, icon('leave'), tr`Log out`), h('button.button.main', { type: 'button', 'data-do': 'close' }, tr`Done`)));
 }
 
-export const newRoom = (name) => sheet(tr`A new room`, h('form', { 'data-do': 'create-room' },
-  h('div.field', null, h('label', { for: 'room-name' }, tr`Name`), h('input', { id: 'room-name', name: 'name', value: name, maxlength: '80', required: true, autocomplete: 'off' })),
-  h('label.check', null, h('input', { type: 'checkbox', name: 'closed' }), h('span', null, tr`Only for people whom I invite`)),
-  h('p.notice.bad', { role: 'alert', hidden: true }),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Make the room`))));
+const roomFields = ({ name, description, closed, password: secret }) => [
+  h('div.field', null, h('label', { for: 'room-name' }, tr`Name`), h('input', { id: 'room-name', name: 'name', value: name, maxlength: '80', required: true, pattern: '.*\\S.*', autocomplete: 'off' })),
+  description !== undefined && h('div.field', null, h('label', { for: 'room-description' }, tr`Description`), h('input', { id: 'room-description', name: 'description', value: description, autocomplete: 'off' })),
+  h('div.field', null, h('label', { for: 'room-secret' }, tr`Room password (optional)`), h('input', { id: 'room-secret', name: 'password', value: secret, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' })),
+  h('label.check', null, h('input', { type: 'checkbox', name: 'closed', checked: closed }), h('span', null, tr`Invite-only`, h('small.note-line', null, tr`Only members can join. The room is not listed in the directory.`))),
+  alert(),
+];
 
-export const enterRoom = (jid, name) => sheet(tr`Join “${name}”?`, h('p', null, tr`You are not in this room. Those who are there see that you come.`),
+export const newRoom = (name) => sheet(tr`New room`, h('form', { 'data-do': 'create-room' }, roomFields({ name }), submit(tr`Create room`)));
+
+export const roomSettings = (jid, configuration) => sheet(tr`Room settings`, h('form', { 'data-do': 'configure-room', 'data-jid': jid }, roomFields(configuration),
+  submit(tr`Save`, h('button.button.danger', { type: 'button', 'data-do': 'delete-room', 'data-jid': jid }, tr`Delete room`))));
+
+export function members(s, room) {
+  const words = { owner: tr`Owner`, admin: tr`Admin`, member: tr`Member` };
+  const all = removable(s, room);
+  sheet(tr`Members of ${s.name(room.jid)}`, all.length ? h('ul.entries', null, all.map((p) => entry(p.jid, p.name, `${words[p.affiliation] ?? tr`Guest`} · ${p.jid}`, 'remove-member', tr`Remove`)))
+    : h('p.mute', null, tr`This room has no members whom you can remove.`), close());
+}
+
+export const roomPassword = (jid, name, wrong) => sheet(tr`Password for ${name}`, h('form', { 'data-do': 'join-with-password', 'data-jid': jid, 'data-name': name },
+  h('p.mute', null, tr`This room requires a password.`),
+  h('div.field', null, h('label', { for: 'room-password' }, tr`Room password`), h('input', { id: 'room-password', name: 'password', type: 'password', autocomplete: 'off', required: true, autofocus: true })),
+  alert(wrong && tr`Incorrect room password.`), submit(tr`Join`)));
+
+export const enterRoom = (jid, name) => sheet(tr`Join “${name}”?`, h('p', null, tr`You have not joined this room. Its occupants will see you join.`),
   h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', { type: 'button', 'data-do': 'join', 'data-jid': jid }, tr`Join`)));
 
-export const topic = (text) => sheet(tr`What the room is about`, h('form', { 'data-do': 'set-topic' },
+export const topic = (text) => sheet(tr`Room topic`, h('form', { 'data-do': 'set-topic' },
   h('div.field', null, h('label', { for: 'topic-text' }, tr`Topic`), h('input', { id: 'topic-text', name: 'topic', value: text, maxlength: '300', autocomplete: 'off' })),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Set the topic`))));
+  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Set topic`))));
 
-export const password = (name) => sheet(tr`A new password`, h('form', { 'data-do': 'set-password' },
-  h('p.mute', null, tr`Your other devices log in again with it.`),
+export const password = (name) => sheet(tr`Change password`, h('form', { 'data-do': 'set-password' },
+  h('p.mute', null, tr`Your other devices will need the new password to log in.`),
   h('input', { type: 'text', name: 'username', value: name, autocomplete: 'username', hidden: true }), // for what keeps passwords
   h('div.field', null, h('label', { for: 'new-password' }, tr`New password`), h('input', { id: 'new-password', name: 'password', type: 'password', autocomplete: 'new-password', required: true, autofocus: true })),
-  h('div.field', null, h('label', { for: 'same-password' }, tr`The same once more`), h('input', { id: 'same-password', name: 'again', type: 'password', autocomplete: 'new-password', required: true })),
+  h('div.field', null, h('label', { for: 'same-password' }, tr`Confirm new password`), h('input', { id: 'same-password', name: 'again', type: 'password', autocomplete: 'new-password', required: true })),
   h('p.notice.bad', { role: 'alert', hidden: true }),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Change the password`))));
+  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.main', null, tr`Change password`))));
 
 /** Asks before something that is not easily undone. */
 export const sure = (title, text, act, name, jid) => sheet(title, h('p', null, text),
   h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Cancel`), h('button.button.danger', { type: 'button', 'data-do': act, 'data-jid': jid }, name)));
 
-export const leaving = (waiting) => sheet(tr`Some messages have not gone out yet`, h('p', null, waiting === 1 ? tr`One message waits for the connection. Logging out forgets what this device keeps, and it with that.` : tr`${waiting} messages wait for the connection. Logging out forgets what this device keeps, and them with it.`),
-  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Stay logged in`), h('button.button.danger', { type: 'button', 'data-do': 'log-out-now' }, tr`Log out all the same`)));
+export const leaving = (waiting) => sheet(tr`Unsent messages`, h('p', null, waiting === 1 ? tr`1 message has not been sent. Logging out discards it.` : tr`${waiting} messages have not been sent. Logging out discards them.`),
+  h('div.actions', null, h('button.button', { type: 'button', 'data-do': 'close' }, tr`Stay logged in`), h('button.button.danger', { type: 'button', 'data-do': 'log-out-now' }, tr`Log out anyway`)));
 
 /** A picture as large as the window. */
 export function picture(url, name) {
@@ -90,4 +118,4 @@ export function picture(url, name) {
   el.showModal();
 }
 
-export const problem = (text) => sheet(tr`That did not work`, h('p', null, text), close());
+export const problem = (text, title = tr`Action failed`) => sheet(title, h('p', null, text), close());

@@ -102,8 +102,8 @@ export class Stream {
   request(type, body, to, time = answerTime) {
     return new Promise((resolve, reject) => {
       const id = this.id();
-      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(new Refused('offline', tr`There is no connection to the server now.`));
-      const timer = setTimeout(() => { this.requests.delete(id); reject(new Refused('timeout', tr`The server did not answer.`)); }, time);
+      if (!this.send(xml`<iq type='${type}' id='${id}'${to ? xml` to='${to}'` : ''}>${body}</iq>`)) return reject(new Refused('offline', tr`Not connected to the server.`));
+      const timer = setTimeout(() => { this.requests.delete(id); reject(new Refused('timeout', tr`The server did not respond.`)); }, time);
       this.requests.set(id, { resolve, reject, timer, to });
     });
   }
@@ -210,10 +210,10 @@ export class Stream {
     const token = password === undefined && this.who.token();
     let mechanism, exchange;
     if (token && tokens.includes(tokenMechanism)) [mechanism, exchange] = [tokenMechanism, hashedToken(local, token)];
-    else if (password === undefined) throw new Refused('credentials-expired', tr`Log in again, please.`);
+    else if (password === undefined) throw new Refused('credentials-expired', tr`Please log in again.`);
     else if ((mechanism = ['SCRAM-SHA-256', 'SCRAM-SHA-1'].find((m) => names.includes(m)))) exchange = scram(mechanism, local, password);
     else if (names.includes('PLAIN')) [mechanism, exchange] = ['PLAIN', plain(local, password)];
-    else throw new Refused('invalid-mechanism', tr`This server offers no way to log in that the chat knows.`);
+    else throw new Refused('invalid-mechanism', tr`The server offers no authentication method that the web chat supports.`);
     socket.send(String(xml`<authenticate xmlns='${ns.sasl2}' mechanism='${mechanism}'><initial-response>${toBase64(await exchange.first())}</initial-response>
       <user-agent id='${agent}'><software>Muster chat</software><device>${device()}</device></user-agent>
       ${!this.parting && this.previous && xml`<resume xmlns='${ns.sm}' previd='${this.previous}' h='${this.handled}'/>`}
@@ -227,7 +227,7 @@ export class Stream {
       if (el.localName === 'failure') return this.#refused(el, mechanism === tokenMechanism);
       if (el.localName !== 'success') throw new Error(el.firstElementChild?.localName ?? el.localName);
       const data = textOf(el, 'additional-data');
-      if (mechanism !== 'PLAIN' && !(data && (await exchange.verify(fromBase64(data))))) throw new Refused('not-authorized', tr`This server does not know your password: it may not be the one that it says it is.`);
+      if (mechanism !== 'PLAIN' && !(data && (await exchange.verify(fromBase64(data))))) throw new Refused('not-authorized', tr`The server’s identity could not be verified. Contact your administrator.`);
       return this.#welcome(el);
     };
     return outcome;
@@ -259,12 +259,12 @@ export class Stream {
     if (failed?.hasAttribute('h')) this.#acknowledge(failed.getAttribute('h'));
     const bound = child(el, 'bound', ns.bind);
     const enabled = child(bound, 'enabled', ns.sm);
-    if (!bound) throw new Refused('resource-constraint', tr`The server has no place for another device of yours now. Log out on one that you do not use.`, { elsewhere: true });
+    if (!bound) throw new Refused('resource-constraint', tr`The session limit is reached. Log out on another device and try again.`, { elsewhere: true });
     this.jid = textOf(el, 'authorization-identifier');
     return (features) => { // of the session, which begins behind them
       this.limit = Number(textOf(child(features, 'limits'), 'max-bytes')) || Infinity;
       Object.assign(this, { previous: enabled?.getAttribute('id') ?? '', handled: 0, acked: 0, unacked: [] });
-      for (const r of this.requests.values()) { clearTimeout(r.timer); r.reject(new Refused('offline', tr`The connection was lost meanwhile.`)); }
+      for (const r of this.requests.values()) { clearTimeout(r.timer); r.reject(new Refused('offline', tr`The connection was lost. Try again.`)); }
       this.requests.clear();
       this.#stand(true);
       return null;

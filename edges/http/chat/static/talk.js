@@ -23,7 +23,11 @@ export const chosenKey = () => chosen;
 export function showTalk(s) {
   const talk = s.open;
   $('#talk').classList.toggle('idle', !talk);
-  for (const there of ['.stream', '.write', '#talk > header']) put($(there), { hidden: !talk });
+  for (const there of ['.stream', '#talk > header']) put($(there), { hidden: !talk });
+  const barred = talk && barrier(s, talk);
+  put($('.write'), { hidden: !talk || !!barred });
+  put($('.barred'), { hidden: !barred });
+  fill($('.barred'), barred || []);
   put($('.hello'), { hidden: !!talk });
   if (!talk) put($('.latest'), { hidden: true });
   band(s);
@@ -43,7 +47,16 @@ export function showTalk(s) {
   typing(talk);
   latest(s, talk);
   put($('#attach'), { hidden: !s.services.upload });
-  put($('#text'), { placeholder: tr`Write to ${name}`, ariaLabel: tr`Write to ${name}` });
+  put($('#text'), { placeholder: tr`Message ${name}`, ariaLabel: tr`Message ${name}` });
+}
+
+/** Why the user cannot write in a conversation, and the remedy. It replaces the composer. */
+function barrier(s, { jid, room: isRoom }) {
+  const button = (act, name, to = jid) => h('button.button.small', { 'data-do': act, 'data-jid': to }, name);
+  const room = isRoom && s.rooms.at(jid);
+  if (room?.problem) return [h('span', null, room.problem), !room.deleted && button('join', tr`Join again`), button('leave-now', tr`Remove from list`)];
+  const entry = s.blocking.entry(jid);
+  return entry && [h('span', null, tr`You blocked ${s.name(entry)}.`), button('unblock', tr`Unblock`, entry)];
 }
 
 function head(s, talk, name) {
@@ -54,8 +67,8 @@ function head(s, talk, name) {
     h('a.tool.back', { href: '#', 'aria-label': tr`All conversations` }, icon('back')),
     face(talk.jid, name, { room: talk.room, state, picture: s.people.picture(talk.jid) }),
     h('div', null, h('h1.clip', null, name), h('p.clip', null, talk.room ? room?.problem ?? room?.topic ?? '' : state?.line ?? talk.jid)),
-    h('button.tool', { 'data-do': 'search-here', 'aria-label': talk.room ? tr`Search in this room` : tr`Search in this conversation`, title: tr`Search here` }, icon('search')),
-    h('button.tool', { 'data-do': 'card', 'aria-pressed': String(carded), 'aria-label': talk.room ? tr`Topic and people` : tr`Details of ${name}`, title: talk.room ? tr`Topic and people` : tr`Details` }, icon(talk.room ? 'people' : 'panel')),
+    h('button.tool', { 'data-do': 'search-here', 'aria-label': talk.room ? tr`Search in this room` : tr`Search in this conversation`, title: tr`Search messages` }, icon('search')),
+    h('button.tool', { 'data-do': 'card', 'aria-pressed': String(carded), 'aria-label': talk.room ? tr`Room details` : tr`Details of ${name}`, title: talk.room ? tr`Room details` : tr`Details` }, icon(talk.room ? 'people' : 'panel')),
   ]);
 }
 
@@ -68,24 +81,24 @@ function band(s) {
   const held = !s.away && s.talks.waiting.some((e) => now - e.since > longWait);
   put(el, { hidden: !away && !held });
   if (el.hidden) return;
-  const wait = waiting > 0 && ` ${waiting === 1 ? tr`One message waits here.` : tr`${waiting} messages wait here.`}`;
+  const wait = waiting > 0 && ` ${waiting === 1 ? tr`1 message is waiting to be sent.` : tr`${waiting} messages are waiting to be sent.`}`;
   if (held) {
-    fill(el, [icon('wait'), h('span', null, h('b', null, tr`The server cannot take messages now.`), wait)]);
+    fill(el, [icon('wait'), h('span', null, h('b', null, tr`The server is temporarily not accepting messages.`), wait)]);
     return;
   }
   const seconds = Math.ceil((s.next - now) / 1000);
   const lost = s.since !== undefined;
-  fill(el, [lost ? icon('wait') : strokes(), h('span', null, lost && h('b', null, tr`Offline since ${clock(s.away)}.`), wait || [lost && ' ', seconds > 0 ? tr`Connecting again in ${seconds} s` : tr`Connecting`]),
-    seconds > 1 && h('button.button.quiet.small', { 'data-do': 'hurry' }, tr`Try now`)]);
+  fill(el, [lost ? icon('wait') : strokes(), h('span', null, lost && h('b', null, tr`Offline since ${clock(s.away)}.`), wait || [lost && ' ', seconds > 0 ? tr`Reconnecting in ${seconds} s` : tr`Connecting`]),
+    seconds > 1 && h('button.button.quiet.small', { 'data-do': 'hurry' }, tr`Reconnect now`)]);
 }
 
 function hello(s) {
   const free = [...s.people.roster.keys()].filter((jid) => s.people.state(jid)?.look === 'free');
-  const count = free.length === 1 ? tr`One of your contacts is free now.` : free.length ? tr`${free.length} of your contacts are free now.` : '';
+  const count = free.length === 1 ? tr`1 contact is available.` : free.length ? tr`${free.length} contacts are available.` : '';
   fill($('.hello'), s.ready ? [
-    free.length > 0 && h('div.row.faces', null, free.slice(0, 5).map((jid) => h('a', { href: link(jid), 'aria-label': tr`Write to ${s.name(jid)}` }, face(jid, s.name(jid), { state: s.people.state(jid), picture: s.people.picture(jid) })))),
-    h('h1', null, tr`Whom would you like to write to?`),
-    h('p.sub', null, count, tr` What you write is kept, on every device where you log in.`),
+    free.length > 0 && h('div.row.faces', null, free.slice(0, 5).map((jid) => h('a', { href: link(jid), 'aria-label': tr`Message ${s.name(jid)}` }, face(jid, s.name(jid), { state: s.people.state(jid), picture: s.people.picture(jid) })))),
+    h('h1', null, tr`Start a conversation`),
+    h('p.sub', null, count, tr` Your message history is available on all your devices.`),
     h('p', null, h('button.button.main', { 'data-do': 'leap' }, tr`Find a colleague`)),
   ] : []);
 }
@@ -93,9 +106,9 @@ function hello(s) {
 function words(s, talk) {
   const out = [];
   if (talk.loading && !talk.messages.length || !s.ready && !talk.messages.length) return ['w80', 'w60', 'w40', 'w70'].map((w, i) => h('li.turn', { 'data-key': `blank ${i}`, class: i === 2 ? 'mine' : '', 'aria-hidden': 'true' }, h('ul', null, h('li.msg', null, h('span.say.blank', { class: w })))));
-  if (talk.complete && !talk.messages.length) out.push(h('li.date', { 'data-key': 'none' }, talk.room ? tr`Nothing was said here yet.` : tr`This is the beginning of your conversation with ${s.name(talk.jid)}.`));
+  if (talk.complete && !talk.messages.length) out.push(h('li.date', { 'data-key': 'none' }, talk.room ? tr`No messages yet.` : tr`This is the beginning of your conversation with ${s.name(talk.jid)}.`));
   const from = Math.max(0, talk.messages.length - talk.shown);
-  if (!talk.complete || from) out.push(h('li.date', { 'data-key': 'older' }, h('button.button.quiet.small', { 'data-do': 'older' }, talk.loading ? tr`Loading what was said before …` : tr`What was said before`)));
+  if (!talk.complete || from) out.push(h('li.date', { 'data-key': 'older' }, h('button.button.quiet.small', { 'data-do': 'older' }, talk.loading ? tr`Loading older messages …` : tr`Load older messages`)));
   const newest = talk.messages.findLast((m) => m.mine && !m.gone);
   const turns = [];
   let turn, last, today;
@@ -139,8 +152,8 @@ function message(s, talk, m, newest) {
   const seen = ['image', 'video'].includes(sortOf(m));
   return h('li.msg', { 'data-key': key, tabindex: '-1', class: key === talk.found ? 'found-here' : '' },
     h('div.say', { class: seen ? 'shot' : onlyEmoji.test(m.text) ? 'large' : '' },
-      quoted && h('blockquote', null, h('cite', null, author(quoted)), h('a.clip', { href: `#${encodeURIComponent(talk.jid)}`, 'data-do': 'show', 'data-id': keyOf(quoted) }, summary(quoted) || tr`A message that was taken back`)),
-      m.gone ? h('p.mute', null, m.mine ? tr`You took this message back.` : tr`${author(m)} took this message back.`) : [file(m), m.text && (m.unstyled ? h('p', null, linked(m.text, (t) => mention(s, talk, m, t))) : written(m.text, (t) => mention(s, talk, m, t)))],
+      quoted && h('blockquote', null, h('cite', null, author(quoted)), h('a.clip', { href: `#${encodeURIComponent(talk.jid)}`, 'data-do': 'show', 'data-id': keyOf(quoted) }, summary(quoted) || tr`Deleted message`)),
+      m.gone ? h('p.mute', null, m.mine ? tr`You deleted this message.` : tr`${author(m)} deleted this message.`) : [file(m), m.text && (m.unstyled ? h('p', null, linked(m.text, (t) => mention(s, talk, m, t))) : written(m.text, (t) => mention(s, talk, m, t)))],
       key === chosen && !m.gone && !['failed', 'sending'].includes(m.state) && acts(m)),
     h('time', { datetime: iso(m.time), title: exactly(m.time) }, clock(m.time), m.edited && !m.gone && tr` edited`),
     marks(talk, m),
@@ -150,7 +163,7 @@ function message(s, talk, m, newest) {
 function mention(s, talk, m, text) {
   if (!m.mentions) return [text];
   const nick = s.rooms.nick(talk.jid);
-  const at = text.toLowerCase().indexOf(nick.toLowerCase());
+  const at = s.rooms.mentionAt(talk.jid, text);
   if (at < 0) return [text];
   const from = text[at - 1] === '@' ? at - 1 : at;
   return [text.slice(0, from), h('span.at.you', null, text.slice(from, at + nick.length)), text.slice(at + nick.length)];
@@ -196,7 +209,7 @@ export function nameOf(url) {
 function acts(m) {
   const act = (what, name, glyph) => h('button.tool', { type: 'button', 'data-do': what, 'aria-label': name, title: name }, icon(glyph));
   if (reacting) return h('span.acts', { role: 'group', 'aria-label': tr`React`, 'aria-live': 'off' }, usual.map((r) => h('button.tool', { type: 'button', 'data-do': 'mark', 'data-with': r, 'aria-label': r }, drawn[r] ? icon(drawn[r]) : r)));
-  return h('span.acts', { role: 'group', 'aria-label': tr`With this message`, 'aria-live': 'off' }, act('reply', tr`Reply`, 'reply'), act('react', tr`React`, 'smile'), m.mine && !m.file && act('edit', tr`Edit`, 'pen'), m.mine && act('retract', tr`Take back`, 'undo'));
+  return h('span.acts', { role: 'group', 'aria-label': tr`Message actions`, 'aria-live': 'off' }, act('reply', tr`Reply`, 'reply'), act('react', tr`React`, 'smile'), m.mine && !m.file && act('edit', tr`Edit`, 'pen'), m.mine && act('retract', tr`Delete for everyone`, 'undo'));
 }
 
 function marks(talk, m) {
@@ -211,7 +224,7 @@ function marks(talk, m) {
 function far(m, newest, s) {
   if (m.state === 'failed') return h('p.far', null, h('span.state.bad', null, icon('bad'), h('b', null, tr`Not sent: ${m.problem}`)), ' ', h('span.nowrap', null, h('button.link', { type: 'button', 'data-do': 'retry' }, tr`Try again`), tr` or `, h('button.link', { type: 'button', 'data-do': 'drop' }, tr`remove it`)));
   if (!newest) return null;
-  if (m.state === 'waiting' && (!s.stream.online || Date.now() - m.time > slow)) return h('p.far', null, icon('away'), tr`Waiting, goes out by itself`);
+  if (m.state === 'waiting' && (!s.stream.online || Date.now() - m.time > slow)) return h('p.far', null, icon('away'), tr`Pending, will be sent automatically`);
   if (m.state === 'read') return h('p.far', null, tr`Read ${clock(m.when)}`);
   if (m.state === 'delivered') return h('p.far', null, tr`Delivered`);
   return null;
@@ -223,11 +236,11 @@ function latest(s, talk) {
   put(el, { hidden: !s.up });
   if (!s.up) return;
   const news = talk.unread === 1 ? tr`One new message` : talk.unread ? tr`${talk.unread} new messages` : '';
-  put(el, { ariaLabel: news || tr`To the latest messages`, title: tr`To the latest messages` });
+  put(el, { ariaLabel: news || tr`Jump to latest messages`, title: tr`Jump to latest messages` });
   fill(el, [icon('latest'), news]);
 }
 
 function typing(talk) {
   const names = [...talk.typing.values()].filter((t) => t.until > Date.now()).map((t) => t.name.split(' ')[0]);
-  fill($('.typing'), names.length ? [strokes(), names.length > 2 ? tr`Several people are writing` : names.length > 1 ? tr`${names[0]} and ${names[1]} are writing` : tr`${names[0]} is writing`] : []);
+  fill($('.typing'), names.length ? [strokes(), names.length > 2 ? tr`Several users are typing` : names.length > 1 ? tr`${names[0]} and ${names[1]} are typing` : tr`${names[0]} is typing`] : []);
 }

@@ -83,13 +83,14 @@ export class Talks {
     const mine = !group && bare(m.from ?? me) === me;
     const other = group ? bare(m.from ?? m.to) : mine ? m.to : m.from;
     const jid = !group && this.all.get(bare(other))?.room && resource(other) ? other : bare(other); // a word aside in a room
-    if (!jid || m.type === 'headline' || (room && room !== jid)) return null;
+    if (!jid || (m.type === 'headline' && !m.text) || (room && room !== jid)) return null;
     if (m.type === 'error') return this.#bounced(el, m, jid);
     if (m.subject !== undefined && m.text === undefined && group) { this.session.rooms.subject(jid, m); return null; }
     const talk = this.get(jid, group);
     if (group && !talk.room) return null; // a contact cannot pose as a room
     m.sid = sid ?? [...el.children].find((c) => c.localName === 'stanza-id' && c.namespaceURI === ns.sid && c.getAttribute('by') === (group ? jid : me))?.getAttribute('id');
     m.mine = mine || (group && this.session.rooms.isMe(jid, m));
+    m.live = !sid;
     m.time = time ?? stamp(el) ?? Date.now();
     if (m.sid && !into) { if (group) talk.last = m.sid; else this.archived = m.sid; }
     if (m.state && !m.mine && !sid) this.#typing(talk, m);
@@ -175,7 +176,7 @@ export class Talks {
     }
     this.waiting = this.waiting.filter((e) => e.id !== m.id);
     this.#keep();
-    Object.assign(target, { state: 'failed', problem: text || tr`${this.session.name(jid)} cannot be reached under this address.` });
+    Object.assign(target, { state: 'failed', problem: text || tr`the message could not be delivered to ${this.session.name(jid)}.` });
     return null;
   }
 
@@ -263,13 +264,22 @@ export class Talks {
     for (let i = talk.messages.length - 1; i >= 0 && !found; i--) {
       const m = talk.messages[i];
       if (m.sid && m.sid === talk.seen) found = true;
+      else if (talk.room && !talk.seen && !talk.tracked && !m.live) found = true; // history from before the user joined
       else if (m.mine && !['waiting', 'sending', 'failed'].includes(m.state)) found = true;
       else if (!m.mine && !m.gone) { unread++; mentioned ||= m.mentions; }
     }
-    if (talk.room && !found && !talk.seen) unread = mentioned = 0; // a room that one has just entered
     Object.assign(talk, { unread, mentioned, more: !found && !talk.complete && unread > 0 });
     if (talk === this.session.open && this.session.watching() && !this.session.up) this.look(talk);
     else if (talk.more && talk.messages.length < 50) this.older(talk).catch(() => {}); // to know how many there are
+  }
+
+  /** Marks the history of a newly joined room as read, so that every device counts unread messages from here on. */
+  track(talk) {
+    talk.tracked = true;
+    talk.seen ||= talk.messages.findLast((m) => m.sid && !m.live)?.sid ?? '';
+    if (!talk.seen) return;
+    this.marks.set(talk.jid, talk.seen);
+    this.tell(talk);
   }
 
   /** Somebody looks at a conversation: its messages are read, here and on all devices. */
@@ -304,7 +314,7 @@ export class Talks {
     const id = crypto.randomUUID();
     const stanza = String(write(id, talk.jid, talk.room, what));
     this.#own(talk, id, stanza);
-    if (new Blob([stanza]).size > this.session.stream.limit) Object.assign(talk.find(id), { state: 'failed', problem: tr`it is too long. Send it in parts.` });
+    if (new Blob([stanza]).size > this.session.stream.limit) Object.assign(talk.find(id), { state: 'failed', problem: tr`the message is too long. Send it in parts.` });
     else this.#queue({ id, to: talk.jid, text: stanza });
     this.flush();
     this.session.changed();
