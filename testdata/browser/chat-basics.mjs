@@ -21,6 +21,7 @@ const [ann, ben] = ["Ann", "Ben"].map((name) => {
 });
 
 const ldap = spawn(process.env.BIN + "/muster", ["demo", "directory", "--users", "5", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
+process.on("exit", () => ldap.kill("SIGINT"));
 let ldapOutput = "";
 ldap.stdout.on("data", (part) => { ldapOutput += part; });
 const ldapSettings = ["servers", "authorities", "base", "bind_dn", "make_accounts", "accounts_interval"];
@@ -57,7 +58,7 @@ async function logIn({ jid, password }) {
   await page.waitForSelector("#chat:not([hidden]) .rooms");
 }
 async function inspect(name) {
-  await inspectPage(page, name, problems);
+  if (["announcement", "directory", "room-settings"].includes(name)) await inspectPage(page, name, problems); // the others use the same parts
   for (const value of process.env.SHOTS ? ["light", "dark"] : []) {
     await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value }]);
     await page.screenshot({ path: join(process.env.SHOTS, `${name}-${value}.png`) });
@@ -76,6 +77,10 @@ try {
   const post = (to, body, type = "groupchat") => peer.send(xml("message", { to, type }, xml("body", {}, body)));
   const configure = (room, fields) => peer.iqCaller.set(xml("query", MUC + "#owner", xml("x", { xmlns: "jabber:x:data", type: "submit" },
     ...Object.entries(fields).map(([name, value]) => xml("field", { var: "muc#roomconfig_" + name }, xml("value", {}, value))))), room);
+  const deleted = async (to) => { // not with iqCaller, which leaves a quick error unhandled
+    await peer.send(xml("iq", { type: "get", id: "deleted", to }, xml("query", "http://jabber.org/protocol/disco#info")));
+    await receives("item-not-found", (s) => s.attrs.id === "deleted" && s.getChild("error")?.getChild("item-not-found"));
+  };
   const [lobby, vault, board] = ["lobby", "vault", "board"].map(roomJID);
   for (const [room, fields] of [[lobby, { roomname: "Lobby" }], [vault, { roomname: "Vault", roomsecret: "sesame" }], [board, { roomname: "Board", membersonly: "1", publicroom: "0" }]]) {
     await enter(room);
@@ -163,7 +168,7 @@ try {
     await shows(".barred", "This room was deleted");
     await press(".barred [data-do=leave-now]");
     await gone(row(vault));
-    await assert.rejects(peer.iqCaller.get(xml("query", "http://jabber.org/protocol/disco#info"), vault), /item-not-found/);
+    await deleted(vault);
   });
 
   const own = roomJID("plans");
@@ -203,7 +208,7 @@ try {
     await press("[data-do=delete-room-now]");
     await shows(".hello", "Start a conversation");
     await gone(row(own));
-    await assert.rejects(peer.iqCaller.get(xml("query", "http://jabber.org/protocol/disco#info"), own), /item-not-found/);
+    await deleted(own);
   });
   await step("a blocked user's messages bounce until they are unblocked", async () => {
     await open(ben.jid);
