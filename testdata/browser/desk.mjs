@@ -69,7 +69,8 @@ export const says = (page, text) => page.waitForFunction((t) => document.querySe
 /** Logs somebody in over XMPP, with a presence. The error is the server's. */
 export async function chat({ jid, password }, { node = 0, resource = "desk", show, status } = {}) {
   const [username, domain] = jid.split("@");
-  const xmpp = client({ service: "xmpp://" + cluster().nodes[node].addresses.client, domain, username, password, resource });
+  const xmpp = client({ service: "xmpp://" + cluster().nodes[node].addresses.client, domain, username, password, resource,
+    credentials: (authenticate) => authenticate({ username, password }, "PLAIN", xml("user-agent", { id: crypto.randomUUID() })) }); // its SCRAM can outlast the login timeout on a busy machine
   xmpp.timeout = PATIENCE; // two seconds else
   xmpp.reconnect.stop();
   xmpp.on("error", () => {}); // start() throws it
