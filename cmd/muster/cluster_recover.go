@@ -110,16 +110,21 @@ func (c *clusterRecoverCmd) checkLost(r *replication.Recovery) error {
 			replication.NodeNames(r.Doubtful), strings.ReplaceAll(replication.NodeNames(r.Others), " ", ""))
 	}
 	for _, n := range r.Survivors { // other names are ignored: an interrupted recovery may have removed them
-		if slices.Contains(c.Lost, n.Name) {
+		if c.givesUp(n) {
 			return refuse("%s is not lost: it answers. Take it out of --lost, or stop it to give it up", n.Name)
 		}
 	}
 	for _, n := range r.Others {
-		if !slices.Contains(c.Lost, n.Name) {
+		if !c.givesUp(n) {
 			return refuse("%s cannot be reached and is not in --lost. Start musterd on all surviving nodes, or add it to --lost", n.Name)
 		}
 	}
 	return nil
+}
+
+// givesUp reports whether --lost names the node, in any letter case.
+func (c *clusterRecoverCmd) givesUp(n cluster.Node) bool {
+	return slices.ContainsFunc(c.Lost, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), n.Name) })
 }
 
 // logContents says what is at stake in each log.
@@ -155,7 +160,7 @@ func explain(a *app, r *replication.Recovery, stopped bool) {
 	if r.Files == nil {
 		fmt.Fprintln(a.out, "Uploaded files that are stored only on the lost nodes become unavailable.")
 	} else {
-		fmt.Fprintf(a.out, "Uploaded files without a surviving replica: %d of %d.\n", r.Files.Lost, r.Files.All)
+		fmt.Fprintf(a.out, "Uploaded files without a surviving replica: %d of %d. The replicas have not been verified.\n", r.Files.Lost, r.Files.All)
 	}
 	fmt.Fprintln(a.out, "\nThe lost nodes are removed from the cluster and refused if they return.\nIf they may still be running, shut them down or block client access to them first.")
 	if stopped && len(r.Others) > 0 {

@@ -43,5 +43,5 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 	n.background.Go(func() { c.Run(n.ctx) })
 	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth})
 	talk := chat.New(chat.Options{State: n.machine, Release: n.o.Release})
-	return slices.Concat(c.Routes(), api.Routes(), talk.Routes()), nil
+	return append(closedWhile(n.administrationClosed, slices.Concat(c.Routes(), api.Routes())), closedWhile(n.clientsClosed, talk.Routes())...), nil
 }

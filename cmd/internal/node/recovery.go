@@ -47,6 +47,9 @@ func (n *Node) planRecovery(ctx context.Context) (*replication.Recovery, error) 
 	if err != nil {
 		return nil, err
 	}
+	if n.stale() { // recent uploads would be missing from the count
+		return plan, nil
+	}
 	plan.Files = &replication.FileLoss{}
 	files.Each(n.machine, "", func(f files.File) bool {
 		plan.Files.All++

@@ -92,7 +92,7 @@ func (n *Node) serve() error {
 		if err != nil {
 			return err
 		}
-		public := http.Public(pages{n}, n.samples, append(n.unlessWitness(n.routes()), console...)...)
+		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), console...)...)
 		n.servers = append(n.servers, http.Serve(xmpp.ForWeb(ln), n.proxies.Handler(public), &tls.Config{
 			MinVersion: tls.VersionTLS12, GetCertificate: n.certs.GetCertificate,
 			DynamicRecordSizingDisabled: true, // a batch of stanzas is one record

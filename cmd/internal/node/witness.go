@@ -1,9 +1,6 @@
 package node
 
 import (
-	"net/http"
-
-	"muster/edges"
 	"muster/fsm/cluster"
 	"muster/monitor"
 )
@@ -15,16 +12,10 @@ func (n *Node) witness() bool {
 	return me.Witness
 }
 
-// unlessWitness makes the client routes of the HTTPS port answer 503 on a witness.
-func (n *Node) unlessWitness(routes []edges.Route) []edges.Route {
-	for i, route := range routes {
-		routes[i].Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if n.witness() {
-				http.Error(w, monitor.ReasonWitness, http.StatusServiceUnavailable)
-				return
-			}
-			route.Handler.ServeHTTP(w, r)
-		})
+// clientsClosed says why the client routes of the HTTPS port are closed; "" if they are not.
+func (n *Node) clientsClosed() string {
+	if n.witness() {
+		return monitor.ReasonWitness
 	}
-	return routes
+	return ""
 }

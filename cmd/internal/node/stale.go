@@ -1,0 +1,48 @@
+package node
+
+import (
+	"net/http"
+
+	"muster/edges"
+)
+
+// Reasons why the console and the REST API are closed. The local socket stays open.
+const (
+	closedRemoved = "this node is no longer a member of the cluster; use another node"
+	closedStale   = "this node has restarted and has not caught up with the cluster, so it cannot verify credentials; use another node, or muster on this host"
+)
+
+// stale reports whether the node has log entries from before its start that it has not applied again.
+// After a crash the state is older than the log, and only a leader can tell which entries were committed.
+func (n *Node) stale() bool {
+	if n.controlProgress.caughtUp() {
+		return false
+	}
+	s := n.group.Status()
+	return s.Applied < s.LastLog
+}
+
+// administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.
+func (n *Node) administrationClosed() string {
+	switch {
+	case n.removed.Load():
+		return closedRemoved
+	case n.stale():
+		return closedStale
+	}
+	return ""
+}
+
+// closedWhile makes routes answer 503 while reason returns a text.
+func closedWhile(reason func() string, routes []edges.Route) []edges.Route {
+	for i, route := range routes {
+		routes[i].Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if why := reason(); why != "" {
+				http.Error(w, why, http.StatusServiceUnavailable)
+				return
+			}
+			route.Handler.ServeHTTP(w, r)
+		})
+	}
+	return routes
+}

@@ -1,0 +1,70 @@
+package node
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/fsm/config"
+	"muster/internal/store"
+	"muster/replication"
+)
+
+// refusal returns the text of a 503 that the REST API and the console both answer with; "" if neither does.
+func (m *machine) refusal() string {
+	m.t.Helper()
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	var texts []string
+	for _, path := range []string{"/api/users", "/console/login"} {
+		response, err := web.Get("https://" + m.HTTPS() + path)
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		body, _ := io.ReadAll(response.Body)
+		response.Body.Close()
+		if response.StatusCode == http.StatusServiceUnavailable {
+			texts = append(texts, strings.TrimSpace(string(body)))
+		}
+	}
+	if len(texts) == 1 || len(texts) == 2 && texts[0] != texts[1] {
+		m.t.Fatalf("the interfaces differ: %q", texts)
+	}
+	return append(texts, "")[0]
+}
+
+func TestStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
+	t.Parallel()
+	all := machines(t, 2)
+	a, b := all[0], all[1]
+	a.conf.HTTPSListen = "127.0.0.1:0" // from its next start
+	old := filepath.Join(t.TempDir(), "state")
+	if err := a.state.Checkpoint(old); err != nil {
+		t.Fatal(err)
+	}
+	a.must(config.AddDomainEntry("late.test"))
+	a.kill()
+	b.kill()
+	// A crash loses what the state had not flushed.
+	db, err := store.Open(replication.StateDir(a.conf.Data, replication.ControlLog), store.Options{Logger: quiet()})
+	if err == nil {
+		err = errors.Join(db.Replace(old), db.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a.boot(); config.IsDomain(a.State(), "late.test") || a.refusal() != closedStale {
+		t.Errorf("without quorum: %q", a.refusal())
+	}
+	b.boot()
+	eventually(t, "n1 does not catch up", a.serves)
+	if got := a.refusal(); got != "" {
+		t.Errorf("with a quorum: %s", got)
+	}
+	if a.onRemoved("test"); a.refusal() != closedRemoved {
+		t.Errorf("after removal: %q", a.refusal())
+	}
+}
