@@ -152,7 +152,7 @@ func (d *drain) refusal(name string) string {
 	if len(d.stuck) > maxNamed {
 		examples += ", …"
 	}
-	why := "no other running node has a replica. Start " + name + " or the other holders (muster file show ID)"
+	why := "no other running node has an intact replica. Start " + name + " or the other holders (muster file show ID)"
 	if !d.down {
 		why = "no other running node can store a replica. Start one"
 		if d.cause != nil {
@@ -219,8 +219,8 @@ func (f *Feature) runDrain(ctx context.Context, node uint32, d *drain) error {
 	return cmp.Or(p.flush(ctx), ctx.Err())
 }
 
-// evacuate takes a node off a file's holders once another running node has the file. If the node is down, it only checks
-// for another replica, so that the removal does not wait for copies that spread can make afterwards.
+// evacuate takes a node off a file's holders once another running node has the file. If the node is down, it only verifies
+// the other replicas, so that the removal does not wait for copies that spread can make afterwards.
 func (p *pass) evacuate(ctx context.Context, node uint32, file state.File) (saved bool, err error) {
 	l := p.f.layout(0)
 	others := func(id uint32) bool { return id != node && l.active(id) }
@@ -228,7 +228,7 @@ func (p *pass) evacuate(ctx context.Context, node uint32, file state.File) (save
 	if l.serves(node) {
 		chosen, err = p.replicate(ctx, l, file, true)
 	} else {
-		chosen = filter(file.Holders, func(id uint32) bool { return others(id) && p.f.has(ctx, id, file) })
+		chosen = filter(file.Holders, func(id uint32) bool { return others(id) && p.ensure(ctx, id, file) == nil })
 	}
 	if chosen = filter(chosen, others); len(chosen) == 0 {
 		return false, err

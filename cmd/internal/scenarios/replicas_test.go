@@ -352,6 +352,15 @@ func TestRemovalRefusesToLoseFiles(t *testing.T) {
 			c.mustServeAll(1)
 		})
 	})
+	t.Run("the node is dead and the other replica is damaged", func(t *testing.T) {
+		withFiles(t, []string{"", ""}, func(t *testing.T, c *fileCluster) {
+			c.damage(1, c.upload(1, 1000), 500)
+			c.fail(2)
+			if err := c.remove(2, false); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "1 file would be lost") {
+				t.Fatal(err)
+			}
+		})
+	})
 	t.Run("both holders are dead", func(t *testing.T) {
 		withFiles(t, []string{"", "", "", ""}, func(t *testing.T, c *fileCluster) {
 			lost := 0
