@@ -348,7 +348,7 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		}
 	}
 	if len(exposed) > 0 {
-		out.Protected, out.Text = false, "the users of "+v.names(exposed)+" would have no home if one more node died"
+		out.Protected, out.Text = false, "the users of "+v.names(exposed)+" would lose service if one more node failed"
 	}
 	if cost := OneMore(v.Logs); cost != "" && out.Protected { // a home that can take no message protects nobody
 		out.Protected, out.Text = false, cost

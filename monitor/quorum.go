@@ -39,11 +39,11 @@ func OneMore(logs []Quorum) string {
 	for _, q := range logs { // the control log first: without it there are no messages either
 		switch {
 		case q.Lost() || q.Spare() < 0:
-			return "there is no majority now: " + q.stops() + " are refused"
+			return "there is no quorum: " + q.stops() + " are rejected"
 		case q.Spare() == 0 && q.Needed() == 1:
-			return "there is only one node with a vote: " + q.stops() + " stop with " + q.Reached[0]
+			return "there is only one voter: " + q.stops() + " stop with " + q.Reached[0]
 		case q.Spare() == 0:
-			return fmt.Sprintf("one more node down stops %s: %s are all needed", q.stops(), strings.Join(q.Reached, " and "))
+			return fmt.Sprintf("one more node failure stops %s: the quorum needs %s", q.stops(), strings.Join(q.Reached, " and "))
 		}
 	}
 	return ""
@@ -64,7 +64,7 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 	for _, q := range logs {
 		if q.Spare() == 0 && len(q.Missing) > 0 && now.Sub(q.MissingSince) >= unheardAlarm {
 			return []Alarm{{Name: AlarmMajorityAtRisk, Severity: Warning, Since: q.MissingSince,
-				Reason: OneMore([]Quorum{q}) + "; not reached: " + strings.Join(q.Missing, ", ") + ". Start musterd there, or mend the network"}}
+				Reason: OneMore([]Quorum{q}) + "; unreachable: " + strings.Join(q.Missing, ", ") + ". Start musterd there, or repair the network"}}
 		}
 	}
 	return nil
@@ -72,15 +72,15 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 
 // lostText tells an administrator who was woken what is wrong, what it means and what to do.
 func (q Quorum) lostText(self string) string {
-	refused := fmt.Sprintf("%s are refused here", q.stops())
+	refused := fmt.Sprintf("%s are rejected here", q.stops())
 	if len(q.Missing) == 0 {
-		return fmt.Sprintf("%s reaches all nodes that vote (%s) and hears no leader; %s. If this lasts, look at disks and logs of those nodes: muster replication runtimestate",
+		return fmt.Sprintf("%s reaches all voters (%s) but no leader; %s. If this persists, check their disks and logs: muster replication runtimestate",
 			self, strings.Join(q.Reached, ", "), refused)
 	}
-	text := fmt.Sprintf("%s reaches %d of the %d nodes that vote, and %d are needed; %s. Not reached: %s. ",
+	text := fmt.Sprintf("%s reaches %d of %d voters, and the quorum is %d; %s. Unreachable: %s. ",
 		self, len(q.Reached), len(q.Reached)+len(q.Missing), q.Needed(), refused, strings.Join(q.Missing, ", "))
 	if q.Spare() >= 0 {
-		return text + "The others have no leader yet: if this lasts, look at their logs"
+		return text + "The others have no leader yet; if this persists, check their logs"
 	}
-	return text + "If they are down, start musterd there; if they run, mend the network of " + self + ". It then heals by itself. Only if they are lost for good: muster cluster recover"
+	return text + "If they are down, start musterd there; if they are running, repair the network of " + self + ". Service then resumes automatically. Only if they are lost permanently, run muster cluster recover"
 }

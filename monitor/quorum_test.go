@@ -33,17 +33,17 @@ func TestMajority(t *testing.T) {
 	}{
 		{"nothing is known", nil, "", ""},
 		{"three of three", logs(three(), three()), "", ""},
-		{"two of three", logs(three("n3"), three("n3")), "one more node down stops changes and messages: n1 and n2 are all needed", "majority-at-risk warning one more node down stops changes and messages: n1 and n2 are all needed; not reached: n3. Start musterd there"},
-		{"two of three for a moment", logs(late, late), "one more node down stops changes and messages", ""},
-		{"a pair by design", logs(Quorum{Reached: []string{"n1", "n2"}}, Quorum{Reached: []string{"n1", "n2"}}), "one more node down stops changes and messages: n1 and n2", ""},
-		{"alone by design", logs(Quorum{Reached: []string{"n1"}}, Quorum{Reached: []string{"n1"}}), "only one node with a vote: changes and messages stop with n1", ""},
-		{"four of five, the message log has three", logs(five, three("n3")), "one more node down stops messages: n1 and n2", "majority-at-risk warning one more node down stops messages"},
+		{"two of three", logs(three("n3"), three("n3")), "one more node failure stops changes and messages: the quorum needs n1 and n2", "majority-at-risk warning one more node failure stops changes and messages: the quorum needs n1 and n2; unreachable: n3. Start musterd there"},
+		{"two of three for a moment", logs(late, late), "one more node failure stops changes and messages", ""},
+		{"a pair by design", logs(Quorum{Reached: []string{"n1", "n2"}}, Quorum{Reached: []string{"n1", "n2"}}), "one more node failure stops changes and messages: the quorum needs n1 and n2", ""},
+		{"alone by design", logs(Quorum{Reached: []string{"n1"}}, Quorum{Reached: []string{"n1"}}), "only one voter: changes and messages stop with n1", ""},
+		{"four of five, the message log has three", logs(five, three("n3")), "one more node failure stops messages: the quorum needs n1 and n2", "majority-at-risk warning one more node failure stops messages"},
 		{"an election", logs(unheard(three(), 4*time.Second), unheard(three(), 4*time.Second)), "", ""},
-		{"one of three", logs(unheard(three("n2", "n3"), 9*time.Second), unheard(three("n2", "n3"), 9*time.Second)), "no majority now: changes and messages are refused",
-			"majority-lost critical n1 reaches 1 of the 3 nodes that vote, and 2 are needed; changes and messages are refused here. Not reached: n2, n3. If they are down, start musterd there; if they run, mend the network of n1."},
-		{"the message log only", logs(five, unheard(three("n2", "n3"), time.Minute)), "no majority now: messages are refused", "message-majority-lost critical n1 reaches 1 of the 3 nodes that vote, and 2 are needed; messages are refused here."},
-		{"all are there, and nobody leads", logs(unheard(three(), time.Minute), three()), "no majority now", "majority-lost critical n1 reaches all nodes that vote (n1, n2, n3) and hears no leader"},
-		{"enough are there, and nobody leads", logs(unheard(three("n3"), time.Minute), three()), "no majority now", "The others have no leader yet"},
+		{"one of three", logs(unheard(three("n2", "n3"), 9*time.Second), unheard(three("n2", "n3"), 9*time.Second)), "no quorum: changes and messages are rejected",
+			"majority-lost critical n1 reaches 1 of 3 voters, and the quorum is 2; changes and messages are rejected here. Unreachable: n2, n3. If they are down, start musterd there; if they are running, repair the network of n1."},
+		{"the message log only", logs(five, unheard(three("n2", "n3"), time.Minute)), "no quorum: messages are rejected", "message-majority-lost critical n1 reaches 1 of 3 voters, and the quorum is 2; messages are rejected here."},
+		{"all are there, and nobody leads", logs(unheard(three(), time.Minute), three()), "no quorum", "majority-lost critical n1 reaches all voters (n1, n2, n3) but no leader"},
+		{"enough are there, and nobody leads", logs(unheard(three("n3"), time.Minute), three()), "no quorum", "The others have no leader yet"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := OneMore(tt.logs); !strings.Contains(got, tt.oneMore) || tt.oneMore == "" && got != "" {
@@ -71,8 +71,8 @@ func TestProtectedNeedsAMajority(t *testing.T) {
 		text      string
 	}{
 		{logs(three(), three()), true, ""},
-		{logs(three("n3"), three()), false, "one more node down stops changes and messages"},
-		{logs(Quorum{Reached: []string{"n1", "n2"}}, three()), false, "n1 and n2 are all needed"},
+		{logs(three("n3"), three()), false, "one more node failure stops changes and messages"},
+		{logs(Quorum{Reached: []string{"n1", "n2"}}, three()), false, "the quorum needs n1 and n2"},
 	} {
 		f := pair()
 		f.Logs = tt.logs

@@ -158,6 +158,8 @@ func (o Outage) String() string {
 	switch o.Count {
 	case 0:
 		return "Outage now: " + o.Effect()
+	case 1:
+		return "Does not survive the loss of " + strings.Join(o.Nodes, " or ") + ": " + o.Effect()
 	case len(o.Nodes):
 		return "Does not survive the loss of " + strings.Join(o.Nodes, " and ") + ": " + o.Effect()
 	}

@@ -51,14 +51,14 @@ func TestFaultTolerance(t *testing.T) {
 		want  string
 	}{
 		{"pair", sitedFacts("- -", 1, 2), `a single node failure can interrupt service
-Does not survive the loss of any 1 of n1, n2: no quorum for changes and messages`},
+Does not survive the loss of n1 or n2: no quorum for changes and messages`},
 		{"3+3 and witness", sitedFacts("a b a b a b w", 1, 2, 3, 4, 7), `survives the loss of any 2 running nodes
 Does not survive the loss of any 3 of n1, n2, n3, n4, n7: no quorum for changes and messages
 Survives the loss of site a (n1, n3, n5)
 Survives the loss of site b (n2, n4, n6)
 Survives the loss of site w (n7)`},
 		{"the witness is down", sitedFacts("a b w", 1, 2, 3).withDown(3), `a single node failure can interrupt service
-Does not survive the loss of any 1 of n1, n2: no quorum for changes and messages
+Does not survive the loss of n1 or n2: no quorum for changes and messages
 Does not survive the loss of site a (n1): no quorum for changes and messages
 Does not survive the loss of site b (n2): no quorum for changes and messages
 Survives the loss of site w (n3)`},

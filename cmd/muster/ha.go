@@ -43,7 +43,7 @@ func printHA(a *app, got adminapi.HA) error {
 		fmt.Fprintf(a.out, "This may be outdated: %s\n\n", got.Unheard)
 	}
 	if got.OneMore != "" {
-		fmt.Fprintf(a.out, "Majority: %s\n\n", got.OneMore)
+		fmt.Fprintf(a.out, "Quorum: %s\n\n", got.OneMore)
 	}
 	printTolerance(a.out, got.Tolerance)
 	t := newTable(a.out, "GROUP", "HA", "STATE", "REASON", "PROTECTED")

@@ -21,7 +21,7 @@ func TestHAStatus(t *testing.T) {
 
 	n, _ := cluster.NodeByID(s.w.Rig.M, 2)
 	s.w.Rig.Must(cluster.DownEntry(2, n.Incarnation))
-	contains(t, s.must("ha", "status"), "the users of node1, node2 would have no home if one more node died",
+	contains(t, s.must("ha", "status"), "the users of node1, node2 would lose service if one more node failed",
 		"Running in Backup Mode", "Failed Over with Critical Services Not Running  Peer Down", "start musterd on node2", "node2 failed over: Peer Down, by -")
 	s.fails(fault.Conflict, "node2 is down", "ha", "failover", "node2")
 	s.fails(fault.Unavailable, "start musterd there first", "ha", "fallback", "node2")

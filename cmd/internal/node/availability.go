@@ -74,7 +74,7 @@ func (n *Node) liveness() operate.Liveness {
 	now := time.Now()
 	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: router.SilentAfter, Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorums()}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
-		l.Unheard = n.identity.Name + " hears no leader"
+		l.Unheard = n.identity.Name + " has no contact with a leader"
 	}
 	heard := map[uint32]time.Time{}
 	for _, p := range n.router.Status().Links {
