@@ -90,7 +90,7 @@ func checkComplete(a *app) error {
 		return err
 	}
 	return fault.New(fault.Unavailable, "backup", "", "the backup can be restored, but lacks "+plural.Count(kept.UnreadableFiles, "uploaded file", "uploaded files")+
-		" that no node could supply; start the nodes that are down and back up again")
+		" that no node could supply; muster file problems lists them. Start the nodes that are down, if any, and back up again")
 }
 
 // inFolder names the file if a directory was given, and then returns the cluster's status.
@@ -188,7 +188,11 @@ func (c *backupVerifyCmd) Run(a *app) error {
 		if c.JSON {
 			return printJSON(a.out, m)
 		}
-		fmt.Fprintf(a.out, "%s is intact: %s", in.Path, describeBackup(m))
+		verdict := "is intact"
+		if u := m.UploadReport; m.Uploads != nil && !u.Unchecked && u.Present < u.Listed {
+			verdict = "can be restored, but lacks uploaded files"
+		}
+		fmt.Fprintf(a.out, "%s %s: %s", in.Path, verdict, describeBackup(m))
 		return nil
 	})
 }

@@ -43,7 +43,7 @@ func (c *nodeSiteCmd) Run(a *app) error {
 	if c.Clear {
 		done = c.Node + " has no site"
 	}
-	return a.change(http.MethodPut, "/nodes/"+url.PathEscape(c.Node)+"/site", adminapi.NodeSite{Site: site}, done+"; muster ha status shows the redundancy groups and the fault tolerance")
+	return a.change(http.MethodPut, "/nodes/"+url.PathEscape(c.Node)+"/site", adminapi.NodeSite{Site: &site}, done+"; muster ha status shows the redundancy groups and the fault tolerance")
 }
 
 // printTolerance shows which failures the cluster survives. A node of an older release reports none.

@@ -93,7 +93,10 @@ var (
 		}, changes)
 	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site. Voters, backups and file replicas are spread over the sites.",
 		func(ctx context.Context, op Operator, in *adminapi.SetSite) (adminapi.Done, error) {
-			return op.SetSite(ctx, in.Name, in.Body.Site)
+			if in.Body.Site == nil {
+				return adminapi.Done{}, fault.New(fault.BadRequest, "node.site", in.Name, `the field "site" is required; an empty string removes the site`)
+			}
+			return op.SetSite(ctx, in.Name, *in.Body.Site)
 		}, changes)
 	PublisherMove = declare("publisher.move", "PUT /publisher/{name}", operation.Administrator, "Make a node the publisher.", byName(Operator.MovePublisher), changes)
 	GroupList     = declare("group.list", "GET /groups", operation.Reader, "List the redundancy groups.", plain(Operator.Groups))

@@ -100,7 +100,7 @@ type (
 
 	// NodeSite is a node's site; empty for none.
 	NodeSite struct {
-		Site string `json:"site"`
+		Site *string `json:"site"` // required
 	}
 
 	// SetMode selects the user assignment mode.

@@ -158,4 +158,9 @@ func changes(c *UserChange) string {
 }
 
 // AuditSubject returns the node and its new site.
-func (in *SetSite) AuditSubject() string { return strings.TrimSpace(in.Name + " " + in.Body.Site) }
+func (in *SetSite) AuditSubject() string {
+	if in.Body.Site == nil {
+		return in.Name
+	}
+	return strings.TrimSpace(in.Name + " " + *in.Body.Site)
+}

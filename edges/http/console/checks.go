@@ -112,6 +112,9 @@ func (q *request) findings(p *picture) []finding {
 			all = append(all, q.clockFinding(r))
 		}
 		for _, s := range r.Figures.Services {
+			if s.Reason == monitor.ReasonWitness {
+				continue
+			}
 			check("services", s.State == string(monitor.Started), serious, finding{Title: q.texts.both("check.service", s.Name, r.Name), Problem: say("check.serviceproblem"), Cause: s.Reason, Fix: say("check.servicefix"), URL: url, Link: link})
 		}
 		free := int64(q.setting("disk.reserve")) << 20
@@ -133,7 +136,7 @@ func (q *request) findings(p *picture) []finding {
 		days := int(c.NotAfter.Sub(q.c.now()) / (24 * time.Hour))
 		check("certificates", c.Problem == "", warning, finding{Title: q.texts.both("check.certificate", name, q.texts.count("system.days", days)), Problem: c.Problem, Cause: say("check.certificatecause", c.File), Fix: say("check.certificatefix"), URL: Root + "certificates", Link: say("nav.certificates")})
 	}
-	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.userFindings(), q.integrationFindings(p.Status.Alarms))
+	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.restoreFindings(), q.userFindings(), q.integrationFindings(p.Status.Alarms))
 }
 
 // userFindings looks at every account.

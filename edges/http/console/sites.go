@@ -13,7 +13,7 @@ import (
 const independentSites = 3
 
 func setSite(q *request, node string) error {
-	_, err := execute(q, http.NodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: q.PostFormValue("site")}})
+	_, err := execute(q, http.NodeSite, adminapi.SetSite{Name: node, Body: adminapi.NodeSite{Site: new(q.PostFormValue("site"))}})
 	return err
 }
 

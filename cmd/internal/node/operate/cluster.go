@@ -269,7 +269,10 @@ func (o *Operator) SetService(ctx context.Context, name, node string, run bool) 
 	for _, s := range o.p.Runner.Report() {
 		known = known || s.Name == name
 	}
+	target, _ := cluster.NodeByID(o.p.State, id)
 	switch {
+	case known && run && target.Witness:
+		return adminapi.Done{}, fault.New(fault.NotAllowed, "admin.service", name, target.Name+" is a witness and runs no client services")
 	case !known:
 		return adminapi.Done{}, fault.New(fault.NotFound, "admin.service", name, "there is no service "+name+"; muster services lists them")
 	case name == Essential:
