@@ -20,11 +20,11 @@ const [ann, ben] = ["Ann", "Ben"].map((name) => {
   return user;
 });
 
-const ldap = spawn(process.env.BIN + "/muster", ["demo", "directory", "--users", "5", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
+const ldap = spawn(process.env.BIN + "/muster", ["demo", "directory", "--users", "9", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
 process.on("exit", () => ldap.kill("SIGINT"));
 let ldapOutput = "";
 ldap.stdout.on("data", (part) => { ldapOutput += part; });
-const ldapSettings = ["servers", "authorities", "base", "bind_dn", "make_accounts", "accounts_interval"];
+const ldapSettings = ["servers", "authorities", "base", "bind_dn", "make_accounts", "match_by_name", "accounts_interval"];
 
 const { browser, page } = await browse((text) => problems.push(text));
 const step = async (name, fn) => {
@@ -233,9 +233,10 @@ try {
     const set = (name, value = ldapOutput.match(new RegExp(`directory\\.${name} (\\S+)`))[1]) => muster("settings", "set", "directory." + name, "--", value);
     set("authorities", readFileSync(join(dir, "directory", "ca.pem"), "utf8"));
     set("make_accounts", "true");
+    set("match_by_name", "true"); // each start of the LDAP servers gives the entries new IDs
     withInput(ldapOutput.match(/echo (\S+) \|/)[1] + "\n", "directory", "password");
     for (const name of ["base", "bind_dn", "servers"]) set(name);
-    const user = { jid: `user00003@${domain}`, password: ldapOutput.match(/password there is (\S+)\./)[1] };
+    const user = { jid: `user00009@${domain}`, password: ldapOutput.match(/password there is (\S+)\./)[1] };
     await logIn(user);
     await reload();
     await page.goto("about:blank");
