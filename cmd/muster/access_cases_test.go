@@ -267,7 +267,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"settings.reset": {{in: rate, cli: "settings reset ha.fallback_rate", web: "POST settings/revert?reset=1&name=ha.fallback_rate", prepare: first("settings.set", newRate)}},
 		"settings.set":   {{in: newRate, cli: "settings set ha.fallback_rate 700", web: "POST settings?confirm=1&ha.fallback_rate=700", prepare: first("settings.reset", rate)}},
 
-		"sync.confirm":    {{fails: "for a confirmation"}},
+		"sync.confirm":    {{fails: "await confirmation"}},
 		"sync.connect":    {{in: berlin, prepare: first("sync.disconnect", object{"name": "berlin"})}},
 		"sync.disconnect": {{in: object{"name": "berlin"}, prepare: first("sync.connect", berlin)}},
 		"sync.forget":     {{in: object{"days": 30}, noop: true}},
