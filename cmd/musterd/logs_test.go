@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -61,22 +62,22 @@ func equalTables(t *testing.T, n *node.Node) {
 	}
 }
 
-func TestMessageLogHasThreeVoters(t *testing.T) {
-	virtual(t, 5, func(t *testing.T, c *simnode.Cluster) {
+func TestBothLogsHaveFiveVoters(t *testing.T) {
+	virtual(t, 6, func(t *testing.T, c *simnode.Cluster) {
 		control, messages := logsOf(c.Hosts())
-		agree(c, "five voters of the control log", control, 5, 0)
-		agree(c, "three voters of the message log, and two that follow", messages, 3, 2)
+		agree(c, "five voters of the control log", control, 5, 1)
+		agree(c, "five voters of the message log", messages, 5, 1)
 		equalTables(t, c.Hosts()[4].Node())
 
 		// The loss of a follower costs it nothing; a removed voter is replaced by a follower.
-		voter := c.Host("n3")
+		voter := c.Host(fmt.Sprint("n", slices.Max(messages[0].Status().Voters)))
 		if _, err := c.Host("n1").Propose(cluster.RemoveEntry(voter.ID)); err != nil {
 			t.Fatal(err)
 		}
 		left := slices.DeleteFunc(c.Hosts(), func(h *simnode.Host) bool { return h == voter })
 		control, messages = logsOf(left)
-		agree(c, "three voters of four", control, 3, 1)
-		agree(c, "another message voter", messages, 3, 1)
+		agree(c, "five voters of five", control, 5, 0)
+		agree(c, "another message voter", messages, 5, 0)
 		c.Until("the removed node to be told", time.Minute, func() bool {
 			return slices.ContainsFunc(voter.Node().Alarms().Active(), func(a monitor.Alarm) bool { return a.Name == "node-removed" })
 		})
@@ -171,32 +172,29 @@ func TestMessageLogGate(t *testing.T) {
 	virtual(t, 5, func(t *testing.T, c *simnode.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "five voters of the control log", control, 5, 0)
-		agree(c, "three voters of the message log, and two that follow", messages, 3, 2)
-		var voters, others []*simnode.Host
-		for _, h := range c.Hosts() {
-			if slices.Contains(messages[0].Status().Voters, h.ID) {
-				voters = append(voters, h)
-			} else {
-				others = append(others, h)
+		agree(c, "five voters of the message log", messages, 5, 0)
+		stays, broken, restarted := c.Hosts()[0], c.Hosts()[1:4], c.Hosts()[4]
+		for _, h := range broken { // they keep voting in the control log
+			if err := h.Node().Messages().Close(); err != nil {
+				t.Fatal(err)
 			}
 		}
-		voters[1].Kill(0)
-		voters[2].Kill(50)
-		others[0].Kill(0)
-		others[0].Start()
+		restarted.Kill(0)
+		restarted.Start()
 		c.Until("the node to have caught up with the control log", time.Minute, func() bool {
-			_, why := others[0].Node().Runner().Ready()
+			_, why := restarted.Node().Runner().Ready()
 			return strings.Contains(why, "waits for the message log")
 		})
 		time.Sleep(30 * time.Second)
-		if others[0].Ready() || !voters[0].Ready() || !others[1].Ready() {
+		if restarted.Ready() || !stays.Ready() {
 			t.Errorf("with no majority of the message log: %s", c.Describe())
 		}
-		voters[1].Start()
-		c.Until("all of them to serve", 30*time.Second, func() bool { return others[0].Ready() && voters[1].Ready() })
-		voters[2].Start()
-		c.Until("all to serve", 30*time.Second, voters[2].Ready)
-		equalTables(t, others[0].Node())
+		for _, h := range broken {
+			h.Kill(50)
+			h.Start()
+			c.Until(h.Name+" and "+restarted.Name+" to serve", 30*time.Second, func() bool { return h.Ready() && restarted.Ready() })
+		}
+		equalTables(t, restarted.Node())
 	})
 }
 
