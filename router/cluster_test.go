@@ -201,6 +201,7 @@ func TestNothingVanishesWhenTheHomeDies(t *testing.T) {
 
 func TestBothNodesDown(t *testing.T) {
 	simulate(t, 3, func(g *rig) {
+		g.set("ha.cross_group_failover", "false")
 		g.users(1, "alice")
 		home := g.homes(t, "alice")
 		g.users(3, "bob")
@@ -220,6 +221,12 @@ func TestBothNodesDown(t *testing.T) {
 		if _, err := g.nodes[3].r.Bind(ctx, BindRequest{User: addr("alice"), Sink: &client{g: g}}); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("bind without a home: %v", err)
 		}
+
+		g.set("ha.cross_group_failover", "true")
+		alice := g.online(3, "alice/a")
+		alice.take()
+		bob.message("alice", "2")
+		alice.want("message chat bob/b 2")
 	})
 }
 
