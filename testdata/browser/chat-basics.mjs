@@ -236,7 +236,7 @@ try {
     set("match_by_name", "true"); // each start of the LDAP servers gives the entries new IDs
     withInput(ldapOutput.match(/echo (\S+) \|/)[1] + "\n", "directory", "password");
     for (const name of ["base", "bind_dn", "servers"]) set(name);
-    const user = { jid: `user00009@${domain}`, password: ldapOutput.match(/password there is (\S+)\./)[1] };
+    const user = { jid: `user00009@${domain}`, password: ldapOutput.match(/password is (\S+)\./)[1] };
     await logIn(user);
     await reload();
     await page.goto("about:blank");
