@@ -93,7 +93,7 @@ async def main(arguments: argparse.Namespace) -> int:
     manager, directory = Beside(cluster, "callmanager"), Beside(cluster, "directory")
     alice, bob = Person(cluster, first | {"password": "in-the-directory"}), Person(cluster, second)
     try:
-        checks.record("a call manager's people become users by typing what the demo says", "1005 people" in (told := type_in(cluster, manager)), told)
+        checks.record("a call manager's people become users by typing what the demo says", "1005 users in CUCM" in (told := type_in(cluster, manager)), told)
         checks.record("and the directory's passwords count", "authenticates against LDAP" in (told := type_in(cluster, directory)), told)
         await bob.arrive(cluster.nodes[-1]["name"])
         await checks.attempt("somebody logs in with the password of the directory", arrives(alice, cluster))
