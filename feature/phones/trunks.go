@@ -43,7 +43,7 @@ type Peer struct {
 	Kind    string     `json:"kind"` // "trunk" or "gateway"
 	Node    string     `json:"node"`
 	State   string     `json:"state"`
-	Time    *time.Time `json:"time"` // of a trunk's last request, or since when a gateway is down
+	Time    *time.Time `json:"time,omitempty"` // of a trunk's last request, or since when a gateway is down
 }
 
 func (f *Feature) localPeers([]byte) []byte {
