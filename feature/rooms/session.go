@@ -343,6 +343,9 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 // sayTries is how often a message is put to the room whose outcome is not known; each takes ten seconds.
 const sayTries = 6
 
+// isolatedTries replaces sayTries on an isolated node: an hour. It needs a bound, because on a stopped router each attempt times out at once.
+const isolatedTries = 360
+
 func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 	c.Ask(p.To.Bare(), askSay, q.encode(), func(c *router.Ctx, _ []byte, err error) {
 		switch {
@@ -350,9 +353,9 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.say(c, p, q, try+1)
 		case committed(c, p, q):
-		case fault.Is(err, fault.Timeout) && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
+		case fault.Is(err, fault.Timeout) && try < isolatedTries && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
 			c.InDoubt()
-			f.say(c, p, q, try)
+			f.say(c, p, q, try+1)
 		default:
 			c.ReplyFault(p, err)
 		}
