@@ -41,6 +41,9 @@ packages: build ## A deb and an rpm in dist/
 test: ## All tests
 	$(GO) test -trimpath -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN) + 1)) ./...
 
+guide: ## Build and test the example of docs/adding-a-feature.md
+	$(GO) test -trimpath -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
+
 race: ## The core's tests under the race detector (needs a C compiler)
 	.ci/run race
 

@@ -1,7 +1,8 @@
+//go:build guide
+
 package tidy
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,13 +14,64 @@ import (
 	"muster/log"
 )
 
-var guideBlock = regexp.MustCompile("(?s)(?:`([^`\n]+)`\n)?```(go|proto)\n(.*?)```")
+var guideBlock = regexp.MustCompile("(?s)(?:`([^`\n]+)`\n)?```(go|proto|)\n(.*?)```")
 
-// TestGuideExample compiles the feature and the edge of docs/adding-a-feature.md as printed, in an overlay of this module.
+// TestGuideExample adds the feature and the edge of docs/adding-a-feature.md, as printed, to a copy of the
+// repository and runs the tests that concern them. A new kind recompiles every package, hence the tag: make guide.
 func TestGuideExample(t *testing.T) {
+	files := guideFiles(t)
+	for name, want := range map[string]string{"log/kinds.go": `"feature/motto/state", Control, %d,`, "feature/motto/state/state.go": ".Since(%d)"} {
+		if want = fmt.Sprintf(want, log.NewestVersion); !strings.Contains(files[name], want) {
+			t.Errorf("the example's %s must use the newest cluster version: %s", name, want)
+		}
+	}
+	dir := t.TempDir()
+	tracked, err := exec.Command("git", "-C", "../..", "ls-files", "--cached", "--others", "--exclude-standard").Output()
+	if err != nil {
+		t.Fatalf("git ls-files: %v", err)
+	}
+	for name := range strings.Lines(string(tracked)) {
+		name = strings.TrimSpace(name)
+		if text, err := os.ReadFile(filepath.Join("../..", name)); err == nil && files[name] == "" {
+			files[name] = string(text)
+		}
+	}
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, args := range []string{
+		"./feature/motto/state -update",
+		"./feature/motto/... ./edges/quote ./log ./cmd/internal/modules",
+		"./cmd/internal/scenarios -run=^TestScenarios$/^motto$|^(TestAdvertisedIsThere|TestRequestsAreComplete|TestSpecifications)$",
+		"./internal/tidy -run=^(TestImports|TestDocumented|TestStatePackagesArePure|TestKindOwnersExist)$",
+	} {
+		cmd := exec.Command("go", append([]string{"test"}, strings.Fields(args)...)...)
+		// -trimpath reuses the compiled dependencies; without optimization the rest compiles faster.
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-trimpath -vet=off -buildvcs=false -ldflags=-s '-gcflags=muster/...=-N -l -dwarf=false'")
+		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "no tests to run") {
+			t.Fatalf("go test %s: %v\n%s", args, err, out)
+		}
+	}
+}
+
+// guideFiles returns the files that the guide adds or changes, by name.
+func guideFiles(t *testing.T) map[string]string {
+	const kinds, features, edges = "log/kinds.go", "cmd/internal/modules/features.go", "cmd/internal/modules/edges.go"
 	// The output of protoc for the guide's motto.proto, since tests do not have protoc.
 	generated := read(t, "internal/tidy/testdata/motto.pb.go")
-	files := map[string]string{"feature/motto/state/mottopb/motto.pb.go": generated, "log/kinds.go": read(t, "log/kinds.go")}
+	files := map[string]string{"feature/motto/state/mottopb/motto.pb.go": generated, kinds: read(t, kinds), features: read(t, features), edges: read(t, edges)}
+	insert := func(name, after, text string) {
+		if !strings.Contains(files[name], after) {
+			t.Fatalf("%s lacks %q, after which the guide adds a line", name, after)
+		}
+		files[name] = strings.Replace(files[name], after, after+text, 1)
+	}
 	for _, m := range guideBlock.FindAllStringSubmatch(read(t, "docs/adding-a-feature.md"), -1) {
 		switch name, text := m[1], m[3]; {
 		case m[2] == "proto":
@@ -31,41 +83,21 @@ func TestGuideExample(t *testing.T) {
 		case name != "":
 			files[name] = text
 		case strings.Contains(text, " Kind = "):
-			files["log/kinds.go"] += "const" + text
+			files[kinds] += "const" + text
 		case strings.HasPrefix(text, "\t{MottoSet"):
-			head, table, _ := strings.Cut(files["log/kinds.go"], "\nvar kinds = ")
-			files["log/kinds.go"] = head + "\nvar kinds = " + strings.Replace(table, "\n}\n", "\n"+text+"}\n", 1)
+			head, table, _ := strings.Cut(files[kinds], "\nvar kinds = ")
+			files[kinds] = head + "\nvar kinds = " + strings.Replace(table, "\n}\n", "\n"+text+"}\n", 1)
 		case strings.Contains(text, "func (f *Feature)"):
 			files["feature/motto/motto.go"] += text
+		case strings.Contains(text, "motto.New()"):
+			insert(features, "import (\n", "\t\"muster/feature/motto\"\n")
+			insert(features, "\t\taccount.New(),\n", text)
+		case strings.Contains(text, "quote.Edge()"):
+			insert(edges, "import (\n", "\t\"muster/edges/quote\"\n")
+			insert(edges, "[]edges.Edge{\n", text)
+		default:
+			t.Errorf("this test does not know where the guide's block belongs:\n%s", text)
 		}
 	}
-	for name, want := range map[string]string{"log/kinds.go": `"feature/motto/state", Control, %d,`, "feature/motto/state/state.go": ".Since(%d)"} {
-		if want = fmt.Sprintf(want, log.NewestVersion); !strings.Contains(files[name], want) {
-			t.Errorf("the example's %s must use the newest cluster version: %s", name, want)
-		}
-	}
-
-	dir, replace := t.TempDir(), map[string]string{}
-	write := func(name, text string) string {
-		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	for name, text := range files {
-		replace[name] = write(name, text)
-	}
-	overlay, _ := json.Marshal(map[string]any{"Replace": replace})
-	flag := "-overlay=" + write("overlay.json", string(overlay))
-	for _, args := range [][]string{
-		{"build", "-trimpath", flag, "./feature/motto", "./edges/quote"},
-		{"test", "-trimpath", flag, "-vet=off", "-run=TestKindTable", "./log"},
-	} {
-		cmd := exec.Command("go", args...)
-		cmd.Dir = "../.."
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("go %s: %v\n%s", args[0], err, out)
-		}
-	}
+	return files
 }

@@ -3,6 +3,7 @@ package modules_test
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -252,8 +253,13 @@ func checkUsers(rt *rapid.T, r *fsmtest.Rig) {
 // FuzzBodies feeds any bytes as the body of every kind: they are accepted or
 // rejected, never a panic or a halt, and the digests stay true.
 func FuzzBodies(f *testing.F) {
-	for _, l := range append(script(), messageScript()...) {
-		f.Add(uint16(l.entry.Kind), l.entry.Body)
+	control, messages := featureEntries(f, log.Control), featureEntries(f, log.Message)
+	seeds := slices.Concat(control, messages, []*log.Entry{cluster.MessageVersionEntry(2)})
+	for _, s := range script() {
+		seeds = append(seeds, s.Entry)
+	}
+	for _, e := range seeds {
+		f.Add(uint16(e.Kind), e.Body)
 	}
 	f.Add(uint16(log.UserCreate), protowire.AppendVarint(nil, 1<<40))
 	f.Fuzz(func(t *testing.T, kind uint16, body []byte) {
@@ -263,17 +269,16 @@ func FuzzBodies(f *testing.F) {
 		}
 		if info.Log == log.Message {
 			r := fsmtest.NewMessage(t, modules.Message()...)
-			for _, l := range messageScript()[:4] {
-				r.Apply(l.entry)
-			}
+			r.Apply(messages[0]) // a stored message
 			r.Apply(&log.Entry{Kind: log.Kind(kind), Body: body})
 			r.Verify()
 			return
 		}
 		r := fsmtest.New(t, modules.Control()...)
-		for _, l := range script()[:26] {
-			r.Apply(l.entry)
+		for _, l := range script()[:24] {
+			r.Apply(l.Entry)
 		}
+		r.Apply(control[0], control[2]) // a contact and a subscription request
 		r.Apply(&log.Entry{Kind: log.Kind(kind), Body: body})
 		r.Verify()
 	})

@@ -12,42 +12,10 @@ import (
 
 	"muster/cmd/internal/modules"
 	message "muster/feature/message/state"
-	"muster/feature/message/state/messagepb"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/log"
 )
-
-// messageScript is script for the message log.
-func messageScript() []line {
-	put := func(from, to string, input uint64) *log.Entry {
-		return message.PutEntry(message.Put{From: from, To: to, XML: []byte("<message from='" + from + "' to='" + to + "'><body>hi</body></message>"),
-			SenderID: 0x1122334455667788, RecipientID: 0x99aabbccddeeff00, Origin: message.Origin{ID: fmt.Sprint("o", input)}, Session: 77, Input: input,
-			KeepSent: true, KeepReceived: input != 2, Limit: 100})
-	}
-	const second = 2 << 12 // the number of the second record's first entry
-	return []line{
-		{false, put(alice.String(), bob.String(), 1)},
-		{true, put(bob.String(), alice.String(), 2)},
-		{true, put(alice.String(), bob.String(), 3)},
-		{true, put(alice.String(), alice.String(), 4)},
-		{false, message.SessionEntry(message.Session{ID: 77, User: alice.String(), Resource: "phone", Key: []byte("key"), Base: 2, Node: 1, Incarnation: 5,
-			Timeout: 5 * time.Minute, Published: 3, Presence: []byte("<presence/>"), Marks: map[string]string{"carbons": "yes", "interested": "1"}},
-			[]string{"carbons", "interested"})},
-		{false, message.ClaimEntry(77, alice.String(), []byte("key"), 2, 9)},
-		{false, log.New(log.MessageTaken, &messagepb.Taken{ // as earlier builds wrote it
-			Inboxes:  []*messagepb.Inbox{{Owner: alice.String(), Numbers: []uint64{second}}, {Owner: bob.String(), Numbers: []uint64{second >> 1}}},
-			Progress: []*messagepb.Progress{{Session: 77, Confirmed: 4, Cursor: second}}})},
-		{false, message.ForgetEntry(message.Ended{Session: 77}, message.Ended{Session: 78})},
-		{false, message.TrimEntry(second)},
-		{false, message.PurgeEntry(alice.String(), 3<<12)},
-		{false, cluster.MessageVersionEntry(2)},
-		{true, cluster.MessageVersionEntry(3)}, // what came with it stands below
-		{false, message.PastEntry(message.Past{Owner: alice.String(), Other: bob.String(), Sent: true, ID: "1600000000000000", Time: fsmtest.Start.Add(-time.Hour),
-			XML: []byte("<message from='alice@example.com/phone' to='bob@example.com'><body>hi</body></message>")})},
-		{false, message.PurgePastEntry(alice.String(), 3<<12, fsmtest.Start)},
-	}
-}
 
 // genMessage draws an entry of the message log, sensible or not.
 func genMessage(rt *rapid.T) *log.Entry {

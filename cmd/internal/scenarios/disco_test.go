@@ -14,68 +14,23 @@ import (
 	"muster/router/stanza"
 )
 
-// requests has one request for every payload that some feature handles, by the
-// feature that says so in service discovery.
-var requests = map[string]struct{ typ, payload string }{
-	stanza.NSDiscoInfo:    {"get", "<query xmlns='http://jabber.org/protocol/disco#info'/>"},
-	stanza.NSDiscoItems:   {"get", "<query xmlns='http://jabber.org/protocol/disco#items'/>"},
-	stanza.NSRoster:       {"get", "<query xmlns='jabber:iq:roster'/>"},
-	stanza.NSBlocking:     {"get", "<blocklist xmlns='urn:xmpp:blocking'/>"},
-	stanza.NSCarbons:      {"set", "<enable xmlns='urn:xmpp:carbons:2'/>"},
-	stanza.NSPrivate:      {"get", "<query xmlns='jabber:iq:private'><x xmlns='urn:x'/></query>"},
-	stanza.NSVCard:        {"get", "<vCard xmlns='vcard-temp'/>"},
-	stanza.NSPing:         {"get", "<ping xmlns='urn:xmpp:ping'/>"},
-	stanza.NSVersion:      {"get", "<query xmlns='jabber:iq:version'/>"},
-	stanza.NSTime:         {"get", "<time xmlns='urn:xmpp:time'/>"},
-	stanza.NSLast:         {"get", "<query xmlns='jabber:iq:last'/>"},
-	stanza.NSCommands:     {"set", "<command xmlns='http://jabber.org/protocol/commands' node='x'/>"},
-	stanza.NSRegister:     {"get", "<query xmlns='jabber:iq:register'/>"},
-	stanza.NSPubSub:       {"get", "<pubsub xmlns='http://jabber.org/protocol/pubsub'><subscriptions/></pubsub>"},
-	stanza.NSPubSubOwner:  {"get", "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><default/></pubsub>"},
-	stanza.NSOfflineNodes: {"get", "<offline xmlns='http://jabber.org/protocol/offline'><fetch/></offline>"},
-	stanza.NSMAM:          {"get", "<metadata xmlns='urn:xmpp:mam:2'/>"},
-	stanza.NSExtDisco:     {"get", "<services xmlns='urn:xmpp:extdisco:2'/>"},
-	stanza.NSSearch:       {"get", "<query xmlns='jabber:iq:search'/>"},
-	stanza.NSUpload:       {"get", "<request xmlns='urn:xmpp:http:upload:0' filename='a' size='1'/>"},
-	stanza.NSPush:         {"set", "<disable xmlns='urn:xmpp:push:0' jid='push.example.org'/>"},
-}
-
-// elsewhere are the features that are no requests, with where they are to be found.
-var elsewhere = map[string]string{
-	"urn:xmpp:mds:server-assist:0":     "messages: the scenario of feature/displayed",
-	"urn:xmpp:pep-vcard-conversion:0":  "vCards: the scenarios of feature/avatar",
-	"urn:xmpp:bookmarks:1#compat":      "private storage: the scenarios of feature/bookmarks",
-	"urn:xmpp:bookmarks:1#compat-pep":  "a node: the same",
-	"urn:ietf:params:xml:ns:vcard-4.0": "a node: the scenarios of feature/vcard",
-	stanza.NSReporting:                 "blocking somebody: TestReports",
-	stanza.NSCaps:                      "stream features, and a node of the domain",
-	stanza.NSOffline:                   "messages for who has no client",
-	stanza.NSAddresses:                 "messages: the scenarios of feature/multicast",
-	stanza.NSStanzaID:                  "messages that are kept",
-	stanza.NSRSM:                       "pages of an archive",
-	stanza.NSMAM + "#extended":         "an archive's query",
-	stanza.NSMAM + "#groupchat-field":  "an archive's query",
-	"urn:xmpp:fulltext:0":              "the same",
-}
-
-// accountOnly are features of accounts that the domain shows too, since some clients look only there.
-var accountOnly = []string{stanza.NSRoster, stanza.NSBlocking, stanza.NSCarbons, stanza.NSPrivate, stanza.NSVCard, stanza.NSMAM, stanza.NSOfflineNodes,
-	stanza.NSPubSub, stanza.NSPubSubOwner, stanza.NSPush}
+const discoInfoQuery = "<query xmlns='" + stanza.NSDiscoInfo + "'/>"
 
 // TestAdvertisedIsThere: what service discovery shows is answered, and what is answered is shown.
 func TestAdvertisedIsThere(t *testing.T) {
+	rows := readDiscoRows(t)
 	inWorld(t, func(t *testing.T, w *world) {
 		w.addUser("alice", false)
 		w.must(config.SetEntry("register.enabled", "true", 0))
 		alice := w.login("alice/phone")
 		alice.send("<presence/>")
 		domainHas, accountHas := alice.features(domain), alice.features("")
-		for feature, r := range requests {
+		for feature, r := range rows.requests {
 			atDomain := alice.answers(domain, r.typ, r.payload)
 			atAccount := alice.answers("", r.typ, r.payload)
 			shown := slices.Contains(domainHas, feature)
 			switch {
-			case shown && !atDomain && !(atAccount && slices.Contains(accountOnly, feature)):
+			case shown && !atDomain && !(atAccount && rows.accountOnly[feature]):
 				t.Errorf("the domain shows %s and does not answer it", feature)
 			case !shown && atDomain:
 				t.Errorf("the domain answers %s and does not show it", feature)
@@ -91,8 +46,8 @@ func TestAdvertisedIsThere(t *testing.T) {
 			if strings.HasPrefix(feature, stanza.NSPubSub+"#") {
 				continue // the scenarios of feature/pubsub try them
 			}
-			if _, ok := requests[feature]; !ok && elsewhere[feature] == "" {
-				t.Errorf("%s is shown, and this test does not know how to try it", feature)
+			if _, ok := rows.requests[feature]; !ok && rows.tested[feature] == "" {
+				t.Errorf("%s is advertised; add a request or tested row to its feature's testdata/disco.txt", feature)
 			}
 		}
 	})
@@ -109,7 +64,7 @@ func (c *client) features(to string) []string {
 
 func (c *client) shown(to string) []string {
 	var out []string
-	p := c.request(to, "get", requests[stanza.NSDiscoInfo].payload)
+	p := c.request(to, "get", discoInfoQuery)
 	payload, _ := p.Payload()
 	for _, f := range p.Element(payload).All(stanza.NSDiscoInfo, "feature") {
 		out = append(out, f.Attr("var"))
@@ -139,14 +94,11 @@ func (c *client) answers(to, typ, payload string) bool {
 	return p.Type != stanza.TypeError || p.Element(p.Children[0]).Find(stanza.NSStanzas, string(stanza.ServiceUnavailable)) == nil
 }
 
-// TestRequestsAreComplete: the table above knows every payload that a feature registers.
+// TestRequestsAreComplete: the disco.txt files know every payload that a feature registers.
 func TestRequestsAreComplete(t *testing.T) {
 	files, _ := filepath.Glob("../../../feature/*/*.go")
 	names := regexp.MustCompile(`HandleIQ\([^,]*, stanza\.(NS\w+),`)
-	this, err := os.ReadFile("disco_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	requests, namespaces := readDiscoRows(t).requests, stanzaNamespaces(t)
 	found := 0
 	for _, f := range files {
 		source, err := os.ReadFile(f)
@@ -155,12 +107,12 @@ func TestRequestsAreComplete(t *testing.T) {
 		}
 		for _, m := range names.FindAllStringSubmatch(string(source), -1) {
 			found++
-			if !strings.Contains(string(this), "stanza."+m[1]+":") {
-				t.Errorf("%s handles %s, which is not in the table of requests", f, m[1])
+			if _, ok := requests[namespaces[m[1]]]; !ok {
+				t.Errorf("%s handles %s, which has no request row in testdata/disco.txt", f, m[1])
 			}
 		}
 	}
-	if found < len(requests) {
+	if found < 20 {
 		t.Errorf("only %d registrations found: is the pattern right?", found)
 	}
 }
@@ -181,7 +133,7 @@ func TestCapabilitiesMatch(t *testing.T) {
 				t.Error("the hash did not change with the form")
 			}
 			before = ver
-			p := alice.request(domain, "get", requests[stanza.NSDiscoInfo].payload)
+			p := alice.request(domain, "get", discoInfoQuery)
 			payload, _ := p.Payload()
 			info := p.Element(payload)
 			if got := hashOf(info); got != ver {

@@ -70,9 +70,9 @@ func TestPresenceDoesNotLeak(t *testing.T) {
 		}},
 		{"probes", func(asker, _ *client) { asker.send("<presence type='probe' to='subject@example.com'/>") }},
 		{"probes the resource", func(asker, _ *client) { asker.send("<presence type='probe' to='subject@example.com/r'/>") }},
-		{"asks for activity", func(asker, _ *client) { asker.request("subject@example.com", "get", requests[stanza.NSLast].payload) }},
+		{"asks for activity", func(asker, _ *client) { asker.request("subject@example.com", "get", "<query xmlns='jabber:iq:last'/>") }},
 		{"asks for abilities", func(asker, _ *client) {
-			asker.request("subject@example.com", "get", requests[stanza.NSDiscoInfo].payload)
+			asker.request("subject@example.com", "get", discoInfoQuery)
 		}},
 	}
 	for _, rel := range relations {
@@ -124,7 +124,7 @@ func TestRefusalsLookAlike(t *testing.T) {
 		w.addUser("subject", false)
 		asker := w.login("asker/r")
 		asker.send("<presence/>")
-		for feature, r := range requests {
+		for feature, r := range readDiscoRows(t).requests {
 			if slices.Contains([]string{stanza.NSLast, stanza.NSPrivate, stanza.NSMAM, stanza.NSOfflineNodes}, feature) {
 				continue // their specifications want forbidden for another's
 			}

@@ -1,0 +1,23 @@
+package state_test
+
+import (
+	"testing"
+
+	"muster/feature/rooms/state"
+	"muster/fsm"
+	"muster/fsm/fsmtest"
+	"muster/fsm/goldentest"
+	"muster/internal/jid"
+)
+
+func TestGolden(t *testing.T) {
+	alice := goldentest.Alice
+	lobby := jid.MustParse("lobby@conference.example.com")
+	goldentest.Control(t, []fsm.Module{state.Module()},
+		goldentest.Record(state.SetEntry(state.Change{Room: lobby, Limit: 10, Create: true, Avatar: []byte("<vCard xmlns='vcard-temp'/>"),
+			Config:  &state.Config{Name: "Lobby", Description: "For all", Persistent: true, MembersOnly: true, Password: "secret", PrivateMessages: 1, History: 6},
+			Subject: &state.Subject{Text: "Lunch", Nick: "Alice", Time: fsmtest.Start},
+			People:  []state.Person{{JID: alice.String(), Affiliation: state.Owner, Nick: "Alice"}, {JID: "example.org", Affiliation: state.Outcast, Reason: "no"}}})),
+		goldentest.Record(state.DestroyEntry(lobby)),
+	)
+}

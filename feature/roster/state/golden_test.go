@@ -1,0 +1,18 @@
+package state_test
+
+import (
+	"testing"
+
+	"muster/feature/roster/state"
+	"muster/fsm"
+	"muster/fsm/goldentest"
+)
+
+func TestGolden(t *testing.T) {
+	alice, bob := goldentest.Alice, goldentest.Bob
+	goldentest.Control(t, []fsm.Module{state.Module()},
+		goldentest.Record(state.SetEntry(alice, bob, "Bob", []string{"Friends"})),
+		goldentest.Record(state.SubscriptionEntry(state.Request{From: alice, To: bob, Type: state.Subscribe, Payload: []byte("<presence/>")})),
+		goldentest.Record(state.RemoveEntry(alice, bob)),
+	)
+}
