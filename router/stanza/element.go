@@ -25,7 +25,7 @@ type Node struct {
 
 // ParseElement reads and validates one element, where jabber:client is the default namespace in scope.
 func ParseElement(b []byte) (*Element, error) {
-	item, err := xmltok.Parse(b, nil)
+	item, err := xmltok.Parse(b, storedLimits)
 	if err != nil {
 		return nil, err
 	}

@@ -103,7 +103,7 @@ func address(dst *jid.JID, s string, before *Error) *Error {
 // jabber:client is the default namespace in scope, and validates it. Errors
 // are those of xmltok.Parse and FromElement; the packet is nil.
 func ParsePacket(b []byte) (*Packet, error) {
-	item, err := xmltok.Parse(b, nil)
+	item, err := xmltok.Parse(b, storedLimits)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,11 @@ const MaxID = 1024
 // RFC 6121 sections 4.7.1 and 5.2.2. It returns the error to answer with, or
 // nil. An unknown type of message is no error: it means normal.
 func ValidateClient(p *Packet) *Error {
-	switch {
+	switch tooLarge := CheckSize(p); {
 	case len(p.ID) > MaxID:
 		return NewError(PolicyViolation, "id too long")
+	case tooLarge != nil:
+		return tooLarge
 	case p.Kind == KindIQ:
 		return validateIQ(p)
 	case p.Kind == KindPresence:
