@@ -24,6 +24,7 @@ type BindRequest struct {
 	Remote    string // the client's network address, for the administrator's lists
 	Wishes    []Wish // what the client wants on from the start; those that no feature knows are ignored
 	Archive   bool   // the client takes from its user's archive what came before (XEP-0386 section 3.2)
+	SendOnly  bool   // the client cannot receive messages: those for its full JID go to the bare JID
 }
 
 // Bind makes a session and attaches it to its user's actor, here or over a
@@ -59,6 +60,9 @@ func (r *Router) Bind(ctx context.Context, b BindRequest) (*Session, error) {
 	}
 	if b.Passing {
 		_ = s.marks.set(passingMark, "yes")
+	}
+	if b.SendOnly {
+		_ = s.marks.set(sendOnlyMark, "yes")
 	}
 	r.sessions.add(s)
 	s.mu.Lock()

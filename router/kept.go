@@ -226,6 +226,19 @@ func (c *Ctx) Wants(p *stanza.Packet) bool {
 
 // Taken says that the client has these stanzas: kept messages, and errors for its own. It never blocks.
 func (s *Session) Taken(ps []*stanza.Packet) {
+	if !s.TakenPaced(ps) {
+		return
+	}
+	s.mu.Lock()
+	backlog := s.marks.m[BacklogMark] != ""
+	s.mu.Unlock()
+	if backlog {
+		s.RequestBacklog()
+	}
+}
+
+// TakenPaced is Taken for a sink that calls RequestBacklog itself. It reports whether one of the stanzas was persisted.
+func (s *Session) TakenPaced(ps []*stanza.Packet) bool {
 	t := Taken{User: s.user}
 	s.mu.Lock()
 	if s.record != nil {
@@ -247,13 +260,18 @@ func (s *Session) Taken(ps []*stanza.Packet) {
 		rec.Confirm(Progress{Session: t.Session, Claims: t.Claims, Refusals: s.refusals.list()}, func() {})
 	}
 	if len(t.Numbers) == 0 {
-		return
+		return false
 	}
 	s.r.taken(t)
+	return true
+}
+
+// RequestBacklog asks the home node for the next portion of the offline queue, if any is left. It never blocks.
+func (s *Session) RequestBacklog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.marks.m[BacklogMark] == "" || s.state != attached:
+	case s.state != attached:
 	case s.at != nil:
 		at := s.at
 		at.actor.post(event{call: func(a *Actor) { a.more(at) }})

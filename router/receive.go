@@ -45,10 +45,23 @@ func (a *Actor) target(p *stanza.Packet) target {
 	switch {
 	case p.To.Resource == "":
 		return targetBare
-	case a.SessionByResource(p.To.Resource) != nil:
-		return targetSession
+	case a.SessionByResource(p.To.Resource) == nil:
+		return targetMissing
+	case p.Kind == stanza.KindMessage && !p.IsError() && a.Addressee(p.To) == nil:
+		return targetBare
 	}
-	return targetMissing
+	return targetSession
+}
+
+// sendOnlyMark is the attribute of a session that was bound with SendOnly.
+const sendOnlyMark = "send-only"
+
+// Addressee returns the session that receives messages addressed to a full JID; nil if there is none.
+func (a *Actor) Addressee(to jid.JID) *Attached {
+	if at := a.SessionByResource(to.Resource); at != nil && at.Mark(sendOnlyMark) == "" {
+		return at
+	}
+	return nil
 }
 
 // presence sums up the sessions.

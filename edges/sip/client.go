@@ -28,9 +28,7 @@ type client struct {
 	sent     uint64              // stanzas handed to the router
 	handled  uint64              // of them: those that it has finished with
 	waiting  map[string]*awaited // by the stanza's id
-	inbox    []*stanza.Packet    // for the phone
-	unwanted []*stanza.Packet    // that it cannot show
-	busy     bool                // a message is under way to it
+	out      outbound
 	ended    bool
 	flow     flow   // of one that is registered
 	callID   string // of its registration
@@ -61,10 +59,7 @@ type clients struct {
 	all map[clientKey]*client
 }
 
-const (
-	maxInbox   = 200              // messages that wait for a phone to answer the one before
-	senderTime = 10 * time.Minute // after which one that only sends is forgotten
-)
+const senderTime = 10 * time.Minute // after which one that only sends is forgotten
 
 var (
 	_ router.Sink    = (*client)(nil)
@@ -80,7 +75,7 @@ func (s *service) client(ctx context.Context, k clientKey, resource string) (*cl
 		return c, nil
 	}
 	c = &client{s: s, user: k.user, key: k, waiting: map[string]*awaited{}, until: time.Now().Add(senderTime)}
-	session, err := s.Router.Bind(ctx, router.BindRequest{User: k.user, Resource: resource, Sink: c, Transport: "sip", Remote: k.contact})
+	session, err := s.Router.Bind(ctx, router.BindRequest{User: k.user, Resource: resource, Sink: c, Transport: "sip", Remote: k.contact, SendOnly: k.contact == ""})
 	if err != nil {
 		return nil, err
 	}
@@ -178,15 +173,9 @@ func (c *client) Deliver(p *stanza.Packet) error {
 		if w := c.waiting[p.ID]; w != nil {
 			w.failed = conditionOf(p)
 		}
-	case c.key.contact == "":
-	case len(c.inbox) >= maxInbox:
-		return fault.New(fault.Overloaded, "sip.deliver", c.user.String(), "the phone is not accepting messages")
+	case c.key.contact == "": // only a home node of an earlier release delivers to a send-only session
 	default:
-		c.inbox = append(c.inbox, p)
-		if !c.busy {
-			c.busy = true
-			c.s.jobs.enqueue(c.s.guard, c.forward)
-		}
+		c.enqueue(p)
 	}
 	return nil
 }
@@ -223,8 +212,8 @@ func (c *client) end(clean bool) {
 	}
 	c.s.clients.mu.Unlock()
 	c.mu.Lock()
-	rest := append(c.unwanted, c.inbox...)
-	c.inbox, c.unwanted, c.ended = nil, nil, true
+	rest := c.out.drain()
+	c.ended = true
 	session, talks := c.session, slices.Clone(c.talks)
 	c.writing.stop()
 	c.mu.Unlock()

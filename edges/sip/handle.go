@@ -33,7 +33,7 @@ func (q *request) may(u jid.JID) bool { return q.trusted || q.sender == u }
 type handler func(q *request) (res *sip.Response, then func())
 
 type counters struct {
-	busy, requests, notified, refused, overloaded, panics, confirming atomic.Int64
+	busy, requests, notified, refused, overloaded, panics, confirming, undeliverable atomic.Int64
 }
 
 // What there is, for those who ask.
@@ -220,6 +220,7 @@ func (s *service) Metrics() []metric.Sample {
 		counter("muster_sip_requests_total", "SIP requests received.", &s.count.requests),
 		counter("muster_sip_notifications_total", "SIP notifications sent.", &s.count.notified),
 		counter("muster_sip_refused_total", "SIP requests answered with an error.", &s.count.refused),
+		counter("muster_sip_undeliverable_total", "Messages that a SIP device rejected or that were too long for it.", &s.count.undeliverable),
 		counter("muster_sip_overloaded_total", "SIP requests rejected because of overload.", &s.count.overloaded),
 		counter("muster_sip_panics_total", "Panics recovered in SIP request handlers.", &s.count.panics),
 	)

@@ -146,58 +146,12 @@ func (s *service) registeredAt(u jid.JID, source string) *client {
 	return nil
 }
 
-// forward gives the phone its messages, one after the other.
-func (c *client) forward() {
-	for {
-		c.mu.Lock()
-		if len(c.inbox) == 0 || c.ended {
-			c.busy = false
-			c.mu.Unlock()
-			return
-		}
-		p := c.inbox[0]
-		c.mu.Unlock()
-		code := 200
-		if body, ok := p.Child(stanza.NSClient, "body"); ok {
-			c.told(p.From.Bare(), typingIdle) // the text says so
-			code = c.say(p.From.Bare(), content{text: p.Element(body).Text()})
-		} else { // it is of the moment, or for programs
-			c.tellTyping(p)
-		}
-		c.mu.Lock()
-		if c.ended {
-			c.busy = false
-			c.mu.Unlock()
-			return // who ended it has what was not taken
-		}
-		switch {
-		case code >= 200 && code < 300:
-			c.inbox = c.inbox[1:]
-			c.mu.Unlock()
-			c.session.Taken([]*stanza.Packet{p})
-		case lasting(code): // this phone will never show it: the user's next client may
-			c.inbox, c.unwanted = c.inbox[1:], append(c.unwanted, p)
-			c.mu.Unlock()
-		default:
-			c.busy = false
-			c.mu.Unlock()
-			c.end(false)
-			return
-		}
-	}
-}
-
-// lasting reports whether a refusal is about the message, not about the phone.
-func lasting(code int) bool {
-	return code == 413 || code == 415 || code == 488 || code == 406 || code == 603
-}
-
 // write sends a message by itself to a phone and returns the answer's status; 0 if there was none.
-func (s *service) write(u jid.JID, f flow, from jid.JID, what content) int {
+func (s *service) write(u jid.JID, f flow, from jid.JID, what content) answer {
 	run := s.run.Load()
 	var target sip.Uri
 	if run == nil || sip.ParseUri(f.Contact, &target) != nil {
-		return 0
+		return answer{}
 	}
 	return s.send(what, from, u, func(contentType string, body []byte) *sip.Request {
 		r := newRequest(sip.MESSAGE, target, "<"+uriOf(from)+">;tag="+rand.Text()[:12], "<"+uriOf(u)+">", rand.Text(), 1)

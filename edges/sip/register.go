@@ -73,6 +73,9 @@ func (s *service) register(q *request) (*sip.Response, func()) {
 		c.mu.Unlock()
 	}
 	return res, func() {
+		for _, c := range s.registered(u) {
+			c.retryNow()
+		}
 		for _, c := range begun {
 			c.appear()
 		}

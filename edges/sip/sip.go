@@ -96,6 +96,7 @@ type service struct {
 	*edges.Node
 	presence Presence
 	contacts Contacts
+	messages Messages
 	trunks   trunks
 	nonces   nonces
 	count    counters
@@ -144,12 +145,15 @@ func open(n *edges.Node) (monitor.Service, error) {
 		if t, ok := f.(Trunks); ok {
 			t.UseTrunks(s.peerStatus, s.testPeers)
 		}
+		if m, ok := f.(Messages); ok {
+			s.messages = m
+		}
 		if l, ok := f.(Lines); ok {
 			s.lines = l
 		}
 	}
-	if s.presence == nil || s.contacts == nil || s.lines == nil {
-		return nil, fault.New(fault.Internal, "sip.open", "", "no feature composes presence, or none knows lines")
+	if s.presence == nil || s.contacts == nil || s.lines == nil || s.messages == nil {
+		return nil, fault.New(fault.Internal, "sip.open", "", "a required feature is missing: composed presence, lines or messages")
 	}
 	s.lines.OnLines(s.gateways.changed)
 	s.presence.Watch(s.presenceChanged)

@@ -474,11 +474,11 @@ func (s *service) answeredAgain(res *sip.Response) {
 }
 
 // say gives the phone what somebody wrote: within the session that they have, or by itself. It returns the answer's status; 0 if there was none.
-func (c *client) say(from jid.JID, what content) int {
+func (c *client) say(from jid.JID, what content) answer {
 	if t := c.talk(from); t != nil {
-		code := t.say(what)
-		if code != 481 && code != 408 {
-			return code
+		a := t.say(what)
+		if a.status != 481 && a.status != 408 {
+			return a
 		}
 		c.s.hangUp(t, false) // the phone does not know it any more
 	}
@@ -487,29 +487,32 @@ func (c *client) say(from jid.JID, what content) int {
 	ended := c.ended
 	c.mu.Unlock()
 	if ended {
-		return 0
+		return answer{}
 	}
 	if what.typing != "" && sessions {
-		return 200 // nobody is called for that
+		return answer{status: sip.StatusOK} // nobody is called for that
 	}
 	if !sessions {
 		what.wrapped = wraps
-		if code := c.s.write(c.user, f, from, what); !opposed(code) || what.typing != "" {
-			return code
+		if a := c.s.write(c.user, f, from, what); !opposed(a.status) || what.typing != "" {
+			return a
 		}
 		c.mu.Lock()
 		c.sessions = true
 		c.mu.Unlock()
 	}
 	t, code := c.call(from)
-	if t == nil {
-		return code
+	switch {
+	case t != nil:
+		return t.say(what)
+	case rejected(code) || opposed(code):
+		return answer{status: statusNoMessaging}
 	}
-	return t.say(what)
+	return answer{status: code}
 }
 
 // say sends what somebody wrote within the session.
-func (t *talk) say(what content) int {
+func (t *talk) say(what content) answer {
 	what.wrapped = t.reads(wrapType) && !t.reads(textType)
 	return t.client.s.send(what, t.with, t.client.user, func(contentType string, body []byte) *sip.Request {
 		return t.request(sip.MESSAGE, body, contentType)
@@ -517,19 +520,22 @@ func (t *talk) say(what content) int {
 }
 
 // send sends a message, and once more in an envelope if the phone asks for that.
-func (s *service) send(what content, from, to jid.JID, request func(contentType string, body []byte) *sip.Request) int {
+func (s *service) send(what content, from, to jid.JID, request func(contentType string, body []byte) *sip.Request) answer {
 	for {
 		contentType, body := what.write(from, to, time.Now())
 		r := request(contentType, body)
 		if r == nil {
-			return 0
+			return answer{}
+		}
+		if !fitsTransport(r) {
+			return answer{status: sip.StatusMessageTooLarge}
 		}
 		res := s.ask(r, notifyTime)
 		if res == nil {
-			return 0
+			return answer{}
 		}
 		if res.StatusCode != sip.StatusUnsupportedMediaType || what.wrapped || !lists(res, "Accept", wrapType) || lists(res, "Accept", textType) {
-			return res.StatusCode
+			return answer{status: res.StatusCode, again: retryOf(res)}
 		}
 		what.wrapped = true
 	}

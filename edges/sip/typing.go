@@ -87,7 +87,7 @@ func (c *client) tellTyping(p *stanza.Packet) {
 	if !reads && (t == nil || !t.reads(typingType)) || !c.told(from, state) {
 		return
 	}
-	if code := c.say(from, content{typing: state}); lasting(code) {
+	if rejected(c.say(from, content{typing: state}).status) {
 		c.mu.Lock()
 		c.writing.reads = false
 		c.mu.Unlock()

@@ -71,6 +71,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.taken = newCollector(f.r.MessageLog().Propose)
 	reg.KeepMessages(f)
 	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
+	reg.OnAsk(askUndeliverable, f.onUndeliverable)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
 	reg.Advertise(router.Domain, stanza.NSOffline)
@@ -253,7 +254,7 @@ func outOfTurn(c *router.Ctx, m *state.Message, to jid.JID) bool {
 	if to.Resource == "" {
 		return false
 	}
-	at := c.SessionByResource(to.Resource)
+	at := c.Addressee(to)
 	if at == nil || at.Available() || slices.ContainsFunc(c.Sessions(), (*router.Attached).Able) {
 		return false
 	}

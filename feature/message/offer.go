@@ -131,5 +131,5 @@ func numberMark(at *router.Attached, key string) uint64 {
 
 // forSession reports whether a message is for the account, for this session, or for one that is not there.
 func forSession(c *router.Ctx, p *stanza.Packet) bool {
-	return p.To.Resource == "" || p.To.Resource == c.Session.JID.Resource || c.SessionByResource(p.To.Resource) == nil
+	return p.To.Resource == "" || p.To.Resource == c.Session.JID.Resource || c.Addressee(p.To) == nil
 }
