@@ -16,9 +16,14 @@ const chaosRuns = 8
 // takes snapshots, while four writers go on. The message log's records and votes are in the file system that the crash strikes. Afterwards every confirmed write
 // is there, none was applied twice, and all nodes are equal.
 func TestChaos(t *testing.T) {
+	runs := int64(chaosRuns)
+	if testing.Short() { // as under the race detector
+		runs = 1
+	}
 	for _, name := range []string{ControlLog, MessageLog} {
-		for seed := range int64(chaosRuns) {
+		for seed := range runs {
 			t.Run(fmt.Sprint(name, " seed ", seed), func(t *testing.T) {
+				t.Parallel()
 				bubble(t, func(t *testing.T) { chaos(t, name, rand.New(rand.NewSource(seed))) })
 			})
 		}

@@ -108,6 +108,13 @@ func (g *Group) Status() Status {
 	return s
 }
 
+// Voters returns Status.Voters without the cost of the other fields.
+func (g *Group) Voters() []uint32 {
+	voters, _ := g.servers()
+	slices.Sort(voters)
+	return voters
+}
+
 // Copying says how much of a leader's snapshot has arrived; "" while none does.
 func (s Status) Copying() string {
 	if s.CopySize == 0 {

@@ -26,7 +26,7 @@ func TestInstall(t *testing.T) {
 			t.Fatal(err, string(out))
 		}
 	}
-	build := exec.Command("go", "build", "-trimpath", "-o", filepath.Join(tree, "bin")+"/", "./cmd/muster", "./cmd/musterd")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(tree, "bin")+"/", "./cmd/muster", "./cmd/musterd")
 	build.Dir = source
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))

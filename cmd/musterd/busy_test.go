@@ -34,6 +34,7 @@ var askedOften = []string{
 // TestEndsWhileBusy: a node that stops or dies while all of it is at work leaves nothing behind that
 // reads what is closed, which would end the process, and its data is whole at the next start.
 func TestEndsWhileBusy(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 1)
 	r.users("alice", "bob")
 	for life := range 3 {

@@ -303,6 +303,7 @@ func (p *person) sees(from string, kind stanza.PresenceType) {
 }
 
 func TestOneNode(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 1)
 	r.users("alice", "bob")
 	alice, bob := r.login(0, "alice", false), r.login(0, "bob", true)
@@ -362,6 +363,7 @@ func (r *rig) voters() {
 }
 
 func TestThreeNodes(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 3)
 	r.users("alice", "bob", "carol", "dave")
 	var got []adminapi.Outcome
@@ -415,6 +417,7 @@ func (r *rig) digestsAgree() {
 
 // TestWaitingNode: a node without a majority waits visibly, refuses clients, and opens when the others come.
 func TestWaitingNode(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 3)
 	r.users("alice")
 	r.voters()
@@ -453,6 +456,7 @@ func TestWaitingNode(t *testing.T) {
 
 // TestPublisherTimeout: the publisher starts without a majority after its timeout, read-only, and becomes whole when one is there.
 func TestPublisherTimeout(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 3)
 	r.users("alice", "bob")
 	r.call(0, http.MethodPut, "/settings/monitor.publisher_timeout", adminapi.SettingChange{Value: "1s"}, nil)
@@ -489,6 +493,7 @@ func TestPublisherTimeout(t *testing.T) {
 }
 
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 2)
 	r.users("alice", "bob")
 	var got []adminapi.Outcome

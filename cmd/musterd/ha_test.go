@@ -123,6 +123,7 @@ func (s *stage) alarms() string {
 // TestCrashAndFallback: the backup serves within 5 s, users may be made
 // meanwhile, and they come home in steps after the delay, with nobody asked.
 func TestCrashAndFallback(t *testing.T) {
+	t.Parallel()
 	perform(t, 3, func(s *stage) {
 		s.set("ha.fallback_delay", "20s")
 		s.set("ha.fallback_rate", "1")
@@ -152,6 +153,7 @@ func TestCrashAndFallback(t *testing.T) {
 
 // TestOrderedFailover: it outlives a change of leaders and its node's restart, and ends by order.
 func TestOrderedFailover(t *testing.T) {
+	t.Parallel()
 	perform(t, 3, func(s *stage) {
 		s.set("ha.fallback_delay", "0s")
 		s.Play([]string{"failover n1", "lead", "wait 2s"})
@@ -172,6 +174,7 @@ func TestOrderedFailover(t *testing.T) {
 
 // TestCriticalService: a node whose clients' port is taken fails over, and is home again when that is over.
 func TestCriticalService(t *testing.T) {
+	t.Parallel()
 	const service = "client-connections"
 	perform(t, 3, func(s *stage) {
 		s.set("ha.fallback_delay", "5s")
@@ -211,6 +214,7 @@ func TestCriticalService(t *testing.T) {
 
 // TestRebalanceInTheBackground moves users slowly, not while a node is away, and ends by itself.
 func TestRebalanceInTheBackground(t *testing.T) {
+	t.Parallel()
 	perform(t, 3, func(s *stage) {
 		s.set("assign.rebalance_rate", "5")
 		var names []string

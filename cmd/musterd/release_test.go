@@ -38,6 +38,7 @@ const release = "../../testdata/release"
 
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
+	t.Parallel()
 	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat} {
 		folder := filepath.Join(release, format)
 		t.Run(format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })

@@ -17,7 +17,7 @@ import (
 var pass = pki.Secret("correct horse battery")
 
 // The tests of this package are not about how slow guessing a passphrase is.
-func init() { cost = argonCost{1, 64, 1} }
+func init() { UseTestCost() }
 
 func seal(t testing.TB, plain []byte) []byte {
 	var b bytes.Buffer

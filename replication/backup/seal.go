@@ -39,6 +39,9 @@ type argonCost struct {
 // cost is that of new backups.
 var cost = argonCost{time: 3, memory: 64 << 10, threads: 4}
 
+// UseTestCost makes the key derivation of new backups cheap and weak. Only tests call it, from init.
+func UseTestCost() { cost = argonCost{time: 1, memory: 64, threads: 1} }
+
 // What is accepted from a file.
 const (
 	maxArgonTime    = 16

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 
 	pubsub "muster/feature/pubsub/state"
 	"muster/fsm"
@@ -23,7 +24,12 @@ import (
 // itself needs, and what features bring. Their order is that of their kinds'
 // numbers, which are for ever. All nodes must have the same one, whatever their
 // release: a user's tables are cleared in it, and one sum is made of all digests.
-func Control() []fsm.Module {
+func Control() []fsm.Module { return slices.Clone(sharedControl()) }
+
+// Modules are stateless, so the features are constructed for them only once.
+var sharedControl, sharedMessage = sync.OnceValue(controlModules), sync.OnceValue(messageModules)
+
+func controlModules() []fsm.Module {
 	parts := []fsm.Module{token.Module(), audit.Module(), restore.Module(), fsm.Conditions(), pubsub.LaterModule()}
 	for _, f := range Features("") {
 		if s, ok := f.(router.Stateful); ok {
@@ -50,7 +56,9 @@ func Control() []fsm.Module {
 func firstKind(m fsm.Module) log.Kind { return slices.Min(slices.Collect(maps.Keys(m.Handlers))) }
 
 // Message returns the modules of the message log's machine.
-func Message() []fsm.Module {
+func Message() []fsm.Module { return slices.Clone(sharedMessage()) }
+
+func messageModules() []fsm.Module {
 	var parts []fsm.Module
 	for _, f := range Features("") {
 		if k, ok := f.(router.Keeping); ok {

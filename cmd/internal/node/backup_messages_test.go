@@ -33,6 +33,9 @@ const (
 
 var pass = pki.Secret("correct horse battery")
 
+// The tests of cmd/musterd and cmd/muster write backups with the real key derivation.
+func init() { backup.UseTestCost() }
+
 // state is one log's store and machine on the disk, as a node has them.
 type state struct {
 	t     *testing.T
@@ -195,6 +198,7 @@ func TestMessagesCanBeLeftOut(t *testing.T) {
 
 // TestDamagedMessages changes a backup in all its parts: no byte may be another one, none may be missing.
 func TestDamagedMessages(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	path, m := w.save(w.source())
 	good, _ := os.ReadFile(path)

@@ -126,6 +126,7 @@ func (p *phoned) enabled() (n int) {
 }
 
 func TestCallManagersPeopleAreUsers(t *testing.T) {
+	t.Parallel()
 	p := beside(t, callmanager.Options{People: 38, Named: []string{"o'brien", "Ada", "ada"}})
 	p.await("its people do not come", func() bool { return p.status().State == sync.StateGood })
 	if s := p.status(); p.enabled() != 40 || s.People != 41 || s.Enabled != 40 || s.Node != "n1" || len(s.Problems) != 1 || s.Problems[0].User != "Ada" {
@@ -205,6 +206,7 @@ func TestServicesWaitForTheFirstSynchronisation(t *testing.T) {
 
 // TestSeveralCallManagers: a central cluster serves the people of two, tells who is in both, and brings nodes and servers together.
 func TestSeveralCallManagers(t *testing.T) {
+	t.Parallel()
 	p := beside(t, callmanager.Options{People: 3, Named: []string{"ada"}, Servers: []string{"n1"}})
 	berlin, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{Named: []string{"ada", "carl"}, Password: "another"})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 // TestKeptBackups: a node writes backups by itself, says whether one can be restored and what is in it, and what is wrong with others.
 func TestKeptBackups(t *testing.T) {
+	t.Parallel()
 	c, _ := founded(t)
 	features := modules.Features("7.7")
 	f := features[slices.IndexFunc(features, func(f router.Feature) bool { return f.Name() == "backups" })].(*backups.Feature)

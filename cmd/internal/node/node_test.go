@@ -107,6 +107,7 @@ func eventually(t *testing.T, what string, check func() bool) {
 }
 
 func TestLife(t *testing.T) {
+	t.Parallel()
 	c, ca := founded(t)
 	n, err := Open(Options{Config: c, Logger: quiet(), Release: "7.7"})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 // TestAlarmsAreTold: an alarm and its end leave the house once each, also if the receiver refuses them at first; a new
 // destination learns what is wrong.
 func TestAlarmsAreTold(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	var got []string
 	refusals, ids := 1, map[string]int{}

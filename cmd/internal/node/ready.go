@@ -54,7 +54,7 @@ func (n *Node) quorums() []monitor.Quorum {
 		if i < len(health) {
 			said = health[i]
 		}
-		for _, id := range g.Status().Voters {
+		for _, id := range g.Voters() {
 			name := names[id]
 			if name == "" {
 				name = fmt.Sprint("node ", id) // removed, and still with a vote

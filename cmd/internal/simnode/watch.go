@@ -2,6 +2,7 @@ package simnode
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -82,10 +83,9 @@ func (c *Cluster) quorum() (need, have bool) {
 		if p == nil || p.ends.Load() || p.node.Group() == nil {
 			continue
 		}
-		n := p.node
-		s := n.Group().Status()
-		voters = max(voters, len(s.Voters))
-		if s.Voter {
+		known := p.node.Group().Voters()
+		voters = max(voters, len(known))
+		if slices.Contains(known, h.ID) {
 			alive = append(alive, h)
 		}
 	}

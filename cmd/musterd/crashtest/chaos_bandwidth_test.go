@@ -71,7 +71,10 @@ func (s *sited) importRing(devices []*device) {
 	for batch := range slices.Chunk(pairs, adminapi.MaxBatch) {
 		s.nodes[0].must(http.MethodPost, "/contacts", batch, nil)
 	}
-	time.Sleep(5 * time.Second) // replication of the import is not part of the first measurement
+	// Replication of the import is not part of the first measurement.
+	if differ := s.digests(time.Minute); differ != "" {
+		s.t.Fatalf("the import was not replicated to all nodes: %s", differ)
+	}
 }
 
 // busyHour sends, for one phase, the messages and presence changes of so many users.

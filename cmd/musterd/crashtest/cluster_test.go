@@ -64,7 +64,7 @@ func prepare(m *testing.M) (int, error) {
 	}
 	defer os.RemoveAll(dir)
 	bin = dir
-	build := exec.Command("go", "build", "-o", dir+"/", "muster/cmd/musterd", "muster/cmd/muster")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir+"/", "muster/cmd/musterd", "muster/cmd/muster")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return 1, fmt.Errorf("build: %w\n%s", err, out)

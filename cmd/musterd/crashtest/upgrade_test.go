@@ -111,7 +111,7 @@ func buildRelease(t *testing.T, commit string) string {
 	root, dir := root(t), t.TempDir()
 	run := func(name string, args ...string) error {
 		cmd := exec.Command(name, args...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
 		}
@@ -124,7 +124,7 @@ func buildRelease(t *testing.T, commit string) string {
 	for _, step := range [][]string{
 		{"git", "-C", root, "archive", "--format=tar", "-o", archive, commit},
 		{"tar", "-x", "-C", dir, "-f", archive},
-		{"go", "build", "-C", dir, "-trimpath", "-buildvcs=false", "-o", "bin/", "./cmd/musterd", "./cmd/muster"},
+		{"go", "build", "-C", dir, "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./cmd/musterd", "./cmd/muster"},
 	} {
 		if err := run(step[0], step[1:]...); err != nil {
 			t.Fatal(err)
