@@ -4,17 +4,23 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 PACKAGE ?= $(or $(patsubst v%,%,$(shell git describe --tags --exact-match 2>/dev/null)),0.$(shell git rev-list --count HEAD 2>/dev/null))
 LDFLAGS := -s -w -buildid= -X main.version=$(VERSION)
 GO ?= go
+# One set of flags for every target and for the builds that tests start, so that each package is compiled once.
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+# The compiler and the tests are faster with fewer garbage collections. Not for targets that run musterd, which paces them itself.
+GOGC_TOOLS := GOGC=$(or $(GOGC),400)
+CPUS := $(shell getconf _NPROCESSORS_ONLN)
 NODES   ?= 3
 USERS   ?= 0
 DOMAIN  ?= example.test
 PORTS   ?= 0
 DIR     ?= run
 SEEDS   ?= 1000
+FROM    ?= 1
 
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
 help: ## Show this
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 14
-	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS='
+	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS= FROM='
 	@echo 'scale takes NODES= USERS= CONTACTS= ROSTERS=ring|scattered DATA= PORTS= ARGS='
 
 run: build ## Three nodes on this machine, with certificates and users, until Ctrl-C; DEMO=1: with life in them
@@ -24,7 +30,7 @@ run-node: build ## Start a node of it again: NODE=2
 
 build: ## Build bin/musterd, bin/muster and bin/musterbench
 	@mkdir -p bin
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/musterd ./cmd/muster ./cmd/musterbench
+	$(GOGC_TOOLS) $(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/musterd ./cmd/muster ./cmd/musterbench
 
 install: build ## Programs, manual, completion and service below PREFIX= (DESTDIR= for packages)
 	@packaging/install.sh "$(DESTDIR)" "$(or $(PREFIX),/usr/local)"
@@ -37,24 +43,26 @@ packages: build ## A deb and an rpm in dist/
 	rm -rf dist/root dist/tool
 
 # Most tests wait for clusters more than they compute, so more packages run at once than there are processors.
-# -trimpath as in build: what one of them or another checkout has compiled is not compiled again.
+# vet is left to make lint: it would analyze every dependency here.
 test: ## All tests
-	$(GO) test -trimpath -timeout 30m -p $$((2 * $$(getconf _NPROCESSORS_ONLN) + 1)) ./...
+	$(GOGC_TOOLS) $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 1)) ./...
 
 guide: ## Build and test the example of docs/adding-a-feature.md
-	$(GO) test -trimpath -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
+	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
 
-race: ## The core's tests under the race detector (needs a C compiler)
+race: ## Core, rooms, federation and edges under the race detector (needs a C compiler)
 	.ci/run race
 
-sim: ## Virtual clusters under faults: SEEDS= many
-	$(GO) test ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout 0 -args -seeds $(SEEDS)
+# A seed takes less than a second on two idle cores. The timeout allows for a busy machine and ends a hung run with a stack dump.
+sim: ## Virtual clusters under faults: SEEDS= many, starting at FROM=
+	GOGC=$(or $(GOGC),800) $(GO) test -vet=off ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout $$((900 + 4 * $(SEEDS)))s -args -from $(FROM) -seeds $(SEEDS)
 
 fuzz: ## Each fuzz target for ten seconds: FUZZTIME=
-	FUZZTIME=$(or $(FUZZTIME),10s) .ci/run fuzz
+	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz
 
-lint: ## Format, vet and staticcheck
-	.ci/run lint
+lint: ## gofmt, vet and staticcheck; eslint, ruff, mypy and shellcheck on new files (installs them)
+	.ci/run lint scripts
+
 bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
 
@@ -71,10 +79,10 @@ pictures: build ## The pictures of the operator guide, from a demo cluster
 	testdata/browser/run.sh docs/operator/console
 
 crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 for the short form
-	$(GO) test -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest $(if $(SHORT),-short)
+	$(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
 chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that resume; SHORT=1, PEERS=1 for ejabberd beside it
-	$(GO) test -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+	$(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
 wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
 	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
@@ -91,8 +99,8 @@ check: ## All that CI runs
 	.ci/run
 
 reference: ## Regenerate docs/reference, sort the translations and list the missing ones
-	$(GO) test -trimpath ./cmd/muster -run '^TestReference$$' -args -update-reference
-	$(GO) test -trimpath -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
+	$(GO) test -vet=off ./cmd/muster -run '^TestReference$$' -args -update-reference
+	$(GO) test -vet=off -v ./cmd/internal/node -run '^TestTranslations$$' -args -update-texts
 
 generate: ## Write the messages of log entries anew (needs protoc)
 	protoc --plugin=protoc-gen-go=$$($(GO) tool -n protoc-gen-go) --go_out=. --go_opt=paths=source_relative $$(git ls-files '*.proto')

@@ -71,7 +71,7 @@ func isSource(p string) bool {
 	case ".go", ".sh", ".py", ".mk":
 		return true
 	}
-	return filepath.Base(p) == "Makefile" || p == ".ci/run"
+	return filepath.Base(p) == "Makefile" || filepath.Dir(p) == ".ci"
 }
 
 // TestMakefileHelps: every target that a newcomer needs is explained by make help.

@@ -4,7 +4,9 @@
 #   testdata/browser/run.sh             visits every page as a newcomer would, and stops a node meanwhile
 #   OTHERS=yes testdata/browser/run.sh  tries another web client, converse.js, instead, and kills its node
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
+#   testdata/browser/run.sh --install   only installs what the tests need
 #
+# API_EXAMPLES is the number of random requests for each REST API operation (default 20).
 # Chromium comes from the system's packages; what drives it goes into .cache/ and is kept.
 set -euo pipefail
 
@@ -28,6 +30,17 @@ if ! cmp -s "$HERE/package.json" "$BROWSER_MODULES/installed.json"; then
 	cp "$HERE/package.json" "$BROWSER_MODULES/"
 	npm install --prefix "$BROWSER_MODULES" --no-package-lock --no-audit --no-fund --loglevel error || fail "the packages cannot be installed"
 	cp "$HERE/package.json" "$BROWSER_MODULES/installed.json"
+fi
+PROBE=$ROOT/.cache/api
+install_probe() {
+	[ ! -x "$PROBE/bin/schemathesis" ] || return 0
+	python3 -m venv "$PROBE" || fail "python3 and its venv are needed (Debian: apt-get install python3-venv)"
+	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
+}
+if [ "${1:-}" = --install ]; then
+	packages profanity tmux slapd
+	install_probe
+	exit
 fi
 [ -x "$BIN/musterd" ] || fail "no $BIN/musterd: run make build first"
 
@@ -81,15 +94,11 @@ node "$HERE/integrations.mjs"
 node "$HERE/chat-basics.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
-PROBE=$ROOT/.cache/api
-if [ ! -x "$PROBE/bin/schemathesis" ]; then
-	python3 -m venv "$PROBE" || fail "python3 and its venv are needed (Debian: apt-get install python3-venv)"
-	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
-fi
+install_probe
 TOKEN=$("$BIN/muster" --data "$WORK/run/node1/data" token create probe --role help-desk | sed -n 's/^token *//p')
 ADDRESS=$(sed -n 's/.*"https": "\(.*\)".*/\1/p' "$CLUSTER" | head -1)
 cd "$WORK" # it leaves files where it runs
-"$PROBE/bin/schemathesis" run "https://$ADDRESS/api/openapi.json" --header "Authorization: Bearer $TOKEN" --tls-verify "$WORK/run/ca.pem" --max-examples 20 --exclude-path-regex '/events$' --phases coverage,fuzzing \
+"$PROBE/bin/schemathesis" run "https://$ADDRESS/api/openapi.json" --header "Authorization: Bearer $TOKEN" --tls-verify "$WORK/run/ca.pem" --max-examples "${API_EXAMPLES:-20}" --exclude-path-regex '/events$' --phases coverage,fuzzing \
 	--checks not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance,unsupported_method,ignored_auth >"$WORK/api.log" ||
 	{ cat "$WORK/api.log"; fail "the interface does not do as it says"; }
 echo "ok   the interface for programs"

@@ -3,6 +3,7 @@
 #
 #   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers
 #
+# With --install it only installs what the tests need.
 # Without a file it brings a cluster of its own up in a scratch folder, and down again.
 # slixmpp goes into a virtual environment under .cache/ that is kept, xmpp.js beside it.
 set -euo pipefail
@@ -76,6 +77,12 @@ if [ "${TOKENS:-yes}" != no ] && ! cmp -s "$HERE/package.json" "$MODULES/install
 	cp "$HERE/package.json" "$MODULES/"
 	npm install --prefix "$MODULES" --no-package-lock --no-audit --no-fund --loglevel error || fail "xmpp.js cannot be installed"
 	cp "$HERE/package.json" "$MODULES/installed.json"
+fi
+
+if [ "$CLUSTER" = --install ]; then
+	packages profanity tmux slapd ldap-utils sip-tester baresip-core prosody lua-unbound ejabberd openssh-server
+	bring_minio
+	exec "$HERE/smack/run.sh" --install
 fi
 
 if [ -z "$CLUSTER" ]; then

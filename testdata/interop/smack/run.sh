@@ -10,8 +10,7 @@ CLUSTER=$1
 WORK=$(mktemp -d /tmp/smack.XXXXXX)
 LOG=$WORK/log
 BIN=${BIN:-$HERE/../../../bin}
-DATA=$(python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))["nodes"][0]["data"])' "$CLUSTER")
-trap 'rm -rf "$WORK"; "$BIN/muster" --data "$DATA" settings reset presence.max_updates >/dev/null' EXIT
+trap 'rm -rf "$WORK"' EXIT
 
 fail() {
 	echo "smack: $*" >&2
@@ -28,6 +27,10 @@ if ! cmp -s "$HERE/pom.xml" "$CACHE/pom.xml"; then
 	mvn -B -q -f "$HERE/pom.xml" dependency:copy-dependencies -DoutputDirectory="$CACHE/jars" >"$LOG" 2>&1 || fail "Smack cannot be installed: $(tail -5 "$LOG")"
 	cp "$HERE/pom.xml" "$CACHE/"
 fi
+
+[ "$CLUSTER" != --install ] || exit 0
+DATA=$(python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))["nodes"][0]["data"])' "$CLUSTER")
+trap 'rm -rf "$WORK"; "$BIN/muster" --data "$DATA" settings reset presence.max_updates >/dev/null' EXIT
 
 # The tests change presence more often than a person does, and wait for each change.
 "$BIN/muster" --data "$DATA" settings set presence.max_updates 0 >/dev/null
