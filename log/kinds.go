@@ -146,6 +146,7 @@ const (
 	UserDirectory     Kind = 241
 	UserPurged        Kind = 242
 	NodeSite          Kind = 243
+	UserRemote        Kind = 249
 )
 
 // KindInfo is a row of the kind table.
@@ -251,6 +252,7 @@ var kinds = []KindInfo{
 	{UserDirectory, "user.directory", "fsm/user", Control, 5, false, false},
 	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},
 	{NodeSite, "node.site", "fsm/cluster", Control, 5, false, false},
+	{UserRemote, "user.remote", "fsm/user", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -333,7 +333,7 @@ func (a *Actor) recheck() {
 		return
 	}
 	home, where := a.r.locate(a.user)
-	if where == here {
+	if host, _ := a.r.hostOf(a.user); where == here && host == a.host { // a remote user may have become local, or the reverse
 		a.epoch = home.Epoch
 		if a.ReadOnly() {
 			a.dropRemote()

@@ -22,13 +22,8 @@ func (a *Actor) RouteMany(p *stanza.Packet, to []jid.JID) {
 	far := map[uint32]*together{}
 	var woken []*Actor
 	defer func() { r.startTogether(woken, p.Kind == stanza.KindPresence) }()
-	var domain string
-	var owner Owner
 	for _, j := range to {
-		if j.Domain != domain || domain == "" {
-			domain, owner = j.Domain, r.OwnerOf(j.Domain)
-		}
-		if owner != Users {
+		if !r.IsLocal(j) {
 			a.Route(addressed(p, j))
 			continue
 		}

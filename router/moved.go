@@ -80,7 +80,7 @@ func (r *Router) retold(user jid.JID, p *stanza.Packet) bool {
 // noteOldNews notices that a new session's home shows it a resource whose end this node knows of. That home may be
 // cut off, and the next one would not tell of an end from before the session began.
 func (s *Session) noteOldNews(p *stanza.Packet) {
-	if p.Kind != stanza.KindPresence || p.Type != "" || time.Since(s.since) > lateNews || !s.r.IsLocalDomain(p.From.Domain) {
+	if p.Kind != stanza.KindPresence || p.Type != "" || time.Since(s.since) > lateNews || !s.r.IsLocal(p.From) {
 		return
 	}
 	for _, row := range s.r.hot.Heads(p.From.Bare()) {

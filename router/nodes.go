@@ -9,6 +9,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router/hot"
 )
@@ -23,6 +24,11 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 			nodes = true
 		case config.DomainTable:
 			domains = true
+		case user.RemoteTable:
+			domains = true
+			if j, err := jid.Parse(string(c.Key)); err == nil {
+				users = append(users, j)
+			}
 		case cluster.InfoTable, config.SettingTable:
 			nodes = nodes || cluster.CrossGroup(r.state) != r.homes.Seats().CrossGroup()
 		case cluster.AssignmentTable:

@@ -29,9 +29,11 @@ type Host struct {
 	// Stored runs in a place's actor for each message that the message log keeps for it, in the log's order, while the place
 	// has an actor. p has a Number, which is to be 0 before anybody gets it; nil: nothing is kept.
 	Stored func(c *Ctx, p *stanza.Packet)
-	// Keeps says that the host's addresses are not in this cluster: messages that last wait in the message log for them, until
-	// Router.Arrived is called, and all requests go to Receive.
-	Keeps bool
+	// Transport replaces Serves for the host of remote JIDs, which registers last. It returns the name of the transport
+	// that reaches a domain, or "". Persisted messages stay queued until Router.Arrived, and all requests go to Receive.
+	Transport func(domain string) string
+	// Enqueue persists a stanza for a remote JID, in the sender's actor; nil for other hosts.
+	Enqueue func(c *Ctx, p *stanza.Packet)
 	// Begin runs in a place's actor before anything else does; nil: nothing to do.
 	Begin func(c *Ctx)
 	// Leave runs in a place's actor when its home is another node now, or this node is cut off; its values are dropped after that. nil: nothing to do.
@@ -71,19 +73,6 @@ func (g *Registry) Scopes() []Scope {
 		all = append(all, Account+1+Scope(i))
 	}
 	return all
-}
-
-// hostOf returns whose domain it is if it is no IM domain; nil: nobody's here.
-func (r *Router) hostOf(domain string) (*Host, Scope) {
-	if len(r.reg.hosts) == 0 || r.homes.IsDomain(domain) {
-		return nil, 0
-	}
-	for i, h := range r.reg.hosts {
-		if h.Serves(domain) {
-			return h, Account + 1 + Scope(i)
-		}
-	}
-	return nil, 0
 }
 
 // Below returns a Host's Serves and Domains for names below each IM domain: "conference" serves conference.example.test.
@@ -143,7 +132,7 @@ func (r *Router) PlaceBackup(place jid.JID) (node uint32, ok bool) {
 
 // receiveAtPlace handles a stanza for the address of a place.
 func (a *Actor) receiveAtPlace(p *stanza.Packet) {
-	if p.Kind == stanza.KindIQ && p.IsRequest() && p.To.IsDomain() && !a.host.Keeps {
+	if p.Kind == stanza.KindIQ && p.IsRequest() && p.To.IsDomain() && a.host.Transport == nil {
 		if payload, ok := p.Payload(); ok {
 			if h := a.r.reg.iq[iqKey{a.scope, payload.Space, payload.Local}]; h != nil {
 				h(&a.self, p)

@@ -67,7 +67,7 @@ func TestPlaces(t *testing.T) {
 		time.Sleep(time.Second)
 		alice, bob := g.login(1, "alice/a"), g.login(2, "bob/b")
 		r := g.nodes[1].r
-		if items := r.reg.HostItems(testDomain); len(items) != 1 || items[0].JID.Domain != "count."+testDomain || r.OwnerOf("sums."+testDomain) != Hosted || r.OwnerOf("other."+testDomain) != Foreign {
+		if items := r.reg.HostItems(testDomain); len(items) != 1 || items[0].JID.Domain != "count."+testDomain || r.Resolve(jid.JID{Domain: "sums." + testDomain}).Class != ServiceJID || r.Resolve(jid.JID{Domain: "other." + testDomain}).Class != UnknownJID {
 			t.Errorf("shown are %v; of two names both are to be served, and the first one shown", items)
 		}
 		if n := jobs.Load(); n != 1 {

@@ -30,14 +30,14 @@ func (r *Router) route(p *stanza.Packet, hops uint8) { r.routeAfter(p, hops, dep
 // routeAfter is route for a stanza that must not overtake a row. via is the actor that routes it, if it is one.
 func (r *Router) routeAfter(p *stanza.Packet, hops uint8, after dependency, via *Actor) {
 	r.count.routed[p.Kind&3].Add(1)
-	switch owner := r.OwnerOf(p.To.Domain); {
+	switch class := r.Resolve(p.To).Class; {
 	case p.To.IsZero():
 		r.count.ignored.Add(1)
-	case owner == Foreign:
-		r.refuse(p, stanza.RemoteServerNotFound) // other servers are not reached yet
-	case owner == Hosted && !r.KeepsFor(p.To.Domain):
+	case class == UnknownJID:
+		r.refuse(p, stanza.RemoteServerNotFound)
+	case class == ServiceJID:
 		r.toActor(p, hops, after, via)
-	case owner == Hosted:
+	case class == RemoteJID:
 		r.routeToUser(p, hops, after, via)
 	case p.To.Local == "" && p.Kind == stanza.KindIQ && !p.IsRequest():
 		for _, fn := range r.reg.domainReply {
@@ -182,7 +182,7 @@ func (r *Router) unreachable(p *stanza.Packet) {
 
 // bounce answers a stanza with an error, where one may be sent.
 func (r *Router) bounce(p *stanza.Packet, err *stanza.Error) {
-	if p.From.IsZero() || p.From.Local == "" || p.Number != 0 {
+	if p.From.IsZero() || p.From.Local == "" && !r.IsRemote(p.From) || p.Number != 0 {
 		return // from the server itself, or kept: it waits in the log
 	}
 	reply := p.ErrorReply(err)

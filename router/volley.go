@@ -132,7 +132,7 @@ func (l *latecomers) add(r *Router, out Gatherer) {
 // where a bound is on what waits for a user or a link: the client gets all of them or none.
 func (a *Actor) RouteAll(to jid.JID, ps []*stanza.Packet) {
 	r := a.r
-	if r.OwnerOf(to.Domain) == Users {
+	if r.IsLocal(to) {
 		if at := r.actors.get(to.Bare()); at != nil && at.post(event{call: func(at *Actor) { at.receiveAll(to, ps) }}) == posted {
 			return
 		}

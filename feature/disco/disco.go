@@ -43,10 +43,13 @@ func (f *Feature) Account(trees ...Tree) *Feature {
 	return f
 }
 
-// treesOf returns the trees of a scope.
-func (f *Feature) treesOf(scope router.Scope) []Tree {
-	if scope == router.Account {
+// treesOf returns the trees of a scope. Those of the domain are for local users only.
+func (f *Feature) treesOf(c *router.Ctx, scope router.Scope) []Tree {
+	switch {
+	case scope == router.Account:
 		return f.account
+	case scope == router.Domain && !c.Own():
+		return nil
 	}
 	return f.trees
 }
@@ -63,7 +66,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Advertise(scope, stanza.NSDiscoInfo, stanza.NSDiscoItems)
 	}
 	reg.AnswerAbsent(stanza.NSDiscoItems, "query", noItems)
-	reg.DiscoItem(router.Domain, func(c *router.Ctx) []router.Item { return reg.HostItems(c.User().Domain) })
 	reg.Identity(router.Domain, "server", "im", "Muster")
 	reg.Identity(router.Account, "account", "registered", "")
 	reg.Advertise(router.Domain, stanza.NSCaps)
@@ -95,7 +97,7 @@ func (f *Feature) find(c *router.Ctx, scope router.Scope, node string) (router.D
 	if ver, ok := strings.CutPrefix(node, capsNode+"#"); ok && scope == router.Domain {
 		return d, ver == capsHash(d)
 	}
-	for _, t := range f.treesOf(scope) {
+	for _, t := range f.treesOf(c, scope) {
 		if d, ok := t.Info(c, node); ok {
 			return d, true
 		}
@@ -113,7 +115,7 @@ func (f *Feature) items(scope router.Scope) router.IQHandler {
 			c.Reply(answerPage(c, iq, pager))
 			return
 		}
-		list, ok := f.list(c, scope, node)
+		list, ok := f.list(c, scope, iq.To.Domain, node)
 		if !ok {
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "no such node")))
 			return
@@ -122,15 +124,18 @@ func (f *Feature) items(scope router.Scope) router.IQHandler {
 	}
 }
 
-func (f *Feature) list(c *router.Ctx, scope router.Scope, node string) ([]router.Item, bool) {
+func (f *Feature) list(c *router.Ctx, scope router.Scope, domain, node string) ([]router.Item, bool) {
 	if node == "" {
 		var all []router.Item
+		if scope == router.Domain {
+			all = f.reg.HostItems(domain)
+		}
 		for _, from := range f.reg.Disco(scope).Items {
 			all = append(all, from(c)...)
 		}
 		return all, true
 	}
-	for _, t := range f.treesOf(scope) {
+	for _, t := range f.treesOf(c, scope) {
 		if list, ok := t.Items(c, node); ok {
 			return list, true
 		}

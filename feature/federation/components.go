@@ -11,7 +11,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/router"
 	"muster/router/stanza"
@@ -71,12 +70,8 @@ func (f *Feature) componentNames() (all []string) {
 	return all
 }
 
-// carry brings a stanza to another server, or to a program.
+// carry brings a stanza to a component.
 func (f *Feature) carry(p *stanza.Packet, done func(error)) {
-	if f.Component(p.To.Domain) == "" {
-		f.ways.Carry(f.abroad(p), done)
-		return
-	}
 	k, domain := &f.components, p.To.Domain
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -113,7 +108,6 @@ func (f *Feature) carryAll(domain string) {
 const (
 	askHand      = "components.hand"      // a stanza for a program that is there
 	askConnected = "components.connected" // which programs are there
-	askBack      = "components.back"      // a program has connected, or a server: what waits for it may go
 )
 
 // hand gives a stanza to the program of its domain, on the node that has it; node is where it was last.
@@ -193,37 +187,9 @@ func (f *Feature) connected(ctx context.Context) (all []Component) {
 
 // Connected sends a program that has connected here what waits for it, and what it may know.
 func (f *Feature) Connected(domain string) {
-	ctx, cancel := context.WithTimeout(context.Background(), askTime)
-	defer cancel()
-	f.r.AskNodes(ctx, askBack, []byte(domain))
+	f.queue.Reachable(domain)
 	f.informAll(domain)
 	f.learn(domain)
-}
-
-// Seen sends a server what waits for it, which has just shown that it is there.
-func (f *Feature) Seen(domain string) {
-	waits := false
-	f.eachAbroad(func(owner jid.JID, _ int) { waits = waits || owner.Domain == domain })
-	if waits {
-		ctx, cancel := context.WithTimeout(context.Background(), askTime)
-		defer cancel()
-		f.r.AskNodes(ctx, askBack, []byte(domain))
-	}
-}
-
-func (f *Feature) back(body []byte) []byte {
-	if f.ways.Seen != nil {
-		f.ways.Seen(string(body))
-	}
-	f.eachAbroad(func(owner jid.JID, _ int) {
-		if owner.Domain == string(body) {
-			_ = f.r.Summon(owner, func(c *router.Ctx) { // else its home is elsewhere
-				awayOf(c).paused = false
-				f.pump(c)
-			})
-		}
-	})
-	return nil
 }
 
 // ComponentList is what administrators see.

@@ -90,7 +90,7 @@ func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Node, b.Node))
 	})
 	waiting := map[string]int{}
-	f.eachAbroad(func(owner jid.JID, messages int) { waiting[owner.Domain] += messages })
+	f.queue.EachQueue(func(owner jid.JID, messages int) { waiting[owner.Domain] += messages })
 	for domain, n := range waiting {
 		s.Waiting = append(s.Waiting, Waiting{domain, n})
 	}
@@ -188,7 +188,7 @@ func (f *Feature) unreached() (out []monitor.Alarm) {
 		return nil
 	}
 	waiting := map[string]bool{}
-	f.eachAbroad(func(owner jid.JID, _ int) { waiting[owner.Domain] = true })
+	f.queue.EachQueue(func(owner jid.JID, _ int) { waiting[owner.Domain] = true })
 	for _, domain := range slices.Sorted(maps.Keys(lost)) {
 		if waiting[domain] {
 			out = append(out, monitor.Alarm{Name: alarmPartner + domain, Severity: monitor.Warning, Reason: lost[domain]})

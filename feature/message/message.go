@@ -99,10 +99,10 @@ func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
 // which may know better than this one whether the message is wanted, and keeps it then.
 func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	to := p.To.Bare()
-	switch {
-	case to.Local == "" || !f.r.KeepsFor(to.Domain):
-	case !f.r.IsLocalDomain(to.Domain):
+	switch class := f.r.Resolve(to).Class; {
+	case class == router.RemoteJID && to.Local != "":
 		return true // it waits until the other server has it
+	case class != router.LocalJID || to.Local == "":
 	case !f.r.IsUser(to):
 		f.unkept(p, Refused, "there is no such user")
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
@@ -142,7 +142,7 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive bool) *log.Entr
 
 // archives reports whether somebody is a user whose archive keeps what is from or to another address.
 func (f *Feature) archives(c *router.Ctx, owner, other jid.JID) bool {
-	return f.r.OwnerOf(owner.Domain) == router.Users && f.archive(f.r.Live(), c.State(), owner, other)
+	return f.r.IsLocal(owner) && f.archive(f.r.Live(), c.State(), owner, other)
 }
 
 // refusals returns what the session's client may not have of errors for its

@@ -1,4 +1,4 @@
-// Package ping answers XEP-0199 pings that clients send to the server or to
+// Package ping answers XEP-0199 pings to the server, and those that clients send to
 // their own account. cmd/musterd hands it to the router.
 //
 // Invariant: a ping to somebody else's account is never answered: the answer
@@ -32,7 +32,7 @@ func (*Feature) Setup(reg *router.Registry) error {
 
 func answer(c *router.Ctx, iq *stanza.Packet) {
 	switch {
-	case !c.Own():
+	case !c.Own() && !iq.To.IsDomain():
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 	case iq.Type != stanza.TypeGet:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "a ping must be of type get")))

@@ -11,10 +11,6 @@ import (
 // Contacts on other servers. Each has a place in the cluster, on one node: that node tells them how people here are. How
 // they are their own servers say, when they change and when they are asked.
 
-func isAbroad(r *router.Router, contact jid.JID) bool {
-	return !r.IsLocalDomain(contact.Domain) && r.KeepsFor(contact.Domain)
-}
-
 // tellAbroad sends a change of a resource's presence to a watcher abroad, from the node that has the watcher's place.
 func tellAbroad(r *router.Router, watcher jid.JID, n *notice) {
 	if node, ok := r.PlaceHome(watcher); !ok || node != r.Node() || state.Blocked(n.blocked, watcher) {

@@ -58,7 +58,7 @@ func (f *Feature) rowChanged(ch hot.Change) {
 		}
 		show := func(c *router.Ctx) { f.show(c, n) }
 		for watcher := range circle.watchers.all() {
-			if isAbroad(r, watcher) {
+			if r.IsRemote(watcher) {
 				tellAbroad(r, watcher, n)
 				continue
 			}

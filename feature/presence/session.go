@@ -136,7 +136,7 @@ func (f *Feature) showOwn(c *router.Ctx) {
 func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 	store := c.Router().Hot()
 	for _, item := range roster {
-		if isAbroad(c.Router(), item.Contact) {
+		if c.Router().IsRemote(item.Contact) {
 			askAbroad(c, item)
 			continue
 		}
@@ -195,7 +195,7 @@ func (f *Feature) repair(c *router.Ctx) {
 
 // repaired reports whether repair tells a user's client what a presence is about.
 func (f *Feature) repaired(user jid.JID, p *stanza.Packet) bool {
-	if p.Type != "" && p.Type != stanza.TypeUnavailable || !f.reg.Router().IsLocalDomain(p.From.Domain) {
+	if p.Type != "" && p.Type != stanza.TypeUnavailable || !f.reg.Router().IsLocal(p.From) {
 		return false
 	}
 	_, shown := f.audience.shows(p.From.Bare(), user)

@@ -20,10 +20,10 @@ import (
 func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.Type) *stanza.Error {
 	bare := p.Clone()
 	bare.From, bare.To = c.User(), p.To.Bare()
-	switch reached := c.Router().KeepsFor(bare.To.Domain); {
+	switch class := c.Router().Resolve(bare.To).Class; {
 	case bare.From == bare.To:
 		return nil // everybody watches themselves
-	case typ == rosterstate.Subscribe && !reached:
+	case typ == rosterstate.Subscribe && class != router.LocalJID && class != router.RemoteJID:
 		return stanza.NewError(stanza.RemoteServerNotFound, "federation with "+bare.To.Domain+" is not available")
 	case typ == rosterstate.Subscribe && bare.To.Local == "":
 		return stanza.NewError(stanza.ServiceUnavailable, "the server itself has no presence")
@@ -53,7 +53,7 @@ func passOn(c *router.Ctx, res fsm.Result, own *stanza.Packet) error {
 		return err
 	}
 	for _, s := range outcome.Stanzas {
-		c.RouteChange(passed(s, own), res.Index)
+		c.RouteSubscription(passed(s, own), res.Index)
 	}
 	return nil
 }

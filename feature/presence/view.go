@@ -26,7 +26,7 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 		return
 	}
 	f.audience.forget(subject)
-	if isAbroad(f.reg.Router(), watcher) {
+	if f.reg.Router().IsRemote(watcher) {
 		f.introduceAbroad(subject, watcher, has)
 		return
 	}

@@ -44,10 +44,6 @@ const (
 	askPause      = 10 * time.Minute
 )
 
-func isAbroad(r *router.Router, who jid.JID) bool {
-	return !r.IsLocalDomain(who.Domain) && r.KeepsFor(who.Domain)
-}
-
 // FromAbroad follows what somebody of another server sends, at its place; true: it was an answer to a question of this feature.
 func (f *Feature) FromAbroad(c *router.Ctx, p *stanza.Packet) bool {
 	a := abroadOf(c)
@@ -156,7 +152,7 @@ func (f *Feature) sendAbroad(to jid.JID, p *stanza.Packet) {
 // atPlace runs fn at the place of somebody on another server, if that is on this node.
 func (f *Feature) atPlace(who jid.JID, fn func(c *router.Ctx)) {
 	r := f.reg.Router()
-	if node, ok := r.PlaceHome(who); ok && node == r.Node() && isAbroad(r, who) {
+	if node, ok := r.PlaceHome(who); ok && node == r.Node() && r.IsRemote(who) {
 		_ = r.Summon(who, fn) // if too much waits there the next change is told
 	}
 }

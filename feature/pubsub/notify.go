@@ -61,7 +61,7 @@ func (f *Feature) changed(ch fsm.Change) {
 		if n == nil {
 			n = newsOf(e)
 		}
-		if r.IsLocalDomain(w.jid.Domain) {
+		if r.IsLocal(w.jid) {
 			r.Active(w.jid, func(c *router.Ctx) { tell(c, w, n) })
 		} else {
 			f.atPlace(w.jid, func(c *router.Ctx) { f.tellAbroad(c, w, n) })

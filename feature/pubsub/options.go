@@ -31,7 +31,7 @@ func (q *request) withOptions(el *stanza.Element) ([]state.Given, *stanza.Error)
 	ofPresence := func(o state.Given) bool {
 		return o.Name == state.ShowValues && len(o.Values) > 0 && len(o.Values) < everyState || o.Name == state.Expire && slices.Contains(o.Values, state.WhilePresent)
 	}
-	if slices.ContainsFunc(given, ofPresence) && !q.c.Router().IsLocalDomain(q.asker.Domain) {
+	if slices.ContainsFunc(given, ofPresence) && !q.c.Router().IsLocal(q.asker) {
 		return nil, special(stanza.BadRequest, "presence-based subscription options are available to local users only", "invalid-options")
 	}
 	return given, refusal

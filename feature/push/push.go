@@ -149,7 +149,7 @@ func (f *Feature) arrived(ch fsm.Change) {
 	if err != nil || m.From == m.To {
 		return
 	}
-	if f.r.OwnerOf(to.Domain) == router.Hosted {
+	if class := f.r.Resolve(to).Class; class == router.ServiceJID || class == router.RemoteJID {
 		f.said(&m, to)
 		return
 	}

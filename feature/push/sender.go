@@ -39,8 +39,8 @@ func (f *Feature) sender(u jid.JID, s state.Service) (from jid.JID, id string) {
 	mapped, _, _ := config.Effective(f.r.State(), "federation.email_domains", 0)
 	switch {
 	case info.Version < sinceAnonymous, f.r.Live().Bool(tellsRecipient),
-		f.r.IsLocalDomain(s.JID.Domain), // a local account must be able to tell who publishes, and to block them
-		mapped != "":                    // remote servers may be unable to verify the IM domain
+		f.r.IsLocal(s.JID), // a local account must be able to tell who publishes, and to block them
+		mapped != "":       // remote servers may be unable to verify the IM domain
 		return u, idOf(s)
 	}
 	id = idPrefix + strconv.FormatUint(uint64(f.r.Node()), 10) + "-" + rand.Text()

@@ -149,7 +149,8 @@ func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
 
 // isRemote reports whether a JID belongs to a federated domain. External components count as local.
 func (f *Feature) isRemote(who jid.JID) bool {
-	return !f.r.Serves(who.Domain) && f.components.Component(who.Domain) == ""
+	class := f.r.Resolve(who).Class
+	return class != router.LocalJID && class != router.ServiceJID && f.components.Component(who.Domain) == ""
 }
 
 // person returns a user's effective affiliation.

@@ -163,7 +163,7 @@ func (f *Feature) userNamed(text, domain string) (jid.JID, error) {
 		return j, fault.New(fault.BadRequest, "room.import", text, fmt.Sprintf("%q is not a user's JID", text))
 	case f.isRoom(j):
 		return j, fault.New(fault.BadRequest, "room.import", text, text+" is a room and cannot be a member of a room")
-	case f.r.IsLocalDomain(j.Domain) && !f.r.IsUser(j.Bare()):
+	case f.r.IsLocal(j) && !f.r.IsUser(j.Bare()):
 		return j, fault.New(fault.NotFound, "room.import", text, "there is no user "+text)
 	}
 	return j.Bare(), nil

@@ -68,7 +68,7 @@ func (f *Feature) revoked(rev router.Revocation) {
 
 // deleted reports whether an occupant's account no longer exists, even if a new one has its JID.
 func (r *room) deleted(c *router.Ctx, o *occupant) bool {
-	return c.Router().IsLocalDomain(o.user.Domain) && (!user.Exists(c.State(), o.user.String()) || o.id != r.occupantID(c, o.user))
+	return c.Router().IsLocal(o.user) && (!user.Exists(c.State(), o.user.String()) || o.id != r.occupantID(c, o.user))
 }
 
 // review applies a user's current rights to their occupant, and removes one who may not stay (XEP-0045 sections 9.1 and 9.4).

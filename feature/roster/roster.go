@@ -156,7 +156,7 @@ func passOn(c *router.Ctx, res fsm.Result) {
 		return // the entry's own handler wrote it; the rosters are right in any case
 	}
 	for _, s := range outcome.Stanzas {
-		c.RouteChange(stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil), res.Index)
+		c.RouteSubscription(stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil), res.Index)
 	}
 }
 

@@ -57,13 +57,14 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:    create,
 			log.UserUpdate:    h.update,
 			log.UserPassword:  h.setPassword,
 			log.UserRotateSIP: h.rotateSIP,
 			log.UserDirectory: h.setDirectory,
+			log.UserRemote:    setRemote,
 			log.UserPurged:    purged,
 			log.UserDelete:    func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
 		},
@@ -275,6 +276,7 @@ func create(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	tx.Save(Table, []byte(body.Name), row)
+	clearRemote(tx, j)
 	addCount(tx, j.Domain, 1)
 	cluster.AssignNew(tx, body.Name)
 	return nil

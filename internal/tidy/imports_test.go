@@ -75,9 +75,11 @@ feature/transfer -> feature/pubsub/state: an account goes out with all that it h
 feature/transfer -> feature/roster/state: an account goes out with all that it has
 feature/transfer -> feature/vcard: an account goes out with all that it has
 feature/transfer -> feature/vcard/state: an account goes out with all that it has
-feature/federation -> feature/message/state: what waits for people abroad is in the message log
-feature/federation -> feature/roster/state: people abroad subscribe, too
-feature/federation -> feature/blocking/state: nothing reaches whom a user blocks
+feature/federation -> feature/remote: s2s and components are transports of the outbound queue
+feature/federation -> feature/roster/state: components receive roster changes
+feature/remote -> feature/message/state: the outbound queue is in the message log
+feature/remote -> feature/roster/state: remote users subscribe, too
+feature/remote -> feature/blocking/state: blocklists apply to their subscription requests
 `)
 
 // table reads lines of "what: why". They are not aligned, so that a new one changes no other.

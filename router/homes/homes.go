@@ -15,6 +15,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/jid"
 )
 
@@ -29,6 +30,7 @@ type Homes struct {
 	nodes   atomic.Pointer[map[uint32]cluster.Node]
 	seats   atomic.Pointer[cluster.Seats]
 	domains atomic.Pointer[map[string]bool]
+	remote  atomic.Bool // an IM domain has remote users
 	seed    maphash.Seed
 	shards  [16]homeShard
 }
@@ -61,13 +63,14 @@ func (h *Homes) ReloadNodes() {
 	h.seats.Store(&seats)
 }
 
-// ReloadDomains reads the IM domains again.
+// ReloadDomains reads the IM domains again, and whether they have remote users.
 func (h *Homes) ReloadDomains() {
 	domains := map[string]bool{}
 	for _, d := range config.Domains(h.state) {
 		domains[d] = true
 	}
 	h.domains.Store(&domains)
+	h.remote.Store(user.HasRemote(h.state))
 }
 
 // Node returns a node; false if it is no member.
@@ -83,6 +86,17 @@ func (h *Homes) Resolve(a cluster.Assignment) (cluster.Home, bool) {
 
 // IsDomain reports whether a domain is an IM domain of the cluster.
 func (h *Homes) IsDomain(domain string) bool { return (*h.domains.Load())[domain] }
+
+// Transport returns the transport of a remote user in an IM domain, or "" for any other JID.
+func (h *Homes) Transport(j jid.JID) string {
+	if !h.remote.Load() {
+		return ""
+	}
+	if _, local := h.Assignment(j.Bare()); local { // cached, unlike the row below
+		return ""
+	}
+	return user.RemoteTransport(h.state, j)
+}
 
 func (h *Homes) shard(user jid.JID) *homeShard {
 	return &h.shards[maphash.String(h.seed, user.Local)%uint64(len(h.shards))]

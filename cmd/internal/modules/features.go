@@ -33,6 +33,7 @@ import (
 	"muster/feature/pubsub"
 	"muster/feature/push"
 	"muster/feature/register"
+	"muster/feature/remote"
 	"muster/feature/reports"
 	"muster/feature/roles"
 	"muster/feature/rooms"
@@ -57,8 +58,9 @@ func Features(release string) []router.Feature {
 	presences := composed.New()
 	meetings := calendar.New(presences)
 	messages, groups := message.New(archive.Keeps), rooms.New()
-	remote := federation.New(messages.KeepFrom, groups.TakeFrom).Contacts(roster.Told).Heard(nodes.FromAbroad)
-	groups.UseComponents(remote)
+	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad)
+	federated := federation.New(queue).Contacts(roster.Told)
+	groups.UseComponents(federated)
 	all := []router.Feature{
 		blocking.New(), // first: what it refuses, nobody else sees
 		account.New(),
@@ -76,7 +78,7 @@ func Features(release string) []router.Feature {
 		nodes,
 		marks,
 		displayed.New(),
-		push.New().UseFederation(remote.Reaches),
+		push.New().UseFederation(federated.Reaches),
 		calls.New(),
 		reports.New(),
 		people,
@@ -98,7 +100,8 @@ func Features(release string) []router.Feature {
 		directory.New(),
 		callmanager.New(),
 		staff,
-		remote, // last of those with addresses: what no other has may be another server's
+		federated,
+		queue, // last of those with addresses: what no other has may be another server's
 	}
 	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
 	return append(all, admin, disco.New(admin).Account(waiting, nodes)) // last: they show what the others can do

@@ -96,6 +96,7 @@ func script() []goldentest.Step {
 		goldentest.Record(restore.ConfirmEntry()),
 		goldentest.Record(restore.DeletedEntry(files.BucketSystem, "c-0/f1.a")),
 		goldentest.Record(cluster.SiteEntry(2, "east")),
+		goldentest.Record(user.RemoteEntry("remy@"+alice.Domain, "peer")),
 		goldentest.Record(user.RotateSIPEntry(alice.String())),
 		goldentest.Setup(user.CreateEntry(user.User{Name: "lea@" + alice.Domain, IM: true})),
 		goldentest.Record(user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})),

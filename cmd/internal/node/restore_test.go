@@ -131,6 +131,7 @@ var otherTables = map[string]string{
 	"restore.info":     "written by the restore; TestTrialRestore",
 	"restore.deferred": "written after the restore; TestTrialRestore",
 	"cluster.secrets":  "restoredSecrets",
+	"user.remote":      "no operation writes it yet",
 
 	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history": "the nodes are new",
 	"message.sessions message.inputs message.ended message.refusals":                                                                                                "client sessions end",

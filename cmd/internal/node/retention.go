@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/feature/message"
+	messagestate "muster/feature/message/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -19,8 +20,13 @@ func (n *Node) openRetention() error {
 		Leads: func() bool { return n.messages != nil && n.messages.IsLeader() },
 		Holder: func(owner string) (since time.Time, ok bool) {
 			if n.router != nil {
-				if j, err := jid.Parse(owner); err == nil && n.router.OwnerOf(j.Domain) == router.Hosted {
+				j, err := jid.Parse(owner)
+				switch class := n.router.Resolve(j).Class; {
+				case err != nil || class == router.LocalJID:
+				case class != router.UnknownJID:
 					return time.Time{}, true // a room removes what was said in it itself
+				case len(messagestate.Inbox(n.messageMachine, owner)) > 0:
+					return time.Time{}, true // the outbound queue bounces these first
 				}
 			}
 			u, ok := user.Get(n.machine, owner)

@@ -5,7 +5,6 @@ import (
 
 	"muster/feature/roster/state/rosterpb"
 	"muster/fsm"
-	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -158,7 +157,7 @@ func (f *flow) arrive(from, to jid.JID, t Type, auto bool) (Type, error) {
 	return act.Reply, err
 }
 
-func (f *flow) local(j jid.JID) bool { return config.IsDomain(f.tx, j.Domain) }
+func (f *flow) local(j jid.JID) bool { return user.IsLocal(f.tx, j) }
 
 func (f *flow) pass(s Stanza) { f.out.Stanzas = append(f.out.Stanzas, s) }
 

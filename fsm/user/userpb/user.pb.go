@@ -780,6 +780,58 @@ func (x *Purged) GetIndex() uint64 {
 	return 0
 }
 
+type SetRemote struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Transport     string                 `protobuf:"bytes,2,opt,name=transport,proto3" json:"transport,omitempty"` // empty: remove the entry
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRemote) Reset() {
+	*x = SetRemote{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRemote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRemote) ProtoMessage() {}
+
+func (x *SetRemote) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRemote.ProtoReflect.Descriptor instead.
+func (*SetRemote) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SetRemote) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetRemote) GetTransport() string {
+	if x != nil {
+		return x.Transport
+	}
+	return ""
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -857,7 +909,10 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"2\n" +
 	"\x06Purged\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05indexB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\x05index\x18\x02 \x01(\x04R\x05index\"=\n" +
+	"\tSetRemote\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\ttransport\x18\x02 \x01(\tR\ttransportB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -871,7 +926,7 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),     // 0: muster.fsm.user.Verifier
 	(*Create)(nil),       // 1: muster.fsm.user.Create
@@ -883,6 +938,7 @@ var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Directory)(nil),    // 7: muster.fsm.user.Directory
 	(*SetDirectory)(nil), // 8: muster.fsm.user.SetDirectory
 	(*Purged)(nil),       // 9: muster.fsm.user.Purged
+	(*SetRemote)(nil),    // 10: muster.fsm.user.SetRemote
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0, // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
@@ -912,7 +968,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

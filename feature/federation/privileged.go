@@ -18,11 +18,11 @@ func (f *Feature) Office(ctx context.Context, p *stanza.Packet) *stanza.Packet {
 		return nil
 	}
 	_, request := p.Child(stanza.NSPrivilege, "privileged_iq")
-	person := p.To.IsBare() && p.To.Local != "" && f.r.IsLocalDomain(p.To.Domain)
+	person := p.To.IsBare() && p.To.Local != "" && f.r.IsLocal(p.To)
 	switch {
 	case p.Kind == stanza.KindMessage && p.Type != stanza.TypeError && p.Has(stanza.NSPrivilege, "privilege"):
 		said := Unwrap(p, stanza.NSPrivilege, "privilege")
-		if said == nil || said.Kind != stanza.KindMessage || said.To.IsZero() || !said.From.IsBare() || !f.r.IsLocalDomain(said.From.Domain) || !f.may(p.From, "message", "outgoing", "") {
+		if said == nil || said.Kind != stanza.KindMessage || said.To.IsZero() || !said.From.IsBare() || !f.r.IsLocal(said.From) || !f.may(p.From, "message", "outgoing", "") {
 			f.refuse(p)
 			return nil
 		}

@@ -171,6 +171,10 @@ type shown struct {
 	what uint64
 }
 
+type shownByResource struct{ shown map[string]shown }
+
+type shownKey struct{}
+
 // shownFor is for how long the same is not told again: a server tells each of the people who may know.
 const (
 	shownFor = 2 * time.Second
@@ -180,7 +184,7 @@ const (
 var shownSeed = maphash.MakeSeed()
 
 // contactShown tells programs of the presence of somebody abroad who is a contact of somebody here (section 7.4).
-func (f *Feature) contactShown(c *router.Ctx, a *away, p *stanza.Packet) {
+func (f *Feature) contactShown(c *router.Ctx, p *stanza.Packet) {
 	if p.Kind != stanza.KindPresence || p.Type != "" && p.Type != stanza.TypeUnavailable || f.r.Live().String(informs) == "" {
 		return
 	}
@@ -191,6 +195,7 @@ func (f *Feature) contactShown(c *router.Ctx, a *away, p *stanza.Packet) {
 	if item, ok := rosterstate.Get(c.State(), p.To.Bare(), c.User()); !ok || !seen(item) {
 		return
 	}
+	a := router.Value(c.Actor, shownKey{}, func() *shownByResource { return &shownByResource{} })
 	now := shown{time.Now(), maphash.String(shownSeed, p.Type+"\x00"+string(p.Inner))}
 	if last, ok := a.shown[p.From.Resource]; ok && last.what == now.what && now.at.Sub(last.at) < shownFor {
 		return

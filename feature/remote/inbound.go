@@ -1,4 +1,4 @@
-package federation
+package remote
 
 import (
 	"context"
@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	blockstate "muster/feature/blocking/state"
 	message "muster/feature/message/state"
 	rosterstate "muster/feature/roster/state"
+	"muster/fsm"
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/stanza"
@@ -28,24 +30,11 @@ const (
 // atOnce is how many stanzas go into the log together at the most.
 const atOnce = 32
 
-// Receive deals with what one user of another server sent, in order; again: it was tried before, and may have succeeded. It
+// Receive is the entry point for the inbound stanzas of all transports, which must have authenticated the sender.
+// It deals with what one remote JID sent, in order; again: it was tried before, and may have succeeded. It
 // returns how many stanzas are dealt with for good, from the first on, and why no more are.
 func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) (dealt int, err error) {
-	var all []*stanza.Packet
-	for _, p := range ps[:min(len(ps), atOnce)] {
-		p, known := f.home(p)
-		if known {
-			all = append(all, p)
-			continue
-		}
-		if len(all) > 0 {
-			break // in its turn
-		}
-		if reply := p.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")); reply != nil && p.Kind != stanza.KindPresence {
-			f.ways.Carry(reply, func(error) {})
-		}
-		return 1, nil
-	}
+	all := ps[:min(len(ps), atOnce)]
 	from := ps[0].From.Bare()
 	var body []byte
 	for _, p := range all {
@@ -66,6 +55,19 @@ func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) 
 		return 0, err
 	}
 	return 1, nil
+}
+
+// sender is the inbound state of a remote JID's actor.
+type sender struct {
+	arriving []arrival // not yet handled, in order
+	busy     int       // stanzas being handled
+	last     uint64    // number of the last persisted message, which nothing may overtake
+}
+
+type senderKey struct{}
+
+func senderOf(c *router.Ctx) *sender {
+	return router.Value(c.Actor, senderKey{}, func() *sender { return &sender{} })
 }
 
 // arrival is a stanza of another server.
@@ -103,7 +105,7 @@ func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, err
 
 // arrive takes in stanzas in their binary form.
 func (f *Feature) arrive(c *router.Ctx, all [][]byte, again bool, reply func(dealt int, err error)) {
-	a, d := awayOf(c), &delivery{left: len(all), dealt: len(all), reply: reply}
+	a, d := senderOf(c), &delivery{left: len(all), dealt: len(all), reply: reply}
 	var arrived []arrival
 	for i, b := range all {
 		p, err := stanza.DecodeBinary(b)
@@ -119,7 +121,7 @@ func (f *Feature) arrive(c *router.Ctx, all [][]byte, again bool, reply func(dea
 
 // next deals with what waits, as long as nothing is under way.
 func (f *Feature) next(c *router.Ctx) {
-	a := awayOf(c)
+	a := senderOf(c)
 	for a.busy == 0 && len(a.arriving) > 0 {
 		a.busy++ // so that what is done at once does not call this again
 		c.Together(func() {
@@ -131,9 +133,9 @@ func (f *Feature) next(c *router.Ctx) {
 }
 
 // admit deals with the first stanza that waits; false if it has to wait for those before it.
-func (f *Feature) admit(c *router.Ctx, a *away, at arrival) bool {
+func (f *Feature) admit(c *router.Ctx, a *sender, at arrival) bool {
 	p, alone := at.p, a.busy == 1
-	if !alone && (p.Kind != stanza.KindMessage || !f.r.IsLocalDomain(p.To.Domain)) {
+	if !alone && (p.Kind != stanza.KindMessage || !f.r.IsLocal(p.To)) {
 		return false
 	}
 	next := a.arriving
@@ -161,18 +163,19 @@ func (f *Feature) admit(c *router.Ctx, a *away, at arrival) bool {
 		f.subscription(c, p, typ, func(c *router.Ctx, err error) { f.settled(c, a, at, err) })
 		return true
 	}
-	if f.heard != nil && f.heard(c, p) {
-		f.settled(c, a, at, nil)
-		return true
+	switch {
+	case slices.ContainsFunc(f.observers, func(taken func(*router.Ctx, *stanza.Packet) bool) bool { return taken(c, p) }):
+	case p.Kind == stanza.KindIQ && p.IsRequest() && p.To.IsDomain() && f.r.IsLocal(p.To):
+		c.AnswerDomain(p)
+	default:
+		c.RouteBehind(p, a.last)
 	}
-	f.contactShown(c, a, p)
-	c.RouteBehind(p, a.last)
 	f.settled(c, a, at, nil)
 	return true
 }
 
 // settled notes what became of a stanza. One that may succeed in a moment has to come again, with all behind it.
-func (f *Feature) settled(c *router.Ctx, a *away, at arrival, err error) {
+func (f *Feature) settled(c *router.Ctx, a *sender, at arrival, err error) {
 	if err != nil && !passing(err) {
 		c.Reply(at.p.ErrorReply(stanza.FromFault(err)))
 		err = nil
@@ -203,7 +206,7 @@ const (
 func (f *Feature) repeated(c *router.Ctx, at arrival) (number uint64, ok bool) {
 	p, since := at.p, time.Now().Add(-2*skew)
 	delay, late := p.Child(stanza.NSDelay, "delay")
-	if !late && !at.again || p.Kind != stanza.KindMessage || p.ID == "" || !f.r.IsLocalDomain(p.To.Domain) {
+	if !late && !at.again || p.Kind != stanza.KindMessage || p.ID == "" || !f.r.IsLocal(p.To) {
 		return 0, false
 	}
 	if late {
@@ -227,4 +230,32 @@ func said(p *stanza.Packet) (all []string) {
 		}
 	}
 	return all
+}
+
+// passing reports whether a fault is over in a moment, so that the stanza is tried again.
+func passing(err error) bool {
+	return fault.Is(err, fault.NoQuorum) || fault.Is(err, fault.Timeout) || fault.Is(err, fault.Unavailable)
+}
+
+// subscription writes a request or an answer of somebody abroad to the log, and passes on what follows.
+func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.Type, done func(c *router.Ctx, err error)) {
+	bare := p.Clone()
+	bare.From, bare.To = c.User(), p.To.Bare()
+	c.Propose(func(c *router.Ctx, res fsm.Result) {
+		if res.Err == nil {
+			outcome, err := rosterstate.DecodeOutcome(res.Value)
+			for _, s := range outcome.Stanzas {
+				out := bare
+				if s.Auto {
+					out = stanza.WithInner(stanza.KindPresence, s.Type.String(), "", s.From, s.To, nil)
+				}
+				c.RouteSubscription(out, res.Index)
+			}
+			res.Err = err
+		}
+		done(c, res.Err)
+	}, rosterstate.SubscriptionEntry(rosterstate.Request{
+		From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil),
+		Blocked: blockstate.Blocked(blockstate.List(c.State(), bare.To), bare.From),
+	}))
 }

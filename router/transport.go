@@ -8,6 +8,21 @@ import (
 	"muster/router/stanza"
 )
 
+// Transport carries stanzas to remote JIDs. Transports register with the outbound queue (feature/remote).
+type Transport struct {
+	Name string // stable: Resolve returns it, and user.RemoteEntry stores it
+	// Serves reports from memory whether the transport reaches a whole domain. nil: it reaches only the users routed to it.
+	Serves func(domain string) bool
+	// Domains returns the domains to list in service discovery; it may be nil.
+	Domains func() []string
+	// Send must not block, and keeps the order of its calls. It calls done once: with nil when the remote side has
+	// the stanza. The queue bounces a stanza at once for the fault codes NotFound, TooLarge and NotAcceptable. Gone says
+	// that the connection broke at this stanza, which bounces if that repeats. Any other error is temporary.
+	Send func(p *stanza.Packet, done func(error))
+	// Retry ends the transport's own backoff for a domain that is reachable again; it may be nil.
+	Retry func(domain string)
+}
+
 // Abroad is how an edge reaches other servers; a feature decides what goes there.
 type Abroad struct {
 	// Carry sends a stanza. done is called once: with nil when the other server has it, else with why it could not be reached.
@@ -28,24 +43,6 @@ type Components struct {
 	Since func(domain string) time.Time
 	// Secret is what the program has to know, by its entry in the setting.
 	Secret func(entry string) string
-}
-
-// KeepsFor reports whether messages for the addresses of a domain may wait in the message log: those of users, and of a Host that says so.
-func (r *Router) KeepsFor(domain string) bool {
-	if r.homes.IsDomain(domain) {
-		return true
-	}
-	h, _ := r.hostOf(domain)
-	return h != nil && h.Keeps
-}
-
-// Serves reports whether a domain is this cluster's own: of users, or of a host here.
-func (r *Router) Serves(domain string) bool {
-	if r.homes.IsDomain(domain) {
-		return true
-	}
-	h, _ := r.hostOf(domain)
-	return h != nil && !h.Keeps
 }
 
 // PlaceNumber returns the place of a message in the order of a room; 0: it has none.
@@ -69,4 +66,27 @@ func (r *Router) Arrived(address jid.JID, numbers ...uint64) {
 // RouteBehind is Route for a stanza that must not overtake a kept message of the same sender; 0: there is none.
 func (a *Actor) RouteBehind(p *stanza.Packet, number uint64) {
 	a.r.routeAfter(p, 0, dependency{stored: number}, a)
+}
+
+// RouteSubscription routes a subscription stanza that results from the roster change at a log index. One for a
+// remote JID enters the outbound queue before the session's input counts as handled: if it were lost, the two rosters
+// would disagree.
+func (c *Ctx) RouteSubscription(p *stanza.Packet, index uint64) {
+	if h, _ := c.r.hostOf(p.To); h != nil && h.Enqueue != nil {
+		h.Enqueue(c, p)
+		return
+	}
+	c.RouteChange(p, index)
+}
+
+// AnswerDomain answers an IQ request from a remote JID to an IM domain. Only service discovery and ping are public:
+// the domain's other handlers assume a local session.
+func (c *Ctx) AnswerDomain(iq *stanza.Packet) {
+	payload, _ := iq.Payload()
+	switch h := c.r.reg.iq[iqKey{Domain, payload.Space, payload.Local}]; {
+	case h != nil && (payload.Space == stanza.NSDiscoInfo || payload.Space == stanza.NSDiscoItems || payload.Space == stanza.NSPing):
+		h(c, iq)
+	default:
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
+	}
 }

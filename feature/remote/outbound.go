@@ -1,0 +1,245 @@
+package remote
+
+import (
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// queue is the outbound state of a remote JID's actor. The queue itself is the JID's inbox in the message log.
+type queue struct {
+	sent     uint64          // the stanzas up to this number need not be sent again
+	flying   map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
+	breaks   map[uint64]int  // how often a stanza has broken the connection
+	failures atomic.Int32    // consecutive failed attempts
+	paused   bool            // until the next attempt
+	blocked  bool            // the window is full
+	held     []held          // transient stanzas behind a blocked backlog, in order
+	began    time.Time       // on this node; another node may have sent what was queued before
+}
+
+type held struct {
+	p      *stanza.Packet
+	behind uint64 // must not overtake the queued stanzas up to this number
+}
+
+type queueKey struct{}
+
+func queueOf(c *router.Ctx) *queue {
+	return router.Value(c.Actor, queueKey{}, func() *queue {
+		return &queue{flying: map[uint64]bool{}, breaks: map[uint64]int{}, began: time.Now()}
+	})
+}
+
+const (
+	firstPause = time.Second // after a failed attempt; it doubles up to longPause
+	longPause  = 5 * time.Minute
+	lateAfter  = 10 * time.Second       // age from which a message gets a delay stamp
+	homeless   = 2 * time.Second        // minimum time for an actor to fail over
+	staleAfter = 500 * time.Millisecond // delay of an approval after which the presence sent with it may have been lost
+
+	maxFinished = 1000   // finished stanzas that flying may hold before it is pruned
+	maxHeld     = 1000   // transient stanzas behind one recipient's backlog
+	maxBreaks   = 3      // broken connections after which a stanza bounces
+	maxQueued   = 20_000 // queue length up to which subscription stanzas are accepted: above any offline.max_messages
+)
+
+// enqueue persists a subscription stanza. If the log refuses it, it is sent as a transient stanza, which bounces on failure.
+func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			c.Route(p)
+		}
+	}, message.PutEntry(message.Put{
+		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil),
+		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued,
+	}))
+}
+
+// pump sends the recipient's queue, unless it waits for room in the window.
+func (f *Feature) pump(c *router.Ctx) {
+	if !queueOf(c).blocked {
+		f.drain(c, false)
+	}
+}
+
+// resume is pump for a recipient whose turn in the window has come. The next one in line follows if room is left.
+func (f *Feature) resume(c *router.Ctx) {
+	f.drain(c, true)
+	f.resumeNext(c.User().Domain)
+}
+
+func (f *Feature) resumeNext(domain string) {
+	for {
+		if to, ok := f.windows.next(domain); !ok || f.wake(to, f.resume) {
+			return
+		}
+	}
+}
+
+// drain sends queued stanzas in log order until the window is full.
+func (f *Feature) drain(c *router.Ctx, turn bool) {
+	q, to := queueOf(c), c.User()
+	q.blocked = false
+	if home, ok := f.r.PlaceHome(to); q.paused || !ok || home != f.r.Node() {
+		f.releaseHeld(c, q, math.MaxUint64)
+		return
+	}
+	inbox := message.Inbox(c.Messages(), to.String())
+	if len(q.flying) > 2*len(inbox)+maxFinished {
+		finished := func(n uint64) bool { _, queued := slices.BinarySearch(inbox, n); return !queued }
+		maps.DeleteFunc(q.flying, func(n uint64, _ bool) bool { return finished(n) })
+		maps.DeleteFunc(q.breaks, func(n uint64, _ int) bool { return finished(n) })
+	}
+	first, _ := slices.BinarySearch(inbox, q.sent+1)
+	for _, n := range inbox[first:] {
+		f.releaseHeld(c, q, n)
+		if m, ok := message.ByNumber(c.Messages(), n); ok && !q.flying[n] {
+			if !f.windows.acquire(to, len(m.XML), turn) {
+				q.blocked = true
+				f.resumeNext(to.Domain) // the window may have emptied meanwhile
+				return
+			}
+			f.sendQueued(c, q, &m)
+		}
+		q.sent = n
+	}
+	f.releaseHeld(c, q, math.MaxUint64)
+}
+
+// sendQueued sends a stanza that has room in the window.
+func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
+	to := c.User()
+	q.flying[m.Number] = true
+	p, err := stanza.ParsePacket(m.XML)
+	if err != nil {
+		f.windows.release(to.Domain, len(m.XML))
+		f.r.Arrived(to, m.Number)
+		return
+	}
+	late := time.Since(m.Time) > lateAfter || q.began.Sub(m.Time) > homeless
+	if late && p.Kind == stanza.KindMessage && !p.Has(stanza.NSDelay, "delay") {
+		p = p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", p.From.Domain, "stamp", m.Time.Format("2006-01-02T15:04:05Z")).Bytes())
+	}
+	c.Stay()
+	f.transmit(p, func(err error) {
+		if err != nil {
+			f.r.Active(to, func(c *router.Ctx) { f.failed(c, p, m, err) })
+		} else {
+			q.failures.Store(0)
+			f.delivered(p, m)
+		}
+		c.Rest()
+		f.windows.release(to.Domain, len(m.XML))
+		f.resumeNext(to.Domain)
+	})
+}
+
+func (f *Feature) delivered(p *stanza.Packet, m *message.Message) {
+	f.r.Arrived(p.To, m.Number)
+	if p.Kind == stanza.KindPresence && p.Type == stanza.TypeSubscribed && time.Since(m.Time) > staleAfter {
+		// The contact is owed the current presence (RFC 6121 section 3.1.5), which is the answer to a probe.
+		f.r.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", p.To, p.From, nil))
+	}
+}
+
+// failed bounces a queued stanza that the transport could not deliver, or schedules the next attempt.
+func (f *Feature) failed(c *router.Ctx, p *stanza.Packet, m *message.Message, err error) {
+	q := queueOf(c)
+	if fault.Is(err, fault.Gone) {
+		q.breaks[m.Number]++
+	}
+	if permanent(err) || q.breaks[m.Number] >= maxBreaks || f.expired(m) {
+		delete(q.breaks, m.Number)
+		f.bounce(p, err)
+		f.r.Arrived(c.User(), m.Number)
+		return
+	}
+	delete(q.flying, m.Number)
+	q.sent = min(q.sent, m.Number-1)
+	if q.paused {
+		return
+	}
+	q.paused = true
+	c.After(min(firstPause<<min(q.failures.Add(1)-1, 10), longPause), func(c *router.Ctx) {
+		q.paused = false
+		f.pump(c)
+	})
+}
+
+func (f *Feature) expired(m *message.Message) bool {
+	return time.Since(m.Time) > f.r.Live().Duration(patience)
+}
+
+// permanent reports whether a transport's error rules out another attempt.
+func permanent(err error) bool {
+	return fault.Is(err, fault.NotFound) || fault.Is(err, fault.TooLarge) || fault.Is(err, fault.NotAcceptable)
+}
+
+// bounce tells the sender why a stanza was not delivered. Presence bounces only if the sender awaits an answer.
+func (f *Feature) bounce(p *stanza.Packet, err error) {
+	if p.Kind == stanza.KindPresence && (p.Type == "" && !p.Has(stanza.NSMUC, "x") || p.Type == stanza.TypeUnavailable || p.Type == stanza.TypeProbe) {
+		return
+	}
+	e := stanza.NewError(stanza.RemoteServerTimeout, fault.Public(err))
+	switch fault.CodeOf(err) {
+	case fault.NotFound:
+		e = stanza.NewError(stanza.RemoteServerNotFound, fault.Public(err))
+	case fault.Gone:
+		e = stanza.NewError(stanza.NotAcceptable, fault.Public(err))
+	case fault.TooLarge, fault.NotAcceptable, fault.Overloaded:
+		e = stanza.FromFault(err)
+	}
+	if reply := p.ErrorReply(e); reply != nil {
+		f.r.RoutePacket(reply)
+	}
+}
+
+// sendTransient sends a stanza that is not persisted, behind the backlog if the window is full.
+func (f *Feature) sendTransient(c *router.Ctx, p *stanza.Packet) {
+	switch q := queueOf(c); {
+	case !q.blocked:
+		f.sendNow(p)
+	case len(q.held) >= maxHeld:
+		f.bounce(p, fault.New(fault.Overloaded, "remote.send", p.To.Domain, "the outbound queue for "+p.To.Domain+" is full; try again later"))
+	default:
+		c.Stay()
+		q.held = append(q.held, held{p, message.Last(c.Messages())})
+	}
+}
+
+// releaseHeld sends the transient stanzas that precede the queued stanza of that number.
+func (f *Feature) releaseHeld(c *router.Ctx, q *queue, number uint64) {
+	for len(q.held) > 0 && q.held[0].behind < number {
+		f.sendNow(q.held[0].p)
+		q.held = q.held[1:]
+		c.Rest()
+	}
+}
+
+// leave sends the held stanzas when the actor moves: the next node does not know them.
+func (f *Feature) leave(c *router.Ctx) { f.releaseHeld(c, queueOf(c), math.MaxUint64) }
+
+func (f *Feature) sendNow(p *stanza.Packet) {
+	number := f.r.PlaceNumber(p)
+	if number != 0 && !f.told.due(p, number) {
+		return
+	}
+	f.transmit(p, func(err error) {
+		switch {
+		case err != nil:
+			f.bounce(p, err)
+		case number != 0:
+			f.r.HeardAbroad(p, number)
+		}
+	})
+}

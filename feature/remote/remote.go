@@ -1,0 +1,220 @@
+// Package remote is the outbound queue and the inbound path for every JID outside the cluster. Transports (s2s,
+// external components) register here and only move stanzas.
+//
+// Each remote bare JID has a service actor on one node, which sends to it and handles what it sends, in order.
+// Messages and subscription stanzas for it stay in the message log until the transport confirms them, so they
+// outlive the node that accepted them and the node that sends them.
+//
+// Invariants: a queued stanza is delivered or bounced; one that cannot be delivered does not block the others;
+// a backlog never exceeds the window of its destination.
+package remote
+
+import (
+	"context"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+var patience = config.Duration("federation.patience", 48*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
+	"Maximum time a message is queued for an unreachable remote domain before it bounces.")
+
+// Keep takes over an inbound stanza (message.Feature.KeepFrom, rooms.Feature.TakeFrom), or returns false. number is
+// that of a message it wrote to the log, which later stanzas of the sender must not overtake.
+type Keep func(c *router.Ctx, p *stanza.Packet, done func(c *router.Ctx, number uint64, err error)) bool
+
+// Feature is the queue.
+type Feature struct {
+	r          *router.Router
+	keeps      []Keep
+	observers  []func(c *router.Ctx, p *stanza.Packet) bool
+	transports []router.Transport
+	windows    windows
+	told       told
+
+	woken struct { // the last wake-up, to skip repeats within a log record; owned by the change feed's goroutine
+		record uint64
+		to     string
+	}
+}
+
+var _ router.Feature = (*Feature)(nil)
+
+// New returns the feature.
+func New(keeps ...Keep) *Feature { return &Feature{keeps: keeps} }
+
+// Register adds a transport, before the router starts. The first transport that serves a domain gets it.
+func (f *Feature) Register(t router.Transport) { f.transports = append(f.transports, t) }
+
+// Observe shows fn each transient inbound stanza in its sender's actor. If fn returns true, the stanza goes no further.
+func (f *Feature) Observe(fn func(c *router.Ctx, p *stanza.Packet) bool) *Feature {
+	f.observers = append(f.observers, fn)
+	return f
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "remote" }
+
+// RPCs to nodes. Earlier releases know them by these names.
+const (
+	askWake  = "federation.wake" // send whatever is queued
+	askRetry = "components.back" // the domain in the body is reachable again
+)
+
+const askTime = 3 * time.Second
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	if f.r = reg.Router(); f.r.MessageLog() == nil {
+		return nil // nothing could be queued
+	}
+	reg.Serve(router.Host{Name: "remote", Transport: f.transportOf, Domains: f.domains, Receive: f.sendTransient, Enqueue: f.enqueue, Leave: f.leave})
+	reg.OnAsk(askReceive, f.received)
+	reg.OnAsk(askReceiveAll, f.receivedAll)
+	reg.Watch(message.Messages, f.queued)
+	reg.OnRehome(f.wakeAll)
+	reg.OnAskNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
+	reg.OnAskNode(askRetry, f.retry)
+	reg.Once(router.Job{Name: "federation", Run: f.sweep})
+	return nil
+}
+
+func (f *Feature) transportOf(domain string) string {
+	for i := range f.transports {
+		if t := &f.transports[i]; t.Serves != nil && t.Serves(domain) {
+			return t.Name
+		}
+	}
+	return ""
+}
+
+func (f *Feature) domains() (all []string) {
+	for _, t := range f.transports {
+		if t.Domains != nil {
+			all = append(all, t.Domains()...)
+		}
+	}
+	return all
+}
+
+// transmit hands a stanza to its recipient's transport.
+func (f *Feature) transmit(p *stanza.Packet, done func(error)) {
+	name := f.r.Resolve(p.To).Transport
+	for i := range f.transports {
+		if t := &f.transports[i]; t.Name == name {
+			t.Send(p, done)
+			return
+		}
+	}
+	done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()))
+}
+
+// EachQueue calls fn with every JID outside the cluster that has queued stanzas.
+func (f *Feature) EachQueue(fn func(owner jid.JID, stanzas int)) {
+	if f.r.MessageLog() == nil {
+		return
+	}
+	message.EachInbox(f.r.Messages(), func(owner string, stanzas int) {
+		if to, err := jid.Parse(owner); err == nil && !f.r.IsLocal(to) {
+			fn(to, stanzas)
+		}
+	})
+}
+
+// Reachable ends the backoff for a domain on all nodes. A transport calls it when the remote side connects.
+func (f *Feature) Reachable(domain string) {
+	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	defer cancel()
+	f.r.AskNodes(ctx, askRetry, []byte(domain))
+}
+
+func (f *Feature) retry(body []byte) []byte {
+	domain := string(body)
+	for _, t := range f.transports {
+		if t.Retry != nil {
+			t.Retry(domain)
+		}
+	}
+	f.EachQueue(func(owner jid.JID, _ int) {
+		if owner.Domain == domain {
+			f.wake(owner, func(c *router.Ctx) {
+				q := queueOf(c)
+				q.paused = false
+				q.failures.Store(0)
+				f.pump(c)
+			})
+		}
+	})
+	return nil
+}
+
+// queued wakes the actor of a new message's recipient.
+func (f *Feature) queued(ch fsm.Change) {
+	m, ok := message.DecodeNew(ch)
+	record := m.Number >> fsm.OrdinalBits
+	if !ok || f.woken.record == record && f.woken.to == m.To {
+		return
+	}
+	f.woken.record, f.woken.to = record, m.To
+	if to, err := jid.Parse(m.To); err == nil {
+		f.wake(to, f.pump)
+	}
+}
+
+// wake runs fn in a remote JID's actor if that is on this node. The next sweep makes up for a failure.
+func (f *Feature) wake(to jid.JID, fn func(c *router.Ctx)) bool {
+	if !f.r.IsRemote(to) {
+		return false
+	}
+	node, ok := f.r.PlaceHome(to)
+	return ok && node == f.r.Node() && f.r.Summon(to, fn) == nil
+}
+
+func (f *Feature) wakeAll() {
+	f.EachQueue(func(owner jid.JID, _ int) { f.wake(owner, f.resume) })
+}
+
+const sweepInterval = time.Minute
+
+// sweep finds queues that nobody works on: their node was too busy, or the settings have changed.
+func (f *Feature) sweep(ctx context.Context) {
+	tick := time.NewTicker(sweepInterval)
+	defer tick.Stop()
+	for {
+		f.r.AskNodes(ctx, askWake, nil)
+		f.expireUnroutable()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// expireUnroutable bounces expired stanzas whose partner or component was removed from the settings.
+func (f *Feature) expireUnroutable() {
+	var owners []jid.JID
+	f.EachQueue(func(owner jid.JID, _ int) {
+		if f.r.Resolve(owner).Class == router.UnknownJID {
+			owners = append(owners, owner)
+		}
+	})
+	for _, owner := range owners {
+		for _, n := range message.Inbox(f.r.Messages(), owner.String()) {
+			m, ok := message.ByNumber(f.r.Messages(), n)
+			if !ok || !f.expired(&m) {
+				break
+			}
+			if p, err := stanza.ParsePacket(m.XML); err == nil {
+				f.bounce(p, fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+owner.Domain))
+			}
+			f.r.Arrived(owner, n)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package router
+
+import (
+	"muster/fsm/cluster"
+	"muster/internal/jid"
+)
+
+// Class says who handles a JID.
+type Class uint8
+
+// The classes.
+const (
+	UnknownJID Class = iota // no route leads to it
+	LocalJID                // an IM domain, or a JID in it that is not remote; IsUser says whether the account exists
+	ServiceJID              // of a Host, such as a MUC room
+	RemoteJID               // outside the cluster, whatever its domain: reached through a transport
+)
+
+// Resolution is the routing decision for a JID.
+type Resolution struct {
+	Class     Class
+	Transport string // name of a RemoteJID's transport
+
+	host  *Host // whose actor handles the JID; nil for UnknownJID and LocalJID
+	scope Scope
+}
+
+// Resolve is the one place that decides where a JID is routed. Log handlers get the same answer from user.IsLocal.
+func (r *Router) Resolve(j jid.JID) Resolution {
+	own, transport := r.homes.IsDomain(j.Domain), ""
+	if own {
+		if transport = r.homes.Transport(j); transport == "" {
+			return Resolution{Class: LocalJID}
+		}
+	}
+	for i, h := range r.reg.hosts {
+		scope := Account + 1 + Scope(i)
+		if h.Transport == nil {
+			if !own && h.Serves(j.Domain) {
+				return Resolution{Class: ServiceJID, host: h, scope: scope}
+			}
+			continue
+		}
+		if !own {
+			transport = h.Transport(j.Domain)
+		}
+		if transport != "" {
+			return Resolution{Class: RemoteJID, Transport: transport, host: h, scope: scope}
+		}
+	}
+	return Resolution{}
+}
+
+// IsLocal reports whether a JID resolves to LocalJID.
+func (r *Router) IsLocal(j jid.JID) bool {
+	return r.homes.IsDomain(j.Domain) && r.homes.Transport(j) == ""
+}
+
+// IsRemote reports whether a JID resolves to RemoteJID.
+func (r *Router) IsRemote(j jid.JID) bool { return r.Resolve(j).Class == RemoteJID }
+
+// Serves reports whether a domain is the cluster's own: an IM domain or a service domain.
+func (r *Router) Serves(domain string) bool {
+	class := r.Resolve(jid.JID{Domain: domain}).Class
+	return class == LocalJID || class == ServiceJID
+}
+
+// hostOf returns the host of a service or remote JID, or nil.
+func (r *Router) hostOf(j jid.JID) (*Host, Scope) {
+	to := r.Resolve(j)
+	return to.host, to.scope
+}
+
+// hasActor reports whether an actor of the cluster handles a JID.
+func (r *Router) hasActor(j jid.JID) bool {
+	to := r.Resolve(j)
+	return to.host != nil || to.Class == LocalJID && j.Local != ""
+}
+
+// whereabouts is where a user's actor lives, seen from this node.
+type whereabouts uint8
+
+const (
+	unknownUser whereabouts = iota // no such user, or one without a home
+	nowhere                        // the user's nodes are down
+	here                           // on this node; also for everybody while this node is isolated
+	elsewhere
+)
+
+// locate finds the home of a user, or of a place.
+func (r *Router) locate(user jid.JID) (cluster.Home, whereabouts) {
+	if r.ctx.Err() != nil {
+		return cluster.Home{}, nowhere // a timer that came too late: the state may be closed
+	}
+	if h, _ := r.hostOf(user); h != nil {
+		return r.locatePlace(user.String())
+	}
+	a, ok := r.homes.Assignment(user)
+	if !ok {
+		return cluster.Home{}, unknownUser
+	}
+	if r.isolated.Load() {
+		return cluster.Home{Node: r.node}, here
+	}
+	home, ok := r.homes.Resolve(a)
+	switch {
+	case !ok:
+		return cluster.Home{}, nowhere
+	case home.Node == r.node:
+		return home, here
+	}
+	return home, elsewhere
+}
+
+// HomeOf returns the effective home of a user as this node knows it; false for an unknown user or if no home is up.
+func (r *Router) HomeOf(user jid.JID) (cluster.Home, bool) {
+	home, where := r.locate(user.Bare())
+	return home, where == here || where == elsewhere
+}
+
+// IsUser reports whether a user of that bare address exists, wherever the home is, or if there is none now.
+func (r *Router) IsUser(user jid.JID) bool {
+	_, ok := r.homes.Assignment(user)
+	return ok
+}
+
+// IsLocalDomain reports whether domain is an IM domain of the cluster. To route a JID, use Resolve.
+func (r *Router) IsLocalDomain(domain string) bool { return r.homes.IsDomain(domain) }
+
+// IMDomains returns the cluster's IM domains, sorted.
+func (r *Router) IMDomains() []string { return r.homes.Domains() }
