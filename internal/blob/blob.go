@@ -127,6 +127,7 @@ type Draft struct {
 	expected int64
 	file     vfs.File
 	sum      *summer
+	scratch  []byte
 
 	mu     sync.Mutex
 	grown  *sync.Cond // on mu: more was written, or the draft ended
@@ -148,7 +149,8 @@ func (d *Draft) Write(p []byte) (int, error) {
 	if d.size+int64(len(p)) > d.expected {
 		return 0, fault.New(fault.TooLarge, "blob.write", d.name, "the file is larger than the size requested for the upload slot")
 	}
-	n, err := d.file.Write(p)
+	d.scratch = append(d.scratch[:0], p...) // a vfs.File may modify its argument; an io.Writer must not
+	n, err := d.file.Write(d.scratch)
 	_, _ = d.sum.Write(p[:n]) // never fails
 	d.mu.Lock()
 	d.size += int64(n)
