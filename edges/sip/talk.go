@@ -439,7 +439,7 @@ func (c *client) call(with jid.JID) (*talk, int) {
 	t.ack = t.request(sip.ACK, nil, "")
 	opened := s.open(t)
 	if t.ack != nil {
-		s.dispatch(run, t.ack) // if it is lost, the phone answers again
+		s.dispatch(run, t.ack.Clone()) // if it is lost, the phone answers again
 	}
 	if !opened {
 		t.tellEnd()
@@ -469,7 +469,7 @@ func (s *service) answeredAgain(res *sip.Response) {
 	t := s.talks.all[talkKey(string(*res.CallID()), local, remote)]
 	s.talks.mu.Unlock()
 	if t != nil && t.ack != nil {
-		s.dispatch(t.run, t.ack)
+		s.dispatch(t.run, t.ack.Clone()) // sending modifies a request, and repeated answers arrive concurrently
 	}
 }
 
