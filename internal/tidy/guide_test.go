@@ -83,7 +83,7 @@ func guideFiles(t *testing.T) map[string]string {
 		case name != "":
 			files[name] = text
 		case strings.Contains(text, " Kind = "):
-			files[kinds] += "const" + text
+			files[kinds] += "// The guide adds this to the block of all kinds.\nconst" + text
 		case strings.HasPrefix(text, "\t{MottoSet"):
 			head, table, _ := strings.Cut(files[kinds], "\nvar kinds = ")
 			files[kinds] = head + "\nvar kinds = " + strings.Replace(table, "\n}\n", "\n"+text+"}\n", 1)
