@@ -9,6 +9,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -45,7 +46,7 @@ type Actor struct {
 	handed          singles // kept messages that its sessions were given
 	owed            []owed
 	waitingMessages []waitingMessage // kept messages that wait for a token
-	credits         []*Attached      // with input to be credited
+	unflushed       []*Attached      // with items or credit to send
 	parked          []event          // waiting for the log or for known sessions
 	awaited         map[uint64]bool
 	values          []value   // of features: few, so that a list is faster than a map
@@ -79,16 +80,8 @@ type event struct {
 	seq        uint64 // of an input; of a stanza: the number of the kept message that it follows
 	at         *Attached
 	p          *stanza.Packet
-	end        *unbinding // of an input: the session's end in place of a stanza
+	end        *session.Ending // of an input: the session's end in place of a stanza
 	call       func(a *Actor)
-}
-
-// unbinding is the end of a session; it waits behind the session's input.
-type unbinding struct {
-	clean       bool
-	elsewhere   bool   // another home took leave of the session, and finished with its input:
-	done        uint64 // up to here
-	undelivered []*stanza.Packet
 }
 
 type posting uint8
@@ -173,7 +166,7 @@ func (a *Actor) drain(v *Volley) (more bool, next *Actor) {
 		a.handle(&batch[i])
 		batch[i] = event{}
 	}
-	a.flushCredits()
+	a.flushAll()
 	if cap(batch) <= keepEvents {
 		a.spare = batch[:0]
 	}
@@ -238,7 +231,7 @@ func (a *Actor) recovered(e *event) {
 	a.r.logger.Error("actor_panicked", "user", a.user, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
 	switch {
 	case e.at != nil:
-		a.r.endAttached(e.at, stanza.StreamInternalServerError, "internal error")
+		a.end(e.at, stanza.StreamInternalServerError, "internal error")
 	case e.p != nil:
 		a.r.bounce(e.p, stanza.NewError(stanza.InternalServerError, ""))
 	}
@@ -323,7 +316,7 @@ func (a *Actor) giveUp() {
 	a.r.count.overruns.Add(1)
 	a.r.logger.Error("actor_overrun", "user", a.user, "limit", maxCalls)
 	for _, at := range a.Sessions() {
-		a.r.endAttached(at, stanza.StreamResourceConstraint, "too many changes at once")
+		a.end(at, stanza.StreamResourceConstraint, "too many changes at once")
 	}
 }
 
@@ -355,10 +348,9 @@ func (a *Actor) leave() {
 	a.r.actors.remove(a)
 	a.askElsewhere()
 	a.redirectResumptions()
-	sessions := a.sessions
-	a.sessions, a.values = nil, nil
-	for _, at := range sessions {
-		a.r.detach(at)
+	a.values = nil
+	for _, at := range a.Sessions() {
+		a.detach(at)
 	}
 	a.awaited = nil
 	a.passOwed()
@@ -372,8 +364,7 @@ func (a *Actor) leave() {
 func (a *Actor) dropRemote() {
 	for _, at := range a.Sessions() {
 		if at.session == nil {
-			a.remove(at)
-			a.r.detach(at)
+			a.detach(at)
 		}
 	}
 }

@@ -471,11 +471,9 @@ func TestMarks(t *testing.T) {
 				}
 			})
 			synctest.Wait()
-			c.s.mu.Lock()
-			if len(c.s.marks.m) != 3 {
-				t.Errorf("the session's node knows %d marks", len(c.s.marks.m))
+			if c.s.Mark("carbons") != "1" || c.s.Mark("directed/0001") == "" || c.s.Mark("directed/0002") != "" {
+				t.Error("the session's node has other marks")
 			}
-			c.s.mu.Unlock()
 		}
 	})
 }

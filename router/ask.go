@@ -9,7 +9,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
-	"muster/router/wire"
+	"muster/router/frame"
 )
 
 // AskHandler answers a question about an address, in the actor of that address:
@@ -89,21 +89,20 @@ func (r *Router) askOnce(ctx context.Context, to jid.JID, question string, body 
 	case here:
 		r.askHere(to, 0, question, body, func(a askAnswer) { ch <- a }).runHere(nil) // whoever asks waits
 	case elsewhere:
-		return r.askPeer(ctx, home, to.String(), question, body)
+		return r.askPeer(ctx, home, to, question, body)
 	}
 	return awaitAnswer(ctx, ch, question)
 }
 
-// askPeer puts a question about an address, or to the node itself for "", to another node.
-func (r *Router) askPeer(ctx context.Context, home cluster.Home, address, question string, body []byte) askAnswer {
+// askPeer puts a question about an address, or to the node itself for the zero JID, to another node.
+func (r *Router) askPeer(ctx context.Context, home cluster.Home, to jid.JID, question string, body []byte) askAnswer {
 	if err := r.knowsQuestions(home.Node, question); err != nil {
 		return askAnswer{err: err}
 	}
 	ch := make(chan askAnswer, 1)
 	id := r.asked.add(home.Node, ch)
 	defer r.asked.drop(id)
-	frame := wire.AppendText(wire.AppendText(wire.AppendUint64(wire.AppendUint64(nil, home.Epoch), id), address), question)
-	if err := r.hand(home.Node, kindAsk, append(frame, body...), false); err != nil {
+	if err := r.hand(home.Node, frame.KindAsk, frame.Ask{Epoch: home.Epoch, ID: id, To: to, Method: question, Body: body}.Encode(), false); err != nil {
 		return askAnswer{err: err}
 	}
 	return awaitAnswer(ctx, ch, question)
@@ -249,67 +248,22 @@ func (as *asks) lost(node uint32) {
 }
 
 // answerPeer answers a question of another node.
-func (r *Router) answerPeer(peer uint32, b []byte) error {
-	s := scan(b)
-	epoch, id := s.Uint64(), s.Uint64()
-	address := s.Text()
-	to, err := jid.Parse(address)
-	question := s.Text()
-	if err != nil && address != "" || s.Bad {
-		return fault.New(fault.BadRequest, "router.frame", "", "malformed question")
-	}
-	body := append([]byte(nil), s.B...) // the frame is valid during the call only
+func (r *Router) answerPeer(peer uint32, f frame.Ask) {
 	answer := func(a askAnswer) {
-		out := wire.AppendUint64(nil, id)
-		switch {
-		case a.lost:
-			out = append(out, askLost)
-		case a.err != nil:
-			out = wire.AppendText(append(out, askRefused, byte(fault.CodeOf(a.err))), fault.Public(a.err))
-		default:
-			out = append(append(out, askDone), a.body...)
-		}
-		_ = r.links.Send(peer, kindAnswer, out, true) // else the peer asks again, or gives up
+		_ = r.links.Send(peer, frame.KindAnswer, frame.Answer{ID: f.ID, Body: a.body, Err: a.err, Moved: a.lost}.Encode(), true) // else the peer asks again, or gives up
 	}
-	if address == "" { // to the node itself
-		b, err := r.answerNode(question, body)
+	if f.To.IsZero() {
+		b, err := r.answerNode(f.Method, f.Body)
 		answer(askAnswer{body: b, err: err})
-		return nil
+		return
 	}
-	if epoch <= r.applied.Load() {
-		if _, where := r.locate(to); where != here {
+	if f.Epoch <= r.applied.Load() {
+		if _, where := r.locate(f.To); where != here {
 			answer(askAnswer{lost: true})
-			return nil
+			return
 		}
 	}
-	if a := r.askHere(to, epoch, question, body, answer); a != nil {
+	if a := r.askHere(f.To, f.Epoch, f.Method, f.Body, answer); a != nil {
 		r.start(a)
 	}
-	return nil
-}
-
-// How an answer begins, after the question's number.
-const (
-	askDone    = 0 // the answer follows
-	askRefused = 1 // fault code and text follow
-	askLost    = 2 // the address's home is elsewhere
-)
-
-func (r *Router) takeAnswer(peer uint32, b []byte) error {
-	s := scan(b)
-	id, how := s.Uint64(), s.Byte()
-	var a askAnswer
-	switch {
-	case s.Bad:
-		return s.err()
-	case how == askLost:
-		a.lost = true
-	case how == askRefused:
-		code := fault.Code(s.Byte())
-		a.err = fault.New(code, "router.ask", "", s.Text())
-	default:
-		a.body = append([]byte(nil), s.B...)
-	}
-	r.asked.settle(peer, id, a)
-	return s.err()
 }

@@ -1,15 +1,15 @@
 package router
 
 import (
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"muster/internal/jid"
+	"muster/router/frame"
 	"muster/router/hot"
+	"muster/router/order"
+	"muster/router/session"
 	"muster/router/stanza"
-	"muster/router/wire"
 )
 
 // Attached is a session as its user's actor sees it. Only code in the actor may use it.
@@ -27,16 +27,22 @@ type Attached struct {
 	session     *Session // on this node, else nil
 	incarnation uint64   // of Node
 	ctx         Ctx
+	generation  uint32 // of the attach request
+	legacy      bool   // its node knows no frame.Update
+	out         outbox
 	reattached  bool
+	tracksView  bool
+	syncing     bool   // the features are sending the presence snapshot
 	claims      uint64 // how often it was resumed at another node; its input is numbered as of the last time
 	began       time.Time
 	gone        bool // ended, replaced or moved
-	marks       marks
+	marks       session.Marks
 	data        map[any]any
 
 	held       int              // proposals and other work that the input waits for
 	pending    []event          // input that waits
 	current    uint64           // number of the input that is being handled; 0: none
+	input      *stanza.Packet   // that input
 	behind     int              // messages before it that go into the log with it
 	early      bool             // it was taken up too early: it is no message that goes into the log
 	done       uint64           // number of the last input that is finished
@@ -52,7 +58,7 @@ type Attached struct {
 	over       bool             // its node's incarnation is over
 	ending     bool             // its end has arrived; input before it may still wait
 	published  uint64           // presence changes so far
-	publishing []byte           // the last one, until the session's node has confirmed it: the input is held
+	publishing bool             // the session's node has not confirmed the last one: the input is held
 	row        hot.Position     // of the last one that it confirmed
 	stored     uint64           // number of the last message of this session that was kept
 	live       map[uint32]bool  // nodes that were sent stanzas over links since the last kept message
@@ -60,7 +66,7 @@ type Attached struct {
 	resendFrom uint64           // first persisted message that the link refused; 0: none
 	given      map[uint64]bool  // kept messages that it got although it was not ready
 	single     singles          // kept messages to one resource that it got
-	refusals   refusals         // of its messages, that its client is not known to have
+	refusals   session.Refusals // of its messages, that its client is not known to have
 }
 
 // Available reports whether the session has published presence.
@@ -77,19 +83,6 @@ func (at *Attached) Claims() uint64 { return at.claims }
 
 // Began returns when the session was bound, or earlier.
 func (at *Attached) Began() time.Time { return at.began }
-
-// lateNews is for how long a node may show what has ended: until it knows that the node is dead from which it has that.
-const lateNews = 10 * time.Second
-
-// Saw reports whether the session's client may have been shown what is gone.
-func (at *Attached) Saw(gone hot.Gone) bool { return sawSince(at.began, gone) }
-
-func sawSince(began time.Time, gone hot.Gone) bool {
-	if gone.Lost {
-		began = began.Add(-lateNews)
-	}
-	return !gone.At.Before(began)
-}
 
 // passingMark is set on a session whose resource was made for it alone.
 const passingMark = "passing"
@@ -136,26 +129,18 @@ func (a *Actor) Publish(at *Attached, p *stanza.Packet) {
 	}
 	at.Presence, at.Priority = nil, 0
 	if available {
-		at.Presence, at.Priority = p, priority(p)
+		at.Presence, at.Priority = p, session.Priority(p)
 	}
 	defer func() {
 		if !was && at.able() {
 			a.ready(at)
 		}
 	}()
-	if at.session != nil {
-		at.session.publish(at.published, p)
-		return
-	}
-	b := wire.AppendUint64(nil, at.published)
-	if p != nil {
-		b = stanza.AppendBinary(b, p)
-	}
-	if at.publishing == nil {
+	if at.session == nil && !at.publishing {
+		at.publishing = true
 		at.held++
 	}
-	at.publishing = b
-	a.r.toSession(at, kindPublish, b)
+	a.update(at, frame.Item{Op: frame.OpPublish, N: at.published, Packet: p})
 }
 
 // Prefer gives an available session another priority at once, where the presence that says so waits to be published.
@@ -175,44 +160,19 @@ func (a *Actor) Prefer(at *Attached, priority int8) {
 // change. What the session sends after it must not overtake it on its way to
 // the third node, so its input was held, and its stanzas name the row.
 func (a *Actor) confirm(at *Attached, n uint64, row hot.Position) {
-	if at.publishing == nil || n < at.published {
+	if a.moved || !at.publishing || n < at.published {
 		return
 	}
 	at.row = row
 	a.unpublished(at)
 }
 
-// publishAgain takes up a presence change that the session's node has not
-// confirmed, when that node tells its row as of the nth change: it may have
-// written it, and only the confirmation is lost. Or it has not, since the node
-// was isolated and took no word of this home; then it must be asked again.
-func (a *Actor) publishAgain(at *Attached, n uint64) {
-	if at.publishing != nil && n < at.published {
-		a.r.toSession(at, kindPublish, at.publishing)
-		return
-	}
-	a.confirm(at, at.published, at.row)
-}
-
 // unpublished lets the input go on that waits for a presence change.
 func (a *Actor) unpublished(at *Attached) {
-	if at.publishing != nil {
-		at.publishing = nil
+	if at.publishing {
+		at.publishing = false
 		a.release(at)
 	}
-}
-
-// priority returns the priority of a presence; 0 if it has none or a bad one (RFC 6121 section 4.7.2.3).
-func priority(p *stanza.Packet) int8 {
-	c, ok := p.Child(stanza.NSClient, "priority")
-	if !ok {
-		return 0
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(p.Element(c).Text()), 10, 8)
-	if err != nil {
-		return 0
-	}
-	return int8(n)
 }
 
 // Deliver sends a stanza to one attached session. One that cannot take it is ended.
@@ -227,17 +187,50 @@ func (a *Actor) Deliver(at *Attached, p *stanza.Packet) {
 	}
 	a.r.count.delivered[p.Kind&3].Add(1)
 	if p.IsRefusal() {
-		at.refusals.add(p)
+		at.refusals.Add(p)
 	}
 	if p.Number != 0 && p.To.Resource != "" {
 		at.single.add(p.Number)
 	}
-	if at.session != nil {
-		at.session.deliver(p, a.volley)
+	switch {
+	case at.session != nil:
+		at.session.Deliver(p, a.batch())
+	case at == a.sender && at.bouncedBy(p):
+		a.update(at, frame.Item{Op: frame.OpBounce, N: at.current, Packet: p})
+	default:
+		a.update(at, frame.Item{Op: frame.OpDeliver, Packet: p})
+	}
+}
+
+// bouncedBy reports whether p is the error for the whole message that is being handled, and not for one of its copies.
+func (at *Attached) bouncedBy(p *stanza.Packet) bool {
+	return p.IsRefusal() && at.input != nil && at.input.Kind == stanza.KindMessage && p.From == at.input.To
+}
+
+// ShowPresence sends a session the presence of a resource of a contact or of its own user. version identifies the
+// content of available presence, and is not 0. Presence that OnBind shows to a reattached session is a snapshot: the
+// client receives what has changed, and unavailable presence for each resource that the snapshot omits.
+func (a *Actor) ShowPresence(at *Attached, p *stanza.Packet, version uint32) {
+	if at.ending {
 		return
 	}
-	a.r.toSession(at, kindDeliver, stanza.AppendBinary(nil, p))
+	a.r.count.delivered[stanza.KindPresence].Add(1)
+	op := frame.OpPresence
+	if at.syncing {
+		op = frame.OpSnapshot
+	}
+	a.update(at, frame.Item{Op: op, N: uint64(version), Packet: p})
 }
+
+// TracksView reports whether the session's node knows which resources its client sees. If not, as after a resumption,
+// a snapshot must name the resources that ended recently.
+func (at *Attached) TracksView() bool { return at.tracksView }
+
+// Refusals returns the errors for the session's messages that its client is not known to have.
+func (at *Attached) Refusals() []*stanza.Packet { return at.refusals.List() }
+
+// ForgetRefusals is for a session that is not on record: its client's confirmations are not told.
+func (at *Attached) ForgetRefusals() { at.refusals.Set(nil) }
 
 // Route sends a stanza anywhere by p.To; p.From must be set. An error comes back as a stanza to p.From.
 func (a *Actor) Route(p *stanza.Packet) { a.RouteChange(p, 0) }
@@ -245,10 +238,10 @@ func (a *Actor) Route(p *stanza.Packet) { a.RouteChange(p, 0) }
 // RouteChange is Route for a stanza that tells of a change of the control log at
 // index: the recipient's home hands it on when it knows that change itself.
 func (a *Actor) RouteChange(p *stanza.Packet, index uint64) {
-	after := dependency{change: index}
+	after := order.Dependency{Change: index}
 	if at := a.sender; at != nil {
-		if after.stored = at.stored; at.session == nil && at.row.Sequence != 0 {
-			after.node, after.row = at.Node, at.row
+		if after.Stored = at.stored; at.session == nil && at.row.Sequence != 0 {
+			after.Node, after.Row = at.Node, at.row
 		}
 	}
 	a.r.routeAfter(p, 0, after, a)
@@ -261,7 +254,7 @@ func (a *Actor) Reply(p *stanza.Packet) {
 		return
 	}
 	if at := a.sender; at != nil && p.IsRefusal() && p.To == at.JID {
-		at.refusals.add(p) // it may have no place here any more
+		at.refusals.Add(p) // it may have no place here any more
 	}
 	if p.To.Local == a.user.Local && p.To.Domain == a.user.Domain && p.To.Resource != "" && !a.moved {
 		if at := a.SessionByResource(p.To.Resource); at != nil {
@@ -286,21 +279,4 @@ func (a *Actor) remove(at *Attached) {
 			return
 		}
 	}
-}
-
-// credit tells the sessions how much of their input is finished.
-func (a *Actor) flushCredits() {
-	for i, at := range a.credits {
-		a.credits[i] = nil
-		if at.credited == at.done || a.moved || at.detached {
-			continue
-		}
-		at.credited = at.done
-		if at.session != nil {
-			at.session.credit(at.done, at.lasting)
-		} else {
-			a.r.toSession(at, kindCredit, wire.AppendUint64(wire.AppendUint64(nil, at.done), at.lasting))
-		}
-	}
-	a.credits = a.credits[:0]
 }

@@ -186,10 +186,10 @@ func BenchmarkIdleSession(b *testing.B) {
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/sessions, "B/session")
-		for _, s := range g.nodes[1].r.sessions.all() {
+		for _, s := range g.nodes[1].r.sessions.All() {
 			s.End(true, nil)
 		}
-		for g.nodes[1].r.sessions.count() > 0 {
+		for g.nodes[1].r.sessions.Count() > 0 {
 			time.Sleep(time.Millisecond)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/log"
+	"muster/router/frame"
+	"muster/router/session"
 	"muster/router/stanza"
-	"muster/router/wire"
 )
 
 func TestAcrossNodes(t *testing.T) {
@@ -57,7 +58,7 @@ func TestBindWaitsForTheLink(t *testing.T) {
 		if _, err := g.nodes[2].r.Bind(ctx, BindRequest{User: addr("alice"), Sink: &client{g: g}}); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("bind without a link: %v", err)
 		}
-		time.Sleep(2 * closingFor)
+		time.Sleep(2 * session.ClosingTimeout)
 		if n := g.nodes[2].r.Stats().Sessions; n != 0 {
 			t.Errorf("%d sessions are left", n)
 		}
@@ -242,32 +243,11 @@ func TestFrameAfterTheReset(t *testing.T) {
 		g.down(1)
 		synctest.Wait()
 		p := &stanza.Packet{Kind: stanza.KindMessage, From: addr("bob/b"), To: addr("alice/a"), Type: "chat", ID: "late"}
-		if err := g.nodes[3].r.hand(1, kindRoute, appendRoute(0, 0, dependency{}, p), false); err != nil {
+		if err := g.nodes[3].r.hand(1, frame.KindRoute, frame.Route{Packet: p}.Encode(), false); err != nil {
 			t.Fatal(err)
 		}
 		alice.want("message chat bob/b late")
 		bob.want()
-	})
-}
-
-// TestLateRefusal: what a home refuses after the session is attached elsewhere, the present home was given as well; its client hears one outcome.
-func TestLateRefusal(t *testing.T) {
-	simulate(t, 3, func(g *rig) {
-		g.users(1, "alice")
-		home := g.homes(t, "alice")
-		time.Sleep(time.Second)
-		alice := g.online(3, "alice/a")
-		alice.take()
-		refusal := &stanza.Packet{Kind: stanza.KindMessage, From: addr("bob"), To: addr("alice/a"), Type: stanza.TypeError, ID: "1"}
-		from := func(node uint32) {
-			if err := g.nodes[3].r.fromHome(node, kindDeliver, stanza.AppendBinary(wire.AppendUint64(nil, alice.s.ID()), refusal)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		from(home[1])
-		alice.want()
-		from(home[0])
-		alice.want("message error bob 1")
 	})
 }
 
@@ -326,7 +306,7 @@ func TestAttachedTooLate(t *testing.T) {
 		g.down(2)
 		synctest.Wait()
 		n1.actors.get(addr("alice")).post(event{call: func(a *Actor) {
-			a.admitted(&attachment{id: 1, node: 2, incarnation: inc, user: a.user, presence: presence("", 0)}, "late")
+			a.add(&attachment{node: 2, Attach: frame.Attach{Session: 1, Incarnation: inc, User: a.user, Presence: presence("", 0)}}, "late")
 		}})
 		synctest.Wait()
 		if n := n1.Stats().Attached; n != 2 {
@@ -562,7 +542,7 @@ func TestIsolatedNode(t *testing.T) {
 		again.message("alice", "3")
 		alice.want("message chat bob/again 3")
 		alice.message("bob", "4")
-		again.want("message chat alice/a 4")
+		again.want("presence - alice/a ", "message chat alice/a 4") // the snapshot has what it missed
 		again.s.End(true, nil)
 		alice.want("presence unavailable bob/again ")
 	})
@@ -663,28 +643,6 @@ func TestReplacedDuringIsolation(t *testing.T) {
 	})
 }
 
-// TestLatePresence: what a home kept for a session does not come over what another home did since.
-func TestLatePresence(t *testing.T) {
-	simulate(t, 2, func(g *rig) {
-		g.users(1, "bob")
-		time.Sleep(time.Second)
-		bob := g.online(2, "bob/b")
-		bob.send(presence("", 1))
-		bob.send(presence("", 2))
-		synctest.Wait()
-		for _, tc := range []struct {
-			count uint64
-			want  int8
-		}{{1, 2}, {2, 2}, {3, 7}, {4, 7}} {
-			late := stanza.AppendBinary(wire.AppendUint64(wire.AppendUint64(nil, bob.s.id), tc.count), presence("", 7))
-			g.nodes[2].r.Frame(1, kindPublish, late)
-			if row, _ := g.nodes[2].hot.Row(addr("bob"), "b"); row.Priority != tc.want {
-				t.Errorf("after change %d the priority is %d, not %d", tc.count, row.Priority, tc.want)
-			}
-		}
-	})
-}
-
 func TestEndSessionsAnywhere(t *testing.T) {
 	simulate(t, 3, func(g *rig) {
 		g.users(1, "alice")
@@ -713,7 +671,7 @@ func TestStopSaysGoodbye(t *testing.T) {
 		g.users(1, "alice", "bob")
 		g.befriend("alice", "bob")
 		time.Sleep(time.Second)
-		alice, bob := g.online(2, "alice/a"), g.online(1, "bob/b")
+		bob, alice := g.online(1, "bob/b"), g.online(2, "alice/a")
 		bob.take()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()

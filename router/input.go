@@ -4,18 +4,20 @@ import (
 	"slices"
 
 	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
 // input takes one stanza, or the end, of an own session. It waits while the session is held.
 func (a *Actor) input(e *event) {
 	at := e.at
-	if a.moved {
+	if a.moved || at.detached {
 		return // its session's node gives it to the new home
 	}
 	at.ending = at.ending || e.end != nil
-	if e.end != nil && e.end.elsewhere {
-		at.done = max(at.done, e.end.done) // what waits here was handled there
+	if e.end != nil && e.end.Elsewhere {
+		at.done = max(at.done, e.end.Done) // what waits here was handled there
 		a.unpublished(at)
 	}
 	if at.held > 0 || len(at.pending) > 0 {
@@ -35,7 +37,7 @@ func (a *Actor) handleInput(e *event) {
 	if e.seq <= at.done || at.replaced {
 		return // handled already, before the session was attached again; or its client sends it again
 	}
-	at.current, at.ordinal = e.seq, 0
+	at.current, at.ordinal, at.input = e.seq, 0, e.p
 	if e.p == nil { // the edge has answered it
 		a.finishInput(at)
 		return
@@ -58,8 +60,8 @@ func (a *Actor) finishInput(at *Attached) {
 	if at.current == 0 || at.detached || at.replaced {
 		return
 	}
-	at.done, at.current = max(at.done, at.current), 0
-	a.credits = append(a.credits, at)
+	at.done, at.current, at.input = max(at.done, at.current), 0, nil
+	a.flushLater(at)
 }
 
 // release lets the input of a session go on when what it waited for is done.
@@ -126,6 +128,18 @@ func (a *Actor) sendMessage(c *Ctx, p *stanza.Packet) {
 	for _, fn := range a.r.reg.rewrite {
 		p = fn(c, p)
 	}
+	switch {
+	case !a.r.Filtering():
+		a.dispatchMessage(c, p)
+	case c.Session.behind > 0: // a filter has become active during this record
+		c.Session.early = true
+	default:
+		a.admitOwn(c, p)
+	}
+}
+
+// dispatchMessage stores or routes an admitted message.
+func (a *Actor) dispatchMessage(c *Ctx, p *stanza.Packet) {
 	for _, fn := range a.r.reg.messageSend {
 		if fn(c, p) {
 			return
@@ -214,21 +228,18 @@ func (a *Actor) answer(c *Ctx, scope Scope, p *stanza.Packet) {
 }
 
 // unbind ends a session for good: its node hears no more of it.
-func (a *Actor) unbind(at *Attached, u *unbinding) {
+func (a *Actor) unbind(at *Attached, u *session.Ending) {
 	if !at.gone {
-		a.part(at, u.clean)
+		a.part(at, u.Clean)
 	}
-	a.r.remote.remove(at)
-	for _, p := range slices.Concat(at.missed, u.undelivered, at.aside) {
+	a.r.attached.remove(at)
+	for _, p := range slices.Concat(at.missed, u.Undelivered, at.aside) {
 		if !at.replaced || p.Number == 0 { // else it was offered where the session is now
 			a.undelivered(p)
 		}
 	}
-	if at.session != nil {
-		at.session.finish()
-	} else {
-		a.r.toSession(at, kindRelease, nil)
-	}
+	a.flush(at)
+	a.update(at, frame.Item{Op: frame.OpRelease})
 }
 
 // part takes a session off the actor and tells the features; then its row goes.
@@ -271,3 +282,86 @@ func (a *Actor) undelivered(p *stanza.Packet) {
 }
 
 func sameUser(a, b jid.JID) bool { return a.Local == b.Local && a.Domain == b.Domain }
+
+// SendCopies sends what the session's client sent to several addresses: each copy goes the way of a stanza that the client
+// sends itself, and meets the same screens. A message that is kept needs an origin-id (XEP-0359): in the log, several
+// copies share one input of the session, and are known by that id and their recipient if they come again.
+func (c *Ctx) SendCopies(copies []*stanza.Packet) {
+	a := c.Actor
+	a.copies = true
+	defer func() { a.copies = false }()
+	for _, p := range copies {
+		a.send(c, p)
+	}
+}
+
+// IsCopy reports whether the stanza that is being sent is one of several copies (SendCopies).
+func (a *Actor) IsCopy() bool { return a.copies }
+
+// Messages that come while an earlier one of the same session is being written
+// wait for it, since nothing may overtake it. Those that follow each other to
+// one recipient then go into the log together: in one record, one behind the
+// other. So a sender who is fast pays for few records, and what comes of the
+// messages is known at once, in their order.
+
+// MaxTogetherKept is how many messages of one session go into a record: the client sends the next ones meanwhile.
+const MaxTogetherKept = InputWindow / 2
+
+// Together has all that fn proposes with ProposeMessage written in one record, in that order and with nothing between.
+// It is for no more entries than one record holds, 64.
+func (a *Actor) Together(fn func()) {
+	if a.together != nil {
+		fn()
+		return
+	}
+	var all []*write
+	a.together = &all
+	defer func() {
+		a.together = nil
+		if len(all) > 0 {
+			a.r.writes.add(all...)
+		}
+	}()
+	fn()
+}
+
+// Behind returns how many messages go into the log together with the one that is being handled, and before it.
+func (at *Attached) Behind() int { return at.behind }
+
+// inOneRecord returns how many of the messages that wait may go into the log together.
+func (a *Actor) inOneRecord(at *Attached) int {
+	n, to := 0, jid.JID{}
+	for i := range min(len(at.pending), MaxTogetherKept) {
+		e := &at.pending[i]
+		if e.p == nil || e.p.Kind != stanza.KindMessage || e.p.Type == stanza.TypeGroupchat || e.p.To.IsZero() || i > 0 && e.p.To != to {
+			break
+		}
+		n, to = n+1, e.p.To
+	}
+	if n < 2 || a.r.reg.keeper == nil || a.r.Filtering() {
+		return min(n, 1)
+	}
+	return min(n, a.r.reg.keeper.Together(&at.ctx, to.Bare()))
+}
+
+// handleTogether handles the first n inputs that wait. They count as handled when all are written.
+func (a *Actor) handleTogether(at *Attached, n int) {
+	run := append([]event(nil), at.pending[:n]...)
+	at.pending = at.pending[n:]
+	defer func() { at.behind = 0 }()
+	a.Together(func() {
+		for i := range run {
+			at.behind = at.held
+			a.handleInputGuarded(&run[i])
+			if at.early { // it is of the moment, and must not overtake those before it
+				at.early, at.current = false, run[i].seq-1
+				at.pending = append(run[i:], at.pending...)
+				return
+			}
+			if at.held > at.behind+1 { // a feature has more to do with it
+				at.pending = append(run[i+1:], at.pending...)
+				return
+			}
+		}
+	})
+}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
-	"muster/router/stanza"
 )
 
 // selfChanged follows what the log says of this node. A start that it asked for
@@ -62,39 +61,23 @@ func (r *Router) judge() {
 	} else {
 		r.logger.Info("rejoined")
 		r.grace.Stop()
-		for _, s := range r.sessions.all() {
-			s.exemptFrom(false)
-		}
+		r.sessions.Rejoined()
 	}
 	r.followJobs()
 	for _, a := range r.actors.all() {
 		a.post(event{call: (*Actor).recheck})
 	}
-	for _, s := range r.sessions.all() {
-		s.follow(false)
+	for _, s := range r.sessions.All() {
+		s.Follow()
 	}
 }
 
 // graceOver closes the sessions that were here before the isolation, so that
 // their clients try the other nodes. Those that come back reach no other: they stay.
 func (r *Router) graceOver() {
-	if !r.isolated.Load() {
-		return
+	if r.isolated.Load() {
+		r.sessions.EndIsolated()
 	}
-	for _, s := range r.sessions.all() {
-		if !s.exemptFrom(true) {
-			s.terminate(stanza.StreamSystemShutdown, "this node is partitioned from the cluster; connect to another node")
-		}
-	}
-}
-
-// exemptFrom reports whether the session was bound during this isolation, and for false makes it an ordinary one again.
-func (s *Session) exemptFrom(isolation bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	was := s.exempt
-	s.exempt = s.exempt && isolation
-	return was
 }
 
 // Isolated reports whether this node acts as nobody's home, and since when.

@@ -7,8 +7,8 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/router/order"
 	"muster/router/stanza"
-	"muster/router/wire"
 )
 
 // The way of a kept message, from top to bottom; docs/ARCHITECTURE.md shows where each step runs. A message that must
@@ -120,7 +120,7 @@ func (r *Router) dispatchStored() {
 			}
 			if it.index > r.handed.Load() {
 				r.handed.Store(it.index)
-				r.order.messagesHanded(r) // before the next message: what followed this one goes first
+				r.order.MessagesArrived() // before the next message: what followed this one goes first
 			}
 		}
 	}
@@ -157,11 +157,11 @@ func (c *Ctx) receiveInTurn(p *stanza.Packet, follows Token) {
 		}
 		return
 	}
-	if len(a.waitingMessages) == 0 && a.r.tokens.hasCome(follows, a) {
+	if len(a.waitingMessages) == 0 && a.r.tokens.Arrived(follows, a) {
 		a.receiveStored(p)
 		return
 	}
-	a.waitingMessages = append(a.waitingMessages, waitingMessage{p: p, token: follows, until: time.Now().Add(tokenPatience)})
+	a.waitingMessages = append(a.waitingMessages, waitingMessage{p: p, token: follows, until: time.Now().Add(order.Timeout)})
 	if len(a.waitingMessages) == 1 {
 		a.scheduleWaiting()
 	}
@@ -222,69 +222,6 @@ func (c *Ctx) Wants(p *stanza.Packet) bool {
 		return false
 	}
 	return true
-}
-
-// Taken says that the client has these stanzas: kept messages, and errors for its own. It never blocks.
-func (s *Session) Taken(ps []*stanza.Packet) {
-	if !s.TakenPaced(ps) {
-		return
-	}
-	s.mu.Lock()
-	backlog := s.marks.m[BacklogMark] != ""
-	s.mu.Unlock()
-	if backlog {
-		s.RequestBacklog()
-	}
-}
-
-// TakenPaced is Taken for a sink that calls RequestBacklog itself. It reports whether one of the stanzas was persisted.
-func (s *Session) TakenPaced(ps []*stanza.Packet) bool {
-	t := Taken{User: s.user}
-	s.mu.Lock()
-	if s.record != nil {
-		t.Session, t.Claims = s.id, s.claims
-	}
-	s.mu.Unlock()
-	if t.Session != 0 {
-		s.noteConfirmed(ps)
-	}
-	heard := false
-	for _, p := range ps {
-		if p.Number != 0 {
-			t.Numbers = append(t.Numbers, p.Number)
-		} else if p.IsRefusal() {
-			heard = s.refusalConfirmed(p) || heard
-		}
-	}
-	if rec := s.r.reg.recorder; heard && rec != nil && t.Session != 0 {
-		rec.Confirm(Progress{Session: t.Session, Claims: t.Claims, Refusals: s.refusals.list()}, func() {})
-	}
-	if len(t.Numbers) == 0 {
-		return false
-	}
-	s.r.taken(t)
-	return true
-}
-
-// RequestBacklog asks the home node for the next portion of the offline queue, if any is left. It never blocks.
-func (s *Session) RequestBacklog() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.state != attached:
-	case s.at != nil:
-		at := s.at
-		at.actor.post(event{call: func(a *Actor) { a.more(at) }})
-	default:
-		_ = s.r.links.Send(s.home, kindMore, wire.AppendUint64(nil, s.id), true)
-	}
-}
-
-// Taken are kept messages that wait for a user no longer: a client has them, or nobody is to get them.
-type Taken struct {
-	User            jid.JID // bare
-	Session, Claims uint64  // of the client's session, if that is on record
-	Numbers         []uint64
 }
 
 // taken tells the keeper that messages wait no longer.

@@ -3,7 +3,6 @@ package router
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"muster/fsm"
@@ -11,7 +10,6 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
-	"muster/router/hot"
 )
 
 // takeChanges follows what the log says of nodes, homes and domains.
@@ -53,8 +51,8 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 		if a := r.actors.get(u); a != nil {
 			a.post(event{call: (*Actor).recheck})
 		}
-		for _, s := range r.sessions.of(u) {
-			s.follow(false)
+		for _, s := range r.sessions.Of(u) {
+			s.Follow()
 		}
 	}
 }
@@ -118,12 +116,12 @@ func away(n cluster.Node) int {
 // nodeOver follows "that node is down up to that incarnation": its rows and sessions are gone, its users have another home.
 func (r *Router) nodeOver(node uint32, incarnation uint64) {
 	r.logger.Info("node_over", "node", node, "incarnation", incarnation)
-	for _, at := range r.remote.of(node) {
+	for _, at := range r.attached.of(node) {
 		at.actor.post(event{background: true, call: func(a *Actor) { a.nodeOver(at, incarnation) }})
 	}
 	r.hot.DropNode(node, incarnation, r.live.Duration(settingLinger))
 	r.soft.DropNode(node, incarnation, softLinger)
-	r.order.rowsReached(r, node)
+	r.order.RowsArrived(node)
 	r.links.Reset(node)
 }
 
@@ -141,7 +139,7 @@ func (a *Actor) nodeOver(at *Attached, incarnation uint64) {
 	for _, p := range slices.Concat(at.missed, at.aside) {
 		a.undelivered(p)
 	}
-	a.r.remote.remove(at)
+	a.r.attached.remove(at)
 }
 
 // rehome makes every actor and session of this node look for its home. A
@@ -156,8 +154,8 @@ func (r *Router) rehome() {
 			a.post(event{call: (*Actor).recheck})
 		}
 	}
-	for _, s := range r.sessions.all() {
-		s.follow(false)
+	for _, s := range r.sessions.All() {
+		s.Follow()
 	}
 }
 
@@ -175,9 +173,8 @@ func (r *Router) Silent() []uint32 {
 // births are when this node learned of the others' starts. A node that is just
 // back has not been heard for long, and knows nothing of what went before.
 type births struct {
-	last atomic.Int64 // Unix nanoseconds: the latest; every presence that a client is sent asks for it
-	mu   sync.Mutex
-	at   map[uint32]time.Time
+	mu sync.Mutex
+	at map[uint32]time.Time
 }
 
 func (b *births) started(node uint32) {
@@ -186,9 +183,7 @@ func (b *births) started(node uint32) {
 	if b.at == nil {
 		b.at = map[uint32]time.Time{}
 	}
-	now := time.Now()
-	b.at[node] = now
-	b.last.Store(now.UnixNano())
+	b.at[node] = time.Now()
 }
 
 // of returns when a node's start was learned of; zero for one that ran before this node did.
@@ -200,9 +195,3 @@ func (b *births) of(node uint32) time.Time {
 
 // age returns for how long a node has been running at least; long, for one that ran before this node did.
 func (b *births) age(node uint32) time.Duration { return time.Since(b.of(node)) }
-
-// any reports whether some node started so recently.
-func (b *births) any() bool { return time.Since(time.Unix(0, b.last.Load())) < hot.RecentFor }
-
-// lately reports whether a node started so recently that it does not know all that hot.Store.Recent would tell.
-func (b *births) lately(node uint32) bool { return b.age(node) < hot.RecentFor }

@@ -138,21 +138,9 @@ const HadMark = "had"
 // lastStored returns a number that no kept message that this node knows exceeds, and every later one does.
 func (r *Router) lastStored() uint64 { return (r.messages.Index()+1)<<fsm.OrdinalBits - 1 }
 
-// BacklogMark is the mark of a session for which more waits than it was
-// offered: what it confirms brings more (Keeper.Missed).
-const BacklogMark = "backlog"
-
 // more offers a session the next part of what waits.
 func (a *Actor) more(at *Attached) {
 	if !a.moved && !at.gone && at.Mark(BacklogMark) != "" && at.able() {
 		a.missed(at)
 	}
-}
-
-func (r *Router) takeMore(b []byte) error {
-	s := scan(b)
-	if at := r.remote.get(s.Uint64()); at != nil && !s.Bad {
-		at.actor.post(event{call: func(a *Actor) { a.more(at) }})
-	}
-	return s.err()
 }

@@ -1,70 +1,14 @@
 package router
 
 import (
-	"slices"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/router/frame"
 	"muster/router/stanza"
-	"muster/router/wire"
 )
-
-// TestOrderingPatience: each stanza waits for what it follows, a second at most,
-// however long others have waited before it.
-func TestOrderingPatience(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := &Router{}
-		var mu sync.Mutex
-		var got []string
-		take := func(name string, record uint64) {
-			r.order.runAfter(r, dependency{stored: record << fsm.OrdinalBits}, func() {
-				mu.Lock()
-				defer mu.Unlock()
-				got = append(got, name)
-			})
-		}
-		want := func(when string, names ...string) {
-			t.Helper()
-			synctest.Wait()
-			mu.Lock()
-			defer mu.Unlock()
-			if !slices.Equal(got, names) {
-				t.Fatalf("%s: %q came through, want %q", when, got, names)
-			}
-		}
-		take("first", 1)
-		want("before record 1")
-		time.Sleep(maxDelay / 2)
-		r.handed.Store(1)
-		r.order.messagesHanded(r)
-		want("with record 1", "first")
-
-		time.Sleep(maxDelay / 4)
-		take("second", 2)
-		time.Sleep(maxDelay / 2) // the first one's patience would be over
-		take("third", 3)
-		want("before record 2", "first")
-		time.Sleep(maxDelay/2 + time.Millisecond)
-		want("when the second has waited long enough", "first", "second")
-		r.handed.Store(3)
-		r.order.messagesHanded(r)
-		want("with record 3", "first", "second", "third")
-		if n := r.order.size.Load(); n != 0 {
-			t.Errorf("%d are counted as waiting", n)
-		}
-		time.Sleep(2 * maxDelay)
-		r.order.mu.Lock()
-		defer r.order.mu.Unlock()
-		if len(r.order.timed) != 0 {
-			t.Errorf("timers are left: %v", r.order.timed)
-		}
-	})
-}
 
 // TestFollowsBehind: a stanza waits for the last kept message of its own session that waits for its token, and for no other.
 func TestFollowsBehind(t *testing.T) {
@@ -112,9 +56,7 @@ func TestFollowerOfAWaitingMessage(t *testing.T) {
 		r.arrive(addr("alice"), after, 0, 0, 7, nil)
 		r.arrive(addr("alice"), other, 0, 0, 6, nil)
 		alice.want("message chat carol/c other")
-		if err := r.takeToken(wire.AppendUint64(wire.AppendUint64(nil, token.Session), token.Input)); err != nil {
-			t.Fatal(err)
-		}
+		r.Frame(2, frame.KindToken, frame.EncodeToken(token))
 		alice.want("message chat bob/b kept", "message chat bob/b after")
 	})
 }

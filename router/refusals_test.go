@@ -48,7 +48,7 @@ func TestRefusalsAreKept(t *testing.T) {
 				wait := func(when string, home uint32, want int) {
 					t.Helper()
 					time.Sleep(time.Second)
-					at := g.nodes[home].r.remote.get(99)
+					at := g.nodes[home].r.attached.get(99)
 					if at == nil {
 						t.Fatalf("%s: node %d is not the home", when, home)
 					}
@@ -61,7 +61,7 @@ func TestRefusalsAreKept(t *testing.T) {
 				phone.message("bob", "1")
 				wait("after a refusal", 1, 2)
 				phone.want("message error bob 1 resource-constraint")
-				got := phone.s.refusals.list()
+				got := g.nodes[1].r.attached.get(99).Refusals()
 				g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 3))
 				wait("at the next home", 3, 2)
 				f.told.Store(-1)

@@ -9,6 +9,7 @@ import (
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router/hot"
+	"muster/router/session"
 	"muster/router/stanza"
 )
 
@@ -86,11 +87,10 @@ type Registry struct {
 	revise       map[Scope][]func([]string) []string
 	bound        []func(user jid.JID) []byte
 	onBind       []func(*Ctx)
-	retold       func(user jid.JID, p *stanza.Packet) bool
-	onMoved      []func(*Moved)
 	onUnbind     []func(*Ctx, bool)
 	screenOut    []func(*Ctx, *stanza.Packet) *stanza.Error
 	rewrite      []func(*Ctx, *stanza.Packet) *stanza.Packet
+	filters      []Filter
 	screenIn     []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut  []func(*Ctx, *stanza.Packet) bool
 	presenceIn   []func(*Ctx, *stanza.Packet) bool
@@ -112,8 +112,6 @@ type Registry struct {
 	onRehome     []func()
 	revocations  revocations
 	domainReply  []func(*stanza.Packet)
-	onHeard      []func(jid.JID, map[jid.JID]uint64)
-	places       PlaceOrder
 }
 
 func newRegistry(r *Router) *Registry {
@@ -260,4 +258,38 @@ func (g *Registry) Watch(t *fsm.Table, fn func(c fsm.Change)) {
 // OnDomainReply registers fn for IQ results and errors that are routed to an IM domain itself. It must not block.
 func (g *Registry) OnDomainReply(fn func(p *stanza.Packet)) {
 	g.domainReply = append(g.domainReply, fn)
+}
+
+// AnswerAbsent registers the answer to a request for an account, with the payload <local xmlns='space'/>, where there is
+// no such account. The handler of that request must answer strangers alike, or they learn who exists. Where nothing is
+// registered the answer is service-unavailable. answer may return nil for that.
+func (g *Registry) AnswerAbsent(space, local string, answer func(iq *stanza.Packet) *stanza.Packet) {
+	g.absent[iqKey{Account, space, local}] = answer
+}
+
+// answerAbsent returns the answer to a stanza for a user who does not exist; nil if there is no special one.
+func (g *Registry) answerAbsent(p *stanza.Packet) *stanza.Packet {
+	if !p.IsRequest() || p.To.Resource != "" {
+		return nil
+	}
+	payload, ok := p.Payload()
+	if !ok {
+		return nil
+	}
+	if answer := g.absent[iqKey{Account, payload.Space, payload.Local}]; answer != nil {
+		return answer(p)
+	}
+	return nil
+}
+
+// TrackPresence registers what this node's sessions ask about contacts when they compare a snapshot (Actor.ShowPresence).
+func (g *Registry) TrackPresence(p session.Presence) { g.router.sessions.Presence = p }
+
+// OrderPlaces registers who puts the messages of places in order.
+func (g *Registry) OrderPlaces(o PlaceOrder) { g.router.sessions.Places = o }
+
+// OnHeard registers fn to hear what clients of this node confirmed of a place's
+// messages: the number of the last one of each. It runs on a goroutine of its own.
+func (g *Registry) OnHeard(fn func(place jid.JID, last map[jid.JID]uint64)) {
+	g.router.sessions.OnHeard = append(g.router.sessions.OnHeard, fn)
 }

@@ -48,27 +48,6 @@ func TestWhatWasHandledIsTold(t *testing.T) {
 	})
 }
 
-// TestOneResumesAtATime: while a session is being resumed at a node, nobody is told there that it does not exist.
-func TestOneResumesAtATime(t *testing.T) {
-	simulate(t, 1, func(g *rig) {
-		g.users(1, "alice")
-		time.Sleep(time.Second)
-		r := g.nodes[1].r
-		resuming, ending := &Session{r: r, id: 7, user: addr("alice")}, &Session{r: r, id: 8, user: addr("alice"), ending: &unbinding{}}
-		moved := &Session{r: r, id: 9, user: addr("alice"), ending: &unbinding{}} // its home was not reached yet
-		moved.moved.Store(true)
-		for _, s := range []*Session{resuming, ending, moved} {
-			r.sessions.add(s)
-			defer r.sessions.remove(s)
-		}
-		for id, want := range map[uint64]fault.Code{7: fault.Unavailable, 8: fault.NotFound, 9: fault.Unavailable} {
-			if _, _, err := r.Resume(context.Background(), ResumeRequest{User: addr("alice"), ID: id, Sink: &client{g: g}}); !fault.Is(err, want) {
-				t.Errorf("session %d: %v", id, err)
-			}
-		}
-	})
-}
-
 // resume takes up a session of alice at a node.
 func (g *rig) resume(node uint32, session uint64) *client {
 	g.t.Helper()
@@ -127,7 +106,7 @@ func TestResumedTwice(t *testing.T) {
 		g.net.Cut("n1", "n2")
 		go func() {
 			time.Sleep(time.Second)
-			if g.nodes[1].r.remote.get(99) == nil {
+			if g.nodes[1].r.attached.get(99) == nil {
 				t.Error("the home has not heard of it")
 			}
 			g.nodes[2].r.links.Reset(1)
@@ -179,17 +158,17 @@ func TestResumedElsewhere(t *testing.T) {
 				g.users(1, "alice")
 				time.Sleep(time.Second)
 				alice := g.online(node, "alice/a")
-				before := alice.s.settled
+				before := alice.done
 				alice.message("alice", "1")
 				alice.messageUnlessEnded("alice", "2") // the first one's answer may have come already
 				time.Sleep(time.Second)
-				if alice.ended() != stanza.StreamConflict || !alice.s.Moved() || alice.s.settled != before {
-					t.Errorf("it ended with %q, moved %v, at %d, before %d", alice.ended(), alice.s.Moved(), alice.s.settled, before)
+				if alice.ended() != stanza.StreamConflict || !alice.s.Moved() || alice.done != before {
+					t.Errorf("it ended with %q, moved %v, at %d, before %d", alice.ended(), alice.s.Moved(), alice.done, before)
 				}
-				if left := g.nodes[node].r.sessions.get(alice.s.id); left != nil {
+				if left := g.nodes[node].r.sessions.Get(alice.s.ID()); left != nil {
 					t.Error("its node has not forgotten it")
 				}
-				if at := g.nodes[1].r.remote.get(alice.s.id); at != nil {
+				if at := g.nodes[1].r.attached.get(alice.s.ID()); at != nil {
 					t.Error("its home has not forgotten it")
 				}
 			})

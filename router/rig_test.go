@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -313,7 +314,8 @@ type client struct {
 	got   []string
 	limit int // stanzas that fit; 0: any number
 	over  stanza.StreamCondition
-	cut   int // how often it was disconnected; it is back at once
+	done  uint64 // finished input
+	cut   int    // how often it was disconnected; it is back at once
 }
 
 // Deliver implements Sink.
@@ -355,6 +357,13 @@ func (c *client) End(cond stanza.StreamCondition, _ string) {
 	if c.s != nil {
 		go c.s.End(false, nil)
 	}
+}
+
+// Handled implements Counter.
+func (c *client) Handled(n, _ uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.done = n
 }
 
 // Disconnect implements Disconnecter.
@@ -496,10 +505,19 @@ func (w *watching) Setup(reg *Registry) error {
 				}
 				for _, at := range ctx.Sessions() {
 					if at.Available() {
-						ctx.Deliver(at, p)
+						ctx.ShowPresence(at, p, 1)
 					}
 				}
 			})
+		}
+	})
+	reg.OnBind(func(c *Ctx) {
+		for watched, fans := range w.rig.fans {
+			for _, row := range reg.Router().Hot().Heads(watched) {
+				if c.Session.Available() && slices.Contains(fans, c.User()) {
+					c.ShowPresence(c.Session, stanza.WithInner(stanza.KindPresence, "", "", watched.WithResource(row.Resource), c.User(), nil), 1)
+				}
+			}
 		}
 	})
 	return nil

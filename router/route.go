@@ -1,8 +1,11 @@
 package router
 
 import (
+	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/order"
 	"muster/router/stanza"
 )
 
@@ -21,14 +24,14 @@ func (r *Router) forward(p *stanza.Packet, hops uint8, stored uint64) {
 		r.route(p, hops+1)
 		return
 	}
-	r.toActor(p, hops+1, dependency{stored: stored}, nil)
+	r.toActor(p, hops+1, order.Dependency{Stored: stored}, nil)
 }
 
 // route sends a stanza to the actor of its recipient.
-func (r *Router) route(p *stanza.Packet, hops uint8) { r.routeAfter(p, hops, dependency{}, nil) }
+func (r *Router) route(p *stanza.Packet, hops uint8) { r.routeAfter(p, hops, order.Dependency{}, nil) }
 
 // routeAfter is route for a stanza that must not overtake a row. via is the actor that routes it, if it is one.
-func (r *Router) routeAfter(p *stanza.Packet, hops uint8, after dependency, via *Actor) {
+func (r *Router) routeAfter(p *stanza.Packet, hops uint8, after order.Dependency, via *Actor) {
 	r.count.routed[p.Kind&3].Add(1)
 	switch class := r.Resolve(p.To).Class; {
 	case p.To.IsZero():
@@ -63,42 +66,47 @@ func (r *Router) refuse(p *stanza.Packet, condition stanza.Condition) {
 	r.bounce(p, stanza.NewError(condition, ""))
 }
 
-func (r *Router) routeToUser(p *stanza.Packet, hops uint8, after dependency, via *Actor) {
-	if after.stored != 0 && (r.order.size.Load() > 0 || !after.met(r)) && r.waitInOrder(p, hops, after) {
+func (r *Router) routeToUser(p *stanza.Packet, hops uint8, after order.Dependency, via *Actor) {
+	if after.Stored != 0 && !r.order.Clear(after) && r.waitInOrder(p, hops, after) {
 		return
 	}
 	r.toActor(p, hops, after, via)
 }
 
+// dependencyMet reports whether what a stanza must not overtake is here.
+func (r *Router) dependencyMet(d order.Dependency) bool {
+	return (d.Stored == 0 || d.Stored < (r.handed.Load()+1)<<fsm.OrdinalBits) && (d.Node == 0 || r.hot.Reached(d.Node, d.Row))
+}
+
 // waitInOrder has a stanza for a user of this node wait for a kept message that it
 // must not overtake, and for stanzas that wait already; false if the user's home is not here.
-func (r *Router) waitInOrder(p *stanza.Packet, hops uint8, after dependency) bool {
+func (r *Router) waitInOrder(p *stanza.Packet, hops uint8, after order.Dependency) bool {
 	if _, where := r.locate(p.To.Bare()); where != here {
 		return false
 	}
-	r.order.runAfter(r, after, func() { r.toActor(p, hops, after, nil) })
+	r.order.RunAfter(after, func() { r.toActor(p, hops, after, nil) })
 	return true
 }
 
 // toActor gives a stanza to the recipient's actor, here or at the home.
-func (r *Router) toActor(p *stanza.Packet, hops uint8, after dependency, via *Actor) {
+func (r *Router) toActor(p *stanza.Packet, hops uint8, after order.Dependency, via *Actor) {
 	user := p.To.Bare()
 	if home, ok := r.beyond(p); ok {
-		_ = r.links.Send(home, kindRoute, appendRoute(0, hops, after, p), true) // congested: the sender's silence is all that is left
+		_ = r.links.Send(home, frame.KindRoute, frame.Route{Hops: hops, After: after, Packet: p}.Encode(), true) // congested: the sender's silence is all that is left
 		return
 	}
-	if a := r.actors.get(user); a != nil && r.postStanza(a, p, hops, after.change, after.stored, via) {
+	if a := r.actors.get(user); a != nil && r.postStanza(a, p, hops, after.Change, after.Stored, via) {
 		return
 	}
 	home, where := r.locate(user)
 	switch where {
 	case here:
-		r.arrive(user, p, hops, after.change, after.stored, via)
+		r.arrive(user, p, hops, after.Change, after.Stored, via)
 	case elsewhere:
 		if via != nil && via.sender != nil {
 			via.sender.noteLive(home.Node)
 		}
-		err := r.hand(home.Node, kindRoute, appendRoute(max(home.Epoch, after.change), hops, after, p), p.Kind == stanza.KindIQ && !p.IsRequest())
+		err := r.hand(home.Node, frame.KindRoute, frame.Route{Epoch: max(home.Epoch, after.Change), Hops: hops, After: after, Packet: p}.Encode(), p.Kind == stanza.KindIQ && !p.IsRequest())
 		if err != nil {
 			r.congested(p, err)
 		}
@@ -125,11 +133,8 @@ func (r *Router) beyond(p *stanza.Packet) (home uint32, ok bool) {
 	if !r.isolated.Load() || p.Type != stanza.TypeError && (p.Kind != stanza.KindIQ || p.IsRequest()) {
 		return 0, false
 	}
-	for _, s := range r.sessions.of(p.To.Bare()) {
-		s.mu.Lock()
-		resource := s.resource
-		s.mu.Unlock()
-		if resource == p.To.Resource {
+	for _, s := range r.sessions.Of(p.To.Bare()) {
+		if s.Resource() == p.To.Resource {
 			return 0, false
 		}
 	}
@@ -162,6 +167,44 @@ func (r *Router) postStanza(a *Actor, p *stanza.Packet, hops uint8, epoch, store
 		r.bounce(p, stanza.FromFault(fault.New(fault.Overloaded, "actor.post", a.user.String(), "the recipient is receiving too much; try again later")))
 	}
 	return true
+}
+
+// takeStanza takes a stanza that another node routed here.
+func (r *Router) takeStanza(p *stanza.Packet, hops uint8, epoch, stored uint64) {
+	if !r.hasActor(p.To) {
+		r.forward(p, hops, stored)
+		return
+	}
+	if epoch <= r.applied.Load() {
+		if _, where := r.locate(p.To.Bare()); where != here {
+			r.count.stale.Add(1)
+			r.forward(p, hops, stored)
+			return
+		}
+	}
+	r.arrive(p.To.Bare(), p, hops, epoch, stored, nil)
+}
+
+// giveBack takes up a stanza whose session on this node is no more: the user's actor decides.
+func (r *Router) giveBack(user jid.JID, p *stanza.Packet) {
+	home, where := r.locate(user)
+	switch where {
+	case here:
+		for {
+			a := r.actors.need(r, user, 0)
+			if a.post(event{call: func(a *Actor) { a.undelivered(p) }}) == posted {
+				return
+			}
+			if r.actors.get(user) == a {
+				break // overrun: its sessions are being ended
+			}
+		}
+	case elsewhere:
+		if r.hand(home.Node, frame.KindReturn, frame.Return{User: user, Packet: p}.Encode(), true) == nil {
+			return
+		}
+	}
+	r.unreachable(p)
 }
 
 // congested tells the sender that a link could not take a stanza.

@@ -13,8 +13,6 @@ package router
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"log/slog"
 	"net"
 	"runtime"
@@ -31,7 +29,8 @@ import (
 	"muster/router/homes"
 	"muster/router/hot"
 	"muster/router/link"
-	"muster/router/stanza"
+	"muster/router/order"
+	"muster/router/session"
 )
 
 // Proposer writes to the control log. replication.Group is one.
@@ -88,30 +87,25 @@ type Router struct {
 
 	homes      *homes.Homes
 	actors     *actors
-	sessions   *sessions
-	remote     remotes
+	sessions   *session.Table
+	attached   attachments
 	feed       *feed
 	stored     *feed // of the message log
 	parked     parkings
 	births     births
 	greeted    greetings
 	asked      asks
-	marked     marked
-	confirmed  confirmed
-	order      ordering
+	order      order.Queue
 	writes     *writes
 	runnable   chan runner      // for workers
 	overflow   runQueue[*Actor] // live actors that found no idle worker
 	background runQueue[backgroundTask]
 	later      latecomers
-	tokens     tokens
-	backs      backs
+	tokens     order.Tokens[*Actor]
 	count      counters
 
-	nextSession atomic.Uint64
 	incarnation atomic.Uint64
 	applied     atomic.Uint64 // log index up to which homes are current
-	rehomed     atomic.Int64  // when a session of this node was last attached anew, or asked for that, in Unix nanoseconds
 	handed      atomic.Uint64 // message log index up to which messages were handed to actors
 	stopping    atomic.Bool
 	hurried     context.Context // ends when somebody who waits for the end of Stop has no more time
@@ -120,7 +114,6 @@ type Router struct {
 	leaderless  atomic.Bool   // the control leader was not heard for IsolationAfter
 	fenced      atomic.Uint64 // incarnation of this node that the log says is down, and that no later start has followed; 0: none
 	isolated    atomic.Bool   // one of the two
-	departing   atomic.Bool   // this node is about to stop
 
 	graceMu       sync.Mutex
 	grace         *time.Timer
@@ -136,9 +129,8 @@ func New(o Options) (*Router, error) {
 	}
 	r := &Router{
 		node: o.NodeID, state: o.State, live: o.Live, proposer: o.Proposer, messages: o.Messages, messageLog: o.MessageLog, hot: o.Hot, logger: o.Logger,
-		onFenced: o.OnFenced, startInc: o.Incarnation, homes: homes.New(o.State), actors: newActors(), sessions: newSessions(),
-		remote: remotes{m: map[uint64]*Attached{}}, feed: newFeed(), stored: newFeed(), parked: parkings{m: map[*Actor]struct{}{}},
-		backs: backs{m: map[uint64]chan struct{}{}},
+		onFenced: o.OnFenced, startInc: o.Incarnation, homes: homes.New(o.State), actors: newActors(),
+		attached: attachments{m: map[uint64]*Attached{}}, feed: newFeed(), stored: newFeed(), parked: parkings{m: map[*Actor]struct{}{}},
 	}
 	var err error
 	if r.soft, err = hot.Open(hot.Options{Self: o.NodeID}); err != nil {
@@ -151,11 +143,10 @@ func New(o Options) (*Router, error) {
 	cores := runtime.GOMAXPROCS(0)
 	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
+	r.order.Met = r.dependencyMet
+	r.sessions = session.NewTable(r.ctx, o.NodeID, sessionNode{r}, o.Hot, o.Logger)
 	r.reg = newRegistry(r)
 	r.executor = r.newExecutor(o.Features)
-	var first [8]byte
-	_, _ = rand.Read(first[:]) // never fails
-	r.nextSession.Store(binary.BigEndian.Uint64(first[:]))
 	for _, f := range o.Features {
 		if err := f.Setup(r.reg); err != nil {
 			return nil, fault.Wrap(err, fault.CodeOf(err), "router.setup", f.Name())
@@ -166,6 +157,9 @@ func New(o Options) (*Router, error) {
 		r.count.rowChanges.Add(1)
 		for _, fn := range r.reg.onRow {
 			r.guard("row", func() { fn(c) })
+		}
+		if c.After == nil {
+			r.sessions.RowRemoved(c.User.WithResource(c.Resource))
 		}
 	})
 	return r, nil
@@ -205,7 +199,7 @@ func (r *Router) Start() error {
 }
 
 // Depart says that this node is about to stop: from now on its sessions on record may be left to the other nodes (Session.Suspend).
-func (r *Router) Depart() { r.departing.Store(true) }
+func (r *Router) Depart() { r.sessions.Depart() }
 
 // Stop ends all local sessions with system-shutdown, waits until ctx ends for them to leave, and closes the links.
 // The hot store is closed too; its database may be closed after that. Whoever calls it while it is under way
@@ -220,14 +214,10 @@ func (r *Router) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.hurried, cancel)()
-	for _, s := range r.sessions.all() {
-		if !s.suspend() {
-			s.terminate(stanza.StreamSystemShutdown, "")
-		}
-	}
+	r.sessions.Shutdown()
 	tick := time.NewTicker(stopPoll)
 	defer tick.Stop()
-	for r.sessions.count() > 0 && ctx.Err() == nil {
+	for r.sessions.Count() > 0 && ctx.Err() == nil {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -262,26 +252,7 @@ func (r *Router) sweep() {
 			return
 		}
 		r.actors.sweep()
-		for _, s := range r.sessions.all() {
-			s.expire()
-		}
-	}
-}
-
-// expire forgets a session that ended long ago and that no home could take leave of.
-func (s *Session) expire() {
-	s.mu.Lock()
-	over := s.ending != nil && time.Since(s.ended) > closingFor && s.state != finished
-	var undelivered []*stanza.Packet
-	if over {
-		undelivered = s.ending.undelivered
-	}
-	s.mu.Unlock()
-	if over {
-		s.finish()
-		for _, p := range undelivered {
-			s.r.unreachable(p)
-		}
+		r.sessions.Expire()
 	}
 }
 

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"slices"
@@ -68,7 +69,10 @@ func TestPromotionPreservesEventOrder(t *testing.T) {
 }
 
 // stalledWriter is a client whose connection blocks until release is closed.
-type stalledWriter struct{ release chan struct{} }
+type stalledWriter struct {
+	*client
+	release chan struct{}
+}
 
 func (stalledWriter) Gather(*stanza.Packet) error { return nil }
 func (s stalledWriter) Write(v *Volley)           { v.Wait(); <-s.release }
@@ -76,9 +80,13 @@ func (s stalledWriter) Write(v *Volley)           { v.Wait(); <-s.release }
 func TestStalledClientDoesNotBlockBackgroundWork(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	simulate(t, 1, func(g *rig) {
-		clients, stalled := g.crowd(2, 1), stalledWriter{make(chan struct{})}
+		clients, stalled := g.crowd(2, 1), stalledWriter{&client{g: g}, make(chan struct{})}
 		defer close(stalled.release)
-		clients[0].s.gatherer = stalled
+		var err error
+		if clients[0].s, err = g.nodes[1].r.Bind(context.Background(), BindRequest{User: clients[0].s.User(), Resource: clients[0].s.Resource(), Sink: stalled}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
 		for _, c := range clients {
 			g.nodes[1].r.ActiveBackground(c.s.JID(), func(c *Ctx) { c.Deliver(c.Sessions()[0], presence("", 0)) })
 		}

@@ -1,87 +1,193 @@
 package router
 
 import (
-	"sync"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"strconv"
 
+	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/session"
+	"muster/router/stanza"
 )
 
-// sessions is the set of this node's sessions.
-type sessions struct {
-	mu     sync.RWMutex
-	byID   map[uint64]*Session
-	byUser map[jid.JID][]*Session
+// The types of package session that edges and features use.
+type (
+	Session       = session.Session
+	SessionInfo   = session.Info
+	Sink          = session.Sink
+	Counter       = session.Counter
+	Suspender     = session.Suspender
+	Disconnecter  = session.Disconnecter
+	Sleeper       = session.Sleeper
+	Returner      = session.Returner
+	ResumeRequest = session.ResumeRequest
+	Resumed       = session.Resumed
+	Record        = session.Record
+	Recorded      = session.Recorded
+	Progress      = session.Progress
+	Taken         = session.Taken
+	Marked        = session.Marked
+	PlaceOrder    = session.PlaceOrder
+)
+
+// BindRequest asks for a session.
+type BindRequest struct {
+	User      jid.JID // bare, authenticated
+	Resource  string  // normalised; "": the router makes one
+	Passing   bool    // the resource was made for this session alone
+	Sink      Sink
+	Transport string // "c2s", for the administrator's lists
+	Remote    string // the client's network address, for the administrator's lists
+	Wishes    []Wish // what the client wants on from the start; those that no feature knows are ignored
+	Archive   bool   // the client takes from its user's archive what came before (XEP-0386 section 3.2)
+	SendOnly  bool   // the client cannot receive messages: those for its full JID go to the bare JID
 }
 
-func newSessions() *sessions {
-	return &sessions{byID: map[uint64]*Session{}, byUser: map[jid.JID][]*Session{}}
-}
-
-func (ss *sessions) add(s *Session) {
-	ss.mu.Lock()
-	defer ss.mu.Unlock()
-	ss.byID[s.id] = s
-	ss.byUser[s.user] = append(ss.byUser[s.user], s)
-}
-
-// addNew is add, unless there is a session of that number: that one is returned.
-func (ss *sessions) addNew(s *Session) (have *Session) {
-	ss.mu.Lock()
-	defer ss.mu.Unlock()
-	if have = ss.byID[s.id]; have != nil {
-		return have
+// Bind makes a session and attaches it to its user's actor, here or over a
+// link. The conflict policy (setting session.conflict) decides about a
+// resource that is in use. Faults: NotFound for an unknown user, Conflict,
+// TooLarge if the user has too many sessions, Unavailable if no home can be
+// reached before ctx ends or this node is stopping.
+func (r *Router) Bind(ctx context.Context, b BindRequest) (*Session, error) {
+	if r.stopping.Load() {
+		return nil, fault.New(fault.Unavailable, "session.bind", b.User.String(), "the server is stopping")
 	}
-	ss.byID[s.id] = s
-	ss.byUser[s.user] = append(ss.byUser[s.user], s)
-	return nil
+	if b.Resource == "" {
+		b.Resource, b.Passing = randomResource(), true
+	}
+	var marks session.Marks // far from its bounds
+	for _, w := range b.Wishes {
+		if m, ok := r.reg.atBind[w]; ok {
+			_ = marks.Set(m.Key, m.Value)
+		}
+	}
+	if r.messages != nil {
+		last := strconv.FormatUint(r.lastStored(), 16)
+		_ = marks.Set(HadMark, last)
+		if b.Archive {
+			_ = marks.Set(ArchiveMark, last)
+		}
+	}
+	if b.Passing {
+		_ = marks.Set(passingMark, "yes")
+	}
+	if b.SendOnly {
+		_ = marks.Set(sendOnlyMark, "yes")
+	}
+	return r.sessions.Bind(ctx, session.Login{User: b.User, Resource: b.Resource, Sink: b.Sink, Transport: b.Transport, Remote: b.Remote, Marks: marks})
 }
 
-func (ss *sessions) get(id uint64) *Session {
-	ss.mu.RLock()
-	defer ss.mu.RUnlock()
-	return ss.byID[id]
+func randomResource() string {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
 }
 
-func (ss *sessions) of(user jid.JID) []*Session {
-	ss.mu.RLock()
-	defer ss.mu.RUnlock()
-	return append([]*Session(nil), ss.byUser[user]...)
+// Resume takes over a session that is on record, wherever it was. What its
+// client is not known to have is delivered again. Faults: NotFound if there is no
+// such session; Unavailable if no home can be reached before ctx ends, or it is being
+// resumed here, or was here and is still ending; NoQuorum and others of the log if it cannot be claimed now.
+func (r *Router) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
+	if r.stopping.Load() {
+		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the server is stopping")
+	}
+	return r.sessions.Resume(ctx, q)
 }
 
-func (ss *sessions) all() []*Session {
-	ss.mu.RLock()
-	defer ss.mu.RUnlock()
-	out := make([]*Session, 0, len(ss.byID))
-	for _, s := range ss.byID {
-		out = append(out, s)
+// Asleep reports whether the client of a session of this node needs a push notification; so does one whose session is gone.
+func (r *Router) Asleep(id uint64) bool {
+	s := r.sessions.Get(id)
+	return s == nil || s.Asleep()
+}
+
+// SessionList returns the sessions of this node, in no order, at most limit.
+func (r *Router) SessionList(limit int) []SessionInfo {
+	var out []SessionInfo
+	for _, s := range r.sessions.All() {
+		if len(out) >= limit {
+			break
+		}
+		if info, ok := s.Info(); ok {
+			out = append(out, info)
+		}
 	}
 	return out
 }
 
-func (ss *sessions) remove(s *Session) {
-	s.r.marked.forget(s)
-	ss.mu.Lock()
-	defer ss.mu.Unlock()
-	if ss.byID[s.id] != s {
+// MarkedHere returns the sessions of this node that have the mark of a place.
+func (r *Router) MarkedHere(place jid.JID) []Marked { return r.sessions.MarkedHere(place) }
+
+// MarkedPlaces returns the places whose mark a session of this node has.
+func (r *Router) MarkedPlaces() []jid.JID { return r.sessions.MarkedPlaces() }
+
+// EndSessions ends a user's sessions, wherever they are: the one with that resource, or all if it is "".
+func (r *Router) EndSessions(user jid.JID, resource string, cond stanza.StreamCondition, text string) {
+	user = user.Bare()
+	home, where := r.locate(user)
+	if where == elsewhere {
+		_ = r.links.Send(home.Node, frame.KindEndUser, frame.EndUser{User: user, Resource: resource, Condition: cond, Text: text}.Encode(), true)
 		return
 	}
-	delete(ss.byID, s.id)
-	list := ss.byUser[s.user]
-	for i, have := range list {
-		if have == s {
-			list = append(list[:i:i], list[i+1:]...)
-			break
-		}
+	if a := r.actors.get(user); a != nil {
+		a.post(event{call: func(a *Actor) { a.endSessions(resource, cond, text) }})
+		return
 	}
-	if len(list) == 0 {
-		delete(ss.byUser, s.user)
-	} else {
-		ss.byUser[s.user] = list
+	for _, s := range r.sessions.Of(user) { // a user without a home: deleted, or the nodes are down
+		if resource == "" || s.Resource() == resource {
+			s.Discard(cond, text)
+		}
 	}
 }
 
-func (ss *sessions) count() int {
-	ss.mu.RLock()
-	defer ss.mu.RUnlock()
-	return len(ss.byID)
+// sessionNode is the router as its sessions see it.
+type sessionNode struct{ *Router }
+
+// Locate implements session.Node.
+func (n sessionNode) Locate(user jid.JID) (home cluster.Home, up, exists bool) {
+	home, where := n.locate(user)
+	return home, where == here || where == elsewhere, where != unknownUser
 }
+
+// Member implements session.Node.
+func (n sessionNode) Member(node uint32) (cluster.Node, bool) { return n.homes.Node(node) }
+
+// IsIsolated implements session.Node.
+func (n sessionNode) IsIsolated() bool { return n.isolated.Load() }
+
+// LastStored implements session.Node.
+func (n sessionNode) LastStored() uint64 {
+	if n.messages == nil {
+		return 0
+	}
+	return n.lastStored()
+}
+
+// Send implements session.Node.
+func (n sessionNode) Send(node uint32, kind byte, payload []byte) error {
+	return n.links.Send(node, kind, payload, true)
+}
+
+// Attach implements session.Node.
+func (n sessionNode) Attach(s *Session, req frame.Attach) error {
+	return n.attachHere(&attachment{req, s, n.node})
+}
+
+// Promote implements session.Node.
+func (n sessionNode) Promote(user jid.JID) { n.promote(user) }
+
+// Return implements session.Node.
+func (n sessionNode) Return(user jid.JID, p *stanza.Packet) { n.giveBack(user, p) }
+
+// Bounce implements session.Node.
+func (n sessionNode) Bounce(p *stanza.Packet, condition stanza.Condition) {
+	if p.Kind != stanza.KindPresence {
+		n.bounce(p, stanza.NewError(condition, ""))
+	}
+}
+
+// Taken implements session.Node.
+func (n sessionNode) Taken(t Taken) { n.taken(t) }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/router/session"
 )
 
 // The conflict policies (RFC 6120 section 7.7.2.2).
@@ -27,22 +28,18 @@ var (
 
 // Bounds that are not for administrators to change.
 const (
-	MaxMailbox     = 1024                   // stanzas that wait for one actor; more are refused to their senders
-	InputWindow    = 64                     // stanzas of one session that its actor has not finished with
-	MaxMarks       = 4200                   // marks of one session: the largest list of directed presence, and some
-	MaxMarkBytes   = 1 << 20                // bytes of one session's marks
-	IsolationAfter = 3 * time.Second        // without the control leader a node acts as nobody's home
-	SilentAfter    = 3 * time.Second        // without a sign of life a peer counts as silent
-	maxCalls       = 1 << 16                // posts that wait for one actor: changes of as many contacts at once
-	workersPerCPU  = 32                     // goroutines that run actors; further actors are queued
-	keepEvents     = 64                     // queue slots that an idle actor keeps
-	maxOutstanding = 64                     // proposals and other work that one actor waits for
-	maxHops        = 4                      // nodes that a stanza passes while a home moves
-	maxFeed        = 1 << 18                // changes that wait for the features; beyond it the machine waits
-	proposeTimeout = 10 * time.Second       // for a proposal's outcome
-	settleFor      = 2 * time.Second        // a new home waits so long for the sessions that its user is known to have
-	sweepEvery     = 20 * time.Second       // between looks for idle actors; one that was idle at two looks is evicted
-	retryAttach    = 100 * time.Millisecond // after a node refused a session because it is not the home by its own log
-	stopPoll       = 10 * time.Millisecond  // between looks whether all sessions have left
-	closingFor     = time.Minute            // an ended session without a home is forgotten
+	MaxMailbox     = 1024                  // stanzas that wait for one actor; more are refused to their senders
+	InputWindow    = session.InputWindow   // stanzas of one session that its actor has not finished with
+	IsolationAfter = 3 * time.Second       // without the control leader a node acts as nobody's home
+	SilentAfter    = 3 * time.Second       // without a sign of life a peer counts as silent
+	maxCalls       = 1 << 16               // posts that wait for one actor: changes of as many contacts at once
+	workersPerCPU  = 32                    // goroutines that run actors; further actors are queued
+	keepEvents     = 64                    // queue slots that an idle actor keeps
+	maxOutstanding = 64                    // proposals and other work that one actor waits for
+	maxHops        = 4                     // nodes that a stanza passes while a home moves
+	maxFeed        = 1 << 18               // changes that wait for the features; beyond it the machine waits
+	proposeTimeout = 10 * time.Second      // for a proposal's outcome
+	settleFor      = 2 * time.Second       // a new home waits so long for the sessions that its user is known to have
+	sweepEvery     = 20 * time.Second      // between looks for idle actors; one that was idle at two looks is evicted
+	stopPoll       = 10 * time.Millisecond // between looks whether all sessions have left
 )

@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"muster/router/frame"
 	"muster/router/hot"
 )
 
@@ -23,7 +24,7 @@ func (r *Router) shareSoft(peer uint32) {
 	if n, ok := r.homes.Node(peer); ok && n.NewestVersion < sinceAsk {
 		return
 	}
-	if stream := r.links.Stream(peer, kindSoft); stream != nil {
+	if stream := r.links.Stream(peer, frame.KindSoft); stream != nil {
 		r.soft.Subscribe(peer, hot.Position{}, stream)
 	}
 }

@@ -29,7 +29,7 @@ type Stats struct {
 	Screened          uint64 // refused by blocking or policy
 	Overloaded        uint64 // refused for a full mailbox, link or client
 	Forwarded         uint64 // routed again because the home moved
-	Stale             uint64 // frames with an outdated epoch
+	Stale             uint64 // frames with an outdated epoch or generation
 	Panics            uint64 // handlers that panicked
 	Overruns          uint64 // actors that gave their sessions up
 	Async             uint64 // proposals and other work outside actors
@@ -50,17 +50,14 @@ type Stats struct {
 func (r *Router) Stats() Stats {
 	c := &r.count
 	sent, taken := r.links.Frames()
-	r.remote.mu.RLock()
-	attached := len(r.remote.m)
-	r.remote.mu.RUnlock()
 	return Stats{
 		MessagesRouted: c.routed[stanza.KindMessage].Load(), PresenceRouted: c.routed[stanza.KindPresence].Load(), IQsRouted: c.routed[stanza.KindIQ].Load(),
 		MessagesDelivered: c.delivered[stanza.KindMessage].Load(), PresenceDelivered: c.delivered[stanza.KindPresence].Load(), IQsDelivered: c.delivered[stanza.KindIQ].Load(),
-		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Screened: c.screened.Load(), Overloaded: c.overloaded.Load(),
-		Forwarded: c.forwarded.Load(), Stale: c.stale.Load(), Panics: c.panics.Load(), Overruns: c.overruns.Load(), Async: c.async.Load(),
+		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Screened: c.screened.Load(), Overloaded: c.overloaded.Load() + r.sessions.Overflows(),
+		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Panics: c.panics.Load(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesTaken: taken, RowChanges: c.rowChanges.Load(),
 		BackgroundTasks: r.background.len(),
-		Sessions:        r.sessions.count(), Attached: attached, Actors: int(r.actors.count.Load()), Rows: r.hot.Count(), RowBytes: r.hot.ResidentBytes(),
+		Sessions:        r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.hot.Count(), RowBytes: r.hot.ResidentBytes(),
 	}
 }
 
@@ -79,37 +76,11 @@ type Status struct {
 // Status returns sessions, actors, isolation and the state of each link.
 func (r *Router) Status() Status {
 	st := Status{
-		Sessions: r.sessions.count(), Actors: int(r.actors.count.Load()), Rows: r.hot.Count(),
+		Sessions: r.sessions.Count(), Actors: int(r.actors.count.Load()), Rows: r.hot.Count(),
 		Fenced: r.fenced.Load() != 0, Incarnation: r.incarnation.Load(), Links: r.links.Peers(),
 	}
 	if isolated, since := r.Isolated(); isolated {
 		st.Isolated, st.IsolatedSince = true, &since
 	}
 	return st
-}
-
-// SessionInfo describes a session of this node for the administrator's lists.
-type SessionInfo struct {
-	JID       string    `json:"jid"`
-	Transport string    `json:"transport"`
-	Remote    string    `json:"remote"`
-	Home      uint32    `json:"home"`
-	Available bool      `json:"available"`
-	Since     time.Time `json:"since"`
-}
-
-// SessionList returns the sessions of this node, in no order, at most limit.
-func (r *Router) SessionList(limit int) []SessionInfo {
-	var out []SessionInfo
-	for _, s := range r.sessions.all() {
-		if len(out) >= limit {
-			break
-		}
-		s.mu.Lock()
-		if s.bound == nil && s.state != finished {
-			out = append(out, SessionInfo{s.full.String(), s.transport, s.remote, s.home, s.presence != nil, s.since})
-		}
-		s.mu.Unlock()
-	}
-	return out
 }

@@ -1,78 +1,18 @@
 package router
 
 import (
-	"sync"
 	"time"
 
 	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/order"
 	"muster/router/stanza"
-	"muster/router/wire"
 )
 
-// Order of kept messages behind live stanzas. A session's presence and requests
-// reach the recipient's home by the link, its kept messages by the log, which
-// may be faster. A kept message that follows a live stanza to another node
-// therefore leaves a token on the link, behind that stanza, and is handed over
-// when the token is there; or after a second, since the link may be cut.
+// The actor's side of package order's tokens.
 
-// Token names an input of a session. The zero Token names none.
-type Token struct{ Session, Input uint64 }
-
-// Bounds of waiting for tokens.
-const (
-	maxTokens     = 4096 // that came before their messages; beyond it the oldest are forgotten
-	tokenPatience = time.Second
-)
-
-// tokens are those that came over links, and the actors that wait for some.
-type tokens struct {
-	mu      sync.Mutex
-	seen    map[Token]bool
-	order   []Token // of seen
-	waiting map[Token]*Actor
-}
-
-// arrive takes in a token. It returns the actor that waits for it, or nil.
-func (t *tokens) arrive(k Token) *Actor {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.seen == nil {
-		t.seen = map[Token]bool{}
-	}
-	if len(t.order) >= maxTokens {
-		delete(t.seen, t.order[0])
-		t.order = t.order[1:]
-	}
-	t.seen[k] = true
-	t.order = append(t.order, k)
-	a := t.waiting[k]
-	delete(t.waiting, k)
-	return a
-}
-
-// hasCome reports whether a token has come; if not, the actor will be told when it does.
-func (t *tokens) hasCome(k Token, a *Actor) bool {
-	if k == (Token{}) {
-		return true
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.seen[k] {
-		return true
-	}
-	if t.waiting == nil {
-		t.waiting = map[Token]*Actor{}
-	}
-	t.waiting[k] = a
-	return false
-}
-
-// forget ends the waiting for a token.
-func (t *tokens) forget(k Token) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.waiting, k)
-}
+// Token names an input of a session.
+type Token = order.Token
 
 // noteLive remembers that a stanza of the session went to a node by its link.
 func (at *Attached) noteLive(node uint32) {
@@ -94,21 +34,9 @@ func (c *Ctx) Follow(to jid.JID) Token {
 		return Token{}
 	}
 	delete(at.live, home.Node)
-	k := Token{at.ID, at.current}
-	_ = c.r.links.Send(home.Node, kindToken, wire.AppendUint64(wire.AppendUint64(nil, k.Session), k.Input), true)
+	k := Token{Session: at.ID, Input: at.current}
+	_ = c.r.links.Send(home.Node, frame.KindToken, frame.EncodeToken(k), true)
 	return k
-}
-
-func (r *Router) takeToken(b []byte) error {
-	s := scan(b)
-	k := Token{s.Uint64(), s.Uint64()}
-	if s.Bad {
-		return s.err()
-	}
-	if a := r.tokens.arrive(k); a != nil {
-		a.post(event{call: (*Actor).handOverWaiting})
-	}
-	return nil
 }
 
 // waitingMessage is a kept message that waits for a token, or for one that does.
@@ -146,10 +74,10 @@ func (a *Actor) handOverWaiting() {
 	waited := len(a.waitingMessages) > 0
 	for len(a.waitingMessages) > 0 {
 		b := a.waitingMessages[0]
-		if late := !time.Now().Before(b.until); !late && !a.r.tokens.hasCome(b.token, a) {
+		if late := !time.Now().Before(b.until); !late && !a.r.tokens.Arrived(b.token, a) {
 			break
 		}
-		a.r.tokens.forget(b.token)
+		a.r.tokens.Cancel(b.token)
 		a.waitingMessages[0] = waitingMessage{}
 		if a.waitingMessages = a.waitingMessages[1:]; !a.moved {
 			a.receiveStored(b.p)
@@ -166,7 +94,7 @@ func (a *Actor) dropWaiting() {
 	waiting := a.waitingMessages
 	a.waitingMessages = nil
 	for _, b := range waiting {
-		a.r.tokens.forget(b.token)
+		a.r.tokens.Cancel(b.token)
 		a.handleAll(b.then) // they go on to the next home
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/router/order"
 	"muster/router/stanza"
 )
 
@@ -47,15 +48,18 @@ type Components struct {
 
 // PlaceNumber returns the place of a message in the order of a room; 0: it has none.
 func (r *Router) PlaceNumber(p *stanza.Packet) uint64 {
-	if r.reg.places == nil || p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat {
+	if r.sessions.Places == nil || p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat {
 		return 0
 	}
-	return r.reg.places.Number(p)
+	return r.sessions.Places.Number(p)
 }
+
+// keptByPlace reports whether a message is one that the log has for a place: nothing is left to refuse of it.
+func (r *Router) keptByPlace(p *stanza.Packet) bool { return r.PlaceNumber(p) != 0 }
 
 // HeardAbroad says that somebody of another server has the messages of a room up to that one.
 func (r *Router) HeardAbroad(p *stanza.Packet, number uint64) {
-	r.confirmed.add(r, p.From.Bare(), p.To, number)
+	r.sessions.Heard(p.From.Bare(), p.To, number)
 }
 
 // Arrived says that messages wait for an address no longer: whoever they are for has them, or is not to get them.
@@ -65,7 +69,7 @@ func (r *Router) Arrived(address jid.JID, numbers ...uint64) {
 
 // RouteBehind is Route for a stanza that must not overtake a kept message of the same sender; 0: there is none.
 func (a *Actor) RouteBehind(p *stanza.Packet, number uint64) {
-	a.r.routeAfter(p, 0, dependency{stored: number}, a)
+	a.r.routeAfter(p, 0, order.Dependency{Stored: number}, a)
 }
 
 // RouteSubscription routes a subscription stanza that results from the roster change at a log index. One for a

@@ -216,7 +216,7 @@ func (w *write) doubted() {
 func (a *Actor) limitDoubt(at *Attached, input uint64) {
 	patience := doubtPatience
 	if at.session != nil {
-		patience -= time.Since(at.session.doubted(input))
+		patience -= time.Since(at.session.Doubted(input))
 	}
 	a.lookAtDoubt(at, input, patience)
 }
@@ -236,8 +236,8 @@ func (a *Actor) lookAtDoubt(at *Attached, input uint64, after time.Duration) {
 
 func (a *Actor) disconnectInDoubt(at *Attached) {
 	if a.ReadOnly() && at != nil && at.session != nil {
-		at.session.disconnect()
-		at.session.doubted(0) // its patience begins anew
+		at.session.Disconnect()
+		at.session.Doubted(0) // its patience begins anew
 	}
 }
 

@@ -1,9 +1,6 @@
 package presence
 
 import (
-	"slices"
-	"time"
-
 	"muster/feature/blocking/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -17,6 +14,7 @@ type notice struct {
 	from    jid.JID        // full address of the resource
 	session uint64         // whose row it is, or was
 	stanza  *stanza.Packet // from set, to not
+	version uint32         // of available presence
 	blocked []jid.JID      // the subject's blocking list
 }
 
@@ -25,7 +23,7 @@ func newNotice(user jid.JID, resource string, row *hot.Row, farewell []byte) *no
 	n := &notice{from: user.WithResource(resource)}
 	raw := farewell
 	if row != nil {
-		raw = row.Presence
+		raw, n.version = row.Presence, version(row)
 	}
 	if len(raw) > 0 {
 		if p, err := stanza.ParsePacket(raw); err == nil && p.Kind == stanza.KindPresence {
@@ -54,7 +52,6 @@ func (f *Feature) rowChanged(ch hot.Change) {
 		n.blocked = circle.blocked
 		if ch.After == nil {
 			f.audience.part(ch.User, ch.Resource, circle)
-			f.makeUp(ch.User, ch.Resource, circle)
 		}
 		show := func(c *router.Ctx) { f.show(c, n) }
 		for watcher := range circle.watchers.all() {
@@ -67,43 +64,14 @@ func (f *Feature) rowChanged(ch hot.Change) {
 	})
 }
 
-// makeUpAfter is how long a home has to tell of an end itself.
-const makeUpAfter = 2 * time.Second
-
-// makeUp tells clients on this node of an end that their homes may not know of:
-// a node that started a short while ago never had a row that vanished before it
-// could get it, and one that got the session a moment ago may not have had what
-// its client was told while this node was isolated. What the home has told is not told twice (router.Session), and the
-// home may have told by now that the resource is back: this node need not have its new row yet.
-func (f *Feature) makeUp(subject jid.JID, resource string, circle *circle) {
-	r := f.reg.Router()
-	if !r.Unsettled() {
-		return
-	}
-	ended, from := time.Now(), subject.WithResource(resource)
-	repeat := func() {
-		if _, back := r.Hot().Row(subject, resource); back {
-			return
-		}
-		for _, watcher := range slices.AppendSeq([]jid.JID{subject}, circle.watchers.all()) {
-			r.EachUnsettled(watcher, ended, func(m *router.Moved) {
-				if m.Session() != from && !m.Shown(from, ended) && !state.Blocked(circle.blocked, m.Session()) {
-					m.Deliver(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", from, watcher, nil))
-				}
-			})
-		}
-	}
-	time.AfterFunc(makeUpAfter, func() { r.Background(repeat) })
-}
-
 // tellOwn gives a change to all of the user's available clients, the one it is
 // from included (RFC 6121 sections 4.2.2, 4.4.2 and 4.5.2): not another one that has its resource since.
 func (f *Feature) tellOwn(c *router.Ctx, n *notice) {
 	p := n.stanza.Clone()
 	p.To = c.User()
 	for _, at := range c.Sessions() {
-		if (at.Available() || at.ID == n.session) && !toldAlready(at, n.from, n.stanza.Type) {
-			c.Deliver(at, p)
+		if at.Available() || at.ID == n.session {
+			c.ShowPresence(at, p, n.version)
 		}
 	}
 }
@@ -115,14 +83,14 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 	}
 	var p *stanza.Packet
 	for _, at := range c.Sessions() {
-		if !at.Available() || len(n.blocked) > 0 && state.Blocked(n.blocked, at.JID) || toldAlready(at, n.from, n.stanza.Type) {
+		if !at.Available() || len(n.blocked) > 0 && state.Blocked(n.blocked, at.JID) {
 			continue
 		}
 		if p == nil {
 			p = n.stanza.Clone()
 			p.To = c.User()
 		}
-		c.Deliver(at, p)
+		c.ShowPresence(at, p, n.version)
 	}
 }
 

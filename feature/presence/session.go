@@ -1,14 +1,10 @@
 package presence
 
 import (
-	"slices"
 	"time"
 
-	"muster/feature/blocking/state"
 	rosterstate "muster/feature/roster/state"
-	"muster/internal/jid"
 	"muster/router"
-	"muster/router/hot"
 	"muster/router/stanza"
 )
 
@@ -129,7 +125,7 @@ func (f *Feature) showOwn(c *router.Ctx) {
 		}
 		p := newNotice(rows[i].User, rows[i].Resource, &rows[i], nil).stanza
 		p.To = c.Session.JID
-		c.Deliver(c.Session, p)
+		c.ShowPresence(c.Session, p, version(&rows[i]))
 	}
 }
 
@@ -156,118 +152,6 @@ func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 func (f *Feature) leave(c *router.Ctx, p *stanza.Packet) {
 	f.partDirected(c, p)
 	c.Publish(c.Session, p)
-}
-
-// bound repairs what a client believes after its user's home moved: nobody may
-// have told it of changes meanwhile.
-func (f *Feature) bound(c *router.Ctx) {
-	if !c.Session.Reattached() {
-		return
-	}
-	if c.Session.Available() {
-		f.repair(c)
-	}
-	f.takeHeld(c)
-}
-
-func (f *Feature) repair(c *router.Ctx) {
-	roster := rosterstate.Items(c.State(), c.User())
-	f.greet(c, roster)
-	store := c.Router().Hot()
-	for _, item := range roster {
-		ended := sinceBound(c.Session, store.Recent(item.Contact))
-		if !item.Sub.HasTo() || len(ended) == 0 {
-			continue
-		}
-		if !f.audience.showsEnd(item.Contact, c.User()) {
-			continue
-		}
-		for _, gone := range ended {
-			if !blocks(c, item.Contact.WithResource(gone.Resource)) {
-				f.hideOnce(c, item.Contact, gone.Resource)
-			}
-		}
-	}
-	for _, gone := range sinceBound(c.Session, store.Recent(c.User())) {
-		f.hideOnce(c, c.User(), gone.Resource)
-	}
-}
-
-// repaired reports whether repair tells a user's client what a presence is about.
-func (f *Feature) repaired(user jid.JID, p *stanza.Packet) bool {
-	if p.Type != "" && p.Type != stanza.TypeUnavailable || !f.reg.Router().IsLocal(p.From) {
-		return false
-	}
-	_, shown := f.audience.shows(p.From.Bare(), user)
-	return shown || p.From.Bare() == user
-}
-
-// sinceBound leaves out what had vanished before the session could see it.
-func sinceBound(at *router.Attached, gone []hot.Gone) []hot.Gone {
-	return slices.DeleteFunc(gone, func(g hot.Gone) bool { return !at.Saw(g) })
-}
-
-// moved tells a client whose home is now on a node that started a moment ago
-// of the rows that vanished lately: the home cannot know of those before its
-// start, and this node does.
-func (f *Feature) moved(m *router.Moved) {
-	r, me := f.reg.Router(), m.Session().Bare()
-	own := state.List(r.State(), me)
-	for _, item := range rosterstate.Items(r.State(), me) {
-		if !item.Sub.HasTo() {
-			continue
-		}
-		gone := missed(m, item.Contact)
-		if len(gone) == 0 {
-			continue
-		}
-		if !f.audience.showsEnd(item.Contact, me) {
-			continue
-		}
-		for _, g := range gone {
-			if from := item.Contact.WithResource(g.Resource); !state.Blocked(own, from) {
-				m.Deliver(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", from, me, nil))
-			}
-		}
-	}
-	for _, g := range missed(m, me) {
-		m.Deliver(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", me.WithResource(g.Resource), me, nil))
-	}
-}
-
-// missed are the rows of a user that vanished before the new home could learn of it, and while there was the session;
-// of later ones the home tells the client itself.
-func missed(m *router.Moved, user jid.JID) []hot.Gone {
-	gone := m.Router().Hot().Recent(user)
-	return slices.DeleteFunc(gone, func(g hot.Gone) bool { return g.At.After(m.Before()) || !m.Saw(g) })
-}
-
-// farewells are the resources that a client was told are gone when its home
-// moved here. The change of the row may be on its way to this actor too.
-type farewells map[jid.JID]bool
-
-type farewellsKey struct{}
-
-// hideOnce is hide, and the same that comes with the row's change is dropped.
-func (f *Feature) hideOnce(c *router.Ctx, subject jid.JID, resource string) {
-	told, _ := c.Session.Data(farewellsKey{}).(farewells)
-	if told == nil {
-		told = farewells{}
-		c.Session.SetData(farewellsKey{}, told)
-	}
-	told[subject.WithResource(resource)] = true
-	hide(c, c.Session, subject, resource)
-}
-
-// toldAlready reports whether what is to be shown of a resource is an
-// unavailable that hideOnce told. Whatever is shown ends that memory.
-func toldAlready(at *router.Attached, from jid.JID, typ string) bool {
-	told, _ := at.Data(farewellsKey{}).(farewells)
-	if !told[from] {
-		return false
-	}
-	delete(told, from)
-	return typ == stanza.TypeUnavailable
 }
 
 // unbound parts from whom the session sent directed presence; its row is the router's to remove.

@@ -153,13 +153,13 @@ func introduce(c *router.Ctx, at *router.Attached, blocked []jid.JID, rows []hot
 	for i := range rows {
 		from := rows[i].User.WithResource(rows[i].Resource)
 		if !blocks(c, from) && !state.Blocked(blocked, at.JID) {
-			c.Deliver(at, current(&rows[i], at.JID))
+			c.ShowPresence(at, current(&rows[i], at.JID), version(&rows[i]))
 		}
 	}
 }
 
 func hide(c *router.Ctx, at *router.Attached, subject jid.JID, resource string) {
-	c.Deliver(at, stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", subject.WithResource(resource), c.User(), nil))
+	c.ShowPresence(at, stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", subject.WithResource(resource), c.User(), nil), 0)
 }
 
 // current is a row's presence as an answer to who asks for it: the stanza as

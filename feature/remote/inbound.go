@@ -76,6 +76,8 @@ type arrival struct {
 	of    *delivery
 	place int  // in it
 	again bool // it may have come before
+
+	admitted bool // it has passed the message filters
 }
 
 // delivery is what came with one question.
@@ -113,7 +115,7 @@ func (f *Feature) arrive(c *router.Ctx, all [][]byte, again bool, reply func(dea
 			reply(0, fault.New(fault.BadRequest, "federation.receive", c.User().String(), "malformed stanza"))
 			return
 		}
-		arrived = append(arrived, arrival{p, d, i, again})
+		arrived = append(arrived, arrival{p: p, of: d, place: i, again: again})
 	}
 	a.arriving = append(a.arriving, arrived...)
 	f.next(c)
@@ -125,17 +127,23 @@ func (f *Feature) next(c *router.Ctx) {
 	for a.busy == 0 && len(a.arriving) > 0 {
 		a.busy++ // so that what is done at once does not call this again
 		c.Together(func() {
-			for n := 0; n < atOnce && len(a.arriving) > 0 && f.admit(c, a, a.arriving[0]); n++ {
+			for n := 0; n < atOnce && len(a.arriving) > 0 && f.handle(c, a, a.arriving[0]); n++ {
 			}
 		})
 		a.busy--
 	}
 }
 
-// admit deals with the first stanza that waits; false if it has to wait for those before it.
-func (f *Feature) admit(c *router.Ctx, a *sender, at arrival) bool {
+// handle deals with the first stanza that waits; false if it has to wait for those before it.
+func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 	p, alone := at.p, a.busy == 1
 	if !alone && (p.Kind != stanza.KindMessage || !f.r.IsLocal(p.To)) {
+		return false
+	}
+	if p.Kind == stanza.KindMessage && !at.admitted && f.r.Filtering() {
+		if alone {
+			f.submit(c, a)
+		}
 		return false
 	}
 	next := a.arriving

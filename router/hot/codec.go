@@ -21,7 +21,6 @@ type operation struct {
 	row      Row    // of a delete: User, Resource, Session, Version, and Since for when
 	farewell []byte // of a delete
 	status   string // of a delete: the status text to remember
-	lost     bool   // of a delete: with its node; it does not travel
 }
 
 // appendOperation encodes op: kind, version, session, nanoseconds, priority, whether it lingers, user, resource, then the body's parts.

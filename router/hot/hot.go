@@ -57,7 +57,6 @@ type Change struct {
 type Gone struct {
 	Resource string
 	At       time.Time
-	Lost     bool // with its node, which other nodes may have learnt later: until then they show the row
 }
 
 // Position says how much of an origin's operations a store has taken in.

@@ -146,7 +146,7 @@ func (s *Store) removeIf(sh *shard, node uint32, cond func(*slot) bool) {
 		if !cond(sl) {
 			continue
 		}
-		op := &operation{kind: opDelete, row: Row{Since: now}, lost: true}
+		op := &operation{kind: opDelete, row: Row{Since: now}}
 		if change, told := s.remove(sh, sl, op); told {
 			changes = append(changes, change)
 		}
@@ -208,7 +208,7 @@ func (s *Store) remove(sh *shard, victim *slot, op *operation) (Change, bool) {
 	if now := visible(sh.users[victim.User], victim.Resource); now != nil {
 		c.After, c.Farewell = &now.Row, nil
 	} else {
-		sh.gone.add(victim.User, Gone{victim.Resource, op.row.Since, op.lost})
+		sh.gone.add(victim.User, Gone{victim.Resource, op.row.Since})
 	}
 	return c, true
 }

@@ -1,0 +1,86 @@
+package presence
+
+import (
+	"hash/crc32"
+
+	"muster/feature/blocking/state"
+	rosterstate "muster/feature/roster/state"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/hot"
+)
+
+// version identifies the presence of a row on every node. It is never 0.
+func version(row *hot.Row) uint32 { return crc32.ChecksumIEEE(row.Presence) | 1 }
+
+// bound sends a reattached session the snapshot of all presence that it may see. The session's node passes the
+// difference to the client (router.Actor.ShowPresence).
+func (f *Feature) bound(c *router.Ctx) {
+	if !c.Session.Reattached() {
+		return
+	}
+	if c.Session.Available() {
+		roster := rosterstate.Items(c.State(), c.User())
+		f.greet(c, roster)
+		if !c.Session.TracksView() {
+			for _, resource := range f.ended(c.User(), roster) {
+				hide(c, c.Session, resource.Bare(), resource.Resource)
+			}
+		}
+	}
+	f.takeHeld(c)
+}
+
+// ended returns the resources of a user and its contacts that became unavailable recently.
+func (f *Feature) ended(user jid.JID, roster []rosterstate.Item) (resources []jid.JID) {
+	r := f.reg.Router()
+	for _, item := range roster {
+		gone := r.Hot().Recent(item.Contact)
+		if len(gone) == 0 || !item.Sub.HasTo() || !f.audience.showsEnd(item.Contact, user) {
+			continue
+		}
+		blocked := state.List(r.State(), user)
+		for _, g := range gone {
+			if resource := item.Contact.WithResource(g.Resource); !state.Blocked(blocked, resource) {
+				resources = append(resources, resource)
+			}
+		}
+	}
+	for _, g := range r.Hot().Recent(user) {
+		resources = append(resources, user.WithResource(g.Resource))
+	}
+	return resources
+}
+
+// Candidates implements session.Presence.
+func (f *Feature) Candidates(user jid.JID) []jid.JID {
+	r := f.reg.Router()
+	roster := rosterstate.Items(r.State(), user)
+	resources := f.ended(user, roster)
+	for _, row := range r.Hot().Heads(user) {
+		resources = append(resources, user.WithResource(row.Resource))
+	}
+	for _, item := range roster {
+		if !item.Sub.HasTo() {
+			continue
+		}
+		for _, row := range r.Hot().Heads(item.Contact) {
+			if resource := item.Contact.WithResource(row.Resource); f.permitted(user, resource) {
+				resources = append(resources, resource)
+			}
+		}
+	}
+	return resources
+}
+
+// Visible implements session.Presence.
+func (f *Feature) Visible(client, resource jid.JID) bool {
+	_, available := f.reg.Router().Hot().Row(resource.Bare(), resource.Resource)
+	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource))
+}
+
+// permitted reports whether subscriptions and blocklists let a watcher see a contact's resource.
+func (f *Feature) permitted(watcher, resource jid.JID) bool {
+	blocked, ok := f.audience.shows(resource.Bare(), watcher.Bare())
+	return ok && !state.Blocked(blocked, watcher) && !state.Blocked(state.List(f.reg.Router().State(), watcher.Bare()), resource)
+}

@@ -1,0 +1,43 @@
+package remote
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"muster/router"
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// submit passes the sender's first waiting message through the router's filters. The stanzas behind it wait.
+func (f *Feature) submit(c *router.Ctx, a *sender) {
+	first := a.arriving[0]
+	a.busy++
+	c.Admit(router.Submission{Message: first.p, Key: admissionKey(first.p)}, func(c *router.Ctx, p *stanza.Packet, rejection *stanza.Error) {
+		if rejection != nil {
+			a.arriving = a.arriving[1:]
+			c.Reply(first.p.ErrorReply(rejection))
+			f.settled(c, a, first, nil)
+			return
+		}
+		a.arriving[0].p, a.arriving[0].admitted = p, true
+		if a.busy--; a.busy == 0 {
+			f.next(c)
+		}
+	})
+}
+
+// admissionKey identifies a remote message across retransmissions. Without an ID, two equal messages cannot be told
+// from one that is retransmitted, so each gets a key of its own.
+func admissionKey(p *stanza.Packet) string {
+	if p.ID == "" {
+		return rand.Text()
+	}
+	var b []byte
+	for _, part := range append([]string{p.From.String(), p.To.String(), p.Type, p.ID}, said(p)...) {
+		b = wire.AppendText(b, part)
+	}
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:16])
+}

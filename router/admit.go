@@ -1,0 +1,103 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"muster/internal/fault"
+	"muster/router/stanza"
+)
+
+// Admission: every message from a client, a phone, a component or a remote server passes the active filters once,
+// before it is stored or routed. Messages that the server itself generates, such as bounces and carbons, do not.
+
+// AdmissionTimeout is the time that all filters together have for one message.
+const AdmissionTimeout = 4 * time.Second
+
+// Submission is a message that awaits admission.
+type Submission struct {
+	Message *stanza.Packet // shared: never change it
+	// Key is the same whenever this message is submitted again, as after a failover. A filter must not act twice
+	// on one key, and should repeat its decision: the message may have been delivered.
+	Key string
+}
+
+// Filter decides about messages.
+type Filter interface {
+	// Active reports whether the filter is in use. It is called for each message: answer from memory.
+	Active() bool
+	// Admit returns s.Message to allow it, or a message to send in its place; the addresses cannot be changed. An error
+	// rejects it: a *stanza.Error or fault goes to the sender. Admit runs outside the actor and must return when ctx ends.
+	Admit(ctx context.Context, s Submission) (*stanza.Packet, error)
+}
+
+// FilterMessages adds a filter. Filters run in the order of registration, each on the result of the previous one.
+func (g *Registry) FilterMessages(f Filter) { g.filters = append(g.filters, f) }
+
+// Filtering reports whether any filter is active. If not, callers skip Admit.
+func (r *Router) Filtering() bool {
+	for _, f := range r.reg.filters {
+		if f.Active() {
+			return true
+		}
+	}
+	return false
+}
+
+// Admit passes a message through the filters and calls done in the actor, with the message to send or the error for its
+// sender. As with Async, the session's input waits, and done is not called if the home moves.
+func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection *stanza.Error)) {
+	filters := c.r.reg.filters
+	c.Async(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, AdmissionTimeout)
+		defer cancel()
+		for _, f := range filters {
+			if !f.Active() {
+				continue
+			}
+			p, err := f.Admit(ctx, s)
+			switch {
+			case err != nil && ctx.Err() != nil:
+				return fault.New(fault.Timeout, "message.admit", "", "the message filter did not answer in time; try again")
+			case err != nil:
+				return err
+			case p != s.Message:
+				p = p.Clone()
+				p.From, p.To = s.Message.From, s.Message.To
+				s.Message = p
+			}
+		}
+		return nil
+	}, func(c *Ctx, err error) {
+		if err == nil {
+			done(c, s.Message, nil)
+			return
+		}
+		c.r.count.screened.Add(1)
+		rejection, ok := errors.AsType[*stanza.Error](err)
+		if !ok {
+			rejection = stanza.FromFault(err)
+		}
+		done(c, nil, rejection)
+	})
+}
+
+// admitOwn submits a message of an own session, and sends it if it is admitted.
+func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
+	at, copied := c.Session, a.copies
+	key := fmt.Sprintf("%x.%d.%x", at.ID, at.claims, at.current)
+	if copied {
+		key += "." + p.To.String()
+	}
+	c.Admit(Submission{p, key}, func(c *Ctx, admitted *stanza.Packet, rejection *stanza.Error) {
+		if rejection != nil {
+			a.Reply(p.ErrorReply(rejection))
+			return
+		}
+		defer func(was bool) { a.copies = was }(a.copies)
+		a.copies = copied
+		a.dispatchMessage(c, admitted)
+	})
+}

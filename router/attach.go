@@ -1,0 +1,246 @@
+package router
+
+import (
+	"errors"
+	"time"
+
+	"muster/internal/fault"
+	"muster/router/frame"
+	"muster/router/session"
+	"muster/router/stanza"
+)
+
+// The home's side of attaching. Every request is handled alike, whether the home moved, the link was reset or the
+// session's node was isolated: the attachment is built from the request, unfinished input is replayed, and the features
+// resynchronize the client in OnBind.
+
+// attachment is a session's request to its home.
+type attachment struct {
+	frame.Attach
+	session *Session // if it is of this node
+	node    uint32
+}
+
+func (r *Router) attachHere(req *attachment) error {
+	for {
+		a := r.actors.need(r, req.User, req.Epoch)
+		switch a.post(event{epoch: req.Epoch, background: r.canDefer(req), call: func(a *Actor) { a.attach(req) }}) {
+		case posted:
+			return nil
+		case refused:
+			return fault.New(fault.Overloaded, "session.bind", req.User.String(), "this user's queue is full")
+		}
+		r.actors.remove(a)
+	}
+}
+
+// canDefer reports whether an attach request is background work: the client is already logged in, has no input
+// pending, and no message is queued for it. The user's actor must exist, so that any later message finds it.
+func (r *Router) canDefer(req *attachment) bool {
+	if !req.Reattached || req.Sent > req.Done {
+		return false
+	}
+	return r.reg.keeper == nil || !r.reg.keeper.Pending(req.User, req.Offered)
+}
+
+// checkHome returns Stale if the actor may not take the session now.
+func (a *Actor) checkHome(req *attachment) error {
+	var why string
+	switch _, where := a.r.locate(a.user); {
+	case where != here || a.moved:
+		why = "this node is not the user's home"
+	case req.session != nil:
+		return nil
+	case a.ReadOnly():
+		why = "this node is isolated"
+	case a.r.isOver(req.node, req.Incarnation):
+		why = "the log says that the session's node is down"
+		a.attachedOrGone(req.Session)
+	default:
+		return nil
+	}
+	return fault.New(fault.Stale, "session.attach", a.user.String(), why)
+}
+
+// attach takes a session into the actor.
+func (a *Actor) attach(req *attachment) {
+	if err := a.checkHome(req); err != nil {
+		a.r.refuseAttach(req, err)
+		return
+	}
+	if req.ResumeKey != nil {
+		a.resume(req)
+		return
+	}
+	old := a.attachmentOf(req.Session)
+	switch {
+	case old == nil:
+	case req.Claims < old.claims:
+		a.r.refuseAttach(req, fault.New(fault.Gone, "session.attach", a.user.String(), "the session was resumed at another node"))
+		return
+	case req.Claims > old.claims: // another node was the home when it was claimed
+		a.outrun(old)
+		old = nil
+	default:
+		a.drop(old)
+	}
+	resource, err := a.chooseResource(req)
+	if err != nil {
+		a.r.refuseAttach(req, err)
+		a.attachedOrGone(req.Session)
+		return
+	}
+	at := a.add(req, resource)
+	a.update(at, frame.Item{Op: frame.OpAttached, N: at.done, Value: resource})
+	if resource != req.Resource {
+		_ = a.SetMark(at, wantedMark, req.Resource) // within the bounds: a session that is renamed is new
+	}
+	if old != nil {
+		a.continueDelivery(at, old)
+	}
+	a.resynchronize(at)
+}
+
+// attachmentOf returns the actor's attachment of a session, or nil.
+func (a *Actor) attachmentOf(id uint64) *Attached {
+	if at := a.r.attached.get(id); at != nil && at.actor == a && !at.gone {
+		return at
+	}
+	return nil
+}
+
+// add puts a session on the actor's list.
+func (a *Actor) add(req *attachment, resource string) *Attached {
+	at := &Attached{
+		JID: a.user.WithResource(resource), Node: req.node, ID: req.Session, Transport: req.Transport, Remote: req.Remote,
+		actor: a, session: req.session, generation: req.Generation, legacy: req.Legacy, incarnation: req.Incarnation,
+		reattached: req.Reattached, tracksView: req.TracksView, claims: req.Claims, done: req.Done, credited: req.Done, sent: req.Sent,
+		Presence: req.Presence, published: req.Published, row: req.Row, offered: req.Offered, marks: session.NewMarks(req.Marks),
+		began: time.Now().Add(-req.Age),
+	}
+	at.refusals.Set(req.Refusals)
+	if at.Presence != nil {
+		at.Priority = session.Priority(at.Presence)
+	}
+	if req.Reattached {
+		a.tookOver = time.Now()
+	}
+	a.bound++
+	at.number = a.bound
+	at.ctx = Ctx{a, at}
+	a.sessions = append(a.sessions, at)
+	a.busy.Add(1)
+	a.r.attached.add(at)
+	if at.session == nil && a.r.isOver(at.Node, at.incarnation) { // the log said so since it was asked, and did not find it
+		a.insist(event{call: func(a *Actor) { a.nodeOver(at, at.incarnation) }})
+	}
+	return at
+}
+
+// continueDelivery carries over what this home has already sent to the session: stanzas arrive whatever their generation.
+func (a *Actor) continueDelivery(at, old *Attached) {
+	at.offered, at.given, at.single = max(at.offered, old.offered), old.given, old.single
+	if old.resendFrom != 0 {
+		at.offered = min(at.offered, old.resendFrom-1)
+	}
+	if old.able() {
+		at.number = old.number
+	}
+	for _, p := range old.aside {
+		a.Deliver(at, p)
+	}
+}
+
+// resynchronize tells the features of a session, and gives it what it has missed.
+func (a *Actor) resynchronize(at *Attached) {
+	at.syncing = at.reattached
+	for _, fn := range a.r.reg.onBind {
+		fn(&at.ctx)
+	}
+	if at.syncing = false; at.reattached && at.Available() {
+		a.update(at, frame.Item{Op: frame.OpSynced})
+	}
+	if at.reattached && at.able() {
+		a.missed(at)
+	}
+	a.attachedOrGone(at.ID)
+	a.payOwed(at)
+}
+
+// isOver reports whether the log says that a node's incarnation is over, or that the node is no member.
+func (r *Router) isOver(node uint32, incarnation uint64) bool {
+	n, ok := r.homes.Node(node)
+	return !ok || incarnation < n.Incarnation || incarnation == n.Incarnation && !n.Up
+}
+
+// chooseResource applies the conflict policy and the limit on sessions.
+func (a *Actor) chooseResource(req *attachment) (resource string, err error) {
+	resource = req.Resource
+	older := a.SessionByResource(resource)
+	switch policy := a.r.live.String(settingConflict); {
+	case older == nil && req.Reattached:
+		return resource, nil
+	case older == nil:
+	case req.Reattached && !older.reattached:
+		return "", fault.New(fault.Conflict, "session.attach", a.user.String(), "replaced by a newer session")
+	case req.Reattached || policy == conflictReplace:
+		a.end(older, stanza.StreamConflict, "replaced by a newer session")
+	case policy == conflictReject:
+		return "", fault.New(fault.Conflict, "session.bind", a.user.String(), "the resource is in use")
+	default:
+		resource += "-" + randomResource()
+	}
+	if int64(len(a.sessions)) >= a.r.live.Int(settingMaxSessions) {
+		return "", fault.New(fault.TooLarge, "session.bind", a.user.String(), "too many sessions; close one first")
+	}
+	return resource, nil
+}
+
+// refuseAttach tells a session why it is not attached.
+func (r *Router) refuseAttach(req *attachment, err error) {
+	it := frame.Item{Op: frame.OpRefused, N: uint64(fault.CodeOf(err)), Value: fault.Public(err)}
+	if l, ok := errors.AsType[session.Lapsed](err); ok {
+		it.M = l.Handled + 1
+	}
+	if req.session != nil {
+		req.session.Apply(nil, req.Generation, nil, it)
+		return
+	}
+	r.sendUpdate(req.node, req.Legacy, frame.Update{Session: req.Session, Generation: req.Generation, Items: []frame.Item{it}})
+}
+
+// drop removes an attachment whose session continues. The next attachment replays its unfinished input.
+func (a *Actor) drop(at *Attached) {
+	a.flush(at)
+	a.remove(at)
+	at.gone, at.detached = true, true
+	at.handedOn.Store(true)
+	a.r.attached.remove(at)
+}
+
+// detach drops an attachment and tells the session to look for its home. Its node follows the same log, but may see
+// nothing of a home that moved and came back.
+func (a *Actor) detach(at *Attached) {
+	a.drop(at)
+	for _, p := range at.aside {
+		a.r.giveBack(a.user, p)
+	}
+	at.aside = nil
+	a.update(at, frame.Item{Op: frame.OpDetached})
+}
+
+// end ends a session with a stream error. Its resource is free at once.
+func (a *Actor) end(at *Attached, cond stanza.StreamCondition, text string) {
+	if !at.gone {
+		a.part(at, false)
+		a.update(at, frame.Item{Op: frame.OpEnd, Key: string(cond), Value: text})
+	}
+}
+
+func (a *Actor) endSessions(resource string, cond stanza.StreamCondition, text string) {
+	for _, at := range a.Sessions() {
+		if resource == "" || at.JID.Resource == resource {
+			a.end(at, cond, text)
+		}
+	}
+}

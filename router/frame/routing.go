@@ -1,0 +1,247 @@
+package frame
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router/hot"
+	"muster/router/order"
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// Route is a stanza for an actor of the receiving node.
+type Route struct {
+	Epoch  uint64 // control log index that the receiver must apply first
+	Hops   uint8
+	After  order.Dependency
+	Packet *stanza.Packet
+}
+
+// Encode returns the payload.
+func (f Route) Encode() []byte {
+	b := wire.AppendUint64(make([]byte, 0, 41+f.Packet.Size()), f.Epoch)
+	b = binary.BigEndian.AppendUint32(wire.AppendUint64(append(b, f.Hops), f.After.Stored), f.After.Node)
+	if f.After.Node != 0 {
+		b = appendUint64s(b, f.After.Row.Incarnation, f.After.Row.Sequence)
+	}
+	return stanza.AppendBinary(b, f.Packet)
+}
+
+// ParseRoute decodes a Route.
+func ParseRoute(b []byte) (Route, error) {
+	r := read(b)
+	f := Route{Epoch: r.Uint64(), Hops: r.Byte(), After: order.Dependency{Stored: r.Uint64()}}
+	if node := r.Next(4); node != nil {
+		f.After.Node = binary.BigEndian.Uint32(node)
+	}
+	if f.After.Node != 0 {
+		f.After.Row = hot.Position{Incarnation: r.Uint64(), Sequence: r.Uint64()}
+	}
+	f.Packet = r.packet()
+	return f, r.err()
+}
+
+// MaxRecipients is the maximum number of recipients of one Many.
+const MaxRecipients = 512
+
+// Many is one stanza for many clients whose users' home is the receiving node.
+type Many struct {
+	Epoch  uint64
+	To     []jid.JID
+	Packet *stanza.Packet
+}
+
+// Encode returns the payload.
+func (f Many) Encode() []byte {
+	b := appendUint64s(make([]byte, 0, 16+len(f.To)*40+f.Packet.Size()), f.Epoch, uint64(len(f.To)))
+	for _, j := range f.To {
+		b = wire.AppendText(b, j.String())
+	}
+	return stanza.AppendBinary(b, f.Packet)
+}
+
+// ParseMany decodes a Many. It skips malformed recipients.
+func ParseMany(b []byte) (Many, error) {
+	r := read(b)
+	f := Many{Epoch: r.Uint64()}
+	for range min(r.Uint64(), MaxRecipients) {
+		if j, err := jid.Parse(r.Text()); err == nil {
+			f.To = append(f.To, j)
+		}
+	}
+	f.Packet = r.packet()
+	return f, r.err()
+}
+
+// All is many stanzas for one client, in order.
+type All struct {
+	Epoch   uint64
+	To      jid.JID
+	Packets []*stanza.Packet
+}
+
+// Encode returns the payload.
+func (f All) Encode() []byte {
+	b := wire.AppendText(wire.AppendUint64(nil, f.Epoch), f.To.String())
+	for _, p := range f.Packets {
+		b = appendNested(b, p)
+	}
+	return b
+}
+
+// ParseAll decodes an All.
+func ParseAll(b []byte) (All, error) {
+	r := read(b)
+	f := All{Epoch: r.Uint64(), To: r.address()}
+	for len(r.B) > 0 && !r.Bad {
+		f.Packets = append(f.Packets, r.decode(r.Bytes()))
+	}
+	return f, r.err()
+}
+
+// Return is a stanza for a session that no longer exists. The user's actor decides what becomes of it.
+type Return struct {
+	User   jid.JID
+	Packet *stanza.Packet
+}
+
+// Encode returns the payload.
+func (f Return) Encode() []byte { return stanza.AppendBinary(EncodeUser(f.User), f.Packet) }
+
+// ParseReturn decodes a Return.
+func ParseReturn(b []byte) (Return, error) {
+	r := read(b)
+	f := Return{r.user(), r.packet()}
+	return f, r.err()
+}
+
+// EndUser asks a home to end the user's session with that resource, or all of them for "".
+type EndUser struct {
+	User      jid.JID
+	Resource  string
+	Condition stanza.StreamCondition
+	Text      string
+}
+
+// Encode returns the payload.
+func (f EndUser) Encode() []byte {
+	return wire.AppendText(wire.AppendText(wire.AppendText(EncodeUser(f.User), f.Resource), string(f.Condition)), f.Text)
+}
+
+// ParseEndUser decodes an EndUser.
+func ParseEndUser(b []byte) (EndUser, error) {
+	r := read(b)
+	f := EndUser{r.user(), r.Text(), stanza.StreamCondition(r.Text()), r.Text()}
+	return f, r.err()
+}
+
+// EncodeUser returns the payload of a frame that names a user.
+func EncodeUser(user jid.JID) []byte { return wire.AppendText(nil, user.String()) }
+
+// ParseUser decodes what EncodeUser returned.
+func ParseUser(b []byte) (jid.JID, error) {
+	r := read(b)
+	user := r.user()
+	return user, r.err()
+}
+
+// EncodeToken returns the payload of KindToken.
+func EncodeToken(t order.Token) []byte { return appendUint64s(nil, t.Session, t.Input) }
+
+// ParseToken decodes what EncodeToken returned.
+func ParseToken(b []byte) (order.Token, error) {
+	r := read(b)
+	t := order.Token{Session: r.Uint64(), Input: r.Uint64()}
+	return t, r.err()
+}
+
+// Ask is an RPC request to the actor of a JID, or to the node itself if To is zero.
+type Ask struct {
+	Epoch, ID uint64
+	To        jid.JID
+	Method    string
+	Body      []byte
+}
+
+// Encode returns the payload.
+func (f Ask) Encode() []byte {
+	return append(wire.AppendText(wire.AppendText(appendUint64s(nil, f.Epoch, f.ID), f.To.String()), f.Method), f.Body...)
+}
+
+// ParseAsk decodes an Ask.
+func ParseAsk(b []byte) (Ask, error) {
+	r := read(b)
+	f := Ask{Epoch: r.Uint64(), ID: r.Uint64()}
+	if address := r.Text(); address != "" {
+		var err error
+		f.To, err = jid.Parse(address)
+		r.Bad = r.Bad || err != nil
+	}
+	f.Method = r.Text()
+	f.Body = slices.Clone(r.B)
+	return f, r.err()
+}
+
+// Answer is the response to an Ask.
+type Answer struct {
+	ID    uint64
+	Body  []byte
+	Err   error // its code and public text are transmitted
+	Moved bool  // the JID has another home: ask again
+}
+
+// The forms of an Answer.
+const (
+	answerBody = iota
+	answerFault
+	answerMoved
+)
+
+// Encode returns the payload.
+func (f Answer) Encode() []byte {
+	b := wire.AppendUint64(nil, f.ID)
+	switch {
+	case f.Moved:
+		return append(b, answerMoved)
+	case f.Err != nil:
+		return wire.AppendText(append(b, answerFault, byte(fault.CodeOf(f.Err))), fault.Public(f.Err))
+	}
+	return append(append(b, answerBody), f.Body...)
+}
+
+// ParseAnswer decodes an Answer.
+func ParseAnswer(b []byte) (Answer, error) {
+	r := read(b)
+	f := Answer{ID: r.Uint64()}
+	switch r.Byte() {
+	case answerMoved:
+		f.Moved = true
+	case answerFault:
+		code := fault.Code(r.Byte())
+		f.Err = fault.New(code, "router.ask", "", r.Text())
+	default:
+		f.Body = append([]byte(nil), r.B...)
+	}
+	return f, r.err()
+}
+
+// Greeting opens a link: the sender's incarnation, and its position in the receiver's stream of presence rows.
+type Greeting struct {
+	Incarnation uint64
+	Have        hot.Position
+}
+
+// Encode returns the payload.
+func (f Greeting) Encode() []byte {
+	return appendUint64s(nil, f.Incarnation, f.Have.Incarnation, f.Have.Sequence)
+}
+
+// ParseGreeting decodes a Greeting.
+func ParseGreeting(b []byte) (Greeting, error) {
+	r := read(b)
+	f := Greeting{r.Uint64(), hot.Position{Incarnation: r.Uint64(), Sequence: r.Uint64()}}
+	return f, r.err()
+}

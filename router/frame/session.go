@@ -1,0 +1,211 @@
+package frame
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/internal/jid"
+	"muster/router/hot"
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// MaxRefusals is the maximum number of unconfirmed bounces that are remembered for a session.
+const MaxRefusals = 256
+
+// Attach asks a home to take a session. It carries the session's complete state.
+type Attach struct {
+	Epoch       uint64 // control log index that the home must apply first
+	Session     uint64
+	Generation  uint32 // of the attachment; the home repeats it in every Update
+	Incarnation uint64 // of the session's node
+	User        jid.JID
+	Resource    string
+	Transport   string
+	Remote      string
+	Reattached  bool // the client is logged in already
+	Legacy      bool // the session's node knows no Update (compat.go)
+	TracksView  bool // the session's node knows all the presence that its client has received
+
+	Claims    uint64 // resumptions at another node; input is numbered as of the last one
+	Done      uint64 // input up to here is finished
+	Sent      uint64 // input up to here may have reached an earlier home
+	Presence  *stanza.Packet
+	Published uint64       // presence changes so far
+	Row       hot.Position // of the last presence change
+	Offered   uint64       // last persisted message delivered
+	Age       time.Duration
+	Marks     map[string]string
+	Refusals  []*stanza.Packet // bounces that the client has not confirmed
+	ResumeKey []byte           // not nil: claim the session's record instead of taking this state
+}
+
+// The flags of an Attach.
+const (
+	flagReattached = 1 << iota
+	flagResume
+	flagUpdates
+	flagTracksView
+)
+
+func flag(bit byte, set bool) byte {
+	if set {
+		return bit
+	}
+	return 0
+}
+
+// Encode returns the payload.
+func (a *Attach) Encode() []byte {
+	b := appendUint64s(nil, a.Epoch, a.Session, uint64(a.Generation), a.Incarnation)
+	for _, text := range []string{a.User.String(), a.Resource, a.Transport, a.Remote} {
+		b = wire.AppendText(b, text)
+	}
+	b = append(b, flag(flagReattached, a.Reattached)|flag(flagResume, a.ResumeKey != nil)|flag(flagUpdates, !a.Legacy)|flag(flagTracksView, a.TracksView))
+	b = appendUint64s(b, a.Claims, a.Done, a.Sent, a.Published, a.Offered, uint64(a.Age), a.Row.Incarnation, a.Row.Sequence)
+	b = binary.AppendUvarint(appendNested(b, a.Presence), uint64(len(a.Refusals)))
+	for _, p := range a.Refusals {
+		b = appendNested(b, p)
+	}
+	if a.ResumeKey != nil {
+		b = wire.AppendText(b, a.ResumeKey)
+	}
+	for _, k := range slices.Sorted(maps.Keys(a.Marks)) {
+		b = wire.AppendText(wire.AppendText(b, k), a.Marks[k])
+	}
+	return b
+}
+
+// ParseAttach decodes an Attach.
+func ParseAttach(b []byte) (Attach, error) {
+	r := read(b)
+	a := Attach{Epoch: r.Uint64(), Session: r.Uint64(), Generation: uint32(r.Uint64()), Incarnation: r.Uint64(), User: r.user(),
+		Resource: r.Text(), Transport: r.Text(), Remote: r.Text()}
+	flags := r.Byte()
+	a.Reattached, a.Legacy, a.TracksView = flags&flagReattached != 0, flags&flagUpdates == 0, flags&flagTracksView != 0
+	a.Claims, a.Done, a.Sent = r.Uint64(), r.Uint64(), r.Uint64()
+	a.Published, a.Offered, a.Age = r.Uint64(), r.Uint64(), time.Duration(r.Uint64())
+	a.Row = hot.Position{Incarnation: r.Uint64(), Sequence: r.Uint64()}
+	a.Presence = r.nestedPacket()
+	n := r.Uvarint()
+	for r.Bad = r.Bad || n > MaxRefusals; n > 0 && !r.Bad; n-- {
+		a.Refusals = append(a.Refusals, r.decode(r.Bytes()))
+	}
+	if flags&flagResume != 0 {
+		a.ResumeKey = []byte(r.Text())
+	}
+	for len(r.B) > 0 && !r.Bad {
+		if a.Marks == nil {
+			a.Marks = map[string]string{}
+		}
+		key := r.Text()
+		a.Marks[key] = r.Text()
+	}
+	if _, err := jid.New(a.User.Local, a.User.Domain, a.Resource); err != nil || (a.Resource == "") != (a.ResumeKey != nil) {
+		r.Bad = true
+	}
+	return a, r.err()
+}
+
+// Resumed is the state of a session whose record a home has claimed.
+type Resumed struct {
+	Key     []byte
+	Base    uint64 // input before counting began
+	Timeout time.Duration
+	State   Attach // Resource, Claims, Done, Presence, Published, Offered and Marks
+}
+
+// Item returns the item that answers the resumption.
+func (f *Resumed) Item() Item {
+	b := wire.AppendText(appendUint64s(nil, f.State.Done, f.Base, f.State.Claims, uint64(f.Timeout)), f.Key)
+	return Item{Op: OpResumed, Value: string(append(b, f.State.Encode()...))}
+}
+
+// ParseResumed decodes the Value of an OpResumed item.
+func ParseResumed(value string) (f Resumed, err error) {
+	r := read([]byte(value))
+	done, base, claims := r.Uint64(), r.Uint64(), r.Uint64()
+	f = Resumed{Base: base, Timeout: time.Duration(r.Uint64()), Key: r.Bytes()}
+	if r.Bad {
+		return f, r.err()
+	}
+	f.State, err = ParseAttach(r.B)
+	f.State.Done, f.State.Claims = done, claims
+	return f, err
+}
+
+// Input is a frame from a session to its home. Kind says which fields are used.
+type Input struct {
+	Kind    byte
+	Session uint64
+	Seq     uint64         // KindInput: the input's number. KindPublished: the presence change's. KindUnbind: see Elsewhere
+	Packet  *stanza.Packet // KindInput (nil if the edge answered it), KindUndelivered, KindConfirmed
+	Row     hot.Position   // KindPublished
+
+	Clean     bool // KindUnbind: the client closed its stream
+	Elsewhere bool // KindUnbind: another home ended the session, and finished its input up to Seq
+}
+
+// Encode returns the payload.
+func (f Input) Encode() []byte {
+	size := 32
+	if f.Packet != nil {
+		size += f.Packet.Size()
+	}
+	b := wire.AppendUint64(make([]byte, 0, size), f.Session)
+	switch f.Kind {
+	case KindInput:
+		b = wire.AppendUint64(b, f.Seq)
+	case KindPublished:
+		b = appendUint64s(b, f.Seq, f.Row.Incarnation, f.Row.Sequence)
+	case KindUnbind:
+		if b = append(b, flag(1, f.Clean)); f.Elsewhere {
+			b = wire.AppendUint64(b, f.Seq)
+		}
+	}
+	if f.Packet != nil {
+		b = stanza.AppendBinary(b, f.Packet)
+	}
+	return b
+}
+
+// ParseInput decodes an Input of that kind.
+func ParseInput(kind byte, b []byte) (Input, error) {
+	r := read(b)
+	f := Input{Kind: kind, Session: r.Uint64()}
+	switch kind {
+	case KindInput:
+		f.Seq, f.Packet = r.Uint64(), r.optionalPacket()
+	case KindUndelivered, KindConfirmed:
+		f.Packet = r.packet()
+	case KindPublished:
+		f.Seq, f.Row = r.Uint64(), hot.Position{Incarnation: r.Uint64(), Sequence: r.Uint64()}
+	case KindUnbind:
+		f.Clean = r.Byte() == 1
+		if f.Elsewhere = len(r.B) > 0; f.Elsewhere {
+			f.Seq = r.Uint64()
+		}
+	}
+	return f, r.err()
+}
+
+// Handover tells a session's node that its client is resuming at the sender.
+type Handover struct {
+	Session uint64
+	Handled uint32 // stanzas, as the client counts
+	Key     []byte
+}
+
+// Encode returns the payload.
+func (f Handover) Encode() []byte {
+	return wire.AppendText(appendUint64s(nil, f.Session, uint64(f.Handled)), f.Key)
+}
+
+// ParseHandover decodes a Handover.
+func ParseHandover(b []byte) (Handover, error) {
+	r := read(b)
+	f := Handover{r.Uint64(), uint32(r.Uint64()), []byte(r.Text())}
+	return f, r.err()
+}

@@ -1,0 +1,232 @@
+package router
+
+import (
+	"slices"
+	"sync"
+
+	"muster/internal/fault"
+	"muster/router/frame"
+	"muster/router/link"
+)
+
+// The router as the user of the node links: connections, incoming frames, and frames that a reset returns.
+
+// Incarnation implements link.Handler.
+func (r *Router) Incarnation() uint64 { return r.incarnation.Load() }
+
+// Hello implements link.Handler.
+func (r *Router) Hello(peer uint32) []byte {
+	return frame.Greeting{Incarnation: r.incarnation.Load(), Have: r.hot.Position(peer)}.Encode()
+}
+
+// Admit implements link.Handler: a node that the log knows as down, or in a later incarnation, must start anew first.
+func (r *Router) Admit(peer uint32, incarnation uint64) bool {
+	n, ok := r.homes.Node(peer)
+	return ok && (incarnation > n.Incarnation || incarnation == n.Incarnation && n.Up)
+}
+
+// Up implements link.Handler: a connection stands. On a new channel the peer needs this node's rows.
+func (r *Router) Up(peer uint32, extra []byte, fresh bool) {
+	greeting, err := frame.ParseGreeting(extra)
+	if err != nil {
+		return
+	}
+	r.greeted.set(peer, greeting.Incarnation)
+	if n, _ := r.homes.Node(peer); !fresh || n.Witness { // a witness has no use for presence
+		return
+	}
+	if stream := r.links.Stream(peer, frame.KindHot); stream != nil {
+		r.hot.Subscribe(peer, greeting.Have, stream)
+	}
+	r.shareSoft(peer)
+}
+
+// Frame implements link.Handler. A frame that makes no sense is counted and
+// dropped: it can only come from a node of another release, and must not stop the others.
+func (r *Router) Frame(peer uint32, kind byte, payload []byte) {
+	if err := r.takeFrame(peer, kind, payload); err != nil {
+		r.count.badFrames.Add(1)
+		r.logger.Warn("frame_refused", "peer", peer, "kind", kind, "error", err)
+	}
+}
+
+// with calls take with the frame that parse decodes.
+func with[F any](parse func([]byte) (F, error), payload []byte, take func(F)) error {
+	f, err := parse(payload)
+	if err == nil {
+		take(f)
+	}
+	return err
+}
+
+func (r *Router) takeFrame(peer uint32, kind byte, payload []byte) error {
+	switch kind {
+	case frame.KindHot:
+		defer r.order.RowsArrived(peer)
+		return r.hot.Apply(peer, payload)
+	case frame.KindSoft:
+		return r.soft.Apply(peer, payload)
+	case frame.KindRoute:
+		return with(frame.ParseRoute, payload, func(f frame.Route) {
+			r.order.RunAfter(f.After, func() { r.takeStanza(f.Packet, f.Hops, f.Epoch, f.After.Stored) })
+		})
+	case frame.KindMany:
+		return with(frame.ParseMany, payload, func(f frame.Many) {
+			for _, to := range f.To {
+				r.takeStanza(addressed(f.Packet, to), 0, f.Epoch, 0)
+			}
+		})
+	case frame.KindAll:
+		return with(frame.ParseAll, payload, r.takeAll)
+	case frame.KindAttach:
+		return with(frame.ParseAttach, payload, func(f frame.Attach) {
+			req := &attachment{Attach: f, node: peer}
+			if err := r.attachHere(req); err != nil {
+				r.refuseAttach(req, err)
+			}
+		})
+	case frame.KindInput, frame.KindUndelivered, frame.KindUnbind, frame.KindPublished, frame.KindMore, frame.KindConfirmed:
+		f, err := frame.ParseInput(kind, payload)
+		if err == nil {
+			r.fromSession(peer, f)
+		}
+		return err
+	case frame.KindPromote:
+		return with(frame.ParseUser, payload, r.promote)
+	case frame.KindEndUser:
+		return with(frame.ParseEndUser, payload, func(f frame.EndUser) { r.EndSessions(f.User, f.Resource, f.Condition, f.Text) })
+	case frame.KindReturn:
+		return with(frame.ParseReturn, payload, func(f frame.Return) { r.giveBack(f.User, f.Packet) })
+	case frame.KindToken:
+		return with(frame.ParseToken, payload, func(k Token) {
+			if a, ok := r.tokens.Add(k); ok {
+				a.post(event{call: (*Actor).handOverWaiting})
+			}
+		})
+	case frame.KindAsk:
+		return with(frame.ParseAsk, payload, func(f frame.Ask) { r.answerPeer(peer, f) })
+	case frame.KindAnswer:
+		return with(frame.ParseAnswer, payload, func(f frame.Answer) { r.asked.settle(peer, f.ID, askAnswer{f.Body, f.Err, f.Moved}) })
+	}
+	if ok, err := r.sessions.Frame(peer, kind, payload); ok {
+		return err
+	}
+	return fault.New(fault.NotSupported, "router.frame", "", "unknown frame")
+}
+
+// hand sends a frame to a node. If the log has said meanwhile that the node is
+// down, its channel was reset before the frame was on it: then it is reset once
+// more, so that the frame comes back through Lost and does not lie there until
+// the node returns. A later incarnation, which this node's log does not know
+// yet, takes frames like any other.
+func (r *Router) hand(node uint32, kind byte, payload []byte, urgent bool) error {
+	err := r.links.Send(node, kind, payload, urgent)
+	if err == nil && !r.lives(node) {
+		r.feed.put(feedItem{call: func() { r.links.Reset(node) }})
+	}
+	return err
+}
+
+// Lost implements link.Handler: a channel was reset. What was under way to the
+// peer is taken up again, and sessions whose home the peer is attach anew.
+func (r *Router) Lost(peer uint32, frames []link.Frame) {
+	r.hot.Unsubscribe(peer)
+	r.soft.Unsubscribe(peer)
+	r.count.resets.Add(1)
+	r.asked.lost(peer)
+	r.sessions.LinkReset(peer)
+	for _, f := range frames {
+		_ = r.retake(peer, f) // this node encoded it
+	}
+}
+
+// retake takes up a frame that a peer may not have received.
+func (r *Router) retake(peer uint32, f link.Frame) error {
+	switch f.Kind {
+	case frame.KindRoute:
+		return with(frame.ParseRoute, f.Payload, func(f frame.Route) { r.forward(f.Packet, f.Hops, f.After.Stored) })
+	case frame.KindMany:
+		return with(frame.ParseMany, f.Payload, func(f frame.Many) {
+			for _, to := range f.To {
+				r.forward(addressed(f.Packet, to), 0, 0)
+			}
+		})
+	case frame.KindAll:
+		return with(frame.ParseAll, f.Payload, func(f frame.All) {
+			for _, p := range f.Packets {
+				r.forward(addressed(p, f.To), 0, 0)
+			}
+		})
+	case frame.KindReturn, frame.KindEndUser:
+		return r.takeFrame(r.node, f.Kind, f.Payload)
+	case frame.KindUpdate:
+		return with(frame.ParseUpdate, f.Payload, func(u frame.Update) { r.resendUpdate(peer, f, u) })
+	}
+	if frame.IsLegacyUpdate(f.Kind) {
+		parse := func(b []byte) (frame.Update, error) { return frame.ParseLegacyUpdate(f.Kind, b) }
+		return with(parse, f.Payload, func(u frame.Update) { r.resendUpdate(peer, f, u) })
+	}
+	return nil
+}
+
+// resendUpdate sends an update again if it has a stanza or ends the session. Its other items are obsolete, because the
+// session attaches again. If the session's node is gone, the stanzas return to the user's actor.
+func (r *Router) resendUpdate(peer uint32, f link.Frame, u frame.Update) {
+	needed := func(it frame.Item) bool {
+		return it.Op == frame.OpDeliver || it.Op == frame.OpBounce || it.Op == frame.OpEnd
+	}
+	if !slices.ContainsFunc(u.Items, needed) {
+		return
+	}
+	at := r.attached.get(u.Session)
+	if at != nil && r.lives(peer) {
+		if r.links.Resend(peer, f) != nil {
+			at.actor.finish(func(a *Actor) { a.retain(at, u.Items) })
+		}
+		return
+	}
+	for _, it := range u.Items {
+		switch {
+		case it.Op != frame.OpDeliver:
+		case at != nil:
+			r.giveBack(at.actor.user, it.Packet)
+		case it.Packet.To.Local != "":
+			r.giveBack(it.Packet.To.Bare(), it.Packet)
+		}
+	}
+}
+
+// alive reports whether the log says that a node is up.
+func (r *Router) alive(node uint32) bool {
+	n, ok := r.homes.Node(node)
+	return ok && n.Up
+}
+
+// lives reports whether a node is up: by the log, or because it has greeted
+// this node in a later incarnation than the log says is over.
+func (r *Router) lives(node uint32) bool {
+	n, ok := r.homes.Node(node)
+	return ok && (n.Up || r.greeted.of(node) > n.Incarnation)
+}
+
+// greetings are the incarnations in which the other nodes greeted this one last.
+type greetings struct {
+	mu sync.Mutex
+	m  map[uint32]uint64
+}
+
+func (g *greetings) set(node uint32, incarnation uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.m == nil {
+		g.m = map[uint32]uint64{}
+	}
+	g.m[node] = incarnation
+}
+
+// of returns a node's incarnation; 0: it has not greeted this one.
+func (g *greetings) of(node uint32) uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.m[node]
+}

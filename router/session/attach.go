@@ -1,0 +1,192 @@
+package session
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// retryAttach is the pause after a node refused a session because it is not the home by its own log.
+const retryAttach = 100 * time.Millisecond
+
+// Login describes a new session.
+type Login struct {
+	User      jid.JID // bare, authenticated
+	Resource  string
+	Sink      Sink
+	Transport string
+	Remote    string
+	Marks     Marks
+}
+
+// Bind creates a session and attaches it to its user's home.
+func (t *Table) Bind(ctx context.Context, l Login) (*Session, error) {
+	s := t.newSession(t.lastID.Add(1), l.User, l.Sink, l.Transport, l.Remote)
+	s.resource, s.marks = l.Resource, l.Marks
+	bound := s.bound
+	t.add(s)
+	if err := s.attachFirst(ctx, bound, "session.bind"); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// attachFirst attaches a new or resumed session and waits for the answer.
+func (s *Session) attachFirst(ctx context.Context, bound <-chan error, op string) error {
+	s.attachIf(func() bool { return s.state == waiting })
+	select {
+	case err := <-bound:
+		if err != nil {
+			s.t.remove(s)
+		}
+		return err
+	case <-ctx.Done():
+		s.End(false, nil) // a home that has attached it by now is told
+		return fault.Wrap(ctx.Err(), fault.Unavailable, op, s.user.String())
+	}
+}
+
+// attachIf starts a new attachment if needed, which is called with mu held, says so.
+func (s *Session) attachIf(needed func() bool) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if needed() {
+		s.attach()
+	}
+}
+
+// attach sends the session's state to the user's present home. The caller holds applying and mu.
+func (s *Session) attach() {
+	if s.state == finished {
+		return
+	}
+	t := s.t
+	s.fence.advance(t.newGeneration(), s.state == attached)
+	s.state, s.home = attaching, nil
+	home, up, exists := t.node.Locate(s.user)
+	switch {
+	case home.Node == t.self && s.homeNode != t.self && t.node.IsIsolated():
+		s.left = s.homeNode // it still holds the session, and must be told if that ends meanwhile
+	case up && home.Node != t.self:
+		s.left = 0
+	}
+	s.homeNode = home.Node
+	req := frame.Attach{
+		Epoch: home.Epoch, Session: s.id, Generation: s.fence.current, Incarnation: t.node.Incarnation(), User: s.user,
+		Resource: s.resource, Transport: s.transport, Remote: s.remote, Reattached: s.bound == nil, TracksView: !s.view.partial.Load(),
+		Claims: s.claims, Done: s.seq, Sent: s.seq, Presence: s.presence, Published: s.published, Row: s.row, Offered: s.offered.Load(),
+		Age: time.Since(s.since), Marks: s.marks.m, Refusals: s.refusals.List(), ResumeKey: s.resumeKey,
+	}
+	if len(s.inflight) > 0 {
+		req.Done = s.inflight[0].seq - 1
+	}
+	switch {
+	case !exists:
+		s.refused(fault.New(fault.NotFound, "session.bind", s.user.String(), "there is no such user"))
+	case !up:
+		s.state = waiting
+	case home.Node == t.self:
+		req.Marks = maps.Clone(req.Marks)
+		if err := t.node.Attach(s, req); err != nil {
+			s.refused(err)
+		}
+	default:
+		if err := t.node.Send(home.Node, frame.KindAttach, req.Encode()); err != nil { // there is no link yet, or no room on it
+			s.refused(fault.Wrap(err, fault.Stale, "session.attach", s.user.String()))
+		}
+	}
+}
+
+// attachedTo notes that the home took the session, and replays the unfinished input. The caller holds mu.
+func (s *Session) attachedTo(home Home, resource string, done uint64) {
+	s.state, s.home = attached, home
+	s.fence.closePrevious()
+	s.settle(done, 0)
+	if s.bound != nil {
+		s.resource, s.full = resource, s.user.WithResource(resource)
+		s.bound <- nil
+		s.bound = nil
+	}
+	for _, in := range s.inflight {
+		s.forward(in)
+	}
+	if s.ending != nil {
+		s.home.End(s.ending)
+	}
+}
+
+// refused retries an attach request that came at the wrong time, and otherwise ends the session. The caller holds mu.
+func (s *Session) refused(err error) {
+	s.state, s.home = waiting, nil
+	if generation := s.fence.current; fault.Is(err, fault.Stale) {
+		time.AfterFunc(retryAttach, func() {
+			s.attachIf(func() bool { return s.fence.current == generation && s.state == waiting })
+		})
+		return
+	}
+	if s.bound != nil {
+		s.bound <- err
+		s.bound = nil
+		s.state = finished
+		return
+	}
+	cond := stanza.StreamNotAuthorized
+	switch fault.CodeOf(err) {
+	case fault.Gone:
+		s.moved.Store(true)
+		fallthrough
+	case fault.Conflict:
+		cond = stanza.StreamConflict
+	case fault.TooLarge, fault.Overloaded:
+		cond = stanza.StreamResourceConstraint
+	}
+	go s.Discard(cond, fault.Public(err))
+}
+
+// Follow attaches the session to its user's home if that has moved.
+func (s *Session) Follow() {
+	s.attachIf(func() bool {
+		if s.state == waiting {
+			return true
+		}
+		if s.homeNode == s.t.self {
+			return false // an actor of this node detaches its sessions itself
+		}
+		home, up, _ := s.t.node.Locate(s.user)
+		return !up || home.Node != s.homeNode
+	})
+}
+
+// LinkReset makes the sessions whose home is peer attach again: frames were lost in both directions.
+func (t *Table) LinkReset(peer uint32) {
+	for _, s := range t.All() {
+		s.applying.Lock()
+		s.mu.Lock()
+		if s.homeNode == peer && (s.state == attached || s.state == attaching) {
+			s.attach()
+		}
+		s.fence.closePrevious()
+		s.mu.Unlock()
+		s.applying.Unlock()
+	}
+}
+
+// sincePromote is the cluster version that a node must know to accept KindPromote.
+const sincePromote = log.ClusterVersion(5)
+
+// promoteAttach asks the home to handle the attach request now, because the client has sent a stanza. The caller holds mu.
+func (s *Session) promoteAttach() {
+	if s.homeNode == s.t.self {
+		s.t.node.Promote(s.user)
+	} else if n, ok := s.t.node.Member(s.homeNode); ok && n.NewestVersion >= sincePromote {
+		_ = s.t.node.Send(s.homeNode, frame.KindPromote, frame.EncodeUser(s.user)) // a link reset repeats the attach request
+	}
+}

@@ -1,0 +1,46 @@
+package session
+
+import (
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// takeLegacyUpdate applies a frame from a home before cluster version 5. Such frames name no generation, so the sender
+// stands in for it: the present home is current, and any other node is stale.
+func (t *Table) takeLegacyUpdate(peer uint32, kind byte, payload []byte) error {
+	u, err := frame.ParseLegacyUpdate(kind, payload)
+	if err != nil {
+		return err
+	}
+	s := t.Get(u.Session)
+	if s == nil {
+		t.returnStanzas(u.Items)
+		return nil
+	}
+	if u.Generation != 0 {
+		s.Apply((*remoteHome)(s), u.Generation, nil, u.Items...)
+		return nil
+	}
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	s.mu.Lock()
+	has, generation, replayed, published := stale, s.fence.current, s.state == attached, s.published
+	if peer == s.homeNode {
+		has = current
+	}
+	s.mu.Unlock()
+	it := &u.Items[0]
+	switch p := it.Packet; {
+	case it.Op == frame.OpPublish && it.N < published: // resent after a link reset
+		return nil
+	case it.Op != frame.OpDeliver:
+	case p.IsRefusal() && has == stale && replayed:
+		return nil
+	case p.Kind == stanza.KindPresence && (p.Type == "" || p.Type == stanza.TypeUnavailable) && t.node.IsLocal(p.From):
+		it.Op = frame.OpSnapshot // without a version, so it is always delivered
+	}
+	if has >= required(it.Op) {
+		s.apply((*remoteHome)(s), generation, has, nil, it)
+	}
+	return nil
+}

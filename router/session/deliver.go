@@ -1,0 +1,120 @@
+package session
+
+import (
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// Deliver gives a stanza to the client, or returns or bounces it if that is impossible. batch may be nil.
+func (s *Session) Deliver(p *stanza.Packet, batch Batch) {
+	s.out.Lock()
+	before, due := s.inOrder(p)
+	var left []*stanza.Packet
+	for _, q := range before {
+		if !s.hand(q, batch) {
+			left = append(left, q)
+		}
+	}
+	if due && !s.hand(p, batch) {
+		left = append(left, p)
+	}
+	ended := len(left) > 0 && s.hasEnded()
+	s.out.Unlock()
+	for _, q := range left {
+		if ended {
+			s.t.node.Return(s.user, q)
+		} else { // returning it would bring it here again until the edge has ended the session
+			s.t.node.Bounce(q, stanza.ResourceConstraint)
+		}
+	}
+}
+
+// hand gives a stanza to the sink, or holds it for the session's end; false if it can do neither. The caller holds out.
+func (s *Session) hand(p *stanza.Packet, batch Batch) bool {
+	if s.write(p, batch) {
+		if p.Number > s.offered.Load() {
+			s.offered.Store(p.Number)
+		}
+		if p.IsRefusal() && s.lingers() {
+			s.refusals.Add(p)
+		}
+		return true
+	}
+	if len(s.missed) >= maxMissed || s.hasEnded() {
+		return false
+	}
+	s.missed = append(s.missed, p)
+	return true
+}
+
+// write gives a stanza to the sink, and ends a session whose client does not read. The caller holds out.
+func (s *Session) write(p *stanza.Packet, batch Batch) bool {
+	if s.closed {
+		return false
+	}
+	var err error
+	if batch == nil {
+		err = s.sink.Deliver(p)
+	} else {
+		err = batch.Deliver(s.sink, p)
+	}
+	if err != nil {
+		s.closed = true
+		s.t.overflows.Add(1)
+		s.t.logger.Debug("session_overflow", "session", s.full, "error", err)
+		s.sink.End(stanza.StreamResourceConstraint, "the client does not read what is sent to it")
+	}
+	return err == nil
+}
+
+// Taken are persisted messages that leave a user's offline queue: a client has them, or nobody is to get them.
+type Taken struct {
+	User            jid.JID // bare
+	Session, Claims uint64  // of the client's session, if that is resumable
+	Numbers         []uint64
+}
+
+// Taken says that the client has these stanzas: persisted messages, and bounces of its own. It never blocks.
+func (s *Session) Taken(ps []*stanza.Packet) {
+	if s.TakenPaced(ps) && s.Mark(BacklogMark) != "" {
+		s.RequestBacklog()
+	}
+}
+
+// TakenPaced is Taken for a sink that calls RequestBacklog itself. It reports whether one of the stanzas was persisted.
+func (s *Session) TakenPaced(ps []*stanza.Packet) bool {
+	t := Taken{User: s.user}
+	s.mu.Lock()
+	if s.record != nil {
+		t.Session, t.Claims = s.id, s.claims
+	}
+	s.mu.Unlock()
+	if t.Session != 0 {
+		s.noteConfirmed(ps)
+	}
+	bounces := false
+	for _, p := range ps {
+		if p.Number != 0 {
+			t.Numbers = append(t.Numbers, p.Number)
+		} else if p.IsRefusal() {
+			bounces = s.refusalConfirmed(p) || bounces
+		}
+	}
+	if rec := s.t.Recorder; bounces && rec != nil && t.Session != 0 {
+		rec.Confirm(Progress{Session: t.Session, Claims: t.Claims, Refusals: s.refusals.List()}, func() {})
+	}
+	if len(t.Numbers) == 0 {
+		return false
+	}
+	s.t.node.Taken(t)
+	return true
+}
+
+// RequestBacklog asks the home node for the next portion of the offline queue, if any is left. It never blocks.
+func (s *Session) RequestBacklog() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == attached {
+		s.home.More()
+	}
+}

@@ -1,0 +1,170 @@
+package session
+
+import (
+	"time"
+
+	"muster/internal/fault"
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// ClosingTimeout is the time after which an ended session is dropped although no home has processed its end.
+const ClosingTimeout = time.Minute
+
+// Ending is the end of a session, as its home receives it.
+type Ending struct {
+	Clean       bool
+	Undelivered []*stanza.Packet
+	Elsewhere   bool   // another home processed the end,
+	Done        uint64 // and finished the input up to here
+}
+
+// End ends the session. clean: the client closed its stream; else the
+// connection was lost and not resumed. undelivered are the stanzas that the
+// client never confirmed: they are routed again as if the resource were
+// unavailable. End never blocks; the second call does nothing.
+func (s *Session) End(clean bool, undelivered []*stanza.Packet) {
+	s.out.Lock()
+	s.closed = true
+	undelivered = append(undelivered, s.missed...)
+	s.missed = nil
+	s.out.Unlock()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ending != nil {
+		return
+	}
+	s.ending, s.ended = &Ending{Clean: clean, Undelivered: undelivered}, time.Now()
+	s.unblock()
+	switch s.state {
+	case finished: // the home has released it already
+		go func() {
+			for _, p := range undelivered {
+				s.t.node.Return(s.user, p)
+			}
+		}()
+	case attached:
+		s.home.End(s.ending)
+	}
+}
+
+// isOver reports whether End was called or the home has released the session. The caller holds mu.
+func (s *Session) isOver() bool { return s.ending != nil || s.state == finished }
+
+// hasEnded is isOver for a caller that does not hold mu.
+func (s *Session) hasEnded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isOver()
+}
+
+// finish drops the session and its presence row.
+func (s *Session) finish() {
+	s.mu.Lock()
+	s.state, s.home, s.inflight = finished, nil, nil
+	if s.bound != nil {
+		s.bound <- fault.New(fault.Gone, "session.bind", s.user.String(), "the session ended")
+		s.bound = nil
+	}
+	if s.left != 0 {
+		f := frame.Input{Kind: frame.KindUnbind, Session: s.id, Clean: s.ending != nil && s.ending.Clean, Elsewhere: true, Seq: s.seq}
+		_ = s.t.node.Send(s.left, f.Kind, f.Encode())
+		s.left = 0
+	}
+	s.mu.Unlock()
+	s.dropRow(nil)
+	s.t.remove(s)
+}
+
+// Terminate ends the session with a stream error. If the account was deleted, the stanza of LastWordMark precedes it.
+func (s *Session) Terminate(cond stanza.StreamCondition, text string) {
+	s.out.Lock()
+	defer s.out.Unlock()
+	if !s.closed {
+		s.closed = true
+		if p := s.lastWord(); p != nil {
+			_ = s.sink.Deliver(p) // a client that does not read misses it
+		}
+		s.sink.End(cond, text)
+	}
+}
+
+func (s *Session) lastWord() *stanza.Packet {
+	text := s.Mark(LastWordMark)
+	if text == "" {
+		return nil
+	}
+	if _, _, exists := s.t.node.Locate(s.user); exists {
+		return nil
+	}
+	p, err := stanza.ParsePacket([]byte(text))
+	if err != nil {
+		return nil
+	}
+	return p
+}
+
+// Discard ends a session that has no home.
+func (s *Session) Discard(cond stanza.StreamCondition, text string) {
+	s.Terminate(cond, text)
+	s.finish()
+}
+
+// Disconnect breaks the client's connection. The edge decides whether the session can be resumed.
+func (s *Session) Disconnect() {
+	s.out.Lock()
+	defer s.out.Unlock()
+	if sink, ok := s.sink.(Disconnecter); ok && !s.closed { // else its stream error may be in flight
+		s.t.logger.Debug("session_disconnected", "session", s.full)
+		sink.Disconnect()
+	}
+}
+
+// Expire drops the sessions that ended ClosingTimeout ago and found no home.
+func (t *Table) Expire() {
+	for _, s := range t.All() {
+		s.mu.Lock()
+		ending := s.ending
+		expired := ending != nil && time.Since(s.ended) > ClosingTimeout && s.state != finished
+		s.mu.Unlock()
+		if !expired {
+			continue
+		}
+		s.finish()
+		for _, p := range ending.Undelivered {
+			t.node.Bounce(p, stanza.RecipientUnavailable)
+		}
+	}
+}
+
+// Shutdown suspends the resumable sessions and ends the others with system-shutdown.
+func (t *Table) Shutdown() {
+	for _, s := range t.All() {
+		if !s.suspend() {
+			s.Terminate(stanza.StreamSystemShutdown, "")
+		}
+	}
+}
+
+// EndIsolated closes the sessions that were bound before this node became isolated, so that their clients try the
+// other nodes. Clients that reconnected reach no other node: they stay.
+func (t *Table) EndIsolated() {
+	for _, s := range t.All() {
+		s.mu.Lock()
+		exempt := s.exempt
+		s.mu.Unlock()
+		if !exempt {
+			s.Terminate(stanza.StreamSystemShutdown, "this node is partitioned from the cluster; connect to another node")
+		}
+	}
+}
+
+// Rejoined makes all sessions subject to the next EndIsolated.
+func (t *Table) Rejoined() {
+	for _, s := range t.All() {
+		s.mu.Lock()
+		s.exempt = false
+		s.mu.Unlock()
+	}
+}

@@ -1,0 +1,79 @@
+package session
+
+import (
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/fsm"
+	"muster/router/stanza"
+)
+
+// laggingPlace is a message log with one message of a place in each record, and that place's order. A message's id is its record's index.
+type laggingPlace struct {
+	fsm.Reader
+	index atomic.Uint64
+	needs atomic.Uint64 // the first record that is for the client
+}
+
+// Index implements fsm.Reader.
+func (l *laggingPlace) Index() uint64 { return l.index.Load() }
+
+// Number implements PlaceOrder.
+func (*laggingPlace) Number(p *stanza.Packet) uint64 {
+	index, _ := strconv.ParseUint(p.ID, 10, 64)
+	return index << fsm.OrdinalBits
+}
+
+// Follow implements PlaceOrder.
+func (l *laggingPlace) Follow(_ *Session, sent, n uint64, _ *stanza.Packet) (before []*stanza.Packet, due bool, up uint64) {
+	if n <= sent || n>>fsm.OrdinalBits < l.needs.Load() {
+		return nil, false, sent
+	}
+	for i := max(sent>>fsm.OrdinalBits+1, l.needs.Load()); i < n>>fsm.OrdinalBits && i <= l.Index(); i++ {
+		before = append(before, saidAt(i))
+	}
+	return before, true, n
+}
+
+func saidAt(index uint64) *stanza.Packet {
+	p := message(stanza.TypeGroupchat, "bob/b", fmt.Sprint(index))
+	p.From = addr("hall/ann")
+	return p
+}
+
+// TestGapAheadOfTheLog: a client that lacks messages of a place gets all of them, in order, though its node's log has only some yet.
+func TestGapAheadOfTheLog(t *testing.T) {
+	for name, needs := range map[string]uint64{"all are for the client": 1, "what waits turns out to be from before it entered": 5} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				place, bob := &laggingPlace{}, &client{}
+				g := newRig(t)
+				g.table.Places = place
+				s := g.table.newSession(1, addr("bob"), bob, "", "")
+				place.index.Store(1)
+				g.stored.Store(2<<fsm.OrdinalBits - 1)
+				for i := uint64(4); i <= 6; i++ {
+					s.Deliver(saidAt(i), nil)
+				}
+				place.needs.Store(needs)
+				for i := uint64(2); i <= 6; i++ {
+					place.index.Store(i)
+					g.stored.Store((i+1)<<fsm.OrdinalBits - 1)
+					time.Sleep(time.Second)
+				}
+				s.Deliver(saidAt(7), nil) // nothing is lacking: it does not wait
+				var want []string
+				for i := needs; i <= 7; i++ {
+					want = append(want, show(saidAt(i)))
+				}
+				if got := bob.take(); fmt.Sprint(got) != fmt.Sprint(want) {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,67 @@
+package session
+
+import (
+	"muster/router/frame"
+	"muster/router/hot"
+	"muster/router/stanza"
+)
+
+// Home is the user's actor as an attached session reaches it, on this node or over a link. No method but Run blocks.
+// Whatever is lost because the home moves, the session gives to the next one.
+type Home interface {
+	// Input queues input number seq; p is nil if the edge answered it. If idle is true, the caller must call Run or Start.
+	Input(seq uint64, p *stanza.Packet) (idle bool)
+	// Run runs the actor on the caller's goroutine, which must hold no lock.
+	Run()
+	// Start runs the actor on another goroutine.
+	Start()
+	// End queues the session's end behind its input.
+	End(e *Ending)
+	// More asks for the next part of the backlog.
+	More()
+	// Confirmed says that the client has a bounce.
+	Confirmed(bounce *stanza.Packet)
+	// Published says that the row of the nth presence change is written.
+	Published(n uint64, row hot.Position)
+}
+
+// remoteHome is a session's Home on another node. Its methods are called with the session's mu held.
+type remoteHome Session
+
+func (h *remoteHome) send(f frame.Input) {
+	f.Session = h.id
+	_ = h.t.node.Send(h.homeNode, f.Kind, f.Encode())
+}
+
+// Input implements Home.
+func (h *remoteHome) Input(seq uint64, p *stanza.Packet) bool {
+	h.send(frame.Input{Kind: frame.KindInput, Seq: seq, Packet: p})
+	return false
+}
+
+// Run implements Home.
+func (*remoteHome) Run() {}
+
+// Start implements Home.
+func (*remoteHome) Start() {}
+
+// End implements Home.
+func (h *remoteHome) End(e *Ending) {
+	for _, p := range e.Undelivered {
+		h.send(frame.Input{Kind: frame.KindUndelivered, Packet: p})
+	}
+	h.send(frame.Input{Kind: frame.KindUnbind, Clean: e.Clean})
+}
+
+// More implements Home.
+func (h *remoteHome) More() { h.send(frame.Input{Kind: frame.KindMore}) }
+
+// Confirmed implements Home.
+func (h *remoteHome) Confirmed(bounce *stanza.Packet) {
+	h.send(frame.Input{Kind: frame.KindConfirmed, Packet: bounce})
+}
+
+// Published implements Home.
+func (h *remoteHome) Published(n uint64, row hot.Position) {
+	h.send(frame.Input{Kind: frame.KindPublished, Seq: n, Row: row})
+}

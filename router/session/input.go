@@ -1,0 +1,113 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/internal/fault"
+	"muster/router/stanza"
+)
+
+// numbered is one input; p is nil for a stanza that has its answer already.
+type numbered struct {
+	seq uint64
+	p   *stanza.Packet
+}
+
+// Receive takes one stanza from the client, validated and with From set by the
+// edge, in order. It blocks while InputWindow stanzas wait for the actor, until
+// ctx ends. After a Receive without an error the server is responsible for the
+// stanza. A session that has ended returns Gone.
+func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
+	s.mu.Lock()
+	for len(s.inflight) >= InputWindow && s.ending == nil {
+		if s.room == nil {
+			s.room = make(chan struct{})
+		}
+		room := s.room
+		s.mu.Unlock()
+		select {
+		case <-room:
+		case <-ctx.Done():
+			return fault.Wrap(ctx.Err(), fault.Timeout, "session.receive", s.user.String())
+		}
+		s.mu.Lock()
+	}
+	if s.isOver() {
+		s.mu.Unlock()
+		return fault.New(fault.Gone, "session.receive", s.user.String(), "the session has ended")
+	}
+	s.seq++
+	s.inflight = append(s.inflight, numbered{s.seq, p})
+	home := s.home
+	idle := s.state == attached && home.Input(s.seq, p)
+	if s.state == attaching {
+		s.promoteAttach()
+	}
+	s.mu.Unlock()
+	if idle {
+		home.Run()
+	}
+	return nil
+}
+
+// Skip counts a stanza that the edge answered itself. It is finished as soon as all input before it is.
+func (s *Session) Skip() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isOver() {
+		return
+	}
+	s.seq++
+	s.inflight = append(s.inflight, numbered{seq: s.seq})
+	if s.state == attached {
+		s.forward(numbered{seq: s.seq})
+	}
+}
+
+// forward gives an input to the home. The caller holds mu.
+func (s *Session) forward(in numbered) {
+	if s.home.Input(in.seq, in.p) {
+		s.home.Start()
+	}
+}
+
+// settle notes that the home has finished the input up to seq, and replicated it up to lasting. The caller holds mu.
+func (s *Session) settle(seq, lasting uint64) {
+	s.settled, s.lasting = max(s.settled, seq), max(s.lasting, lasting)
+	n := 0
+	for n < len(s.inflight) && s.inflight[n].seq <= seq {
+		n++
+	}
+	if n > 0 {
+		s.inflight = slices.Delete(s.inflight, 0, n)
+		s.unblock()
+	}
+	s.tellHandled()
+}
+
+// unblock wakes a Receive that waits for the input window. The caller holds mu.
+func (s *Session) unblock() {
+	if s.room != nil {
+		close(s.room)
+		s.room = nil
+	}
+}
+
+// tellHandled tells the edge what it may acknowledge. The caller holds mu.
+func (s *Session) tellHandled() {
+	if s.counter != nil {
+		s.counter.Handled(s.settled, s.lasting)
+	}
+}
+
+// Doubted notes that an input's outcome is unknown, and returns since when it has been. 0 resets that time.
+func (s *Session) Doubted(input uint64) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.doubt != input {
+		s.doubt, s.doubtSince = input, time.Now()
+	}
+	return s.doubtSince
+}

@@ -1,0 +1,140 @@
+package session
+
+import (
+	"context"
+	"errors"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router/frame"
+)
+
+// Resumption (XEP-0198 section 5). A recorded session survives its node: the client shows its key to any node, which
+// asks the user's home to claim the record. Input numbers continue, so that the log recognizes what it already has.
+
+// ResumeRequest asks for a recorded session.
+type ResumeRequest struct {
+	User              jid.JID // bare, authenticated
+	ID                uint64
+	Key               []byte
+	Handled           uint32 // stanzas, as the client counts
+	Sink              Sink
+	Transport, Remote string
+}
+
+// Resumed says where a resumed session continues.
+type Resumed struct {
+	Base    uint64 // input before counting began
+	Handled uint64 // finished input; the next one has the number after it
+	Known   bool   // with an error: Handled is valid all the same
+}
+
+// Lapsed is the error for a recorded session that cannot continue.
+type Lapsed struct {
+	Err     error
+	Handled uint64 // input as its client counts
+}
+
+// Error implements error.
+func (l Lapsed) Error() string { return l.Err.Error() }
+
+// Unwrap implements errors.Unwrap.
+func (l Lapsed) Unwrap() error { return l.Err }
+
+// Resume takes over a recorded session, wherever it was.
+func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
+	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
+	s.resumeKey = q.Key
+	s.assumeView()
+	bound := s.bound
+	if existing := t.add(s); existing != nil {
+		if existing.hasEnded() && !existing.Moved() {
+			return nil, Resumed{}, fault.New(fault.NotFound, "session.resume", q.User.String(), "the session is being ended")
+		}
+		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the session is on its way to or from this node")
+	}
+	t.requestHandover(ctx, q)
+	if err := s.attachFirst(ctx, bound, "session.resume"); err != nil {
+		l, known := errors.AsType[Lapsed](err)
+		return nil, Resumed{Handled: l.Handled, Known: known}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s, Resumed{Base: s.record.Base, Handled: s.settled}, nil
+}
+
+// resumed restores the session from its home's answer, a frame.Resumed.
+func (s *Session) resumed(home Home, answer string) {
+	got, err := frame.ParseResumed(answer)
+	was := &got.State
+	s.mu.Lock()
+	if err != nil || s.state != attaching || s.bound == nil {
+		s.mu.Unlock()
+		return
+	}
+	s.state, s.home, s.resumeKey = attached, home, nil
+	s.resource, s.full = was.Resource, s.user.WithResource(was.Resource)
+	s.seq, s.settled, s.lasting = was.Done, was.Done, was.Done
+	s.record, s.claims = &Record{Key: got.Key, Base: got.Base, Timeout: got.Timeout}, was.Claims
+	s.presence, s.published = was.Presence, was.Published
+	for k, v := range was.Marks {
+		_ = s.marks.Set(k, v) // within the bounds that the earlier node held
+		s.t.marked.update(s, k, v)
+	}
+	s.offered.Store(was.Offered)
+	ended := s.ending != nil
+	if ended {
+		s.home.End(s.ending)
+	}
+	s.mu.Unlock()
+	if was.Presence != nil && !ended {
+		s.publish(was.Published, was.Presence)
+	} else {
+		s.clearView()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bound != nil {
+		s.bound <- nil
+		s.bound = nil
+	}
+}
+
+// Moved reports whether the session continues at another node, or on another connection to this one.
+func (s *Session) Moved() bool { return s.moved.Load() }
+
+// Depart says that this node is about to stop, which enables Session.Suspend.
+func (t *Table) Depart() { t.departing.Store(true) }
+
+// Suspend leaves a recorded session to the other nodes when this one departs: it calls the sink's Suspend and drops the
+// session. It returns false for a session that cannot be resumed elsewhere, which the edge must end.
+func (s *Session) Suspend() bool { return s.t.departing.Load() && s.suspend() }
+
+func (s *Session) suspend() bool {
+	sink, ok := s.sink.(Suspender)
+	if !ok || !s.lingers() || s.hasEnded() {
+		return false
+	}
+	sink.Suspend()
+	s.t.remove(s)
+	return true
+}
+
+// Location returns the host:port at which the client should resume if this node fails (XEP-0198 section 5): the user's
+// other node, for STARTTLS or direct TLS. It is "" if that node is down or has no such address.
+func (s *Session) Location(direct bool) string {
+	home, _, _ := s.t.node.Locate(s.user)
+	other := home.Node
+	if other == s.t.self {
+		other = home.Backup
+	}
+	n, ok := s.t.node.Member(other)
+	if !ok || !n.Up || other == s.t.self {
+		return ""
+	}
+	if direct {
+		return n.Addrs[cluster.DirectListener]
+	}
+	return n.Addrs[cluster.ClientListener]
+}

@@ -1,0 +1,81 @@
+package session
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/internal/jid"
+	"muster/router/hot"
+	"muster/router/stanza"
+)
+
+// Priority returns the priority of a presence; 0 if it has none or a bad one (RFC 6121 section 4.7.2.3).
+func Priority(p *stanza.Packet) int8 {
+	c, ok := p.Child(stanza.NSClient, "priority")
+	if !ok {
+		return 0
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(p.Element(c).Text()), 10, 8)
+	if err != nil {
+		return 0
+	}
+	return int8(n)
+}
+
+// publish writes or removes the session's row for the nth presence change, and returns its position in this node's
+// stream of rows.
+func (s *Session) publish(n uint64, p *stanza.Packet) (at hot.Position) {
+	available := p != nil && p.Type == ""
+	s.mu.Lock()
+	s.published, s.presence = n, nil
+	if available {
+		s.presence = p
+	}
+	s.tellRecord(0)
+	s.mu.Unlock()
+	if available {
+		at = s.putRow(p)
+	} else {
+		s.clearView()
+		at = s.dropRow(p)
+	}
+	if at.Sequence != 0 {
+		s.mu.Lock()
+		s.row = at
+		s.mu.Unlock()
+	}
+	return at
+}
+
+func (s *Session) putRow(p *stanza.Packet) (at hot.Position) {
+	s.rowLock.Lock()
+	defer s.rowLock.Unlock()
+	if s.over {
+		return at
+	}
+	at, err := s.t.hot.Put(hot.Row{User: s.user, Resource: s.full.Resource, Session: s.id, Priority: Priority(p),
+		Since: time.Now(), Lingers: s.lingers(), Presence: p.AppendWithTo(make([]byte, 0, p.Size()), jid.JID{})})
+	if err != nil {
+		s.t.logger.Error("presence_refused", "session", s.full, "error", err)
+	}
+	return at
+}
+
+// dropRow removes the row; farewell is the client's unavailable presence, or nil.
+func (s *Session) dropRow(farewell *stanza.Packet) hot.Position {
+	s.rowLock.Lock()
+	defer s.rowLock.Unlock()
+	s.mu.Lock()
+	s.over = s.state == finished
+	s.mu.Unlock()
+	var xml []byte
+	var status string
+	if farewell != nil {
+		xml = farewell.AppendWithTo(nil, jid.JID{})
+		if c, ok := farewell.Child(stanza.NSClient, "status"); ok {
+			status = farewell.Element(c).Text()
+		}
+	}
+	return s.t.hot.Delete(s.user, s.full.Resource, s.id, xml, status)
+}

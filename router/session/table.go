@@ -1,0 +1,181 @@
+// Package session holds the client sessions of one node. A session keeps all the state that its user's home needs,
+// so that the client notices nothing when the home moves. Package router uses it, and edges call a Session's methods.
+//
+// Every attach request starts a new generation, and the home builds its attachment from that request alone. Updates
+// from other generations are rejected in one place (update.go). DESIGN.md of package router lists the invariants.
+package session
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"muster/fsm/cluster"
+	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/hot"
+	"muster/router/stanza"
+)
+
+// Node is what sessions need of their router. No method blocks.
+type Node interface {
+	// Locate returns a user's effective home. up is false if the user's nodes are down.
+	Locate(user jid.JID) (home cluster.Home, up, exists bool)
+	// Member returns what the control log says of a node.
+	Member(node uint32) (cluster.Node, bool)
+	Incarnation() uint64
+	IsIsolated() bool
+	IsLocal(j jid.JID) bool
+	// LastStored returns a number that no known persisted message exceeds, and every later one does; 0 without a message log.
+	LastStored() uint64
+
+	// Send queues a frame. An overflow resets the link, which makes its sessions attach again.
+	Send(node uint32, kind byte, payload []byte) error
+	// Attach passes a request to the user's actor on this node, which answers with Session.Apply.
+	Attach(s *Session, req frame.Attach) error
+	// Promote makes the user's queued attach requests urgent.
+	Promote(user jid.JID)
+	// Return passes a stanza that a session cannot take to the user's actor.
+	Return(user jid.JID, p *stanza.Packet)
+	// Bounce answers a stanza with an error, if it is not presence.
+	Bounce(p *stanza.Packet, condition stanza.Condition)
+	// Taken reports persisted messages that a client has confirmed.
+	Taken(t Taken)
+
+	// Background runs fn later, at low priority.
+	Background(fn func())
+	// Guard runs fn and logs its panic.
+	Guard(what string, fn func())
+}
+
+// Table is the set of a node's sessions.
+type Table struct {
+	// The features set these before the first session is bound. Each may be nil.
+	Recorder Recorder
+	Presence Presence
+	Places   PlaceOrder
+	OnHeard  []func(place jid.JID, last map[jid.JID]uint64)
+
+	ctx    context.Context
+	self   uint32
+	node   Node
+	hot    *hot.Store
+	logger *slog.Logger
+
+	lastID         atomic.Uint64
+	lastGeneration atomic.Uint32
+	departing      atomic.Bool
+	overflows      atomic.Uint64
+	stale          atomic.Uint64
+
+	mu     sync.RWMutex
+	byID   map[uint64]*Session
+	byUser map[jid.JID][]*Session
+
+	marked    marked
+	confirmed confirmed
+	handovers handovers
+	watched   watched
+}
+
+// NewTable returns an empty table for the node with ID self. ctx ends when the router stops.
+func NewTable(ctx context.Context, self uint32, node Node, rows *hot.Store, logger *slog.Logger) *Table {
+	t := &Table{ctx: ctx, self: self, node: node, hot: rows, logger: logger, byID: map[uint64]*Session{}, byUser: map[jid.JID][]*Session{}}
+	var seed [12]byte
+	_, _ = rand.Read(seed[:]) // never fails
+	t.lastID.Store(binary.BigEndian.Uint64(seed[:]))
+	t.lastGeneration.Store(binary.BigEndian.Uint32(seed[8:])) // unlike those of this node's previous process
+	return t
+}
+
+// newGeneration returns a number other than 0 that no recent attach request of this node had.
+func (t *Table) newGeneration() uint32 {
+	for {
+		if g := t.lastGeneration.Add(1); g != 0 {
+			return g
+		}
+	}
+}
+
+// add adds a session, unless there is one with its ID: then it returns that one.
+func (t *Table) add(s *Session) (existing *Session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if existing = t.byID[s.id]; existing != nil {
+		return existing
+	}
+	t.byID[s.id] = s
+	t.byUser[s.user] = append(t.byUser[s.user], s)
+	return nil
+}
+
+func (t *Table) remove(s *Session) {
+	t.marked.forget(s)
+	s.clearView()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byID[s.id] != s {
+		return
+	}
+	delete(t.byID, s.id)
+	if t.byUser[s.user] = slices.DeleteFunc(t.byUser[s.user], func(other *Session) bool { return other == s }); len(t.byUser[s.user]) == 0 {
+		delete(t.byUser, s.user)
+	}
+}
+
+// Get returns the session with that ID, or nil.
+func (t *Table) Get(id uint64) *Session {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byID[id]
+}
+
+// Of returns a user's sessions.
+func (t *Table) Of(user jid.JID) []*Session {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Clone(t.byUser[user])
+}
+
+// All returns all sessions, in no order.
+func (t *Table) All() []*Session {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	out := make([]*Session, 0, len(t.byID))
+	for _, s := range t.byID {
+		out = append(out, s)
+	}
+	return out
+}
+
+// Count returns the number of sessions.
+func (t *Table) Count() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.byID)
+}
+
+// Overflows returns how many sessions were ended because their client did not read.
+func (t *Table) Overflows() uint64 { return t.overflows.Load() }
+
+// StaleUpdates returns how many updates came from an outdated attachment.
+func (t *Table) StaleUpdates() uint64 { return t.stale.Load() }
+
+// Frame handles a frame for a session of this node. ok is false if its kind is not for sessions.
+func (t *Table) Frame(peer uint32, kind byte, payload []byte) (ok bool, err error) {
+	switch {
+	case kind == frame.KindUpdate:
+		return true, t.takeUpdate(payload)
+	case frame.IsLegacyUpdate(kind):
+		return true, t.takeLegacyUpdate(peer, kind, payload)
+	case kind == frame.KindHandover:
+		return true, t.takeHandover(peer, payload)
+	case kind == frame.KindHandedOff:
+		return true, t.takeHandedOff(payload)
+	}
+	return false, nil
+}

@@ -1,0 +1,185 @@
+package session
+
+import (
+	"muster/internal/fault"
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// fence tells a session's current attachment from its earlier ones.
+type fence struct {
+	first    uint32 // generation of the session's first attach request
+	current  uint32 // of the latest
+	previous uint32 // of the attachment that was in use before it, while it may still finish input; 0: none
+}
+
+// standing is what an update may do.
+type standing uint8
+
+const (
+	foreign   standing = iota // it is for an earlier session with this ID: only its stanzas are delivered
+	stale                     // it may also end the session
+	finishing                 // it may also credit input
+	current                   // it may also change the session's state
+)
+
+// advance starts a generation. inUse: the one that ends was attached.
+func (f *fence) advance(generation uint32, inUse bool) {
+	if f.first == 0 {
+		f.first = generation
+	}
+	if inUse {
+		f.previous = f.current
+	}
+	f.current = generation
+}
+
+func (f *fence) closePrevious() { f.previous = 0 }
+
+// check is the one test for late updates. The attach request froze the session's state, so only the current generation
+// may change it. Until the new home answers, the previous one may still credit input, which spares a replay. That ends
+// with its first change of state, because the input that caused it must be replayed.
+func (f *fence) check(generation uint32, items []frame.Item) standing {
+	switch {
+	case generation == 0 || generation-f.first > f.current-f.first:
+		return foreign
+	case generation == f.current:
+		return current
+	case generation != f.previous:
+		return stale
+	}
+	for i := range items {
+		if op := items[i].Op; op == frame.OpMark || op == frame.OpPublish {
+			f.closePrevious()
+			return stale
+		}
+	}
+	return finishing
+}
+
+// required returns the standing that an item needs. Others are dropped: the current home replays their input, and its
+// snapshot replaces their presence.
+func required(op frame.Op) standing {
+	switch op {
+	case frame.OpDeliver:
+		return foreign
+	case frame.OpEnd, frame.OpBounce:
+		return stale
+	case frame.OpCredit:
+		return finishing
+	}
+	return current
+}
+
+// takeUpdate applies an update from a home on another node.
+func (t *Table) takeUpdate(payload []byte) error {
+	u, err := frame.ParseUpdate(payload)
+	if err != nil {
+		return err
+	}
+	if s := t.Get(u.Session); s != nil {
+		s.Apply((*remoteHome)(s), u.Generation, nil, u.Items...)
+	} else {
+		t.returnStanzas(u.Items)
+	}
+	return nil
+}
+
+// returnStanzas passes the stanzas of an update whose session has ended to their user's actor.
+func (t *Table) returnStanzas(items []frame.Item) {
+	for _, it := range items {
+		if it.Op == frame.OpDeliver && it.Packet.To.Local != "" {
+			t.node.Return(it.Packet.To.Bare(), it.Packet)
+		}
+	}
+}
+
+// Apply applies an update from a home. The session does not attach again in between. batch may be nil.
+func (s *Session) Apply(from Home, generation uint32, batch Batch, items ...frame.Item) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	s.mu.Lock()
+	has := s.fence.check(generation, items)
+	s.mu.Unlock()
+	if has < finishing {
+		s.t.stale.Add(1)
+	}
+	for i := range items {
+		if has >= required(items[i].Op) {
+			s.apply(from, generation, has, batch, &items[i])
+		}
+	}
+}
+
+func (s *Session) apply(from Home, generation uint32, has standing, batch Batch, it *frame.Item) {
+	switch it.Op {
+	case frame.OpDeliver:
+		s.Deliver(it.Packet, batch)
+	case frame.OpBounce:
+		if has == current || s.cancelReplay(it.N) {
+			s.Deliver(it.Packet, batch)
+		}
+	case frame.OpPresence, frame.OpSnapshot:
+		s.show(it, generation, batch)
+	case frame.OpSynced:
+		s.sweepView(generation, batch)
+	case frame.OpMark:
+		s.mark(it.Key, it.Value)
+	case frame.OpPublish:
+		row := s.publish(it.N, it.Packet)
+		s.mu.Lock()
+		from.Published(it.N, row)
+		s.mu.Unlock()
+	case frame.OpResumed:
+		s.resumed(from, it.Value)
+	case frame.OpEnd:
+		if it.Key == "" {
+			s.moved.Store(true)
+			s.Terminate(stanza.StreamConflict, "the session was resumed elsewhere")
+		} else {
+			s.Terminate(stanza.StreamCondition(it.Key), it.Value)
+		}
+	case frame.OpRelease:
+		s.finish()
+	default:
+		s.applyToAttachment(from, it)
+	}
+}
+
+func (s *Session) applyToAttachment(from Home, it *frame.Item) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case it.Op == frame.OpCredit:
+		s.settle(it.N, it.M)
+	case it.Op == frame.OpAttached && s.state == attaching:
+		s.attachedTo(from, it.Value, it.N)
+	case it.Op == frame.OpRefused && s.state == attaching:
+		var err error = fault.New(fault.Code(it.N), "session.attach", s.user.String(), it.Value)
+		if it.M > 0 {
+			err = Lapsed{err, it.M - 1}
+		}
+		s.refused(err)
+	case it.Op == frame.OpDetached && s.state == attached && s.homeNode == s.t.self:
+		s.attach()
+	case it.Op == frame.OpDetached && s.state == attached: // this node's log may not show the move yet, or ever
+		s.refused(fault.New(fault.Stale, "session.attach", s.user.String(), "the home has dropped the session"))
+	}
+}
+
+// cancelReplay withholds a message that an earlier home bounced from the next one, so that the client sees one
+// outcome. It returns false if the next home has the message already.
+func (s *Session) cancelReplay(input uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == attached {
+		return false
+	}
+	for i := range s.inflight {
+		if in := &s.inflight[i]; in.seq == input && in.p != nil {
+			in.p = nil
+			return true
+		}
+	}
+	return false
+}

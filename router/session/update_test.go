@@ -1,0 +1,202 @@
+package session
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"muster/internal/fault"
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// observe sums up all that an update can change.
+func observe(g *rig, s *Session, c *client) string {
+	_, row := g.table.hot.Row(s.user, "b")
+	return fmt.Sprintf("client %q, ended %q, handled %d, mark %q, row %v, state %d, seen %d",
+		c.take(), c.ended, c.handled, s.Mark("k"), row, s.state, len(s.view.seen))
+}
+
+// TestLateUpdate delays each kind of item across a home move A→B→A. The node ID is then that of the present home, and
+// only the generation shows that the item is late.
+func TestLateUpdate(t *testing.T) {
+	resumed := frame.Resumed{State: frame.Attach{User: addr("bob"), Resource: "other", Done: 9}}
+	for name, tc := range map[string]struct {
+		item    frame.Item
+		applies bool // although it is late
+		answer  bool // to an attach request: it never changes an attached session
+	}{
+		"attached": {item: frame.Item{Op: frame.OpAttached, N: 1, Value: "b"}, answer: true},
+		"resumed":  {item: resumed.Item(), answer: true},
+		"refused":  {item: frame.Item{Op: frame.OpRefused, N: uint64(fault.Conflict)}, answer: true},
+		"detached": {item: frame.Item{Op: frame.OpDetached}},
+		"deliver":  {item: frame.Item{Op: frame.OpDeliver, Packet: message("chat", "bob/b", "1")}, applies: true},
+		"bounce":   {item: frame.Item{Op: frame.OpBounce, N: 1, Packet: message("error", "bob/b", "1")}},
+		"presence": {item: frame.Item{Op: frame.OpPresence, N: 1, Packet: presence("cy/x", "")}},
+		"snapshot": {item: frame.Item{Op: frame.OpSnapshot, Packet: presence("ann/x", "unavailable")}},
+		"synced":   {item: frame.Item{Op: frame.OpSynced}},
+		"credit":   {item: frame.Item{Op: frame.OpCredit, N: 1}},
+		"publish":  {item: frame.Item{Op: frame.OpPublish, N: 1, Packet: presence("bob/b", "")}},
+		"mark":     {item: frame.Item{Op: frame.OpMark, Key: "k", Value: "v"}},
+		"end":      {item: frame.Item{Op: frame.OpEnd, Key: "conflict"}, applies: true},
+		"release":  {item: frame.Item{Op: frame.OpRelease}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newRig(t)
+				s, c, atA := g.login()
+				if err := s.Receive(t.Context(), message("chat", "ann", "1")); err != nil {
+					t.Fatal(err)
+				}
+				atB := g.accept(g.move(s, 3))
+				g.update(atB, frame.Item{Op: frame.OpPresence, N: 1, Packet: presence("ann/x", "")})
+				atAAgain := g.accept(g.move(s, 2))
+				c.take()
+				before := observe(g, s, c)
+				g.update(atA, tc.item)
+				if after := observe(g, s, c); (after != before) != tc.applies {
+					t.Errorf("before: %s\nafter:  %s", before, after)
+				}
+				if tc.applies || tc.answer {
+					return
+				}
+				g.update(atAAgain, tc.item)
+				if observe(g, s, c) == before {
+					t.Error("the same item of the current generation has no effect")
+				}
+			})
+		})
+	}
+}
+
+// TestReplay: which input the next home receives, by what the previous one sent after the attach request.
+func TestReplay(t *testing.T) {
+	credit := func(n uint64) frame.Item { return frame.Item{Op: frame.OpCredit, N: n} }
+	mark := frame.Item{Op: frame.OpMark, Key: "k", Value: "v"}
+	bounce := frame.Item{Op: frame.OpBounce, N: 1, Packet: message("error", "bob/b", "1")}
+	for name, tc := range map[string]struct {
+		reset   bool
+		updates [][]frame.Item
+		replay  string
+		bounced bool
+	}{
+		"nothing":                     {replay: "12"},
+		"credit":                      {updates: [][]frame.Item{{credit(1)}}, replay: "2"},
+		"credit with a mark":          {updates: [][]frame.Item{{mark, credit(1)}}, replay: "12"},
+		"credit after a mark":         {updates: [][]frame.Item{{mark}, {credit(2)}}, replay: "12"},
+		"credit after a link reset":   {reset: true, updates: [][]frame.Item{{credit(1)}}, replay: "12"},
+		"bounce after a link reset":   {reset: true, updates: [][]frame.Item{{bounce, credit(2)}}, replay: "2", bounced: true},
+		"bounce that is sent again":   {reset: true, updates: [][]frame.Item{{bounce}, {bounce}}, replay: "2", bounced: true},
+		"bounce and credit in a move": {updates: [][]frame.Item{{bounce, credit(2)}}, bounced: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newRig(t)
+				s, c, previous := g.login()
+				for _, id := range []string{"1", "2"} {
+					if err := s.Receive(t.Context(), message("chat", "ann", id)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				g.frames(frame.KindInput)
+				var next frame.Attach
+				if tc.reset {
+					g.table.LinkReset(2)
+					next = g.request()
+				} else {
+					next = g.move(s, 3)
+				}
+				for _, items := range tc.updates {
+					g.update(previous, items...)
+				}
+				g.accept(next)
+				replay := ""
+				for _, payload := range g.frames(frame.KindInput) {
+					if f, _ := frame.ParseInput(frame.KindInput, payload); f.Packet != nil {
+						replay += f.Packet.ID
+					}
+				}
+				if got := c.take(); replay != tc.replay || (len(got) == 1) != tc.bounced || s.Mark("k") != "" {
+					t.Errorf("replayed %q, want %q; the client received %q; mark %q", replay, tc.replay, got, s.Mark("k"))
+				}
+			})
+		})
+	}
+}
+
+// TestEndOfAnEarlierConnection: the end of a session's previous connection to this node does not end the resumed one.
+func TestEndOfAnEarlierConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		s, _, earlier := g.login()
+		s.finish()
+		c, req := g.resume(s.id, nil)
+		g.update(earlier, frame.Item{Op: frame.OpEnd})
+		if c.ended != "" {
+			t.Errorf("the session ended with %q", c.ended)
+		}
+		if g.update(req, frame.Item{Op: frame.OpEnd}); c.ended != stanza.StreamConflict {
+			t.Errorf("its own end gave %q", c.ended)
+		}
+	})
+}
+
+// resume resumes a session of bob with that presence.
+func (g *rig) resume(id uint64, presence *stanza.Packet) (*client, frame.Attach) {
+	c := &client{}
+	go func() {
+		if _, _, err := g.table.Resume(g.t.Context(), ResumeRequest{User: addr("bob"), ID: id, Key: []byte("key"), Sink: c}); err != nil {
+			g.t.Error(err)
+		}
+	}()
+	req := g.request()
+	answer := frame.Resumed{Key: req.ResumeKey, State: frame.Attach{User: req.User, Resource: "b", Claims: 1, Presence: presence}}
+	g.update(req, answer.Item())
+	synctest.Wait()
+	return c, req
+}
+
+// TestOneResumesAtATime: while a session is being resumed at a node, nobody is told there that it does not exist.
+func TestOneResumesAtATime(t *testing.T) {
+	g := newRig(t)
+	resuming, ending := &Session{id: 7}, &Session{id: 8, ending: &Ending{}}
+	moved := &Session{id: 9, ending: &Ending{}} // its home was not reached yet
+	moved.moved.Store(true)
+	for _, s := range []*Session{resuming, ending, moved} {
+		g.table.add(s)
+	}
+	for id, want := range map[uint64]fault.Code{7: fault.Unavailable, 8: fault.NotFound, 9: fault.Unavailable} {
+		if _, _, err := g.table.Resume(t.Context(), ResumeRequest{User: addr("bob"), ID: id, Sink: &client{}}); !fault.Is(err, want) {
+			t.Errorf("session %d: %v", id, err)
+		}
+	}
+}
+
+// TestLegacyHome: a home before cluster version 5 changes the session only while it is the home, and its presence is
+// part of the view that a later snapshot corrects.
+func TestLegacyHome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		s, c, _ := g.login()
+		from := func(node uint32, it frame.Item) {
+			f, _ := frame.Legacy(s.id, 0, it)
+			if _, err := g.table.Frame(node, f.Kind, f.Payload); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for node, value := range map[uint32]string{2: "home", 3: "late"} {
+			from(node, frame.Item{Op: frame.OpMark, Key: "k", Value: value})
+			from(node, frame.Item{Op: frame.OpDeliver, Packet: presence(value+"/x", "")})
+		}
+		from(2, frame.Item{Op: frame.OpPublish, N: 2, Packet: presence("bob/b", "")})
+		from(2, frame.Item{Op: frame.OpPublish, N: 1})
+		if _, row := g.table.hot.Row(s.user, "b"); !row || s.Mark("k") != "home" {
+			t.Errorf("row %v, mark %q", row, s.Mark("k"))
+		}
+		from(3, frame.Item{Op: frame.OpDeliver, Packet: message("error", "bob/b", "late")})
+		from(3, frame.Item{Op: frame.OpDeliver, Packet: message("chat", "bob/b", "late")})
+		c.want(t, "presence home", "message chat ann late")
+		g.update(g.accept(g.move(s, 3)), frame.Item{Op: frame.OpSynced})
+		c.want(t, "presence unavailable home")
+	})
+}

@@ -1,0 +1,183 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"unique"
+
+	"muster/internal/jid"
+	"muster/router/frame"
+	"muster/router/stanza"
+)
+
+// A session remembers which resources its client sees as available. After every attach the home sends a snapshot, and
+// the client receives only the difference.
+
+// Presence answers questions about contacts from this node's presence rows, outside any actor.
+type Presence interface {
+	// Visible reports whether a resource is available, and the client with that full JID may know it.
+	Visible(client, resource jid.JID) bool
+	// Candidates returns the resources that a user's client may see as available if it missed the latest changes.
+	Candidates(user jid.JID) []jid.JID
+}
+
+// resourceKey is an interned full JID: the sessions that see a resource share one copy.
+type resourceKey = unique.Handle[jid.JID]
+
+// view is the resources that a client sees as available. It is guarded by the session's out.
+type view struct {
+	seen    map[resourceKey]seen
+	partial atomic.Bool // the session was resumed here, and no snapshot has been completed since
+}
+
+type seen struct {
+	version    uint32 // of the presence; 0: unknown
+	generation uint32 // of the attachment that last named the resource; 0: it is in the table's watched
+}
+
+// show passes a contact's presence to the client unless it repeats what the client knows.
+func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
+	p, key := it.Packet, unique.Make(it.Packet.From)
+	s.out.Lock()
+	defer s.out.Unlock()
+	old, known := s.view.seen[key]
+	if known && old.generation == 0 {
+		s.t.watched.remove(key, s)
+	}
+	if p.Type == stanza.TypeUnavailable {
+		delete(s.view.seen, key)
+		if known || it.Op == frame.OpSnapshot || p.From == s.full { // the latter: RFC 6121 section 4.5.2
+			s.write(p, batch)
+		}
+		return
+	}
+	if s.closed {
+		return
+	}
+	s.view.set(key, seen{uint32(it.N), generation})
+	if it.Op != frame.OpSnapshot || old.version == 0 || old.version != uint32(it.N) {
+		s.write(p, batch)
+	}
+}
+
+func (v *view) set(key resourceKey, e seen) {
+	if v.seen == nil {
+		v.seen = map[resourceKey]seen{}
+	}
+	v.seen[key] = e
+}
+
+// sweepView ends a snapshot: the resources that it did not name are unavailable. A home that has just started may lack
+// a row that this node has. Such a resource stays, and this node reports its end unless the home names it first.
+func (s *Session) sweepView(generation uint32, batch Batch) {
+	var missing []jid.JID
+	s.out.Lock()
+	s.view.partial.Store(false)
+	for key, e := range s.view.seen {
+		if e.generation != generation {
+			s.view.seen[key] = seen{version: e.version}
+			s.t.watched.add(key, s)
+			missing = append(missing, key.Value())
+		}
+	}
+	s.out.Unlock()
+	slices.SortFunc(missing, func(a, b jid.JID) int { return strings.Compare(a.String(), b.String()) })
+	for _, resource := range missing {
+		s.hideIfGone(resource, batch)
+	}
+}
+
+// hideIfGone reports the end of a resource that the home has not named.
+func (s *Session) hideIfGone(resource jid.JID, batch Batch) {
+	if s.t.Presence != nil && s.t.Presence.Visible(s.full, resource) {
+		return
+	}
+	key := unique.Make(resource)
+	s.out.Lock()
+	defer s.out.Unlock()
+	if e, known := s.view.seen[key]; known && e.generation == 0 {
+		delete(s.view.seen, key)
+		s.t.watched.remove(key, s)
+		s.write(stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", resource, s.user, nil), batch)
+	}
+}
+
+// assumeView fills the view of a session that is being resumed, whose previous node knew the real one. A home on this
+// node has the same rows, so its snapshot needs no such help.
+func (s *Session) assumeView() {
+	s.view.partial.Store(true)
+	if home, _, _ := s.t.node.Locate(s.user); home.Node == s.t.self || s.t.Presence == nil {
+		return
+	}
+	candidates := s.t.Presence.Candidates(s.user)
+	generation := s.t.newGeneration() // that no attachment has
+	s.out.Lock()
+	defer s.out.Unlock()
+	for _, resource := range candidates {
+		s.view.set(unique.Make(resource), seen{generation: generation})
+	}
+}
+
+// clearView empties the view of a client that receives no presence any more.
+func (s *Session) clearView() {
+	s.out.Lock()
+	defer s.out.Unlock()
+	for key, e := range s.view.seen {
+		if e.generation == 0 {
+			s.t.watched.remove(key, s)
+		}
+	}
+	s.view.seen = nil
+	s.view.partial.Store(false)
+}
+
+// RowRemoved tells the table that a resource's presence row is gone. It never blocks.
+func (t *Table) RowRemoved(resource jid.JID) {
+	if sessions := t.watched.of(resource); len(sessions) > 0 {
+		t.node.Background(func() {
+			for _, s := range sessions {
+				s.hideIfGone(resource, nil)
+			}
+		})
+	}
+}
+
+// watched indexes the sessions that see a resource which their home did not name.
+type watched struct {
+	mu sync.Mutex
+	m  map[jid.JID]map[*Session]struct{}
+}
+
+func (w *watched) add(key resourceKey, s *Session) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.m == nil {
+		w.m = map[jid.JID]map[*Session]struct{}{}
+	}
+	resource := key.Value()
+	if w.m[resource] == nil {
+		w.m[resource] = map[*Session]struct{}{}
+	}
+	w.m[resource][s] = struct{}{}
+}
+
+func (w *watched) remove(key resourceKey, s *Session) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	resource := key.Value()
+	if delete(w.m[resource], s); len(w.m[resource]) == 0 {
+		delete(w.m, resource)
+	}
+}
+
+func (w *watched) of(resource jid.JID) []*Session {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.m[resource]) == 0 {
+		return nil
+	}
+	return slices.Collect(maps.Keys(w.m[resource]))
+}

@@ -1,0 +1,214 @@
+package router
+
+import (
+	"sync"
+
+	"muster/router/frame"
+	"muster/router/hot"
+	"muster/router/session"
+	"muster/router/stanza"
+)
+
+// Traffic between a home and its sessions. A session on this node is called directly. For one on another node, the
+// items of one run of the actor travel in one frame.Update.
+
+// maxUpdateBytes is the size beyond which an update is sent before the actor's run ends.
+const maxUpdateBytes = 32 << 10
+
+// outbox holds the items that are not yet sent to a session on another node.
+type outbox struct {
+	items  []frame.Item
+	bytes  int
+	queued bool // the attachment is in the actor's unflushed list
+	broken bool // the link refused an update: credit would cover input whose effects were lost
+}
+
+// update gives an item to a session.
+func (a *Actor) update(at *Attached, it frame.Item) {
+	if at.session != nil {
+		at.session.Apply((*localHome)(at), at.generation, a.batch(), it)
+		return
+	}
+	if at.out.bytes > maxUpdateBytes {
+		a.flush(at)
+	}
+	at.out.items, at.out.bytes = append(at.out.items, it), at.out.bytes+it.Size()
+	a.flushLater(at)
+}
+
+// flushLater has an attachment flushed at the end of the actor's run.
+func (a *Actor) flushLater(at *Attached) {
+	if !at.out.queued {
+		at.out.queued = true
+		a.unflushed = append(a.unflushed, at)
+	}
+}
+
+func (a *Actor) flushAll() {
+	for i := 0; i < len(a.unflushed); i++ {
+		at := a.unflushed[i]
+		a.unflushed[i], at.out.queued = nil, false
+		a.flush(at)
+	}
+	a.unflushed = a.unflushed[:0]
+}
+
+// flush sends a session its pending items, and the credit for its finished input.
+func (a *Actor) flush(at *Attached) {
+	items := at.out.items
+	at.out.items, at.out.bytes = nil, 0
+	if at.credited != at.done && !at.detached && !at.out.broken {
+		at.credited = at.done
+		credit := frame.Item{Op: frame.OpCredit, N: at.done, M: at.lasting}
+		if a.r.messageLog == nil {
+			credit.M = at.done
+		}
+		if at.session != nil {
+			a.update(at, credit)
+			return
+		}
+		items = append(items, credit)
+	}
+	if len(items) == 0 || at.over { // a later incarnation of its node has another session with this ID
+		return
+	}
+	if unsent := a.r.sendUpdate(at.Node, at.legacy, frame.Update{Session: at.ID, Generation: at.generation, Items: items}); len(unsent) > 0 {
+		at.out.broken = true // the link is reset, and the session attaches again
+		a.retain(at, unsent)
+	}
+}
+
+// sendUpdate sends an update to another node, and returns the items that the link refused.
+func (r *Router) sendUpdate(node uint32, legacy bool, u frame.Update) (unsent []frame.Item) {
+	if legacy {
+		return r.sendLegacyUpdate(node, u)
+	}
+	if err := r.hand(node, frame.KindUpdate, u.Encode(), true); err != nil {
+		r.logger.Debug("session_frame_lost", "peer", node, "error", err)
+		return u.Items
+	}
+	return nil
+}
+
+// retain holds the stanzas of an update that could not be sent, until the session attaches again or ends.
+func (a *Actor) retain(at *Attached, items []frame.Item) {
+	for _, it := range items {
+		switch p := it.Packet; {
+		case it.Op != frame.OpDeliver && it.Op != frame.OpBounce:
+		case p.Number != 0:
+			a.redeliverLater(at, p)
+		case len(at.aside) < MaxMailbox:
+			at.aside = append(at.aside, p)
+		default:
+			a.r.unreachable(p)
+		}
+	}
+}
+
+// localHome is an attachment as a session of this node reaches it. Its methods run outside the actor.
+type localHome Attached
+
+// Input implements session.Home.
+func (h *localHome) Input(seq uint64, p *stanza.Packet) bool {
+	_, idle := h.actor.enqueue(event{kind: eventInput, at: (*Attached)(h), seq: seq, p: p})
+	return idle
+}
+
+// Run implements session.Home.
+func (h *localHome) Run() { h.actor.runHere(nil) }
+
+// Start implements session.Home.
+func (h *localHome) Start() { h.actor.r.start(h.actor) }
+
+// End implements session.Home.
+func (h *localHome) End(e *session.Ending) {
+	h.actor.post(event{kind: eventInput, at: (*Attached)(h), end: e, background: !e.Clean})
+}
+
+// More implements session.Home.
+func (h *localHome) More() { h.actor.post(event{call: func(a *Actor) { a.more((*Attached)(h)) }}) }
+
+// Confirmed implements session.Home.
+func (h *localHome) Confirmed(bounce *stanza.Packet) { h.refusals.Remove(bounce) }
+
+// Published implements session.Home.
+func (h *localHome) Published(n uint64, row hot.Position) {
+	if h.session == nil { // only then does the input wait for the row
+		h.actor.finish(func(a *Actor) { a.confirm((*Attached)(h), n, row) })
+	}
+}
+
+// fromSession takes a frame from a session on another node. Only the node of the latest claim speaks for the session:
+// one that it has left may not know that yet. A link keeps its frames in order, so they need no generation.
+func (r *Router) fromSession(peer uint32, f frame.Input) {
+	at := r.attached.get(f.Session)
+	if at == nil || at.Node != peer {
+		switch moved := at != nil; {
+		case f.Kind == frame.KindUnbind && moved:
+			r.releaseUnknown(peer, f.Session)
+		case f.Kind == frame.KindUndelivered && (!moved || f.Packet.Number == 0): // else it was offered where the session is now
+			r.giveBack(f.Packet.To.Bare(), f.Packet)
+		}
+		return
+	}
+	switch home := (*localHome)(at); f.Kind {
+	case frame.KindInput:
+		if home.Input(f.Seq, f.Packet) {
+			home.Start()
+		}
+	case frame.KindUndelivered:
+		at.actor.finish(func(*Actor) { at.missed = append(at.missed, f.Packet) })
+	case frame.KindUnbind:
+		home.End(&session.Ending{Clean: f.Clean, Elsewhere: f.Elsewhere, Done: f.Seq})
+	case frame.KindMore:
+		home.More()
+	case frame.KindConfirmed:
+		home.Confirmed(f.Packet)
+	case frame.KindPublished:
+		home.Published(f.Seq, f.Row)
+	}
+}
+
+// attachments finds the attachments of this node's actors by session ID.
+type attachments struct {
+	mu sync.RWMutex
+	m  map[uint64]*Attached
+}
+
+func (as *attachments) add(at *Attached) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	as.m[at.ID] = at
+}
+
+func (as *attachments) get(id uint64) *Attached {
+	as.mu.RLock()
+	defer as.mu.RUnlock()
+	return as.m[id]
+}
+
+func (as *attachments) remove(at *Attached) {
+	as.mu.Lock()
+	defer as.mu.Unlock()
+	if as.m[at.ID] == at {
+		delete(as.m, at.ID)
+	}
+}
+
+func (as *attachments) of(node uint32) []*Attached {
+	as.mu.RLock()
+	defer as.mu.RUnlock()
+	var out []*Attached
+	for _, at := range as.m {
+		if at.Node == node {
+			out = append(out, at)
+		}
+	}
+	return out
+}
+
+func (as *attachments) count() int {
+	as.mu.RLock()
+	defer as.mu.RUnlock()
+	return len(as.m)
+}
