@@ -16,7 +16,8 @@ type Transport struct {
 	Serves func(domain string) bool
 	// Domains returns the domains to list in service discovery; it may be nil.
 	Domains func() []string
-	// Send must not block, and keeps the order of its calls. It calls done once: with nil when the remote side has
+	// Send must not block, and keeps the order of its calls. p.Number is set for a persisted stanza.
+	// It calls done once: with nil when the remote side has
 	// the stanza. The queue bounces a stanza at once for the fault codes NotFound, TooLarge and NotAcceptable. Gone says
 	// that the connection broke at this stanza, which bounces if that repeats. Any other error is temporary.
 	Send func(p *stanza.Packet, done func(error))
@@ -38,13 +39,21 @@ type Abroad struct {
 
 // Components is how an edge reaches programs that are connected to this node.
 type Components struct {
-	// Carry hands a stanza to the program of its domain; false if that is not connected here.
-	Carry func(p *stanza.Packet) bool
+	// Carry queues a stanza for its component without blocking; false if that is not connected here or its buffer is full.
+	// Unless connection is 0, only that connection may take it.
+	Carry func(p *stanza.Packet, connection uint64) (Receipt, bool)
+	// Progress returns up to which Receipt.Number a connection has confirmed stanzas, and whether it is still open.
+	Progress func(connection uint64) (confirmed uint64, open bool)
+	// Replace closes a component's connection to this node, because the component has connected again.
+	Replace func(domain string)
 	// Since returns when the program of a domain connected; zero: it is not here.
 	Since func(domain string) time.Time
 	// Secret is what the program has to know, by its entry in the setting.
 	Secret func(entry string) string
 }
+
+// Receipt identifies a persisted stanza that a component has yet to confirm. Zero: no confirmation follows.
+type Receipt struct{ Connection, Number uint64 }
 
 // PlaceNumber returns the place of a message in the order of a room; 0: it has none.
 func (r *Router) PlaceNumber(p *stanza.Packet) uint64 {

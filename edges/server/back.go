@@ -61,10 +61,13 @@ func (in *incoming) setBack(b *back) {
 	in.mu.Unlock()
 }
 
-func (b *back) lost() bool {
+func (b *back) lost() bool { return b.on(nil) }
+
+// on reports whether in is the current stream.
+func (b *back) on(in *incoming) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.in == nil
+	return b.in == in
 }
 
 // add takes a stanza; false if it has to go another way.
@@ -125,6 +128,7 @@ func (b *back) begin(in *incoming, answer []byte) error {
 	if err := in.stream.write(answer); err != nil {
 		return err
 	}
+	b.acquit(true)
 	b.manage(true)
 	return nil
 }
@@ -182,6 +186,6 @@ func (b *back) giveUp() {
 	b.mu.Unlock()
 	b.poke()
 	for _, one := range left {
-		b.s.carry(one.p, one.done)
+		b.s.dispatch(one)
 	}
 }

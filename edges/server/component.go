@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha1"
@@ -46,6 +47,8 @@ type Programs interface {
 	Connect(ways router.Components)
 	// Component returns the setting's entry for a domain; "" if no program may have it.
 	Component(domain string) string
+	// Connecting closes the earlier connections of a component that is logging in.
+	Connecting(domain string)
 	// Connected says that a program is there.
 	Connected(domain string)
 	// Greeting returns what a domain of the cluster tells a program that has connected of its rights.
@@ -59,17 +62,11 @@ type components struct {
 	server *Server // not opened: it lends what streams need
 	fed    Programs
 
-	mu        sync.Mutex
-	cancel    context.CancelFunc
-	listeners []net.Listener
-	programs  map[string]*program
-}
-
-// program is a connection of one.
-type program struct {
-	domain string
-	stream *stream
-	since  time.Time
+	mu          sync.Mutex
+	cancel      context.CancelFunc
+	listeners   []net.Listener
+	programs    map[string]*program
+	connections map[uint64]*program // by ID, including recently closed ones
 }
 
 var (
@@ -78,7 +75,7 @@ var (
 )
 
 func openComponents(n *edges.Node) (*components, error) {
-	s := &components{server: &Server{n: n}, programs: map[string]*program{}}
+	s := &components{server: &Server{n: n}, programs: map[string]*program{}, connections: map[uint64]*program{}}
 	for _, f := range n.Features {
 		if fed, ok := f.(Programs); ok {
 			s.fed, s.server.fed = fed, fed
@@ -88,7 +85,7 @@ func openComponents(n *edges.Node) (*components, error) {
 		return nil, fault.New(fault.Internal, "component.open", "", "no feature takes programs")
 	}
 	n.Router.Registry().OnRevoke(s.server.grants.revoked)
-	s.fed.Connect(router.Components{Carry: s.carry, Since: s.since, Secret: s.secret})
+	s.fed.Connect(router.Components{Carry: s.carry, Progress: s.progress, Replace: s.replace, Since: s.since, Secret: s.secret})
 	return s, nil
 }
 
@@ -131,7 +128,8 @@ func (s *components) Stop(ctx context.Context) error {
 	s.cancel()
 	s.close()
 	for _, p := range s.programs {
-		p.stream.end(stanza.StreamSystemShutdown, "")
+		p.close(nil)
+		p.stream.revoke(&streamEnd{stanza.StreamSystemShutdown, ""})
 	}
 	s.mu.Unlock()
 	done := make(chan struct{})
@@ -164,21 +162,42 @@ func (s *components) since(domain string) time.Time {
 	return time.Time{}
 }
 
-// carry hands a stanza to its program, if that is here.
-func (s *components) carry(p *stanza.Packet) bool {
+// carry implements router.Components.
+func (s *components) carry(p *stanza.Packet, connection uint64) (receipt router.Receipt, ok bool) {
 	s.mu.Lock()
 	to := s.programs[p.To.Domain]
 	s.mu.Unlock()
-	if to == nil {
-		return false
+	if to == nil || connection != 0 && connection != to.id {
+		return receipt, false
 	}
-	if err := to.stream.write(p.AppendTo(nil)); err != nil {
-		to.stream.conn.Close() // a part of it may be written
-		return false
+	if receipt, ok = to.add(p); ok {
+		s.server.count.out.Add(1)
 	}
-	s.server.count.out.Add(1)
-	return true
+	return receipt, ok
 }
+
+func (s *components) progress(connection uint64) (confirmed uint64, open bool) {
+	s.mu.Lock()
+	c := s.connections[connection]
+	s.mu.Unlock()
+	if c == nil {
+		return 0, false
+	}
+	return c.status()
+}
+
+func (s *components) replace(domain string) {
+	s.mu.Lock()
+	old := s.programs[domain]
+	delete(s.programs, domain)
+	s.mu.Unlock()
+	if old != nil {
+		old.replace()
+	}
+}
+
+// reportTime is how long other nodes can ask what a closed connection had confirmed.
+const reportTime = time.Minute
 
 func (s *components) accept(ctx context.Context, ln net.Listener, secure bool) {
 	for {
@@ -222,6 +241,12 @@ func (s *components) serve(ctx context.Context, st *stream) {
 			delete(s.programs, p.domain)
 		}
 		s.mu.Unlock()
+		p.close(err)
+		time.AfterFunc(reportTime, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.connections, p.id)
+		})
 		s.server.n.Logger.Info("component_gone", "domain", p.domain, "error", err)
 	}
 	var end *streamEnd
@@ -240,7 +265,7 @@ func (s *components) login(st *stream) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	domain, id := strings.ToLower(item.Attr("to")), newID()
+	domain, id := normalDomain(item.Attr("to")), newID()
 	if err := st.write(headerOf(nsComponent, domain, "", id)); err != nil {
 		return nil, err
 	}
@@ -264,22 +289,25 @@ func (s *components) login(st *stream) (*program, error) {
 		}
 		return &streamEnd{stanza.StreamNotAuthorized, "the component was removed or its secret was replaced (setting components.domains)"}
 	})
-	answer := []byte("<handshake/>")
+	s.fed.Connecting(domain)
+	answer, from := []byte("<handshake/>"), ""
 	for _, own := range s.server.n.Router.IMDomains() {
 		answer = append(answer, s.fed.Greeting(own, domain)...)
-	}
-	if err := st.write(answer); err != nil {
-		return nil, err
+		from = cmp.Or(from, own)
 	}
 	st.wait = componentPatience
-	p := &program{domain: domain, stream: st, since: time.Now()}
+	st.tolerate(nsComponent, maxStanza)
+	p := newProgram(domain, from, st)
+	p.buffer = answer // first, and only after the connection is registered
+	p.wake <- struct{}{}
 	s.mu.Lock()
 	old := s.programs[domain]
-	s.programs[domain] = p
+	s.programs[domain], s.connections[p.id] = p, p
 	s.mu.Unlock()
 	if old != nil {
-		old.stream.end(stanza.StreamConflict, "replaced by a new connection of the component")
+		old.replace()
 	}
+	s.server.work.Go(p.write)
 	return p, nil
 }
 
@@ -294,12 +322,19 @@ func (s *components) hear(ctx context.Context, from *program) error {
 		if err != nil {
 			return err
 		}
-		p, err := stanza.FromElement(&item)
+		p, refusal := parseStanza(&item)
 		switch {
 		case p == nil:
 			return &streamEnd{stanza.StreamUnsupportedStanzaType, "the element is not a stanza"}
-		case err != nil || p.From.Domain != from.domain:
+		case from.confirm(p):
+			continue
+		case p.From.Domain != from.domain:
 			return &streamEnd{stanza.StreamInvalidFrom, "the from address must be in the component's domain, " + from.domain}
+		case refusal != nil:
+			if reply := refusalOf(p, refusal); reply != nil {
+				from.add(reply)
+			}
+			continue
 		}
 		s.server.count.in.Add(1)
 		if p = s.fed.Office(ctx, p); p == nil {
@@ -309,7 +344,7 @@ func (s *components) hear(ctx context.Context, from *program) error {
 		case p.From.Domain != from.domain: // in somebody's name
 		case !s.server.n.Router.Serves(p.To.Domain):
 			if reply := p.ErrorReply(stanza.NewError(stanza.RemoteServerNotFound, "components can only address JIDs of this cluster")); reply != nil {
-				_ = from.stream.write(reply.AppendTo(nil))
+				from.add(reply)
 			}
 			continue
 		}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 // features are what another server offers.
 type features struct {
 	startTLS, external, dialback, management, bidi bool
+	maxBytes                                       int // of a stanza (XEP-0478); 0: not advertised
 }
 
 // step tells what was done, and how it ended; nil: nobody asks.
@@ -33,24 +36,51 @@ func (tell step) run(name string, fn func() error) error {
 	return err
 }
 
-// connect opens a stream to a domain's server and brings it to TLS: it is known then who is there, and not yet who we are.
-func (s *Server) connect(ctx context.Context, key pair, tell step) (*stream, features, error) {
+// Time limits for one target, after which the next one is tried.
+const (
+	openTime = 10 * time.Second // from the TCP connection to the stream features after TLS
+	authTime = 35 * time.Second // for authentication, which with dialback includes a connection back
+)
+
+// connect tries each server of a domain in turn (RFC 6120 section 3.2.1), until one completes TLS and, unless it is
+// nil, login. The error is NotFound only if that holds for every server.
+func (s *Server) connect(ctx context.Context, key pair, tell step, login func(*stream, features) error) (*stream, error) {
 	var all []target
-	err := tell.run("find the server in DNS", func() (err error) {
+	problem := tell.run("find the server in DNS", func() (err error) {
 		all, err = s.targets(ctx, key.remote)
 		return err
 	})
 	for _, t := range all {
-		var st *stream
-		var f features
-		if st, f, err = s.connectTo(ctx, key, t, tell); err == nil {
-			return st, f, nil
+		st, f, err := s.connectTo(ctx, key, t, tell)
+		if err == nil && login != nil {
+			err = st.within(ctx, authTime, key, func() error { return login(st, f) })
+		}
+		if err == nil {
+			return st, nil
+		}
+		if problem == nil || !fault.Is(err, fault.NotFound) {
+			problem = err
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, features{}, err
+	return nil, problem
+}
+
+// within runs a step of the negotiation, and closes the stream if that fails or takes too long.
+func (st *stream) within(ctx context.Context, limit time.Duration, key pair, fn func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { st.socket.Close() })
+	err := fn()
+	if !stop() {
+		return fault.New(fault.Timeout, "server.link", key.remote, key.remote+" timed out")
+	}
+	if err != nil {
+		st.conn.Close()
+	}
+	return err
 }
 
 func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (*stream, features, error) {
@@ -69,7 +99,9 @@ func (s *Server) connectTo(ctx context.Context, key pair, t target, tell step) (
 	if err != nil {
 		return nil, f, err
 	}
-	stop := context.AfterFunc(ctx, func() { st.conn.Close() })
+	ctx, cancel := context.WithTimeout(ctx, openTime)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { st.socket.Close() })
 	defer stop()
 	if !t.direct {
 		err = tell.run("open the stream", func() (err error) {
@@ -163,6 +195,12 @@ func (st *stream) greet(key pair) (f features, id string, err error) {
 	f.dialback = e.Find(nsOffer, "dialback") != nil
 	f.bidi = e.Find(nsBidiOffer, "bidi") != nil
 	f.management = e.Find(stanza.NSSM, "sm") != nil
+	if limits := e.Find(stanza.NSStreamLimits, "limits"); limits != nil {
+		if most := limits.Find(stanza.NSStreamLimits, "max-bytes"); most != nil {
+			f.maxBytes, _ = strconv.Atoi(strings.TrimSpace(most.Text())) // malformed: no limit
+			f.maxBytes = max(f.maxBytes, 0)
+		}
+	}
 	if m := e.Find(stanza.NSSASL, "mechanisms"); m != nil {
 		for _, one := range m.Elements() {
 			f.external = f.external || one.Text() == "EXTERNAL"
@@ -186,6 +224,7 @@ func (s *Server) login(st *stream, key pair, f features, tell step) (features, e
 			return f, err // the stream is over
 		}
 	}
+	f.maxBytes = 0 // a limit advertised before authentication may be lower than the one after it
 	return f, tell.run("log in by dialback", func() error {
 		if err := st.write(dialback("result", key.local, key.remote, "", "", s.key(key.remote, key.local, st.id))); err != nil {
 			return err
@@ -240,14 +279,12 @@ func (s *Server) probe(ctx context.Context, domain string, tell func(string, tim
 		return
 	}
 	key := pair{own[0], domain}
-	st, f, err := s.connect(ctx, key, tell)
-	if err != nil {
-		return // it was told
-	}
-	defer st.conn.Close()
-	stop := context.AfterFunc(ctx, func() { st.conn.Close() })
-	defer stop()
-	if _, err = s.login(st, key, f, tell); err == nil {
+	st, err := s.connect(ctx, key, tell, func(st *stream, f features) error {
+		_, err := s.login(st, key, f, tell)
+		return err
+	})
+	if err == nil { // else it was told
 		st.end("", "")
+		st.conn.Close()
 	}
 }

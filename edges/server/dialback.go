@@ -39,7 +39,7 @@ func dialback(name, from, to, id, typ, text string) []byte {
 func (s *Server) confirm(item *xmltok.Item) []byte {
 	from, to, id := strings.ToLower(item.Attr("from")), strings.ToLower(item.Attr("to")), item.Attr("id")
 	typ := "invalid"
-	if hmac.Equal([]byte(textOf(item)), []byte(s.key(from, to, id))) {
+	if hmac.Equal([]byte(textOf(item)), []byte(s.key(normalDomain(from), normalDomain(to), id))) {
 		typ = "valid"
 	}
 	return dialback("verify", to, from, id, typ, "")
@@ -60,7 +60,7 @@ const verifyTime = 25 * time.Second
 func (s *Server) verify(ctx context.Context, local, remote, streamID, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTime)
 	defer cancel()
-	st, _, err := s.connect(ctx, pair{local, remote}, nil)
+	st, err := s.connect(ctx, pair{normalDomain(local), normalDomain(remote)}, nil, nil)
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,8 @@ func (in *incoming) serve(ctx context.Context) {
 		in.s.left(in.session, in)
 	}
 	if in.back != nil {
-		in.back.leave(in, !closed && in.session != nil && in.session.id != "")
+		blamed := ctx.Err() == nil && in.back.on(in) && in.back.blame(err)
+		in.back.leave(in, !blamed && !closed && in.session != nil && in.session.id != "")
 	}
 	var refusal *streamEnd
 	switch {
@@ -141,8 +142,8 @@ func (in *incoming) open() error {
 		return err
 	}
 	in.id = newID()
-	from, to := strings.ToLower(item.Attr("from")), strings.ToLower(item.Attr("to"))
-	if err := in.stream.write(header(to, from, in.id)); err != nil {
+	from, to := normalDomain(item.Attr("from")), normalDomain(item.Attr("to"))
+	if err := in.stream.write(header(strings.ToLower(item.Attr("to")), strings.ToLower(item.Attr("from")), in.id)); err != nil {
 		return err
 	}
 	switch {
@@ -186,7 +187,11 @@ func (in *incoming) features() []byte {
 
 // listen handles what comes until the stream ends.
 func (in *incoming) listen(ctx context.Context) error {
-	for {
+	for tolerant := false; ; {
+		if !tolerant && len(in.pairs()) > 0 {
+			tolerant = true
+			in.stream.tolerate(nsServer, int(in.s.n.Live.Int(setStanzaBytes)))
+		}
 		item, err := in.stream.element()
 		if err != nil {
 			return err
@@ -227,7 +232,7 @@ func (in *incoming) login(item *xmltok.Item) error {
 		if err != nil {
 			return in.stream.write([]byte("<failure xmlns='" + stanza.NSSASL + "'><incorrect-encoding/></failure>"))
 		}
-		name = strings.ToLower(string(raw))
+		name = normalDomain(string(raw))
 	}
 	if item.Attr("mechanism") != "EXTERNAL" || name == "" || name != in.from || in.s.judge(in.stream.peerChain(), name) != nil {
 		return in.stream.write([]byte("<failure xmlns='" + stanza.NSSASL + "'><not-authorized/></failure>"))
@@ -293,8 +298,9 @@ const maxProved = 100
 
 // callBack checks a dialback key (XEP-0220), beside what else comes.
 func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
-	from, to, key := strings.ToLower(item.Attr("from")), strings.ToLower(item.Attr("to")), textOf(item)
-	answer := func(typ string) error { return in.stream.write(dialback("result", to, from, "", typ, "")) }
+	theirs, ours := strings.ToLower(item.Attr("from")), strings.ToLower(item.Attr("to")) // the answer repeats their spelling
+	from, to, key := normalDomain(theirs), normalDomain(ours), textOf(item)
+	answer := func(typ string) error { return in.stream.write(dialback("result", ours, theirs, "", typ, "")) }
 	switch {
 	case !in.s.fed.Ours(to):
 		return &streamEnd{stanza.StreamHostUnknown, "this server does not serve " + strconv.Quote(to)}
@@ -318,7 +324,7 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 	id := in.id
 	in.s.work.Go(func() {
 		defer in.s.contain("dialback")
-		if err := in.s.verify(ctx, to, from, id, key); err != nil {
+		if err := in.s.verify(ctx, ours, theirs, id, key); err != nil {
 			in.s.n.Logger.Info("server_not_believed", "domain", from, "error", err)
 			_ = answer("invalid")
 			return
@@ -331,11 +337,11 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 
 // take hands a stanza on, in its sender's turn.
 func (in *incoming) take(ctx context.Context, item *xmltok.Item) error {
-	p, err := stanza.FromElement(item)
+	p, refusal := parseStanza(item)
 	switch {
 	case p == nil:
 		return &streamEnd{stanza.StreamUnsupportedStanzaType, "the element is not a stanza"}
-	case err != nil || p.From.IsZero() || p.To.IsZero():
+	case p.From.IsZero() || p.To.IsZero():
 		return &streamEnd{stanza.StreamImproperAddressing, "an s2s stanza requires both from and to"}
 	}
 	in.mu.Lock()
@@ -357,5 +363,9 @@ func (in *incoming) take(ctx context.Context, item *xmltok.Item) error {
 		in.join(newSession(in.s))
 	}
 	in.returns(ctx)
+	if refusal != nil {
+		in.session.refuse(p, refusal)
+		return nil
+	}
 	return in.session.take(ctx, stanza.StripForgedAbroad(p, in.s.fed.Ours))
 }

@@ -36,16 +36,18 @@ type link struct {
 
 // Limits of links.
 const (
-	connectTime = 45 * time.Second
-	idleTime    = 10 * time.Minute // without a stanza: the stream is closed
-	firstRetry  = 10 * time.Second // after a failure; whoever writes meanwhile hears of it at once
-	attempts    = 3                // to resume a stream that was cut
-	staleTime   = 10 * time.Minute // without an attempt, which is longer than any pause between two: what failed then says nothing any more
+	idleTime   = 10 * time.Minute // without a stanza: the stream is closed
+	firstRetry = 10 * time.Second // after a failure; whoever writes meanwhile hears of it at once
+	attempts   = 3                // to resume a stream that was cut
+	staleTime  = 10 * time.Minute // without an attempt, which is longer than any pause between two: what failed then says nothing any more
 )
 
 // carry implements router.Abroad.
-func (s *Server) carry(p *stanza.Packet, done func(error)) {
-	key := pair{p.From.Domain, p.To.Domain}
+func (s *Server) carry(p *stanza.Packet, done func(error)) { s.dispatch(&parcel{p: p, done: done}) }
+
+// dispatch queues a stanza on an inbound bidirectional stream or on this node's own link.
+func (s *Server) dispatch(one *parcel) {
+	key, done := pair{one.p.From.Domain, one.p.To.Domain}, one.done
 	s.mu.Lock()
 	ctx := s.ctx
 	if ctx == nil || ctx.Err() != nil {
@@ -56,7 +58,7 @@ func (s *Server) carry(p *stanza.Packet, done func(error)) {
 	l := s.links[key]
 	if b := s.backs[key]; b != nil && (l == nil || !l.busy()) {
 		s.mu.Unlock()
-		if taken, err := b.add(&parcel{p, done}); err != nil {
+		if taken, err := b.add(one); err != nil {
 			done(err)
 			return
 		} else if taken {
@@ -70,7 +72,7 @@ func (s *Server) carry(p *stanza.Packet, done func(error)) {
 		s.links[key] = l
 	}
 	s.mu.Unlock()
-	if err := l.add(ctx, &parcel{p, done}); err != nil {
+	if err := l.add(ctx, one); err != nil {
 		done(err)
 	}
 }
@@ -117,9 +119,10 @@ func (l *link) state() (string, time.Time) {
 func (l *link) run(ctx context.Context) {
 	defer l.s.contain("link")
 	for failed := 0; ; {
+		before := l.finished.Load()
 		err := l.connect(ctx)
 		l.mu.Lock()
-		if l.up {
+		if l.up && (l.finished.Load() > before || l.left() == 0) { // else a server that accepts only logins would be tried forever
 			failed = 0
 		}
 		cut := l.up || l.previous != "" && l.unconfirmed() // it was there a moment ago
@@ -168,41 +171,48 @@ func (l *link) fail(err error) {
 
 // connect opens a stream and uses it to its end; an error if there is something left that it did not take.
 func (l *link) connect(ctx context.Context) error {
-	opening, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
-	st, f, err := l.s.connect(opening, l.key, nil)
+	st, err := l.s.connect(ctx, l.key, nil, func(st *stream, f features) error { return l.login(ctx, st, f) })
 	if err != nil {
 		return err
 	}
 	defer st.conn.Close()
-	l.s.grantDomain(st, l.key.remote, true)
 	defer l.s.grants.release(st)
-	stop := context.AfterFunc(opening, func() { st.conn.Close() })
+	l.mu.Lock()
+	l.up, l.since = true, time.Now()
+	l.problem, l.lost = nil, time.Time{}
+	l.mu.Unlock()
+	if err = l.talk(ctx, st); ctx.Err() == nil && l.blame(err) {
+		l.unmanaged()
+	}
+	return err
+}
+
+// login authenticates a new stream and negotiates stream management.
+func (l *link) login(ctx context.Context, st *stream, f features) (err error) {
+	l.s.grantDomain(st, l.key.remote, true)
+	defer func() {
+		if err != nil {
+			l.s.grants.release(st)
+		}
+	}()
 	if l.bidi.Store(f.bidi); f.bidi {
 		if err = st.write([]byte("<bidi xmlns='" + nsBidi + "'/>")); err != nil {
-			stop()
 			return err
 		}
 		if l.in == nil {
 			l.in = newSession(l.s)
 		}
 	}
-	if f, err = l.s.login(st, l.key, f, nil); err == nil && f.management {
-		err = l.counted(ctx, st)
-	} else if err == nil {
-		l.unmanaged()
-	}
-	if !stop() && err == nil {
-		err = fault.New(fault.Timeout, "server.link", l.key.remote, l.key.remote+" timed out")
-	}
-	if err != nil {
+	if f, err = l.s.login(st, l.key, f, nil); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	l.up, l.since = true, time.Now()
-	l.problem, l.lost = nil, time.Time{}
-	l.mu.Unlock()
-	return l.talk(ctx, st)
+	st.tolerate(nsServer, maxStanza)
+	l.setLimit(f.maxBytes)
+	if f.management {
+		return l.counted(ctx, st)
+	}
+	l.unmanaged()
+	return nil
 }
 
 // unmanaged gives up hope to resume: what was sent and not confirmed goes again.
@@ -298,6 +308,10 @@ func (l *link) talk(ctx context.Context, st *stream) error {
 		err := l.flush(st)
 		l.writing.Unlock()
 		if err != nil {
+			select {
+			case err = <-heard: // the stream error, if one was sent, says more
+			case <-time.After(partingTime):
+			}
 			return err
 		}
 		next, stuck := l.pause()
@@ -368,18 +382,20 @@ func (l *link) answer(ctx context.Context, st *stream, item *xmltok.Item) error 
 // take hands on a stanza that the other server sends on this server's stream.
 func (l *link) take(ctx context.Context, item *xmltok.Item) error {
 	size := item.Size
-	p, err := stanza.FromElement(item)
+	p, refusal := parseStanza(item)
 	switch {
 	case p == nil:
 		return nil // something of the stream that is not known here
-	case err != nil || p.From.IsZero() || p.To.IsZero():
+	case p.From.IsZero() || p.To.IsZero():
 		return &streamEnd{stanza.StreamImproperAddressing, "an s2s stanza requires both from and to"}
 	case p.From.Domain != l.key.remote || p.To.Domain != l.key.local:
 		return &streamEnd{stanza.StreamInvalidFrom, "this stream is for " + l.key.remote + " and " + l.key.local}
 	}
 	l.heard.Store(time.Now().UnixNano())
 	l.s.count.in.Add(1)
-	if err := l.in.take(ctx, stanza.StripForgedAbroad(p, l.s.fed.Ours)); err != nil {
+	if refusal != nil {
+		l.in.refuse(p, refusal)
+	} else if err := l.in.take(ctx, stanza.StripForgedAbroad(p, l.s.fed.Ours)); err != nil {
 		return err
 	}
 	return l.s.pace(ctx, l.s.peer(l.key.remote), size)

@@ -3,6 +3,7 @@ package server
 import (
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/internal/fault"
@@ -13,6 +14,9 @@ import (
 type parcel struct {
 	p    *stanza.Packet
 	done func(error)
+
+	suspect bool // it was unconfirmed when the remote server rejected a stanza
+	cuts    int  // connections that broke while it was on trial
 }
 
 // outbox is what is on its way to another server: over one stream, or over several of which each resumes the last
@@ -34,6 +38,11 @@ type outbox struct {
 	unasked int       // the last of those sent, for which no confirmation was asked
 	asked   bool      // the other side has not answered the last question yet
 	ask     time.Time // when the next question is due, at the earliest, unless much is sent
+
+	limit    int           // advertised maximum stanza size in bytes; 0: none
+	accepted int           // size of the largest stanza delivered
+	trial    *parcel       // the only unconfirmed stanza; see undeliverable.go
+	finished atomic.Uint64 // stanzas delivered or rejected
 }
 
 // Limits of an outbox.
@@ -88,25 +97,29 @@ func (o *outbox) unconfirmed() bool {
 // flush writes what waits, and asks for a confirmation when it is time: what is not confirmed when this node dies comes
 // twice, and each question costs both sides something. The caller holds writing.
 func (o *outbox) flush(st *stream) error {
+	o.acquit(false)
 	o.mu.Lock()
-	batch, managed, ask := o.waiting, o.managed, false
-	o.waiting = nil
-	if managed {
+	batch, oversized := o.nextBatch()
+	limit, awaited, ask := o.limit, o.managed || o.trial != nil, false
+	if awaited {
 		now := time.Now()
 		if len(o.sent) == 0 {
 			o.moved = now
 		}
 		o.sent = append(o.sent, batch...)
-		if o.unasked += len(batch); o.unasked >= askMany || len(o.sent) > 0 && !o.asked && !now.Before(o.ask) {
+		if o.unasked += len(batch); o.managed && (o.unasked >= askMany || len(o.sent) > 0 && !o.asked && !now.Before(o.ask)) {
 			ask, o.asked, o.unasked, o.ask = true, true, 0, now.Add(askPause)
 		}
 	}
 	o.mu.Unlock()
+	if len(oversized) > 0 {
+		o.finish(oversized, o.tooLarge(limit))
+	}
 	if len(batch) == 0 && !ask {
 		return nil
 	}
 	if err := st.write(render(batch, ask)); err != nil {
-		if !managed {
+		if !awaited {
 			o.mu.Lock()
 			o.waiting = append(batch, o.waiting...)
 			o.mu.Unlock()
@@ -114,8 +127,8 @@ func (o *outbox) flush(st *stream) error {
 		return err
 	}
 	o.s.count.out.Add(uint64(len(batch)))
-	if !managed {
-		o.settle(batch)
+	if !awaited {
+		o.finish(batch, nil)
 	}
 	return nil
 }
@@ -136,15 +149,25 @@ func render(batch []*parcel, ask bool) []byte {
 	return out
 }
 
-// settle tells that stanzas have arrived.
-func (o *outbox) settle(done []*parcel) {
+// finish reports that stanzas were delivered, or rejected with err.
+func (o *outbox) finish(done []*parcel, err error) {
+	o.finished.Add(uint64(len(done)))
 	o.mu.Lock()
 	for _, one := range done {
 		o.bytes -= one.p.Size()
+		if err == nil {
+			o.accepted = max(o.accepted, one.p.Size())
+		}
+		if one == o.trial {
+			o.trial = nil
+		}
+	}
+	if len(done) > 0 && len(o.waiting) > 0 {
+		o.poke() // they may have waited for a trial
 	}
 	o.mu.Unlock()
 	for _, one := range done {
-		one.done(nil)
+		one.done(err)
 	}
 }
 
@@ -174,7 +197,7 @@ func (o *outbox) confirm(h string) {
 		o.poke() // for the next question
 	}
 	o.mu.Unlock()
-	o.settle(done)
+	o.finish(done, nil)
 }
 
 // pause returns when flush is to be called again though nothing waits; 0: all is confirmed. stuck: the other side does not
@@ -184,6 +207,9 @@ func (o *outbox) pause() (next time.Duration, stuck bool) {
 	defer o.mu.Unlock()
 	if len(o.sent) == 0 {
 		return 0, false
+	}
+	if !o.managed {
+		return max(trialTime-time.Since(o.moved), time.Millisecond), false
 	}
 	next = askTime - time.Since(o.moved)
 	stuck = next <= 0
@@ -213,6 +239,7 @@ func (o *outbox) takeBack() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.waiting, o.sent, o.unasked, o.asked, o.ask = append(o.sent, o.waiting...), nil, 0, false, time.Time{}
+	o.trial = nil
 }
 
 // empty removes all that is left.
@@ -220,6 +247,6 @@ func (o *outbox) empty() []*parcel {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := append(o.sent, o.waiting...)
-	o.sent, o.waiting, o.bytes, o.unasked, o.asked = nil, nil, 0, 0, false
+	o.sent, o.waiting, o.bytes, o.unasked, o.asked, o.trial = nil, nil, 0, 0, false, nil
 	return all
 }

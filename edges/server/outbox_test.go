@@ -23,7 +23,7 @@ func TestOutbox(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := o.add(&parcel{p, func(err error) { arrived = append(arrived, fmt.Sprint(id, " ", err)) }}); err != nil {
+				if err := o.add(&parcel{p: p, done: func(err error) { arrived = append(arrived, fmt.Sprint(id, " ", err)) }}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -21,13 +22,14 @@ type target struct {
 	host, port string
 	direct     bool // TLS from the first byte (XEP-0368)
 	guessed    bool // DNS has no record of a service, and so it may be at the domain's own address
+	last       bool // if it has no address either, the domain does not exist
 }
 
 func (t target) String() string { return net.JoinHostPort(t.host, t.port) }
 
 // Limits of looking for a server.
 const (
-	maxTargets = 8
+	maxTargets = 32
 	dnsTime    = 10 * time.Second
 	dialTime   = 10 * time.Second
 )
@@ -52,27 +54,38 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		target
 		priority uint16
 	}
-	var all []record
-	none := 0 // how often the domain says that it has no such service
-	for _, service := range []string{"xmpps-server", "xmpp-server"} {
-		_, found, err := s.dns(ctx).LookupSRV(ctx, service, "tcp", domain)
-		var what *net.DNSError
-		if err != nil && !(errors.As(err, &what) && what.IsNotFound) {
-			return nil, &fault.Error{Code: fault.Unavailable, Op: "server.resolve", Subject: domain, Text: "the DNS lookup for " + domain + " failed", Err: err}
-		}
-		for _, r := range found { // in order of priority, at random by weight
-			if r.Target == "." {
-				none++
-				continue
+	var (
+		services = [2]string{"xmpps-server", "xmpp-server"}
+		found    [2][]*net.SRV // in order of priority, at random by weight
+		failed   [2]error
+		lookups  sync.WaitGroup
+	)
+	name := asciiDomain(domain)
+	for i, service := range services { // at once: one lookup may time out
+		lookups.Go(func() {
+			var what *net.DNSError
+			if _, found[i], failed[i] = s.dns(ctx).LookupSRV(ctx, service, "tcp", name); errors.As(failed[i], &what) && what.IsNotFound {
+				failed[i] = nil
 			}
-			all = append(all, record{target{host: strings.TrimSuffix(r.Target, "."), port: portText(r.Port), direct: service == "xmpps-server"}, r.Priority})
+		})
+	}
+	lookups.Wait()
+	var all []record
+	for i := range services {
+		for _, r := range found[i] {
+			if r.Target != "." {
+				all = append(all, record{target{host: strings.TrimSuffix(r.Target, "."), port: portText(r.Port), direct: i == 0}, r.Priority})
+			}
 		}
 	}
-	if len(all) == 0 && none > 0 {
+	switch unsure := failed[0] != nil; {
+	case len(all) > 0:
+	case failed[1] != nil, unsure && len(found[1]) > 0:
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "server.resolve", Subject: domain, Text: "the DNS lookup for " + domain + " failed", Err: errors.Join(failed[:]...)}
+	case len(found[1]) > 0:
 		return nil, fault.New(fault.NotFound, "server.resolve", domain, "the DNS SRV record of "+domain+" states that it has no XMPP service")
-	}
-	if len(all) == 0 {
-		return []target{{host: domain, port: "5269", guessed: true}}, nil
+	default:
+		return []target{{host: name, port: "5269", guessed: true, last: !unsure}}, nil
 	}
 	slices.SortStableFunc(all, func(a, b record) int { return cmp.Compare(a.priority, b.priority) })
 	var out []target
@@ -108,8 +121,11 @@ func (s *Server) systemDNS(ctx context.Context) *net.Resolver {
 
 // dial connects to a target.
 func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialTime, Resolver: s.systemDNS(ctx)}
-	conn, err := d.DialContext(ctx, "tcp", t.String())
+	dial := s.dialer
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: dialTime, Resolver: s.systemDNS(ctx)}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", t.String())
 	if err == nil {
 		return conn, nil
 	}
@@ -117,7 +133,9 @@ func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
 	code, text := fault.Unavailable, "cannot connect to "+t.String()
 	switch {
 	case errors.As(err, &unknown) && unknown.IsNotFound:
-		code, text = fault.NotFound, "DNS has no address for "+t.host
+		if text = "DNS has no address for " + t.host; t.last {
+			code = fault.NotFound
+		}
 	case errors.Is(err, syscall.ECONNREFUSED):
 		text = "connection refused at " + t.String()
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):

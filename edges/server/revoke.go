@@ -63,11 +63,8 @@ func (g *grants) revoked(e router.Revocation) {
 func (st *stream) revoke(why *streamEnd) {
 	if why != nil && st.revoked.CompareAndSwap(nil, why) {
 		go func() { // the peer may not be reading
+			time.AfterFunc(partingTime, func() { st.socket.Close() })
 			st.end(why.condition, why.text)
-			st.out.Lock()
-			conn := st.conn
-			st.out.Unlock()
-			time.AfterFunc(partingTime, func() { conn.Close() })
 		}()
 	}
 }

@@ -65,6 +65,7 @@ type Server struct {
 	n        *edges.Node
 	fed      Federation
 	resolver resolver
+	dialer   func(ctx context.Context, network, address string) (net.Conn, error) // nil except in tests
 	grants   grants
 
 	mu        sync.Mutex

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
 	"muster/router/xmltok"
@@ -141,7 +142,12 @@ func (se *session) settle(ctx context.Context, some []*stanza.Packet) int {
 		case ctx.Err() != nil:
 			return 0
 		}
-		if time.Now().After(until) {
+		permanent := fault.Is(err, fault.BadRequest) || fault.Is(err, fault.TooLarge)
+		if permanent && len(some) > 1 {
+			some = some[:1] // find the stanza that is at fault
+			continue
+		}
+		if permanent || time.Now().After(until) {
 			p := some[0]
 			se.s.n.Logger.Warn("server_stanza_refused", "from", p.From, "to", p.To, "error", err)
 			if reply := p.ErrorReply(stanza.FromFault(err)); reply != nil {

@@ -50,7 +50,8 @@ func parseHosts(text string) (map[string][]target, error) {
 		if !ok || err != nil || domain == "" || host == "" || port == "" || len(port) > 5 || strings.Trim(port, "0123456789") != "" {
 			return nil, errHosts
 		}
-		all[strings.ToLower(domain)] = append(all[strings.ToLower(domain)], target{host: host, port: port})
+		domain = normalDomain(domain)
+		all[domain] = append(all[domain], target{host: host, port: port})
 	}
 	return all, nil
 }

@@ -44,12 +44,13 @@ type stream struct {
 	revoked  atomic.Pointer[streamEnd] // why the peer is no longer authorized; nil: it is
 	released bool                      // guarded by grants.mu
 
-	conn net.Conn // TLS after the start
-	dec  *xmltok.Decoder
-	buf  []byte
-	rest []byte        // read and not parsed
-	wait time.Duration // for the next byte
-	id   string        // that the other server gave to a stream to it
+	socket net.Conn // as accepted or dialed; closing it ends a blocked write
+	conn   net.Conn // TLS after the start
+	dec    *xmltok.Decoder
+	buf    []byte
+	rest   []byte        // read and not parsed
+	wait   time.Duration // for the next byte
+	id     string        // that the other server gave to a stream to it
 
 	out   sync.Mutex
 	ended bool // the last word is said; guarded by out
@@ -59,7 +60,7 @@ func newStream(conn net.Conn) *stream { return newStreamOf(conn, nsServer) }
 
 // newStreamOf is a stream with another content name space than that of servers.
 func newStreamOf(conn net.Conn, content string) *stream {
-	return &stream{conn: conn, dec: xmltok.NewDecoder(options(content)), buf: make([]byte, readSize), wait: loginTime}
+	return &stream{socket: conn, conn: conn, dec: xmltok.NewDecoder(options(content)), buf: make([]byte, readSize), wait: loginTime}
 }
 
 // limit bounds what one stanza may have, in bytes.
@@ -137,10 +138,14 @@ func streamError(item *xmltok.Item) error {
 			what = child.Local
 		}
 	}
+	condition, code := peerError(what), fault.Unavailable
+	if what == "host-unknown" || what == "host-gone" {
+		code = fault.NotFound
+	}
 	if meant := endings[what]; meant != "" {
 		what = meant + " (" + what + ")"
 	}
-	return fault.New(fault.Unavailable, "server.stream", "", "it ended the stream: "+what+text)
+	return &fault.Error{Code: code, Op: "server.stream", Text: "it ended the stream: " + what + text, Err: condition}
 }
 
 // restart begins the stream anew over conn: after TLS, after login.

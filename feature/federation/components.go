@@ -10,10 +10,8 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/router"
-	"muster/router/stanza"
 )
 
 // Programs may have a domain of their own, such as a bot or a gateway at
@@ -40,12 +38,7 @@ func checkComponents(text string) error {
 type components struct {
 	router.Components
 	mu    sync.Mutex
-	lanes map[string][]carriage // by domain, in order; the first of each is being carried
-}
-
-type carriage struct {
-	p    *stanza.Packet
-	done func(error)
+	lanes map[string]*lane // by domain
 }
 
 // Connect takes how programs are reached.
@@ -54,7 +47,7 @@ func (f *Feature) Connect(ways router.Components) { f.components.Components = wa
 // Component returns a domain's entry in the setting; "" if no program may have it.
 func (f *Feature) Component(domain string) string {
 	for entry := range strings.FieldsSeq(f.r.Live().String(componentDomains)) {
-		if name, _, _ := strings.Cut(entry, "#"); strings.EqualFold(name, domain) && !f.r.IsLocalDomain(domain) {
+		if name, _, _ := strings.Cut(entry, "#"); normalDomain(name) == domain && !f.r.IsLocalDomain(domain) {
 			return entry
 		}
 	}
@@ -65,83 +58,52 @@ func (f *Feature) Component(domain string) string {
 func (f *Feature) componentNames() (all []string) {
 	for entry := range strings.FieldsSeq(f.r.Live().String(componentDomains)) {
 		name, _, _ := strings.Cut(entry, "#")
-		all = append(all, strings.ToLower(name))
+		all = append(all, normalDomain(name))
 	}
 	return all
 }
 
-// carry brings a stanza to a component.
-func (f *Feature) carry(p *stanza.Packet, done func(error)) {
-	k, domain := &f.components, p.To.Domain
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.lanes == nil {
-		k.lanes = map[string][]carriage{}
-	}
-	if k.lanes[domain] = append(k.lanes[domain], carriage{p, done}); len(k.lanes[domain]) == 1 {
-		go f.carryAll(domain)
-	}
-}
-
-// carryAll brings a program what is for it, in order.
-func (f *Feature) carryAll(domain string) {
-	k, node := &f.components, uint32(0)
-	for {
-		k.mu.Lock()
-		lane := k.lanes[domain]
-		if len(lane) == 0 {
-			delete(k.lanes, domain)
-			k.mu.Unlock()
-			return
-		}
-		k.mu.Unlock()
-		err := error(fault.New(fault.Internal, "components.carry", domain, ""))
-		f.r.Guard("components", func() { err = f.hand(lane[0].p, &node) })
-		f.r.Guard("components", func() { lane[0].done(err) })
-		k.mu.Lock()
-		k.lanes[domain] = k.lanes[domain][1:]
-		k.mu.Unlock()
-	}
-}
-
-// Questions to nodes.
+// RPCs to nodes.
 const (
-	askHand      = "components.hand"      // a stanza for a program that is there
-	askConnected = "components.connected" // which programs are there
+	askConnected = "components.connected" // which components are connected there
+	askReplace   = "components.replace"   // close the connection of the component in the body
 )
 
-// hand gives a stanza to the program of its domain, on the node that has it; node is where it was last.
-func (f *Feature) hand(p *stanza.Packet, node *uint32) error {
-	if f.components.Carry != nil && f.components.Carry(p) {
-		return nil
-	}
+// Connecting closes a component's earlier connection on every node. The edge calls it before it confirms a login.
+func (f *Feature) Connecting(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	for range 2 {
-		if *node != 0 {
-			if answer, err := f.r.AskNode(ctx, *node, askHand, stanza.AppendBinary(nil, p)); err == nil && len(answer) > 0 {
-				return nil
-			}
-		}
-		*node = 0
-		for _, c := range f.connected(ctx) {
-			if c.Domain == p.To.Domain {
-				*node = c.node // the last one is the latest
-			}
-		}
-		if *node == 0 {
-			break
-		}
-	}
-	return fault.New(fault.Unavailable, "components.hand", p.To.Domain, "the component "+p.To.Domain+" is not connected")
+	f.r.AskNodes(ctx, askReplace, []byte(domain))
 }
 
-func (f *Feature) taken(body []byte) []byte {
-	p, err := stanza.DecodeBinary(body)
-	if err != nil || f.components.Carry == nil || !f.components.Carry(p) {
-		return nil
+func (f *Feature) replace(body []byte) []byte {
+	if f.components.Replace != nil {
+		f.components.Replace(string(body))
 	}
-	return []byte{1}
+	return nil
+}
+
+// closeReplaced closes the connections whose replacement this node missed while it was partitioned.
+func (f *Feature) closeReplaced() {
+	if f.components.Replace == nil || len(f.componentNames()) == 0 {
+		return
+	}
+	for domain, latest := range f.latestConnections() { // order: independent
+		if since := f.components.Since(domain); !since.IsZero() && latest.node != f.r.Node() && since.Before(*latest.Since) {
+			f.components.Replace(domain)
+		}
+	}
+}
+
+// latestConnections returns the newest connection of each connected component.
+func (f *Feature) latestConnections() map[string]Component {
+	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	defer cancel()
+	latest := map[string]Component{}
+	for _, c := range f.connected(ctx) {
+		latest[c.Domain] = c
+	}
+	return latest
 }
 
 // Component is a program with a domain, as nodes and administrators know it.

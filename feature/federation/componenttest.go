@@ -38,7 +38,8 @@ func (f *Feature) opComponentTest(ctx context.Context, _ *Nothing) (*ComponentRe
 	connected := f.connected(ctx)
 	out := &ComponentReport{Text: "Components connect to " + strings.Join(listeners, ", ") + ".", Components: []ComponentState{}}
 	for entry := range strings.FieldsSeq(f.r.Live().With(draft.Settings(ctx)).String(componentDomains)) {
-		domain, _, _ := strings.Cut(strings.ToLower(entry), "#")
+		name, _, _ := strings.Cut(entry, "#")
+		domain := normalDomain(name)
 		c := ComponentState{Domain: domain}
 		switch i := slices.IndexFunc(connected, func(c Component) bool { return c.Domain == domain }); {
 		case f.r.IsLocalDomain(domain):

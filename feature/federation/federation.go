@@ -57,12 +57,20 @@ func checkDomains(text string) error {
 // within reports whether a list names a domain.
 func within(list, domain string) bool {
 	for part := range strings.FieldsSeq(list) {
-		part = strings.ToLower(part)
-		if above, all := strings.CutPrefix(part, "*"); part == domain || all && strings.HasSuffix(domain, above) {
+		name, wildcard := strings.CutPrefix(part, "*.")
+		if below, ok := strings.CutSuffix(domain, normalDomain(name)); ok && (wildcard && strings.HasSuffix(below, ".") || !wildcard && below == "") {
 			return true
 		}
 	}
 	return false
+}
+
+// normalDomain returns a domain of a setting as JIDs have it: an internationalized one may be written with A-labels.
+func normalDomain(name string) string {
+	if j, err := jid.New("", name, ""); err == nil {
+		return j.Domain
+	}
+	return strings.ToLower(name)
 }
 
 // Feature federates.
@@ -89,6 +97,7 @@ var (
 // New returns the feature and registers its transports.
 func New(queue *remote.Feature) *Feature {
 	f := &Feature{queue: queue, errands: make(chan struct{}, maxErrands)}
+	f.components.lanes = map[string]*lane{}
 	queue.Register(router.Transport{Name: "component", Domains: f.componentNames, Send: f.carry,
 		Serves: func(domain string) bool { return f.Component(domain) != "" }})
 	queue.Register(router.Transport{Name: "s2s",
@@ -124,6 +133,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.ReviseFeatures(router.Account, f.revise(router.Account))
 	reg.OnAskNode(askStreams, f.streams)
 	reg.OnAskNode(askHand, f.taken)
+	reg.OnAskNode(askAppend, f.appended)
+	reg.OnAskNode(askProgress, f.progress)
+	reg.OnAskNode(askReplace, f.replace)
+	reg.OnRehome(f.closeReplaced)
 	reg.OnAskNode(askConnected, f.here)
 	reg.OnAskNode(askAnswered, f.answered)
 	reg.TakeIQ(f.delegate)

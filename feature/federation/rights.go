@@ -65,7 +65,7 @@ func rights(text, domain string) (all []Right, ok bool) {
 		if !good || name == "" || checkDomains(name) != nil || strings.HasPrefix(name, "*") {
 			return nil, false
 		}
-		if strings.EqualFold(name, domain) {
+		if normalDomain(name) == domain {
 			all = append(all, Right{Access: access, Type: typ, Space: space})
 		}
 	}
@@ -85,7 +85,7 @@ func (f *Feature) Rights(domain string) []Right {
 	reads, presence := false, ""
 	for entry := range strings.FieldsSeq(f.r.Live().String(informs)) {
 		name, what, _ := strings.Cut(entry, "=")
-		if !strings.EqualFold(name, domain) {
+		if normalDomain(name) != domain {
 			continue
 		}
 		for i := range all {
@@ -129,7 +129,7 @@ func parseDelegations(text string) (all []delegation, ok bool) {
 		if name == "" || space == "" || filtered && attribute == "" || checkDomains(name) != nil || strings.HasPrefix(name, "*") {
 			return nil, false
 		}
-		all = append(all, delegation{strings.ToLower(name), space, attribute})
+		all = append(all, delegation{normalDomain(name), space, attribute})
 	}
 	return all, true
 }

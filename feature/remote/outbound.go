@@ -21,6 +21,7 @@ type queue struct {
 	flying   map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
 	breaks   map[uint64]int  // how often a stanza has broken the connection
 	failures atomic.Int32    // consecutive failed attempts
+	failing  atomic.Int32    // failures that the actor has yet to handle; later stanzas must not overtake them
 	paused   bool            // until the next attempt
 	blocked  bool            // the window is full
 	held     []held          // transient stanzas behind a blocked backlog, in order
@@ -102,6 +103,9 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 	}
 	first, _ := slices.BinarySearch(inbox, q.sent+1)
 	for _, n := range inbox[first:] {
+		if q.failing.Load() > 0 {
+			break
+		}
 		f.releaseHeld(c, q, n)
 		if m, ok := message.ByNumber(c.Messages(), n); ok && !q.flying[n] {
 			if !f.windows.acquire(to, len(m.XML), turn) {
@@ -130,10 +134,17 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
 	if late && p.Kind == stanza.KindMessage && !p.Has(stanza.NSDelay, "delay") {
 		p = p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", p.From.Domain, "stamp", m.Time.Format("2006-01-02T15:04:05Z")).Bytes())
 	}
+	p.Number = m.Number
 	c.Stay()
 	f.transmit(p, func(err error) {
 		if err != nil {
-			f.r.Active(to, func(c *router.Ctx) { f.failed(c, p, m, err) })
+			q.failing.Add(1)
+			c.After(0, func(c *router.Ctx) { // unlike Router.Active, never refused
+				f.failed(c, p, m, err)
+				if q.failing.Add(-1) == 0 {
+					f.pump(c)
+				}
+			})
 		} else {
 			q.failures.Store(0)
 			f.delivered(p, m)

@@ -31,11 +31,11 @@ func withProgram(t *testing.T, rights, delegations string, play func(w *world, p
 		defer w.close()
 		p := &program{w: w, f: federationOf(w.node)}
 		began := time.Now()
-		p.f.Connect(router.Components{Since: func(string) time.Time { return began }, Carry: func(s *stanza.Packet) bool {
+		p.f.Connect(router.Components{Since: func(string) time.Time { return began }, Carry: func(s *stanza.Packet, _ uint64) (router.Receipt, bool) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.got = append(p.got, s)
-			return true
+			return router.Receipt{}, true
 		}})
 		w.must(config.SetEntry("components.domains", ticketDomain, 0))
 		if rights != "" {

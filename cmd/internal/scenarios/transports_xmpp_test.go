@@ -1,0 +1,387 @@
+package scenarios_test
+
+import (
+	"context"
+	"crypto/sha1"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/modules"
+	"muster/edges"
+	"muster/edges/server"
+	"muster/feature/federation"
+	"muster/fsm/config"
+	"muster/internal/certs"
+	"muster/internal/freeport"
+	"muster/monitor"
+	"muster/router/stanza"
+	"muster/router/xmltok"
+)
+
+// The simulated s2s partner and component of TestTransports.
+
+// edgeCluster is a cluster of two nodes that run one edge on the loopback interface.
+type edgeCluster struct {
+	*world
+	ca *certs.CA
+	at map[uint32]string
+
+	mu    sync.Mutex
+	conns []net.Conn // of the simulated peer
+	over  bool
+}
+
+func newEdgeCluster(t *testing.T, edge edges.Edge, settings ...string) *edgeCluster {
+	c := &edgeCluster{at: map[uint32]string{}}
+	var err error
+	if c.ca, err = certs.NewCA("test", time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	own, err := c.ca.IssueSource(time.Now(), domain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var services []monitor.Service
+	c.world = newCluster(t, 2, func(n *node) {
+		c.at[n.id] = freeport.Address(t)
+		s, err := edge.Open(&edges.Node{ID: n.id, Name: host(n.id), Addresses: map[string]string{"listen": c.at[n.id]}, State: n.machine,
+			Certs: certs.NewSet(own, "", nil), Live: n.router.Live(), Router: n.router, Features: n.features, Logger: slog.New(slog.DiscardHandler), Key: []byte("key"),
+			Listen: func(address string) (net.Listener, error) { return net.Listen("tcp", address) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		services = append(services, s)
+	})
+	c.real = true
+	(&office{world: c.world, t: t}).connected()
+	for i := 0; i < len(settings); i += 2 {
+		c.must(config.SetEntry(settings[i], settings[i+1], 0))
+	}
+	c.must(config.SetEntry("federation.authorities", string(c.ca.PEM()), 0))
+	c.addUser("alice", false)
+	for _, s := range services {
+		if err := s.Start(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Cleanup(func() {
+		c.cut(true)
+		for _, s := range services {
+			if err := s.Stop(context.Background()); err != nil {
+				t.Error(err)
+			}
+		}
+		c.close()
+	})
+	return c
+}
+
+// cut closes the peer's connections; over: also those that it opens later.
+func (c *edgeCluster) cut(over bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+	c.conns, c.over = nil, over
+}
+
+func (c *edgeCluster) stream(conn net.Conn, content string) *peerStream {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.conns = append(c.conns, conn); c.over {
+		conn.Close()
+	}
+	return &peerStream{conn: conn, dec: xmltok.NewDecoder(&xmltok.Options{Content: content})}
+}
+
+// dial connects to a node; its s2s port opens a moment after the start. The stream is nil if it does not.
+func (c *edgeCluster) dial(node uint32, content string) *peerStream {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		if conn, err := net.Dial("tcp", c.at[node]); err == nil {
+			return c.stream(conn, content)
+		}
+		c.mu.Lock()
+		over := c.over
+		c.mu.Unlock()
+		if over {
+			break
+		}
+	}
+	return nil
+}
+
+// peerStream is the simulated peer's end of an XML stream.
+type peerStream struct {
+	conn net.Conn
+	dec  *xmltok.Decoder
+	rest []byte
+}
+
+func (s *peerStream) write(xml string) { _, _ = io.WriteString(s.conn, xml) } // a failure shows when reading
+
+// next returns the next header or element, which has no name at the end of the stream.
+func (s *peerStream) next() xmltok.Item {
+	for {
+		n, item, err := s.dec.Next(s.rest)
+		switch s.rest = s.rest[n:]; {
+		case err != nil || item.Kind == xmltok.StreamClose:
+			return xmltok.Item{}
+		case item.Kind == xmltok.None:
+			buf := make([]byte, 32<<10)
+			if n, _ = s.conn.Read(buf); n == 0 {
+				return item
+			}
+			s.rest = buf[:n]
+		case item.Kind != xmltok.Whitespace:
+			return item
+		}
+	}
+}
+
+// fail ends the stream with an error, and reads on so that the error is not lost in a TCP reset.
+func (s *peerStream) fail(condition string) {
+	s.write("<stream:error><" + condition + " xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error></stream:stream>")
+	_, _ = io.Copy(io.Discard, s.conn)
+	s.conn.Close()
+}
+
+// receive acts as the recipient until the stream ends. It reports whether it ended the stream with an error.
+func (s *peerStream) receive(far *farEnd) (failed bool) {
+	for handled := 0; ; {
+		item := s.next()
+		p, _ := stanza.FromElement(&item)
+		switch {
+		case item.Local == "":
+			s.conn.Close()
+			return false
+		case item.Local == "enable":
+			s.write("<enabled xmlns='urn:xmpp:sm:3'/>")
+		case item.Local == "r":
+			s.write(fmt.Sprintf("<a xmlns='urn:xmpp:sm:3' h='%d'/>", handled))
+		case p == nil:
+		case p.IsRequest():
+			handled++
+			s.write(string(p.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")).AppendTo(nil)))
+		default:
+			handled++
+			body, ok := p.Child(stanza.NSClient, "body")
+			if !ok {
+				continue
+			}
+			switch far.react(p.Element(body).Text()) {
+			case refuseTooLarge, refuseForGood:
+				s.fail("policy-violation")
+				return true
+			case refuseForNow:
+				s.fail("resource-constraint")
+				return true
+			case goSilent:
+				return false
+			}
+		}
+	}
+}
+
+func startComponent(t *testing.T, far *farEnd) transportRig {
+	c := newEdgeCluster(t, server.ComponentEdge(), "components.domains", ticketDomain)
+	secret := componentSecret(t, c.world)
+	return transportRig{c.world, "desk@" + ticketDomain, func(node uint32) {
+		s := c.component(node, secret)
+		go func() {
+			for s != nil && s.receive(far) {
+				s = c.component(node, secret)
+			}
+		}()
+	}}
+}
+
+func componentSecret(t *testing.T, w *world) string {
+	for _, op := range modules.Operations(w.features) {
+		if op.Name == "component.list" {
+			list, err := op.Do(t.Context(), &federation.Nothing{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return list.(*federation.ComponentList).Components[0].Secret
+		}
+	}
+	panic("no component.list")
+}
+
+func (c *edgeCluster) component(node uint32, secret string) *peerStream {
+	s := c.dial(node, "jabber:component:accept")
+	if s != nil {
+		s.write("<stream:stream xmlns='jabber:component:accept' xmlns:stream='http://etherx.jabber.org/streams' to='" + ticketDomain + "'>")
+		header := s.next()
+		s.write(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(header.Attr("id")+secret))))
+		s.next()
+	}
+	return s
+}
+
+// partnerServer is a remote XMPP server.
+type partnerServer struct {
+	acks      bool   // XEP-0198
+	advertise bool   // XEP-0478
+	domain    string // as DNS has it; default: partnerDomain
+
+	*edgeCluster
+	cert []tls.Certificate
+}
+
+func (p partnerServer) start(t *testing.T, far *farEnd) transportRig { return p.open(t, far) }
+
+func (p *partnerServer) open(t *testing.T, far *farEnd) transportRig {
+	if p.domain == "" {
+		p.domain = partnerDomain
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	p.edgeCluster = newEdgeCluster(t, server.Edge(), "federation.policy", "partners", "federation.partners", p.domain, "federation.hosts", p.domain+"="+ln.Addr().String())
+	source, err := p.ca.IssueSource(time.Now(), p.domain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.cert = []tls.Certificate{*source.Certificate()}
+	up := make(chan struct{})
+	go func() {
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			select {
+			case <-up:
+				go p.serve(p.stream(conn, "jabber:server"), far)
+			default:
+				conn.Close()
+			}
+		}
+	}()
+	comeUp := sync.OnceFunc(func() { close(up) })
+	return transportRig{p.world, "bob@" + p.domain, func(node uint32) {
+		p.cut(false)
+		comeUp()
+		p.login(t, node)
+	}}
+}
+
+func (p *partnerServer) header() string {
+	return strings.Replace(partnerHeader, partnerDomain, p.domain, 1)
+}
+
+// serve accepts a stream from the cluster.
+func (p *partnerServer) serve(s *peerStream, far *farEnd) {
+	offer := func(features string) {
+		s.dec.Reset()
+		s.next()
+		s.write(p.header() + "<stream:features>" + features + "</stream:features>")
+	}
+	offer("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
+	s.next()
+	s.write("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
+	s.conn = tls.Server(s.conn, &tls.Config{Certificates: p.cert})
+	offer("<mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><mechanism>EXTERNAL</mechanism></mechanisms>")
+	if s.conn.(*tls.Conn).ConnectionState().ServerName != p.domain {
+		s.fail("host-unknown")
+		return
+	}
+	s.next()
+	s.write("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>")
+	features := ""
+	if p.acks {
+		features += "<sm xmlns='urn:xmpp:sm:3'/>"
+	}
+	if p.advertise {
+		features += fmt.Sprintf("<limits xmlns='%s'><max-bytes>%d</max-bytes></limits>", stanza.NSStreamLimits, far.limit)
+	}
+	offer(features)
+	s.receive(far)
+}
+
+// login opens an authenticated stream to a node.
+func (p *partnerServer) login(t *testing.T, node uint32) *peerStream {
+	s := p.dial(node, "jabber:server")
+	if s == nil {
+		t.Fatal("the s2s port does not open")
+	}
+	step := func(xml, want string) {
+		s.dec.Reset()
+		s.write(p.header())
+		s.next()
+		s.next()
+		if s.write(xml); s.next().Local != want {
+			t.Fatalf("%s is not answered with %s", xml, want)
+		}
+	}
+	step("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "proceed")
+	s.conn = tls.Client(s.conn, &tls.Config{InsecureSkipVerify: true, Certificates: p.cert})
+	step("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='EXTERNAL'>=</auth>", "success")
+	step("<enable xmlns='urn:xmpp:sm:3'/>", "enabled")
+	return s
+}
+
+// TestOversizedWithoutAcks: even without stream management, the stanzas behind an oversized one are not lost.
+func TestOversizedWithoutAcks(t *testing.T) {
+	runDelivery(t, transportRow{limit: 120_000, start: partnerServer{}.start}, deliveryCases["oversized message"])
+}
+
+// awaitReceived waits until alice has received a stanza that contains text.
+func (d *delivery) awaitReceived(text string) {
+	d.t.Helper()
+	var got []byte
+	d.await(text, func() bool {
+		for _, p := range d.alice.take() {
+			got = p.AppendTo(got)
+		}
+		return strings.Contains(string(got), text)
+	})
+}
+
+// TestInternationalizedPartner: settings, SNI and the certificate have A-labels, and JIDs U-labels.
+func TestInternationalizedPartner(t *testing.T) {
+	p := &partnerServer{acks: true, domain: "xn--mller-kva.example"}
+	runDelivery(t, transportRow{limit: 1000, start: p.open}, func(d *delivery) {
+		d.connect(1)
+		d.to = "bob@müller.example"
+		d.sendAll("out")
+		d.expect([]string{"out"})
+		p.login(t, 2).write(words("bob@müller.example", "alice@example.com/desk", "in"))
+		d.awaitReceived("<body>in</body>")
+	})
+}
+
+// TestBadStanzasLeaveTheStreamOpen: each is repaired, dropped or bounced, and counts as handled.
+func TestBadStanzasLeaveTheStreamOpen(t *testing.T) {
+	p := &partnerServer{acks: true}
+	runDelivery(t, transportRow{limit: 1000, start: p.open}, func(d *delivery) {
+		const alice = "alice@example.com/desk"
+		a := &abroad{t: t, at: p.at[1]}
+		var err error
+		if a.partner, err = p.ca.IssueSource(time.Now(), partnerDomain); err != nil {
+			t.Fatal(err)
+		}
+		l := a.calls() // bidirectional: the bounces come back on it
+		l.say("<enable xmlns='urn:xmpp:sm:3'/>")
+		l.say("<message type='groupchat' from='room@partner.example/Anna·Sales' to='" + alice + "'><body>hello</body></message>")
+		d.awaitReceived("room@partner.example/Anna\uFFFDSales")
+		for xml, condition := range map[string]string{
+			words("bob@partner.example", "al ice@example.com", "1"): "jid-malformed",
+			words("☃@partner.example", alice, "2"):                  "jid-malformed",
+			"<message from='bob@partner.example' to='" + alice + "'>" + strings.Repeat("<a>", 40) + strings.Repeat("</a>", 40) + "</message>": "policy-violation",
+		} {
+			l.say(xml)
+			l.hears(condition)
+		}
+		l.say("<presence from='☃@partner.example' to='" + alice + "'/>" + words("bob@partner.example", alice, "next") + "<r xmlns='urn:xmpp:sm:3'/>")
+		l.hears("h='6'/>")
+		d.awaitReceived("<body>next</body>")
+	})
+}

@@ -1,0 +1,248 @@
+package federation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/internal/fault"
+	"muster/router"
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// The component transport. Any node may have a component's connection, so each node forwards its stanzas there,
+// and polls that node until the component has confirmed the queued ones.
+
+// lane is this node's traffic to one component.
+type lane struct {
+	unsent      []carriage // the first is being sent
+	unconfirmed []carriage
+	breaks      uint64 // connections that closed with unconfirmed stanzas
+}
+
+type carriage struct {
+	p       *stanza.Packet
+	done    func(error)
+	breaks  uint64 // of the lane, when the stanza entered it
+	node    uint32
+	receipt router.Receipt
+}
+
+const (
+	maxUnsent  = 50_000               // stanzas in a lane: a presence change of every user fits
+	firstPoll  = 2 * time.Millisecond // between two polls; it doubles up to lastPoll
+	lastPoll   = 200 * time.Millisecond
+	pollErrors = 3 // in a row, after which a connection counts as lost
+)
+
+// RPCs to nodes.
+const (
+	askHand     = "components.hand"     // write a stanza to a component that is connected there
+	askAppend   = "components.append"   // the same, but only on a given connection
+	askProgress = "components.progress" // how many stanzas a connection has confirmed
+)
+
+// carry sends a stanza to a component.
+func (f *Feature) carry(p *stanza.Packet, done func(error)) {
+	k, domain := &f.components, p.To.Domain
+	k.mu.Lock()
+	l := k.lanes[domain]
+	if l == nil {
+		l = &lane{}
+		k.lanes[domain] = l
+	}
+	full := len(l.unsent) >= maxUnsent
+	if !full {
+		if l.unsent = append(l.unsent, carriage{p: p, done: done, breaks: l.breaks}); len(l.unsent) == 1 {
+			go f.sendLane(domain, l)
+		}
+	}
+	k.mu.Unlock()
+	if full {
+		done(fault.New(fault.Overloaded, "components.send", domain, "the outbound queue for "+domain+" is full; try again later"))
+	}
+}
+
+// sendLane sends a lane's stanzas in order, until it is empty.
+func (f *Feature) sendLane(domain string, l *lane) {
+	k, node := &f.components, f.r.Node()
+	for more := true; more; {
+		k.mu.Lock()
+		next, batch := l.unsent[0], len(l.unsent)
+		var previous carriage
+		if len(l.unconfirmed) > 0 {
+			previous = l.unconfirmed[len(l.unconfirmed)-1]
+		}
+		overtakes := next.breaks != l.breaks
+		k.mu.Unlock()
+		err := error(fault.New(fault.Internal, "components.send", domain, ""))
+		f.r.Guard("components", func() {
+			// A persisted stanza must not overtake those that the queue will send again: it fails with them.
+			switch {
+			case next.p.Number != 0 && overtakes:
+				batch, err = 1, disconnected(domain)
+			case next.p.Number != 0 && previous.p != nil:
+				batch, node = 1, previous.node
+				next.receipt, err = f.handBehind(next.p, previous)
+			default:
+				next.receipt, err = f.hand(next.p, &node)
+			}
+		})
+		k.mu.Lock()
+		finished := l.unsent[:1]
+		switch {
+		case err != nil:
+			finished, l.unsent = l.unsent[:batch], l.unsent[batch:] // without a connection, all would fail
+		case next.receipt.Number != 0:
+			next.node, finished = node, nil
+			if l.unconfirmed = append(l.unconfirmed, next); len(l.unconfirmed) == 1 {
+				go f.watchLane(domain, l)
+			}
+			fallthrough
+		default:
+			l.unsent = l.unsent[1:]
+		}
+		if more = len(l.unsent) > 0; !more {
+			l.unsent = nil
+		}
+		k.mu.Unlock()
+		for _, c := range finished {
+			f.r.Guard("components", func() { c.done(err) })
+		}
+	}
+}
+
+// hand gives a stanza to the node that has the component's connection, and waits while that connection's buffer is
+// full. node is where the component was last.
+func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
+	body := stanza.AppendBinary(nil, p)
+	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPoll), lastPoll) {
+		if answer, err := f.askNode(*node, askHand, body); err == nil && len(answer) > 0 {
+			return receiptOf(answer), nil
+		}
+		time.Sleep(pause)
+		latest, ok := f.latestConnections()[p.To.Domain]
+		if !ok {
+			return router.Receipt{}, fault.New(fault.Unavailable, "components.send", p.To.Domain, "the component "+p.To.Domain+" is not connected")
+		}
+		*node = latest.node
+	}
+}
+
+// handBehind is hand on the connection that an unconfirmed stanza took.
+func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receipt, error) {
+	connection := wire.AppendUint64(nil, previous.receipt.Connection)
+	body := stanza.AppendBinary(slices.Clone(connection), p)
+	for pause := firstPoll; ; pause = min(2*pause, lastPoll) {
+		answer, err := f.askNode(previous.node, askAppend, body)
+		if len(answer) > 0 {
+			return receiptOf(answer), nil
+		}
+		if err == nil {
+			answer, _ = f.askNode(previous.node, askProgress, connection) // empty on failure
+		}
+		if len(answer) == 0 || answer[0] == 0 {
+			return router.Receipt{}, disconnected(p.To.Domain)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func receiptOf(answer []byte) router.Receipt {
+	in := wire.Reader{B: answer[1:]} // empty from an earlier release
+	return router.Receipt{Connection: in.Uint64(), Number: in.Uint64()}
+}
+
+func disconnected(domain string) error {
+	return fault.New(fault.Unavailable, "components.send", domain, "the component "+domain+" disconnected")
+}
+
+func (f *Feature) askNode(node uint32, question string, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	defer cancel()
+	return f.r.AskNode(ctx, node, question, body)
+}
+
+// taken answers askHand.
+func (f *Feature) taken(body []byte) []byte { return f.write(0, body) }
+
+// appended answers askAppend.
+func (f *Feature) appended(body []byte) []byte {
+	in := wire.Reader{B: body}
+	connection := in.Uint64()
+	return f.write(connection, in.B)
+}
+
+func (f *Feature) write(connection uint64, body []byte) []byte {
+	p, err := stanza.DecodeBinary(body)
+	if err != nil || f.components.Carry == nil {
+		return nil
+	}
+	receipt, ok := f.components.Carry(p, connection)
+	if !ok {
+		return nil
+	}
+	return wire.AppendUint64(wire.AppendUint64([]byte{1}, receipt.Connection), receipt.Number)
+}
+
+// progress answers askProgress.
+func (f *Feature) progress(body []byte) []byte {
+	in := wire.Reader{B: body}
+	confirmed, open := uint64(0), false
+	if f.components.Progress != nil {
+		confirmed, open = f.components.Progress(in.Uint64())
+	}
+	if open {
+		return wire.AppendUint64([]byte{1}, confirmed)
+	}
+	return wire.AppendUint64([]byte{0}, confirmed)
+}
+
+// watchLane reports the outcome of a lane's unconfirmed stanzas, until there are none.
+func (f *Feature) watchLane(domain string, l *lane) {
+	k, pause, failures := &f.components, firstPoll, 0
+	for more := true; more; {
+		time.Sleep(pause)
+		k.mu.Lock()
+		first := l.unconfirmed[0]
+		k.mu.Unlock()
+		answer, err := f.askNode(first.node, askProgress, wire.AppendUint64(nil, first.receipt.Connection))
+		if failures++; err != nil && failures < pollErrors {
+			continue
+		}
+		in := wire.Reader{B: answer}
+		open, confirmed := in.Byte() == 1, in.Uint64()
+		k.mu.Lock()
+		n := slices.IndexFunc(l.unconfirmed, func(c carriage) bool {
+			return c.receipt.Connection != first.receipt.Connection || open && c.receipt.Number > confirmed
+		})
+		if n < 0 {
+			n = len(l.unconfirmed)
+		}
+		finished := l.unconfirmed[:n]
+		k.mu.Unlock()
+		if failures, pause = 0, min(2*pause, lastPoll); n > 0 {
+			pause = firstPoll
+		}
+		for _, c := range finished {
+			var outcome error
+			switch {
+			case c.receipt.Number == confirmed+1 && err == nil:
+				outcome = fault.New(fault.Gone, "components.send", domain, "the component "+domain+" disconnected while receiving this stanza")
+			case c.receipt.Number > confirmed:
+				outcome = disconnected(domain)
+			}
+			f.r.Guard("components", func() { c.done(outcome) })
+		}
+		k.mu.Lock()
+		if n > 0 && finished[n-1].receipt.Number > confirmed {
+			l.breaks++
+		}
+		l.unconfirmed = l.unconfirmed[n:]
+		if more = len(l.unconfirmed) > 0; !more {
+			l.unconfirmed = nil
+		}
+		k.mu.Unlock()
+	}
+}
