@@ -100,7 +100,7 @@ func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
 func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	to := p.To.Bare()
 	switch class := f.r.Resolve(to).Class; {
-	case class == router.RemoteJID && to.Local != "":
+	case class == router.RemoteJID:
 		return true // it waits until the other server has it
 	case class != router.LocalJID || to.Local == "":
 	case !f.r.IsUser(to):

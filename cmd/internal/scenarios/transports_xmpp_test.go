@@ -333,6 +333,14 @@ func TestOversizedWithoutAcks(t *testing.T) {
 	runDelivery(t, transportRow{limit: 120_000, start: partnerServer{}.start}, deliveryCases["oversized message"])
 }
 
+// TestComponentDomainHasAQueue: many bots are addressed by their bare domain.
+func TestComponentDomainHasAQueue(t *testing.T) {
+	runDelivery(t, transportRow{limit: 1000, start: startComponent}, func(d *delivery) {
+		d.to = ticketDomain
+		deliveryCases["backlog"](d)
+	})
+}
+
 // awaitReceived waits until alice has received a stanza that contains text.
 func (d *delivery) awaitReceived(text string) {
 	d.t.Helper()
