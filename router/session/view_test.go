@@ -92,7 +92,7 @@ func BenchmarkView(b *testing.B) {
 		for k := range 50 {
 			s.show(&items[(i+k)%len(items)], 1, nil)
 		}
-		s.sink = &client{}
+		s.sink, s.counter = &client{}, nil
 	}
 	size := (heap() - before) / float64(len(sessions))
 	for i := 0; b.Loop(); i++ {

@@ -49,6 +49,7 @@ type world struct {
 	company company
 
 	calendars calendars
+	filter    wordFilter
 }
 
 // node is one node of a world.
@@ -135,6 +136,7 @@ func (w *world) newNode(id uint32) *node {
 		t.Fatal(err)
 	}
 	n.registerBuiltins()
+	n.router.Registry().FilterMessages(&w.filter)
 	return n
 }
 
