@@ -43,10 +43,13 @@ type askAnswer struct {
 	lost bool // the node that was asked is gone, or the address has moved: ask again
 }
 
+// ErrStopped is the result of an RPC on a router that has stopped. Retrying it on this node is futile.
+var ErrStopped error = fault.New(fault.Unavailable, "router.ask", "", "the server is stopping; try again at another node")
+
 // Ask puts a question to whoever is in charge of an address, on whichever node
 // that is, and returns the answer. If the home moves meanwhile it is asked anew,
 // so a handler may get the same question twice. Faults: those of the handler;
-// NotFound for an unknown address, Timeout when ctx ends, Unavailable without a home.
+// NotFound for an unknown address, Timeout when ctx ends, ErrStopped on a stopped router.
 func (r *Router) Ask(ctx context.Context, to jid.JID, question string, body []byte) ([]byte, error) {
 	return r.AskTelling(ctx, to, question, func(bool) []byte { return body })
 }
@@ -63,13 +66,20 @@ func (r *Router) askWhile(ctx context.Context, to jid.JID, question string, body
 		if !wanted() {
 			return nil, fault.New(fault.Gone, "router.ask", to.String(), "who asked goes on elsewhere")
 		}
+		if r.ctx.Err() != nil {
+			return nil, ErrStopped
+		}
 		answer := r.askOnce(ctx, to, question, body(again))
 		if !answer.lost {
 			return answer.body, answer.err
 		}
 		select {
 		case <-time.After(askPause):
+		case <-r.ctx.Done():
 		case <-ctx.Done():
+			if r.ctx.Err() != nil {
+				continue
+			}
 			return nil, fault.New(fault.Timeout, "router.ask", to.String(), to.String()+" is temporarily unavailable; try again")
 		}
 	}
@@ -91,7 +101,7 @@ func (r *Router) askOnce(ctx context.Context, to jid.JID, question string, body 
 	case elsewhere:
 		return r.askPeer(ctx, home, to, question, body)
 	}
-	return awaitAnswer(ctx, ch, question)
+	return r.awaitAnswer(ctx, ch, question)
 }
 
 // askPeer puts a question about an address, or to the node itself for the zero JID, to another node.
@@ -105,16 +115,20 @@ func (r *Router) askPeer(ctx context.Context, home cluster.Home, to jid.JID, que
 	if err := r.hand(home.Node, frame.KindAsk, frame.Ask{Epoch: home.Epoch, ID: id, To: to, Method: question, Body: body}.Encode(), false); err != nil {
 		return askAnswer{err: err}
 	}
-	return awaitAnswer(ctx, ch, question)
+	return r.awaitAnswer(ctx, ch, question)
 }
 
-func awaitAnswer(ctx context.Context, ch <-chan askAnswer, question string) askAnswer {
+func (r *Router) awaitAnswer(ctx context.Context, ch <-chan askAnswer, question string) askAnswer {
 	select {
 	case a := <-ch:
 		return a
 	case <-ctx.Done():
-		return askAnswer{err: fault.New(fault.Timeout, "router.ask", question, "the request timed out; try again")}
+	case <-r.ctx.Done():
 	}
+	if r.ctx.Err() != nil { // ctx may be derived from it
+		return askAnswer{err: ErrStopped}
+	}
+	return askAnswer{err: fault.New(fault.Timeout, "router.ask", question, "the request timed out; try again")}
 }
 
 // sinceAsk is the cluster version that a node must know to answer questions: one of the first release drops them.

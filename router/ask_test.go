@@ -1,6 +1,8 @@
 package router
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -35,5 +37,18 @@ func TestPiecesForAnOlderNode(t *testing.T) {
 	r := besideOlder(t, 2)
 	if r.takesPieces(2) || !r.takesPieces(1) {
 		t.Errorf("the older node takes them: %v, the other one: %v", r.takesPieces(2), r.takesPieces(1))
+	}
+}
+
+// TestAskOnAStoppedRouter: callers retry after Timeout, which would spin.
+func TestAskOnAStoppedRouter(t *testing.T) {
+	r := besideOlder(t, log.NewestVersion)
+	r.ctx, r.cancel = context.WithCancel(t.Context())
+	r.cancel()
+	if _, err := r.Ask(r.ctx, addr("bob"), "q", nil); !errors.Is(err, ErrStopped) {
+		t.Errorf("a new RPC: %v", err)
+	}
+	if a := r.awaitAnswer(t.Context(), nil, "q"); !errors.Is(a.err, ErrStopped) {
+		t.Errorf("a pending RPC: %v", a.err)
 	}
 }
