@@ -9,10 +9,14 @@ import (
 // Session attributes and their limits; see package session.
 const (
 	PlaceMark    = session.PlaceMark
+	JoinMark     = session.JoinMark
 	BacklogMark  = session.BacklogMark
 	MaxMarks     = session.MaxMarks
 	MaxMarkBytes = session.MaxMarkBytes
 )
+
+// DirectedMark begins the marks that name the recipients of a session's directed presence (RFC 6121 section 4.6).
+const DirectedMark = "directed/"
 
 // Mark returns a mark of the session; "" if it is not set. Marks are what a
 // session carries to a new home: "carbons", "interested", "directed/bob@example.com".

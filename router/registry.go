@@ -288,6 +288,16 @@ func (g *Registry) TrackPresence(p session.Presence) { g.router.sessions.Presenc
 // OrderPlaces registers who puts the messages of places in order.
 func (g *Registry) OrderPlaces(o PlaceOrder) { g.router.sessions.Places = o }
 
+// OnUnmarked registers fn to run when a session of this node may have ceased to be in a place: it lost the PlaceMark or
+// JoinMark, left this node, or received a stanza from a place that it is not in. The session is locked: fn may only queue.
+func (g *Registry) OnUnmarked(fn func(place jid.JID, m Member)) { g.router.sessions.OnUnmarked = fn }
+
+// OnRemovalConfirmed registers fn to run when a client that can resume has confirmed its removal from a place
+// (Packet.IsRemoval). It runs on a goroutine of its own.
+func (g *Registry) OnRemovalConfirmed(fn func(place, client jid.JID)) {
+	g.router.sessions.OnRemoval = fn
+}
+
 // OnHeard registers fn to hear what clients of this node confirmed of a place's
 // messages: the number of the last one of each. It runs on a goroutine of its own.
 func (g *Registry) OnHeard(fn func(place jid.JID, last map[jid.JID]uint64)) {

@@ -118,6 +118,14 @@ func (r *Router) SessionList(limit int) []SessionInfo {
 	return out
 }
 
+// Member identifies a session of this node towards a place.
+type Member = session.Member
+
+// Membership returns the state of a session towards a place; false if this node does not have the session.
+func (r *Router) Membership(id uint64, place jid.JID) (session.Membership, bool) {
+	return r.sessions.Membership(id, place)
+}
+
 // MarkedHere returns the sessions of this node that have the mark of a place.
 func (r *Router) MarkedHere(place jid.JID) []Marked { return r.sessions.MarkedHere(place) }
 

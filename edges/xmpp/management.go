@@ -226,9 +226,9 @@ func (s *session) acknowledge(h uint32) (taken []*stanza.Packet, ok bool) {
 	return taken, true
 }
 
-// counts reports whether the router is to be told that the client has a stanza: a kept message, one of a room, or an error for one of its own.
+// counts reports whether the router is to be told that the client has a stanza: a kept message, one of a room, its removal from a room, or an error for one of its own.
 func counts(p *stanza.Packet) bool {
-	return p.Number != 0 || p.IsRefusal() || p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat
+	return p.Number != 0 || p.IsRefusal() || p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat || p.IsRemoval()
 }
 
 // manage takes an element of stream management in a session.

@@ -9,7 +9,7 @@ import (
 
 // directedMark begins the marks that remember whom a session sent directed
 // presence to (RFC 6121 section 4.6); they move with the session.
-const directedMark = "directed/"
+const directedMark = router.DirectedMark
 
 // direct passes on presence to one address, and remembers who has to hear when the session goes.
 func (f *Feature) direct(c *router.Ctx, p *stanza.Packet) {

@@ -30,6 +30,7 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 	}
 	var people []state.Person
 	var roles []func(c *router.Ctx)
+	var kicks []*state.Kick
 	for _, item := range items {
 		var refusal *stanza.Error
 		if name, ok := item.LookupAttr("affiliation"); ok {
@@ -41,6 +42,9 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 			var do func(c *router.Ctx)
 			if do, refusal = r.grant(c, iq.From, item); refusal == nil {
 				roles = append(roles, do)
+				if item.Attr("role") == noRole.String() {
+					kicks = append(kicks, r.kicksOf(r.nicks[item.Attr("nick")])...)
+				}
 			}
 		}
 		if refusal != nil { // nothing is changed then
@@ -54,11 +58,17 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 		}
 		c.Reply(iq.Result(nil))
 	}
-	if len(people) == 0 {
+	if len(people)+len(kicks) == 0 {
 		finish(c)
 		return
 	}
-	r.change(c, state.Change{People: people}, func(c *router.Ctx, err error) {
+	if len(kicks) > 0 {
+		r.held++ // the stored versions must remain the latest
+	}
+	r.change(c, state.Change{People: people, Kicks: kicks}, func(c *router.Ctx, err error) {
+		if len(kicks) > 0 {
+			defer r.release(c)
+		}
 		if err != nil {
 			r.refuse(c, iq, stanza.FromFault(err))
 			return
@@ -299,6 +309,7 @@ func (r *room) broadcastChanged(c *router.Ctx, old *state.Config) {
 			r.show(c, o, event{}, nil)
 			continue
 		}
+		r.noteDeparture(c, o)
 		for i, to := range r.others(o) {
 			if len(to) > 0 {
 				r.spread(c, to, r.presence(o, stanza.TypeUnavailable, pick(i == 1, o.address()), event{none: true}))

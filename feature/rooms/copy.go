@@ -32,6 +32,8 @@ type update struct {
 	Room  string   `json:"room"`
 	Begin bool     `json:"begin,omitempty"` // forget what was told before
 	Seats []copied `json:"seats"`
+
+	Departed departures `json:"departed,omitempty"`
 }
 
 // Times between two updates, and until it is told what clients have heard.
@@ -47,6 +49,10 @@ func (r *room) note(c *router.Ctx, who jid.JID, nick string) {
 		now = copyOf(s)
 	}
 	r.changed = append(r.changed, now)
+	r.scheduleCopy(c)
+}
+
+func (r *room) scheduleCopy(c *router.Ctx) {
 	if !r.copying {
 		r.copying = true
 		c.After(copyEvery, r.tellBackup)
@@ -77,14 +83,14 @@ func (r *room) noteHeard(c *router.Ctx, s *seat) {
 // tellBackup sends the backup what changed, or everything if it is another node than before.
 func (r *room) tellBackup(c *router.Ctx) {
 	node, ok := r.f.r.PlaceBackup(r.jid)
-	up := update{Room: r.jid.String(), Seats: r.changed, Begin: node != r.backup}
-	r.changed = nil
+	up := update{Room: r.jid.String(), Seats: r.changed, Begin: node != r.backup, Departed: r.uncopied}
+	r.changed, r.uncopied = nil, nil
 	if !ok {
 		r.copying, r.backup = false, 0
 		return
 	}
 	if up.Begin {
-		up.Seats = make([]copied, 0, len(r.seats))
+		up.Seats, up.Departed = make([]copied, 0, len(r.seats)), r.departed
 		for _, s := range r.seats {
 			up.Seats = append(up.Seats, copyOf(s))
 		}
@@ -103,7 +109,7 @@ func (r *room) tellBackup(c *router.Ctx) {
 		if err != nil {
 			r.backup = 0 // it gets everything with the next change
 		}
-		if len(r.changed) > 0 {
+		if len(r.changed)+len(r.uncopied) > 0 {
 			r.copying = true
 			c.After(copyEvery, r.tellBackup)
 		}
@@ -130,17 +136,21 @@ func (f *Feature) takeCopy(body []byte) []byte {
 			m[s.JID] = s
 		}
 	}
+	departed := f.departed[up.Room]
+	departed.merge(up.Departed)
+	f.departed[up.Room] = departed
 	if len(m) == 0 {
 		delete(f.copies, up.Room)
+		delete(f.departed, up.Room)
 	}
 	return nil
 }
 
 // copiesOf returns what this node was told of who is in a room.
-func (f *Feature) copiesOf(room jid.JID) []copied {
+func (f *Feature) copiesOf(room jid.JID) ([]copied, departures) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Collect(maps.Values(f.copies[room.String()]))
+	return slices.Collect(maps.Values(f.copies[room.String()])), maps.Clone(f.departed[room.String()])
 }
 
 // handOver keeps for a while what clients have heard of a room that has its home elsewhere now.
@@ -154,7 +164,7 @@ func (f *Feature) handOver(r *room) {
 	if len(all) == 0 || f.copies[name] != nil {
 		return
 	}
-	f.copies[name] = all
+	f.copies[name], f.departed[name] = all, r.departed
 	time.AfterFunc(againFor, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -164,6 +174,7 @@ func (f *Feature) handOver(r *room) {
 			}
 		}
 		delete(f.copies, name)
+		delete(f.departed, name)
 	})
 }
 
@@ -172,6 +183,7 @@ func (r *room) missing(c *router.Ctx) {
 	r.f.mu.Lock()
 	before := r.f.copies[r.jid.String()]
 	delete(r.f.copies, r.jid.String())
+	delete(r.f.departed, r.jid.String())
 	r.f.mu.Unlock()
 	for name, had := range before {
 		who, err := jid.Parse(name)

@@ -14,6 +14,7 @@ type droppedSession struct {
 	user        jid.JID // bare
 	affiliation state.Affiliation
 	role        role
+	version     version
 }
 
 // drop removes a session whose node is down and remembers it for readmit.
@@ -21,7 +22,7 @@ func (r *room) drop(c *router.Ctx, s *seat) {
 	if r.dropped == nil || len(r.dropped) >= maxRelayed {
 		r.dropped = map[uint64]droppedSession{}
 	}
-	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role}
+	r.dropped[s.session] = droppedSession{s.who.user, s.who.is, s.who.role, s.version}
 	r.leave(c, s, event{})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -31,12 +30,16 @@ type guest struct {
 	Heard    uint64 `json:"heard,omitempty"`    // number of the last message that its client has confirmed
 	Presence []byte `json:"presence,omitempty"` // what it says there
 	Away     bool   `json:"away,omitempty"`     // its node is gone; it may be resumed
+
+	recorded time.Time // of one that is away: when its record was written
 }
 
 // present is what a node knows of who is in a room.
 type present struct {
 	Guests []guest  `json:"guests"`
 	Copies []copied `json:"copies,omitempty"` // what the room's last home told of its occupants
+
+	Departed departures `json:"departed,omitempty"`
 }
 
 // here answers which sessions of this node are in a room.
@@ -45,7 +48,8 @@ func (f *Feature) here(body []byte) []byte {
 	if err != nil {
 		return nil
 	}
-	all := present{Copies: f.copiesOf(room)}
+	var all present
+	all.Copies, all.Departed = f.copiesOf(room)
 	for _, m := range f.r.MarkedHere(room) {
 		g := guest{Session: m.Session, Node: f.r.Node(), JID: m.JID.String(), Mark: m.Value, Claims: m.Claims, Heard: m.Heard}
 		if m.Presence != nil {
@@ -67,9 +71,10 @@ func (f *Feature) begin(c *router.Ctx) {
 	}
 	r := f.room(c)
 	r.load(c)
-	r.delivered = message.Last(c.Messages())
+	r.delivered, r.epoch = message.Last(c.Messages()), c.State().Index()
 	r.held++
 	var found []guest
+	var departed departures
 	heard := map[string]uint64{}
 	c.Async(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, gatherTime)
@@ -80,6 +85,7 @@ func (f *Feature) begin(c *router.Ctx) {
 				continue
 			}
 			found = append(append(found, part.Guests...), guestsAbroad(part.Copies)...)
+			departed.merge(part.Departed)
 			for _, had := range part.Copies {
 				heard[had.JID] = max(heard[had.JID], had.Heard)
 			}
@@ -87,6 +93,7 @@ func (f *Feature) begin(c *router.Ctx) {
 		found = append(found, f.lost.in(f.r, r.jid)...)
 		return nil
 	}, func(c *router.Ctx, _ error) {
+		r.departed = departed
 		r.seat(c, found, heard)
 		r.missing(c)
 		r.release(c)
@@ -115,10 +122,15 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 		if err != nil || !ok || r.seats[who] != nil {
 			continue
 		}
-		if g.Away {
-			if n, ok := cluster.NodeByID(c.State(), g.Node); ok && !n.Up && n.Since.Before(stored.Created) {
-				continue // the session was lost before this room was created
+		v := later(m.version, version{claims: g.Claims})
+		if g.Away && r.ofPredecessor(c, g, who, stored.Created) {
+			r.revoke(c, g.Session, v, event{extra: destroyElement("", "", "")})
+		}
+		if r.void(g.Session, m) {
+			if !g.Away {
+				r.notifyRemoved(c, membership(router.Member{Session: g.Session, Claims: g.Claims, JID: who}, g.Node, r.jid, g.Mark, nil))
 			}
+			continue
 		}
 		if m.owner && !r.row && r.founder.IsZero() {
 			r.founder = who.Bare()
@@ -126,7 +138,7 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 		if o := r.nicks[m.nick]; o != nil && o.user != who.Bare() {
 			continue // two took the name while the room had no home; this one hears so when it speaks
 		}
-		s := &seat{jid: who, session: g.Session, node: g.Node, away: g.Away, claims: g.Claims, heard: max(m.since, g.Heard, heard[g.JID])}
+		s := &seat{jid: who, session: g.Session, node: g.Node, away: g.Away, version: v, joined: m.since, heard: max(m.since, g.Heard, heard[g.JID])}
 		is := r.person(c, who).Affiliation
 		if m.owner && r.row {
 			is = state.Owner // as last announced; reviewed below
@@ -152,53 +164,16 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 	}
 	r.moved = time.Now()
 	r.again(c)
-	r.lookLater(c)
+	r.pollOlder(c)
 }
 
-// lookAfter is how long after some trouble a room looks whether all are there whom it believes to be. Each
-// further room of the node may make it longer: they do not all look at once.
-const (
-	lookAfter = 5 * time.Second
-	lookApart = 2 * time.Millisecond
-)
+// createSlack is how much earlier than a room's row an occupant's session may have been recorded: the row is written after the first join, and clocks differ.
+const createSlack = 10 * time.Second
 
-// lookLater has the room look in a while who is there: somebody may have left while the room, or their own home, moved.
-func (r *room) lookLater(c *router.Ctx) {
-	if r.lookTwice = r.looking; r.looking {
-		return
-	}
-	r.looking = true
-	r.f.mu.Lock()
-	wait := lookAfter + time.Duration(rand.IntN(len(r.f.open)+1))*lookApart
-	r.f.mu.Unlock()
-	c.After(wait, r.look)
-}
-
-// look asks the nodes which of their sessions are in the room, and doubts the others.
-func (r *room) look(c *router.Ctx) {
-	if r.looking = false; r.lookTwice { // there was more trouble meanwhile
-		r.lookLater(c)
-	}
-	before := r.everybody()
-	marked := map[string]bool{}
-	c.Async(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, gatherTime)
-		defer cancel()
-		for _, answer := range r.f.r.AskNodes(ctx, askHere, []byte(r.jid.String())) {
-			var part present
-			_ = json.Unmarshal(answer, &part) // a node that cannot say is asked about each
-			for _, g := range part.Guests {
-				marked[g.JID] = true
-			}
-		}
-		return nil
-	}, func(c *router.Ctx, _ error) {
-		for _, s := range before {
-			if r.seats[s.jid] == s && !s.abroad() && !marked[s.jid.String()] {
-				r.doubt(c, s)
-			}
-		}
-	})
+// ofPredecessor reports whether a lost session was in an earlier room of this name, which has been destroyed.
+func (r *room) ofPredecessor(c *router.Ctx, g guest, who jid.JID, created time.Time) bool {
+	n, known := cluster.NodeByID(c.State(), g.Node)
+	return !r.row || known && !n.Up && n.Since.Before(created) || g.recorded.Add(createSlack).Before(created) && r.personal(c, who) != state.Owner
 }
 
 // againFor is for how long after a message somebody may lack it: longer than a node's death takes to be noticed and settled.
@@ -207,17 +182,34 @@ const againFor = time.Minute
 // again hands out the last message once more. Who has it does not get it twice, and who lacks it gets with it what was said before (Follow).
 func (r *room) again(c *router.Ctx) {
 	r.catchUp(c)
-	page, err := message.Read(c.Messages(), message.Query{Owner: r.jid.String(), Last: true, Max: 1, Match: spoken})
-	if err != nil || len(page.Messages) == 0 {
-		return
-	}
-	m := &page.Messages[0]
-	if m.Number > r.delivered || time.Since(m.Time) > againFor {
-		return
-	}
-	if p := asSaid(r.jid, m); p != nil {
+	if p := r.lastMessage(c); p != nil {
 		r.spread(c, slices.DeleteFunc(r.everybody(), (*seat).abroad), p)
 	}
+}
+
+// lastMessage returns the last message that was handed out; nil if it is older than againFor.
+func (r *room) lastMessage(c *router.Ctx) *stanza.Packet {
+	m, ok := r.spokenBefore(c, r.delivered+1)
+	if !ok || time.Since(m.Time) > againFor {
+		return nil
+	}
+	p := asSaid(r.jid, &m)
+	if p != nil && r.f.versioned() {
+		previous, _ := r.spokenBefore(c, m.Number)
+		p.Stamp = &stanza.Stamp{Previous: previous.Number}
+	}
+	return p
+}
+
+// spokenBefore returns the room's last message below a number.
+func (r *room) spokenBefore(c *router.Ctx, number uint64) (last message.Message, ok bool) {
+	message.Each(c.Messages(), r.jid.String(), 0, number, true, func(m *message.Message) bool {
+		if ok = spoken(m); ok {
+			last = *m
+		}
+		return !ok
+	})
+	return last, ok
 }
 
 // findSubject looks up the subject of a room that the control log does not have.
@@ -238,33 +230,14 @@ func (r *room) findSubject(c *router.Ctx) {
 	}
 }
 
-// takeBack notes where a session goes on, and answers what its client has.
-func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	s, seated := r.seats[q.packet.From]
-	if !seated {
-		if s = r.readmit(c, q); s == nil { // its client believes that it is in
-			m, _ := parseMark(q.mark)
-			o := &occupant{nick: m.nick, user: q.packet.From.Bare(), is: r.person(c, q.packet.From).Affiliation}
-			r.gone(c, o, []*seat{{jid: q.packet.From}}, event{codes: []int{isLost}}, false)
-			reply(nil, nil)
-			return
-		}
-	}
-	if q.claims >= s.claims { // else it is somewhere else by now
-		r.reseat(c, s, q.session, q.claims, q.node)
-		// The room's next node takes the role from the session, which may have missed a change.
-		if m, _ := parseMark(q.mark); seated && (m.role != s.who.role || m.owner != (s.who.is == state.Owner)) {
-			r.send(c, s, r.selfView(s.who, s, event{}))
-		}
-	}
-	reply(numberAnswer(s.heard), nil)
-}
-
 // readmit lets a session in again that has the room's mark, and whom the room lost sight of; nil if it may not be in.
 func (r *room) readmit(c *router.Ctx, q *question) *seat {
 	m, ok := parseMark(q.mark)
-	if !ok || q.ended {
+	if !ok || q.ended || r.outdated(q) || r.void(q.session, m) {
 		return nil
+	}
+	if !r.exists() && m.predates(q.claims) {
+		return nil // only destruction ends a room in which a session can resume
 	}
 	if m.owner && !r.exists() {
 		r.founder = q.packet.From.Bare()
@@ -289,28 +262,17 @@ func (r *room) readmit(c *router.Ctx, q *question) *seat {
 			return nil
 		}
 	}
-	s := &seat{jid: q.packet.From, session: q.session, node: q.node, claims: q.claims, heard: m.since, start: r.startOf(c, q.node)}
+	s := &seat{jid: q.packet.From, session: q.session, node: q.node, version: later(m.version, version{claims: q.claims}), heard: m.since, joined: m.since}
 	known := o != nil
 	o = r.add(c, s, m.nick, who.affiliation, who.role)
-	r.lookLater(c)
+	r.verify(c, s)
 	if q.packet.Kind == stanza.KindPresence {
 		o.inner = r.sanitize(q.packet).Inner
 	}
 	if !known {
 		r.show(c, o, event{}, s)
 	}
-	if o.role != m.role {
-		r.send(c, s, r.selfView(o, s, event{}))
-	}
 	return s
-}
-
-// absentLeft tells the others that somebody left whom the room at this home never saw.
-func (r *room) absentLeft(c *router.Ctx, q *question) {
-	m, ok := parseMark(q.mark)
-	if ok && q.ended {
-		r.farewell(c, q.packet.From, m.nick)
-	}
 }
 
 func (r *room) startOf(c *router.Ctx, node uint32) uint64 {
@@ -363,9 +325,7 @@ func (r *room) followNodes(c *router.Ctx) {
 		r.copying = true
 		c.After(copyEvery, r.tellBackup)
 	}
-	if len(r.seats) > 0 {
-		r.lookLater(c)
-	}
+	r.pollOlder(c)
 	nodes := map[uint32]cluster.Node{}
 	for _, n := range cluster.Nodes(c.State()) {
 		nodes[n.ID] = n
@@ -375,16 +335,9 @@ func (r *room) followNodes(c *router.Ctx) {
 	}
 	for _, o := range slices.Clone(r.occupants) {
 		for _, s := range slices.Clone(o.seats) {
-			n := nodes[s.node]
-			if s.away || s.node == 0 || n.Up && n.Incarnation == s.start {
-				continue
+			if !s.abroad() && !s.livesAt(nodes[s.node]) {
+				r.lose(c, s)
 			}
-			if !message.Recorded(c.Messages(), s.session) {
-				r.drop(c, s)
-				continue
-			}
-			s.away = true
-			r.expect(c, s)
 		}
 	}
 }
@@ -398,7 +351,7 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 		if !s.away || r.seats[s.jid] != s {
 			return
 		}
-		if message.Recorded(c.Messages(), s.session) {
+		if rec, _, ok := message.SessionByID(c.Messages(), s.session); ok && (rec.Claims <= s.version.claims || rec.Marks[markKey(r.jid)] != "") {
 			r.expect(c, s)
 			return
 		}
@@ -435,7 +388,8 @@ func (l *lostSessions) in(r *router.Router, room jid.JID) []guest {
 			for key, value := range s.Marks {
 				if len(key) > len(router.PlaceMark) && key[:len(router.PlaceMark)] == router.PlaceMark {
 					name := key[len(router.PlaceMark):]
-					l.room[name] = append(l.room[name], guest{Session: s.ID, Node: s.Node, JID: s.User + "/" + s.Resource, Mark: value, Away: true})
+					l.room[name] = append(l.room[name], guest{Session: s.ID, Node: s.Node, JID: s.User + "/" + s.Resource, Mark: value, Away: true,
+						Claims: s.Claims, recorded: s.Time})
 				}
 			}
 		})
@@ -466,6 +420,9 @@ func (f *Feature) wakeMoved() {
 	for _, room := range f.r.MarkedPlaces() {
 		home, ok := f.r.PlaceHome(room)
 		if now[room] = home; ok && f.homes[room] != home {
+			for _, m := range f.r.MarkedHere(room) {
+				f.report(room, router.Member{Session: m.Session, Claims: m.Claims, JID: m.JID}, true)
+			}
 			ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
 			_, _ = f.r.Ask(ctx, room, askWake, nil) // else it begins when somebody speaks
 			cancel()

@@ -93,31 +93,39 @@ func (f *Feature) knows(j jid.JID) bool {
 }
 
 // Follow implements router.PlaceOrder.
-func (f *Feature) Follow(s *router.Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due bool, up uint64) {
+func (f *Feature) Follow(s *router.Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up uint64) {
 	room := p.From.Bare()
 	if f.recall(p).again { // asked for, also by one that had it
-		return nil, true, max(sent, n)
+		return nil, true, false, max(sent, n)
 	}
 	if n <= sent {
-		return nil, false, sent
+		return nil, false, false, sent
+	}
+	if p.Stamp != nil && sent != 0 && p.Stamp.Previous <= sent {
+		return nil, true, false, n
 	}
 	after := sent
-	if sent == 0 {
-		m, ok := parseMark(s.Mark(markKey(room)))
-		switch {
-		case !ok || m.how == entering && n <= m.since:
-			return nil, true, n
-		case m.how == returning || n <= m.since:
-			return nil, false, sent // the first comes when it is known what the client has
+	switch m, ok := parseMark(s.Mark(markKey(room))); {
+	case sent != 0:
+		if ok && m.how == certain { // the join history omits some messages
+			after = max(sent, min(m.since, n-1))
 		}
+	case !ok || m.how == entering && n <= m.since:
+		return nil, true, false, n
+	case m.how == returning || n <= m.since:
+		return nil, false, false, sent // the first comes when it is known what the client has
+	default:
 		after = m.since
+	}
+	if p.Stamp != nil && p.Stamp.Previous <= after {
+		return nil, true, false, n
 	}
 	for _, q := range f.between(room, after, n) {
 		if f.r.ScreenStored(s.User(), q).Passes() {
 			before = append(before, addressed(q, s.JID()))
 		}
 	}
-	return before, true, n
+	return before, true, p.Stamp != nil || len(before) > 0, n
 }
 
 // between returns what was said between two messages of a room.

@@ -307,9 +307,13 @@ func (r *room) end(c *router.Ctx, e event) {
 		o.inner, o.is = nil, state.None
 		was := slices.Clone(o.seats)
 		for _, s := range was {
+			r.revoke(c, s.session, s.version, e)
 			r.remove(c, s)
 		}
 		r.gone(c, o, was, e, false)
+	}
+	for session, was := range r.dropped {
+		r.revoke(c, session, was.version, e)
 	}
 	r.forget(c)
 }

@@ -93,14 +93,12 @@ func (r *room) view(o *occupant, open bool) *stanza.Packet {
 	return o.shown[i]
 }
 
-// send gives a client a stanza that many get.
+// send gives a client a stanza that many get. A presence must be the client's own.
 func (r *room) send(c *router.Ctx, to *seat, p *stanza.Packet) {
 	if to.away {
 		return
 	}
-	q := p.Clone()
-	q.To = to.jid
-	c.Route(q)
+	c.Route(addressed(r.stamped(p, to), to.jid))
 }
 
 // spread gives many clients one stanza.
@@ -111,7 +109,7 @@ func (r *room) spread(c *router.Ctx, to []*seat, p *stanza.Packet) {
 			all = append(all, s.jid)
 		}
 	}
-	c.RouteMany(p, all)
+	c.RouteMany(r.stamped(p, nil), all)
 }
 
 // everybody returns the clients that are in the room.
@@ -143,7 +141,7 @@ func (r *room) told(o *occupant) bool { return r.config.Broadcast&o.role.bit() =
 // show tells everybody that an occupant is there, or how they are now. The
 // occupant's own clients get it with codes; among them joined, last.
 func (r *room) show(c *router.Ctx, o *occupant, e event, joined *seat) {
-	o.shown = [2]*stanza.Packet{}
+	o.shown, o.changed = [2]*stanza.Packet{}, r.nextChange()
 	plain := len(e.codes) == 0 && e.reason == "" && e.actor == ""
 	if r.told(o) {
 		for i, to := range r.others(o) {
@@ -183,6 +181,7 @@ func (r *room) selfView(o *occupant, s *seat, e event) *stanza.Packet {
 func (r *room) gone(c *router.Ctx, o *occupant, was []*seat, e event, others bool) {
 	e.none = e.nick == ""
 	if others && r.told(o) {
+		r.noteDeparture(c, o)
 		real := o.user
 		if len(was) > 0 {
 			real = was[0].jid
@@ -217,9 +216,15 @@ func (r *room) leave(c *router.Ctx, s *seat, e event) {
 // expel takes an occupant out with all clients.
 func (r *room) expel(c *router.Ctx, o *occupant, e event) {
 	r.moved = time.Time{}
+	for session, was := range r.dropped {
+		if was.user == o.user {
+			r.revoke(c, session, was.version, e)
+		}
+	}
 	r.revokeDropped(o.user)
 	was := append([]*seat(nil), o.seats...)
 	for _, s := range was {
+		r.revoke(c, s.session, s.version, e)
 		r.remove(c, s)
 	}
 	r.gone(c, o, was, e, true)
@@ -231,31 +236,40 @@ func (r *room) expel(c *router.Ctx, o *occupant, e event) {
 func (r *room) takePresence(c *router.Ctx, q *question) {
 	p := q.packet
 	s := r.seats[p.From]
+	m, marked := parseMark(q.mark)
 	switch {
 	case p.Type == stanza.TypeUnavailable:
-		if s == nil {
-			r.absentLeft(c, q)
-			return
-		}
-		if q.ended && q.session != s.session { // another session of the same client is in by now
-			return
-		}
-		s.who.inner = r.sanitize(p).Inner
-		r.leave(c, s, event{})
+		r.takeLeave(c, q)
 	case p.Type != "": // probes and subscriptions are nothing to a room
 	case p.To.Resource == "":
 		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "a nickname is required to join: room@service/nickname"))
+	case r.seatOf(q) == nil && marked && !p.Has(stanza.NSMUC, "x") && r.void(q.session, m): // a status update, not a join
+		r.notifyRemoved(c, q)
 	case s == nil:
 		r.enter(c, q)
-	case p.To.Resource != s.who.nick:
-		r.rename(c, s, p)
-	case p.Has(stanza.NSMUC, "x"): // it does not know that it is in
-		s.who.inner = r.sanitize(p).Inner
-		r.reseat(c, s, q.session, q.claims, q.node)
-		r.welcome(c, s, p, event{})
 	default:
-		s.who.inner = r.sanitize(p).Inner
+		r.update(c, s, q)
+	}
+}
+
+// update handles available presence from a client that has a seat.
+func (r *room) update(c *router.Ctx, s *seat, q *question) {
+	p, replaces := q.packet, q.session != 0 && q.session != s.session
+	rejoins := replaces || p.Has(stanza.NSMUC, "x") && p.To.Resource == s.who.nick // it does not know that it is in
+	switch {
+	case q.session == 0:
+	case rejoins || q.claims != s.version.claims:
+		r.reseat(c, s, q)
+	default:
+		s.version = q.version()
+	}
+	if p.To.Resource != s.who.nick {
+		r.rename(c, s, p)
+	} else if s.who.inner = r.sanitize(p).Inner; !rejoins {
 		r.show(c, s.who, event{}, nil)
+	}
+	if rejoins && p.To.Resource == s.who.nick {
+		r.welcome(c, s, p, event{})
 	}
 }
 
@@ -295,7 +309,7 @@ func (r *room) enter(c *router.Ctx, q *question) {
 	if have := r.nicks[nick]; have != nil {
 		as = have.role
 	}
-	s := &seat{jid: p.From, session: q.session, node: q.node, claims: q.claims, heard: r.delivered}
+	s := &seat{jid: p.From, session: q.session, node: q.node, version: q.version(), heard: r.delivered}
 	o := r.add(c, s, nick, who.affiliation, as)
 	o.inner = r.sanitize(p).Inner
 	r.f.figures.entered.Add(1)
@@ -363,6 +377,7 @@ func (r *room) capacity() int {
 
 // welcome tells a client who is there, what was said, and the subject, in this order (XEP-0045 section 7.1).
 func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
+	s.joined, s.welcomed = r.delivered, r.serial+1
 	open := r.open(s.who)
 	if since, ok := asksForLists(p); ok {
 		r.sendLists(c, s, since)
@@ -371,7 +386,7 @@ func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
 	var all []*stanza.Packet
 	for _, v := range r.occupants {
 		if v != s.who && r.told(v) {
-			all = append(all, r.view(v, open))
+			all = append(all, r.stamped(r.view(v, open), nil))
 		}
 	}
 	if !r.config.Anonymous {
@@ -382,7 +397,7 @@ func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
 	}
 	self := r.selfView(s.who, s, e)
 	self.ID = p.ID
-	all = append(append(append(all, self), r.saidBefore(c, p)...), r.subjectMessage())
+	all = append(append(append(all, r.stamped(self, s)), r.saidBefore(c, p)...), r.subjectMessage())
 	if !s.away {
 		c.RouteAll(s.jid, all) // in one piece: who is told of a thousand others is not to miss that they are in themselves
 	}

@@ -69,24 +69,4 @@ func questionOf(c *router.Ctx, p *stanza.Packet) *question {
 		mark: c.Session.Mark(markKey(p.To)), repeated: c.Session.Repeated(), packet: p}
 }
 
-// outdated reports whether the room has had this presence of a client, or a later one. A wish to enter is answered
-// once more if the welcome went to a home that the session has left.
-func (q *question) outdated(s *seat) bool {
-	switch {
-	case q.input == 0 || q.session != s.session:
-		return false
-	case q.claims != s.claims:
-		return q.claims < s.claims
-	case q.input == s.input:
-		return !q.repeated || q.mark != ""
-	}
-	return q.input < s.input
-}
-
-// left is the question that tells a room that a session has ended, made of one that told that it is there.
-func (q *question) left() *question {
-	out := *q
-	out.ended, out.input = true, 0 // it is no stanza of the client's
-	out.packet = stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", q.packet.From, q.packet.To, nil)
-	return &out
-}
+func (q *question) version() version { return version{q.claims, q.input} }

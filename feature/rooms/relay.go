@@ -86,8 +86,12 @@ func (r *room) bounced(c *router.Ctx, p *stanza.Packet) {
 		r.answerTo(c, p)
 		return
 	}
-	s := r.seats[p.From]
-	if s != nil {
-		r.doubt(c, s)
+	failure, _ := p.Child(stanza.NSClient, "error")
+	switch s := r.seats[p.From]; {
+	case s == nil || p.Element(failure).Find(stanza.NSStanzas, string(stanza.ResourceConstraint)) != nil:
+	case s.abroad():
+		r.leave(c, s, event{codes: []int{isLost}})
+	default:
+		r.verify(c, s)
 	}
 }

@@ -47,8 +47,6 @@ type room struct {
 	listed    string            // version of the lists of who is what; "": not known now
 	writing   int               // proposals about the room itself
 	staying   bool              // the actor is kept
-	looking   bool              // it will look whether all are there who seem to be
-	lookTwice bool              // and once more after that
 
 	invitations map[string][]jid.JID // occupant ID of the invitee → bare JIDs of the inviters; until declined
 	moved       time.Time            // when the room arrived here with occupants; zero once one was removed
@@ -57,6 +55,13 @@ type room struct {
 	afterWrites func(c *router.Ctx)  // runs when writing and recording are 0
 
 	dropped map[uint64]droppedSession // by session ID; until the configuration changes
+
+	epoch      uint64                // control log index at which the actor started
+	tombstones map[uint64]*tombstone // by session ID
+	kicks      []*state.Kick         // stored in the control log
+	serial     uint64                // counts presence changes
+	departed   departures
+	uncopied   departures // not yet sent to the backup
 }
 
 type roomKey struct{}
@@ -133,6 +138,8 @@ type occupant struct {
 	inner []byte            // what the client says in its presence
 	shown [2]*stanza.Packet // the presence without and with the real address, as others get it
 
+	changed change // its latest presence
+
 	borrowed bool // owner only as a service administrator
 }
 
@@ -140,23 +147,25 @@ type occupant struct {
 type seat struct {
 	jid     jid.JID // full
 	session uint64
-	input   uint64 // of its last presence
-	renewed uint32 // how often its client entered once more, or came back
-	lists   bool   // its client keeps the lists of who is what
+	version version // of the session's latest update
+	lists   bool    // its client keeps the lists of who is what
 	node    uint32
 	who     *occupant
 	away    bool   // its node is gone; the client may resume its session
-	doubted bool   // it is being asked whether it is there
 	start   uint64 // incarnation of its node
-	claims  uint64 // how often its session was resumed at another node
 	heard   uint64 // number of the last message that its client is known to have, if it can resume
+
+	joined    uint64 // number of the last message before it joined
+	welcomed  uint64 // serial of the first presence change after its occupant list
+	verifying bool   // verify is scheduled
+	polled    bool   // pollHome is running
 }
 
 // load reads what the log has of the room.
 func (r *room) load(c *router.Ctx) {
 	have, ok := state.Get(c.State(), r.jid)
 	if r.row = ok; ok {
-		r.config, r.subject = have.Config, have.Subject
+		r.config, r.subject, r.kicks = have.Config, have.Subject, have.Kicks
 		return
 	}
 	if r.config == nil {
@@ -190,7 +199,7 @@ func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
 func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as role) *occupant {
 	o := r.nicks[nick]
 	if o == nil {
-		o = &occupant{nick: nick, user: s.jid.Bare(), is: is, role: as, id: r.occupantID(c, s.jid)}
+		o = &occupant{nick: nick, user: s.jid.Bare(), is: is, role: as, id: r.occupantID(c, s.jid), changed: change{After: r.delivered}}
 		o.borrowed = is == state.Owner && r.personal(c, s.jid) != state.Owner
 		r.nicks[nick], r.looks[alike(nick)] = o, o
 		r.occupants = append(r.occupants, o)
@@ -200,6 +209,7 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 	o.seats = append(o.seats, s)
 	r.seats[s.jid] = s
 	delete(r.parted, s.jid)
+	delete(r.tombstones, s.session)
 	r.note(c, s.jid, nick)
 	r.keep(c)
 	return o
@@ -259,6 +269,17 @@ type mark struct {
 	role  role
 	owner bool // of a room that the log may not have
 	nick  string
+
+	// The stamp of the latest self-presence; zero before versionedSince.
+	version version
+	order   stanza.Order
+}
+
+// predates reports whether the session was resumed at another node since the room last confirmed the mark.
+func (m mark) predates(claims uint64) bool { return m.version.claims < claims }
+
+func (m *mark) stampFields() []*uint64 {
+	return []*uint64{&m.version.claims, &m.version.input, &m.order.Epoch, &m.order.Sequence}
 }
 
 // knowledge is how well mark.since is known.
@@ -279,6 +300,11 @@ func (m mark) String() string {
 	if m.how != certain {
 		since = string(rune(m.how)) + since
 	}
+	if m.version != (version{}) || m.order != (stanza.Order{}) {
+		for _, n := range m.stampFields() {
+			since += ":" + strconv.FormatUint(*n, 36)
+		}
+	}
 	return strings.Join([]string{since, m.role.String(), owner, m.nick}, " ")
 }
 
@@ -291,7 +317,12 @@ func parseMark(s string) (m mark, ok bool) {
 	if how := knowledge(since[0]); how == entering || how == returning {
 		m.how, since = how, since[1:]
 	}
-	m.since, _ = strconv.ParseUint(since, 36, 64)
+	for _, n := range append([]*uint64{&m.since}, m.stampFields()...) {
+		var digits string
+		if digits, since, _ = strings.Cut(since, ":"); digits != "" {
+			*n, _ = strconv.ParseUint(digits, 36, 64)
+		}
+	}
 	m.role, ok = parseRole(parts[1])
 	m.owner, m.nick = parts[2] != "", parts[3]
 	return m, ok

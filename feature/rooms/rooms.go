@@ -96,6 +96,11 @@ type Feature struct {
 	recent recall
 	labels names
 
+	reports  reports
+	departed map[string]departures // of the rooms in copies; under mu
+	sequence atomic.Uint64         // of stamps; it must not restart with a room's actor
+	upgraded atomic.Bool           // the cluster has reached versionedSince
+
 	figures struct{ said, delivered, entered atomic.Int64 }
 
 	waking, again bool               // wakeRooms is at work; it is to look once more; under mu
@@ -106,7 +111,8 @@ var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{joined: map[jid.JID][]jid.JID{}, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{}}
+	return &Feature{joined: map[jid.JID][]jid.JID{}, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{},
+		departed: map[string]departures{}}
 }
 
 // UseComponents lets rooms tell external components from federated domains. Call it before Setup.
@@ -142,6 +148,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askPresence, f.asked(f.takePresence))
 	reg.OnAsk(askSay, f.asked(f.takeMessage))
 	reg.OnAsk(askBack, f.asked(f.takeBack))
+	reg.OnAsk(askReport, f.takeReports)
+	reg.OnAskNode(askVerify, f.takeVerification)
+	reg.OnUnmarked(func(room jid.JID, m router.Member) { f.report(room, m, false) })
+	reg.OnRemovalConfirmed(f.noticeConfirmed)
+	reg.OnAsk(askNoticed, dropNotice)
 	reg.OnAsk(askSeated, seated)
 	reg.OnAsk(askEnd, f.endRoom)
 	reg.OnAsk(askClean, f.clean)
@@ -194,7 +205,9 @@ const (
 	askSay      = "rooms.say"      // a message to everybody
 	askBack     = "rooms.back"     // a session that was in the room goes on
 	askShow     = "rooms.show"     // who is in the room, for administrators
-	askSeated   = "rooms.seated"   // to a user: is that session in the room?
+	askReport   = "rooms.report"   // the membership of sessions, from their node
+	askVerify   = "rooms.verify"   // to a node: report a session's membership
+	askNoticed  = "rooms.noticed"  // to a user: a client has confirmed its removal from a room
 	askWake     = "rooms.wake"     // nothing: the room begins, if it has not
 	askHeard    = "rooms.heard"    // what clients of a node have confirmed
 	askEnd      = "rooms.end"      // the room is to be no more

@@ -3,12 +3,14 @@ package rooms
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	message "muster/feature/message/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -45,25 +47,27 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 
 func (f *Feature) takePresence(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 	was := r.seats[q.packet.From]
-	if was != nil && q.outdated(was) {
+	if r.outdated(q) {
+		if was == nil && q.repeated && q.packet.Type == "" { // the client may still wait for the answer to its join
+			r.notifyRemoved(c, q)
+		}
 		reply(nil, nil)
 		return
 	}
 	r.takePresence(c, q)
-	if s := r.seats[q.packet.From]; s != nil && s.session == q.session && s.claims == q.claims {
-		s.input = q.input
-	}
 	if r.seats[q.packet.From] == was {
 		reply(nil, nil)
 		return
 	}
-	if s := r.seats[q.packet.From]; s != nil && !s.abroad() {
-		r.confirm(c, s, 1, false)
-	}
 	reply(numberAnswer(r.delivered), nil) // what comes from now on is for who entered
-	if r.f.r.LinkFull(q.packet.From) {
+	r.pace(c, q.packet.From)
+}
+
+// pace holds the room while the link to a user's home is full.
+func (r *room) pace(c *router.Ctx, user jid.JID) {
+	if r.f.r.LinkFull(user) {
 		r.held++
-		r.giveWay(c, q.packet.From, time.Now())
+		r.giveWay(c, user, time.Now())
 	}
 }
 
@@ -116,6 +120,9 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 		return false
 	}
 	if c.ReadOnly() {
+		if at := c.Session; at.Repeated() { // the previous home may have sent it to the room
+			f.report(p.To.Bare(), memberOf(at), false)
+		}
 		turnAway(c, p, fault.New(fault.NoQuorum, "rooms.presence", p.To.String(), "this node is partitioned from the cluster; try again later"))
 		return true
 	}
@@ -123,7 +130,7 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 	case p.Type == stanza.TypeUnavailable:
 		dropWish(c, c.Session, p.To)
 	case c.Session.Mark(markKey(p.To)) == "" || p.Has(stanza.NSMUC, "x"):
-		if c.SetMark(c.Session, wishKey(p.To), p.To.Resource) != nil {
+		if c.SetMark(c.Session, wishKey(p.To), f.wish(c.Session, p.To.Resource)) != nil {
 			turnAway(c, p, fault.New(fault.Overloaded, "rooms.presence", p.To.String(), "this session has joined the maximum number of rooms; leave one first"))
 			return true
 		}
@@ -134,7 +141,29 @@ func (f *Feature) presenceOut(c *router.Ctx, p *stanza.Packet) bool {
 
 // wishMark begins the mark of a session on its way into a room, which holds the nickname. It has the room's own mark
 // only when the room's presence comes; before that it may leave, or get another home.
-const wishMark = "entering/"
+const wishMark = router.JoinMark
+
+// wish returns the value of that mark: the nickname, and from versionedSince on a line with the version of the join.
+func (f *Feature) wish(at *router.Attached, nick string) string {
+	if nick == "" || !f.versioned() {
+		return nick
+	}
+	return fmt.Sprintf("%s\n%d %d", nick, at.Claims(), at.Input())
+}
+
+func parseWish(value string) (nick string, v version) {
+	nick, rest, ok := strings.Cut(value, "\n")
+	if ok {
+		claims, input, _ := strings.Cut(rest, " ")
+		v.claims, _ = strconv.ParseUint(claims, 10, 64)
+		v.input, _ = strconv.ParseUint(input, 10, 64)
+	}
+	return nick, v
+}
+
+func memberOf(at *router.Attached) router.Member {
+	return router.Member{Session: at.ID, Claims: at.Claims(), JID: at.JID}
+}
 
 func wishKey(room jid.JID) string { return wishMark + room.Bare().String() }
 
@@ -152,8 +181,6 @@ func turnAway(c *router.Ctx, p *stanza.Packet, why error) {
 func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 	c.Ask(p.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, answer []byte, err error) {
 		switch {
-		case p.Type == "" && ended(c, q): // the room may have heard that first
-			f.leaveOne(aside(c), q.left(), 0)
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.tellPresence(c, p, q, try+1)
 		case err != nil:
@@ -162,12 +189,6 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try
 			nowCertain(c, c.Session, p.To, answer)
 		}
 	})
-}
-
-// ended reports whether the session that a question is about has ended since.
-func ended(c *router.Ctx, q *question) bool {
-	at := c.SessionByResource(q.packet.From.Resource)
-	return at == nil || at.ID != q.session
 }
 
 // eachRoom calls fn for the rooms that a session is in.
@@ -190,23 +211,17 @@ func (f *Feature) leaveAll(c *router.Ctx, input uint64, inner []byte) {
 		f.leaveOne(aside(c), &question{session: at.ID, input: input, node: at.Node, claims: at.Claims(), mark: value, ended: true, packet: p}, 0)
 	}
 	eachRoom(at, func(room jid.JID, value string, m mark) { leave(room, m.nick, value) })
-	at.Marks(wishMark, func(key, nick string) {
+	at.Marks(wishMark, func(key, value string) {
 		if room, err := jid.Parse(key[len(wishMark):]); err == nil {
+			nick, _ := parseWish(value)
 			leave(room, nick, "")
 		}
 	})
 }
 
-// leaveTries is how often a room is told that a client has left, a second apart: a link may be cut for that long.
-const leaveTries = 60
-
-// leaveOne tells a room that a client has left, until it knows: else the client would be seen there for ever.
+// leaveOne tells a room that a client has left. If that fails, the session's node reports it.
 func (f *Feature) leaveOne(c *router.Ctx, q *question, try int) {
-	c.Ask(q.packet.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, _ []byte, err error) {
-		if err != nil && try < leaveTries {
-			c.After(comeBackAgain, func(c *router.Ctx) { f.leaveOne(c, q, try+1) })
-		}
-	})
+	c.Ask(q.packet.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, _ []byte, err error) { f.retryLeave(c, q, try, err) })
 }
 
 // aside is a context in which nothing holds the session's input.
@@ -222,44 +237,35 @@ func (f *Feature) unbound(c *router.Ctx, _ bool) {
 // bound tells the rooms of a session that goes on where it is now, and gives its client what it missed.
 func (f *Feature) bound(c *router.Ctx) {
 	at := c.Session
-	if !at.Reattached() || at.Claims() == 0 && !lately(c, at.Node) {
-		return // its home moved: that is nothing to a room
+	if !at.Reattached() {
+		return
 	}
-	eachRoom(at, func(room jid.JID, value string, m mark) {
-		if at.Claims() > 0 {
-			m.how = returning
-			_ = c.SetMark(at, markKey(room), m.String()) // as long as the old one
+	repeatNotices(c, at)
+	eachRoom(at, func(room jid.JID, _ string, _ mark) { f.resync(c, at, room) })
+}
+
+// resync sends a room a session's membership.
+func (f *Feature) resync(c *router.Ctx, at *router.Attached, room jid.JID) {
+	m, ok := parseMark(at.Mark(markKey(room)))
+	if !ok || at.Gone() {
+		return
+	}
+	if m.predates(at.Claims()) {
+		m.how = returning
+		_ = c.SetMark(at, markKey(room), m.String()) // as long as the old one
+	}
+	q := membership(memberOf(at), at.Node, room.WithResource(m.nick), m.String(), at.Presence)
+	aside(c).Ask(room, askBack, q.encode(), func(c *router.Ctx, answer []byte, err error) {
+		if err != nil && !unanswerable(err) {
+			c.After(comeBackAgain, func(c *router.Ctx) { f.resync(c, at, room) })
+		} else if since, in := nowCertain(c, at, room, answer); in {
+			f.giveMissed(c, at, room, since)
 		}
-		p := &stanza.Packet{Kind: stanza.KindPresence, From: c.Session.JID, To: room.WithResource(m.nick)}
-		if c.Session.Presence != nil {
-			p = c.Session.Presence.Clone()
-			p.From, p.To = c.Session.JID, room.WithResource(m.nick)
-		}
-		q := &question{session: c.Session.ID, node: c.Session.Node, claims: c.Session.Claims(), mark: value, packet: p}
-		f.comeBack(aside(c), at, room, q.encode())
 	})
 }
 
 // comeBackAgain is the time between two attempts to reach a room that a session is in.
 const comeBackAgain = time.Second
-
-// comeBack asks the room what a client has that resumed its session, and gives it the rest.
-func (f *Feature) comeBack(c *router.Ctx, at *router.Attached, room jid.JID, question []byte) {
-	c.Ask(room, askBack, question, func(c *router.Ctx, answer []byte, err error) {
-		switch {
-		case at.Gone() || at.Mark(markKey(room)) == "": // it has left meanwhile, and the room may have heard that first
-			if q, err := decodeQuestion(question); err == nil {
-				f.leaveOne(c, q.left(), 0)
-			}
-		case err != nil:
-			c.After(comeBackAgain, func(c *router.Ctx) { f.comeBack(c, at, room, question) })
-		default:
-			if since, in := nowCertain(c, at, room, answer); in {
-				f.giveMissed(c, at, room, since)
-			}
-		}
-	})
-}
 
 // giveMissed gives a client what was said in a room after a number. Its node drops what came meanwhile.
 func (f *Feature) giveMissed(c *router.Ctx, at *router.Attached, room jid.JID, since uint64) {
@@ -268,15 +274,6 @@ func (f *Feature) giveMissed(c *router.Ctx, at *router.Attached, room jid.JID, s
 			c.Deliver(at, addressed(p, at.JID))
 		}
 	}
-}
-
-// recently is for how long after a node's start its sessions may have been given up by rooms, while it was cut off.
-const recently = 10 * time.Minute
-
-// lately reports whether a node has been up for a short while only.
-func lately(c *router.Ctx, node uint32) bool {
-	n, ok := cluster.NodeByID(c.State(), node)
-	return ok && time.Since(n.Since) < recently
 }
 
 var selfStatus = []byte(`code="110"`)
@@ -288,47 +285,78 @@ func hasStatus(x *stanza.Element, code string) bool {
 // presenceIn notes in which rooms a session is: the room tells its client.
 func (f *Feature) presenceIn(c *router.Ctx, p *stanza.Packet) bool {
 	if p.Type == stanza.TypeError && f.isRoom(p.From) {
-		if at := c.SessionByResource(p.To.Resource); at != nil && at.Mark(wishKey(p.From)) == p.From.Resource {
-			dropWish(c, at, p.From)
+		if at := c.SessionByResource(p.To.Resource); at != nil {
+			if nick, _ := parseWish(at.Mark(wishKey(p.From))); nick == p.From.Resource {
+				dropWish(c, at, p.From)
+			}
 		}
 		return false
 	}
 	if p.From.Resource == "" || p.Type != "" && p.Type != stanza.TypeUnavailable || !bytes.Contains(p.Inner, selfStatus) || !f.isRoom(p.From) {
 		return false
 	}
-	at := c.SessionByResource(p.To.Resource)
-	ch, ok := p.Child(stanza.NSMUCUser, "x")
-	if at == nil || !ok {
-		return false
-	}
-	x, key := p.Element(ch), markKey(p.From)
+	ch, _ := p.Child(stanza.NSMUCUser, "x")
+	x := p.Element(ch)
 	if !hasStatus(x, "110") { // another occupant's presence contains the same text
 		return false
 	}
-	if p.Type == stanza.TypeUnavailable {
-		if hasStatus(x, "303") { // under another nickname it goes on
-			return false
-		}
-		_ = c.SetMark(at, key, "") // removing a mark cannot fail
+	at := c.SessionByResource(p.To.Resource)
+	if at == nil && p.Stamp == nil { // it may be attaching, and a room of an older release would remove it after an error
 		return false
 	}
-	if at.Mark(key) == "" && at.Mark(wishKey(p.From)) == "" { // it answers a wish that was given up, or that of an earlier session
-		c.Reply(p.ErrorReply(stanza.NewError(stanza.UnexpectedRequest, "")))
+	if !expected(at, p) {
+		if p.Type == "" {
+			c.Reply(p.ErrorReply(stanza.NewError(stanza.UnexpectedRequest, ""))) // the room verifies the seat
+		}
+		if at != nil { // another session with this JID may have taken its seat
+			f.resync(c, at, p.From.Bare())
+		}
 		return true
 	}
-	dropWish(c, at, p.From)
-	item := x.Find(stanza.NSMUCUser, "item")
-	as, _ := parseRole(item.Attr("role"))
-	m := mark{role: as, owner: item.Attr("affiliation") == "owner", nick: p.From.Resource}
-	if old, ok := parseMark(at.Mark(key)); ok {
-		m.how, m.since = old.how, old.since
-	} else {
-		m.how, m.since = entering, message.Last(c.Messages())
+	return !takeSelfPresence(c, at, p, x)
+}
+
+// expected reports whether a self-presence is for this session, and does not confirm a join that it has given up. at may be nil.
+func expected(at *router.Attached, p *stanza.Packet) bool {
+	if at == nil || p.Stamp != nil && p.Stamp.Session != at.ID {
+		return false
 	}
-	if err := c.SetMark(at, key, m.String()); err != nil {
-		c.Router().Logger().Warn("room_not_marked", "session", at.JID, "room", p.From.Bare(), "error", err)
+	return p.Type == stanza.TypeUnavailable || at.Mark(markKey(p.From)) != "" || at.Mark(wishKey(p.From)) != ""
+}
+
+// takeSelfPresence updates a session's marks for a room; false if they stem from a later self-presence.
+func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *stanza.Element) bool {
+	key := markKey(p.From)
+	m, in := parseMark(at.Mark(key))
+	_, join := parseWish(at.Mark(wishKey(p.From)))
+	if stamp := p.Stamp; stamp != nil {
+		if stamp.Order.Before(m.order) {
+			return false
+		}
+		m.version, m.order = version{stamp.Claims, stamp.Input}, stamp.Order
 	}
-	return false
+	switch {
+	case p.Type == "":
+		item := x.Find(stanza.NSMUCUser, "item")
+		m.role, _ = parseRole(item.Attr("role"))
+		m.owner, m.nick = item.Attr("affiliation") == "owner", p.From.Resource
+		if !in {
+			m.how, m.since = entering, message.Last(c.Messages())
+		}
+		_ = c.SetMark(at, removedKey(p.From), "") // removing a mark cannot fail
+		if err := c.SetMark(at, key, m.String()); err != nil {
+			c.Router().Logger().Warn("room_not_marked", "session", at.JID, "room", p.From.Bare(), "error", err)
+		}
+	case hasStatus(x, "303"): // under another nickname it goes on
+		return true
+	case in:
+		_ = c.SetMark(at, key, "") // removing a mark cannot fail
+		keepNotice(c, at, p, x)
+	}
+	if p.Stamp == nil && p.Type == "" || p.Stamp != nil && !m.version.before(join) { // else the room has yet to answer the join
+		dropWish(c, at, p.From)
+	}
+	return true
 }
 
 // messageOut takes what a client says to a room. It counts as handled when the room has it in the log.
@@ -343,9 +371,6 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 // sayTries is how often a message is put to the room whose outcome is not known; each takes ten seconds.
 const sayTries = 6
 
-// isolatedTries replaces sayTries on an isolated node: an hour. It needs a bound, because on a stopped router each attempt times out at once.
-const isolatedTries = 360
-
 func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 	c.Ask(p.To.Bare(), askSay, q.encode(), func(c *router.Ctx, _ []byte, err error) {
 		switch {
@@ -353,7 +378,7 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.say(c, p, q, try+1)
 		case committed(c, p, q):
-		case fault.Is(err, fault.Timeout) && try < isolatedTries && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
+		case fault.Is(err, fault.Timeout) && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
 			c.InDoubt()
 			f.say(c, p, q, try+1)
 		default:

@@ -70,10 +70,14 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 	s := r.seats[p.From]
 	if s == nil {
 		if s = r.readmit(c, q); s == nil {
-			r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
+			if !committed(c, p, q) { // else it is a replay from before the session left
+				r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
+			}
 			done(nil)
 			return
 		}
+		m, _ := parseMark(q.mark)
+		r.resend(c, s, m, true)
 	}
 	if refusal := r.maySay(s.who, p); refusal != nil {
 		r.refuse(c, p, refusal)
@@ -154,14 +158,18 @@ func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 		}
 		r.delivered = p.Number
 		if !p.Has(nsAttendance, "") {
-			if r.latest != 0 { // the room knows that there is nothing between: this node need not look
-				f.gaps.note(r.jid, gap{after: r.latest, before: p.Number})
+			out := p.Clone()
+			out.Number = 0
+			if f.versioned() {
+				if r.latest == 0 {
+					previous, _ := r.spokenBefore(c, p.Number)
+					r.latest = previous.Number
+				}
+				out.Stamp = &stanza.Stamp{Previous: r.latest}
 			}
 			r.latest, r.spoke = p.Number, time.Now()
 			f.figures.said.Add(1)
 			f.figures.delivered.Add(int64(len(r.seats)))
-			out := p.Clone()
-			out.Number = 0
 			r.spread(c, r.everybody(), out)
 		}
 		if text, ok := newSubject(p); ok {

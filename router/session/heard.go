@@ -19,9 +19,10 @@ type PlaceOrder interface {
 	// Number returns the place of a message in the order of the log; 0: it is none that has one.
 	Number(p *stanza.Packet) uint64
 	// Follow says what a client gets that was sent the place's messages up to one number, and now gets p, whose number is
-	// n: those that it lacks before, and whether p itself is due. up is the number that it was sent then. It is called with
+	// n: those that it lacks before, and whether p itself is due. up is the number that it was sent then. gap reports that
+	// the client lacks messages, even if this node's log has none of them yet. It is called with
 	// the session locked: it may read the logs and the session's marks, and nothing else.
-	Follow(s *Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due bool, up uint64)
+	Follow(s *Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up uint64)
 }
 
 // heard is what a client has of a place: numbers of kept messages.
@@ -29,6 +30,9 @@ type heard struct {
 	place     jid.JID
 	sent      uint64
 	confirmed uint64 // by stream management
+
+	member      bool         // the session has the place's mark; false: not checked yet
+	own, others stanza.Order // of the latest self-presence, and of the latest presence of any occupant
 
 	// Messages that wait until this node's log can say what was before them: the first, and the latest. It has those between.
 	first, latest *stanza.Packet
@@ -39,6 +43,9 @@ const maxHeard = 1024
 
 // inOrder says what the client gets in place of p. The caller holds out.
 func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) {
+	if p.Stamp != nil && !s.current(p) {
+		return nil, false
+	}
 	o := s.t.Places
 	if o == nil || p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat {
 		return nil, true
@@ -48,16 +55,16 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 		return nil, true
 	}
 	h := s.heardOf(p.From.Bare())
-	before, due, up := o.Follow(s, h.sent, n, p)
+	before, due, gap, up := o.Follow(s, h.sent, n, p)
 	switch {
 	case h.first != nil && up > o.Number(h.first):
 		if n > o.Number(h.latest) {
 			h.latest = p
 		}
 		return nil, false
-	case len(before) == 0 && h.first == nil || up == h.sent:
+	case !gap && h.first == nil || up == h.sent:
 	case s.t.node.LastStored() >= n:
-		before, due, up = o.Follow(s, h.sent, n, p) // the log may have come that far only now
+		before, due, _, up = o.Follow(s, h.sent, n, p) // the log may have come that far only now
 	default: // the client lacks some, and may lack more than the log has here
 		if h.first == nil {
 			h.first, h.latest = p, p
@@ -148,6 +155,7 @@ func (s *Session) noteConfirmed(ps []*stanza.Packet) {
 		return
 	}
 	for _, p := range ps {
+		s.confirmRemoval(p)
 		if p.Kind != stanza.KindMessage || p.Type != stanza.TypeGroupchat {
 			continue
 		}

@@ -28,7 +28,12 @@ type marked struct {
 	m  map[string]map[*Session]struct{}
 }
 
+// update follows a change of a session's mark. The caller holds the session's mu.
 func (x *marked) update(s *Session, key, value string) {
+	if value == "" && (strings.HasPrefix(key, PlaceMark) || strings.HasPrefix(key, JoinMark)) {
+		_, name, _ := strings.Cut(key, "/")
+		s.unmarked(name)
+	}
 	if !strings.HasPrefix(key, PlaceMark) {
 		return
 	}
@@ -52,10 +57,9 @@ func (x *marked) update(s *Session, key, value string) {
 // forget drops a session that is no more.
 func (x *marked) forget(s *Session) {
 	s.mu.Lock()
-	keys := s.marks.Keys(PlaceMark)
-	s.mu.Unlock()
-	for _, k := range keys {
-		x.update(s, k, "")
+	defer s.mu.Unlock()
+	for key := range s.marks.m {
+		x.update(s, key, "")
 	}
 }
 

@@ -17,6 +17,7 @@ const (
 // The attributes that this package reads.
 const (
 	PlaceMark    = "place/"    // prefix of the attributes that name a service actor: "place/lobby@conference.example.com"
+	JoinMark     = "entering/" // prefix of those that name one which the session has asked to join
 	BacklogMark  = "backlog"   // more messages are queued than were offered; each confirmation asks for more
 	LastWordMark = "last-word" // a stanza that precedes the stream error if the account is deleted
 )

@@ -60,6 +60,9 @@ type Table struct {
 	Places   PlaceOrder
 	OnHeard  []func(place jid.JID, last map[jid.JID]uint64)
 
+	OnUnmarked func(place jid.JID, m Member)
+	OnRemoval  func(place, client jid.JID)
+
 	ctx    context.Context
 	self   uint32
 	node   Node

@@ -11,7 +11,7 @@ import (
 // trust each other to have validated the XML: a version byte, a kind byte, the
 // number in the message log as a varint, then type, id, lang, the three parts of from and of to, and the canonical inner
 // bytes, each with its length before it as a varint, then the number of
-// children and of each its namespace, name and size, and the gap before it.
+// children and of each its namespace, name and size, and the gap before it. A Stamp may follow.
 const binaryVersion = 1
 
 // MaxBinary is the largest binary packet that DecodeBinary takes, in bytes. Stanzas are bounded
@@ -36,7 +36,7 @@ func AppendBinary(dst []byte, p *Packet) []byte {
 		dst = binary.AppendUvarint(dst, uint64(c.End-c.Start))
 		end = c.End
 	}
-	return dst
+	return p.Stamp.appendBinary(dst)
 }
 
 func appendString(dst []byte, s string) []byte {
@@ -59,6 +59,7 @@ func DecodeBinary(b []byte) (*Packet, error) {
 		p.Inner = append([]byte(nil), inner...)
 	}
 	r.children(p, children)
+	p.Stamp = r.stamp()
 	if !r.ok || len(r.b) > 0 {
 		return nil, malformed
 	}

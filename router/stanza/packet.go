@@ -70,6 +70,7 @@ type Packet struct {
 	Inner    []byte  // canonical children, default namespace jabber:client in scope; shared, never changed
 	Children []Child // top-level child elements in order; shared, never changed
 	Number   uint64  // of a message in the message log: whoever has it confirms that; 0 = it is in no log
+	Stamp    *Stamp  // of a stanza from a MUC room; shared, never changed; nil = none
 }
 
 // whole is a new packet with room for its children, if they are few. Clones are made of the head alone.

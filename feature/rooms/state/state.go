@@ -29,9 +29,13 @@ const (
 	MaxAffiliations = 20_000    // of one room
 	MaxHats         = 500       // of one room
 	MaxInvited      = 500       // invitations of federated users per room; the oldest expires first
+	MaxKicks        = 1000      // kicked sessions per room; the oldest expires first
 )
 
-// AccessSince is the cluster version that stores federation access and invitations.
+// kickRetention is how long a kick is stored at least, unless MaxKicks displaces it. It exceeds any resumption timeout.
+const kickRetention = 48 * time.Hour
+
+// AccessSince is the cluster version that stores federation access, invitations and kicks.
 const AccessSince = 5
 
 // Tables of this module.
@@ -88,6 +92,9 @@ type Config = roomspb.Config
 // Hat is what somebody is in a room beside their affiliation (XEP-0317).
 type Hat = roomspb.Hat
 
+// Kick voids a session's membership as of a version, so that the session cannot return without joining.
+type Kick = roomspb.Kick
+
 // Person is what somebody is to a room.
 type Person struct {
 	JID         string // bare address, or a domain
@@ -115,13 +122,14 @@ type Change struct {
 	// From AccessSince on.
 	Federated *bool  // open the room to federation, or close it
 	Invite    string // bare JID of a federated user who was invited
+	Kicks     []*Kick
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
 // or is to be created and exists; TooLarge; BadRequest.
 func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
-		Federated: c.Federated, Invite: fsm.Text(c.Invite)}
+		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -175,6 +183,9 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		if err := countPersistent(tx, row.Config.GetPersistent(), body.Config.Persistent, body.Limit); err != nil {
 			return err
 		}
+		if tx.Version() >= AccessSince && row.Config.GetAnonymous() && !body.Config.Anonymous {
+			row.Disclosed = tx.Time().UnixNano()
+		}
 		row.Config = body.Config
 	}
 	if body.Subject != nil {
@@ -184,10 +195,11 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		row.Avatar = body.Avatar
 	}
 	if tx.Version() >= AccessSince {
-		if !have && body.Config == nil && (body.Federated != nil || body.Invite != "") {
+		if !have && body.Config == nil && (body.Federated != nil || body.Invite != "" || len(body.Kicks) > 0) {
 			return refuse(fault.NotFound, "there is no such room")
 		}
 		setRemoteAccess(&row, &body)
+		addKicks(&row, body.Kicks, tx.Time())
 	}
 	had := row.Owners
 	for _, a := range body.Affiliations {
@@ -214,6 +226,16 @@ func setRemoteAccess(row *roomspb.RoomRow, body *roomspb.Set) {
 	if body.Invite != "" {
 		row.Invited = append(row.Invited[max(0, len(row.Invited)+1-MaxInvited):], body.Invite)
 	}
+}
+
+// addKicks stores kicks and drops expired ones.
+func addKicks(row *roomspb.RoomRow, kicks []*Kick, now time.Time) {
+	row.Kicks = slices.DeleteFunc(row.Kicks, func(k *Kick) bool { return now.Sub(time.Unix(0, k.Time)) > kickRetention })
+	for _, k := range kicks {
+		k.Time = now.UnixNano()
+	}
+	row.Kicks = append(row.Kicks, kicks...)
+	row.Kicks = row.Kicks[max(0, len(row.Kicks)-MaxKicks):]
 }
 
 // tooLong says which text is over its limit; "" if none is.

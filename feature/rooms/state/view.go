@@ -18,9 +18,11 @@ type Room struct {
 	Created      time.Time
 	Owners       int
 	Affiliations int
-	Revision     uint64   // log index of the last change
-	Federated    bool     // federated users have the access of local users
-	Invited      []string // bare JIDs of invited federated users
+	Revision     uint64    // log index of the last change
+	Federated    bool      // federated users have the access of local users
+	Invited      []string  // bare JIDs of invited federated users
+	Kicks        []*Kick   // oldest first
+	Disclosed    time.Time // when it last became non-anonymous; zero: it never did
 }
 
 // Get returns a room; false if the log has nothing of it.
@@ -34,7 +36,10 @@ func Get(r fsm.Reader, room jid.JID) (Room, bool) {
 
 func decode(room jid.JID, row *roomspb.RoomRow) Room {
 	out := Room{JID: room, Config: row.Config, Avatar: row.Avatar, Created: time.Unix(0, row.Created).UTC(),
-		Owners: int(row.Owners), Affiliations: int(row.Affiliations), Revision: row.Revision, Federated: row.Federated, Invited: row.Invited}
+		Owners: int(row.Owners), Affiliations: int(row.Affiliations), Revision: row.Revision, Federated: row.Federated, Invited: row.Invited, Kicks: row.Kicks}
+	if row.Disclosed != 0 {
+		out.Disclosed = time.Unix(0, row.Disclosed).UTC()
+	}
 	if s := row.Subject; s != nil {
 		out.Subject = Subject{Text: s.Text, Nick: s.Nick, Time: time.Unix(0, s.Time).UTC()}
 	}
@@ -119,6 +124,24 @@ func MarkedNick(mark string) string {
 func Holder(r fsm.Reader, room jid.JID, nick string) (who string, ok bool) {
 	row, ok := r.Get(nicks, fsm.Key(room.Bare().String(), nick))
 	return string(row), ok
+}
+
+// EachReserved calls fn for the reserved nicknames of a room, with the bare JID of the holder.
+func EachReserved(r fsm.Reader, room jid.JID, fn func(nick, holder string)) {
+	r.Scan(nicks, fsm.Prefix(room.Bare().String()), nil, func(k, v []byte) bool {
+		fn(strings.Clone(fsm.SplitKey(k)[1]), string(v))
+		return true
+	})
+}
+
+// FormerAffiliation returns the affiliation before a change of the table Affiliations.
+func FormerAffiliation(c fsm.Change) Affiliation {
+	if c.Before == nil {
+		return None
+	}
+	var a roomspb.Affiliation
+	fsm.Decode(Affiliations, c.Before, &a)
+	return Affiliation(a.Affiliation)
 }
 
 // DecodePerson returns who became something else to which room; ok is false for a change of another table.

@@ -425,8 +425,9 @@ type Set struct {
 	Limit        uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`              // how many persistent rooms there may be
 	Create       bool                   `protobuf:"varint,7,opt,name=create,proto3" json:"create,omitempty"`            // refuse it if the room has a row
 	// From cluster version 5.
-	Federated     *bool  `protobuf:"varint,8,opt,name=federated,proto3,oneof" json:"federated,omitempty"` // absent: unchanged
-	Invite        string `protobuf:"bytes,9,opt,name=invite,proto3" json:"invite,omitempty"`              // bare JID of a federated user who was invited
+	Federated     *bool   `protobuf:"varint,8,opt,name=federated,proto3,oneof" json:"federated,omitempty"` // absent: unchanged
+	Invite        string  `protobuf:"bytes,9,opt,name=invite,proto3" json:"invite,omitempty"`              // bare JID of a federated user who was invited
+	Kicks         []*Kick `protobuf:"bytes,10,rep,name=kicks,proto3" json:"kicks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,6 +525,82 @@ func (x *Set) GetInvite() string {
 	return ""
 }
 
+func (x *Set) GetKicks() []*Kick {
+	if x != nil {
+		return x.Kicks
+	}
+	return nil
+}
+
+// Kick voids a session's membership as of a version.
+type Kick struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	Claims        uint64                 `protobuf:"varint,2,opt,name=claims,proto3" json:"claims,omitempty"`
+	Input         uint64                 `protobuf:"varint,3,opt,name=input,proto3" json:"input,omitempty"`
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"` // in nanoseconds; set when it is stored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Kick) Reset() {
+	*x = Kick{}
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Kick) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Kick) ProtoMessage() {}
+
+func (x *Kick) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Kick.ProtoReflect.Descriptor instead.
+func (*Kick) Descriptor() ([]byte, []int) {
+	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Kick) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *Kick) GetClaims() uint64 {
+	if x != nil {
+		return x.Claims
+	}
+	return 0
+}
+
+func (x *Kick) GetInput() uint64 {
+	if x != nil {
+		return x.Input
+	}
+	return 0
+}
+
+func (x *Kick) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 type Destroy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -533,7 +610,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +622,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +635,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Destroy) GetRoom() string {
@@ -577,15 +654,17 @@ type RoomRow struct {
 	Owners        uint32                 `protobuf:"varint,5,opt,name=owners,proto3" json:"owners,omitempty"`
 	Affiliations  uint32                 `protobuf:"varint,6,opt,name=affiliations,proto3" json:"affiliations,omitempty"`
 	Revision      uint64                 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
-	Federated     bool                   `protobuf:"varint,8,opt,name=federated,proto3" json:"federated,omitempty"` // federated users have the access of local users
-	Invited       []string               `protobuf:"bytes,9,rep,name=invited,proto3" json:"invited,omitempty"`      // federated users, oldest invitation first
+	Federated     bool                   `protobuf:"varint,8,opt,name=federated,proto3" json:"federated,omitempty"`  // federated users have the access of local users
+	Invited       []string               `protobuf:"bytes,9,rep,name=invited,proto3" json:"invited,omitempty"`       // federated users, oldest invitation first
+	Kicks         []*Kick                `protobuf:"bytes,10,rep,name=kicks,proto3" json:"kicks,omitempty"`          // oldest first
+	Disclosed     int64                  `protobuf:"varint,11,opt,name=disclosed,proto3" json:"disclosed,omitempty"` // when the room last became non-anonymous, in nanoseconds; 0: it never did
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RoomRow) Reset() {
 	*x = RoomRow{}
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +676,7 @@ func (x *RoomRow) String() string {
 func (*RoomRow) ProtoMessage() {}
 
 func (x *RoomRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +689,7 @@ func (x *RoomRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomRow.ProtoReflect.Descriptor instead.
 func (*RoomRow) Descriptor() ([]byte, []int) {
-	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
+	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RoomRow) GetConfig() *Config {
@@ -676,6 +755,20 @@ func (x *RoomRow) GetInvited() []string {
 	return nil
 }
 
+func (x *RoomRow) GetKicks() []*Kick {
+	if x != nil {
+		return x.Kicks
+	}
+	return nil
+}
+
+func (x *RoomRow) GetDisclosed() int64 {
+	if x != nil {
+		return x.Disclosed
+	}
+	return 0
+}
+
 type CountRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
@@ -685,7 +778,7 @@ type CountRow struct {
 
 func (x *CountRow) Reset() {
 	*x = CountRow{}
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +790,7 @@ func (x *CountRow) String() string {
 func (*CountRow) ProtoMessage() {}
 
 func (x *CountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +803,7 @@ func (x *CountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRow.ProtoReflect.Descriptor instead.
 func (*CountRow) Descriptor() ([]byte, []int) {
-	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
+	return file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CountRow) GetCount() uint32 {
@@ -765,7 +858,7 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xee\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa0\x03\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -775,12 +868,19 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06create\x18\a \x01(\bR\x06create\x12!\n" +
 	"\tfederated\x18\b \x01(\bH\x01R\tfederated\x88\x01\x01\x12\x16\n" +
-	"\x06invite\x18\t \x01(\tR\x06inviteB\t\n" +
+	"\x06invite\x18\t \x01(\tR\x06invite\x120\n" +
+	"\x05kicks\x18\n" +
+	" \x03(\v2\x1a.muster.feature.rooms.KickR\x05kicksB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
-	"_federated\"\x1d\n" +
+	"_federated\"b\n" +
+	"\x04Kick\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
+	"\x06claims\x18\x02 \x01(\x04R\x06claims\x12\x14\n" +
+	"\x05input\x18\x03 \x01(\x04R\x05input\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"\x1d\n" +
 	"\aDestroy\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\xba\x02\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\x8a\x03\n" +
 	"\aRoomRow\x124\n" +
 	"\x06config\x18\x01 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
 	"\asubject\x18\x02 \x01(\v2\x1d.muster.feature.rooms.SubjectR\asubject\x12\x16\n" +
@@ -790,7 +890,10 @@ const file_feature_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\faffiliations\x18\x06 \x01(\rR\faffiliations\x12\x1a\n" +
 	"\brevision\x18\a \x01(\x04R\brevision\x12\x1c\n" +
 	"\tfederated\x18\b \x01(\bR\tfederated\x12\x18\n" +
-	"\ainvited\x18\t \x03(\tR\ainvited\" \n" +
+	"\ainvited\x18\t \x03(\tR\ainvited\x120\n" +
+	"\x05kicks\x18\n" +
+	" \x03(\v2\x1a.muster.feature.rooms.KickR\x05kicks\x12\x1c\n" +
+	"\tdisclosed\x18\v \x01(\x03R\tdisclosed\" \n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05countB$Z\"muster/feature/rooms/state/roomspbb\x06proto3"
 
@@ -806,29 +909,32 @@ func file_feature_rooms_state_roomspb_rooms_proto_rawDescGZIP() []byte {
 	return file_feature_rooms_state_roomspb_rooms_proto_rawDescData
 }
 
-var file_feature_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_feature_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_feature_rooms_state_roomspb_rooms_proto_goTypes = []any{
 	(*Config)(nil),      // 0: muster.feature.rooms.Config
 	(*Hat)(nil),         // 1: muster.feature.rooms.Hat
 	(*Subject)(nil),     // 2: muster.feature.rooms.Subject
 	(*Affiliation)(nil), // 3: muster.feature.rooms.Affiliation
 	(*Set)(nil),         // 4: muster.feature.rooms.Set
-	(*Destroy)(nil),     // 5: muster.feature.rooms.Destroy
-	(*RoomRow)(nil),     // 6: muster.feature.rooms.RoomRow
-	(*CountRow)(nil),    // 7: muster.feature.rooms.CountRow
+	(*Kick)(nil),        // 5: muster.feature.rooms.Kick
+	(*Destroy)(nil),     // 6: muster.feature.rooms.Destroy
+	(*RoomRow)(nil),     // 7: muster.feature.rooms.RoomRow
+	(*CountRow)(nil),    // 8: muster.feature.rooms.CountRow
 }
 var file_feature_rooms_state_roomspb_rooms_proto_depIdxs = []int32{
 	1, // 0: muster.feature.rooms.Config.hats:type_name -> muster.feature.rooms.Hat
 	0, // 1: muster.feature.rooms.Set.config:type_name -> muster.feature.rooms.Config
 	2, // 2: muster.feature.rooms.Set.subject:type_name -> muster.feature.rooms.Subject
 	3, // 3: muster.feature.rooms.Set.affiliations:type_name -> muster.feature.rooms.Affiliation
-	0, // 4: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
-	2, // 5: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	5, // 4: muster.feature.rooms.Set.kicks:type_name -> muster.feature.rooms.Kick
+	0, // 5: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
+	2, // 6: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
+	5, // 7: muster.feature.rooms.RoomRow.kicks:type_name -> muster.feature.rooms.Kick
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_feature_rooms_state_roomspb_rooms_proto_init() }
@@ -843,7 +949,7 @@ func file_feature_rooms_state_roomspb_rooms_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_rooms_state_roomspb_rooms_proto_rawDesc), len(file_feature_rooms_state_roomspb_rooms_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

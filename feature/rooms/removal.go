@@ -1,0 +1,74 @@
+package rooms
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	message "muster/feature/message/state"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// A session that a room has removed does not resynchronize with it. The removal notice therefore stays in a mark until
+// the client confirms it, and is sent again if the client resumes at another node first.
+
+// removedMark begins those marks. The value is the session's claims, a space, and the notice.
+const removedMark = "removed/"
+
+// maxNotice bounds a stored notice, in bytes. A longer one is stored without its reason.
+const maxNotice = 1024
+
+func removedKey(room jid.JID) string { return removedMark + room.Bare().String() }
+
+// keepNotice stores a self-presence of type unavailable, unless the client asked to leave or cannot resume.
+func keepNotice(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *stanza.Element) {
+	codes, destroyed := x.All(stanza.NSMUCUser, "status"), x.Find(stanza.NSMUCUser, "destroy") != nil
+	if p.Stamp == nil || len(codes) == 1 && !destroyed || !message.Recorded(c.Messages(), at.ID) {
+		return
+	}
+	p = p.Without(func(ch *stanza.Child) bool { return ch.Space != stanza.NSMUCUser && ch.Space != nsOccupantID })
+	if len(p.Inner) > maxNotice {
+		b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser)
+		b.Leaf("item", "", "affiliation", x.Find(stanza.NSMUCUser, "item").Attr("affiliation"), "role", noRole.String())
+		if destroyed {
+			b.Leaf("destroy", "")
+		}
+		for _, status := range codes {
+			b.Leaf("status", "", "code", status.Attr("code"))
+		}
+		p = stanza.WithInner(p.Kind, p.Type, "", p.From, p.To, b.Bytes())
+	}
+	_ = c.SetMark(at, removedKey(p.From), strconv.FormatUint(at.Claims(), 10)+" "+string(p.AppendTo(nil))) // a session without room for it gets the notice once
+}
+
+// repeatNotices sends a resumed session the removal notices that its client has not confirmed.
+func repeatNotices(c *router.Ctx, at *router.Attached) {
+	now := strconv.FormatUint(at.Claims(), 10)
+	at.Marks(removedMark, func(key, value string) {
+		claims, xml, _ := strings.Cut(value, " ")
+		if p, err := stanza.ParsePacket([]byte(xml)); err == nil && claims != now {
+			_ = c.SetMark(at, key, now+" "+xml) // on failure it is repeated at the next attach
+			p.Stamp = &stanza.Stamp{Session: at.ID}
+			c.Deliver(at, p)
+		}
+	})
+}
+
+// noticeConfirmed tells a session's home that the client has a removal notice.
+func (f *Feature) noticeConfirmed(room, client jid.JID) {
+	ctx, cancel := context.WithTimeout(context.Background(), reportTime)
+	defer cancel()
+	_, _ = f.r.Ask(ctx, client, askNoticed, []byte(room.WithResource(client.Resource).String())) // else the client may get it twice
+}
+
+// dropNotice answers askNoticed.
+func dropNotice(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	if j, err := jid.Parse(string(body)); err == nil {
+		if at := c.SessionByResource(j.Resource); at != nil {
+			_ = c.SetMark(at, removedKey(j), "") // removing a mark cannot fail
+		}
+	}
+	reply(nil, nil)
+}

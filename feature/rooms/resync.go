@@ -1,0 +1,139 @@
+package rooms
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/feature/rooms/state"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// A session that attaches to a home sends its membership to each of its rooms. The room answers with the removal
+// notice, or with the presence that the client may have missed.
+
+// change dates a change of an occupant's presence.
+type change struct {
+	After  uint64    `json:"after"` // number of the last message before it
+	Time   time.Time `json:"time"`
+	serial uint64    // counts the changes at this node
+}
+
+func (r *room) nextChange() change {
+	r.serial++
+	return change{After: r.delivered, Time: time.Now(), serial: r.serial}
+}
+
+// departure is the last unavailable presence of a nickname.
+type departure struct {
+	change
+	User string `json:"user"` // bare JID
+}
+
+// departures are by nickname.
+type departures map[string]departure
+
+// maxDepartures bounds them per room. Beyond it the older half is dropped, and a resuming client may keep showing those occupants.
+const maxDepartures = 4096
+
+// merge adds the departures that are newer than those it has.
+func (d *departures) merge(more departures) {
+	for nick, left := range more {
+		if *d == nil {
+			*d = departures{}
+		}
+		if !left.Time.Before((*d)[nick].Time) {
+			(*d)[nick] = left
+		}
+	}
+	if all := *d; len(all) > maxDepartures {
+		oldest := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return all[a].Time.Compare(all[b].Time) })
+		for _, nick := range oldest[:len(oldest)-maxDepartures/2] {
+			delete(all, nick)
+		}
+	}
+}
+
+// noteDeparture records that the other occupants were sent an occupant's unavailable presence.
+func (r *room) noteDeparture(c *router.Ctx, o *occupant) {
+	left := departures{o.nick: {r.nextChange(), o.user.String()}}
+	r.departed.merge(left)
+	r.uncopied.merge(left)
+	r.scheduleCopy(c)
+}
+
+// takeBack answers askBack. If the client may lack messages, the answer is the number of the last one that it has.
+func (f *Feature) takeBack(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
+	if s, interrupted := r.resync(c, q); interrupted {
+		reply(numberAnswer(s.heard), nil)
+		r.pace(c, q.packet.From)
+		return
+	}
+	reply(nil, nil)
+}
+
+// resync applies a session's claim to be in the room. interrupted: it is in, and did not receive from the room for a while.
+func (r *room) resync(c *router.Ctx, q *question) (s *seat, interrupted bool) {
+	m, ok := parseMark(q.mark)
+	if !ok || r.outdated(q) {
+		return nil, false
+	}
+	s = r.seats[q.packet.From]
+	interrupted = s == nil || s.away || s.session != q.session || m.how == returning || m.predates(q.claims)
+	switch {
+	case s == nil:
+		s = r.readmit(c, q)
+	case s.session != q.session && r.void(q.session, m):
+		s = nil
+	default:
+		r.reseat(c, s, q)
+	}
+	if s == nil {
+		r.notifyRemoved(c, q)
+		return nil, false
+	}
+	r.resend(c, s, m, interrupted)
+	return s, interrupted
+}
+
+// lossWindow is how far back presence may have been lost or overtaken when a session's home changes: longer than a failover takes.
+const lossWindow = 30 * time.Second
+
+// resend sends a client the presence that it may have missed. After an interruption that is every change since the
+// last message that it confirmed, and otherwise the changes within lossWindow.
+func (r *room) resend(c *router.Ctx, s *seat, m mark, interrupted bool) {
+	missed := func(ch change) bool {
+		return ch.serial >= s.welcomed && (interrupted && ch.After >= s.heard || time.Since(ch.Time) < lossWindow)
+	}
+	unwelcomed := interrupted && s.heard <= s.joined // it has confirmed nothing since the occupant list
+	var all []*stanza.Packet
+	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
+		left, o := r.departed[nick], r.nicks[nick]
+		if who, err := jid.Parse(left.User); err == nil && missed(left.change) && (o == nil || o != s.who && !r.told(o)) {
+			was := &occupant{nick: nick, user: who, is: r.person(c, who).Affiliation, id: r.occupantID(c, who)}
+			all = append(all, r.stamped(r.presence(was, stanza.TypeUnavailable, jid.JID{}, event{none: true}), nil))
+		}
+	}
+	for _, o := range r.occupants {
+		if o != s.who && r.told(o) && (unwelcomed || missed(o.changed)) {
+			all = append(all, r.stamped(r.view(o, r.open(s.who)), nil))
+		}
+	}
+	// The room's next node takes nickname and role from the mark, which only a self-presence updates.
+	if o := s.who; interrupted || missed(o.changed) || m.nick != o.nick || m.role != o.role || m.owner != (o.is == state.Owner) {
+		all = append(all, r.stamped(r.selfView(o, s, event{}), s))
+	}
+	if unwelcomed {
+		all = append(all, r.subjectMessage())
+	}
+	if !interrupted {
+		if last := r.lastMessage(c); last != nil {
+			all = append(all, last)
+		}
+	}
+	if len(all) > 0 {
+		c.RouteAll(s.jid, all)
+	}
+}

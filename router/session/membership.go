@@ -1,0 +1,87 @@
+package session
+
+import (
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// A session's node is the authority on which MUC rooms the session is in: it outlives the user's home, and the room
+// notices by itself when that node fails.
+
+// Member identifies a session of this node towards a place.
+type Member struct {
+	Session uint64
+	Claims  uint64  // how often it was resumed at another node
+	JID     jid.JID // full
+}
+
+// Membership is a session's state towards a place.
+type Membership struct {
+	Member
+	Mark     string         // the value of its PlaceMark; "": it is not in the place
+	Joining  bool           // it has the JoinMark
+	Settled  uint64         // the marks reflect the input up to this number
+	Received uint64         // number of its latest input
+	Presence *stanza.Packet // last published; nil: not available
+}
+
+// confirmRemoval calls OnRemoval if the client has confirmed a removal notice.
+func (s *Session) confirmRemoval(p *stanza.Packet) {
+	if fn := s.t.OnRemoval; fn != nil && p.IsRemoval() {
+		go s.t.node.Guard("removal", func() { fn(p.From.Bare(), s.full) })
+	}
+}
+
+// Membership returns the state of a session towards a place; false if this node does not have the session.
+func (t *Table) Membership(session uint64, place jid.JID) (Membership, bool) {
+	s := t.Get(session)
+	if s == nil {
+		return Membership{}, false
+	}
+	name := place.Bare().String()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Membership{Member: Member{s.id, s.claims, s.full}, Mark: s.marks.m[PlaceMark+name], Joining: s.marks.m[JoinMark+name] != "",
+		Settled: s.settled, Received: s.seq, Presence: s.presence}, s.state != finished
+}
+
+// unmarked calls the OnUnmarked hook. The caller holds mu.
+func (s *Session) unmarked(name string) {
+	if place, err := jid.Parse(name); err == nil && s.t.OnUnmarked != nil {
+		s.t.OnUnmarked(place, Member{s.id, s.claims, s.full})
+	}
+}
+
+// current reports whether a stamped stanza is due. It rejects presence that a later one has overtaken, and everything
+// but the removal notice from a place that the session is not in. The caller holds out.
+func (s *Session) current(p *stanza.Packet) bool {
+	h, stamp := s.heardOf(p.From.Bare()), p.Stamp
+	own := stamp.Session != 0
+	if !h.member && !p.IsRemoval() && !s.belongs(h) {
+		return false
+	}
+	switch {
+	case p.Kind != stanza.KindPresence:
+		return true
+	case own && stamp.Order.Before(h.own), !own && stamp.Order.Before(h.others):
+		return false
+	case own:
+		h.own = stamp.Order
+	}
+	if h.others.Before(stamp.Order) {
+		h.others = stamp.Order
+	}
+	return true
+}
+
+// belongs reports whether the session is in a place or joining it. The caller holds out.
+func (s *Session) belongs(h *heard) bool {
+	name := h.place.String()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.member = s.marks.m[PlaceMark+name] != ""; h.member || s.marks.m[JoinMark+name] != "" {
+		return true
+	}
+	s.unmarked(name)
+	return false
+}
