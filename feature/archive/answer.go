@@ -37,6 +37,18 @@ func result(m *message.Message, queryID string, owner, to jid.JID) *stanza.Packe
 	return stanza.WithInner(stanza.KindMessage, "", "", owner, to, b.Bytes())
 }
 
+// asRoomMessage returns a message of a room's archive without its recipient, and if wanted with its author's real JID (XEP-0313 section 6.1.2).
+func asRoomMessage(m *message.Message, realJID bool) []byte {
+	p, err := stanza.ParsePacket(m.XML)
+	if err != nil {
+		return m.XML
+	}
+	if realJID && p.From.Resource != "" && m.From != m.To && !p.Has(stanza.NSMUCUser, "x") {
+		p = p.With(stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Leaf("item", "", "jid", m.From).Bytes())
+	}
+	return p.AppendWithTo(nil, jid.JID{})
+}
+
 // The ends of a canonical message.
 var (
 	head  = []byte("<message")

@@ -5,7 +5,8 @@
 // Invariants: only its owner's clients read an archive; a page's messages come
 // in order, from one consistent view and before the answer that ends it; they
 // are what was archived, byte by byte, with the archive's id added, except
-// for tombstones of moderated messages. Reading happens outside the actor. Its work
+// for tombstones of moderated messages and the addressing of room messages.
+// Reading happens outside the actor. Its work
 // and size are bounded, apart from one scan for retractions per actor.
 package archive
 
@@ -92,15 +93,18 @@ func ownOnly(h router.IQHandler) router.IQHandler {
 	}
 }
 
+// Authors reports whether the reader of a room's archive may see the real JID of a message's author.
+type Authors func(m *message.Message) bool
+
 // Serve answers a request for the archive of a place, in its actor: a room's. The
 // caller has seen to it that the sender may read it. False: it is no such request.
-func Serve(c *router.Ctx, iq *stanza.Packet) bool {
+func Serve(c *router.Ctx, iq *stanza.Packet, authors Authors) bool {
 	payload, _ := iq.Payload()
 	switch {
 	case payload.Space != stanza.NSMAM || !iq.IsRequest():
 		return false
 	case payload.Local == "query":
-		query(c, iq)
+		serveQuery(c, iq, authors)
 	case payload.Local == "metadata":
 		metadata(c, iq)
 	default:
@@ -109,7 +113,10 @@ func Serve(c *router.Ctx, iq *stanza.Packet) bool {
 	return true
 }
 
-func query(c *router.Ctx, iq *stanza.Packet) {
+func query(c *router.Ctx, iq *stanza.Packet) { serveQuery(c, iq, nil) }
+
+// serveQuery answers a query. authors is nil for a user's archive.
+func serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	if iq.Type == stanza.TypeGet {
@@ -132,6 +139,10 @@ func query(c *router.Ctx, iq *stanza.Packet) {
 	index, room := router.Value(c.Actor, retractionsKey{}, func() *retractions { return &retractions{owner: req.Owner} }), !c.Own()
 	read(c, iq, func(ctx context.Context, r fsm.Reader) (err error) {
 		page, err = index.read(ctx, r, req, room)
+		for i := 0; room && i < len(page.Messages); i++ {
+			m := &page.Messages[i]
+			m.XML = asRoomMessage(m, authors(m))
+		}
 		return err
 	}, func(c *router.Ctx) {
 		for _, p := range results(&page, req, c.User(), iq.From) {

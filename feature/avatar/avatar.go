@@ -33,7 +33,10 @@ const (
 )
 
 // Feature keeps pictures.
-type Feature struct{ reg *router.Registry }
+type Feature struct {
+	reg      *router.Registry
+	onChange []func(user jid.JID)
+}
 
 var _ router.Feature = (*Feature)(nil)
 
@@ -162,11 +165,17 @@ func (*Feature) Complete(r fsm.Reader, user jid.JID, p *stanza.Packet) *stanza.P
 	return p.Without(isUpdate).With(stanza.NewBuilder("").Open("x", stanza.NSVCardUpdate).TextElement("photo", "", now.id).Bytes())
 }
 
+// OnChange implements rooms.Avatars. Call it before Setup.
+func (f *Feature) OnChange(fn func(user jid.JID)) { f.onChange = append(f.onChange, fn) }
+
 // changed has the presence of the user's clients say it when there is another picture.
 func (f *Feature) changed(ch fsm.Change) {
 	owner, node, _ := state.DecodeKey(ch)
 	if node != metadataNode || ch.After == nil {
 		return
+	}
+	for _, fn := range f.onChange {
+		fn(owner)
 	}
 	f.reg.Router().Active(owner, func(c *router.Ctx) {
 		for _, at := range c.Sessions() {

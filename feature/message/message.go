@@ -85,7 +85,7 @@ func (f *Feature) Entry(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) {
 		return nil
 	}
-	return f.entry(c, p, how == archived)
+	return f.entry(c, p, how == archived && !furtherCopy(c, p))
 }
 
 // Together implements router.Keeper. Each message allows one less to wait than the one before it, so that all behind one

@@ -43,7 +43,7 @@ func lasting(p *stanza.Packet) lastingKind {
 		return archived
 	}
 	for _, c := range p.Children {
-		if worthKeeping[c.Space] && (c.Space != stanza.NSReceipts || c.Local == "received") {
+		if worthKeeping[c.Space] && (c.Space != stanza.NSReceipts || c.Local == "received") && (c.Space != stanza.NSMUCUser || isInvitation(p)) {
 			return archived
 		}
 	}

@@ -140,12 +140,18 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	if len(all) == 0 || !readable(p) || p.Has(stanza.NSDelay, "delay") || f.r.Live().String(forRooms) == "none" {
 		return
 	}
-	m, ok := saidAs(c, p)
-	if !ok || m.From == c.User().String() {
+	m, local := saidAs(c, p)
+	if local && m.From == c.User().String() {
 		return
 	}
 	for _, at := range to {
-		if !f.concerns(c.State(), p, c.User(), nickOf(at, p.From)) {
+		nick := nickOf(at, p.From)
+		if !local {
+			if nick = remoteNick(at, p.From); nick == "" || nick == p.From.Resource {
+				continue
+			}
+		}
+		if !f.concerns(c.State(), p, c.User(), nick) {
 			continue
 		}
 		for _, s := range all {
@@ -156,6 +162,18 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	}
 }
 
+// remoteNick returns the nickname under which a session joined a room of a component or another server; "" if it did
+// not. After a change of nickname it has several: the sender's is preferred, so that its own messages are recognized.
+func remoteNick(at *router.Attached, sender jid.JID) (nick string) {
+	prefix := router.DirectedMark + sender.Bare().String() + "/"
+	at.Marks(prefix, func(key, _ string) {
+		if nick == "" || nick != sender.Resource {
+			nick = key[len(prefix):]
+		}
+	})
+	return nick
+}
+
 // saidAs returns what the log has of a message of a room.
 func saidAs(c *router.Ctx, p *stanza.Packet) (message.Message, bool) {
 	for i := len(p.Children) - 1; i >= 0; i-- { // the room's id comes last
@@ -164,7 +182,7 @@ func saidAs(c *router.Ctx, p *stanza.Packet) (message.Message, bool) {
 			continue
 		}
 		if el := p.Element(ch); el.Attr("by") == p.From.Bare().String() {
-			return message.ByNumber(c.Messages(), message.NumberOf(el.Attr("id")))
+			return message.ByID(c.Messages(), el.Attr("by"), el.Attr("id"))
 		}
 	}
 	return message.Message{}, false

@@ -84,7 +84,8 @@ func (r *room) list(c *router.Ctx, iq *stanza.Packet, item *stanza.Element) {
 	b := stanza.NewBuilder("").Open("query", stanza.NSMUCAdmin)
 	if name, ok := item.LookupAttr("affiliation"); ok {
 		is, known := state.ParseAffiliation(name)
-		readable := by.Affiliation >= state.Admin || at != nil && r.mayRead(at.who, is)
+		absent := &occupant{is: by.Affiliation, role: r.roleFor(by.Affiliation)}
+		readable := by.Affiliation >= state.Admin || at != nil && r.mayRead(at.who, is) || at == nil && by.Affiliation == state.Member && r.mayRead(absent, is)
 		switch {
 		case !known || is == state.None:
 			r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "there is no list "+name))
@@ -149,16 +150,21 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 	switch {
 	case by < state.Admin:
 		return p, stanza.NewError(stanza.Forbidden, "only room admins and owners may do that")
-	case by == state.Admin && (have.Affiliation >= state.Admin || is >= state.Admin):
-		return p, stanza.NewError(stanza.NotAllowed, "only owners may change the admin and owner lists")
-	case is == state.Outcast && who.Bare() == from.Bare():
+	case is == state.Outcast && who.Bare() == from.Bare(): // XEP-0045 section 9.1
 		return p, stanza.NewError(stanza.Conflict, "you cannot ban yourself")
+	case is == state.Outcast && by == state.Admin && have.Affiliation >= state.Admin:
+		return p, stanza.NewError(stanza.NotAllowed, "only owners may ban room admins and owners")
+	case by == state.Admin && (have.Affiliation >= state.Admin || is >= state.Admin): // sections 10.5 and 10.8
+		return p, stanza.NewError(stanza.Forbidden, "only owners may change the admin and owner lists")
 	case r.f.isRoom(who):
 		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}
 	p = state.Person{JID: who.Bare().String(), Affiliation: is, Reason: item.Find(stanza.NSMUCAdmin, "reason").Text()}
 	if is >= state.Member && item.Attr("jid") != "" {
 		p.Nick = item.Attr("nick")
+	}
+	if p.Nick != "" && r.reservedForOther(c, p.Nick, who) {
+		return p, stanza.NewError(stanza.Conflict, "this nickname is reserved for another user")
 	}
 	return p, nil
 }
@@ -213,12 +219,14 @@ func (f *Feature) personChanged(ch fsm.Change) {
 	if !ok {
 		return
 	}
+	was := state.FormerAffiliation(ch)
 	f.r.Active(where, func(c *router.Ctx) {
-		f.in(c, func(c *router.Ctx, r *room) { r.personChanged(c, p) })
+		f.room(c).reserved = nil
+		f.in(c, func(c *router.Ctx, r *room) { r.personChanged(c, p, was) })
 	})
 }
 
-func (r *room) personChanged(c *router.Ctx, p state.Person) {
+func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliation) {
 	if _, ok := c.State().Get(state.Rooms, []byte(r.jid.String())); !ok {
 		return // the affiliations of a destroyed room
 	}
@@ -226,11 +234,29 @@ func (r *room) personChanged(c *router.Ctx, p state.Person) {
 		r.reconfigured(c)
 	}
 	defer r.listsChanged(c, p)
+	shown := false
 	for _, o := range slices.Clone(r.occupants) {
 		if o.user.String() == p.JID || o.user.Domain == p.JID {
+			shown = shown || r.told(o)
 			r.review(c, o, p.Reason)
 		}
 	}
+	if !shown && was != p.Affiliation && max(was, p.Affiliation) >= state.Member {
+		r.announceAffiliation(c, p)
+	}
+}
+
+// announceAffiliation tells the occupants who may read the member list of a change that no presence shows (XEP-0045
+// section 9.3). OMEMO clients choose their recipients by it. Clients that keep versioned lists get listsChanged instead.
+func (r *room) announceAffiliation(c *router.Ctx, p state.Person) {
+	var to []*seat
+	for _, s := range r.everybody() {
+		if !s.lists && r.mayRead(s.who, state.Member) {
+			to = append(to, s)
+		}
+	}
+	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String(), "role", noRole.String())
+	r.spread(c, to, r.ofTheMoment(b))
 }
 
 // roomChanged follows the log: a room is set up differently, or is no more.

@@ -117,14 +117,22 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 
 // history reads the room's archive (XEP-0313).
 func (r *room) history(c *router.Ctx, iq *stanza.Packet) {
-	switch refusal := r.access(c, iq.From).decide(toReadArchive); {
+	who := r.access(c, iq.From)
+	switch refusal := who.decide(toReadArchive); {
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 	case refusal != nil:
 		r.refuse(c, iq, refusal)
-	case !archive.Serve(c, iq):
+	case !archive.Serve(c, iq, r.authors(c, who)):
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
+}
+
+// authors says whose real JIDs a reader of the archive sees. What was posted while the room was semi-anonymous stays so.
+func (r *room) authors(c *router.Ctx, reader access) archive.Authors {
+	stored, _ := state.Get(c.State(), r.jid)
+	all, anonymous := reader.role == moderator || reader.affiliation >= state.Admin, r.config.Anonymous
+	return func(m *message.Message) bool { return all || !anonymous && !m.Time.Before(stored.Disclosed) }
 }
 
 // info describes the room (XEP-0045 section 6.4).
@@ -308,7 +316,7 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 			r.refuse(c, iq, stanza.NewError(stanza.NotAcceptable, "exactly one nickname is required"))
 			return
 		}
-		if r.taken(nick.Resource, iq.From.Bare()) {
+		if r.taken(nick.Resource, iq.From.Bare()) || r.reservedForOther(c, nick.Resource, iq.From) {
 			r.refuse(c, iq, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
 			return
 		}

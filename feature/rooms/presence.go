@@ -67,7 +67,7 @@ func (r *room) idElement(o *occupant) []byte {
 // presence renders what is told of an occupant; real is the address that is shown, or zero.
 func (r *room) presence(o *occupant, typ string, real jid.JID, e event) *stanza.Packet {
 	inner := append(append(append([]byte(nil), o.inner...), r.idElement(o)...), r.hats(o.user)...)
-	return stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), jid.JID{}, append(inner, r.x(o, real, e)...))
+	return r.withAvatar(o, stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), jid.JID{}, append(inner, r.x(o, real, e)...)))
 }
 
 // open reports whether a viewer sees real addresses.
@@ -348,7 +348,6 @@ const roomsSince = 2
 // admit says why somebody may not enter; nil if they may.
 func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error {
 	nick := p.To.Resource
-	holder, reserved := state.Holder(c.State(), r.jid, nick)
 	have := r.nicks[nick]
 	x, _ := p.Child(stanza.NSMUC, "x")
 	who.password = p.Element(x).Find(stanza.NSMUC, "password").Text()
@@ -356,7 +355,7 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 		return refusal
 	}
 	switch {
-	case r.taken(nick, p.From.Bare()) || reserved && holder != p.From.Bare().String():
+	case r.taken(nick, p.From.Bare()) || r.reservedForOther(c, nick, p.From):
 		return stanza.NewError(stanza.Conflict, "this nickname is in use by another user")
 	case badNick(nick):
 		return stanza.NewError(stanza.NotAcceptable, "a nickname must have visible characters and at most "+strconv.Itoa(maxNick)+" bytes")
@@ -406,9 +405,8 @@ func (r *room) welcome(c *router.Ctx, s *seat, p *stanza.Packet, e event) {
 // rename gives an occupant another nickname (XEP-0045 section 7.6).
 func (r *room) rename(c *router.Ctx, s *seat, p *stanza.Packet) {
 	o, nick := s.who, p.To.Resource
-	holder, reserved := state.Holder(c.State(), r.jid, nick)
 	switch {
-	case r.nicks[nick] != nil || r.taken(nick, o.user) || reserved && holder != o.user.String():
+	case r.nicks[nick] != nil || r.taken(nick, o.user) || r.reservedForOther(c, nick, o.user):
 		r.refuse(c, p, stanza.NewError(stanza.Conflict, "this nickname is in use by another user"))
 		return
 	case badNick(nick):

@@ -4,7 +4,10 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/archive"
+	message "muster/feature/message/state"
 	"muster/feature/rooms/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
@@ -34,14 +37,35 @@ func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
 	case r.open(o) && !c.Router().ScreenStored(o.user, p).Passes(): // where people do not see who somebody is, an answer would tell who blocks
 		r.refuse(c, p, stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
-		p = r.sanitize(p)
-		out := p.With(append(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes(), r.idElement(s.who)...)).Clone()
+		p = r.sanitize(p).With(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes())
+		out := p.With(r.idElement(s.who))
 		out.From = r.jid.WithResource(s.who.nick)
-		for _, to := range o.seats {
-			r.expectAnswer(relay{to.jid, s.who.nick, p.ID}, p.From)
-			r.send(c, to, out)
+		seats := slices.DeleteFunc(slices.Clone(o.seats), func(s *seat) bool { return s.away })
+		if len(seats) == 0 { // it is stored as an offline message
+			seats = o.seats[:1]
 		}
+		for _, to := range seats {
+			r.expectAnswer(relay{to.jid, s.who.nick, p.ID}, p.From)
+			c.Route(addressed(out, to.jid))
+		}
+		r.archiveSent(c, p)
 	}
+}
+
+// archiveSent adds a private message to the archive of its local sender (XEP-0313 section 6.1.1).
+// An older node would take the entry for a message to all occupants.
+func (r *room) archiveSent(c *router.Ctx, p *stanza.Packet) {
+	from := p.From.Bare()
+	if !lasts(p) || !r.f.versioned() || !r.f.r.IsUser(from) || !archive.Keeps(r.f.r.Live(), c.State(), from, p.To) {
+		return
+	}
+	put := message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin(p.To, &question{packet: p}), KeepSent: true}
+	put.SenderID, put.RecipientID = archiveIDs()
+	c.ProposeMessage(func(_ *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			r.f.r.Logger().Warn("private_message_not_archived", "user", from, "room", r.jid, "error", res.Err)
+		}
+	}, message.PutEntry(put))
 }
 
 // toRoom handles a message to the room that is not for everybody to read:

@@ -60,6 +60,7 @@ type room struct {
 	tombstones map[uint64]*tombstone // by session ID
 	kicks      []*state.Kick         // stored in the control log
 	serial     uint64                // counts presence changes
+	reserved   map[string]string     // what a reserved nickname looks like → bare JID of its holder; nil: not loaded
 	departed   departures
 	uncopied   departures // not yet sent to the backup
 }
@@ -138,7 +139,8 @@ type occupant struct {
 	inner []byte            // what the client says in its presence
 	shown [2]*stanza.Packet // the presence without and with the real address, as others get it
 
-	changed change // its latest presence
+	changed       change // its latest presence
+	avatarChanged bool   // since it joined
 
 	borrowed bool // owner only as a service administrator
 }

@@ -81,6 +81,7 @@ type Feature struct {
 	reg        *router.Registry
 	r          *router.Router
 	components Components
+	avatars    Avatars
 	serves     func(domain string) bool // whether a domain holds rooms
 	domains    func() []string          // where clients look for rooms
 	lost       lostSessions

@@ -131,12 +131,18 @@ func origin(room jid.JID, q *question) message.Origin {
 	return o
 }
 
-// record has a message written to the log. stored hands it out.
-func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin message.Origin, done func(error)) {
+// archiveIDs returns the random parts of a message's two archive IDs.
+func archiveIDs() (sender, recipient uint64) {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
+	return binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:])
+}
+
+// record has a message written to the log. stored hands it out.
+func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin message.Origin, done func(error)) {
+	senderID, recipientID := archiveIDs()
 	entry := message.PutEntry(message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin,
-		SenderID: binary.BigEndian.Uint64(id[:8]), RecipientID: binary.BigEndian.Uint64(id[8:]), KeepReceived: true})
+		SenderID: senderID, RecipientID: recipientID, KeepReceived: true})
 	r.recording++
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
 		r.recording--
@@ -153,7 +159,7 @@ func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin mess
 // stored hands a message of the log to everybody who is here.
 func (f *Feature) stored(c *router.Ctx, p *stanza.Packet) {
 	f.in(c, func(c *router.Ctx, r *room) {
-		if p.Number <= r.delivered {
+		if p.Number <= r.delivered || p.Type != stanza.TypeGroupchat { // else a private message, for its sender's archive
 			return
 		}
 		r.delivered = p.Number
@@ -239,12 +245,7 @@ func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet
 	if w.messages == 0 || w.bytes == 0 {
 		return nil
 	}
-	page, err := message.Read(c.Messages(), message.Query{Owner: r.jid.String(), Start: w.since, Last: true, Max: w.messages,
-		MaxBytes: max(w.bytes, 0), Match: spoken})
-	if err != nil {
-		return nil
-	}
-	list := archive.WithoutModerated(c.Messages(), r.jid.String(), page.Messages)
+	list := archive.WithoutModerated(c.Messages(), r.jid.String(), r.readHistory(c, w))
 	for size := 0; w.bytes > 0 && len(list) > 0; {
 		if size = weight(list); size <= w.bytes {
 			break
@@ -302,7 +303,7 @@ func (r *room) change(c *router.Ctx, ch state.Change, done func(c *router.Ctx, e
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
 		r.writing--
 		if res.Err == nil {
-			r.row = true
+			r.row, r.reserved = true, nil
 		}
 		done(c, res.Err)
 		r.written(c)

@@ -60,6 +60,7 @@ func Features(release string) []router.Feature {
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad)
 	federated := federation.New(queue).Contacts(roster.Told)
+	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
 	all := []router.Feature{
 		blocking.New(), // first: what it refuses, nobody else sees

@@ -1,0 +1,53 @@
+package rooms
+
+import (
+	"cmp"
+	"slices"
+
+	message "muster/feature/message/state"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// historyRank says how much a message deserves a place in the join history.
+type historyRank uint8
+
+const (
+	omitted    historyRank = iota // read markers, subjects, attendance
+	annotation                    // reactions and other payloads: only if there is room
+	content                       // text, encrypted text and retractions
+)
+
+func rankOf(m *message.Message) historyRank {
+	p, err := stanza.ParsePacket(m.XML)
+	if err != nil {
+		return omitted
+	}
+	_, subject := newSubject(p)
+	switch {
+	case subject || p.Has(nsAttendance, ""):
+		return omitted
+	case p.Has(stanza.NSClient, "body") || p.Has(nsRetract, "") || slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Local == "encrypted" }):
+		return content
+	case p.Has(stanza.NSMarkers, "") && !p.Has(stanza.NSMarkers, "markable") || p.Has(stanza.NSReceipts, "received"):
+		return omitted
+	}
+	return annotation
+}
+
+// readHistory returns the messages for a joining client, oldest first.
+func (r *room) readHistory(c *router.Ctx, w wanted) (list []message.Message) {
+	for _, rank := range []historyRank{content, annotation} {
+		if len(list) == w.messages {
+			break
+		}
+		page, err := message.Read(c.Messages(), message.Query{Owner: r.jid.String(), Start: w.since, Last: true, Max: w.messages - len(list),
+			MaxBytes: max(w.bytes, 0), Match: func(m *message.Message) bool { return rankOf(m) == rank }})
+		if err != nil {
+			break
+		}
+		list = append(list, page.Messages...)
+	}
+	slices.SortStableFunc(list, func(a, b message.Message) int { return cmp.Compare(a.Number, b.Number) })
+	return list
+}
