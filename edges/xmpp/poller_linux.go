@@ -281,6 +281,13 @@ func (w *wire) writeOnce(fd uintptr) {
 // atOnce reads or writes a descriptor that never waits. The scheduler is not told: it would look after
 // every such call whether another goroutine should have the processor meanwhile.
 func atOnce(call, fd uintptr, b []byte) (int, error) {
+	// Only the wrappers tell the race detector that a write to a socket happens before its read.
+	if raceDetector && call == syscall.SYS_READ {
+		return syscall.Read(int(fd), b)
+	}
+	if raceDetector && call == syscall.SYS_WRITE {
+		return syscall.Write(int(fd), b)
+	}
 	n, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 	if errno != 0 {
 		return -1, errno

@@ -1,0 +1,5 @@
+//go:build !race
+
+package xmpp
+
+const raceDetector = false
