@@ -102,6 +102,9 @@ func TestSlowLink(t *testing.T) {
 	const rate = 10_000_000 / 8
 	for size, records := range map[int]int{2 << 10: 500, 100 << 10: 100, 600 << 10: 20} {
 		t.Run(fmt.Sprint(size>>10, " KiB a record"), func(t *testing.T) {
+			if testing.Short() && size > 2<<10 {
+				t.Skip("copying large records is slow under the race detector")
+			}
 			bubble(t, func(t *testing.T) {
 				c := newClusterOf(t, MessageLog, 3, Timing{SnapshotThreshold: 1 << 30, TrailingLogs: 1 << 18})
 				late := c.follower()
