@@ -106,7 +106,7 @@
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0060.html"/>
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.30.0</xmpp:version>
-        <xmpp:note xml:lang="en">PEP only: no standalone service, collections or digests; publishers also have read access; presence-based subscription options apply to local users only</xmpp:note>
+        <xmpp:note xml:lang="en">PEP and a service at pubsub.DOMAIN; no collections or digests; publishers also have read access; presence-based subscription options apply to local users only</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

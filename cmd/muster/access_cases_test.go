@@ -91,6 +91,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		return files.PutEntry(files.File{ID: fileID, Owner: bob, Name: "plan.txt", Size: 4, Digest: make([]byte, 32), Copy: fileID, Object: fileID})
 	})
 	withNode := write(func() *log.Entry { return pubsub.CreateEntry(jid.MustParse(alice), "urn:test:notes", nil) })
+	withServiceNode := write(func() *log.Entry {
+		return pubsub.CreateServiceEntry(jid.MustParse("pubsub.x.test"), "company-news", jid.MustParse(alice), nil)
+	})
+	serviceNode := object{"service": "pubsub.x.test", "node": "company-news"}
 	withReport := write(func() *log.Entry {
 		return reports.PutEntry(reports.Report{Reporter: jid.MustParse(alice), Reported: jid.MustParse(bob), Reason: "urn:xmpp:reporting:spam", Text: "sells pills"})
 	})
@@ -222,9 +226,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 			effect: has("presence.explain", ofAlice, "dentist", true)}},
 		"node.site": {{in: object{"name": "n1", "body": object{"site": "east"}}, cli: "node site n1 east", web: "POST nodes/n1/site?site=east",
 			prepare: first("node.site", object{"name": "n1", "body": object{"site": ""}})}},
-		"publisher.move": {{in: object{"name": "n1"}, cli: "publisher move n1", web: "POST nodes/n1/publisher", noop: true}},
-		"pubsub.delete":  {{in: object{"user": alice, "node": "urn:test:notes"}, prepare: withNode}},
-		"pubsub.list":    {{in: ofAlice, prepare: withNode, shows: "urn:test:notes"}},
+		"publisher.move":             {{in: object{"name": "n1"}, cli: "publisher move n1", web: "POST nodes/n1/publisher", noop: true}},
+		"pubsub.service-affiliation": {{in: object{"service": "pubsub.x.test", "node": "company-news", "jid": bob, "affiliation": "member"}, prepare: both(first("pubsub.service-delete", serviceNode), withServiceNode)}},
+		"pubsub.service-delete":      {{in: serviceNode, prepare: withServiceNode}},
+		"pubsub.service-list":        {{in: object{}, prepare: withServiceNode, shows: "company-news"}},
+		"pubsub.service-show":        {{in: serviceNode, prepare: withServiceNode, shows: alice}},
+
+		"pubsub.delete": {{in: object{"user": alice, "node": "urn:test:notes"}, prepare: withNode}},
+		"pubsub.list":   {{in: ofAlice, prepare: withNode, shows: "urn:test:notes"}},
 
 		"replication.compare": {{cli: "replication status"}},
 		"replication.status":  {{cli: "replication runtimestate", shows: "n1"}},

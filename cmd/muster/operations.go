@@ -52,7 +52,7 @@ var groupHelp = map[string]string{
 	"file":       "Manage uploaded files and file storage.",
 	"phone":      "Manage users' SIP credentials and directory numbers.",
 	"presence":   "Show, explain and override composed presence.",
-	"pubsub":     "List and delete users' PEP data.",
+	"pubsub":     "Manage users' PEP data and the nodes of the pubsub service.",
 	"role":       "Manage administrative roles.",
 	"token":      "Manage REST API tokens.",
 }

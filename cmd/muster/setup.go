@@ -217,7 +217,7 @@ func (q *questions) makeCertificate(folder, domain, host string) (cert, key stri
 	if err != nil {
 		return "", "", err
 	}
-	chain, private, err := ca.Issue(time.Now(), domain, host)
+	chain, private, err := ca.Issue(time.Now(), domain, host, "conference."+domain, "pubsub."+domain)
 	if err != nil {
 		return "", "", err
 	}

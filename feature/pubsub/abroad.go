@@ -171,6 +171,9 @@ func (f *Feature) tellAbroad(c *router.Ctx, w watcher, n *news) {
 		s := &w.subscribed[i]
 		if s.Options.Is(state.Deliver) && !told[s.JID] && (s.JID.Resource != "" || len(told) == 0) {
 			f.sendAbroad(s.JID, n.as(s))
+			if state.IsService(owner) {
+				f.count.notified.Add(1)
+			}
 		}
 	}
 	if item, _ := rosterstate.Get(c.State(), owner, c.User()); len(a.clients) == 0 && w.contact && item.Sub.HasTo() && time.Since(a.asked) > askPause {

@@ -38,26 +38,32 @@ func refusalFor(r fsm.Reader, owner jid.JID, n state.Node, who jid.JID) *stanza.
 	if who == owner {
 		return nil
 	}
-	listed := state.GetPerson(r, owner, n.Name, who)
-	item, isContact := contact(r, owner, who)
+	return refusalOf(r, owner, n, state.GetPerson(r, owner, n.Name, who))
+}
+
+// refusalOf is refusalFor with what the node lists of the reader. A service node uses the roster of its creator.
+func refusalOf(r fsm.Reader, owner jid.JID, n state.Node, listed state.Person) *stanza.Error {
+	if n.Service {
+		owner = n.Creator
+	}
 	switch model := n.Config.Get(state.AccessModel); {
-	case state.Private(n.Name):
+	case n.Private():
 		return special(stanza.NotAllowed, "only the owner may read this node", "closed-node")
 	case listed.Affiliation == "outcast":
 		return stanza.NewError(stanza.Forbidden, "you may not read this node")
-	case listed.Affiliation == "member", listed.Affiliation == "publisher", model == "open":
+	case listed.Affiliation == "member", listed.Affiliation == "publisher", listed.Affiliation == "owner", model == "open":
 		return nil
 	case model == "presence":
-		if !isContact {
+		if !isContact(r, owner, listed.JID) {
 			return special(stanza.NotAuthorized, "this node requires a presence subscription to its owner", "presence-subscription-required")
 		}
 	case model == "roster":
-		if !isContact || !shares(item.Groups, n.Config[state.Groups]) {
+		if item, ok := contact(r, owner, listed.JID); !ok || !shares(item.Groups, n.Config[state.Groups]) {
 			return special(stanza.NotAuthorized, "this node is restricted to certain roster groups", "not-in-roster-group")
 		}
 	case model == "authorize":
 		if len(running(listed)) == 0 {
-			return special(stanza.NotAuthorized, "the user has not allowed you to read this", "not-subscribed")
+			return special(stanza.NotAuthorized, "the node's owner has not approved your subscription", "not-subscribed")
 		}
 	default:
 		return special(stanza.NotAllowed, "you are not on this node's access list", "closed-node")

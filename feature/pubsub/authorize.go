@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"crypto/rand"
 	"slices"
 
 	"muster/feature/pubsub/state"
@@ -29,6 +30,24 @@ func requestForm(owner, who jid.JID, node string) *stanza.Packet {
 	return stanza.WithInner(stanza.KindMessage, "", "", owner, jid.JID{}, b.Bytes())
 }
 
+// askOwners sends the owners of a node the form for a subscription request. That of a service is queued for an offline owner.
+func askOwners(c *router.Ctx, n state.Node, who jid.JID) {
+	form := requestForm(c.User(), who, n.Name)
+	for _, at := range c.Sessions() {
+		if at.Available() {
+			deliver(c, at, form)
+		}
+	}
+	if !n.Service {
+		return
+	}
+	for _, owner := range state.Owners(c.State(), c.User(), n.Name) {
+		p := form.With(stanza.NewBuilder("").Leaf("no-permanent-store", stanza.NSHints).Bytes())
+		p.To, p.ID = owner, rand.Text()
+		c.Route(p)
+	}
+}
+
 // showRequests shows a client of the owner who waits.
 func showRequests(c *router.Ctx, at *router.Attached) {
 	shown := 0
@@ -49,9 +68,11 @@ func showRequests(c *router.Ctx, at *router.Attached) {
 
 // decided takes a form that the owner has filled in out of what a client sends.
 func (f *Feature) decided(c *router.Ctx, p *stanza.Packet) bool {
-	if !p.To.IsZero() && p.To != c.User() {
-		return false
-	}
+	return (p.To.IsZero() || p.To == c.User()) && f.decide(c, p)
+}
+
+// decide handles a message with such a form for the actor's account or service; false if it has none.
+func (f *Feature) decide(c *router.Ctx, p *stanza.Packet) bool {
 	ch, ok := p.Child(stanza.NSData, "x")
 	if !ok {
 		return false
@@ -69,6 +90,10 @@ func (f *Feature) decided(c *router.Ctx, p *stanza.Packet) bool {
 	node, decision := values["pubsub#node"], "none"
 	if allow := values["pubsub#allow"]; allow == "1" || allow == "true" {
 		decision = "subscribed"
+	}
+	if !owns(c, node, p.From) || !f.admits(p.From) {
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.Forbidden, "only the node's owner may do this")))
+		return true
 	}
 	who, err := jid.Parse(values["pubsub#subscriber_jid"])
 	if err != nil || !slices.ContainsFunc(state.GetPerson(c.State(), c.User(), node, who).Subscriptions, func(s state.Subscription) bool { return s.JID == who && s.Pending }) {
@@ -88,6 +113,11 @@ func (f *Feature) decided(c *router.Ctx, p *stanza.Packet) bool {
 // tellSubscriber tells somebody what the owner made of their subscription (XEP-0060 section 13.14).
 func tellSubscriber(c *router.Ctx, node string, who jid.JID, subscription string) {
 	c.Route(ofSubscription(c.User(), node, who, subscription))
+	if n, ok := state.GetNode(c.State(), c.User(), node); ok && n.Service && refusalFor(c.State(), c.User(), n, who.Bare()) == nil {
+		if s := (watcher{subscribed: running(state.GetPerson(c.State(), c.User(), node, who))}).subscription(who); s != nil {
+			sendLastItem(c, n, s)
+		}
+	}
 }
 
 func ofSubscription(owner jid.JID, node string, who jid.JID, subscription string) *stanza.Packet {

@@ -128,6 +128,7 @@ func (f *Feature) look(c *router.Ctx, at *router.Attached, since time.Time) {
 		if since.IsZero() {
 			showRequests(c, at)
 		}
+		f.greetSubscriber(c, at, since)
 	}
 	if i.caps, i.question = now, ""; now.ver == "" {
 		i.nodes = nil

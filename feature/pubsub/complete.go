@@ -27,7 +27,7 @@ func (f *Feature) Completed(by Completer) *Feature {
 // completed reports whether the request is about such a node.
 func (q *request) completed() bool {
 	by := q.f.completer
-	return by != nil && q.node == by.Node() && by.Completes(q.c.User(), q.asker)
+	return by != nil && !q.service() && q.node == by.Node() && by.Completes(q.c.User(), q.asker)
 }
 
 // readCompleted answers a request for the items of such a node: the last one, with what the server knows.

@@ -15,6 +15,9 @@ const (
 	subscription   = stanza.NSPubSub + "#subscribe_options"
 )
 
+// nodeType is the option that chooses between a leaf and a collection (XEP-0248).
+const nodeType = "pubsub#node_type"
+
 // readForm reads the options of the form in el, which may be nil. A configuration may have fields that this server does not
 // know (XEP-0004 section 3.2), a subscription's too; what a publication depends on may not (XEP-0060 section 7.1.5).
 func readForm(el *stanza.Element, formType string) ([]state.Given, *stanza.Error) {
@@ -32,6 +35,8 @@ func readForm(el *stanza.Element, formType string) ([]state.Given, *stanza.Error
 			values = append(values, v.Text())
 		}
 		switch name := field.Attr("var"); {
+		case name == nodeType && slices.Contains(values, "collection"):
+			return nil, special(stanza.FeatureNotImplemented, "collection nodes are not supported", "unsupported", "feature", "collections")
 		case name != "FORM_TYPE" && formType != publishOptions && !isOption(name, optionsOf(formType)):
 		case name != "FORM_TYPE":
 			given = append(given, state.Given{Name: name, Values: values})

@@ -25,6 +25,10 @@ func notificationWith(e state.Event, late bool, text string) *stanza.Packet {
 	b := stanza.NewBuilder("").Open("event", stanza.NSPubSubEvent)
 	switch e.What {
 	case state.IsPublished:
+		if e.Node.Service && signalsOnly(e.Node.Config) {
+			b.Leaf("items", "", "node", e.Node.Name)
+			break
+		}
 		b.Open("items", "", "node", e.Node.Name).Open("item", "", "id", e.Item.ID, "publisher", e.Item.Author)
 		if e.Node.Config.Is(state.Payloads) {
 			b.Raw(e.Item.XML)
@@ -56,19 +60,31 @@ func (f *Feature) changed(ch fsm.Change) {
 	if !ok {
 		return
 	}
-	var n *news
-	for _, w := range watchers(r.State(), e.User, e.Node) {
-		if n == nil {
-			n = newsOf(e)
-		}
+	if e.Node.Service {
+		f.serviceChanged(e)
+		return
+	}
+	f.notify(e, watchers(r.State(), e.User, e.Node))
+	f.tellViews(e)
+	f.late.note(e)
+}
+
+// notify sends an event to those of the watchers whose home is this node.
+func (f *Feature) notify(e state.Event, all []watcher) {
+	if len(all) == 0 {
+		return
+	}
+	r, n, local := f.reg.Router(), newsOf(e), tell
+	if e.Node.Service {
+		local = f.tellSessions
+	}
+	for _, w := range all {
 		if r.IsLocal(w.jid) {
-			r.Active(w.jid, func(c *router.Ctx) { tell(c, w, n) })
+			r.Active(w.jid, func(c *router.Ctx) { local(c, w, n) })
 		} else {
 			f.atPlace(w.jid, func(c *router.Ctx) { f.tellAbroad(c, w, n) })
 		}
 	}
-	f.tellViews(e)
-	f.late.note(e)
 }
 
 // tellViews tells the owner's clients of what a change means to views: once for all items of an entry.
@@ -161,7 +177,7 @@ func heeds(s *state.Subscription, at *router.Attached) bool {
 		return false
 	}
 	chosen, some := s.Options[state.ShowValues]
-	return !some || slices.Contains(chosen, showOf(at.Presence))
+	return !some || at.Available() && slices.Contains(chosen, showOf(at.Presence))
 }
 
 // showOf is how a client says that its user is.

@@ -12,10 +12,10 @@ import (
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
-	return []operation.Operation{
+	return append(f.serviceOperations(),
 		operation.New("pubsub.list", operation.HelpDesk, "List a user's PEP nodes, such as bookmarks, avatars and keys, without their content.", f.list),
 		operation.Change("pubsub.delete", operation.HelpDesk, "Delete a user's PEP node with all its items.", f.delete),
-	}
+	)
 }
 
 // Owner names a user.

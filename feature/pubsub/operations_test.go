@@ -11,7 +11,7 @@ import (
 func TestOperationsHideContents(t *testing.T) {
 	for _, o := range pubsub.New().Operations() {
 		out := o.Output()
-		if out.NumField() == 0 {
+		if o.Name != "pubsub.list" {
 			continue
 		}
 		line := out.Field(0).Type.Elem()

@@ -92,9 +92,9 @@ func (q *request) setOptions() *stanza.Error {
 	if refusal != nil {
 		return refusal
 	}
-	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
+	q.commit(func(c *router.Ctx, res fsm.Result) {
 		if res.Err != nil {
-			c.Reply(q.iq.ErrorReply(badOptions(res.Err)))
+			q.refuse(badOptions(res.Err))
 			return
 		}
 		c.Reply(q.iq.Result(nil))

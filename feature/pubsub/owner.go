@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"slices"
+
 	"muster/feature/pubsub/state"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -24,9 +26,13 @@ var ownerActions = map[action]handler{
 
 // defaults shows the configuration of a node that is made without one (XEP-0060 section 8.3).
 func (q *request) defaults() *stanza.Error {
+	var config state.Config
+	if q.service() {
+		config = state.ServiceDefaults(q.c.State())
+	}
 	q.result(func(b *stanza.Builder) {
 		b.Open("default", "")
-		writeForm(b, q.c.State(), "form", nodeConfig, nil)
+		writeForm(b, q.c.State(), "form", nodeConfig, config)
 		b.Close()
 	})
 	return nil
@@ -67,17 +73,23 @@ func (q *request) configure() *stanza.Error {
 	if refusal != nil {
 		return refusal
 	}
-	return q.propose(nil, state.ConfigureEntry(q.c.User(), q.node, state.Enforce(q.node, options)))
+	if !q.service() {
+		options = state.Enforce(q.node, options)
+	}
+	return q.propose(nil, state.ConfigureEntry(q.c.User(), q.node, options))
 }
 
 // create handles XEP-0060 section 8.1.
 func (q *request) create() *stanza.Error {
-	if q.node == "" {
+	if q.node == "" && !q.service() {
 		return special(stanza.NotAcceptable, "a node name is required", "nodeid-required")
 	}
 	options, refusal := readForm(q.whole.Find(stanza.NSPubSub, "configure"), nodeConfig)
 	if refusal != nil {
 		return refusal
+	}
+	if q.service() {
+		return q.createInService(options)
 	}
 	return q.propose(func([]byte) func(*stanza.Builder) {
 		return func(b *stanza.Builder) { b.Leaf("create", "", "node", q.node) }
@@ -100,17 +112,56 @@ func (q *request) listAffiliations() *stanza.Error {
 	if refusal != nil {
 		return refusal
 	}
+	listed, writeSet, refusal := q.listedPage(func(p state.Person) bool { return p.Affiliation != "none" })
+	if refusal != nil {
+		return refusal
+	}
 	q.result(func(b *stanza.Builder) {
 		b.Open("affiliations", "", "node", n.Name)
-		b.Leaf("affiliation", "", "jid", q.c.User().String(), "affiliation", "owner")
-		for _, p := range state.Listed(q.c.State(), q.c.User(), n.Name) {
-			if p.Affiliation != "none" {
-				b.Leaf("affiliation", "", "jid", p.JID.String(), "affiliation", p.Affiliation)
-			}
+		if !n.Service {
+			b.Leaf("affiliation", "", "jid", q.c.User().String(), "affiliation", "owner")
 		}
-		b.Close()
+		for _, p := range listed {
+			b.Leaf("affiliation", "", "jid", p.JID.String(), "affiliation", p.Affiliation)
+		}
+		writeSet(b.Close())
 	})
 	return nil
+}
+
+// listedPage returns one page of the JIDs that the node lists and that match, and a function that writes its result
+// set (XEP-0059) if the client asked for pages or the list exceeds one stanza.
+func (q *request) listedPage(match func(state.Person) bool) (all []state.Person, writeSet func(*stanza.Builder), refusal *stanza.Error) {
+	want, refusal := readPage(q.whole, q.action)
+	if refusal != nil {
+		return nil, nil, refusal
+	}
+	if want.before != "" || want.last {
+		return nil, nil, stanza.NewError(stanza.FeatureNotImplemented, "only forward paging is supported")
+	}
+	const markup = 64 // bytes of one element besides its JID
+	size, more := 0, false
+	state.ScanListed(q.c.State(), q.c.User(), q.node, want.after, func(p state.Person) bool {
+		if !match(p) {
+			return true
+		}
+		if more = size > maxAnswer || len(all) == want.max; more {
+			return false
+		}
+		all, size = append(all, p), size+markup+len(p.JID.String())
+		for _, s := range p.Subscriptions {
+			size += markup + len(s.JID.String())
+		}
+		return true
+	})
+	return all, func(b *stanza.Builder) {
+		if want.paged || more {
+			if b.Open("set", stanza.NSRSM); len(all) > 0 {
+				b.TextElement("first", "", all[0].JID.String()).TextElement("last", "", all[len(all)-1].JID.String())
+			}
+			b.Close()
+		}
+	}, nil
 }
 
 // listSubscriptions handles the first half of XEP-0060 section 8.8.
@@ -119,14 +170,18 @@ func (q *request) listSubscriptions() *stanza.Error {
 	if refusal != nil {
 		return refusal
 	}
+	listed, writeSet, refusal := q.listedPage(func(p state.Person) bool { return len(p.Subscriptions) > 0 })
+	if refusal != nil {
+		return refusal
+	}
 	q.result(func(b *stanza.Builder) {
 		b.Open("subscriptions", "", "node", n.Name)
-		for _, p := range state.Listed(q.c.State(), q.c.User(), n.Name) {
+		for _, p := range listed {
 			for _, s := range p.Subscriptions {
 				b.Leaf("subscription", "", "jid", s.JID.String(), "subscription", s.String())
 			}
 		}
-		b.Close()
+		writeSet(b.Close())
 	})
 	return nil
 }
@@ -156,12 +211,16 @@ func (q *request) people(what string, entry func(u jid.JID, node string, who jid
 		if err != nil || el.Attr(what) == "" {
 			return stanza.NewError(stanza.BadRequest, "each "+what+" requires a JID and a value")
 		}
-		entries = append(entries, entry(q.c.User(), q.node, who, el.Attr(what)))
+		at := len(entries)
+		if el.Attr(what) == "owner" {
+			at = 0 // before the present owner steps down
+		}
+		entries = slices.Insert(entries, at, entry(q.c.User(), q.node, who, el.Attr(what)))
 	}
 	if len(entries) == 0 || len(entries) > maxChanges {
 		return stanza.NewError(stanza.BadRequest, "specify 1 to 100 JIDs")
 	}
-	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
+	q.commit(func(c *router.Ctx, res fsm.Result) {
 		q.answer(nil)(c, res)
 		if res.Err != nil || tell == nil {
 			return

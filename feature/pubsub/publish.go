@@ -28,7 +28,7 @@ var actions = map[action]handler{
 
 // propose writes entries and answers with a result that done makes of the last one's value; nil: an empty one.
 func (q *request) propose(done func(value []byte) func(b *stanza.Builder), entries ...*log.Entry) *stanza.Error {
-	q.c.Propose(q.answer(done), entries...)
+	q.commit(q.answer(done), entries...)
 	return nil
 }
 
@@ -38,7 +38,7 @@ func (q *request) answer(done func(value []byte) func(b *stanza.Builder)) func(*
 		q.c = c
 		switch {
 		case res.Err != nil:
-			c.Reply(q.iq.ErrorReply(fromFault(res.Err)))
+			q.refuse(fromFault(res.Err))
 		case done == nil:
 			q.result(nil)
 		default:
@@ -66,7 +66,11 @@ const maxAtOnce = 200
 
 // publish handles XEP-0060 section 7.1.
 func (q *request) publish() *stanza.Error {
-	if refusal := q.publishes(); refusal != nil {
+	mayPublish := q.publishes
+	if q.service() {
+		mayPublish = q.named // the node may not exist yet
+	}
+	if refusal := mayPublish(); refusal != nil {
 		return refusal
 	}
 	options, refusal := readForm(q.whole.Find(stanza.NSPubSub, "publish-options"), publishOptions)
@@ -91,6 +95,9 @@ func (q *request) publish() *stanza.Error {
 			return special(stanza.BadRequest, "an item must have exactly one payload", "invalid-payload")
 		}
 		items = append(items, it)
+	}
+	if q.service() {
+		return q.publishInService(options, items)
 	}
 	if len(items) == 0 {
 		return special(stanza.BadRequest, "there is no item to publish", "item-required")

@@ -1,6 +1,7 @@
 // Package pubsub makes every account a publish-subscribe service (XEP-0163,
 // XEP-0060): the user's clients keep items there, for themselves or for others,
-// and who wants to know of changes is told. cmd/musterd hands it to the router.
+// and who wants to know of changes is told. The same handlers serve the standalone
+// service at pubsub.DOMAIN (service.go). cmd/musterd hands it to the router.
 //
 // The nodes are in the control log, so every node of the cluster has them. Requests are answered
 // in the account's actor. Who is told of a change is decided where the watcher's
@@ -22,6 +23,7 @@ import (
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -35,6 +37,11 @@ type Feature struct {
 	late  recent
 
 	completer Completer // nil: nobody
+
+	serves     func(domain string) bool // whether a domain is a standalone service
+	components Components
+	audiences  audiences
+	count      serviceCounters
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -90,10 +97,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)
+	f.setupService(reg)
 	return nil
 }
 
-// request is a request for one of the account's nodes.
+// request is a request for a node of the account or service that the actor belongs to.
 type request struct {
 	f      *Feature
 	c      *router.Ctx
@@ -102,6 +110,9 @@ type request struct {
 	action *stanza.Element // its child that says what to do
 	asker  jid.JID         // bare
 	node   string
+
+	writes   int                 // proposals without a result
+	finished func(c *router.Ctx) // if set, it runs after the last of them
 }
 
 // action is what can be asked for: the type of the request, and the element in it.
@@ -109,18 +120,46 @@ type action struct{ typ, name string }
 
 // handler answers a request, or returns why not.
 type handler struct {
-	own   bool // only for the account's user
+	own   bool // only for the account's user, or in a service for the node's owners
 	serve func(q *request) *stanza.Error
 }
 
 func (f *Feature) handle(known map[action]handler) router.IQHandler {
 	return func(c *router.Ctx, iq *stanza.Packet) {
-		payload, _ := iq.Payload()
-		q := &request{f: f, c: c, iq: iq, whole: iq.Element(payload), asker: iq.From.Bare()}
+		q := f.newRequest(c, iq)
 		if refusal := q.serve(known); refusal != nil {
-			c.Reply(iq.ErrorReply(refusal))
+			q.refuse(refusal)
 		}
 	}
+}
+
+func (f *Feature) newRequest(c *router.Ctx, iq *stanza.Packet) *request {
+	payload, _ := iq.Payload()
+	return &request{f: f, c: c, iq: iq, whole: iq.Element(payload), asker: iq.From.Bare()}
+}
+
+// refuse answers a request with an error.
+func (f *Feature) refuse(c *router.Ctx, iq *stanza.Packet, refusal *stanza.Error) {
+	if state.IsService(c.User()) {
+		f.count.refused.Add(1)
+	}
+	c.Reply(iq.ErrorReply(refusal))
+}
+
+func (q *request) refuse(refusal *stanza.Error) { q.f.refuse(q.c, q.iq, refusal) }
+
+// commit writes entries to the control log and runs done with the result.
+func (q *request) commit(done func(c *router.Ctx, res fsm.Result), entries ...*log.Entry) {
+	q.writes++
+	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
+		q.c = c
+		defer func() {
+			if q.writes--; q.writes == 0 && q.finished != nil {
+				q.finished(c)
+			}
+		}()
+		done(c, res)
+	}, entries...)
 }
 
 func (q *request) serve(known map[action]handler) *stanza.Error {
@@ -130,12 +169,12 @@ func (q *request) serve(known map[action]handler) *stanza.Error {
 			continue
 		}
 		q.action, q.node = el, el.Attr("node")
-		if h.own && !q.own() {
-			return q.hide(stanza.NewError(stanza.Forbidden, "only the node's owner may do this"))
+		if refusal := q.requireOwner(h.own); refusal != nil {
+			return refusal
 		}
 		return h.serve(q)
 	}
-	if !q.own() {
+	if !q.own() && !q.service() {
 		return q.hide(stanza.NewError(stanza.BadRequest, ""))
 	}
 	return special(stanza.FeatureNotImplemented, "unsupported request", "unsupported")
@@ -143,9 +182,31 @@ func (q *request) serve(known map[action]handler) *stanza.Error {
 
 func (q *request) own() bool { return q.asker == q.c.User() }
 
+// service reports whether the request is for a standalone service and not for an account.
+func (q *request) service() bool { return state.IsService(q.c.User()) }
+
+// requireOwner refuses an owner's request from anybody else. In a service, creating a node and reading the default
+// configuration require no ownership.
+func (q *request) requireOwner(required bool) *stanza.Error {
+	switch {
+	case !required, q.own(), q.service() && (q.action.Local == "create" || q.action.Local == "default"):
+		return nil
+	case q.service():
+		if _, refusal := q.existing(); refusal != nil || owns(q.c, q.node, q.asker) {
+			return refusal
+		}
+	}
+	return q.hide(stanza.NewError(stanza.Forbidden, "only the node's owner may do this"))
+}
+
+// owns reports whether a JID owns a node of the actor's account or service.
+func owns(c *router.Ctx, node string, who jid.JID) bool {
+	return who.Bare() == c.User() || state.GetPerson(c.State(), c.User(), node, who).Affiliation == "owner"
+}
+
 // hide returns the refusal for somebody who may know that the account exists, and else that of an unknown account.
 func (q *request) hide(refusal *stanza.Error) *stanza.Error {
-	if refusal != nil && !q.own() && !isContact(q.c.State(), q.c.User(), q.asker) {
+	if refusal != nil && !q.own() && !q.service() && !isContact(q.c.State(), q.c.User(), q.asker) {
 		return unknown()
 	}
 	return refusal

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"muster/feature/pubsub/state"
+	"muster/fsm"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -169,7 +170,7 @@ func nodeItems(c *router.Ctx) []router.Item {
 	var all []router.Item
 	for _, n := range state.List(c.State(), c.User()) {
 		if refusalFor(c.State(), c.User(), n, asker) == nil {
-			all = append(all, router.Item{JID: c.User(), Node: n.Name, Name: n.Config.Get("pubsub#title")})
+			all = append(all, router.Item{JID: c.User(), Node: n.Name, Name: n.Config.Get(state.Title)})
 		}
 	}
 	return all
@@ -181,13 +182,18 @@ func (*Feature) Info(c *router.Ctx, node string) (router.Disco, bool) {
 	if !ok || refusalFor(c.State(), c.User(), n, c.From().Bare()) != nil {
 		return router.Disco{}, false
 	}
+	return describe(c.State(), n), true
+}
+
+// describe returns a node's identity and metadata (XEP-0060 section 5.4).
+func describe(r fsm.Reader, n state.Node) router.Disco {
 	b := stanza.NewBuilder("")
-	writeForm(b, c.State(), "result", stanza.NSPubSub+"#meta-data", n.Config)
+	writeForm(b, r, "result", stanza.NSPubSub+"#meta-data", n.Config)
 	return router.Disco{
 		Identities: []router.Identity{{Category: "pubsub", Type: "leaf"}},
 		Features:   []string{stanza.NSPubSub},
 		Forms:      [][]byte{b.Bytes()},
-	}, true
+	}
 }
 
 // Items implements disco.Tree for the account's nodes.
@@ -197,9 +203,11 @@ func (*Feature) Items(c *router.Ctx, node string) ([]router.Item, bool) {
 		return nil, false
 	}
 	var all []router.Item
+	size := 0
 	state.Newest(c.State(), c.User(), node, 0, func(it state.Item) bool {
 		all = append(all, router.Item{JID: c.User(), Name: it.ID})
-		return len(all) < maxListed
+		size += len(it.ID)
+		return len(all) < maxListed && size < maxAnswer
 	})
 	return all, true
 }

@@ -34,9 +34,13 @@ func (q *request) subscribe() *stanza.Error {
 	}
 	kind := "subscribed"
 	if refusal := refusalFor(q.c.State(), q.c.User(), n, q.asker); refusal != nil {
-		outcast := state.GetPerson(q.c.State(), q.c.User(), n.Name, q.asker).Affiliation == "outcast"
-		if n.Config.Get(state.AccessModel) != "authorize" || outcast || state.Private(n.Name) || !isContact(q.c.State(), q.c.User(), q.asker) {
+		listed := state.GetPerson(q.c.State(), q.c.User(), n.Name, q.asker)
+		stranger := !n.Service && !isContact(q.c.State(), q.c.User(), q.asker)
+		if n.Config.Get(state.AccessModel) != "authorize" || listed.Affiliation == "outcast" || n.Private() || stranger {
 			return q.hide(refusal)
+		}
+		if n.Service && slices.ContainsFunc(listed.Subscriptions, func(s state.Subscription) bool { return s.Pending }) {
+			return special(stanza.NotAuthorized, "your subscription request is awaiting approval", "pending-subscription")
 		}
 		kind = "pending" // until the user grants it
 	}
@@ -51,10 +55,9 @@ func (q *request) subscribe() *stanza.Error {
 		}
 		entry = state.SubscribeWithEntry(q.c.User(), n.Name, who, kind, given)
 	}
-	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
-		q.c = c
+	q.commit(func(c *router.Ctx, res fsm.Result) {
 		if res.Err != nil {
-			c.Reply(q.iq.ErrorReply(q.hide(badOptions(res.Err))))
+			q.refuse(q.hide(badOptions(res.Err)))
 			return
 		}
 		all := state.GetPerson(c.State(), c.User(), n.Name, q.asker).Subscriptions
@@ -72,22 +75,10 @@ func (q *request) subscribe() *stanza.Error {
 			}
 		})
 		if kind == "pending" {
-			for _, at := range c.Sessions() {
-				if at.Available() {
-					deliver(c, at, requestForm(c.User(), who, n.Name))
-				}
-			}
+			askOwners(c, n, who)
 			return
 		}
-		if last, ok := state.Last(c.State(), c.User(), n.Name); ok && n.Config.Get(state.SendLast) != "never" && mine.Options.Is(state.Deliver) {
-			text := ""
-			if mine.Options.Is(state.IncludeBody) {
-				text = textOf(last.XML)
-			}
-			p := notificationWith(state.Event{User: c.User(), Node: n, Item: last}, true, text)
-			p.To = who
-			c.Route(p)
-		}
+		sendLastItem(c, n, mine)
 	}, entry)
 	return nil
 }
@@ -97,6 +88,9 @@ func (q *request) unsubscribe() *stanza.Error {
 	who, refusal := q.subscriber()
 	if refusal != nil {
 		return q.hide(refusal)
+	}
+	if _, refusal := q.existing(); refusal != nil && q.service() {
+		return refusal
 	}
 	for _, s := range state.GetPerson(q.c.State(), q.c.User(), q.node, q.asker).Subscriptions {
 		if s.JID == who {
@@ -108,6 +102,15 @@ func (q *request) unsubscribe() *stanza.Error {
 
 // nodes returns the node that the request names, or all.
 func (q *request) nodes() []state.Node {
+	if q.node == "" && q.service() { // the others have nothing to say about the asker
+		var all []state.Node
+		for _, at := range state.ServiceNodesOf(q.c.State(), q.asker) {
+			if n, ok := state.GetNode(q.c.State(), at.Service, at.Name); ok && at.Service == q.c.User() {
+				all = append(all, n)
+			}
+		}
+		return all
+	}
 	if q.node == "" {
 		return state.List(q.c.State(), q.c.User())
 	}
@@ -119,7 +122,7 @@ func (q *request) nodes() []state.Node {
 
 // known reports whether the asker may learn that the account is there: it is the user's own, a contact, or on the list of one of the nodes.
 func (q *request) known() bool {
-	if q.own() || isContact(q.c.State(), q.c.User(), q.asker) {
+	if q.own() || q.service() || isContact(q.c.State(), q.c.User(), q.asker) {
 		return true
 	}
 	return !blocks(q.c.State(), q.c.User(), q.asker) && slices.ContainsFunc(q.nodes(), func(n state.Node) bool {

@@ -116,7 +116,7 @@ async def play(checks: Checks, home: Home, cluster: Cluster, prosody: Prosody, e
     home.muster("settings", "set", "federation.partners", " ".join(f"{p.domain} *.{p.domain}" for p in partners))
     home.muster("settings", "set", "federation.policy", "partners")
     records = home.muster("domain", "list", "--dns")
-    wanted = [f"_xmpp-client._tcp.{HOME}.", f"_xmpp-server._tcp.{HOME}.", f"_xmpp-server._tcp.conference.{HOME}.", f"_xmppconnect.{HOME}."]
+    wanted = [f"_xmpp-client._tcp.{HOME}.", f"_xmpp-server._tcp.{HOME}.", f"_xmpp-server._tcp.conference.{HOME}.", f"_xmpp-server._tcp.pubsub.{HOME}.", f"_xmppconnect.{HOME}."]
     checks.record("the DNS records are printed, those of the rooms too", all(w in records for w in wanted), records)
     for partner in partners:
         steps = json.loads(home.muster("federation", "test", partner.domain, "--json"))["steps"]

@@ -62,6 +62,7 @@ func Features(release string) []router.Feature {
 	federated := federation.New(queue).Contacts(roster.Told)
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
+	nodes.UseComponents(federated)
 	all := []router.Feature{
 		blocking.New(), // first: what it refuses, nobody else sees
 		account.New(),
@@ -105,7 +106,7 @@ func Features(release string) []router.Feature {
 		queue, // last of those with addresses: what no other has may be another server's
 	}
 	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
-	return append(all, admin, disco.New(admin).Account(waiting, nodes)) // last: they show what the others can do
+	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
 }
 
 // Operations returns what features declare that administrators can do, in order of name.

@@ -96,6 +96,7 @@ var restoredViews = map[string]restoredView{
 	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
 	"vCard":           {"vcard.cards", viaIQ("lea", "type='get'", "<vCard xmlns='vcard-temp'/>"), "Lele"},
 	"PEP":             {"pubsub.nodes pubsub.items pubsub.order pubsub.accounts pubsub.contributed pubsub.retracted", viaIQ("lea", "type='get'", pubsubGet), "guest note"},
+	"pubsub service":  {"pubsub.served pubsub.owners pubsub.created pubsub.quotas", viaIQ("lea", "type='get' to='pubsub.x.test'", pubsubGet), "service note"},
 	"PEP subscribers": {"pubsub.people pubsub.guests pubsub.leases", viaIQ("lea", "type='get'", "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><subscriptions node='urn:test:notes'/></pubsub>"), "bob@x.test"},
 	"archive":         {"message.messages message.archives message.origins message.past message.past-ids message.past-times", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'/>"), "imported line"},
 	"archive by peer": {"message.with message.past-with", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>"+
@@ -386,6 +387,9 @@ func (l *lab) fillClientData() {
 		pubsub.ContributeEntry(labUser, node, bob, nil, []pubsub.Item{{ID: "guest", XML: []byte("<x xmlns='urn:test'>guest note</x>")}}, true),
 		pubsub.SubscribeWithEntry(labUser, node, bob, "subscribed", []pubsub.Given{{Name: pubsub.Expire, Values: []string{time.Now().Add(time.Hour).UTC().Format(time.RFC3339)}}}),
 		pubsub.RetractEntry(labUser, node, true, "old"))
+	service := jid.MustParse("pubsub.x.test")
+	l.commit(pubsub.CreateServiceEntry(service, node, labUser, nil),
+		pubsub.ContributeEntry(service, node, labUser, nil, []pubsub.Item{{ID: "a", XML: []byte("<x xmlns='urn:test'>service note</x>")}}, false))
 	_, err := l.router.MessageLog().Propose(l.t.Context(), message.PastEntry(message.Past{Owner: labUser.String(), Other: "bob@x.test", Sent: true, ID: "1600000000000000", Time: time.Now().Add(-time.Hour),
 		XML: []byte("<message xmlns='jabber:client' from='lea@x.test/old' to='bob@x.test'><body>imported line</body></message>")}))
 	l.check(err)

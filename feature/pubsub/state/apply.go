@@ -21,19 +21,25 @@ type shelf struct {
 	user, name string
 	node       pubsubpb.NodeRow
 	have       bool // the node exists
+	service    bool // user is the domain of a standalone service
 	account    pubsubpb.AccountRow
 }
 
 func open(tx *fsm.Tx, op, name, node string) (*shelf, error) {
-	s := &shelf{tx: tx, op: op, user: name, name: node}
-	if !user.Exists(tx, name) {
+	s := &shelf{tx: tx, op: op, user: name, name: node, service: tx.Version() >= serviceVersion && isService(name)}
+	if s.service {
+		if j, err := jid.Parse(name); err != nil || j.String() != name || !j.IsDomain() {
+			return nil, s.refuse(fault.BadRequest, "invalid service domain")
+		}
+	} else if !user.Exists(tx, name) {
 		return nil, fault.New(fault.NotFound, op, name, "no such user")
 	}
 	if err := s.checkName("node", node); err != nil {
 		return nil, err
 	}
 	s.have = fsm.Load(tx, Nodes, fsm.Key(name, node), &s.node)
-	fsm.Load(tx, accounts, []byte(name), &s.account)
+	table, key := s.quota()
+	fsm.Load(tx, table, key, &s.account)
 	return s, nil
 }
 
@@ -59,7 +65,8 @@ func (s *shelf) checkName(what, name string) error {
 
 func (s *shelf) save() {
 	s.tx.Save(Nodes, fsm.Key(s.user, s.name), &s.node)
-	s.tx.Save(accounts, []byte(s.user), &s.account)
+	table, key := s.quota()
+	s.tx.Save(table, key, &s.account)
 }
 
 // create makes the node.
@@ -80,6 +87,9 @@ func publish(tx *fsm.Tx, e *log.Entry) error {
 	s, err := open(tx, "pubsub.publish", body.User, body.Node)
 	if err != nil {
 		return err
+	}
+	if s.service {
+		return s.refuse(fault.BadRequest, "an item of a service requires an author")
 	}
 	wanted, err := read(body.Options, options, MaxItemsPerNode.Get(tx, 0), tx.Version())
 	if err != nil {
@@ -252,6 +262,8 @@ func configure(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	case body.Create && s.have:
 		return s.refuse(fault.Conflict, "the node exists already")
+	case body.Create && s.service:
+		err = s.createServiceNode(body.Creator, given)
 	case body.Create:
 		err = s.create(given)
 	case !s.have:
@@ -282,17 +294,28 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 		s.save()
 		return nil
 	}
+	s.destroy()
+	return nil
+}
+
+// destroy deletes a node that has no items.
+func (s *shelf) destroy() {
+	tx := s.tx
 	for _, p := range Listed(tx, jid.MustParse(s.user), s.name) {
 		unlist(tx, s.user, s.name, p.JID.String())
 	}
 	s.clear(Retracted, fsm.Prefix(s.user, s.name), nil, nil)
 	tx.Delete(Nodes, fsm.Key(s.user, s.name))
-	if s.account.Nodes--; s.account.Nodes == 0 {
-		tx.Delete(accounts, []byte(s.user))
-	} else {
-		tx.Save(accounts, []byte(s.user), &s.account)
+	if s.service {
+		tx.Delete(served, fsm.Key(s.user, s.name))
+		tx.Delete(created, fsm.Key(s.node.Creator, s.user, s.name))
 	}
-	return nil
+	table, key := s.quota()
+	if s.account.Nodes--; s.account.Nodes == 0 {
+		tx.Delete(table, key)
+	} else {
+		tx.Save(table, key, &s.account)
+	}
 }
 
 // empty removes all items.
@@ -325,6 +348,9 @@ func person(tx *fsm.Tx, e *log.Entry) error {
 		return s.refuse(fault.NotAcceptable, "the address is none that can be listed")
 	}
 	row, known := s.listed(who)
+	if err := s.keepsOwner(who, row, body.Affiliation); err != nil {
+		return err
+	}
 	if err := s.affiliate(row, body.Affiliation); err != nil {
 		return err
 	}
@@ -346,11 +372,17 @@ func (s *shelf) list(who jid.JID, row *pubsubpb.PersonRow, known bool) error {
 	switch {
 	case row.Affiliation == "" && len(row.Subscriptions) == 0:
 		unlist(s.tx, s.user, s.name, name)
-	case !known && len(Listed(s.tx, jid.MustParse(s.user), s.name)) >= MaxPeople:
-		return s.refuse(fault.TooLarge, fmt.Sprintf("the node lists %d people already", MaxPeople))
+	case !known:
+		if err := s.admit(who); err != nil {
+			return err
+		}
+		fallthrough
 	default:
 		s.tx.Save(People, fsm.Key(s.user, s.name, name), row)
 		s.tx.Put(guests, fsm.Key(name, s.user, s.name), []byte{})
+		if s.service {
+			indexOwner(s.tx, s.user, s.name, name, row.Affiliation)
+		}
 	}
 	return nil
 }
@@ -358,7 +390,10 @@ func (s *shelf) list(who jid.JID, row *pubsubpb.PersonRow, known bool) error {
 // unlist forgets a person in a node, with all subscriptions.
 func unlist(tx *fsm.Tx, owner, node, who string) {
 	var row pubsubpb.PersonRow
-	fsm.Load(tx, People, fsm.Key(owner, node, who), &row)
+	if fsm.Load(tx, People, fsm.Key(owner, node, who), &row) && isService(owner) {
+		countListed(tx, owner, node, -1)
+		indexOwner(tx, owner, node, who, "")
+	}
 	for _, sub := range row.Subscriptions {
 		unlease(tx, owner, node, who, sub)
 	}
@@ -367,6 +402,10 @@ func unlist(tx *fsm.Tx, owner, node, who string) {
 }
 
 func (s *shelf) affiliate(row *pubsubpb.PersonRow, affiliation string) error {
+	if s.service && affiliation == "owner" {
+		row.Affiliation = affiliation
+		return nil
+	}
 	switch affiliation {
 	case "":
 	case "none":
@@ -380,6 +419,9 @@ func (s *shelf) affiliate(row *pubsubpb.PersonRow, affiliation string) error {
 		}
 		fallthrough
 	default:
+		if s.service {
+			return s.refuse(fault.NotAcceptable, "the affiliation must be owner, publisher, member, outcast or none")
+		}
 		if s.tx.Version() >= othersPublish {
 			return s.refuse(fault.NotAcceptable, "the affiliation is publisher, member, outcast or none")
 		}
@@ -444,5 +486,5 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 		}
 	}
 	tx.Delete(accounts, []byte(name))
-	return nil
+	return releaseNodes(tx, name)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 // The options of a node that the server acts on (XEP-0060 section 16.4.4).
 const (
+	Title         = "pubsub#title"
 	AccessModel   = "pubsub#access_model"
 	Groups        = "pubsub#roster_groups_allowed"
 	PersistItems  = "pubsub#persist_items"
@@ -75,7 +77,7 @@ var subscriptionOptions = []Option{
 }
 
 var options = []Option{
-	{"pubsub#title", "text-single", "Node title", nil, ""},
+	{Title, "text-single", "Node title", nil, ""},
 	{"pubsub#description", "text-single", "Node description", nil, ""},
 	{"pubsub#type", "text-single", "Payload namespace", nil, ""},
 	{AccessModel, "list-single", "Access model", []string{"presence", "open", "roster", "whitelist", "authorize"}, "presence"},
@@ -236,6 +238,12 @@ func (c Config) with(more Config) Config {
 		}
 	}
 	return all
+}
+
+// With returns c with those of a client's options that are valid.
+func (c Config) With(given []Given) Config {
+	more, _ := read(wire(given), options, math.MaxInt64, log.NewestVersion) // the log reports an invalid one
+	return c.with(more)
 }
 
 // unmet returns the name of an option that is not as wanted; "" if all are.

@@ -36,7 +36,7 @@ func MayPublish(n Node, p Person) bool {
 	switch {
 	case p.Affiliation == "outcast":
 		return false
-	case p.Affiliation == "publisher":
+	case p.Affiliation == "publisher", p.Affiliation == "owner":
 		return true
 	case n.Config.Get(PublishModel) == "subscribers":
 		return slices.ContainsFunc(p.Subscriptions, func(s Subscription) bool { return !s.Pending })
@@ -57,8 +57,13 @@ func contribute(tx *fsm.Tx, e *log.Entry) error {
 	if err != nil || author.String() == s.user || author != author.Bare() {
 		return s.refuse(fault.BadRequest, "the author is somebody else")
 	}
+	if s.service {
+		if err := s.known(author); err != nil {
+			return err
+		}
+	}
 	person := GetPerson(tx, jid.MustParse(s.user), s.name, author)
-	if !MayPublish(nodeOf(s.name, &s.node), person) {
+	if !MayPublish(nodeOf(jid.MustParse(s.user), s.name, &s.node), person) {
 		return s.refuse(fault.Forbidden, "you may not publish here")
 	}
 	wanted, err := read(body.Options, options, MaxItemsPerNode.Get(tx, 0), tx.Version())
@@ -68,7 +73,7 @@ func contribute(tx *fsm.Tx, e *log.Entry) error {
 	if option := configOf(s.node.Options).unmet(wanted); option != "" {
 		return s.refuse(fault.Conflict, "the node has another "+option)
 	}
-	named := person.Affiliation == "publisher"
+	named := person.Affiliation == "publisher" || person.Affiliation == "owner"
 	for _, id := range body.Removed {
 		if err := s.mine(id, body.Author, named); err != nil {
 			return err
@@ -112,6 +117,9 @@ func (s *shelf) mine(id, author string, named bool) error {
 
 // fits makes room for what was published as the user's own items do, or refuses it where it is not the author's to push items out.
 func (s *shelf) fits(author string, named bool) error {
+	if s.service {
+		return s.fitsService(author, named)
+	}
 	config := configOf(s.node.Options)
 	if named || !config.Is(PersistItems) {
 		s.trim()
@@ -124,8 +132,13 @@ func (s *shelf) fits(author string, named bool) error {
 	if named {
 		return nil
 	}
+	return s.withinShare(fsm.Prefix(author, s.user))
+}
+
+// withinShare refuses an author whose items below a prefix of the table contributed exceed the limits of one contributor.
+func (s *shelf) withinShare(prefix []byte) error {
 	items, bytes := 0, uint64(0)
-	s.tx.Scan(contributed, fsm.Prefix(author, s.user), nil, func(_, v []byte) bool {
+	s.tx.Scan(contributed, prefix, nil, func(_, v []byte) bool {
 		n, _ := strconv.ParseUint(string(v), 10, 64)
 		items, bytes = items+1, bytes+n
 		return items <= maxContributed
@@ -145,7 +158,11 @@ func withdraw(tx *fsm.Tx, name string) {
 	})
 	for _, it := range items {
 		if s, err := existing(tx, "pubsub.withdraw", it[1], it[2]); err == nil {
-			s.drop(it[3])
+			if s.service {
+				s.forgetAuthor(it[3])
+			} else {
+				s.drop(it[3])
+			}
 			s.save()
 		}
 	}

@@ -21,6 +21,9 @@ func Private(node string) bool {
 	return false
 }
 
+// Private reports whether the node is a private PEP node.
+func (n Node) Private() bool { return !n.Service && Private(n.Name) }
+
 // enforced are the fixed options of a private node. With the defaults it would keep a single item.
 var enforced = []Given{
 	{Name: AccessModel, Values: []string{"whitelist"}},

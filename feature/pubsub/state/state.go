@@ -1,6 +1,6 @@
 // Package state is the replicated half of publish-subscribe on accounts
 // (XEP-0163, XEP-0060): nodes with items that a user's clients publish, and who
-// else has a say in them.
+// else has a say in them. A standalone service uses the same rows (service.go).
 //
 // Callers: the pubsub feature proposes and reads; features that keep the same
 // facts in an older form read nodes and add entries of their own.
@@ -25,15 +25,15 @@ import (
 // Limits that are settings.
 var (
 	MaxItemsPerNode = config.Int("pubsub.max_items", 10_000, 10, 100_000, config.Cluster,
-		"Maximum items per PEP node, such as a user's bookmarks.")
+		"Maximum items per PEP or pubsub service node, such as a user's bookmarks.")
 	MaxItemBytes = config.Int("pubsub.max_item_bytes", 200<<10, 1<<10, 250<<10, config.Cluster,
-		"Maximum size of one PEP item, in bytes. Avatars are usually the largest.")
+		"Maximum size of one PEP or pubsub service item, in bytes. Avatars are usually the largest.")
 	MaxAccountBytes = config.Int("pubsub.max_account_bytes", 10<<20, 100<<10, 1<<30, config.Cluster,
 		"Maximum total size of a user's PEP items, in bytes.")
 	MaxContributedBytes = config.Int("pubsub.max_contributed_bytes", 5<<20, 0, 1<<30, config.Cluster,
 		"Maximum total size of the items that others publish to a user's PEP nodes, in bytes, in addition to the user's own quota. 0: others cannot publish.")
 	MaxContributorBytes = config.Int("pubsub.max_contributor_bytes", 256<<10, 1<<10, 1<<30, config.Cluster,
-		"Maximum total size of the items that one JID publishes to another user's PEP nodes, in bytes. JIDs with the publisher affiliation are exempt.")
+		"Maximum total size of the items that one JID publishes to another user's PEP nodes or to one pubsub service node, in bytes. JIDs with the publisher or owner affiliation are exempt.")
 )
 
 // Limits that are fixed.
@@ -79,7 +79,7 @@ func Module() fsm.Module {
 func LaterModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/pubsub/state",
-		Tables:   []*fsm.Table{contributed, leases},
+		Tables:   []*fsm.Table{contributed, leases, served, owners, created, quotas},
 		Handlers: map[log.Kind]fsm.Handler{log.PubSubContribute: contribute, log.PubSubSubscribe: subscribeWith, log.PubSubLapse: lapse},
 	}
 }
@@ -112,9 +112,11 @@ type Item struct {
 
 // Node is a node with its configuration.
 type Node struct {
-	Name   string
-	Config Config
-	Items  int
+	Name    string
+	Config  Config
+	Items   int
+	Service bool    // it belongs to a standalone service
+	Creator jid.JID // of a service node; zero once that user is deleted
 }
 
 // Given is an option as a client gave it.
@@ -190,11 +192,15 @@ func SubscribeEntry(u jid.JID, node string, who jid.JID, subscription string) *l
 func GetNode(r fsm.Reader, u jid.JID, node string) (Node, bool) {
 	var row pubsubpb.NodeRow
 	ok := fsm.Load(r, Nodes, fsm.Key(u.Bare().String(), node), &row)
-	return nodeOf(node, &row), ok
+	return nodeOf(u, node, &row), ok
 }
 
-func nodeOf(name string, row *pubsubpb.NodeRow) Node {
-	return Node{Name: name, Config: configOf(row.Options), Items: int(row.Items)}
+func nodeOf(holder jid.JID, name string, row *pubsubpb.NodeRow) Node {
+	n := Node{Name: name, Config: configOf(row.Options), Items: int(row.Items), Service: IsService(holder)}
+	if row.Creator != "" {
+		n.Creator = jid.MustParse(row.Creator)
+	}
+	return n
 }
 
 // List returns a user's nodes in order of name.
@@ -202,7 +208,7 @@ func List(r fsm.Reader, u jid.JID) (all []Node) {
 	r.Scan(Nodes, fsm.Prefix(u.Bare().String()), nil, func(k, v []byte) bool {
 		var row pubsubpb.NodeRow
 		fsm.Decode(Nodes, v, &row)
-		all = append(all, nodeOf(fsm.SplitKey(k)[1], &row))
+		all = append(all, nodeOf(u, fsm.SplitKey(k)[1], &row))
 		return true
 	})
 	return all
@@ -254,7 +260,7 @@ func Last(r fsm.Reader, u jid.JID, node string) (last Item, ok bool) {
 // Person is somebody whom a node lists.
 type Person struct {
 	JID           jid.JID // bare
-	Affiliation   string  // publisher, member, outcast or none
+	Affiliation   string  // publisher, member, outcast or none; in a service also owner
 	Subscriptions []Subscription
 }
 
@@ -295,11 +301,18 @@ func GetPerson(r fsm.Reader, u jid.JID, node string, who jid.JID) Person {
 
 // Listed returns the people whom a node lists, in order of address.
 func Listed(r fsm.Reader, u jid.JID, node string) (all []Person) {
-	r.Scan(People, fsm.Prefix(u.Bare().String(), node), nil, func(k, v []byte) bool {
-		all = append(all, personOf(fsm.SplitKey(k)[2], v))
+	ScanListed(r, u, node, "", func(p Person) bool {
+		all = append(all, p)
 		return true
 	})
 	return all
+}
+
+// ScanListed calls fn for the JIDs that a node lists after the given one, in order, until it returns false.
+func ScanListed(r fsm.Reader, u jid.JID, node, after string, fn func(Person) bool) {
+	r.Scan(People, fsm.Prefix(u.Bare().String(), node), fsm.Prefix(u.Bare().String(), node, after), func(k, v []byte) bool {
+		return fn(personOf(fsm.SplitKey(k)[2], v))
+	})
 }
 
 // DecodeKey tells whose item in which node changed.
@@ -343,7 +356,8 @@ func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
 			return e, false // it was retracted, of which Retracted tells, or others came after it
 		}
 		e.Item = itemOf(parts[2], c.After)
-		return e, true
+		authorRemoved := e.Node.Service && e.Item.Author == "" // a user was deleted; nothing was published
+		return e, !authorRemoved
 	case Retracted:
 		if e.Node, ok = GetNode(r, e.User, parts[1]); !ok || c.After == nil {
 			return e, false
@@ -362,12 +376,12 @@ func (e *Event) nodeChanged(name string, c fsm.Change) bool {
 	}
 	var before, after pubsubpb.NodeRow
 	fsm.Decode(Nodes, c.Before, &before)
-	e.Node, e.What = nodeOf(name, &before), IsDeleted
+	e.Node, e.What = nodeOf(e.User, name, &before), IsDeleted
 	if c.After == nil {
 		return e.Node.Config.Is(NotifyDelete)
 	}
 	fsm.Decode(Nodes, c.After, &after)
-	now := nodeOf(name, &after)
+	now := nodeOf(e.User, name, &after)
 	changed := now.Config.unmet(e.Node.Config) != "" || e.Node.Config.unmet(now.Config) != ""
 	e.Node, e.What = now, IsConfigured
 	return changed && now.Config.Is(NotifyConfig)

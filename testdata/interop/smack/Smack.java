@@ -79,8 +79,14 @@ public final class Smack {
         SignalOmemoService.setup();
 
         List<String> exceptions = Files.readAllLines(Path.of(args[2])).stream().filter(l -> !l.isBlank() && !l.startsWith("#")).map(l -> l.split("\\s")[0]).toList();
-        Map<String, String> failed = run("disabledTests", exceptions.stream().map(Smack::classOf).distinct().toList());
-        failed.putAll(run("enabledTests", others(exceptions)));
+        String only = System.getProperty("tests", "");
+        Map<String, String> failed;
+        if (only.isEmpty()) {
+            failed = run("disabledTests", exceptions.stream().map(Smack::classOf).distinct().toList());
+            failed.putAll(run("enabledTests", others(exceptions)));
+        } else {
+            failed = run("enabledTests", List.of(only.split(",")));
+        }
         for (int tries = 1; tries < TRIES && !failed.isEmpty(); tries++) {
             failed.values().forEach(t -> System.out.println("again " + t));
             failed = run("enabledTests", List.copyOf(failed.keySet()));

@@ -269,6 +269,7 @@ type Configure struct {
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Options       []*Option              `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty"` // what is not named stays as it is
 	Create        bool                   `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
+	Creator       string                 `protobuf:"bytes,5,opt,name=creator,proto3" json:"creator,omitempty"` // bare JID that creates the node of a standalone service, whose domain is in user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +330,13 @@ func (x *Configure) GetCreate() bool {
 		return x.Create
 	}
 	return false
+}
+
+func (x *Configure) GetCreator() string {
+	if x != nil {
+		return x.Creator
+	}
+	return ""
 }
 
 type Remove struct {
@@ -752,9 +760,10 @@ type NodeRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Options       []*Option              `protobuf:"bytes,1,rep,name=options,proto3" json:"options,omitempty"` // other than the defaults
 	Items         uint32                 `protobuf:"varint,2,opt,name=items,proto3" json:"items,omitempty"`
-	Last          uint64                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`   // number of the last item
-	First         uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"` // no item has a lower number; kept since cluster version 3
-	Told          uint64                 `protobuf:"varint,5,opt,name=told,proto3" json:"told,omitempty"`   // index of the entry whose removals the change feed tells of; kept since cluster version 3
+	Last          uint64                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`      // number of the last item
+	First         uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`    // no item has a lower number; kept since cluster version 3
+	Told          uint64                 `protobuf:"varint,5,opt,name=told,proto3" json:"told,omitempty"`      // index of the entry whose removals the change feed tells of; kept since cluster version 3
+	Creator       string                 `protobuf:"bytes,6,opt,name=creator,proto3" json:"creator,omitempty"` // of a service node; empty once that user is deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -822,6 +831,13 @@ func (x *NodeRow) GetTold() uint64 {
 		return x.Told
 	}
 	return 0
+}
+
+func (x *NodeRow) GetCreator() string {
+	if x != nil {
+		return x.Creator
+	}
+	return ""
 }
 
 type ItemRow struct {
@@ -1084,12 +1100,13 @@ const file_feature_pubsub_state_pubsubpb_pubsub_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
 	"\x05items\x18\x03 \x03(\tR\x05items\x12\x16\n" +
-	"\x06notify\x18\x04 \x01(\bR\x06notify\"\x84\x01\n" +
+	"\x06notify\x18\x04 \x01(\bR\x06notify\"\x9e\x01\n" +
 	"\tConfigure\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x127\n" +
 	"\aoptions\x18\x03 \x03(\v2\x1d.muster.feature.pubsub.OptionR\aoptions\x12\x16\n" +
-	"\x06create\x18\x04 \x01(\bR\x06create\"F\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\x12\x18\n" +
+	"\acreator\x18\x05 \x01(\tR\acreator\"F\n" +
 	"\x06Remove\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
@@ -1121,13 +1138,14 @@ const file_feature_pubsub_state_pubsubpb_pubsub_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x10\n" +
 	"\x03jid\x18\x03 \x01(\tR\x03jid\x12\x10\n" +
-	"\x03end\x18\x04 \x01(\tR\x03end\"\x96\x01\n" +
+	"\x03end\x18\x04 \x01(\tR\x03end\"\xb0\x01\n" +
 	"\aNodeRow\x127\n" +
 	"\aoptions\x18\x01 \x03(\v2\x1d.muster.feature.pubsub.OptionR\aoptions\x12\x14\n" +
 	"\x05items\x18\x02 \x01(\rR\x05items\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04told\x18\x05 \x01(\x04R\x04told\"_\n" +
+	"\x04told\x18\x05 \x01(\x04R\x04told\x12\x18\n" +
+	"\acreator\x18\x06 \x01(\tR\acreator\"_\n" +
 	"\aItemRow\x12\x10\n" +
 	"\x03xml\x18\x01 \x01(\fR\x03xml\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
