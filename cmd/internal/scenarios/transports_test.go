@@ -30,6 +30,8 @@ var transportRows = []transportRow{
 	{"s2s", 120_000, partnerServer{acks: true}.start},
 	{"s2s with advertised limit", 120_000, partnerServer{acks: true, advertise: true}.start},
 	{"component", 120_000, startComponent},
+	{"SIP", 14_000, startPhone}, // the oversized message does not fit into a datagram
+	{"SIP phone with a lower limit", 4_000, startPhone},
 }
 
 // reaction is what a simulated recipient does with a message. Each row expresses it in its protocol.
