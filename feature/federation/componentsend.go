@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -18,15 +19,14 @@ import (
 type lane struct {
 	unsent      []carriage // the first is being sent
 	unconfirmed []carriage
-	breaks      uint64 // connections that closed with unconfirmed stanzas
 }
 
 type carriage struct {
-	p       *stanza.Packet
-	done    func(error)
-	breaks  uint64 // of the lane, when the stanza entered it
-	node    uint32
-	receipt router.Receipt
+	p         *stanza.Packet
+	done      func(error)
+	overtakes bool // an earlier persisted stanza for its recipient has failed
+	node      uint32
+	receipt   router.Receipt
 }
 
 const (
@@ -54,7 +54,7 @@ func (f *Feature) carry(p *stanza.Packet, done func(error)) {
 	}
 	full := len(l.unsent) >= maxUnsent
 	if !full {
-		if l.unsent = append(l.unsent, carriage{p: p, done: done, breaks: l.breaks}); len(l.unsent) == 1 {
+		if l.unsent = append(l.unsent, carriage{p: p, done: done}); len(l.unsent) == 1 {
 			go f.sendLane(domain, l)
 		}
 	}
@@ -64,52 +64,70 @@ func (f *Feature) carry(p *stanza.Packet, done func(error)) {
 	}
 }
 
+// failBehind marks the unsent persisted stanzas whose recipients have one among failed. The caller holds the lock, and
+// has reported the failures, so the queue adds no more for these recipients.
+func (l *lane) failBehind(failed []carriage) {
+	recipients := map[jid.JID]bool{}
+	for _, c := range failed {
+		if c.p.Number != 0 {
+			recipients[c.p.To.Bare()] = true
+		}
+	}
+	for i := range l.unsent {
+		if c := &l.unsent[i]; c.p.Number != 0 && recipients[c.p.To.Bare()] {
+			c.overtakes = true
+		}
+	}
+}
+
 // sendLane sends a lane's stanzas in order, until it is empty.
 func (f *Feature) sendLane(domain string, l *lane) {
 	k, node := &f.components, f.r.Node()
 	for more := true; more; {
 		k.mu.Lock()
-		next, batch := l.unsent[0], len(l.unsent)
+		batch := slices.Clone(l.unsent[:1])
+		next, waiting := &batch[0], len(l.unsent)
 		var previous carriage
 		if len(l.unconfirmed) > 0 {
 			previous = l.unconfirmed[len(l.unconfirmed)-1]
 		}
-		overtakes := next.breaks != l.breaks
 		k.mu.Unlock()
 		err := error(fault.New(fault.Internal, "components.send", domain, ""))
 		f.r.Guard("components", func() {
 			// A persisted stanza must not overtake those that the queue will send again: it fails with them.
 			switch {
-			case next.p.Number != 0 && overtakes:
-				batch, err = 1, disconnected(domain)
+			case next.overtakes:
+				err = disconnected(domain)
 			case next.p.Number != 0 && previous.p != nil:
-				batch, node = 1, previous.node
+				node = previous.node
 				next.receipt, err = f.handBehind(next.p, previous)
 			default:
-				next.receipt, err = f.hand(next.p, &node)
+				if next.receipt, err = f.hand(next.p, &node); err != nil { // without a connection, all would fail
+					k.mu.Lock()
+					batch = slices.Clone(l.unsent[:waiting])
+					k.mu.Unlock()
+				}
 			}
 		})
+		if next.node = node; next.receipt.Number == 0 {
+			for _, c := range batch {
+				f.r.Guard("components", func() { c.done(err) })
+			}
+		}
 		k.mu.Lock()
-		finished := l.unsent[:1]
+		l.unsent = l.unsent[len(batch):]
 		switch {
-		case err != nil:
-			finished, l.unsent = l.unsent[:batch], l.unsent[batch:] // without a connection, all would fail
 		case next.receipt.Number != 0:
-			next.node, finished = node, nil
-			if l.unconfirmed = append(l.unconfirmed, next); len(l.unconfirmed) == 1 {
+			if l.unconfirmed = append(l.unconfirmed, *next); len(l.unconfirmed) == 1 {
 				go f.watchLane(domain, l)
 			}
-			fallthrough
-		default:
-			l.unsent = l.unsent[1:]
+		case err != nil && !next.overtakes:
+			l.failBehind(batch)
 		}
 		if more = len(l.unsent) > 0; !more {
 			l.unsent = nil
 		}
 		k.mu.Unlock()
-		for _, c := range finished {
-			f.r.Guard("components", func() { c.done(err) })
-		}
 	}
 }
 
@@ -236,8 +254,8 @@ func (f *Feature) watchLane(domain string, l *lane) {
 			f.r.Guard("components", func() { c.done(outcome) })
 		}
 		k.mu.Lock()
-		if n > 0 && finished[n-1].receipt.Number > confirmed {
-			l.breaks++
+		if i := slices.IndexFunc(finished, func(c carriage) bool { return c.receipt.Number > confirmed }); i >= 0 {
+			l.failBehind(finished[i:])
 		}
 		l.unconfirmed = l.unconfirmed[n:]
 		if more = len(l.unconfirmed) > 0; !more {

@@ -21,7 +21,8 @@ type queue struct {
 	flying   map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
 	breaks   map[uint64]int  // how often a stanza has broken the connection
 	failures atomic.Int32    // consecutive failed attempts
-	failing  atomic.Int32    // failures that the actor has yet to handle; later stanzas must not overtake them
+	inFlight atomic.Int32    // stanzas whose outcome is not yet handled
+	stalled  atomic.Bool     // one has failed: nothing is sent until all have an outcome, so that the retry keeps the order
 	paused   bool            // until the next attempt
 	blocked  bool            // the window is full
 	held     []held          // transient stanzas behind a blocked backlog, in order
@@ -95,6 +96,9 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
+	if q.inFlight.Load() == 0 {
+		q.stalled.Store(false)
+	}
 	inbox := message.Inbox(c.Messages(), to.String())
 	if len(q.flying) > 2*len(inbox)+maxFinished {
 		finished := func(n uint64) bool { _, queued := slices.BinarySearch(inbox, n); return !queued }
@@ -103,7 +107,7 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 	}
 	first, _ := slices.BinarySearch(inbox, q.sent+1)
 	for _, n := range inbox[first:] {
-		if q.failing.Load() > 0 {
+		if q.stalled.Load() {
 			break
 		}
 		f.releaseHeld(c, q, n)
@@ -135,19 +139,23 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
 		p = p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", p.From.Domain, "stamp", m.Time.Format("2006-01-02T15:04:05Z")).Bytes())
 	}
 	p.Number = m.Number
+	q.inFlight.Add(1)
 	c.Stay()
 	f.transmit(p, func(err error) {
 		if err != nil {
-			q.failing.Add(1)
+			q.stalled.Store(true)
 			c.After(0, func(c *router.Ctx) { // unlike Router.Active, never refused
 				f.failed(c, p, m, err)
-				if q.failing.Add(-1) == 0 {
+				if q.inFlight.Add(-1) == 0 {
 					f.pump(c)
 				}
 			})
 		} else {
 			q.failures.Store(0)
 			f.delivered(p, m)
+			if q.inFlight.Add(-1) == 0 && q.stalled.Load() {
+				c.After(0, f.pump)
+			}
 		}
 		c.Rest()
 		f.windows.release(to.Domain, len(m.XML))
