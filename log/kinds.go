@@ -49,6 +49,7 @@ func Changes() []Change {
 		{5, "MUC rooms can be opened to federation and store invitations of federated users."},
 		{5, "MUC kicks are stored and survive node failures. A room that becomes non-anonymous keeps the authors of earlier messages hidden."},
 		{5, "The pubsub service at pubsub.DOMAIN stores nodes, items and subscriptions (pubsub.service_enabled)."},
+		{5, "Settings and secrets that are saved together in the console are applied together or not at all."},
 		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
 		{5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once."},
 		{5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval)."},

@@ -3,10 +3,10 @@ package monitor
 // The alarms of this package.
 var (
 	AlarmWaiting = DeclareAlarm("services-waiting", Warning,
-		"Services have waited for more than 10 seconds for a startup gate, usually log replication. The node serves no clients yet.",
-		"Follow progress with `muster node wait`. `muster services` shows the gate.")
+		"Services have waited more than 10 seconds for replication or the first CUCM synchronization. The node serves no clients yet.",
+		"Follow progress with `muster node wait`. `muster services` shows what each service is waiting for.")
 	AlarmTimeout = DeclareAlarm("publisher-timeout", Warning,
-		"The publisher started its services after `monitor.publisher_timeout` although a startup gate was still closed. Its data may be stale.",
+		"The publisher started its services when `monitor.publisher_timeout` expired, before replication or the first CUCM synchronization had finished. Its data may be stale.",
 		"Check `muster replication runtimestate` and `muster sync status`.")
 	AlarmHalted = DeclareAlarm("log-halted", Critical,
 		"This node cannot apply an entry of a Raft log, usually one written by a newer release.",
@@ -18,7 +18,7 @@ var (
 		"Nodes run different releases, or a node has not caught up.",
 		"Finish the upgrade, or start the node and wait for it to catch up.")
 	AlarmOverride = DeclareAlarm("gates-overridden", Warning,
-		"An administrator has overridden the startup gates. Services may run on stale data.",
+		"An administrator forced this node's services to start without waiting for replication or CUCM synchronization. They may serve stale data.",
 		"Run `muster override --end`, or wait for the override to expire.")
 	AlarmStopped = DeclareAlarm("service-stopped/SERVICE", Warning,
 		"An administrator stopped the service. It stays stopped across restarts.",
@@ -27,12 +27,12 @@ var (
 		"The service failed to start or stopped unexpectedly, for example because its port is in use.",
 		"Fix the reported cause. The node retries automatically.")
 	AlarmMajority = DeclareAlarm("majority-lost", Critical,
-		"This node has no contact with a control log leader. It rejects changes and messages.",
+		"This node cannot reach a quorum of the cluster. It rejects configuration changes and messages.",
 		"Start the stopped nodes or repair the network. Use `muster cluster recover` only if a majority is permanently lost.")
 	AlarmMessageMajority = DeclareAlarm("message-majority-lost", Critical,
-		"This node has no contact with a message log leader. It rejects messages.",
-		"Start the stopped voters or repair the network.")
+		"This node cannot reach a quorum of the nodes that store messages. It rejects messages.",
+		"Start the stopped nodes or repair the network.")
 	AlarmMajorityAtRisk = DeclareAlarm("majority-at-risk", Warning,
-		"Voters are unreachable, and one more failure would lose quorum.",
+		"Some voting nodes are unreachable. If one more fails, the cluster loses quorum and rejects messages.",
 		"Start the stopped nodes or repair the network.")
 )

@@ -135,15 +135,15 @@ func (v haView) own(n *HANode) NodeAvailability {
 		if len(v.Logs) > 0 {
 			since = v.Now.Add(-v.Logs[0].Unheard)
 		}
-		return set(HAUnknown, "Unknown", since, "", v.Unheard+": it refuses changes and messages, and the others may have taken its users",
-			"it heals by itself when the majority is reached again; see muster alarms")
+		return set(HAUnknown, "Unknown", since, "", v.Unheard+": it rejects changes and messages, and its users may have failed over",
+			"it recovers automatically when quorum returns; see muster alarm list")
 	case v.Unheard != "" && n.ID != v.Observer && n.Silent > v.SilentAfter:
 		return set(HAUnknown, "Unknown", v.Now.Add(-n.Silent), "",
-			fmt.Sprintf("%s, and nothing was heard from %s for %s", v.Unheard, n.Name, inWords(n.Silent)), "the state is known when the leader is heard again; see muster status")
+			fmt.Sprintf("%s, and there has been no heartbeat from %s for %s", v.Unheard, n.Name, inWords(n.Silent)), "the state is updated when contact with the leader returns; see muster status")
 	case n.Incarnation == 0:
-		return set(HAInitializing, "Initialization", n.Joined, "", "it is a member and has never started", "start musterd on "+n.Name)
+		return set(HAInitializing, "Initialization", n.Joined, "", "it has joined the cluster but has never started", textHaStartNode.Text(n.Name))
 	case n.Witness && !n.Up:
-		return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is down and its votes are missing", "start musterd on "+n.Name)
+		return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is down and its votes are missing", textHaStartNode.Text(n.Name))
 	case n.Witness:
 		return set(HANormal, "Normal", n.Since, "", "witness: it votes and serves no users", "")
 	case !n.Up:
@@ -152,8 +152,8 @@ func (v haView) own(n *HANode) NodeAvailability {
 		return v.away(n, a)
 	case n.Silent > v.SilentAfter/2 && n.ID != v.Observer:
 		a.helper = v.able(n)
-		return set(HAFailingOver, cluster.PeerDown.String(), v.Now.Add(-n.Silent), "", "nothing was heard from it for "+inWords(n.Silent),
-			fmt.Sprintf("it is declared down %s after it was last heard%s", inWords(v.SilentAfter), v.to(", then its users go to ", a.helper)))
+		return set(HAFailingOver, cluster.PeerDown.String(), v.Now.Add(-n.Silent), "", "no heartbeat for "+inWords(n.Silent),
+			fmt.Sprintf("it is declared down %s after its last heartbeat%s", inWords(v.SilentAfter), v.to(", then its users fail over to ", a.helper)))
 	case n.Bad != "":
 		return v.unwell(n, a)
 	}
@@ -167,7 +167,7 @@ func (v haView) own(n *HANode) NodeAvailability {
 
 // down is the state of a node whose process is over.
 func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
-	a.State, a.Reason, a.Since, a.Next, a.Home = HADown, cluster.PeerDown.String(), n.Since, "start musterd on "+n.Name, 0
+	a.State, a.Reason, a.Since, a.Next, a.Home = HADown, cluster.PeerDown.String(), n.Since, textHaStartNode.Text(n.Name), 0
 	if f := n.Failover; f != nil {
 		a.Reason, a.By = f.Cause.String(), f.By
 	}
@@ -178,17 +178,17 @@ func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
 	}
 	switch {
 	case !n.HA:
-		a.Text = "nobody serves its users: high availability is off for the group " + n.Group
+		a.Text = textHaNoService.Text(textHaGroupOff.Text(n.Group))
 	case len(n.Reserves) == 0:
-		a.Text = "nobody serves its users: there is no other node"
+		a.Text = textHaNoService.Text(textHaOnlyNode.Text())
 	case len(a.helper) == 0 && len(v.substitutes()) > 0:
 		a.helper = v.substitutes()
 		a.State, a.Text = HAFailedServices, "it is down, and so is its backup "+v.names(n.Reserves)+"; "+v.serving(a.helper)
 	case len(a.helper) == 0:
-		a.Text = "nobody serves its users: " + v.names(n.Reserves) + " is down too"
-		a.Next = "start musterd on " + n.Name + " or " + v.names(n.Reserves)
+		a.Text = textHaNoService.Text(textHaBackupDown.Text(v.names(n.Reserves)))
+		a.Next = textHaStartNode.Text(n.Name + " or " + v.names(n.Reserves))
 	default:
-		a.State, a.Text = HAFailedServices, "it is down; "+v.serving(a.helper)
+		a.State, a.Text = HAFailedServices, textHaDown.Text(v.serving(a.helper))
 	}
 	return a
 }
@@ -228,26 +228,26 @@ func (v haView) away(n *HANode, a NodeAvailability) NodeAvailability {
 	switch {
 	case f.Fallback != cluster.NoCause:
 		a.State, a.Reason, a.Since, a.By = HATakingBack, f.Fallback.String(), f.FallbackSince, f.FallbackBy
-		a.Text = fmt.Sprintf("%d %% of its %s at home", a.Home, plural.Count(n.Users, "user is", "users are"))
-		a.Next = "the last one is at home in about " + inWords(time.Duration(float64(n.Users)*float64(f.Away)/cluster.Slots/float64(max(v.FallbackRate, 1))*float64(time.Second)))
+		a.Text = textHaFallingBack.Text(a.Home, plural.Count(n.Users, "user is", "users are"))
+		a.Next = "fallback completes in about " + inWords(time.Duration(float64(n.Users)*float64(f.Away)/cluster.Slots/float64(max(v.FallbackRate, 1))*float64(time.Second)))
 		if n.Bad != "" {
-			a.Next = "no more come home while a critical service does not run: " + n.Bad
+			a.Next = "fallback is paused while a critical service is down: " + n.Bad
 		}
 	case n.Bad != "":
 		a.State = HAFailedServices
 		a.Text += "; " + n.Bad
-		a.Next = "muster services list on " + n.Name + " shows its services; its users return when those run"
+		a.Next = "muster services list on " + n.Name + " shows its services; its users fall back once those are running"
 		if f.Cause == cluster.OnRequest {
 			a.Next = "muster services list on " + n.Name + ", then muster ha fallback " + n.Name
 		}
 	case f.Cause == cluster.OnRequest:
-		a.State, a.Next = HAIdle, "muster ha fallback "+n.Name+" brings its users back"
+		a.State, a.Next = HAIdle, textHaManualFallback.Text(n.Name)
 	case !v.AutoFallback:
-		a.State, a.Next = HAFailedOver, "muster ha fallback "+n.Name+" brings its users back (ha.auto_fallback is off)"
+		a.State, a.Next = HAFailedOver, textHaManualFallback.Text(n.Name)+" (ha.auto_fallback is off)"
 	case n.GoodSince.IsZero():
-		a.State, a.Next = HAFailedOver, fmt.Sprintf("its users return %s after it has said that its services run", inWords(v.FallbackDelay))
+		a.State, a.Next = HAFailedOver, textHaFallbackDelay.Text(inWords(v.FallbackDelay))
 	default:
-		a.State, a.Next = HAFailedOver, "its users return in "+inWords(v.due(n).Sub(v.Now))
+		a.State, a.Next = HAFailedOver, textHaFallbackIn.Text(inWords(v.due(n).Sub(v.Now)))
 		a.Returning = true
 	}
 	return a
@@ -268,14 +268,14 @@ func (v haView) unwell(n *HANode, a NodeAvailability) NodeAvailability {
 	able := v.able(n)
 	switch {
 	case v.Now.Sub(n.Since) < v.ServiceDelay:
-		a.Reason, a.Next = "Initialization", "its services are being started"
+		a.Reason, a.Next = "Initialization", textHaStarting.Text()
 	case !n.HA:
-		a.Next = "its users stay, for high availability is off: muster services list on " + n.Name
+		a.Next = "no failover, because high availability is off; run muster services list on " + n.Name
 	case len(able) == 0:
-		a.Next = "its users stay, for no backup can take them: muster services list on " + n.Name
+		a.Next = "no failover, because no backup node is available; run muster services list on " + n.Name
 	default:
 		a.State, a.helper = HAFailingOver, able
-		a.Next = "its users go to " + v.names(able) + " in " + inWords(n.BadSince.Add(v.ServiceDelay).Sub(v.Now))
+		a.Next = "its users fail over to " + v.names(able) + " in " + inWords(n.BadSince.Add(v.ServiceDelay).Sub(v.Now))
 	}
 	return a
 }
@@ -314,7 +314,7 @@ func (v haView) help(a *NodeAvailability, all []NodeAvailability) {
 		whose = append(whose, o.Node)
 	}
 	if len(whose) > 0 {
-		a.Text = "it is the backup of " + strings.Join(whose, ", ")
+		a.Text = textHaBackupOf.Text(strings.Join(whose, ", "))
 	}
 }
 
@@ -334,7 +334,7 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		}
 	}
 	if !g.HA {
-		out.Protected, out.Text = false, "high availability is off: users have no backup"
+		out.Protected, out.Text = false, textHaOff.Text()
 		return out
 	}
 	var exposed []uint32
@@ -348,13 +348,13 @@ func (v haView) group(g cluster.Group, all []NodeAvailability) GroupAvailability
 		}
 	}
 	if len(exposed) > 0 {
-		out.Protected, out.Text = false, "the users of "+v.names(exposed)+" would lose service if one more node failed"
+		out.Protected, out.Text = false, textHaExposed.Text(v.names(exposed))
 	}
 	if cost := OneMore(v.Logs); cost != "" && out.Protected { // a home that can take no message protects nobody
 		out.Protected, out.Text = false, cost
 	}
 	if v.Unheard != "" && out.Protected {
-		out.Protected, out.Text = false, "nobody can know: "+v.Unheard
+		out.Protected, out.Text = false, "redundancy is unknown: "+v.Unheard
 	}
 	return out
 }
@@ -375,9 +375,9 @@ func (v haView) names(ids []uint32) string {
 // serving says who serves a node's users.
 func (v haView) serving(ids []uint32) string {
 	if len(ids) > 1 {
-		return v.names(ids) + " serve its users"
+		return textHaServedBySeveral.Text(v.names(ids))
 	}
-	return v.names(ids) + " serves its users"
+	return textHaServedByOne.Text(v.names(ids))
 }
 
 // to is text and names, or nothing if there are no names.

@@ -66,22 +66,22 @@ var haCases = []struct {
 	{"settled since the last failover", pair, func(_ *HAFacts, n1, _ *HANode) { n1.Settled, n1.SettledBy = ago(30), "node:2" }, []string{
 		"n1: Normal, Normal, 30 s, 100 %||", ""}, "g Normal true", ""},
 	{"never started", pair, func(_ *HAFacts, _, n2 *HANode) { n2.Up, n2.Incarnation, n2.Silent = false, 0, time.Hour }, []string{
-		"n1: Normal, Normal, 3600 s, 100 %||", "n2: Initializing, Initialization, 7200 s, 100 %|it is a member and has never started|start musterd on n2"}, "g Initializing false", ""},
+		"n1: Normal, Normal, 3600 s, 100 %||", "n2: Initializing, Initialization, 7200 s, 100 %|it has joined the cluster but has never started|start musterd on n2"}, "g Initializing false", ""},
 	{"silent", pair, func(_ *HAFacts, n1, n2 *HANode) { n2.Silent = 2 * time.Second }, []string{
-		"n1: Taking Over, Peer Down, 2 s, 100 %|it is the backup of n2|it is declared down 3 s after it was last heard, then its users go to n1",
-		"n2: Failing Over, Peer Down, 2 s, 100 %|nothing was heard from it for 2 s|it is declared down 3 s after it was last heard, then its users go to n1"}, "g Failing Over true", ""},
+		"n1: Taking Over, Peer Down, 2 s, 100 %|it is the backup of n2|it is declared down 3 s after it was last heard, then its users fail over to n1",
+		"n2: Failing Over, Peer Down, 2 s, 100 %|no heartbeat for 2 s|it is declared down 3 s after it was last heard, then its users fail over to n1"}, "g Failing Over true", ""},
 	{"down", pair, func(_ *HAFacts, _, n2 *HANode) { n2.goDown(cluster.PeerDown, 40) }, []string{
 		"n1: Running in Backup Mode, Peer Down, 40 s, 100 %|it is the backup of n2|start musterd on n2",
 		"n2: Failed Over with Critical Services Not Running, Peer Down, 40 s, 0 %|it is down; n1 serves its users|start musterd on n2"}, "g Failed Over with Critical Services Not Running false", ""},
 	{"stopped in order", pair, func(_ *HAFacts, _, n2 *HANode) { n2.goDown(cluster.PeerShutdown, 40) }, []string{
 		"n1: Running in Backup Mode, Peer Shutdown, 40 s, 100 %|it is the backup of n2|start musterd on n2", ""}, "g Failed Over with Critical Services Not Running false", ""},
 	{"both down", pair, func(_ *HAFacts, n1, n2 *HANode) { n1.goDown(cluster.PeerDown, 9); n2.goDown(cluster.PeerDown, 40) }, []string{
-		"n1: Down, Peer Down, 9 s, 0 %|nobody serves its users: n2 is down too|start musterd on n1 or n2",
-		"n2: Down, Peer Down, 40 s, 0 %|nobody serves its users: n1 is down too|start musterd on n2 or n1"}, "g Down false", ""},
+		"n1: Down, Peer Down, 9 s, 0 %|its users have no service: n2 is down too|start musterd on n1 or n2",
+		"n2: Down, Peer Down, 40 s, 0 %|its users have no service: n1 is down too|start musterd on n2 or n1"}, "g Down false", ""},
 	{"down without high availability", pair, func(f *HAFacts, n1, n2 *HANode) {
 		n2.goDown(cluster.PeerDown, 40)
 		n2.Failover, n2.HA, n1.HA, n1.Reserves, n2.Reserves, f.Groups[0].HA = nil, false, false, nil, nil, false
-	}, []string{"n1: Normal, Normal, 3600 s, 100 %||", "n2: Down, Peer Down, 40 s, 0 %|nobody serves its users: high availability is off for the group g|start musterd on n2"}, "g Down false", ""},
+	}, []string{"n1: Normal, Normal, 3600 s, 100 %||", "n2: Down, Peer Down, 40 s, 0 %|its users have no service: high availability is off for the group g|start musterd on n2"}, "g Down false", ""},
 	{"the only node", func() HAFacts {
 		f := pair()
 		f.Nodes, f.Groups[0].Nodes = f.Nodes[:1], []uint32{1}
@@ -107,8 +107,8 @@ var haCases = []struct {
 		n2.Failover = &cluster.Failover{Away: 128, Cause: cluster.PeerDown, Since: ago(300), Fallback: cluster.Automatic, FallbackSince: ago(4), FallbackBy: "node:1"}
 		f.Stepped = map[uint32]time.Time{2: haNow.Add(-500 * time.Millisecond)}
 	}, []string{
-		"n1: Falling Back, Automatic Fallback, 4 s, 100 %|it is the backup of n2|the last one is at home in about 1 s",
-		"n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|the last one is at home in about 1 s"}, "g Taking Back true", "n2 to 64, Automatic Fallback"},
+		"n1: Falling Back, Automatic Fallback, 4 s, 100 %|it is the backup of n2|fallback completes in about 1 s",
+		"n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|fallback completes in about 1 s"}, "g Taking Back true", "n2 to 64, Automatic Fallback"},
 	{"falling back slowly", pair, func(f *HAFacts, _, n2 *HANode) {
 		n2.Failover, n2.Users = &cluster.Failover{Away: 2, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}, 100_000
 		f.Stepped, f.FallbackRate = map[uint32]time.Time{2: ago(3)}, 100 // a slot in 3.9 s
@@ -130,7 +130,7 @@ var haCases = []struct {
 	{"a service fails while falling back", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover = &cluster.Failover{Away: 128, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}
 		n2.goBad(4)
-	}, []string{"", "n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|no more come home while a critical service does not run: client-connections is STARTING: failed"}, "g Taking Back true", ""},
+	}, []string{"", "n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|fallback is paused while a critical service is down: client-connections is STARTING: failed"}, "g Taking Back true", ""},
 	{"and stays so", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover = &cluster.Failover{Away: 128, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}
 		n2.goBad(10)
@@ -151,7 +151,7 @@ var haCases = []struct {
 	{"and the node has failed over", pair, func(_ *HAFacts, n1, _ *HANode) {
 		n1.goBad(40)
 		n1.Failover = away(cluster.ServiceDown, cluster.Slots, 30)
-	}, []string{"n1: Failed Over with Critical Services Not Running, Critical Service Down, 30 s, 0 %|n2 serves its users; client-connections is STARTING: failed|muster services list on n1 shows its services; its users return when those run"},
+	}, []string{"n1: Failed Over with Critical Services Not Running, Critical Service Down, 30 s, 0 %|n2 serves its users; client-connections is STARTING: failed|muster services list on n1 shows its services; its users fall back once those are running"},
 		"g Failed Over with Critical Services Not Running true", ""},
 	{"and the service runs again", pair, func(_ *HAFacts, n1, _ *HANode) {
 		n1.GoodSince, n1.Failover = ago(59), away(cluster.ServiceDown, cluster.Slots, 300)
@@ -159,9 +159,9 @@ var haCases = []struct {
 	{"without high availability", pair, func(f *HAFacts, n1, n2 *HANode) {
 		n1.goBad(10)
 		n2.HA, n1.HA, n1.Reserves, n2.Reserves, f.Groups[0].HA = false, false, nil, nil, false
-	}, []string{"n1: Initializing, Critical Service Down, 10 s, 100 %|client-connections is STARTING: failed|its users stay, for high availability is off: muster services list on n1"}, "g Initializing false", ""},
+	}, []string{"n1: Initializing, Critical Service Down, 10 s, 100 %|client-connections is STARTING: failed|no failover, because high availability is off; run muster services list on n1"}, "g Initializing false", ""},
 	{"and the backup is down", pair, func(_ *HAFacts, n1, n2 *HANode) { n1.goBad(10); n2.goDown(cluster.PeerDown, 40) }, []string{
-		"n1: Initializing, Critical Service Down, 10 s, 100 %|client-connections is STARTING: failed|its users stay, for no backup can take them: muster services list on n1"}, "g Failed Over with Critical Services Not Running false", ""},
+		"n1: Initializing, Critical Service Down, 10 s, 100 %|client-connections is STARTING: failed|no failover, because no backup node is available; run muster services list on n1"}, "g Failed Over with Critical Services Not Running false", ""},
 	{"on both nodes", pair, func(_ *HAFacts, n1, n2 *HANode) { n1.goBad(10); n2.goBad(20) }, nil, "g Initializing true", ""},
 	{"on the backup in use: users return at once", pair, func(_ *HAFacts, n1, n2 *HANode) {
 		n1.Failover = away(cluster.OnRequest, cluster.Slots, 30)
@@ -183,7 +183,7 @@ var haCases = []struct {
 	}, []string{"", "n2: Taking Over, Critical Service Down, 10 s, 100 %|it is the backup of n1|its users go to n2 in 0 s", "n3: Failed Over, Peer Down, 30 s, 0 %|n1 serves its users|its users return in 0 s"},
 		"g Failing Over true, h Failed Over true", "n1 fails over: client-connections is STARTING: failed; n3 to 0, Critical Service Down on Backup"},
 	{"a node without a leader's word", pair, func(f *HAFacts, _, n2 *HANode) { f.Unheard, n2.Silent = "n1 hears no leader", 4*time.Second }, []string{
-		"n1: Unknown, Unknown, 3600 s, 100 %|n1 hears no leader: it refuses changes and messages, and the others may have taken its users|it heals by itself when the majority is reached again; see muster alarms", "n2: Unknown, Unknown, 4 s, 100 %|n1 hears no leader, and nothing was heard from n2 for 4 s|the state is known when the leader is heard again; see muster status"}, "g Unknown false", ""},
+		"n1: Unknown, Unknown, 3600 s, 100 %|n1 hears no leader: it rejects changes and messages, and its users may have failed over|it recovers automatically when quorum returns; see muster alarm list", "n2: Unknown, Unknown, 4 s, 100 %|n1 hears no leader, and nothing was heard from n2 for 4 s|the state is updated when contact with the leader returns; see muster status"}, "g Unknown false", ""},
 }
 
 func TestAvailability(t *testing.T) {

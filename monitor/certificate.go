@@ -24,7 +24,7 @@ import (
 
 // ExpiryDays are the steps at which the end of a certificate is told.
 var ExpiryDays = config.String("certificates.warn_days", "30,14,3", checkDays, config.Cluster,
-	"Days before a certificate expires at which to raise an alarm, comma-separated, in descending order. Each threshold notifies again, and the last is critical.").List(config.Commas).Since(2)
+	"Days before a certificate expires at which to raise an alarm, in descending order. A notification is sent at each threshold; at the last one the alarm becomes critical.").List(config.Commas).Since(2)
 
 // maxSteps bounds the steps of ExpiryDays.
 const maxSteps = 10

@@ -129,6 +129,8 @@ type planner struct {
 	stateOf map[string]State
 	waiting []string // services that wait at a gate of the data monitor
 	why     string   // the first gate's reason
+
+	forcedStart bool // a service is started although one of its gates is closed
 }
 
 func (p *planner) service(s ServiceFacts) {
@@ -158,6 +160,7 @@ func (p *planner) stopped(s ServiceFacts, run bool, v verdict) {
 	case run && p.facts.Now.Before(s.RetryAt):
 		p.add(ActHold, s, Starting, fmt.Sprintf("failed: %s; next attempt in %s", s.Failure, s.RetryAt.Sub(p.facts.Now).Round(time.Second)))
 	case run:
+		p.forcedStart = p.forcedStart || v.forced != ""
 		p.add(ActStart, s, Starting, v.forced)
 	case v.reason == ReasonCommanded:
 		if !p.facts.Cluster.Removed {
@@ -193,7 +196,7 @@ func (p *planner) mayRun(s ServiceFacts) (bool, verdict) {
 	for _, g := range s.Needs {
 		v := p.gate(g)
 		if !v.open {
-			if _, isService := g.service(); !isService {
+			if _, isService := g.service(); !isService && s.State == Stopped { // a gate does not hold back a running service
 				p.waiting = append(p.waiting, s.Name)
 				if p.why == "" {
 					p.why = v.reason
@@ -334,7 +337,11 @@ func (p *planner) timeoutAlarm() {
 	if !p.facts.Cluster.Publisher || p.overridden() || !p.timedOut() {
 		return
 	}
-	for _, v := range []verdict{p.logGate(), p.syncGate()} {
+	gates := []verdict{p.logGate()}
+	if p.forcedStart || slices.Contains(p.facts.Active, AlarmTimeout) { // else CUCM was configured after the services started
+		gates = append(gates, p.syncGate())
+	}
+	for _, v := range gates {
 		if v.forced != "" {
 			p.raise(Alarm{Name: AlarmTimeout, Severity: Warning, Reason: v.forced, Since: p.facts.Now,
 				IndexNow: p.behind().Applied, IndexWanted: p.behind().Wanted})

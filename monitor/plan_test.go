@@ -220,3 +220,15 @@ func TestEstimate(t *testing.T) {
 		}
 	}
 }
+
+func TestConfiguringCUCMOnARunningNodeRaisesNoAlarm(t *testing.T) {
+	for _, uptime := range []time.Duration{time.Minute, time.Hour} {
+		now := time.Now()
+		f := Facts{Now: now, Booted: now.Add(-uptime), Logs: []LogFacts{{Name: "control", CaughtUp: true}}, Sync: SyncFacts{Configured: true},
+			Cluster:  ClusterFacts{Publisher: true, PublisherTimeout: 5 * time.Minute},
+			Services: []ServiceFacts{{Name: "clients", Needs: []Gate{GateLog, GateSync}, State: Started}}}
+		if actions := Plan(f); len(actions) != 0 {
+			t.Errorf("after %v: %+v", uptime, actions)
+		}
+	}
+}

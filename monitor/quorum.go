@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"fmt"
 	"strings"
 	"time"
 )
@@ -29,9 +28,9 @@ func (q Quorum) Spare() int { return len(q.Reached) - q.Needed() }
 
 func (q Quorum) stops() string {
 	if q.Messages {
-		return "messages"
+		return textQuorumMessages.Text()
 	}
-	return "changes and messages"
+	return textQuorumChanges.Text()
 }
 
 // OneMore says what the loss of one more node would cost the cluster, or what it lacks already; "" if it would go on.
@@ -39,11 +38,11 @@ func OneMore(logs []Quorum) string {
 	for _, q := range logs { // the control log first: without it there are no messages either
 		switch {
 		case q.Lost() || q.Spare() < 0:
-			return "there is no quorum: " + q.stops() + " are rejected"
+			return textQuorumNone.Text(q.stops())
 		case q.Spare() == 0 && q.Needed() == 1:
-			return "there is only one voter: " + q.stops() + " stop with " + q.Reached[0]
+			return textQuorumSingle.Text(q.stops(), q.Reached[0])
 		case q.Spare() == 0:
-			return fmt.Sprintf("one more node failure stops %s: the quorum needs %s", q.stops(), strings.Join(q.Reached, " and "))
+			return textQuorumNoSpare.Text(q.stops(), strings.Join(q.Reached, " and "))
 		}
 	}
 	return ""
@@ -64,7 +63,7 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 	for _, q := range logs {
 		if q.Spare() == 0 && len(q.Missing) > 0 && now.Sub(q.MissingSince) >= unheardAlarm {
 			return []Alarm{{Name: AlarmMajorityAtRisk, Severity: Warning, Since: q.MissingSince,
-				Reason: OneMore([]Quorum{q}) + "; unreachable: " + strings.Join(q.Missing, ", ") + ". Start musterd there, or repair the network"}}
+				Reason: textAlarmMajorityAtRisk.Text(OneMore([]Quorum{q}), strings.Join(q.Missing, ", "))}}
 		}
 	}
 	return nil
@@ -72,15 +71,12 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 
 // lostText tells an administrator who was woken what is wrong, what it means and what to do.
 func (q Quorum) lostText(self string) string {
-	refused := fmt.Sprintf("%s are rejected here", q.stops())
 	if len(q.Missing) == 0 {
-		return fmt.Sprintf("%s reaches all voters (%s) but no leader; %s. If this persists, check their disks and logs: muster replication runtimestate",
-			self, strings.Join(q.Reached, ", "), refused)
+		return textNoLeader.Text(self, strings.Join(q.Reached, ", "), q.stops())
 	}
-	text := fmt.Sprintf("%s reaches %d of %d voters, and the quorum is %d; %s. Unreachable: %s. ",
-		self, len(q.Reached), len(q.Reached)+len(q.Missing), q.Needed(), refused, strings.Join(q.Missing, ", "))
+	facts := []any{self, len(q.Reached), len(q.Reached) + len(q.Missing), q.Needed(), q.stops(), strings.Join(q.Missing, ", ")}
 	if q.Spare() >= 0 {
-		return text + "The others have no leader yet; if this persists, check their logs"
+		return textElectionPending.Text(facts...)
 	}
-	return text + "If they are down, start musterd there; if they are running, repair the network of " + self + ". Service then resumes automatically. Only if they are lost permanently, run muster cluster recover"
+	return textQuorumLost.Text(append(facts, self)...)
 }

@@ -8,11 +8,11 @@ import (
 
 // PublisherTimeout is how long the publisher's services wait for closed gates.
 var PublisherTimeout = config.Duration("monitor.publisher_timeout", 5*time.Minute, time.Second, 24*time.Hour, config.Cluster,
-	"Maximum time the publisher waits for its control log and the first CUCM synchronization before it starts its services anyway.")
+	"Maximum time the publisher waits at startup for replication and the first CUCM synchronization. It then starts its services anyway.")
 
 // ReadyDelay keeps load balancers from flapping.
 var ReadyDelay = config.Duration("health.ready_delay", 5*time.Second, time.Second, 10*time.Minute, config.Node,
-	"Time a node must be without quorum before /health/ready fails, and have quorum again before it recovers.").Since(2)
+	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum.").Since(2)
 
 // Settings of high availability, in the meaning that the reference product's service parameters have.
 var (
@@ -23,7 +23,7 @@ var (
 	FallbackDelay = config.Duration("ha.fallback_delay", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time a failed-over node and its critical services must be up before automatic fallback starts. 0: no delay.")
 	FallbackRate = config.Int("ha.fallback_rate", 500, 1, 100_000, config.Cluster,
-		"Fallback rate, in users per second.")
+		"Rate at which users move back to their home node after a failover, in users per second.")
 	RebalanceRate = config.Int("assign.rebalance_rate", 100, 1, 10_000, config.Cluster,
 		"Rate at which muster assign rebalance moves users, in users per second.")
 )

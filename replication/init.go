@@ -29,7 +29,7 @@ func Init(opts InitOptions) (*pki.Identity, error) {
 	}
 	domain, err := jid.Parse(opts.Domain)
 	if err != nil || !domain.IsDomain() {
-		return nil, fault.New(fault.BadRequest, "replication.init", opts.Domain, "the IM domain is not a domain name")
+		return nil, fault.New(fault.BadRequest, "replication.init", opts.Domain, "the IM domain is not a valid domain name")
 	}
 	f, err := Found(opts.ClusterName, opts.Node, 1, "")
 	if err != nil {
@@ -89,17 +89,17 @@ func FoundWithKey(name string, first cluster.Member, node uint32, replaces strin
 // EmptyFolder makes a data folder and the logs' folders in it, and refuses one that is in use.
 func EmptyFolder(dir string) error {
 	if pki.Exists(dir) {
-		return fault.New(fault.Conflict, "replication.init", dir, "this data folder belongs to a cluster already; choose another, or empty it")
+		return fault.New(fault.Conflict, "replication.init", dir, "this data directory already belongs to a cluster; choose another, or empty it")
 	}
 	logs := []string{LogDir(dir, ControlLog), LogDir(dir, MessageLog)}
 	for _, d := range logs {
 		if left, err := os.ReadDir(d); err == nil && len(left) > 0 {
-			return fault.New(fault.Conflict, "replication.init", dir, "this data folder holds the remains of an attempt that did not finish; empty it")
+			return fault.New(fault.Conflict, "replication.init", dir, "this data directory contains files from an interrupted setup; empty it")
 		}
 	}
 	for _, d := range append([]string{dir}, logs...) {
 		if err := os.MkdirAll(d, 0o700); err != nil {
-			return &fault.Error{Code: fault.Internal, Op: "replication.init", Subject: d, Text: "the data folder cannot be made", Err: err}
+			return &fault.Error{Code: fault.Internal, Op: "replication.init", Subject: d, Text: "the data directory cannot be created", Err: err}
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func soleVoter(node uint32) raft.Configuration {
 
 func beginLog(g *guardedLog, records []*raft.Log) error {
 	if last, err := g.LastIndex(); err != nil || last != 0 {
-		return fault.New(fault.Conflict, "replication.init", "", "the data folder already holds a log")
+		return fault.New(fault.Conflict, "replication.init", "", "the data directory already contains a Raft log")
 	}
 	if err := g.SetUint64(keyTerm, 1); err != nil {
 		return fault.Wrap(err, fault.Internal, "replication.init", "")

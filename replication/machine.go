@@ -65,7 +65,7 @@ func (g *Group) applyLog(l *raft.Log) (out applied) {
 		m.Skip(l.Index)
 	}
 	if err := m.Halted(); err != nil {
-		out.err = &fault.Error{Code: fault.Unavailable, Op: "replication.apply", Text: "this node has stopped applying: " + haltText(err), Err: err}
+		out.err = &fault.Error{Code: fault.Unavailable, Op: "replication.apply", Text: "this node has stopped applying its Raft log: " + haltText(err), Err: err}
 		g.trouble.set("halt", haltText(err))
 	} else if l.Type == raft.LogCommand && bytes.Equal(l.Data, emptyRecord) {
 		g.digests.note(m)

@@ -65,7 +65,7 @@ func (g *Group) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Resul
 		return nil, nil
 	}
 	if err := g.cfg.Machine.Halted(); err != nil {
-		return nil, &fault.Error{Code: fault.Unavailable, Op: "replication.propose", Text: "this node has stopped applying: " + haltText(err), Err: err}
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "replication.propose", Text: "this node has stopped applying its Raft log: " + haltText(err), Err: err}
 	}
 	if err := g.mayWrite("replication.propose"); err != nil {
 		return nil, err
@@ -203,16 +203,16 @@ func (g *Group) gaveUp(op string, err error) error {
 
 // uncertain is the fault for a record that may be written or not.
 func (g *Group) uncertain(op string, err error) error {
-	text := "no answer in time; the change may have been made or not"
+	text := "the request timed out; check whether the change was applied before you retry"
 	if !g.leaderHeard() {
-		text = "this node reaches no majority of the cluster's nodes; the change may have been made or not"
+		text = "this node cannot reach a majority of the nodes (no quorum); the change may or may not have been applied"
 	}
 	return &fault.Error{Code: fault.Timeout, Op: op, Text: text, Err: err}
 }
 
 func noQuorum(op string, err error) error {
 	return &fault.Error{Code: fault.NoQuorum, Op: op,
-		Text: "this node reaches no majority of the cluster's nodes; nothing can be changed until it does, try again later", Err: err}
+		Text: "this node cannot reach a majority of the nodes (no quorum), so changes are rejected; try again later", Err: err}
 }
 
 // dispatch gathers waiting proposals into records and sends them on. An idle

@@ -104,7 +104,7 @@ func (s *situation) leave() change {
 func (s *situation) obstacle(node uint32) string {
 	if have, want := s.votes(); have < want {
 		if heir := s.candidate(0); heir != 0 {
-			return fmt.Sprintf("%s, which is to take it over, has not caught up yet; wait until it has, or stop it", s.names(heir))
+			return fmt.Sprintf("its replacement %s has not caught up yet; wait until it has, or stop it", s.names(heir))
 		}
 	}
 	left, well := 0, 0
@@ -126,18 +126,18 @@ func (s *situation) obstacle(node uint32) string {
 		}
 	}
 	if len(silent) == 0 {
-		return "no majority is left without it; wait until another node votes, or has left"
+		return "removing it would lose quorum; wait until another node becomes a voter or finishes leaving"
 	}
-	return fmt.Sprintf("no majority is left without it while %s cannot be reached; start what is down", s.names(silent...))
+	return fmt.Sprintf("removing it would lose quorum while %s cannot be reached; start the nodes that are down", s.names(silent...))
 }
 
 // stillVotes is what an operator is told of a node that leaves and has its vote still.
 func (s *situation) stillVotes(node uint32, log string) string {
 	why := s.obstacle(node)
 	if why == "" {
-		why = "it is about to give it up"
+		why = "its vote is being removed; wait a moment"
 	}
-	return fmt.Sprintf("%s still has a vote in the %s log: %s, and try again", s.names(node), log, why)
+	return fmt.Sprintf("%s is still a voter of the %s log: %s, and try again", s.names(node), log, why)
 }
 
 func (s *situation) names(nodes ...uint32) string {

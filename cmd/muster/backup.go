@@ -38,7 +38,7 @@ type passphraseFlag struct {
 }
 
 type backupCreateCmd struct {
-	File string `arg:"" help:"New file to write; a directory, where the name is generated; or - for standard output."`
+	File string `arg:"" help:"Backup file to create, or - for standard output. If it is a directory, the file name is generated."`
 	passphraseFlag
 	Keep       int  `placeholder:"N" help:"After a backup to a directory, delete all but this cluster's latest N backups."`
 	Files      bool `help:"Include uploaded files."`

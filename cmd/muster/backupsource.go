@@ -16,7 +16,7 @@ import (
 
 // backupSource is the backup that verify and restore read, with the credentials for a remote one.
 type backupSource struct {
-	File string `arg:"" help:"Backup file, or - for standard input. A directory or a URL as in backup.destination selects its latest backup; append /NAME for another."`
+	File string `arg:"" help:"Backup file, or - for standard input. For a directory, S3 URL or SFTP URL, the latest backup there is used; append /NAME to choose another."`
 	passphraseFlag
 
 	S3Key        string `name:"s3-key" placeholder:"ID" help:"S3 access key ID."`

@@ -113,7 +113,7 @@ func (c *certsInstallCmd) Run(a *app) error {
 }
 
 type certsForgetCmd struct {
-	Node string `placeholder:"NAME" help:"Install it on this node only."`
+	Node string `placeholder:"NAME" help:"Revert this node only."`
 }
 
 // Run has the nodes' own files count again.

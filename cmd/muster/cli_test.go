@@ -217,7 +217,7 @@ func TestSettings(t *testing.T) {
 	if out := s.must("settings", "get", "monitor.publisher_timeout"); out != "90s\n" {
 		t.Errorf("get prints %q", out)
 	}
-	contains(t, s.must("settings", "get", "-v", "monitor.publisher_timeout"), "duration from 1s to 24h0m0s", "(cluster)")
+	contains(t, s.must("settings", "get", "-v", "monitor.publisher_timeout"), "duration from 1s to 24h", "(cluster)")
 	if out := s.must("settings", "list", "--changed"); strings.Count(out, "\n") != 2 {
 		t.Errorf("changed settings are %s", out)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 type clusterRecoverCmd struct {
-	Lost   []string `placeholder:"NODE" help:"Nodes to give up, separated by commas. The command refuses unless exactly these are unreachable."`
+	Lost   []string `placeholder:"NODE" help:"Permanently lost nodes, comma-separated. The command fails unless this list matches the unreachable nodes."`
 	DryRun bool     `help:"Show the plan and the possible data loss, and change nothing."`
 	Yes    bool     `help:"Do not ask for confirmation."`
 }

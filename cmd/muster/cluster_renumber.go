@@ -9,7 +9,7 @@ import (
 )
 
 type clusterRenumberCmd struct {
-	Addresses []string `arg:"" name:"node=host:port" help:"New cluster address of each node, as in its cluster.advertise."`
+	Addresses []string `arg:"" name:"node=host:port" help:"Name and new inter-node address of each node (cluster.advertise in its musterd.yaml)."`
 }
 
 // Run stores the addresses in this stopped node's data folder.

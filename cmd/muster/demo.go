@@ -26,7 +26,7 @@ type demoRunCmd struct {
 	demoFlags
 	Nodes  int    `default:"3" help:"Number of nodes."`
 	Domain string `default:"example.test" help:"IM domain."`
-	Users  int    `default:"0" help:"Create user1 to userN (default: alice, bob and carol)."`
+	Users  int    `default:"0" help:"Number of users to create, named user1, user2 and so on. 0: create alice, bob and carol."`
 	Ports  int    `default:"0" help:"Offset added to every port."`
 	People bool   `help:"Create simulated users with rosters and conversations, instead of --users."`
 	Clean  bool   `help:"Delete the existing demo cluster first."`

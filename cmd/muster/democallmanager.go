@@ -17,7 +17,7 @@ import (
 
 type demoCallManagerCmd struct {
 	Dir    string `default:"run" help:"Directory of the demo cluster."`
-	Users  int    `default:"1000" help:"Number of users, in addition to a few with unusual names."`
+	Users  int    `default:"1000" help:"Number of simulated CUCM users. A few users with special characters in their names are always added."`
 	Name   string `placeholder:"NAME" help:"Simulate an additional CUCM cluster with this name and its own users."`
 	Listen string `placeholder:"HOST:PORT" help:"Listen address (default: 127.0.0.1, first node's console port + 1)."`
 }

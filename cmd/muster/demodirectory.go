@@ -18,7 +18,7 @@ import (
 
 type demoDirectoryCmd struct {
 	Dir   string `default:"run" help:"Directory of the demo cluster."`
-	Users int    `default:"1000" help:"Number of additional LDAP users, matching those of muster demo callmanager."`
+	Users int    `default:"1000" help:"Number of generated LDAP users. They have the same names as the users of muster demo callmanager."`
 }
 
 // Run starts two directory servers beside a demo cluster, and ends them when it is interrupted.

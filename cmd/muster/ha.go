@@ -13,9 +13,9 @@ import (
 )
 
 type haCmd struct {
-	Status   haStatusCmd   `cmd:"" default:"withargs" help:"Show each node's and group's state, why, since when, what comes next, and the latest transitions."`
-	Failover haFailoverCmd `cmd:"" help:"Have a node's users served by their backups until muster ha fallback."`
-	Fallback haFallbackCmd `cmd:"" help:"Bring a node's users back, in steps."`
+	Status   haStatusCmd   `cmd:"" default:"withargs" help:"Show the high availability state of each node and redundancy group, with its reason and the failover history."`
+	Failover haFailoverCmd `cmd:"" help:"Fail over a node's users to their backup nodes. They stay there until you run muster ha fallback."`
+	Fallback haFallbackCmd `cmd:"" help:"Move failed-over users back to their home node, gradually."`
 }
 
 type haStatusCmd struct {
@@ -93,7 +93,7 @@ func (c *haFailoverCmd) Run(a *app) error {
 
 type haFallbackCmd struct {
 	Node   string `arg:"" help:"Name of the node."`
-	NoWait bool   `help:"Do not wait until all users are back."`
+	NoWait bool   `help:"Return immediately instead of waiting for the fallback to finish."`
 }
 
 // progressStep is how often a fallback's progress is looked at.

@@ -27,7 +27,7 @@ type tableFlags struct {
 	Encoding  string `placeholder:"NAME" help:"Encoding of a CSV file without a byte order mark, such as windows-1252 (default: utf-8)."`
 	NoHeading bool   `help:"Treat the first line as data even if it looks like a header."`
 	DryRun    bool   `short:"n" help:"Show the column mapping, the first rows and the expected result without importing."`
-	Problems  string `placeholder:"FILE" help:"Write rejected rows, including their passwords, to this new file for correction and re-import."`
+	Problems  string `placeholder:"FILE" help:"Write the rejected rows unchanged to this new file, for correction and re-import. Protect it if the input contains passwords."`
 	Quiet     bool   `short:"q" help:"Do not show progress."`
 }
 

@@ -42,7 +42,7 @@ type cli struct {
 	Replication replicationCmd `cmd:"" help:"Show and compare the nodes' replicated state."`
 	HA          haCmd          `cmd:"" name:"ha" help:"Show high availability status, and start a failover or fallback."`
 	Services    servicesCmd    `cmd:"" help:"List, start and stop this node's services."`
-	Override    overrideCmd    `cmd:"" help:"Temporarily override this node's startup gates, so that its services start without waiting."`
+	Override    overrideCmd    `cmd:"" help:"Start this node's services without waiting for replication or the first CUCM synchronization. They may serve stale data."`
 	Alarm       alarmCmd       `cmd:"" aliases:"alarms" help:"Show alarms, and configure and test alarm destinations."`
 	Sessions    sessionsCmd    `cmd:"" help:"List and end client sessions."`
 	Message     messageCmd     `cmd:"" help:"Trace message delivery."`
@@ -64,7 +64,7 @@ type cli struct {
 	Diagnose diagnoseCmd `cmd:"" help:"Write a diagnostics archive with the state, logs and profiles of all nodes, without secrets."`
 
 	Size    sizeCmd    `cmd:"" help:"Estimate the number and size of nodes for a deployment."`
-	Restore restoreCmd `cmd:"" help:"Restore a backup as a new cluster of this node. Start musterd afterwards."`
+	Restore restoreCmd `cmd:"" help:"Restore a backup to this host, which becomes the first node of a new cluster. Start musterd afterwards."`
 	Demo    demoCmd    `cmd:"" help:"Run a demo cluster and simulators on this machine."`
 	Version versionCmd `cmd:"" help:"Show the release."`
 

@@ -21,9 +21,9 @@ import (
 type clusterCmd struct {
 	Init     clusterInitCmd     `cmd:"" help:"Create a cluster with this node as its publisher. Start musterd afterwards."`
 	Version  clusterVersionCmd  `cmd:"" help:"Show or raise the cluster version, which determines the features that all nodes may use."`
-	Recover  clusterRecoverCmd  `cmd:"" help:"Recover from a permanent loss of quorum with all nodes that are still running, or with this node alone if it is stopped. Shows the possible data loss first."`
+	Recover  clusterRecoverCmd  `cmd:"" help:"Rebuild the cluster from the surviving nodes after quorum is permanently lost. On a stopped node, rebuild from that node alone. Shows the possible data loss first."`
 	Refill   clusterRefillCmd   `cmd:"" help:"Mark this stopped node for full resynchronization at its next start."`
-	Renumber clusterRenumberCmd `cmd:"" help:"Give this stopped node the new addresses of the other nodes, when all addresses change at once."`
+	Renumber clusterRenumberCmd `cmd:"" help:"Update the other nodes' addresses on this stopped node. Use it when all nodes move to new IP addresses at once."`
 	Example  exampleCmd         `cmd:"" help:"Print an example configuration file (musterd.yaml)."`
 }
 
@@ -66,7 +66,7 @@ type nodeCmd struct {
 	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
 	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
-	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site. Voters, backups and file replicas are spread over the sites."`
+	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites."`
 	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its uploaded files and users move to the other nodes."`
 }
 

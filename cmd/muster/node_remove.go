@@ -13,7 +13,7 @@ import (
 
 type nodeRemoveCmd struct {
 	Node           string `arg:"" help:"Name of the node."`
-	AcceptFileLoss bool   `help:"Remove the node even if it holds the last replica of uploaded files. All files that can be saved are still drained."`
+	AcceptFileLoss bool   `help:"Remove the node even if it holds the last replica of uploaded files. Reachable files are still moved to other nodes."`
 }
 
 // Run removes the node. While the server is draining its files, it shows the progress and then repeats the request.

@@ -54,6 +54,8 @@ var groupHelp = map[string]string{
 	"presence":   "Show, explain and override composed presence.",
 	"pubsub":     "Manage users' PEP data and the nodes of the pubsub service.",
 	"role":       "Manage administrative roles.",
+	"push":       "Show the push services of mobile clients.",
+	"sip":        "Show and test SIP trunks and presence gateways.",
 	"token":      "Manage REST API tokens.",
 }
 

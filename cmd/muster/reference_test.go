@@ -145,7 +145,7 @@ func settingsPage(_ *testing.T, p *page) {
 	p.line("# Settings reference")
 	p.paragraph("Settings are replicated and take effect without a restart. Change one with `muster settings set NAME VALUE` or in the console.\n" +
 		"For a value that starts with a hyphen, such as a PEM certificate, write `muster settings set NAME -- \"$(cat ca.pem)\"`.")
-	p.paragraph("Durations are written as `90s`, `10m` or `1h30m`. **Since** is the cluster version that a change requires.\n" +
+	p.paragraph("Durations are written as `90s`, `10m`, `1h30m` or `90d`. The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
 		"A setting marked *per node* can be overridden with `--node`. Addresses and file paths are in [`musterd.yaml`](configuration.md).")
 	section := ""
 	for _, d := range config.All() {

@@ -15,7 +15,7 @@ import (
 )
 
 type servicesCmd struct {
-	List  servicesListCmd `cmd:"" default:"withargs" help:"List this node's services with their states and startup gates."`
+	List  servicesListCmd `cmd:"" default:"withargs" help:"List this node's services with their states and what they are waiting for."`
 	Start serviceStartCmd `cmd:"" help:"Start a stopped service."`
 	Stop  serviceStopCmd  `cmd:"" help:"Stop a service. It stays stopped across restarts."`
 }
@@ -134,7 +134,7 @@ func printAlarms(a *app, list []monitor.Alarm) error {
 }
 
 type sessionsCmd struct {
-	List sessionsListCmd `cmd:"" default:"withargs" help:"List the available sessions of the cluster."`
+	List sessionsListCmd `cmd:"" default:"withargs" help:"List the online client sessions on all nodes."`
 	End  sessionsEndCmd  `cmd:"" help:"End a user's sessions, or one of them."`
 }
 

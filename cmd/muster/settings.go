@@ -54,7 +54,7 @@ func (c *settingsListCmd) Run(a *app) error {
 	}
 	t := newTable(a.out, "SETTING", "VALUE", "SOURCE", "DEFAULT")
 	for _, s := range kept {
-		t.row(s.Name, orDash(s.Value), s.Source, orDash(s.Default))
+		t.row(s.Name, orDash(s.Display(s.Value)), s.Source, orDash(s.Display(s.Default)))
 	}
 	return t.flush()
 }
@@ -65,9 +65,9 @@ func describeSetting(a *app, s adminapi.Setting) {
 	case len(s.Values) > 0:
 		bounds += ": " + strings.Join(s.Values, ", ")
 	case s.Min != "":
-		bounds += fmt.Sprintf(" from %s to %s", s.Min, s.Max)
+		bounds += fmt.Sprintf(" from %s to %s", s.Display(s.Min), s.Display(s.Max))
 	}
-	fmt.Fprintf(a.out, "%s = %s (%s)\n  %s\n  %s; default %s; for each %s\n", s.Name, orDash(s.Value), s.Source, s.Doc, bounds, orDash(s.Default), s.Scope)
+	fmt.Fprintf(a.out, "%s = %s (%s)\n  %s\n  %s; default %s; for each %s\n", s.Name, orDash(s.Display(s.Value)), s.Source, s.Doc, bounds, orDash(s.Display(s.Default)), s.Scope)
 }
 
 type settingsGetCmd struct {
@@ -99,7 +99,7 @@ func (c *settingsGetCmd) Run(a *app) error {
 type settingsSetCmd struct {
 	Name  string `arg:"" help:"Name of the setting."`
 	Value string `arg:"" help:"New value."`
-	Node  string `help:"For this node only."`
+	Node  string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
 }
 
 // Run sets a setting.
@@ -118,7 +118,7 @@ func briefly(value string) string {
 
 type settingsResetCmd struct {
 	Name string `arg:"" help:"Name of the setting."`
-	Node string `help:"For this node only."`
+	Node string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
 }
 
 // Run resets a setting.
@@ -226,7 +226,7 @@ func (c *groupRemoveCmd) Run(a *app) error {
 type assignCmd struct {
 	Mode      assignModeCmd `cmd:"" help:"Set the user assignment mode: balanced, manual or active-standby."`
 	User      assignUserCmd `cmd:"" help:"Assign users to a home node."`
-	Rebalance rebalanceCmd  `cmd:"" help:"Rebalance users across the nodes in the background (assign.rebalance_rate)."`
+	Rebalance rebalanceCmd  `cmd:"" help:"Spread users evenly across the nodes in the background. They stay logged in."`
 }
 
 type assignModeCmd struct {

@@ -91,7 +91,7 @@ func printLogs(out io.Writer, logs []adminapi.LogReplication) error {
 
 type replicationCmd struct {
 	Runtimestate runtimestateCmd      `cmd:"" help:"Show each node's replication state, like Cisco's utils dbreplication runtimestate."`
-	Status       replicationStatusCmd `cmd:"" help:"Compare every table of every node at one log index."`
+	Status       replicationStatusCmd `cmd:"" help:"Check that the replicated data is identical on all nodes."`
 }
 
 type runtimestateCmd struct {

@@ -186,7 +186,7 @@ func (c *userDisableCmd) Run(a *app) error {
 
 type userAdminCmd struct {
 	User   string `arg:"" help:"JID of the user."`
-	Revoke bool   `help:"Revoke administrator rights. The last administrator cannot be revoked."`
+	Revoke bool   `help:"Revoke administrator rights. At least one administrator must remain."`
 }
 
 // Run gives or takes the right to administer the cluster from a chat client.

@@ -16,7 +16,7 @@ import (
 
 type userImportCmd struct {
 	File       string `arg:"" help:"CSV or Excel file; - for standard input. Columns, in any order under a header: user, password, and optionally name and e-mail."`
-	Format     string `default:"table" enum:"table,xep0227" help:"table for CSV or Excel, or xep0227 for an ejabberd or Prosody export (a file or a directory)."`
+	Format     string `default:"table" enum:"table,xep0227" help:"Input format: table (CSV or Excel) or xep0227 (a file or directory exported from ejabberd or Prosody)."`
 	Names      bool   `help:"Only update the display names and email addresses of existing users. No passwords are needed."`
 	Iterations int    `default:"4096" help:"SCRAM iteration count for the stored passwords; at least 4096."`
 	tableFlags

@@ -11,7 +11,7 @@ import (
 type utilsCmd struct {
 	Dbreplication struct {
 		Runtimestate dbRuntimestateCmd    `cmd:"" help:"Show the replication state in Cisco's layout, one row per node for both Raft logs."`
-		Status       replicationStatusCmd `cmd:"" help:"Compare every replicated table across all nodes at the same log index."`
+		Status       replicationStatusCmd `cmd:"" help:"Check that the replicated database tables are identical on all nodes."`
 	} `cmd:"" help:"Check database replication."`
 }
 

@@ -110,15 +110,15 @@ func (m *Manager) examineInterface(server string, how *tls.Config, step func(str
 		return
 	}
 	if !step("role", func(context.Context) (string, error) {
-		return "release " + c.Release + ", interface " + c.Schema, answer
+		return "release " + c.Release + ", AXL schema " + c.Schema, answer
 	}) {
 		return
 	}
-	step("people", func(ctx context.Context) (string, error) {
+	step("users", func(ctx context.Context) (string, error) {
 		var some struct{}
 		if err := c.call(ctx, "listUser", "<searchCriteria><userid>%</userid></searchCriteria>"+tags+"<first>1</first>", &some); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%d can be read", c.Count(ctx)), nil
+		return fmt.Sprintf("%d users found", c.Count(ctx)), nil
 	})
 }

@@ -66,7 +66,7 @@ func (m *Manager) Settings() string {
 // login returns who reads.
 func (m *Manager) login() (user, password string, err error) {
 	if user = m.account().User; user == "" {
-		return "", "", errors.New("callmanager.user is empty: muster settings set callmanager.user NAME")
+		return "", "", errors.New("no AXL user is configured: set callmanager.user")
 	}
 	if password, err = m.secret(); err == nil && password == "" {
 		err = errors.New("the CUCM application user " + user + " has no password: set it with muster sync password" + m.hint)

@@ -11,7 +11,7 @@ import (
 // The settings of the call manager. Their checks are simple and our own: every node applies them to the same entry.
 var (
 	setServers = config.String("callmanager.servers", "", checkServers, config.Cluster,
-		"Unified CM (CUCM) servers to synchronize users from over AXL, comma-separated, publisher first: cucm1.example.com or cucm1.example.com:8443. Empty: CUCM synchronization is off.").List(config.Commas)
+		"Unified CM (CUCM) servers to synchronize users from over AXL, publisher first: cucm1.example.com or cucm1.example.com:8443. Empty: CUCM synchronization is off.").List(config.Commas)
 	setUser = config.String("callmanager.user", "", nil, config.Cluster,
 		"CUCM application user for AXL. Requires the role Standard AXL API Access. Set its password with muster sync password.")
 	setCertificate = config.String("callmanager.certificate", "", checkCertificate, config.Cluster,

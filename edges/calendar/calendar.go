@@ -150,7 +150,7 @@ func (a account) way() (way, error) {
 	case icalendar:
 		return newPublished(a)
 	}
-	return nil, incomplete("no calendar server is configured: muster settings set calendar.kind exchange")
+	return nil, incomplete("no calendar server is configured: set calendar.kind")
 }
 
 // incomplete is the fault of settings that do not suffice.

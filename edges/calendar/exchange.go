@@ -58,13 +58,13 @@ func newExchange(a account) (way, error) {
 	servers, err := parseServers(a.servers, exchangePath)
 	switch {
 	case err != nil || len(servers) == 0:
-		return nil, incomplete("no Exchange server is configured: muster settings set calendar.servers mail.example.com")
+		return nil, incomplete("no Exchange server is configured: set calendar.servers")
 	case a.user == "":
-		return nil, incomplete("calendar.user is empty: muster settings set calendar.user NAME")
+		return nil, incomplete("no service account is configured: set calendar.user")
 	case a.missing != nil:
 		return nil, a.missing
 	case a.password == "":
-		return nil, incomplete("the account " + a.user + " has no password: muster calendar password sets it")
+		return nil, incomplete("the account " + a.user + " has no password: set it with muster calendar password")
 	}
 	e := &exchange{account: a, subscriptions: map[string]subscription{}}
 	for _, u := range servers {

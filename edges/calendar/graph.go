@@ -44,13 +44,13 @@ func newGraph(a account) (way, error) {
 	case err != nil || err2 != nil || len(logins) != 1 || len(servers) > 1:
 		return nil, incomplete("calendar.login must name one server, and calendar.servers one or none for Microsoft 365")
 	case a.tenant == "":
-		return nil, incomplete("calendar.tenant is empty: muster settings set calendar.tenant example.onmicrosoft.com")
+		return nil, incomplete("no Microsoft 365 tenant is configured: set calendar.tenant")
 	case a.user == "":
 		return nil, incomplete("calendar.user is empty: set it to the application (client) ID")
 	case a.missing != nil:
 		return nil, a.missing
 	case a.password == "":
-		return nil, incomplete("the application has no secret: muster calendar password sets it")
+		return nil, incomplete("the application has no secret: set it with muster calendar password")
 	}
 	g := &graph{account: a, server: &url.URL{Scheme: "https", Host: graphServer}, login: logins[0]}
 	if len(servers) == 1 {

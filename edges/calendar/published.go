@@ -27,7 +27,7 @@ type published struct {
 
 func newPublished(a account) (way, error) {
 	if a.url == "" {
-		return nil, incomplete("calendar.url is empty: muster settings set calendar.url 'https://dav.example.com/freebusy/{user}.ifb'")
+		return nil, incomplete("no free/busy URL is configured: set calendar.url")
 	}
 	if a.missing != nil {
 		return nil, a.missing

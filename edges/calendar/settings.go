@@ -22,7 +22,7 @@ var (
 	setKind = config.Enum("calendar.kind", off, []string{off, exchangeKind, microsoft365, icalendar}, config.Cluster,
 		"Calendar source for meeting presence: Exchange (EWS), Microsoft 365 (Graph) or published iCalendar free/busy data. off: calendars are not read.")
 	setServers = config.String("calendar.servers", "", checkServers, config.Cluster,
-		"Exchange servers in order of preference, comma-separated: mail.example.com or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365: the Graph host (empty: graph.microsoft.com).").List(config.Commas)
+		"Exchange servers in order of preference, such as mail.example.com or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365: the Graph host (empty: graph.microsoft.com).").List(config.Commas)
 	setUser = config.String("calendar.user", "", nil, config.Cluster,
 		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster calendar password.")
 	setCertificate = config.String("calendar.certificate", "", checkCertificate, config.Cluster,

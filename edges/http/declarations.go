@@ -91,7 +91,7 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.RemoveNode) (adminapi.Done, error) {
 			return op.RemoveNode(ctx, in.Name, in.AcceptFileLoss)
 		}, changes)
-	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site. Voters, backups and file replicas are spread over the sites.",
+	NodeSite = declare("node.site", "PUT /nodes/{name}/site", operation.Administrator, "Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites.",
 		func(ctx context.Context, op Operator, in *adminapi.SetSite) (adminapi.Done, error) {
 			if in.Body.Site == nil {
 				return adminapi.Done{}, fault.New(fault.BadRequest, "node.site", in.Name, `the field "site" is required; an empty string removes the site`)

@@ -1,9 +1,12 @@
 package ldap
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -30,6 +33,9 @@ func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) [
 		tell := reporter(func(step string, took time.Duration, result string, err error) {
 			if err != nil {
 				result = plainly(err).Error()
+				if strings.Contains(result, "unknown authority") { // the LDAP library does not wrap the x509 error
+					result += "; add the certificate of its CA to directory.authorities"
+				}
 			}
 			all = append(all, Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Took: took})
 		})
@@ -63,6 +69,21 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 		if err = tell.step("search account", func() (string, error) { return orAnonymous(p.account), d.login(p)(l) }); err != nil {
 			return
 		}
+		if tell.step("user search base", func() (string, error) { return p.checkUserBase(l) }) != nil {
+			return
+		}
+	}
+	if p.groups != "" || p.groupsBase != p.base {
+		err := tell.step("group search base", func() (string, error) {
+			if err := d.login(p)(l); err != nil { // not done yet if users bind directly
+				return "", err
+			}
+			_, err := p.probe(l, setGroupsBase.Name(), p.groupsBase, cmp.Or(p.groups, "(objectClass=*)"))
+			return p.groupsBase, err
+		})
+		if err != nil {
+			return
+		}
 	}
 	if who.IsZero() {
 		return
@@ -75,7 +96,33 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 	if err != nil || password == "" {
 		return
 	}
-	tell.step("password", func() (string, error) { return "right", judge(who, l.Bind(name, password)) })
+	tell.step("password", func() (string, error) { return "accepted", judge(who, l.Bind(name, password)) })
+}
+
+// checkUserBase fails unless the user filter matches at least one entry under the search base.
+func (p *plan) checkUserBase(l *link) (string, error) {
+	found, err := p.probe(l, setBase.Name(), p.base, strings.NewReplacer("{user}", "*", "{address}", "*", "{domain}", "*").Replace(p.filter))
+	if err == nil && !found {
+		err = fmt.Errorf("no entry under %q matches %s: check directory.base and directory.filter", p.base, p.filter)
+	}
+	return p.base, err
+}
+
+// probe searches for one entry. setting names the base in errors.
+func (p *plan) probe(l *link, setting, base, filter string) (found bool, err error) {
+	const noAttributes = "1.1" // RFC 4511 section 4.5.1.8
+	result, err := l.Search(ldap.NewSearchRequest(base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 1, int(max(p.timeout/time.Second, 1)), false, filter, []string{noAttributes}, nil))
+	switch {
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultAdminLimitExceeded):
+		return true, nil
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultReferral):
+		return false, fmt.Errorf("the search base %q does not exist, or the search account cannot read it: correct %s", base, setting)
+	case ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "":
+		return false, errors.New("the LDAP server does not allow anonymous searches: set directory.bind_dn and its password")
+	case err != nil:
+		return false, err
+	}
+	return len(result.Entries) > 0, nil
 }
 
 func orAnonymous(account string) string {
@@ -96,7 +143,7 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 	}
 	found, err := l.Search(p.search(who))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
-		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, then run muster directory password ("+err.Error()+")")
+		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster directory password ("+err.Error()+")")
 	}
 	name, _, err := p.choose(who, found, err)
 	return name, err

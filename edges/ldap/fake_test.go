@@ -174,6 +174,10 @@ func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 	f.mu.Lock()
 	people, most, sent := slices.Clone(f.people), f.most, 0
 	f.mu.Unlock()
+	if strings.HasPrefix(base, "ou=nope,") {
+		f.answer(c, id, ldap.ApplicationSearchResultDone, ldap.LDAPResultNoSuchObject, "")
+		return
+	}
 	for _, p := range people {
 		if scope == ldap.ScopeBaseObject && folded(p.dn) != folded(base) || len(p.attributes) == 0 || !fits(op.Children[6], p.attributes) {
 			continue

@@ -198,7 +198,7 @@ func (d *Directory) login(p *plan) func(*link) error {
 		}
 		secret, err := d.o.Secret()
 		if err == nil && secret == "" {
-			err = errors.New("directory.bind_dn has no password: muster directory password sets it")
+			err = errors.New("the LDAP search account has no password: set it with muster directory password")
 		}
 		if err == nil {
 			if err = l.Bind(p.account, secret); isLost(err) {
@@ -250,7 +250,7 @@ func judge(who jid.JID, err error) error {
 // explained replaces a refusal by what it says to people.
 func explained(err error) error {
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
-		return errors.New("the LDAP server rejected the password of directory.bind_dn: set it with muster directory password (" + err.Error() + ")")
+		return errors.New("the LDAP server rejected directory.bind_dn or its password: set the password with muster directory password (" + err.Error() + ")")
 	}
 	return err
 }

@@ -201,6 +201,22 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 	}
 }
 
+func TestExaminationReadsTheSearchBases(t *testing.T) {
+	t.Parallel()
+	f, authority := newFake(t, valid(), staff()...)
+	for _, tt := range []struct{ setting, value, step string }{
+		{"directory.base", "ou=nope,dc=corp,dc=test", "user search base"},
+		{"directory.filter", "(nothing={user})", "user search base"},
+		{"directory.groups_base", "ou=nope,dc=corp,dc=test", "group search base"},
+	} {
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
+		steps := w.Examine(t.Context(), jid.JID{}, "")
+		if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.setting) {
+			t.Errorf("%s: %+v", tt.setting, steps)
+		}
+	}
+}
+
 func TestServerAddresses(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

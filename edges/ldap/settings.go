@@ -14,13 +14,13 @@ import (
 // same entry, whatever release of a library it was built with.
 var (
 	setServers = config.String("directory.servers", "", checkServers, config.Node,
-		"LDAP servers for authentication, comma-separated, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.").List(config.Commas)
+		"LDAP servers for authentication, in order of preference: ldaps://dc1.example.com, or ldap://dc1.example.com for StartTLS. Empty: LDAP is off.").List(config.Commas)
 	setKind = config.Enum("directory.kind", openLDAP, []string{openLDAP, activeDirectory}, config.Cluster,
 		"LDAP server type. Selects the default user search filter and attribute mapping.")
 	setBase = config.String("directory.base", "", nil, config.Cluster,
 		"LDAP search base for users: ou=people,dc=example,dc=com.")
 	setFilter = config.String("directory.filter", "", checkFilter, config.Cluster,
-		"LDAP user search filter. {user}, {domain} and {address} are taken from the login JID: (mail={address}). Empty: the default for directory.kind.")
+		"LDAP user search filter, such as (mail={address}). {address} is the JID of the user who logs in; {user} and {domain} are its two parts. Empty: the default for directory.kind.")
 	setUserDN = config.String("directory.user_dn", "", checkPattern, config.Cluster,
 		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
 	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
@@ -32,9 +32,9 @@ var (
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long. 0: no caching.")
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
-		"IM domains whose users authenticate against LDAP, comma-separated. Empty: all domains.").List(config.Commas)
+		"IM domains whose users authenticate against LDAP. Empty: all domains.").List(config.Commas)
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
-		"Overrides for the LDAP attributes shown in user search and vCards: phone=ipPhone,photo=. Fields: name, first, last, email, phone, mobile, title, department, company, photo. An empty attribute hides the field.")
+		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field.")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,

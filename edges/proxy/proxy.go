@@ -21,11 +21,11 @@ import (
 
 var (
 	setProtocolFrom = config.String("proxy.protocol_from", "", checkNetworks, config.Node,
-		"Load balancers (IP addresses or CIDR networks, comma-separated) that must start each TCP connection with a PROXY protocol v1 or v2 header. Empty: PROXY protocol is off.").List(config.Commas)
+		"Load balancers (IP addresses or CIDR networks) that must start each TCP connection with a PROXY protocol v1 or v2 header. Empty: PROXY protocol is off.").List(config.Commas)
 	setProtocolPorts = config.String("proxy.protocol_ports", "", checkPorts, config.Node,
-		"Listening TCP ports (comma-separated) to which proxy.protocol_from applies. Empty: all except the cluster port.").List(config.Commas)
+		"Listening TCP ports to which proxy.protocol_from applies. Empty: all except the cluster port.").List(config.Commas)
 	setForwardedFrom = config.String("proxy.forwarded_from", "", checkNetworks, config.Node,
-		"HTTP reverse proxies (IP addresses or CIDR networks, comma-separated) whose X-Forwarded-For header is trusted. Empty: the header is ignored.").List(config.Commas)
+		"HTTP reverse proxies (IP addresses or CIDR networks) whose X-Forwarded-For header is trusted. Empty: the header is ignored.").List(config.Commas)
 )
 
 // Trust applies a node's proxy settings. It is safe for concurrent use.

@@ -15,7 +15,7 @@ var (
 	setAuthorities = config.String("federation.authorities", "", checkAuthorities, config.Cluster,
 		"CA certificates (PEM) for verifying remote XMPP servers, in addition to the system trust store.").Long()
 	setHosts = config.String("federation.hosts", "", checkHosts, config.Cluster,
-		"Static s2s routes that replace DNS lookups, space-separated: partner.example=10.1.2.3:5269.").List(config.Spaces).Long()
+		"Static s2s routes that replace DNS lookups, such as partner.example=10.1.2.3:5269.").List(config.Spaces).Long()
 	setDNS = config.String("federation.dns", "", checkDNS, config.Node,
 		"DNS server for s2s lookups, as IP address and port. Empty: use the system resolver.")
 	setMaxStreams = config.Int("federation.max_streams", 1000, 1, 100_000, config.Cluster,

@@ -26,7 +26,7 @@ import (
 
 var (
 	setGateways = config.String("sip.gateways", "", checkGateways, config.Cluster,
-		"Presence gateways (CUCM) to subscribe to for line state, space-separated, in failover order: HOST, HOST:PORT or HOST:PORT/udp. A name without a port is resolved through DNS SRV. Empty: none.").List(config.Spaces)
+		"Presence gateways (CUCM) to subscribe to for line state, in failover order: HOST, HOST:PORT or HOST:PORT/udp. A name without a port is resolved through DNS SRV. Empty: none.").List(config.Spaces)
 	setGatewayTLS = config.Bool("sip.gateway_tls", false, config.Cluster,
 		"Use TLS instead of TCP for presence gateways, on port 5061 unless sip.gateways gives a port. DNS SRV is not used, so list every gateway.")
 	setGatewayRate = config.Int("sip.gateway_rate", 50, 1, 5000, config.Cluster,

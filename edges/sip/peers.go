@@ -19,7 +19,7 @@ import (
 
 var (
 	setTrunkNames = config.String("sip.trunk_names", "", nil, config.Cluster,
-		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen, space-separated. Empty: none.").List(config.Spaces)
+		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen. Empty: none.").List(config.Spaces)
 	setAuthorities = config.String("sip.authorities", "", checkAuthorities, config.Cluster,
 		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.").Long()
 )

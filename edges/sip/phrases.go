@@ -8,4 +8,6 @@ var (
 	textSipGatewaySilent      = phrase.New("alarm.sip-gateway.silent", "presence gateway %s (sip.gateways) is not responding; its line state is unavailable")
 	textSipGatewayTls         = phrase.New("alarm.sip-gateway-tls", "sip.gateway_tls is on, but this node has no SIP TLS listener for NOTIFY requests; set sip.tls_listen or sip.mutual_tls_listen in musterd.yaml")
 	textSipGatewayUnreachable = phrase.New("alarm.sip-gateway.unreachable", "presence gateway %s (sip.gateways) is unreachable; its line state is unavailable: %s")
+	textSipSubscriptions      = phrase.New("sip.subscriptions", "subscriptions: %d")
+	textSipGatewayRejects     = phrase.New("sip.gateway-rejects", "rejects subscriptions: %s")
 )

@@ -54,7 +54,7 @@ func Edge() edges.Edge {
 
 var (
 	setTrunks = config.String("sip.trunks", "", checkTrunks, config.Cluster,
-		"SIP trunk peers (CUCM) trusted without digest authentication, as space-separated IP addresses or CIDR networks: 192.0.2.7 198.51.100.0/24. Empty: none.").List(config.Spaces)
+		"SIP trunk peers (CUCM) trusted without digest authentication, as IP addresses or CIDR networks: 192.0.2.7 198.51.100.0/24. Empty: none.").List(config.Spaces)
 	setMinExpires = config.Duration("sip.min_expires", time.Minute, time.Second, time.Hour, config.Cluster,
 		"Minimum Expires interval for SIP PUBLISH, SUBSCRIBE and REGISTER. Shorter requests get 423 Interval Too Brief.")
 	setMaxExpires = config.Duration("sip.max_expires", time.Hour, time.Minute, 24*time.Hour, config.Cluster,

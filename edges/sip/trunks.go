@@ -52,9 +52,9 @@ func (s *service) peerStatus(report func(kind, address, state string, since time
 		case h != nil && h.down:
 			report("gateway", f.Source, "not responding", h.since)
 		case h != nil && h.refused != "":
-			report("gateway", f.Source, "rejects subscriptions: "+h.refused, time.Time{})
+			report("gateway", f.Source, textSipGatewayRejects.Text(h.refused), time.Time{})
 		default:
-			report("gateway", f.Source, fmt.Sprintf("subscriptions: %d", subscriptions), time.Time{})
+			report("gateway", f.Source, textSipSubscriptions.Text(subscriptions), time.Time{})
 		}
 	}
 }

@@ -46,6 +46,7 @@ func (s *Server) Sessions(account jid.JID) int { return len(s.sessionsOf(account
 // Client is a session of an account on this node.
 type Client struct {
 	Resource string
+	Name     string    // as the client gave it at login
 	Address  string    // "": the connection is lost, and its client may resume the session
 	Since    time.Time // of the connection
 }
@@ -56,6 +57,9 @@ func (s *Server) Clients(account jid.JID) []Client {
 	for _, one := range s.sessionsOf(account) {
 		one.mu.Lock()
 		c := Client{Resource: one.full.Resource}
+		if name := one.client.Load(); name != nil {
+			c.Name = *name
+		}
 		if one.st != nil {
 			c.Address, c.Since = one.st.lockAddress(), one.st.began
 		}

@@ -23,6 +23,9 @@ func (st *stream) noteLogin(s *session) {
 		return
 	}
 	v := st.visit(st.user.String())
+	if name := v.Client; name != "" {
+		s.client.Store(&name)
+	}
 	if v.Client == "" {
 		v.Client = s.full.Resource // of a session that goes on; a new one's is what its client asked for
 	}

@@ -29,6 +29,8 @@ type session struct {
 	web    bool                  // or was one over WebSocket or BOSH
 	grant  atomic.Pointer[grant] // the credential that its client logged in with
 
+	client atomic.Pointer[string] // the name that its client gave; nil: none
+
 	input sync.Mutex // held while a stanza of the client is handed to the router
 
 	mu      sync.Mutex

@@ -53,13 +53,13 @@ var (
 	setProbeTimeout = config.Duration("c2s.probe_timeout", time.Minute, 100*time.Millisecond, time.Hour, config.Cluster,
 		"Time a client has to answer a keepalive probe before it is disconnected.")
 	setQueueStanzas = config.Int("c2s.queue_stanzas", 50_000, 100, 1_000_000, config.Cluster,
-		"Maximum stanzas in a connected client's outbound queue. Must hold the presence of the largest roster.")
+		"Maximum stanzas in a connected client's outbound queue. Set it higher than the number of contacts in the largest roster.")
 	setQueueBytes = config.Int("c2s.queue_bytes", 16<<20, 512<<10, 1<<30, config.Cluster,
 		"Maximum size of a connected client's outbound queue, in bytes.")
 	setResumeTimeout = config.Duration("c2s.resume_timeout", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time in which a disconnected client can resume its session (XEP-0198). 0: resumption is off.")
 	setResumeStanzas = config.Int("c2s.resume_queue_stanzas", 1_000, 10, 100_000, config.Cluster,
-		"Maximum stanzas queued for a session awaiting resumption. Beyond it the session ends, and the stanzas are handled as for an offline client.")
+		"Maximum stanzas queued for a session awaiting resumption. If it is exceeded, the session ends and queued messages become offline messages.")
 	setResumeBytes = config.Int("c2s.resume_queue_bytes", 1<<20, 512<<10, 1<<30, config.Cluster,
 		"Maximum size of the queue for a session awaiting resumption, in bytes.")
 	setTokenLifetime = config.Duration("c2s.token_lifetime", 21*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
@@ -69,11 +69,11 @@ var (
 	setByteRate = config.Int("c2s.byte_rate", 20<<10, 1<<10, 1<<30, config.Cluster,
 		"Inbound rate limit per client connection, in bytes per second. Administrators are exempt.")
 	setByteBurst = config.Int("c2s.byte_burst", 128<<10, 4<<10, 1<<30, config.Cluster,
-		"Burst allowance for c2s.byte_rate, in bytes.")
+		"Number of bytes that a client may send at once before the rate limit c2s.byte_rate applies.")
 	setStanzaRate = config.Int("c2s.stanza_rate", 50, 1, 1_000_000, config.Cluster,
 		"Inbound rate limit per client connection, in stanzas per second. Administrators are exempt.")
 	setStanzaBurst = config.Int("c2s.stanza_burst", 200, 1, 1_000_000, config.Cluster,
-		"Burst allowance for c2s.stanza_rate, in stanzas.")
+		"Number of stanzas that a client may send at once before the rate limit c2s.stanza_rate applies.")
 )
 
 func (o *Options) complete() {

@@ -255,7 +255,7 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 	return backupstore.Prune(ctx, store, info.Name, int(f.r.Live().Int(setKeep)), f.host.Pool())
 }
 
-var errWriting = fault.New(fault.Conflict, "backup.write", "", "this node is already writing a backup; retry when it has finished")
+var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting.Text())
 
 // FilesBackedUp notes how many uploaded files no node could supply to the backup that has just finished.
 func (f *Feature) FilesBackedUp(unreadable int64) {
@@ -351,7 +351,7 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 	case f.ctx == nil:
 		err = fault.New(fault.Unavailable, "backup.check", "", "this node is starting or stopping and cannot verify backups")
 	case f.busy:
-		err = fault.New(fault.Conflict, "backup.check", file.Name, "this node is already verifying a backup; retry when it has finished")
+		err = fault.New(fault.Conflict, "backup.check", file.Name, textBackupVerifying.Text())
 	}
 	if err != nil {
 		r.Close()

@@ -140,7 +140,7 @@ func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfil
 		files, err = backupstore.Backups(ctx, store)
 	}
 	if err != nil {
-		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: "cannot list " + url + ": " + fault.Public(err), Err: err}
+		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: textBackupUnlisted.Text(url, fault.Public(err)), Err: err}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

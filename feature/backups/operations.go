@@ -33,8 +33,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase that encrypts scheduled and stored backups.", f.setPassphrase),
 		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
 		operation.Change("backup.forget", operation.Administrator, "Delete the stored backup passphrase.", f.forgetPassphrase),
-		operation.Change("backup.secret", operation.Administrator, "Set the S3 secret access key or SFTP password for backup.destination.", f.setSecret),
-		operation.Change("backup.forget-secret", operation.Administrator, "Delete the stored secret for backup.destination.", f.forgetSecret),
+		operation.Change("backup.secret", operation.Administrator, "Set the S3 secret access key or SFTP password of the remote backup destination.", f.setSecret),
+		operation.Change("backup.forget-secret", operation.Administrator, "Delete the stored S3 secret access key or SFTP password of the remote backup destination.", f.forgetSecret),
 		operation.New("backup.test", operation.Administrator, "Test this node's access to the backup directory or backup.destination.", f.test),
 	}
 }
@@ -327,7 +327,7 @@ func (f *Feature) WriteNow(passphrase string) error {
 
 var (
 	errShort        = fault.New(fault.NotAcceptable, "backup.passphrase", "", fmt.Sprintf("the passphrase needs at least %d characters", backupfile.MinPassphrase))
-	errNoPassphrase = fault.New(fault.NotAcceptable, "backup.write", "", "no passphrase is stored; set one with muster backup passphrase")
+	errNoPassphrase = fault.New(fault.NotAcceptable, "backup.write", "", textBackupNoPassphrase.Text())
 )
 
 func (f *Feature) hasPassphrase() bool {

@@ -36,7 +36,7 @@ const SecretName = freebusy.SecretName
 
 var (
 	setInterval = config.Duration("calendar.interval", 5*time.Minute, 10*time.Second, 24*time.Hour, config.Cluster,
-		"Polling interval for each calendar. Known meetings start and end on time regardless.")
+		"Interval at which each user's calendar is polled for new or changed meetings.")
 	setKeep = config.Duration("calendar.keep", 4*time.Hour, time.Minute, 24*time.Hour, config.Cluster,
 		"Time for which cached calendar data stays valid while the calendar server is unavailable.")
 	setSpread = config.Duration("calendar.spread", 10*time.Second, 0, time.Minute, config.Cluster,

@@ -25,7 +25,7 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("calendar.status", operation.Reader, "Show the status of the calendar integration.", f.status),
 		operation.New("calendar.test", operation.HelpDesk, "Test the calendar server connection and show each step's result and duration.", f.test),
 		operation.Change("calendar.person", operation.HelpDesk, "Turn a user's calendar presence on or off, or set the user's mailbox.", f.person),
-		operation.Change("calendar.password", operation.Administrator, "Set the password or client secret of calendar.user.", f.password),
+		operation.Change("calendar.password", operation.Administrator, "Set the password or client secret of the account that reads calendars.", f.password),
 	}
 }
 
@@ -55,9 +55,9 @@ func (f *Feature) choose(ctx context.Context, off bool) (*Done, error) {
 		return nil, err
 	}
 	if off {
-		return &Done{"Your calendar no longer affects your presence."}, nil
+		return &Done{textCalendarOwnOff.Text()}, nil
 	}
-	return &Done{"Your contacts see when you are in a meeting, provided the calendar integration is configured."}, nil
+	return &Done{textCalendarOwnOn.Text()}, nil
 }
 
 const (
@@ -144,7 +144,7 @@ func (w *watch) report(now time.Time) *known {
 	default:
 		out.Text = textCalendarWorking.Text(out.InMeeting, out.People)
 		if w.deaf != nil {
-			out.Text += " Streaming notifications are unavailable, so changes are polled: " + sentence(w.deaf) + "."
+			out.Text = textCalendarPolled.Text(out.Text, sentence(w.deaf))
 		}
 	}
 	return out
@@ -265,7 +265,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 type Choice struct {
 	User     string `json:"user" arg:"" account:"short" help:"JID of the user."`
 	Calendar string `json:"calendar" arg:"" enum:"on,off" help:"Whether the user's calendar affects the user's presence."`
-	Mailbox  string `json:"mailbox" help:"Mailbox address, overriding calendar.mailbox."`
+	Mailbox  string `json:"mailbox" help:"Email address of the user's mailbox, if it differs from the cluster-wide pattern."`
 }
 
 func (f *Feature) person(ctx context.Context, in *Choice) (*Choice, error) {

@@ -15,4 +15,7 @@ var (
 	textCalendarStarting       = phrase.New("calendar.starting", "Calendars are being read for the first time.")
 	textCalendarTestIncomplete = phrase.New("calendar.test-incomplete", "The test cannot run because a setting is missing.")
 	textCalendarWorking        = phrase.New("calendar.working", "Calendars are up to date. %d of %d users are in a meeting.")
+	textCalendarPolled         = phrase.New("calendar.polled", "%s Streaming notifications are unavailable, so changes are polled: %s.")
+	textCalendarOwnOff         = phrase.New("calendar.own-off", "Your calendar no longer affects your presence.")
+	textCalendarOwnOn          = phrase.New("calendar.own-on", "Your contacts see when you are in a meeting, provided the calendar integration is configured.")
 )

@@ -25,7 +25,7 @@ import (
 
 var (
 	servers = config.String("calls.servers", "", checkServers, config.Cluster,
-		"STUN and TURN servers advertised to clients, space-separated: stun:HOST[:PORT], turn:HOST[:PORT] or turns:HOST[:PORT], with ?transport=tcp if not UDP. TURN requires muster calls secret.").List(config.Spaces)
+		"STUN and TURN servers advertised to clients, such as stun:HOST[:PORT], turn:HOST[:PORT] or turns:HOST[:PORT], with ?transport=tcp if not UDP. TURN requires muster calls secret.").List(config.Spaces)
 	lasting = config.Duration("calls.credentials", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
 		"Lifetime of the TURN credentials issued to clients.")
 )
@@ -148,7 +148,7 @@ func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, local string, wanted 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Change("calls.secret", operation.Administrator, "Set the shared secret of the TURN servers in calls.servers (coturn: static-auth-secret).", f.setSecret),
+		operation.Change("calls.secret", operation.Administrator, "Set the secret that is shared with the TURN servers (static-auth-secret in coturn).", f.setSecret),
 	}
 }
 

@@ -136,10 +136,10 @@ func compose(inputs []Input, order, endpoints string) Presence {
 			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("reported by %s, which takes priority because presence.endpoints is %s", by, endpoints)}
 		}
 		if by != nil {
-			return Presence{State: by.State, Note: by.Note, By: by, Why: fmt.Sprintf("reported by %s; %q is the first matching rule (number %d in presence.order)", by, rule, place)}
+			return Presence{State: by.State, Note: by.Note, By: by, Why: textPresenceDecided.Text(by, rule, place)}
 		}
 	}
-	return Presence{State: Offline, Why: "no client, phone or override reports the user as available"}
+	return Presence{State: Offline, Why: textPresenceNoSource.Text()}
 }
 
 // String names an input within a sentence.

@@ -41,9 +41,9 @@ const Resource = "Status"
 
 var (
 	setOrder = config.String("presence.order", defaultOrder, checkOrder, config.Cluster,
-		"Priority order of the rules that compose a user's presence from clients, phones, calendars and overrides. Omitted rules are ignored.").List(config.Spaces)
+		"Presence states in order of priority. If a user's clients, phones, calendar or a manual override disagree, contacts see the first state that applies. Omitted states are ignored.").List(config.Spaces)
 	setEndpoints = config.Enum("presence.endpoints", byState, places(), config.Cluster,
-		"Priority of presence published by API clients (muster endpoint set): by its state like any other source, before the named rule of presence.order, or last.")
+		"Priority of presence from API clients (muster endpoint set) relative to the rules in presence.order. It can rank by its state like any other source, directly before one rule, or last.")
 	setShow = config.Enum("presence.engaged", "dnd", []string{"dnd", "away", "xa"}, config.Cluster,
 		"XMPP show value for a user who is on the phone, in a meeting or busy. Most clients display \"dnd\" as busy; some hide \"away\" if another client is available.")
 )

@@ -14,7 +14,7 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("presence.explain", operation.Reader, "Show a user's composed presence, its sources and the rule that decided it.", f.explain),
-		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the composed presence of users. API clients can stream changes as events.", f.list), f.followPeople),
+		operation.Followed[People, Person](operation.New("presence.list", operation.Reader, "List the presence that users' contacts see. REST API clients can also subscribe to changes.", f.list), f.followPeople),
 		operation.Change("presence.override", operation.HelpDesk, "Override a user's presence manually, or end the override.", f.override),
 	}
 }

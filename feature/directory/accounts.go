@@ -22,7 +22,7 @@ var setAccountsInterval = config.Duration("directory.accounts_interval", time.Mi
 	"Interval at which one node polls LDAP for disabled, expired and deleted accounts and changed passwords, and revokes their access. 0: no polling.")
 
 var setMatchByName = config.Bool("directory.match_by_name", false, config.Cluster,
-	"Match LDAP entries to accounts by name alone, ignoring objectGUID and entryUUID, as a directory migration requires. A re-created entry then inherits the account with its data and role.")
+	"Match LDAP entries to accounts by name alone, ignoring objectGUID and entryUUID. Turn it on while you migrate to a new directory. A re-created entry then inherits the account with its data and role.")
 
 // Limits of account polling.
 const (
@@ -230,7 +230,7 @@ func (f *Feature) Metrics() []metric.Sample {
 
 // PollRequest is the input of directory.poll.
 type PollRequest struct {
-	Confirm bool `json:"confirm" help:"Suspend users who are missing from LDAP even if they are unusually many."`
+	Confirm bool `json:"confirm" help:"Suspend all users who are missing from LDAP, even if their number exceeds the safety limit."`
 }
 
 func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport, error) {

@@ -86,8 +86,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now.", f.sync),
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
 		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
-		operation.Change("directory.accept", operation.Administrator, "Link a suspended account, with its data and role, to the new LDAP entry that has its name.", f.accept),
-		operation.Change("directory.password", operation.Administrator, "Set the password of the LDAP search account (directory.bind_dn).", f.password),
+		operation.Change("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created. The account keeps its data and role.", f.accept),
+		operation.Change("directory.password", operation.Administrator, "Set the bind password of the LDAP search account.", f.password),
 	}
 }
 
@@ -170,7 +170,7 @@ func (f *Feature) person(name string) (jid.JID, error) {
 
 // Secret is a new password.
 type Secret struct {
-	Password string `json:"password" secret:"" required:"" help:"The password of directory.bind_dn."`
+	Password string `json:"password" secret:"" required:"" help:"Password of the LDAP search account."`
 }
 
 // Done says what was done.

@@ -47,7 +47,7 @@ func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
 	out.Problem, out.Node = p.Problem, p.Node
 	switch {
 	case p.State == reads:
-		out.Text = fmt.Sprintf("Reading LDAP: %s and %s so far.", plural.Count(p.Groups, "group", "groups"), plural.Count(p.People, "person", "people"))
+		out.Text = fmt.Sprintf("Reading LDAP: %s and %s so far.", plural.Count(p.Groups, "group", "groups"), plural.Count(p.People, "user", "users"))
 	case p.State == writes:
 		out.Text = textDirectoryGroupsWriting.Text(p.Written, p.Changed)
 	case p.Problem != "":
@@ -84,12 +84,12 @@ func (f *Feature) nodeName() string {
 
 // Order is what is wanted of a reading.
 type Order struct {
-	Agree bool `json:"agree" help:"Apply the changes even if they remove unusually many group members."`
+	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit."`
 }
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	if f.client == nil || f.client.GroupsWanted() == "" {
-		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: run muster settings set directory.groups '(cn=team-*)'")
+		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: set directory.groups to a filter such as (cn=team-*)")
 	}
 	if f.reader(ctx, &order{in.Agree}) == nil {
 		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node is synchronizing LDAP groups: try again in a moment")

@@ -25,7 +25,7 @@ var purposes = []struct {
 
 func contact(name, what string) *config.StringSetting {
 	return config.String("contact."+name, "", checkAddresses, config.Cluster,
-		"Contact addresses "+what+": URIs (mailto:, xmpp:, https:, tel:) separated by spaces. Shown to every client.").List(config.Spaces)
+		"Contact addresses "+what+": URIs (mailto:, xmpp:, https:, tel:). Shown to every client.").List(config.Spaces)
 }
 
 // checkAddresses holds a setting to a list of absolute URIs.

@@ -69,8 +69,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Frequent(opSet, operation.HelpDesk, "Publish presence for a user from an external source, such as a badge system, for a limited time.", f.set),
-		operation.Frequent(opRenew, operation.HelpDesk, "Extend the presence that an endpoint published for a user.", f.renew),
-		operation.Frequent(opEnd, operation.HelpDesk, "Withdraw the presence that an endpoint published for a user.", f.end),
+		operation.Frequent(opRenew, operation.HelpDesk, "Extend the lifetime of the presence that an external source, such as a badge system, published for a user.", f.renew),
+		operation.Frequent(opEnd, operation.HelpDesk, "Withdraw the presence that an external source, such as a badge system, published for a user.", f.end),
 	}
 }
 
@@ -84,8 +84,8 @@ const (
 // Said is what a program says of a user.
 type Said struct {
 	User     string `json:"user" arg:"" account:"any" help:"JID of the user."`
-	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source, such as badge or ward-3. Each has its own presence."`
-	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,away,available,offline" help:"Presence state. offline: the endpoint reports no activity."`
+	Endpoint string `json:"endpoint" arg:"" help:"Name of the presence source, such as badge-reader. A user can have several sources."`
+	State    string `json:"state" arg:"" enum:"do-not-disturb,on-the-phone,in-a-meeting,busy,away,available,offline" help:"Presence to publish. Use offline if the source detects no activity."`
 	Note     string `json:"note" help:"Status message shown to contacts."`
 	Seconds  int    `json:"seconds" help:"Lifetime unless renewed, in seconds: 10 to 86400 (default: 3600)."`
 }

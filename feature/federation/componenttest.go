@@ -36,7 +36,7 @@ func (f *Feature) opComponentTest(ctx context.Context, _ *Nothing) (*ComponentRe
 		}
 	}
 	connected := f.connected(ctx)
-	out := &ComponentReport{Text: "Components connect to " + strings.Join(listeners, ", ") + ".", Components: []ComponentState{}}
+	out := &ComponentReport{Text: textComponentListeners.Text(strings.Join(listeners, ", ")), Components: []ComponentState{}}
 	for entry := range strings.FieldsSeq(f.r.Live().With(draft.Settings(ctx)).String(componentDomains)) {
 		name, _, _ := strings.Cut(entry, "#")
 		domain := normalDomain(name)
@@ -57,7 +57,7 @@ func (f *Feature) opComponentTest(ctx context.Context, _ *Nothing) (*ComponentRe
 		out.Components = append(out.Components, c)
 	}
 	if len(listeners) == 0 {
-		out.Text = "No node has a component listener. Set component.listen or component.tls_listen in musterd.yaml."
+		out.Text = textComponentNoListener.Text()
 	}
 	return out, nil
 }

@@ -20,7 +20,7 @@ import (
 // everybody has one address all the same: it is exchanged where a stanza leaves for another server or comes from one.
 
 var mailDomains = config.String("federation.email_domains", "", checkDomains, config.Cluster,
-	"Email domains under which users federate in place of their JID, space-separated: example.com. Empty: users federate under their JID.").List(config.Spaces)
+	"Email domains, such as example.com, whose users appear to federated contacts under their email address instead of their JID. Empty: JIDs are always used.").List(config.Spaces)
 
 // holder is somebody who has an e-mail address.
 type holder struct {

@@ -156,7 +156,7 @@ func (f *Feature) silence(live *config.Live, domain string) string {
 	case within(live.String(refused), domain):
 		return "it is listed in federation.refused"
 	case live.String(policy) == closed:
-		return "federation is off: run muster settings set federation.policy partners, and add the domain to federation.partners"
+		return "federation is off: turn it on with federation.policy, and add the domain to federation.partners"
 	case live.String(policy) == listed:
 		return "it is not listed in federation.partners"
 	}

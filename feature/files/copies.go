@@ -233,5 +233,5 @@ type PublicKey struct {
 
 func (f *Feature) opKey(context.Context, *Nothing) (*PublicKey, error) {
 	line, err := fileserver.KeyLine(f.outsideKey(), "muster")
-	return &PublicKey{"Add this line to ~/.ssh/authorized_keys of the SFTP user in files.copies.", line}, err
+	return &PublicKey{textFilesAuthorizeKey.Text(), line}, err
 }

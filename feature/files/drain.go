@@ -128,8 +128,7 @@ func (f *Feature) Drain(ctx context.Context, node uint32, acceptLoss bool) error
 	})
 	switch {
 	case now.ended.IsZero():
-		return fault.New(fault.Overloaded, "node.remove", name, fmt.Sprintf(
-			"%s is not removed yet: its files are being drained (%d of %d done). The drain continues in the background; keep the node running and repeat the removal", name, now.handled, now.total))
+		return fault.New(fault.Overloaded, "node.remove", name, textFilesDraining.Text(name, now.handled, now.total))
 	case now.err != nil:
 		return &fault.Error{Code: fault.Unavailable, Op: "node.remove", Subject: name, Text: name + " is not removed: draining its files failed: " + words(now.err), Err: now.err}
 	case len(now.stuck) > 0 && !acceptLoss:
@@ -263,7 +262,7 @@ func (f *Feature) opDrains(context.Context, *Nothing) (*DrainStatus, error) {
 	})
 	slices.SortFunc(out.Drains, func(a, b DrainProgress) int { return cmp.Compare(a.Node, b.Node) })
 	if len(out.Drains) == 0 {
-		out.Text = "No drain is in progress on this node."
+		out.Text = textFilesNoDrain.Text()
 	}
 	return out, nil
 }

@@ -87,7 +87,7 @@ var (
 	missingAlarm = monitor.DeclareAlarm("files-missing", monitor.Warning,
 		"Replicas are missing or damaged on a node. It repairs them from other nodes.", "If the alarm persists, start the nodes that are down and check muster file status.")
 	aloneAlarm = monitor.DeclareAlarm("files-alone", monitor.Warning,
-		"Files are under-replicated: on one running node or in one site only. A node outage counts after 15 minutes.",
+		"Some uploaded files exist on only one running node or in only one site, so one more failure makes them unavailable. After a node failure, the alarm is delayed by 15 minutes.",
 		"Start or remove the nodes that are down, and check the disk space of the others. muster file status shows the progress of re-replication.")
 	unavailableAlarm = monitor.DeclareAlarm("files-unavailable", monitor.Critical,
 		"Files have no intact replica on a running node or in the bucket, and cannot be downloaded.",

@@ -22,10 +22,10 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("file.list", operation.HelpDesk, "List uploaded files, largest first.", f.opList),
 		operation.New("file.show", operation.HelpDesk, "Show an uploaded file's owner, checksum and storage location.", f.opShow),
-		operation.New("file.status", operation.Reader, "Show the replication state of uploaded files and each node's scrub progress.", f.opStatus),
+		operation.New("file.status", operation.Reader, "Show the replication state of uploaded files and the progress of each node's checksum verification.", f.opStatus),
 		operation.New("file.problems", operation.HelpDesk, "List uploaded files that are unavailable or under-replicated.", f.opProblems),
 		operation.Change("file.verify", operation.Administrator, "Verify the checksums of one file or of all files, and repair damaged replicas.", f.opVerify),
-		operation.New("file.drains", operation.Reader, "Show the progress of the file drains that node remove started on this node.", f.opDrains),
+		operation.New("file.drains", operation.Reader, "Show the progress of moving uploaded files off nodes that are being removed. Run it on the node where the removal was started.", f.opDrains),
 		operation.Sensitive("file.log", operation.Auditor, "Show the file transfer log (uploads, recipients and downloads), newest first.", f.opLog),
 		operation.Change("file.release", operation.Administrator, "Release a file that the content scanner quarantined.", f.opRelease),
 		operation.Change("file.test", operation.Administrator, "Test the S3 bucket and the SFTP server for uploaded files from this node, and show each step's result.", f.opTest),

@@ -63,12 +63,12 @@ func (f *Feature) opTest(ctx context.Context, in *Outside) (*Tested, error) {
 		return nil, fault.New(fault.NotFound, "file.test", in.Of, "nothing to test: set files.bucket (S3) or files.copies (SFTP) first")
 	case failed > 0:
 		out.Failed = true
-		out.Text = "Test failed; see the failed steps."
+		out.Text = textFilesTestFailed.Text()
 	default:
-		out.Text = "Test passed on this node."
+		out.Text = textFilesTestPassed.Text()
 	}
 	if failed == 0 && in.Of != theCopies && live.String(bucketAt) != "" && !f.inBucket() {
-		out.Text += " To store new uploads in the bucket, run muster settings set files.storage bucket."
+		out.Text += " To store new uploads there, set files.storage to the bucket."
 	}
 	return out, nil
 }
@@ -114,9 +114,9 @@ func (f *Feature) opSecret(ctx context.Context, in *Secret) (*Done, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Done{"Secret saved. Verify it with muster file test."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
+	return &Done{textFilesSecretSaved.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
 }
 
 func (f *Feature) opForget(ctx context.Context, in *Forgotten) (*Done, error) {
-	return &Done{"Secret deleted."}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), nil))
+	return &Done{textFilesSecretDeleted.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), nil))
 }

@@ -18,7 +18,7 @@ import (
 // it finds, and deletes one only after verifying enough others.
 
 var orphanRetention = config.Duration("files.orphan_retention", 7*24*time.Hour, 10*time.Minute, 100*365*24*time.Hour, config.Cluster,
-	"Retention period for files on a node's disk that the cluster has no record of, such as uploads made after the restored backup. They are not served.")
+	"Retention period for orphaned files: files on a node's disk that the cluster has no record of, for example after a restore. They cannot be downloaded.")
 
 const orphansNote = "orphans"
 

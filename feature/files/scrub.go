@@ -20,7 +20,7 @@ var (
 	scrubRate = config.Int("files.scrub_rate", defaultScrubRate, 0, 10_000, config.Cluster,
 		"Read rate of the background scrub that verifies the checksums of stored files, in MiB per second and node. 0: no scheduled scrub.")
 	scrubInterval = config.Duration("files.scrub_interval", 7*24*time.Hour, time.Hour, 365*24*time.Hour, config.Cluster,
-		"Time between the end of one scrub of a node's files and the start of the next.")
+		"Pause between two background checksum verifications (scrubs) of the uploaded files on a node.")
 )
 
 const (

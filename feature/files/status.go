@@ -194,9 +194,9 @@ type NodeStatus struct {
 
 func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
 	c, l := f.takeCensus(ctx), f.layout(0)
-	out := &Status{Text: "All files are available and fully replicated.", Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
+	out := &Status{Text: textFilesHealthy.Text(), Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
 	if out.Failed = c.degraded+c.unavailable > 0; out.Failed {
-		out.Text = "Some files are unavailable or under-replicated; muster file problems lists them."
+		out.Text = textFilesDegraded.Text()
 	}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		n := l.nodes[id]
@@ -254,7 +254,7 @@ func (f *Feature) opProblems(ctx context.Context, _ *Nothing) (*Problems, error)
 
 // VerifyRequest selects what to verify.
 type VerifyRequest struct {
-	File string `json:"file" arg:"" optional:"" help:"File ID or download URL. Omit it to start a scrub of all files on all nodes."`
+	File string `json:"file" arg:"" optional:"" help:"File ID or download URL. Omit it to verify all files on all nodes in the background."`
 }
 
 // Verified is the outcome of a verification.
@@ -297,11 +297,11 @@ func (f *Feature) opVerify(ctx context.Context, in *VerifyRequest) (*Verified, e
 	if ctx.Err() != nil {
 		return nil, fault.New(fault.Timeout, "file.verify", in.File, "the verification timed out; muster file verify without a file checks all files in the background")
 	}
-	out := &Verified{Text: "All replicas match the checksum."}
+	out := &Verified{Text: textFilesVerified.Text()}
 	for i, name := range names {
 		result := "intact"
 		if errs[i] != nil {
-			out.Text, out.Failed, result = "Not all replicas could be verified or repaired.", true, fileid.Redact(words(errs[i]))
+			out.Text, out.Failed, result = textFilesUnverified.Text(), true, fileid.Redact(words(errs[i]))
 		}
 		out.Replicas = append(out.Replicas, ReplicaResult{name, result})
 	}
@@ -313,7 +313,7 @@ func (f *Feature) startScrub(ctx context.Context) *Verified {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	started, l := f.r.AskNodes(ctx, scrubQuery, nil), f.layout(0)
-	out := &Verified{Text: "Scrub started; muster file status shows its progress."}
+	out := &Verified{Text: textFilesScrubStarted.Text()}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		result := "started"
 		if _, ok := started[id]; !ok || !l.serves(id) {

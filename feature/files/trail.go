@@ -267,7 +267,7 @@ func (f *Feature) forget(ctx context.Context) {
 type LogQuery struct {
 	User string `json:"user" arg:"" optional:"" account:"any" help:"JID of a sender or recipient. Omit it to show all users."`
 	File string `json:"file" help:"Show only the file with this ID or download URL."`
-	Days int    `json:"days" help:"Show only this many days. 0: the whole log."`
+	Days int    `json:"days" help:"Number of recent days to show. 0: the whole log."`
 }
 
 // LogLines are what happened, the latest first.
@@ -317,9 +317,9 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 	})
 	switch {
 	case f.r.Live().Duration(remembered) == 0:
-		out.Text = "The file transfer log is off. To keep it for 30 days, run muster settings set files.log 720h."
+		out.Text = textFilesLogOff.Text()
 	case more:
-		out.Text = "Only the newest entries are shown. Filter by user or file to see older ones."
+		out.Text = textFilesLogCut.Text()
 	}
 	return out, nil
 }

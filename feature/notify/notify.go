@@ -260,7 +260,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	case set == 0 && in.Channel != "":
 		return nil, fault.New(fault.NotFound, "alarm.test", in.Channel, "no destination is configured for "+in.Channel+": see muster settings list notify")
 	case set == 0:
-		return nil, fault.New(fault.NotFound, "alarm.test", "", "no alarm destination is configured: set notify.webhook, notify.mail_server and notify.mail_to, notify.syslog or notify.snmp with muster settings set")
+		return nil, fault.New(fault.NotFound, "alarm.test", "", "no alarm destination is configured: set notify.webhook, notify.mail_server and notify.mail_to, notify.syslog or notify.snmp")
 	case failed > 0:
 		out.Failed = true
 		out.Text = fmt.Sprintf("%d of %d destinations were not reached from %s.", failed, set, f.host.Name())

@@ -24,7 +24,7 @@ var (
 	setMailServer = config.String("notify.mail_server", "", checkMailServer, config.Cluster,
 		"SMTP server for alarm email: smtp://mail.example.com:587 (STARTTLS required), smtps://mail.example.com, or smtp+plain://relay.example.com (unencrypted). Empty: off.")
 	setMailTo = config.String("notify.mail_to", "", checkAddresses, config.Cluster,
-		"Recipients of alarm email, comma-separated.").List(config.Commas)
+		"Recipients of alarm email.").List(config.Commas)
 	setMailFrom = config.String("notify.mail_from", "", checkSender, config.Cluster,
 		"Sender address of alarm email. Empty: the first address in notify.mail_to.")
 	setMailUser = config.String("notify.mail_user", "", checkWord, config.Cluster,

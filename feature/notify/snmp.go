@@ -77,7 +77,7 @@ func (s trapper) open(ctx context.Context, t *trail) (*gosnmp.GoSNMP, error) {
 		}
 	}
 	if missing {
-		return nil, t.did(what, errors.New("no community is set; run muster alarm secret snmp"))
+		return nil, t.did(what, errors.New("no community is set; set it with muster alarm secret snmp"))
 	}
 	if err := t.did(what, nil); err != nil {
 		return nil, err

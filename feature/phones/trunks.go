@@ -98,15 +98,15 @@ func (f *Feature) testPeers(ctx context.Context, _ *NoInput) (*TestReport, error
 	if f.trunks.test == nil {
 		return nil, fault.New(fault.Unavailable, "sip.test", "", "this node has no SIP service")
 	}
-	out := &TestReport{Text: "All steps succeeded.", Steps: []Step{}}
+	out := &TestReport{Text: textSipTestPassed.Text(), Steps: []Step{}}
 	f.trunks.test(ctx, func(server, step, result string, took time.Duration, err error) {
 		if err != nil {
-			out.Text, out.Failed, result = "At least one step failed.", true, err.Error()
+			out.Text, out.Failed, result = textSipTestFailed.Text(), true, err.Error()
 		}
 		out.Steps = append(out.Steps, Step{server, step, err == nil, took.Milliseconds(), result})
 	})
 	if len(out.Steps) == 0 {
-		out.Text, out.Failed = "No SIP trunk or presence gateway is configured.", true
+		out.Text, out.Failed = textSipOff.Text(), true
 	}
 	return out, nil
 }

@@ -13,7 +13,7 @@ const Window = 10 * time.Second
 // Window; what comes faster is held back, and only the latest of it is passed on
 // when the window ends. Fan-out multiplies each update by the number of watchers.
 var MaxUpdates = config.Int("presence.max_updates", 10, 0, 100_000, config.Cluster,
-	"Maximum presence updates broadcast per session in ten seconds. Beyond it, only the latest is sent when the interval ends. 0: no limit.").Since(2)
+	"Maximum presence updates broadcast per session in ten seconds. Further updates are delayed, and only the latest is sent. 0: no limit.").Since(2)
 
 // meter counts one session's updates.
 type meter struct {

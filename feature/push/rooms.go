@@ -22,7 +22,7 @@ import (
 // delivered; and those that are gone, if their user belongs to the room, which hear of it where the log's changes come by.
 
 var forRooms = config.Enum("push.rooms", "groups", []string{"none", "mentions", "groups", "all"}, config.Cluster,
-	"MUC messages that trigger push notifications: only mentions of the user, also all messages in members-only rooms (groups), or all.")
+	"Group chat messages that trigger a push notification. mentions: those that mention the user. groups: also all messages in members-only rooms. all: every message.")
 
 // followed remembers who is to be looked at for a message to somebody, or to a room: without it each message would cost a look at
 // the services of its reader, or at all members.

@@ -48,17 +48,17 @@ func (f *Feature) status(context.Context, *NoInput) (*Status, error) {
 		counts[jid.MustParse(fsm.SplitKey(k)[1]).Domain]++
 		return true
 	})
-	out := &Status{Text: "All registered push services are allowed.", Services: []ServiceStatus{}}
+	out := &Status{Text: textPushAllowed.Text(), Services: []ServiceStatus{}}
 	for _, domain := range slices.Sorted(maps.Keys(counts)) {
 		s := ServiceStatus{Domain: domain, Registrations: counts[domain], OK: f.r.Serves(domain) || f.allowed != nil && f.allowed(domain)}
 		if !s.OK {
-			s.Problem = "XMPP federation does not allow this domain; add it to the federation partners"
-			out.Text, out.Failed = "Some clients receive no push notifications because their push service is not allowed.", true
+			s.Problem = textPushNotPartner.Text()
+			out.Text, out.Failed = textPushBlocked.Text(), true
 		}
 		out.Services = append(out.Services, s)
 	}
 	if len(counts) == 0 {
-		out.Text = "No client has registered a push service."
+		out.Text = textPushNone.Text()
 	}
 	return out, nil
 }

@@ -55,7 +55,7 @@ type AttendanceQuery struct {
 }
 
 func (f *Feature) attendance() operation.Operation {
-	return operation.Sensitive("room.attendance", operation.Compliance, "Show a room's joins and leaves. Requires rooms.archive_joins.", f.opAttendance)
+	return operation.Sensitive("room.attendance", operation.Compliance, "Show who joined and left a room, and when. The setting rooms.archive_joins must be on.", f.opAttendance)
 }
 
 func (f *Feature) opAttendance(_ context.Context, q *AttendanceQuery) (*Attendance, error) {

@@ -27,7 +27,7 @@ type RoomConfigure struct {
 	PrivateMessages string   `json:"private_messages" enum:"anyone,participants,moderators,none" help:"Who may send private messages in the room."`
 	MaxOccupants    string   `json:"max_occupants" help:"Maximum number of occupants. 0: the cluster's limit."`
 	Password        string   `json:"password" secret:"" help:"Require this password to join."`
-	Clear           []string `json:"clear" help:"Options to remove: name, description or password."`
+	Clear           []string `json:"clear" help:"Room options to reset to empty: name, description or password."`
 }
 
 func (f *Feature) opConfigure(ctx context.Context, q *RoomConfigure) (*Done, error) {

@@ -18,7 +18,7 @@ var nodeNames = config.Bool("rooms.node_names", false, config.Cluster,
 	"Also serve MUC rooms at a per-node alias, such as conference-2-4f1c09ab.example.com, for clients configured for Cisco IM and Presence.")
 
 var admins = config.String("rooms.administrators", "", checkAdmins, config.Cluster,
-	"JIDs of group chat administrators, space-separated. They own every MUC room and may always create rooms, as cluster administrators do.").List(config.Spaces).Users()
+	"JIDs of group chat administrators. They own every MUC room and may always create rooms, as cluster administrators do.").List(config.Spaces).Users()
 
 // maxAdmins bounds the list: it is looked through whenever somebody enters.
 const maxAdmins = 100

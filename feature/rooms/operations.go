@@ -33,7 +33,7 @@ func (f *Feature) Operations() []operation.Operation {
 // RoomQuery says which rooms are wanted.
 type RoomQuery struct {
 	Search string `json:"search" help:"List only rooms whose JID, name or description contains this text."`
-	After  string `json:"after" help:"Only rooms after this JID, for paging."`
+	After  string `json:"after" help:"Start the list after this room JID, to get the next page."`
 	Limit  int    `json:"limit" help:"Maximum number of rooms (default: 100)."`
 }
 
@@ -95,7 +95,7 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 		}
 		if len(out.Rooms) == limit {
 			out.Next = out.Rooms[limit-1].Room
-			out.Text = "More rooms exist. Raise --limit, or pass the following JID to --after."
+			out.Text = "More rooms exist. Raise the limit, or list the rooms after the following JID."
 			return false
 		}
 		out.Rooms = append(out.Rooms, RoomLine{Room: r.JID.String(), Name: r.Config.Name, Persistent: r.Config.Persistent, Occupants: counts[r.JID.String()]})
@@ -107,7 +107,10 @@ func (f *Feature) opList(ctx context.Context, q *RoomQuery) (*RoomList, error) {
 // named reads a room's address; it must be one of this cluster's rooms.
 func (f *Feature) named(op, name string) (jid.JID, error) {
 	room, err := jid.Parse(name)
-	if err != nil || !room.IsBare() || f.r.MessageLog() == nil || !f.isRoom(room) {
+	if err != nil {
+		return jid.JID{}, fault.New(fault.BadRequest, op, name, `invalid room JID: use a form such as lobby@conference.example.com, without spaces or any of " & ' / : < >`)
+	}
+	if !room.IsBare() || f.r.MessageLog() == nil || !f.isRoom(room) {
 		return jid.JID{}, fault.New(fault.BadRequest, op, name, "a room JID must be in a MUC domain of this cluster, such as lobby@conference.example.com")
 	}
 	return room, nil
@@ -285,14 +288,19 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 	if err != nil {
 		return nil, err
 	}
-	is, _ := state.ParseAffiliation(q.Affiliation) // checked by the declaration
+	is, _ := state.ParseAffiliation(q.Affiliation)                                // checked by the declaration
+	if who.Local != "" && q.Affiliation != "none" && q.Affiliation != "outcast" { // a later account of that name would inherit the rights
+		if _, err := f.userNamed(q.JID, ""); err != nil {
+			return nil, err
+		}
+	}
 	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
 }
 
 // RoomFederation is the input of room.federation.
 type RoomFederation struct {
 	Room   string `json:"room" arg:"" help:"JID of the room, such as lobby@conference.example.com."`
-	Access string `json:"access" arg:"" enum:"open,closed" help:"open: federated users find and read the room like local users. closed: only its occupants, members and invitees do."`
+	Access string `json:"access" arg:"" enum:"open,closed" help:"open: federated users can find and read the room like local users. closed: they can only if they are occupants, members or invited."`
 }
 
 func (f *Feature) opFederation(ctx context.Context, q *RoomFederation) (*Done, error) {

@@ -33,9 +33,9 @@ import (
 // The settings.
 var (
 	hostNames = config.String("rooms.names", "conference", checkNames, config.Cluster,
-		"Subdomains of each IM domain that host MUC rooms, space-separated. The first is advertised to clients.").List(config.Spaces)
+		"Subdomains of each IM domain that host MUC rooms. The first is advertised to clients.").List(config.Spaces)
 	creators = config.Enum("rooms.create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
-		"Who may create a MUC room by joining it.")
+		"Who may create MUC rooms from a client.")
 	maxPersistent = config.Int(state.LimitSetting, 5000, 1, 100_000, config.Cluster,
 		"Maximum persistent MUC rooms in the cluster.")
 	maxOccupants = config.Int("rooms.max_occupants", 1000, 2, 10_000, config.Cluster,

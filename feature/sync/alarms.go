@@ -5,7 +5,7 @@ import "muster/monitor"
 // The alarms of this package.
 var (
 	alarmFailed = monitor.DeclareAlarm("sync-failed", monitor.Warning,
-		"CUCM user synchronization is failing. Existing users are unchanged. For an additional CUCM cluster, the `sync-` alarms end in `/NAME`.",
+		"CUCM user synchronization is failing. Existing users are unchanged. For an additional CUCM cluster, its name is appended to the alarm's name.",
 		"Diagnose with `muster sync preflight`.")
 	alarmLosses = monitor.DeclareAlarm("sync-losses", monitor.Warning,
 		"Unusually many users were deprovisioned in CUCM. They stay enabled until you confirm.",

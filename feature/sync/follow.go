@@ -252,8 +252,11 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 }
 
 // domain returns where people get their addresses.
-func (f *follower) domain() (string, error) {
-	all, name := config.Domains(f.r.State()), f.r.Live().String(setDomain)
+func (f *follower) domain() (string, error) { return f.checkDomain(f.r.Live().String(setDomain)) }
+
+// checkDomain resolves a value of callmanager.domain.
+func (f *Feature) checkDomain(name string) (string, error) {
+	all := config.Domains(f.r.State())
 	switch {
 	case name != "" && config.IsDomain(f.r.State(), name):
 		return name, nil

@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/sync/state"
 	"muster/fsm/cluster"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/plural"
@@ -23,9 +24,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("sync.status", operation.Reader, "Show the progress and result of CUCM user synchronization.", f.status),
 		operation.Change("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now),
 		operation.Change("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
-		operation.Change("sync.resolve", operation.Administrator, "Decide whether a CUCM user ID that returned with a new UUID keeps its old account.", f.resolve),
-		operation.Change("sync.forget", operation.Administrator, "List or delete users who were deprovisioned in CUCM some time ago.", f.forget),
-		operation.Change("sync.password", operation.Administrator, "Set the password of the CUCM application user (callmanager.user).", f.password),
+		operation.Change("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve),
+		operation.Change("sync.forget", operation.Administrator, "List or delete users who have been deprovisioned in CUCM for a given number of days.", f.forget),
+		operation.Change("sync.password", operation.Administrator, "Set the password of the CUCM application user for AXL.", f.password),
 		operation.Change("sync.connect", operation.Administrator, "Add or change an additional CUCM cluster.", f.connect),
 		operation.Change("sync.disconnect", operation.Administrator, "Remove an additional CUCM cluster. Its users are unchanged.", f.disconnect),
 	}
@@ -62,6 +63,9 @@ func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*Report, error) {
 	}
 	if len(steps) == 0 {
 		return &Report{Text: noCallManager, Failed: true, Steps: []Step{}}, nil
+	}
+	if _, err := f.checkDomain(f.r.Live().With(draft.Settings(ctx)).String(setDomain)); err != nil {
+		steps = append(steps, Step{Server: steps[0].Server, Step: "IM domain", Result: fault.Public(err)})
 	}
 	out := &Report{Text: textSyncTestPassed.Text(), Steps: steps}
 	for _, s := range out.Steps {
@@ -212,7 +216,7 @@ func (f *Feature) statusOf(p progress) *Status {
 	case p.Error != "":
 		out.State, out.Text = StateFailing, textSyncFailing.Text(p.Since.Local().Format("2006-01-02 15:04:05"), p.Error)
 		if complete {
-			out.Text += " Existing users are unchanged."
+			out.Text = textSyncUnchanged.Text(out.Text)
 		}
 	case !p.Working:
 		out.State, out.Text = StateNobody, textSyncNoLeader.Text()
@@ -327,8 +331,8 @@ func (f *Feature) confirm(ctx context.Context, _ *Nothing) (*Done, error) {
 
 // Secret is a new password.
 type Secret struct {
-	Password    string `json:"password" secret:"" required:"" help:"The password of callmanager.user."`
-	CallManager string `json:"callmanager" help:"Name of an additional CUCM cluster (default: the one in callmanager.servers)."`
+	Password    string `json:"password" secret:"" required:"" help:"Password of the CUCM application user."`
+	CallManager string `json:"callmanager" help:"Name of an additional CUCM cluster (default: the main CUCM cluster)."`
 }
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {

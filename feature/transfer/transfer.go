@@ -53,7 +53,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.Sensitive("user.export", operation.Administrator, "Export one page of an account's data as XML (XEP-0227).", f.export),
+		operation.Sensitive("user.export", operation.Administrator, "Export one user's data as XML (XEP-0227), in parts if it is large. To export all users to a file, use the CLI.", f.export),
 		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", f.take),
 	}
 }
@@ -61,7 +61,7 @@ func (f *Feature) Operations() []operation.Operation {
 // Place is where an export goes on.
 type Place struct {
 	User  string `json:"user" arg:"" account:"" help:"JID of the user."`
-	After string `json:"after" help:"The value of next from the previous page. Empty: the first page."`
+	After string `json:"after" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 }
 
 // Part is a part of an account.
@@ -82,7 +82,7 @@ func (f *Feature) export(_ context.Context, in *Place) (*Part, error) {
 type Piece struct {
 	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
-	XML      string `json:"xml" secret:"" help:"Child elements of the XEP-0227 user element."`
+	XML      string `json:"xml" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
 }
 
 // Taken says what became of a piece.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -34,8 +35,13 @@ func Normalize(name, value string) string {
 	case d == nil:
 		return value
 	case d.Type == "duration":
-		return daysToHours(value)
+		return daysToHours(strings.ToLower(value))
+	case d.Type == "int":
+		if f, err := strconv.ParseFloat(value, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 && strings.ContainsAny(value, ".eE") {
+			return strconv.FormatInt(int64(f), 10) // JSON encoders write 700.0
+		}
 	case d.separator == Commas:
+		value = urlScheme.ReplaceAllStringFunc(value, strings.ToLower)
 		items := strings.FieldsFunc(value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 		if len(items) != strings.Count(value, ",")+1 {
 			return strings.Join(items, ",")
@@ -65,6 +71,8 @@ func (d *Declaration) splitCommas(word string) []string {
 	return parts
 }
 
+var urlScheme = regexp.MustCompile(`[A-Za-z]+://`)
+
 const day = 24 * time.Hour
 
 // daysToHours converts "90d" or "1d12h". A day is 24 hours.
@@ -86,6 +94,18 @@ func (d Declaration) Display(value string) string {
 	if d.Type != "duration" {
 		return value
 	}
+	return displayDuration(value)
+}
+
+// Display is Declaration.Display by name. The value of an unknown setting is returned unchanged.
+func Display(name, value string) string {
+	if d := registry[name]; d != nil {
+		return d.Display(value)
+	}
+	return value
+}
+
+func displayDuration(value string) string {
 	span, err := time.ParseDuration(value)
 	if err != nil {
 		return value

@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/phrase"
 	"muster/log"
 )
 
@@ -62,6 +63,8 @@ func All() []Declaration {
 	return out
 }
 
+var textDuration = phrase.New("settings.duration", "must be a duration from %s to %s; write a number with the unit ms, s, m, h or d, such as 90s or 30d")
+
 // ValidateSetting checks a value as the machine will: NotFound for an unknown
 // name, NotAcceptable for a value outside the declared bounds.
 func ValidateSetting(name, value string) error {
@@ -69,7 +72,11 @@ func ValidateSetting(name, value string) error {
 	if d == nil {
 		return unknown(name)
 	}
-	return fault.Reword(d.check(value, log.NewestVersion))
+	err := d.check(value, log.NewestVersion)
+	if err != nil && d.Type == "duration" { // the handler's text is replicated state
+		return fault.New(fault.NotAcceptable, "setting.set", name, textDuration.Text(d.Display(d.Min), d.Display(d.Max)))
+	}
+	return fault.Reword(err)
 }
 
 // Known says why a cluster of that version cannot change the setting yet; nil if it can, or if nobody knows the setting.

@@ -100,7 +100,7 @@ func Open(r Remote) (Store, error) {
 
 // ErrProtected refuses a change by a restored cluster that has not been confirmed.
 var ErrProtected = fault.New(fault.NotAllowed, "backup.write", "",
-	"this restored cluster does not write to the backup destination, which the original may still use; if it replaces the original, run muster backup confirm-restore")
+	textBackupUnconfirmed.Text())
 
 type protected struct{ Store }
 

@@ -86,7 +86,7 @@ func readFile(name string) ([]byte, error) {
 		return nil, unusable(name, "cannot be read: is it a file?", err)
 	}
 	if len(raw) > maxFile {
-		return nil, unusable(name, "is too large for a certificate or key", nil)
+		return nil, unusable(name, afterName(textCertificateTooLarge), nil)
 	}
 	return raw, nil
 }
@@ -114,7 +114,7 @@ type opener func() (string, error)
 
 func (c *contents) parse(raw []byte, secret opener) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
-		return errors.New("is empty")
+		return errors.New(afterName(textCertificateEmpty))
 	}
 	if raw[0] == 0x30 { // an ASN.1 sequence; no text begins with the digit 0
 		if known, err := c.parseDER(raw, secret); known || err != nil {
@@ -126,7 +126,7 @@ func (c *contents) parse(raw []byte, secret opener) error {
 	}
 	s, _, err := text.Decode(raw, "windows-1252") // comments beside the blocks may be in any encoding
 	if err != nil {
-		return errors.New("is neither PEM nor DER: it holds no certificate and no private key")
+		return errors.New(afterName(textCertificateUnknownFormat))
 	}
 	if !strings.Contains(s, "-----BEGIN ") {
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(s), ""))
@@ -136,7 +136,7 @@ func (c *contents) parse(raw []byte, secret opener) error {
 				return err
 			}
 		}
-		return errors.New("is neither PEM nor DER: it holds no certificate and no private key")
+		return errors.New(afterName(textCertificateUnknownFormat))
 	}
 	return c.parsePEM(s, secret)
 }
@@ -156,7 +156,7 @@ func (c *contents) parsePEM(s string, secret opener) error {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
 			if n <= begins {
-				return fmt.Errorf("is cut off or damaged: it has %d BEGIN lines, and %d parts that are whole; copy or download it again", begins, n-1)
+				return errors.New(afterName(textCertificateTruncated, begins, n-1))
 			}
 			return nil
 		}
@@ -188,9 +188,9 @@ func (c *contents) add(b *pem.Block, secret opener) error {
 	case strings.HasSuffix(b.Type, "PRIVATE KEY"):
 		return c.addKey(b.Bytes)
 	case strings.HasSuffix(b.Type, "CERTIFICATE REQUEST"):
-		c.other = "a certificate signing request (CSR): submit it to your CA to obtain the certificate"
+		c.other = textCertificateRequest.Text()
 	case b.Type == "PUBLIC KEY":
-		c.other = "a public key"
+		c.other = textCertificatePublicKey.Text()
 	}
 	return nil // parameters, comments
 }
@@ -217,7 +217,7 @@ func (c *contents) parseDER(der []byte, secret opener) (known bool, err error) {
 		return true, c.addKey(plain)
 	}
 	if _, err := x509.ParseCertificateRequest(der); err == nil {
-		c.other = "a certificate signing request (CSR): submit it to your CA to obtain the certificate"
+		c.other = textCertificateRequest.Text()
 		return true, nil
 	}
 	return false, nil

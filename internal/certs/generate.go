@@ -11,7 +11,6 @@ import (
 	"math/big"
 	"net"
 	"os"
-	"strconv"
 	"time"
 
 	"muster/internal/fault"
@@ -151,7 +150,7 @@ func serial() *big.Int {
 
 func plural(days int) string {
 	if days == 1 {
-		return "1 day"
+		return textCertificateOneDay.Text()
 	}
-	return strconv.Itoa(days) + " days"
+	return textCertificateDays.Text(days)
 }

@@ -23,8 +23,8 @@ type Upload struct {
 }
 
 var (
-	errNotOpened = errors.New("is encrypted with a passphrase: write it beside the file")
-	errNoOpener  = errors.New("is encrypted, and the passphrase does not open it")
+	errNotOpened = errors.New(afterName(textCertificateEncrypted))
+	errNoOpener  = errors.New(afterName(textCertificateWrongPassphrase))
 )
 
 // Read says what was handed over, with the messages that files on a disk get.

@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -23,15 +22,14 @@ func join(cert, key *contents) (pair tls.Certificate, notes []string, err error)
 		}
 	}
 	if len(certs) == 0 {
-		return pair, nil, unusable(cert.file, "holds no certificate"+cert.instead(), nil)
+		return pair, nil, unusable(cert.file, afterName(textCertificateNone, cert.instead()), nil)
 	}
 	if len(keys) == 0 {
-		return pair, nil, unusable(key.file, "holds no private key"+key.instead(), nil)
+		return pair, nil, unusable(key.file, afterName(textCertificateNoKey, key.instead()), nil)
 	}
 	leaf, signer := match(certs, keys)
 	if leaf == nil {
-		return pair, nil, unusable(key.file, fmt.Sprintf("holds a private key that belongs to no certificate in %s (%s): the two must come from one request; ask the authority for a certificate for this key, or find the key of the certificate",
-			cert.file, strings.Join(namesOf(certs[0]), ", ")), nil)
+		return pair, nil, unusable(key.file, afterName(textCertificateKeyMismatch, cert.file, strings.Join(namesOf(certs[0]), ", ")), nil)
 	}
 	chain, rest := order(leaf, certs)
 	if !certs[0].Equal(leaf) {
@@ -55,7 +53,7 @@ func (c *contents) instead() string {
 	case len(c.keys) > 0:
 		return textCertificateOnlyKey.Text()
 	case c.other != "":
-		return ", but " + c.other
+		return textCertificateInstead.Text(c.other)
 	}
 	return ""
 }

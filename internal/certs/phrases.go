@@ -1,6 +1,10 @@
 package certs
 
-import "muster/internal/phrase"
+import (
+	"strings"
+
+	"muster/internal/phrase"
+)
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
@@ -13,4 +17,23 @@ var (
 	textCertificatePreviousInUse   = phrase.New("certificate.previous-in-use", "%s; the previous certificate stays in use and expires on %s")
 	textCertificateSwapped         = phrase.New("certificate.swapped", "the files are swapped: %s contains the private key and %s the certificate; they are used accordingly")
 	textCertificateUnrelated       = phrase.New("certificate.unrelated", "%s contains %d certificates that are not part of the server's chain (the first is for %s); they are not sent to clients")
+	textCertificateEmpty           = phrase.New("certificate.empty", "%s is empty")
+	textCertificateTooLarge        = phrase.New("certificate.too-large", "%s is too large for a certificate or key")
+	textCertificateUnknownFormat   = phrase.New("certificate.unknown-format", "%s is neither PEM nor DER: it holds no certificate and no private key")
+	textCertificateTruncated       = phrase.New("certificate.truncated", "%s is truncated or damaged: it has %d BEGIN lines but %d complete blocks; copy or download it again")
+	textCertificateEncrypted       = phrase.New("certificate.encrypted", "%s is encrypted: enter its passphrase")
+	textCertificateWrongPassphrase = phrase.New("certificate.wrong-passphrase", "%s is encrypted, and the passphrase does not open it")
+	textCertificateNone            = phrase.New("certificate.none", "%s holds no certificate%s")
+	textCertificateNoKey           = phrase.New("certificate.no-key", "%s holds no private key%s")
+	textCertificateKeyMismatch     = phrase.New("certificate.key-mismatch", "%s holds a private key that belongs to no certificate in %s (%s): use the key from the certificate's signing request, or request a certificate for this key")
+	textCertificateInstead         = phrase.New("certificate.instead", ", but %s")
+	textCertificateRequest         = phrase.New("certificate.request", "a certificate signing request (CSR): submit it to your CA to obtain the certificate")
+	textCertificatePublicKey       = phrase.New("certificate.public-key", "a public key")
+	textCertificateOneDay          = phrase.New("certificate.one-day", "1 day")
+	textCertificateDays            = phrase.New("certificate.days", "%d days")
 )
+
+// afterName formats a phrase that starts with a file name without that name, which unusable adds.
+func afterName(p phrase.Phrase, args ...any) string {
+	return strings.TrimPrefix(p.Text(append([]any{""}, args...)...), " ")
+}

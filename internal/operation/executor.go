@@ -12,6 +12,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/fileid"
+	"muster/log"
 )
 
 // Executor is the only path by which an interface runs an operation. It normalizes the target
@@ -26,6 +27,8 @@ type Executor struct {
 	Barrier func(ctx context.Context) error
 	// Record appends an entry to the audit log in the name of the context's caller.
 	Record func(ctx context.Context, what, subject string, outcome error) error
+	// Commit writes the entries that Atomically has collected.
+	Commit func(ctx context.Context, entries []*log.Entry) error
 	Logger *slog.Logger
 
 	all []Operation // sorted by name
@@ -83,6 +86,12 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		var detail string
 		detail, outcome = b.AuditOutcome()
 		subject += detail
+	}
+	if s, ok := ctx.Value(stagedKey{}).(*staged); ok && o.Changes {
+		s.audits = append(s.audits, func(ctx context.Context, commit error) {
+			_ = x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, cmp.Or(outcome, commit)) // logged there
+		})
+		return out, err
 	}
 	lost := x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, outcome)
 	// Administrators must be able to rescue data from a cluster without quorum; the node's log has the entry.

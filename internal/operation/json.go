@@ -116,5 +116,5 @@ func jsonType(t reflect.Type) string {
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	}
-	return "a whole number in the allowed range"
+	return "a whole number, without quotes"
 }

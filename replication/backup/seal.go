@@ -57,8 +57,8 @@ const maxChunks = 1 << 32
 
 // What is wrong with a file is known better once a piece of it could be opened: the passphrase is right then.
 var (
-	errClosed  = fault.New(fault.Unauthorized, "backup.open", "", "the passphrase is wrong, or the backup is damaged or truncated")
-	errChanged = fault.New(fault.Unauthorized, "backup.open", "", "the backup is damaged or truncated (the passphrase is correct); copy it again, or use another backup")
+	errClosed  = fault.New(fault.Unauthorized, "backup.open", "", textBackupLocked.Text())
+	errChanged = fault.New(fault.Unauthorized, "backup.open", "", textBackupDamaged.Text())
 	errEmpty   = fault.New(fault.BadRequest, "backup.open", "", "the backup is empty; check the command that wrote it")
 )
 
@@ -173,7 +173,7 @@ func newOpener(r io.Reader, passphrase pki.Secret) (*opener, error) {
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, err
 	case err != nil || string(h[:len(magic)]) != magic:
-		return nil, fault.New(fault.BadRequest, "backup.open", "", "this file is not a backup that this release can read")
+		return nil, fault.New(fault.BadRequest, "backup.open", "", textBackupUnreadable.Text())
 	}
 	gcm, err := cipherOf(h, passphrase)
 	return &opener{r: bufio.NewReaderSize(r, chunkSize+tagSize+1), gcm: gcm, header: h}, err

@@ -81,7 +81,7 @@ func (id *Identity) Save(dir string) error {
 	}
 	for _, f := range files {
 		if err := writeFile(filepath.Join(dir, f.name), f.data); err != nil {
-			return &fault.Error{Code: fault.Internal, Op: "pki.save", Subject: f.name, Text: "the identity file cannot be written; check space and permissions of the data folder", Err: err}
+			return &fault.Error{Code: fault.Internal, Op: "pki.save", Subject: f.name, Text: "the identity file cannot be written; check the free space and permissions of the data directory", Err: err}
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func Load(dir string) (*Identity, error) {
 	var id Identity
 	doc, err := readFile(dir, fileIdentity)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fault.New(fault.NotFound, "pki.load", dir, "this data folder belongs to no cluster yet: initialise one, or join one with a token")
+		return nil, fault.New(fault.NotFound, "pki.load", dir, "this data directory does not belong to a cluster yet: run muster setup, muster cluster init or muster node join")
 	}
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func readFile(dir, name string) ([]byte, error) {
 		return nil, fault.Wrap(err, fault.Internal, "pki.load", name)
 	}
 	if st.Mode().Perm()&0o077 != 0 {
-		return nil, fault.New(fault.Forbidden, "pki.load", name, fmt.Sprintf("%s may be read by others (mode %04o); run chmod 600 on it", path, st.Mode().Perm()))
+		return nil, fault.New(fault.Forbidden, "pki.load", name, fmt.Sprintf("%s is readable by other users (mode %04o); run chmod 600 on it", path, st.Mode().Perm()))
 	}
 	if st.Size() > maxIdentityFile {
 		return nil, damaged(name, errors.New("it is too large"))

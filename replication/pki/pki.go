@@ -115,7 +115,7 @@ func OpenCA(certPEM, sealedKey []byte, clusterKey Secret) (*CA, error) {
 		return nil, fault.Wrap(err, fault.Internal, "pki.ca", "key")
 	}
 	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, fault.New(fault.Internal, "pki.ca", "", "the CA's key does not belong to its certificate")
+		return nil, fault.New(fault.Internal, "pki.ca", "", "the CA's key does not match its certificate")
 	}
 	return &CA{Cert: cert, key: key}, nil
 }
@@ -158,7 +158,7 @@ func NodeOf(cert *x509.Certificate) (clusterID string, node uint32, err error) {
 			return u.Host, uint32(n), nil
 		}
 	}
-	return "", 0, fault.New(fault.Unauthorized, "pki.node", "", "the certificate names no node of a Muster cluster")
+	return "", 0, fault.New(fault.Unauthorized, "pki.node", "", "the certificate is not that of a Muster node")
 }
 
 // NewNodeKey makes a node's private key.

@@ -25,18 +25,18 @@ func Open(key Secret, sealed []byte, label string) ([]byte, error) {
 		return nil, err
 	}
 	if len(sealed) < gcm.NonceSize() {
-		return nil, fault.New(fault.BadRequest, "pki.open", label, "the sealed value is cut short")
+		return nil, fault.New(fault.BadRequest, "pki.open", label, "the encrypted value is truncated")
 	}
 	plain, err := gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], []byte(label))
 	if err != nil {
-		return nil, &fault.Error{Code: fault.Unauthorized, Op: "pki.open", Subject: label, Text: "the key is wrong or the sealed value was changed", Err: err}
+		return nil, &fault.Error{Code: fault.Unauthorized, Op: "pki.open", Subject: label, Text: "the key is wrong or the encrypted value was modified", Err: err}
 	}
 	return plain, nil
 }
 
 func sealer(key Secret) (cipher.AEAD, error) {
 	if len(key) != KeySize {
-		return nil, fault.New(fault.Internal, "pki.seal", "", "a sealing key has 32 bytes")
+		return nil, fault.New(fault.Internal, "pki.seal", "", "an encryption key must be 32 bytes long")
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {

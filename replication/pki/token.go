@@ -41,18 +41,18 @@ func ParseToken(s string) (Token, error) {
 	bad := func(text string) (Token, error) { return Token{}, fault.New(fault.BadRequest, "pki.token", "", text) }
 	s = strings.TrimSpace(s)
 	if len(s) > 2*tokenBytes+len(tokenPrefix) {
-		return bad("this is no join token: it is too long")
+		return bad("invalid join token: it is too long")
 	}
 	rest, ok := strings.CutPrefix(strings.ToLower(s), tokenPrefix)
 	if !ok {
-		return bad("this is no join token: it must begin with " + tokenPrefix)
+		return bad("invalid join token: it must begin with " + tokenPrefix)
 	}
 	b, err := tokenCoding.DecodeString(strings.ToUpper(rest))
 	if err != nil || len(b) != tokenBytes || len(rest) != tokenCoding.EncodedLen(tokenBytes) {
 		return bad("the join token is incomplete or mistyped")
 	}
 	if b[0] != tokenVersion {
-		return bad("the join token comes from another release")
+		return bad("the join token was created by an incompatible release")
 	}
 	return Token{Fingerprint: [32]byte(b[1:33]), Secret: b[33:]}, nil
 }

@@ -5,16 +5,16 @@ import "muster/monitor"
 // The alarms of this package.
 var (
 	alarmDigests = monitor.DeclareAlarm("tables-differ", monitor.Critical,
-		"Control log tables differ between nodes at the same index.",
+		"Replicated users, rosters or settings differ between nodes, so clients get different results depending on their node.",
 		"Run `muster replication status` to find the node, and resynchronize it with `muster cluster refill`.")
 	alarmMessageDigests = monitor.DeclareAlarm("message-tables-differ", monitor.Critical,
-		"Message log tables differ between nodes at the same index.",
+		"Replicated message data differs between nodes, so archives and offline messages depend on the client's node.",
 		"Run `muster replication status` to find the node, and resynchronize it with `muster cluster refill`.")
 	alarmOdd = monitor.DeclareAlarm("node-differs", monitor.Critical,
 		"This node's data differs from the majority. It stops serving clients.",
 		"Stop `musterd`, run `muster cluster refill` and start it again.")
 	alarmCertificate = monitor.DeclareAlarm("certificate", monitor.Varies,
-		"The server certificate is expiring, invalid or unreadable. `certificate/NAME` concerns the certificate of one domain.",
+		"The server certificate is expiring, invalid or unreadable. If only one domain's certificate is affected, the alarm is named `certificate/NAME`.",
 		"Install a valid certificate with `muster certs install`, or replace the files. No restart is needed.")
 	alarmNodeCertificate = monitor.DeclareAlarm("node-certificate", monitor.Varies,
 		"This node's inter-node certificate was not renewed. Once it expires, the other nodes reject this node.",
@@ -26,11 +26,11 @@ var (
 		"The node restarted with missing Raft log entries, possibly after a VM snapshot rollback. It does not vote until it is resynchronized.",
 		"None: resynchronization is automatic. Restore backups instead of reverting snapshots.")
 	alarmLost = monitor.DeclareAlarm("records-lost/LOG", monitor.Critical,
-		"Committed entries are lost because the nodes were rolled back to older copies of their data.",
+		"Confirmed changes or messages are lost because the nodes were rolled back to older copies of their data.",
 		"Repeat the lost changes, or restore a newer backup.")
 	alarmAnew = monitor.DeclareAlarm("began-anew/LOG", monitor.Warning,
-		"This node's log was cleared and is resynchronized from the other nodes.",
-		"Delete the `.replaced` directory once the node has caught up.")
+		"This node discarded its copy of a Raft log and is resynchronizing from the other nodes. The old copy remains in a directory ending in `.replaced`.",
+		"Delete that directory once the node has caught up.")
 	alarmAway = monitor.DeclareAlarm("node-failed-over/NODE", monitor.Warning,
 		"The node is up, but its users are served by their backup nodes.",
 		"Wait for automatic fallback, or run `muster ha fallback NODE`.")
@@ -38,13 +38,13 @@ var (
 		"A critical service of the node has been down for `ha.critical_service_delay`.",
 		"Run `muster services` on that node and fix the reported cause.")
 	alarmDisk = monitor.DeclareAlarm("disk-space", monitor.Varies,
-		"Free space is below `disk.reserve`. Below half of the reserve the node rejects messages, and below a quarter, changes.",
+		"Free space is below `disk.reserve`. The node rejects messages at half of the reserve, and configuration changes at a quarter.",
 		"Free some space or extend the volume.")
 	alarmReplication = monitor.DeclareAlarm("replication-unhealthy", monitor.Critical,
-		"This node's control log or its disk is failing or too slow.",
+		"Replication of users and settings (the control log) is failing or too slow on this node, often because of its disk.",
 		"Check the disk and `muster replication runtimestate`.")
 	alarmMessages = monitor.DeclareAlarm("message-log-unhealthy", monitor.Critical,
-		"This node's message log or its disk is failing or too slow.",
+		"Replication of messages (the message log) is failing or too slow on this node, often because of its disk.",
 		"Check the disk and `muster replication runtimestate`.")
 	alarmDown = monitor.DeclareAlarm("node-down/NODE", monitor.Critical,
 		"The node has missed its heartbeats. Its users fail over if they have a backup node.",

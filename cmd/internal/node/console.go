@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"muster/feature/roles"
 	"muster/internal/auth"
 	"muster/internal/fault"
+	"muster/log"
 )
 
 // administrators are who may use the web console: their passwords are those of clients, their roles the feature's.
@@ -37,6 +39,7 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 			kept = f
 		}
 	}
+	n.router.Executor().Commit = func(ctx context.Context, entries []*log.Entry) error { return n.Operator().Commit(ctx, entries) }
 	c := console.New(console.Options{
 		Node: n.identity.Name, Key: key, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})

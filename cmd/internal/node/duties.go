@@ -23,6 +23,9 @@ type proposer struct{ n *Node }
 
 // Propose implements router.Proposer.
 func (p proposer) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	if operation.Stage(ctx, entries) {
+		return make([]fsm.Result, len(entries)), nil
+	}
 	return p.n.proposeTo(ctx, p.n.group, entries)
 }
 

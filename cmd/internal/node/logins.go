@@ -40,7 +40,7 @@ func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte,
 	}
 	if account, err := jid.Parse(q.User); err == nil {
 		for _, c := range n.clients.Clients(account) {
-			out.Open = append(out.Open, adminapi.Open{Resource: c.Resource, Node: n.identity.Name, Address: c.Address, Since: c.Since, Connected: c.Address != ""})
+			out.Open = append(out.Open, adminapi.Open{Resource: c.Resource, Client: c.Name, Node: n.identity.Name, Address: c.Address, Since: c.Since, Connected: c.Address != ""})
 		}
 		out.Sessions = len(out.Open)
 	}

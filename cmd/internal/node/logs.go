@@ -20,9 +20,9 @@ import (
 // How messages are gathered into records of the message log.
 var (
 	batchSize = config.Int("message.batch_size", 64, 1, 1024, config.Cluster,
-		"Maximum number of messages batched into one message log record while the previous record is being written.")
+		"Maximum number of chat messages that are written to disk and replicated in one batch.")
 	batchDelay = config.Duration("message.batch_delay", 0, 0, 100*time.Millisecond, config.Cluster,
-		"Time to wait for more messages before writing a message log record. Saves fsyncs on a slow disk but delays every message. 0: no delay.")
+		"Time to collect chat messages before they are written to disk together. Reduces disk writes but delays every message. 0: no delay.")
 )
 
 // batchBytes ends the gathering of a record of messages: what follows it must not wait long for one write, and 64 usual messages are a tenth of it.

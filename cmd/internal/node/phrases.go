@@ -20,7 +20,7 @@ var (
 	_                             = phrase.New("node.excluded", mesh.Excluded)
 	textNodeRemoved               = phrase.New("alarm.node-removed", "%s; other nodes serve its users. Shut it down, or empty its data directory, except for the uploads in files/, and rejoin with a new join token")
 	textRecordsLost               = phrase.New("alarm.records-lost", "committed entries after index %d of the %s log, up to index %d, are lost: the nodes were rolled back to older copies of their data")
-	textTablesDiffer              = phrase.New("alarm.tables-differ", "the tables %v of the %s log differ between nodes at the same index; run muster replication status")
+	textTablesDiffer              = phrase.New("alarm.tables-differ", "replicated data differs between nodes (tables %v of the %s log); run muster replication status to find the node")
 	textFailedOver                = phrase.New("alarm.node-failed-over", "node %s: %s (%s); %s")
 	textServiceDown               = phrase.New("alarm.critical-service-down", "node %s: %s")
 	textOnNode                    = phrase.New("alarm.on-node", "on %s: %s")

@@ -13,7 +13,7 @@ import (
 	"muster/internal/phrase"
 )
 
-var updateTexts = flag.Bool("update-texts", false, "move translations from sentences.zh.txt to their keys, and drop unused keys")
+var updateTexts = flag.Bool("update-texts", false, "sort declared.zh.txt and drop its unused keys")
 
 const textsDir = "../../../edges/http/console/texts/"
 
@@ -23,22 +23,20 @@ const mayWait = 40
 // TestTranslations compares the Chinese of settings, operations, alarms and other phrases with their declarations.
 func TestTranslations(t *testing.T) {
 	newDesk(t) // declares the operations
-	declared, sentences := console.Translations("zh")
+	declared := console.Translations("zh")
 	unused := maps.Clone(declared)
-	maps.DeleteFunc(unused, func(key, _ string) bool { return strings.HasPrefix(key, "label.") })
 	shapes := map[string]string{} // a text that is declared several times needs one translation
 	for _, p := range phrase.All() {
 		if text, ok := declared[p.Key]; ok {
 			shapes[p.Shape()] = text
 		}
 	}
-	maps.Copy(shapes, sentences)
 
-	keyed, moved, missing := maps.Clone(declared), map[string]bool{}, 0
+	keyed, missing := maps.Clone(declared), 0
 	for _, p := range phrase.All() {
 		delete(unused, p.Key)
 		text, ok := declared[p.Key]
-		if _, inline := sentences[p.Shape()]; inline || !ok {
+		if !ok {
 			text, ok = shapes[p.Shape()]
 		}
 		switch {
@@ -49,7 +47,7 @@ func TestTranslations(t *testing.T) {
 		case p.Args() > 0 && strings.Contains(fmt.Sprintf(text, slices.Repeat([]any{""}, p.Args())...), "%!"):
 			t.Errorf("%s has %d arguments, but its translation is %s", p.Key, p.Args(), text)
 		default:
-			keyed[p.Key], moved[p.Shape()] = text, true
+			keyed[p.Key] = text
 		}
 	}
 	if missing > mayWait {
@@ -57,7 +55,7 @@ func TestTranslations(t *testing.T) {
 	}
 	if *updateTexts {
 		maps.DeleteFunc(keyed, func(key, _ string) bool { return unused[key] != "" })
-		writeTranslations(t, keyed, sentences, moved)
+		writeTranslations(t, keyed)
 		return
 	}
 	for key := range unused {
@@ -65,25 +63,14 @@ func TestTranslations(t *testing.T) {
 	}
 }
 
-// writeTranslations rewrites both files in order, without the sentences that have moved to a key.
-func writeTranslations(t *testing.T, keyed, sentences map[string]string, moved map[string]bool) {
-	byEnglish := "# Server texts that have no key: an English sentence, then its translation. %s stands for an argument.\n" +
-		"# Prefer phrase.New and declared.zh.txt. `make reference` moves sentences that have a declaration there.\n"
-	for _, english := range slices.Sorted(maps.Keys(sentences)) {
-		if name, ok := strings.CutPrefix(english, "field:"); ok {
-			keyed["label."+name] = sentences[english]
-		} else if !moved[english] {
-			byEnglish += english + "\n" + sentences[english] + "\n"
-		}
-	}
-	byKey := "# Server texts by key: setting.NAME, operation.NAME, field.OPERATION.FIELD, label.JSON_NAME and the keys of phrase.New.\n" +
+// writeTranslations rewrites the file in order.
+func writeTranslations(t *testing.T, keyed map[string]string) {
+	byKey := "# Server texts by key: setting.NAME, operation.NAME, field.OPERATION.FIELD and the keys of phrase.New.\n" +
 		"# %s stands for the next argument, %[2]s for the second. `make reference` sorts this file.\n"
 	for _, key := range slices.Sorted(maps.Keys(keyed)) {
 		byKey += key + " = " + keyed[key] + "\n"
 	}
-	for name, content := range map[string]string{"sentences.zh.txt": byEnglish, "declared.zh.txt": byKey} {
-		if err := os.WriteFile(textsDir+name, []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.WriteFile(textsDir+"declared.zh.txt", []byte(byKey), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }

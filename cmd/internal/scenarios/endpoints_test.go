@@ -134,7 +134,7 @@ func TestEndpointIsRefused(t *testing.T) {
 			t.Errorf("the audit log has %s", got)
 		}
 		w.do("endpoint.set", []string{"user=" + alice, "endpoint=door", "state=busy"})
-		if why := w.do("presence.explain", []string{"user=" + alice}).(*composed.Explained); why.Why != `reported by the endpoint door; "busy" is the first matching rule (number 5 in presence.order)` {
+		if why := w.do("presence.explain", []string{"user=" + alice}).(*composed.Explained); why.Why != `reported by the endpoint door; "busy" is the highest-priority state that applies (position 5 in the setting presence.order)` {
 			t.Error(why.Why)
 		}
 		w.do("presence.override", []string{"user=" + alice, "state=away"})

@@ -30,6 +30,7 @@ type Lock struct {
 // Open is a session as the node of its client knows it.
 type Open struct {
 	Resource  string    `json:"resource"`
+	Client    string    `json:"client,omitempty"` // as it named itself at login
 	Node      string    `json:"node"`
 	Address   string    `json:"address,omitempty"` // of the client
 	Since     time.Time `json:"since,omitzero"`    // of the connection

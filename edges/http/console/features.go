@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"muster/fsm/user"
 	"muster/internal/operation"
@@ -54,16 +55,19 @@ func (q *request) title(name string) string {
 	if t := q.texts.word("feature", name); t != name {
 		return t
 	}
-	return capital(name)
+	return titleOf(name)
 }
 
 func capital(s string) string {
-	s = strings.ReplaceAll(s, "_", " ")
-	if s == "" {
+	first, _, _ := strings.Cut(s, " ")
+	if s == "" || s[0] >= utf8.RuneSelf || strings.ContainsAny(strings.TrimRight(first, ".:"), ".:@/0123456789") { // a name, key or URL stays as it is
 		return s
 	}
 	return strings.ToUpper(s[:1]) + s[1:]
 }
+
+// titleOf stands in for a missing label.
+func titleOf(name string) string { return capital(strings.ReplaceAll(name, "_", " ")) }
 
 func showFeatures(q *request) error { return q.page("features", q.features()) }
 
@@ -249,9 +253,9 @@ func (q *request) runView(ctx context.Context, v *operationView, values map[stri
 	if err != nil {
 		return err
 	}
-	var flags struct{ Failed, More any }
+	var flags struct{ Failed, More, State any }
 	_ = convert(out, &flags) // an output that is no object has none
-	v.Out, v.Ran, v.Failed, v.More = q.blocks(out, v.Operation), true, flags.Failed == true, flags.More == true
+	v.Out, v.Ran, v.Failed, v.More = q.blocks(out, v.Operation), true, flags.Failed == true || flags.State == "failing", flags.More == true
 	return nil
 }
 
@@ -278,7 +282,9 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 	for _, p := range pairs {
 		var rows []json.RawMessage
 		if json.Unmarshal(p.value, &rows) == nil && rows != nil {
-			tables = append(tables, q.table(p.name, rows, o))
+			if p.name != "call_managers" || len(rows) > 1 { // a single CUCM cluster would repeat the totals
+				tables = append(tables, q.table(p.name, rows, o))
+			}
 			continue
 		}
 		c := q.cell(p)
@@ -286,9 +292,9 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 		case c.Text == "" || c.Text == "-" || c.Text == "–": // nothing to say
 		case (p.name == "failed" || p.name == "more") && json.Unmarshal(p.value, new(bool)) == nil: // shown as a verdict or a note
 		case p.name == "text":
-			lead = append(lead, block{Lead: q.texts.server(c.Text)})
+			lead = append(lead, block{Lead: q.texts.explain(c.Text)})
 		default:
-			single.Rows = append(single.Rows, []cell{{Text: q.field(p.name)}, c})
+			single.Rows = append(single.Rows, []cell{{Text: q.texts.field(o.Name, p.name)}, c})
 		}
 	}
 	if len(single.Rows) > 0 {
@@ -299,7 +305,7 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 
 // table makes a table of a list. The first column leads to the operation that shows one.
 func (q *request) table(name string, rows []json.RawMessage, o operation.Operation) block {
-	b := block{Title: q.field(name)}
+	b := block{Title: q.texts.field(o.Name, name)}
 	group, _, _ := strings.Cut(o.Name, ".")
 	show, err := q.operation(group + ".show")
 	link := err == nil && q.may(show.Role) && show.Name != o.Name && len(show.Fields()) > 0
@@ -310,7 +316,7 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 		}
 		row := make([]cell, len(b.Columns))
 		for _, p := range pairs {
-			title := q.field(p.name)
+			title := q.texts.field(o.Name, name+"."+p.name)
 			i := slices.Index(b.Columns, title)
 			if i < 0 {
 				i, b.Columns, row = len(b.Columns), append(b.Columns, title), append(row, cell{})
@@ -330,9 +336,20 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 	return b
 }
 
-func (q *request) field(name string) string {
-	return cmp.Or(q.texts.lines["field."+name], q.texts.label(name), capital(name))
+// field is the label of a field of an operation or report. path is the field's name, or LIST.NAME for a column.
+func (t *texts) field(operation, path string) string {
+	return cmp.Or(t.fieldLabel(operation, path), titleOf(path[strings.LastIndex(path, ".")+1:]))
 }
+
+// fieldLabel returns the most specific label in the section "field"; "" if there is none.
+func (t *texts) fieldLabel(operation, path string) string {
+	group, _, _ := strings.Cut(operation, ".")
+	name := path[strings.LastIndex(path, ".")+1:]
+	return cmp.Or(t.lines["field."+operation+"."+path], t.lines["field."+operation+"."+name], t.lines["field."+group+"."+name], t.lines["field."+name])
+}
+
+// HasLabel reports whether the console has a label for a field of an operation, or for a column of "report.KIND".
+func HasLabel(operation, path string) bool { return languages["en"].fieldLabel(operation, path) != "" }
 
 func (q *request) cell(p pair) cell {
 	var v any
@@ -359,8 +376,14 @@ func (q *request) cell(p pair) cell {
 		if strings.Contains(v, "@") && q.may(operation.HelpDesk) && user.Exists(q.c.o.State, v) {
 			return cell{Text: v, URL: userURL(v)}
 		}
+		if id, ok := strings.CutPrefix(v, "local:"); ok && p.name == "owner" {
+			return cell{Text: q.texts.say("surface.root", id)}
+		}
+		if label, ok := q.texts.lines["value."+p.name+"."+strings.ReplaceAll(v, " ", "-")]; ok {
+			return cell{Text: label}
+		}
 		if slices.Contains(saidByServer, p.name) {
-			v = q.texts.server(v)
+			v = q.texts.explain(v)
 		}
 		return cell{Text: v}
 	case []any:
@@ -374,7 +397,7 @@ func (q *request) cell(p pair) cell {
 }
 
 // saidByServer are the fields whose sentences are always the server's own, and never a person's.
-var saidByServer = []string{"state", "problem"}
+var saidByServer = []string{"state", "problem", "result"}
 
 // pair is a field of an object as it stands in the JSON.
 type pair struct {

@@ -160,15 +160,13 @@ func (q *request) readTable(k *importKind) (*job, error) {
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // never fails
 	j := &job{Kind: k, ID: hex.EncodeToString(id), File: head.Filename, Format: t.Format, By: q.who.User, domain: q.domain()}
-	for _, p := range t.Problems {
-		j.problem(q.texts.say("import.line", p.Line, p.Text))
-	}
+	rejected := t.Problems
 	var items []any
 	var rows []sheet.Row
 	parse := k.parser(q)
 	for _, r := range t.Rows {
 		if item, err := parse(r.Values); err != nil {
-			j.problem(q.texts.say("import.line", r.Line, fault.Public(err)))
+			rejected = append(rejected, sheet.Problem{Line: r.Line, Text: fault.Public(err)})
 		} else if item != nil {
 			items, rows = append(items, item), append(rows, r)
 		}
@@ -190,9 +188,13 @@ func (q *request) readTable(k *importKind) (*job, error) {
 			case fault.Conflict.String():
 				j.existed++
 			default:
-				j.problem(q.texts.say("import.line", rows[start+i].Line, o.Text))
+				rejected = append(rejected, sheet.Problem{Line: rows[start+i].Line, Text: o.Text})
 			}
 		}
+	}
+	slices.SortStableFunc(rejected, func(a, b sheet.Problem) int { return a.Line - b.Line })
+	for _, p := range rejected {
+		j.problem(q.texts.say("import.line", p.Line, p.Text))
 	}
 	return j, nil
 }

@@ -87,8 +87,13 @@ func (q *request) hasSecretWithPrefix(prefix string) (found bool) {
 
 // alarmsOf returns those of the active alarms that concern an integration.
 func (in integration) alarmsOf(active []monitor.Alarm) []monitor.Alarm {
+	seen := map[string]bool{} // after a failover, two nodes report the same alarm for a while
 	return slices.DeleteFunc(slices.Clone(active), func(a monitor.Alarm) bool {
-		return !slices.ContainsFunc(in.alarms, func(prefix string) bool { return strings.HasPrefix(a.Name, prefix) })
+		name, _, _ := strings.Cut(a.Name, "@")
+		key := name + "\n" + strings.TrimPrefix(a.Reason, "on "+strings.TrimPrefix(a.Name, name+"@")+": ")
+		repeated := seen[key]
+		seen[key] = true
+		return repeated || !slices.ContainsFunc(in.alarms, func(prefix string) bool { return strings.HasPrefix(a.Name, prefix) })
 	})
 }
 
@@ -220,7 +225,7 @@ func postIntegration(q *request) error {
 		return q.showIntegration(page)
 	}
 	settings, secrets := page.edits()
-	if err := q.saveIntegration(page.in, settings, secrets); err != nil {
+	if err := q.saveSettings("", settings, secrets); err != nil {
 		return q.again(showIntegration, err)
 	}
 	if len(settings)+len(secrets) == 0 {
@@ -249,37 +254,31 @@ func (q *request) testIntegration(page *integrationPage) (*operationView, error)
 	return q.runWith(ctx, page.in.test, map[string][]string{page.in.testInput: {strings.TrimSpace(q.PostForm.Get("test:input"))}})
 }
 
-// saveIntegration writes the switches last, so that the cluster does not connect with half a configuration.
-func (q *request) saveIntegration(in integration, settings []settingView, secrets []*secretView) error {
+// saveSettings writes the edits of a form: all of them or none.
+func (q *request) saveSettings(node string, settings []settingView, secrets []*secretView) error {
 	if err := q.refusal(settings); err != nil {
 		return err
 	}
-	save := func(switches bool) error {
+	return q.c.o.Executor.Atomically(q.Context(), func(ctx context.Context) error {
 		for _, v := range settings {
-			if slices.Contains(in.switches, v.Name) == switches {
-				if err := q.saveSetting(v, ""); err != nil {
-					return err
-				}
+			if err := q.saveSetting(ctx, v, node); err != nil {
+				return err
+			}
+		}
+		for _, s := range secrets {
+			name, input := s.secret.remove, map[string]any{}
+			if !s.remove {
+				name, input[s.field] = s.set, s.value
+			}
+			if s.of != "" {
+				input["of"] = s.of
+			}
+			if err := q.c.o.Executor.Call(ctx, name, input, nil); err != nil {
+				return err
 			}
 		}
 		return nil
-	}
-	if err := save(false); err != nil {
-		return err
-	}
-	for _, s := range secrets {
-		name, input := s.secret.remove, map[string]any{}
-		if !s.remove {
-			name, input[s.field] = s.set, s.value
-		}
-		if s.of != "" {
-			input["of"] = s.of
-		}
-		if err := q.call(name, input, nil); err != nil {
-			return err
-		}
-	}
-	return save(true)
+	})
 }
 
 // Hint is the help of a setting on its integration page, where the description would refer to the CLI or to other keys.

@@ -70,7 +70,7 @@ func (q *request) alarmFinding(f finding, alarms []monitor.Alarm) finding {
 	var reasons []string
 	f.Level = warning
 	for _, a := range alarms {
-		reasons = append(reasons, q.texts.server(a.Reason))
+		reasons = append(reasons, q.texts.explain(a.Reason))
 		if a.Severity == monitor.Critical {
 			f.Level = serious
 		}
@@ -104,6 +104,7 @@ func (q *request) testFinding(ctx context.Context, f finding, in integration, it
 	if f.Cause = failedSteps(out); err != nil {
 		f.Cause = fault.Public(err)
 	}
+	f.Cause = q.texts.explain(f.Cause)
 	if item != "" || in.name == "components" || in.name == "push" { // one remote party, not the cluster's users as a whole
 		f.Level = warning
 	}

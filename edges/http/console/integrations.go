@@ -5,7 +5,7 @@ package console
 type integration struct {
 	name     string   // in the URL
 	area     string   // settings with this prefix that no section lists appear under "Advanced"
-	switches []string // it is configured if one of these settings differs from its default; they are saved last
+	switches []string // it is configured if one of these settings differs from its default
 	sections []section
 	alarms   []string // prefixes of its alarms' names
 

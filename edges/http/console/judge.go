@@ -97,6 +97,11 @@ func (t task) URL() string {
 	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == "disk-space", kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":
 		return Root + "nodes"
 	}
+	for _, in := range integrations {
+		if len(in.alarmsOf([]monitor.Alarm{{Name: t.Alarm}})) > 0 {
+			return Root + in.path()
+		}
+	}
 	return ""
 }
 
@@ -136,7 +141,7 @@ func follows(t, down task) bool {
 }
 
 func taskOf(a monitor.Alarm, t *texts) task {
-	one := task{Alarm: a.Name, Reason: t.server(a.Reason), Since: a.Since, Level: warning, Nodes: a.Nodes, Heals: a.Clearing}
+	one := task{Alarm: a.Name, Reason: t.forConsole(a.Reason), Since: a.Since, Level: warning, Nodes: a.Nodes, Heals: a.Clearing}
 	if a.Severity == monitor.Critical {
 		one.Level = serious
 	}
@@ -144,6 +149,9 @@ func taskOf(a monitor.Alarm, t *texts) task {
 	kind, subject, _ := strings.Cut(name, "/")
 	if kind == "certificate" && subject != "" { // of a single domain
 		kind = "certificate-of"
+	}
+	if kind == "directory-away" && a.Severity == monitor.Critical {
+		kind = "directory"
 	}
 	one.On, one.Subject = on, subject
 	if _, ok := t.lines["alarm."+kind]; ok {

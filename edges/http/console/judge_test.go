@@ -32,7 +32,7 @@ func TestJudge(t *testing.T) {
 	}{
 		{"all is well", func(*picture) {}, well, "well", 0},
 		{"a node is down, and its backup serves its users", func(p *picture) { down(p); p.Places = map[uint32]place{1: {Own: 10, Guest: 10}, 2: {Away: 10}} }, warning, "less", 0},
-		{"a node is down, and nobody serves its users", func(p *picture) { down(p); p.Places = map[uint32]place{0: {Guest: 10}, 1: {Own: 10}, 2: {Away: 10}} }, serious, "some", 10},
+		{"a node is down, and its users have no service", func(p *picture) { down(p); p.Places = map[uint32]place{0: {Guest: 10}, 1: {Own: 10}, 2: {Away: 10}} }, serious, "some", 10},
 		{"nobody serves anybody", func(p *picture) { down(p); p.Places = map[uint32]place{0: {Guest: 20}} }, serious, "nobody", 20},
 		{"this node is partitioned from the cluster", func(p *picture) { p.HA.Unheard = "no contact" }, serious, "cut", 0},
 		{"something critical", func(p *picture) { p.Status.Alarms = []monitor.Alarm{{Severity: monitor.Critical}} }, warning, "but", 0},

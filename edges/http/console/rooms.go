@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // Rows on one page.
@@ -192,14 +194,26 @@ func configureRoom(q *request) error {
 
 // setMembers gives one or more JIDs an affiliation.
 func setMembers(q *request) error {
-	room, all := q.PathValue("room"), splitList(q.PostFormValue("jid"))
+	room, all := q.PathValue("room"), splitList(strings.ReplaceAll(q.PostFormValue("jid"), ";", ","))
+	if q.PostForm.Has("listed") { // one JID, which may contain a separator
+		all = strings.Fields(q.PostFormValue("jid"))
+	}
 	if len(all) == 0 {
 		return q.again(showRoom, fault.New(fault.BadRequest, "room.affiliation", room, q.texts.say("rooms.nojid")))
 	}
-	for _, who := range all {
+	var unknown []string
+	for i := range all {
 		if !q.PostForm.Has("listed") { // a listed entry without @ is a whole domain
-			who = withDomain(who, q.domain())
+			all[i] = withDomain(all[i], q.domain())
+			if j, err := jid.Parse(all[i]); err != nil || config.IsDomain(q.c.o.State, j.Domain) && !user.Exists(q.c.o.State, j.Bare().String()) {
+				unknown = append(unknown, all[i])
+			}
 		}
+	}
+	if len(unknown) > 0 {
+		return q.again(showRoom, fault.New(fault.NotFound, "room.affiliation", room, q.texts.say("rooms.unknown", strings.Join(unknown, ", "))))
+	}
+	for _, who := range all {
 		if err := q.call("room.affiliation", map[string]any{"room": room, "jid": who, "affiliation": q.PostFormValue("affiliation")}, nil); err != nil {
 			return q.again(showRoom, fault.New(fault.CodeOf(err), "room.affiliation", who, who+": "+fault.Public(err)))
 		}

@@ -1,9 +1,7 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 
@@ -12,10 +10,9 @@ import (
 )
 
 // The server's own texts are English where they are declared, in logs and in the CLI. The console translates them by key:
-// texts/declared.*.txt has setting.NAME, operation.NAME, field.OPERATION.FIELD, label.JSON_NAME and the keys of package phrase.
-// texts/sentences.*.txt has texts without a declaration, by their English; `make reference` moves those that have one.
+// texts/declared.*.txt has setting.NAME, operation.NAME, field.OPERATION.FIELD and the keys of package phrase.
 
-// sentence is the translation of a text without a declaration.
+// sentence is a declared text with its translation.
 type sentence struct {
 	phrase.Pattern
 	translation string
@@ -30,35 +27,13 @@ var registerSettings = sync.OnceFunc(func() {
 
 // readSentences reads the language's translations of server texts; English has none.
 func (t *texts) readSentences() {
-	t.declared, t.sentences = map[string]string{}, map[string]string{}
+	t.declared = map[string]string{}
 	b, _ := textFiles.ReadFile("texts/declared." + t.code + ".txt")
 	for line := range strings.Lines(string(b)) {
 		if key, text, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " = "); ok && line[0] != '#' {
 			t.declared[key] = text
 		}
 	}
-	b, _ = textFiles.ReadFile("texts/sentences." + t.code + ".txt")
-	var english string
-	for _, line := range strings.Split(string(b), "\n") {
-		switch {
-		case english == "" && (line == "" || line[0] == '#'):
-		case english == "":
-			english = line
-		case line == "":
-			panic("texts: no translation of " + english)
-		default:
-			t.sentences[english] = line
-			if strings.Contains(english, "%s") {
-				t.patterns = append(t.patterns, sentence{phrase.Compile(english), line})
-			}
-			english = ""
-		}
-	}
-}
-
-// label translates the name of a JSON field; "" if there is no translation.
-func (t *texts) label(name string) string {
-	return cmp.Or(t.declared["label."+name], t.sentences["field:"+name])
 }
 
 // maxInside is how deeply texts may be nested in one another.
@@ -81,19 +56,10 @@ func (t *texts) candidates(text string) (all []sentence) {
 			all = append(all, sentence{p.Pattern, translation})
 		}
 	}
-	for _, s := range t.patterns {
-		if _, ok := s.Match(text); ok {
-			all = append(all, s)
-		}
-	}
-	slices.SortStableFunc(all, func(a, b sentence) int { return b.Weight() - a.Weight() })
 	return all
 }
 
 func (t *texts) translate(text string, depth int) (out string, ok bool) {
-	if one, ok := t.sentences[text]; ok {
-		return one, true
-	}
 	if depth == 0 {
 		return text, false
 	}
@@ -123,9 +89,9 @@ func (t *texts) translate(text string, depth int) (out string, ok bool) {
 	return text, false
 }
 
-// Translations returns a language's translations by key and by English sentence, for checking them
-// against phrase.All. The caller must not change the maps.
-func Translations(code string) (declared, sentences map[string]string) {
+// Translations returns a language's translations by key, for checking them against phrase.All.
+// The caller must not change the map.
+func Translations(code string) map[string]string {
 	registerSettings()
-	return languages[code].declared, languages[code].sentences
+	return languages[code].declared
 }

@@ -14,13 +14,12 @@ var (
 // TestServerTexts: translations are found by key, with their arguments, also when one text is inside another.
 func TestServerTexts(t *testing.T) {
 	other := &texts{
-		declared:  map[string]string{"test.outer": "%[3]s <%[1]s, %[2]s>", "test.inner": "silent", "setting.ha.fallback_rate": "rate"},
-		sentences: map[string]string{"no key": "keyless"},
+		declared: map[string]string{"test.outer": "%[3]s <%[1]s, %[2]s>", "test.inner": "silent", "setting.ha.fallback_rate": "rate"},
 	}
 	registerSettings()
 	cases := map[string]string{
 		outerPhrase.Text("a", 2, innerPhrase.Text()): "silent <a, 2>",
-		"no key; " + innerPhrase.Text():              "keyless；silent",
+		"no key; " + innerPhrase.Text():              "no key；silent",
 		"not translated":                             "not translated",
 	}
 	for _, p := range phrase.All() {

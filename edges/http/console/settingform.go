@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
@@ -98,7 +99,7 @@ func (q *request) edit(name, current string) (value string, conflict bool) {
 // settingTitle is a setting's label. One without a label in the texts is named after its key.
 func (q *request) settingTitle(name string) string {
 	_, rest, _ := strings.Cut(name, ".")
-	return cmp.Or(q.texts.lines["label."+name], capital(rest))
+	return cmp.Or(q.texts.lines["label."+name], titleOf(rest))
 }
 
 func (q *request) settingView(s adminapi.Setting) settingView {
@@ -110,6 +111,9 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 		if err := config.ValidateSetting(s.Name, config.Normalize(s.Name, v.Edited)); err != nil {
 			v.Wrong = q.texts.server(fault.Public(fault.Reword(err)))
 		}
+		if domain := q.unknownDomain(s.Name, v.Edited); domain != "" {
+			v.Wrong = q.texts.say("settings.nodomain", domain, strings.Join(config.Domains(q.c.o.State), ", "))
+		}
 		if v.PEM() && strings.Contains(v.Edited, "PRIVATE KEY-----") { // every role can read settings
 			v.Wrong = q.texts.say("settings.privatekey")
 		}
@@ -118,6 +122,18 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 		v.Later = fault.Public(err)
 	}
 	return v
+}
+
+// unknownDomain returns a domain that is not the cluster's, if the setting names IM domains.
+func (q *request) unknownDomain(name, value string) string {
+	if name == "callmanager.domain" || name == "directory.domains" {
+		for _, domain := range splitList(value) {
+			if !config.IsDomain(q.c.o.State, strings.ToLower(domain)) {
+				return domain
+			}
+		}
+	}
+	return ""
 }
 
 // parseForm reads a form, and puts each uploaded certificate file in the place of its field.
@@ -186,8 +202,8 @@ func (q *request) refusal(edits []settingView) error {
 const conditionsSince = 2
 
 // saveSetting writes an edit, unless the stored value has changed since v was read.
-func (q *request) saveSetting(v settingView, node string) error {
-	ctx, state := q.Context(), q.c.o.State
+func (q *request) saveSetting(ctx context.Context, v settingView, node string) error {
+	state := q.c.o.State
 	n, _ := cluster.NodeByName(state, node) // none: the cluster's value
 	c := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(v.Name, n.ID)}
 	c.Tag = fsm.TagOf(state, c.Table, c.Key)
@@ -199,8 +215,5 @@ func (q *request) saveSetting(v settingView, node string) error {
 		ctx = http.WithCondition(ctx, c)
 	}
 	_, err := http.SettingsSet.Do(ctx, q.c.o.Executor, adminapi.SetSetting{Name: v.Name, TagNode: node, Body: adminapi.SettingChange{Value: v.Edited, Node: node}})
-	if fault.Is(err, fault.Stale) {
-		return conflict
-	}
 	return err
 }

@@ -156,18 +156,16 @@ func saveSettings(q *request) error {
 	if err := q.refusal(edited); err != nil || q.PostFormValue("confirm") == "" {
 		return q.again(showSettings, err)
 	}
-	for _, v := range edited {
-		if err := q.saveSetting(v, node); err != nil {
-			return q.again(showSettings, err)
-		}
+	if err := q.saveSettings(node, edited, nil); err != nil {
+		return q.again(showSettings, err)
 	}
 	switch len(edited) {
 	case 0:
-		return q.done(settingsURL(node), "settings.unchanged")
+		return q.done(q.settingsURL(), "settings.unchanged")
 	case 1:
-		return q.done(settingsURL(node), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
+		return q.done(q.settingsURL(), "settings.savedone", edited[0].Name, cmp.Or(abbreviate(edited[0].Edited), "–"))
 	}
-	return q.done(settingsURL(node), "settings.saved", len(edited))
+	return q.done(q.settingsURL(), "settings.saved", len(edited))
 }
 
 // abbreviate shortens a long value for a table or a message, and marks the cut.
@@ -179,11 +177,15 @@ func abbreviate(text string) string {
 	return text
 }
 
-func settingsURL(node string) string {
-	if node == "" {
-		return Root + "settings"
+// settingsURL is the Settings page with the scope and filter of the posted form.
+func (q *request) settingsURL() string {
+	query := url.Values{}
+	for _, name := range []string{"node", "search", "which"} {
+		if value := q.PostFormValue(name); value != "" {
+			query.Set(name, value)
+		}
 	}
-	return Root + "settings?node=" + url.QueryEscape(node)
+	return strings.TrimSuffix(Root+"settings?"+query.Encode(), "?")
 }
 
 func (q *request) setSetting(name, value, node string) error {
@@ -203,5 +205,5 @@ func revertSetting(q *request) error {
 	if err != nil {
 		return q.again(showSettings, err)
 	}
-	return q.done(settingsURL(node), "settings.reverted", name)
+	return q.done(q.settingsURL(), "settings.reverted", name)
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"embed"
 	"fmt"
+	"math"
 	nethttp "net/http"
 	"strconv"
 	"strings"
@@ -19,9 +20,7 @@ type texts struct {
 	code  string // as HTML names the language
 	lines map[string]string
 
-	declared  map[string]string // translations of server texts, by key
-	sentences map[string]string // of those without a key, by their English
-	patterns  []sentence        // of those among them that have arguments
+	declared map[string]string // translations of server texts, by key
 }
 
 var languages = map[string]*texts{"en": readTexts("en"), "zh": readTexts("zh")}
@@ -147,7 +146,7 @@ func zone(r *nethttp.Request) *time.Location {
 
 // moment says when something was: the time of today, or the day.
 func (t *texts) moment(at, now time.Time) string {
-	days := int(midnight(now).Sub(midnight(at)).Hours()+12) / 24
+	days := int(math.Round(midnight(now).Sub(midnight(at)).Hours() / 24))
 	clock := at.Format("15:04")
 	switch {
 	case at.IsZero():

@@ -161,8 +161,7 @@ type userPage struct {
 // openSession is a session with what it shows, if it shows something.
 type openSession struct {
 	adminapi.Open
-	Shown  *adminapi.Session
-	Client string // as it called itself when it logged in
+	Shown *adminapi.Session
 }
 
 type contact struct {
@@ -220,17 +219,12 @@ func showUser(q *request) error {
 	return q.page("user", page)
 }
 
-// about joins what a session's node knows of it with what it shows and with its log-in.
+// about joins what a session's node knows of it with its presence.
 func about(o adminapi.Open, u adminapi.User) openSession {
 	s := openSession{Open: o}
 	for i, one := range u.Sessions {
 		if one.JID == u.JID+"/"+o.Resource {
 			s.Shown = &u.Sessions[i]
-		}
-	}
-	for _, v := range u.Access.Logins {
-		if v.Client != "" && v.Client != o.Resource && v.Address == o.Address && v.Node == o.Node && s.Client == "" && v.Client != clientName {
-			s.Client = v.Client
 		}
 	}
 	return s

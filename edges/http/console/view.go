@@ -16,6 +16,7 @@ import (
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -111,7 +112,7 @@ func (v *view) Problem() string {
 	if v.q.problem == nil {
 		return ""
 	}
-	return v.Server(fault.Public(v.q.problem))
+	return v.q.texts.forConsole(fault.Public(v.q.problem))
 }
 
 // Form returns what was written into a field, or a first value.
@@ -335,7 +336,10 @@ func (v *view) Few(list []string, n int) string {
 }
 
 // Field is what an operation's field is called.
-func (v *view) Field(name string) string { return v.q.field(name) }
+func (v *view) Field(operation, name string) string { return v.q.texts.field(operation, name) }
+
+// Display returns a setting's value as an administrator would type it.
+func (v *view) Display(name, value string) string { return config.Display(name, value) }
 
 // HasSecret reports whether a field holds what does not belong in a URL.
 func (v *view) HasSecret(fields []operation.Field) bool {

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -125,12 +126,12 @@ func (o *Operator) settingsReport(ctx context.Context, t *table) error {
 	all, err := o.Settings(ctx, "")
 	t.head(1, "setting", "value", "default", "source")
 	for _, s := range all {
-		t.row(s.Name, s.Value, s.Default, s.Source)
+		t.row(s.Name, s.Display(s.Value), s.Display(s.Default), s.Source)
 	}
 	for _, n := range cluster.Nodes(o.p.State) { // what a node has of its own
 		for _, s := range all {
 			if value, source, _ := config.Effective(o.p.State, s.Name, n.ID); source == "node" {
-				t.row(s.Name+" on "+n.Name, value, s.Default, source)
+				t.row(s.Name+" on "+n.Name, s.Display(value), s.Display(s.Default), source)
 			}
 		}
 	}
@@ -232,7 +233,7 @@ func (o *Operator) sessionsReport(ctx context.Context, t *table) error {
 	t.head(1, "session", "node", "shows", "status", "priority", "since")
 	all, err := o.Sessions(ctx, "", math.MaxInt32)
 	for _, s := range all.Sessions {
-		t.row(s.JID, s.Node, s.Show, s.Status, s.Priority, s.Since)
+		t.row(s.JID, s.Node, cmp.Or(s.Show, "available"), s.Status, s.Priority, s.Since)
 	}
 	slices.SortFunc(t.Rows, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	return err

@@ -10,6 +10,12 @@ const search = 'urn:xmpp:channel-search:0:search';
 const affiliations = ['owner', 'admin', 'member'];
 const membershipAge = 60_000; // after which the user's rooms are read again when the page gets the focus
 
+/** Derives a localpart that stringprep and PRECIS clients normalize alike: "Größe & Co" becomes grosse-co. */
+function roomLocalpart(name) {
+  const plain = name.normalize('NFKD').toLowerCase().replace(/(?<=\p{Script=Latin})\p{M}+/gu, '').replaceAll('ß', 'ss').replaceAll('ς', 'σ');
+  return plain.normalize('NFC').replace(/\p{Default_Ignorable_Code_Point}/gu, '').replace(/[^\p{L}\p{M}\p{N}]+/gu, '-').replace(/^-|-$/g, '') || 'room';
+}
+
 export class Rooms {
   constructor(session) {
     this.session = session;
@@ -292,7 +298,7 @@ export class Rooms {
 
   /** Makes a room that stays, and returns its address. */
   async make(name, { closed, password }) {
-    const base = name.normalize('NFKD').toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '-').replace(/^-|-$/g, '') || 'room';
+    const base = roomLocalpart(name);
     for (let n = 1; ; n++) {
       const jid = `${base}${n > 1 ? `-${n}` : ''}@${this.session.services.rooms}`;
       const taken = await this.session.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).then(() => true, (error) => { if (error.condition !== 'item-not-found') throw error; return false; });
