@@ -95,7 +95,7 @@ var haCases = []struct {
 		"n2: Failed Over, Peer Down, 90 s, 0 %|n1 serves its users|its users return in 42 s"}, "g Failed Over true", ""},
 	{"started again, has not spoken yet", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover, n2.Since, n2.GoodSince = away(cluster.PeerDown, cluster.Slots, 90), ago(80), time.Time{}
-	}, []string{"", "n2: Failed Over, Peer Down, 90 s, 0 %|n1 serves its users|its users return 60 s after it has said that its services run"}, "g Failed Over true", ""},
+	}, []string{"", "n2: Failed Over, Peer Down, 90 s, 0 %|n1 serves its users|its users fall back 60 s after its services are running"}, "g Failed Over true", ""},
 	{"has waited", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover, n2.Since, n2.GoodSince = away(cluster.PeerDown, cluster.Slots, 200), ago(60), ago(60)
 	}, []string{"", "n2: Failed Over, Peer Down, 200 s, 0 %|n1 serves its users|its users return in 0 s"}, "g Failed Over true", "n2 to 255, Automatic Fallback"},

@@ -205,14 +205,14 @@ func (g *Group) gaveUp(op string, err error) error {
 func (g *Group) uncertain(op string, err error) error {
 	text := "the request timed out; check whether the change was applied before you retry"
 	if !g.leaderHeard() {
-		text = "this node cannot reach a majority of the nodes (no quorum); the change may or may not have been applied"
+		text = "this node has no quorum (no majority of the nodes is reachable); the change may or may not have been applied"
 	}
 	return &fault.Error{Code: fault.Timeout, Op: op, Text: text, Err: err}
 }
 
 func noQuorum(op string, err error) error {
 	return &fault.Error{Code: fault.NoQuorum, Op: op,
-		Text: "this node cannot reach a majority of the nodes (no quorum), so changes are rejected; try again later", Err: err}
+		Text: "this node has no quorum (no majority of the nodes is reachable), so changes are rejected; try again later", Err: err}
 }
 
 // dispatch gathers waiting proposals into records and sends them on. An idle

@@ -188,7 +188,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"file.secret":   {{in: object{"of": "copies", "secret": testSecret}}},
 		"file.show":     {{in: object{"file": fileID}, prepare: withFile, shows: "plan.txt"}},
 		"file.test":     {{fails: "nothing to test"}},
-		"file.drains":   {{shows: "No drain"}},
+		"file.drains":   {{shows: "No files are being moved"}},
 		"file.problems": {{shows: "under-replicated"}},
 		"file.status":   {{shows: "n1"}},
 		"file.verify":   {{shows: "Scrub started", noop: true}},

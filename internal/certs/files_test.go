@@ -147,7 +147,7 @@ func TestRefusals(t *testing.T) {
 		{"two certificates", cert, cert, "holds no private key, only a certificate"},
 		{"a request", encode("CERTIFICATE REQUEST", request), key, "holds no certificate, but a certificate signing request"},
 		{"a binary request", request, key, "holds no certificate, but a certificate signing request"},
-		{"cut off", cert[:len(cert)-40], key, "it has 1 BEGIN lines, and 0 parts that are whole"},
+		{"cut off", cert[:len(cert)-40], key, "it has 1 BEGIN lines but 0 complete blocks"},
 		{"damaged", encode("CERTIFICATE", []byte("xyz")), key, "a certificate that cannot be read (number 1 in it)"},
 		{"a picture", []byte("\x89PNG\r\n\x1a\n"), key, "is neither PEM nor DER"},
 	} {

@@ -66,6 +66,9 @@ try {
     await fill("Bind password", "wrong");
     await test("Test failed");
     await fill("Bind password", told.match(/echo (\S+) \|/)[1]);
+    await fill("Group search base", "ou=nope,dc=nowhere");
+    await test("Test failed", 'correct "Group search base"');
+    await page.$eval(field("Group search base"), (el) => { el.value = ""; });
     await fill("User to look up in the test (optional)", "user00001");
     await test("Test passed", "uid=user00001");
     await inspectPage(page, "a connection test", problems);
@@ -82,6 +85,11 @@ try {
     await fill("AXL password", told.match(/echo (\S+) \|/)[1]);
     await test("Test failed", "certificate");
     await upload("Tomcat or CA certificate", join(dir, "callmanager.pem"));
+    await fill("IM domain for CUCM users", "nope.test");
+    await test("nope.test is not an IM domain");
+    await page.click(button("Save")); // rejected; the password must survive
+    await page.waitForSelector(".field .error");
+    await fill("IM domain for CUCM users", cluster().domain);
     await test("Test passed");
     await save();
     await says(page, "up to date");
@@ -113,6 +121,13 @@ try {
     await says(page, "LDAP directory: the connection test failed");
     const all = await page.$eval("main", (el) => el.textContent);
     for (const name of ["Unified CM (CUCM)", "SIP trunks and gateways"]) assert(all.includes(name + ": the connection test passed"), name);
+  });
+  await step("an error page does not report a lost connection", async () => {
+    const other = await browser.newPage(); // its 404 is expected
+    await other.goto(console_() + "nothing");
+    await other.bringToFront();
+    assert(await other.evaluate(async () => { await refresh(); await refresh(); return document.getElementById("lost").hidden; }));
+    await other.close();
   });
   await step("rooms are imported, found and edited", async () => {
     const [owner, member] = cluster().users.map((u) => u.jid), file = join(dir, "rooms.csv");

@@ -251,8 +251,8 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 		name, password, step, result string
 		change                       func(s *callmanager.Server, w *world)
 	}{
-		{"all is well", "secret", "people", "3 can be read", nil},
-		{"by name", "secret", "people", "3 can be read", func(s *callmanager.Server, w *world) {
+		{"all is well", "secret", "users", "3 users found", nil},
+		{"by name", "secret", "users", "3 users found", func(s *callmanager.Server, w *world) {
 			w.set("callmanager.servers", strings.Replace(s.Address, "127.0.0.1", "localhost", 1))
 		}},
 		{"nobody listens", "secret", "TCP", "refused", func(_ *callmanager.Server, w *world) { w.set("callmanager.servers", refusing(t)) }},
@@ -275,7 +275,7 @@ func TestExaminationNamesTheFailingStep(t *testing.T) {
 			}
 			steps := w.Examine(t.Context())
 			last := steps[len(steps)-1]
-			if last.OK != (tt.step == "people") || last.Step != tt.step || !strings.Contains(last.Result, tt.result) {
+			if last.OK != (tt.step == "users") || last.Step != tt.step || !strings.Contains(last.Result, tt.result) {
 				t.Errorf("%+v", steps)
 			}
 			if _, err := w.Connect(t.Context(), nil); (err == nil) != last.OK {
