@@ -68,8 +68,8 @@ var haCases = []struct {
 	{"never started", pair, func(_ *HAFacts, _, n2 *HANode) { n2.Up, n2.Incarnation, n2.Silent = false, 0, time.Hour }, []string{
 		"n1: Normal, Normal, 3600 s, 100 %||", "n2: Initializing, Initialization, 7200 s, 100 %|it has joined the cluster but has never started|start musterd on n2"}, "g Initializing false", ""},
 	{"silent", pair, func(_ *HAFacts, n1, n2 *HANode) { n2.Silent = 2 * time.Second }, []string{
-		"n1: Taking Over, Peer Down, 2 s, 100 %|it is the backup of n2|it is declared down 3 s after it was last heard, then its users fail over to n1",
-		"n2: Failing Over, Peer Down, 2 s, 100 %|no heartbeat for 2 s|it is declared down 3 s after it was last heard, then its users fail over to n1"}, "g Failing Over true", ""},
+		"n1: Taking Over, Peer Down, 2 s, 100 %|it is the backup of n2|it is declared down 3 s after its last heartbeat, then its users fail over to n1",
+		"n2: Failing Over, Peer Down, 2 s, 100 %|no heartbeat for 2 s|it is declared down 3 s after its last heartbeat, then its users fail over to n1"}, "g Failing Over true", ""},
 	{"down", pair, func(_ *HAFacts, _, n2 *HANode) { n2.goDown(cluster.PeerDown, 40) }, []string{
 		"n1: Running in Backup Mode, Peer Down, 40 s, 100 %|it is the backup of n2|start musterd on n2",
 		"n2: Failed Over with Critical Services Not Running, Peer Down, 40 s, 0 %|it is down; n1 serves its users|start musterd on n2"}, "g Failed Over with Critical Services Not Running false", ""},
@@ -108,7 +108,7 @@ var haCases = []struct {
 		f.Stepped = map[uint32]time.Time{2: haNow.Add(-500 * time.Millisecond)}
 	}, []string{
 		"n1: Falling Back, Automatic Fallback, 4 s, 100 %|it is the backup of n2|fallback completes in about 1 s",
-		"n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|fallback completes in about 1 s"}, "g Taking Back true", "n2 to 64, Automatic Fallback"},
+		"n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are back on this node|fallback completes in about 1 s"}, "g Taking Back true", "n2 to 64, Automatic Fallback"},
 	{"falling back slowly", pair, func(f *HAFacts, _, n2 *HANode) {
 		n2.Failover, n2.Users = &cluster.Failover{Away: 2, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}, 100_000
 		f.Stepped, f.FallbackRate = map[uint32]time.Time{2: ago(3)}, 100 // a slot in 3.9 s
@@ -130,7 +130,7 @@ var haCases = []struct {
 	{"a service fails while falling back", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover = &cluster.Failover{Away: 128, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}
 		n2.goBad(4)
-	}, []string{"", "n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are at home|fallback is paused while a critical service is down: client-connections is STARTING: failed"}, "g Taking Back true", ""},
+	}, []string{"", "n2: Taking Back, Automatic Fallback, 4 s, 50 %|50 % of its 1000 users are back on this node|fallback is paused while a critical service is down: client-connections is STARTING: failed"}, "g Taking Back true", ""},
 	{"and stays so", pair, func(_ *HAFacts, _, n2 *HANode) {
 		n2.Failover = &cluster.Failover{Away: 128, Cause: cluster.PeerDown, Fallback: cluster.Automatic, FallbackSince: ago(4)}
 		n2.goBad(10)
@@ -145,8 +145,8 @@ var haCases = []struct {
 	{"services are being started", pair, func(_ *HAFacts, n1, _ *HANode) { n1.Since = ago(3); n1.goBad(2) }, []string{
 		"n1: Initializing, Initialization, 2 s, 100 %|client-connections is STARTING: failed|its services are being started", "n2: Normal, Normal, 3600 s, 100 %||"}, "g Initializing true", ""},
 	{"a critical service is down", pair, func(_ *HAFacts, n1, _ *HANode) { n1.goBad(4) }, []string{
-		"n1: Failing Over, Critical Service Down, 4 s, 100 %|client-connections is STARTING: failed|its users go to n2 in 6 s",
-		"n2: Taking Over, Critical Service Down, 4 s, 100 %|it is the backup of n1|its users go to n2 in 6 s"}, "g Failing Over true", ""},
+		"n1: Failing Over, Critical Service Down, 4 s, 100 %|client-connections is STARTING: failed|its users fail over to n2 in 6 s",
+		"n2: Taking Over, Critical Service Down, 4 s, 100 %|it is the backup of n1|its users fail over to n2 in 6 s"}, "g Failing Over true", ""},
 	{"for long enough", pair, func(_ *HAFacts, n1, _ *HANode) { n1.goBad(10) }, nil, "g Failing Over true", "n1 fails over: client-connections is STARTING: failed"},
 	{"and the node has failed over", pair, func(_ *HAFacts, n1, _ *HANode) {
 		n1.goBad(40)
@@ -180,10 +180,10 @@ var haCases = []struct {
 		f.Nodes[2].Failover = away(cluster.PeerDown, cluster.Slots, 30)
 		f.Nodes[2].Failover.Back = []uint32{2}
 		n1.goBad(10)
-	}, []string{"", "n2: Taking Over, Critical Service Down, 10 s, 100 %|it is the backup of n1|its users go to n2 in 0 s", "n3: Failed Over, Peer Down, 30 s, 0 %|n1 serves its users|its users return in 0 s"},
+	}, []string{"", "n2: Taking Over, Critical Service Down, 10 s, 100 %|it is the backup of n1|its users fail over to n2 in 0 s", "n3: Failed Over, Peer Down, 30 s, 0 %|n1 serves its users|its users return in 0 s"},
 		"g Failing Over true, h Failed Over true", "n1 fails over: client-connections is STARTING: failed; n3 to 0, Critical Service Down on Backup"},
 	{"a node without a leader's word", pair, func(f *HAFacts, _, n2 *HANode) { f.Unheard, n2.Silent = "n1 hears no leader", 4*time.Second }, []string{
-		"n1: Unknown, Unknown, 3600 s, 100 %|n1 hears no leader: it rejects changes and messages, and its users may have failed over|it recovers automatically when quorum returns; see muster alarm list", "n2: Unknown, Unknown, 4 s, 100 %|n1 hears no leader, and nothing was heard from n2 for 4 s|the state is updated when contact with the leader returns; see muster status"}, "g Unknown false", ""},
+		"n1: Unknown, Unknown, 3600 s, 100 %|n1 hears no leader: it rejects changes and messages, and its users may have failed over|it recovers automatically when quorum returns; see muster alarm list", "n2: Unknown, Unknown, 4 s, 100 %|n1 hears no leader, and there has been no heartbeat from n2 for 4 s|the state is updated when contact with the leader returns; see muster status"}, "g Unknown false", ""},
 }
 
 func TestAvailability(t *testing.T) {

@@ -126,13 +126,13 @@ func TestPlan(t *testing.T) {
 		{"gate closing again leaves a running service alone", facts(behind, in(Started)), ""},
 
 		{"override opens the gates", facts(behind, overridden(time.Minute)),
-			"start clients STARTING: gates overridden by ann\nraise gates-overridden: startup gates are overridden by ann until 2026-03-01T12:01:00Z\n"},
+			"start clients STARTING: gates overridden by ann\nraise gates-overridden: ann forced services to start without waiting for replication, until 2026-03-01T12:01:00Z\n"},
 		{"override has expired", facts(behind, overridden(time.Second), active(AlarmOverride)),
 			"hold clients STARTING: " + waitsLog + "\nclear gates-overridden\n"},
 		{"override does not open a halted log", facts(halted, overridden(time.Minute)),
 			"hold clients STARTING: the control log cannot be applied: kind 99 is not known here\n" +
 				"raise log-halted: upgrade this node: the control log cannot be applied: kind 99 is not known here\n" +
-				"raise gates-overridden: startup gates are overridden by ann until 2026-03-01T12:01:00Z\n"},
+				"raise gates-overridden: ann forced services to start without waiting for replication, until 2026-03-01T12:01:00Z\n"},
 
 		{"halted log stops a running service", facts(halted, in(Started)),
 			"stop clients STOPPING: the control log cannot be applied: kind 99 is not known here\nraise log-halted: upgrade this node: the control log cannot be applied: kind 99 is not known here\n"},

@@ -78,7 +78,7 @@ func TestReleaseRefused(t *testing.T) {
 		other := c.nodes[6-via.id-dead.id]
 		dead.stop()
 		err := c.release(other, other.id, 12*time.Second)
-		if want := other.addr() + " still has a vote in the control log"; !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Public(err), want) ||
+		if want := other.addr() + " is still a voter of the control log"; !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Public(err), want) ||
 			!strings.Contains(fault.Public(err), dead.addr()+" cannot be reached") {
 			t.Errorf("release: %v", err)
 		}

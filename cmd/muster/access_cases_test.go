@@ -179,7 +179,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"endpoint.end":    {{in: badge, prepare: first("endpoint.set", busy), effect: has("presence.explain", ofAlice, "badge", false)}},
 		"endpoint.renew":  {{in: badge, prepare: first("endpoint.set", busy), noop: true}},
 		"endpoint.set":    {{in: busy, prepare: first("endpoint.end", badge), effect: has("presence.explain", ofAlice, "badge", true)}},
-		"federation.test": {{in: object{"domain": "partner.test"}, shows: "federation.refused"}},
+		"federation.test": {{in: object{"domain": "partner.test"}, shows: "it is listed in"}},
 
 		"file.delete":   {{in: object{"user": bob}, prepare: withFile}},
 		"file.forget":   {{in: object{"of": "copies"}, prepare: first("file.secret", object{"of": "copies", "secret": testSecret})}},
@@ -282,7 +282,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sync.forget":     {{in: object{"days": 30}, noop: true}},
 		"sync.now":        {{cli: "sync now --no-wait", fails: "CUCM is not configured"}},
 		"sync.password":   {{in: password}},
-		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "see muster sync status"}},
+		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "no such decision is pending"}},
 		"token.create":    {{in: object{"name": "probe"}, prepare: first("token.revoke", object{"name": "probe"}), shows: "muster_"}},
 		"token.list":      {{shows: "role-reader"}},
 		"token.revoke":    {{in: object{"name": "probe"}, prepare: first("token.create", object{"name": "probe"})}},
