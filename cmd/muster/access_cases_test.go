@@ -282,7 +282,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sync.forget":     {{in: object{"days": 30}, noop: true}},
 		"sync.now":        {{cli: "sync now --no-wait", fails: "CUCM is not configured"}},
 		"sync.password":   {{in: password}},
-		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "no such decision is pending"}},
+		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "no node has read the CUCM users"}},
 		"token.create":    {{in: object{"name": "probe"}, prepare: first("token.revoke", object{"name": "probe"}), shows: "muster_"}},
 		"token.list":      {{shows: "role-reader"}},
 		"token.revoke":    {{in: object{"name": "probe"}, prepare: first("token.create", object{"name": "probe"})}},

@@ -12,7 +12,6 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/fileid"
-	"muster/log"
 )
 
 // Executor is the only path by which an interface runs an operation. It normalizes the target
@@ -27,9 +26,9 @@ type Executor struct {
 	Barrier func(ctx context.Context) error
 	// Record appends an entry to the audit log in the name of the context's caller.
 	Record func(ctx context.Context, what, subject string, outcome error) error
-	// Commit writes the entries that Atomically has collected.
-	Commit func(ctx context.Context, entries []*log.Entry) error
-	Logger *slog.Logger
+	// Transaction collects the writes of run and commits them together.
+	Transaction func(ctx context.Context, run func(ctx context.Context) error) error
+	Logger      *slog.Logger
 
 	all []Operation // sorted by name
 }
@@ -87,8 +86,8 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		detail, outcome = b.AuditOutcome()
 		subject += detail
 	}
-	if s, ok := ctx.Value(stagedKey{}).(*staged); ok && o.Changes {
-		s.audits = append(s.audits, func(ctx context.Context, commit error) {
+	if audits, ok := ctx.Value(deferredKey{}).(*deferredAudits); ok && o.Changes {
+		*audits = append(*audits, func(ctx context.Context, commit error) {
 			_ = x.Audit(ctx, cmp.Or(o.AuditName, o.Name), subject, cmp.Or(outcome, commit)) // logged there
 		})
 		return out, err

@@ -14,7 +14,6 @@ import (
 	"muster/feature/roles"
 	"muster/internal/auth"
 	"muster/internal/fault"
-	"muster/log"
 )
 
 // administrators are who may use the web console: their passwords are those of clients, their roles the feature's.
@@ -39,7 +38,9 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 			kept = f
 		}
 	}
-	n.router.Executor().Commit = func(ctx context.Context, entries []*log.Entry) error { return n.Operator().Commit(ctx, entries) }
+	n.router.Executor().Transaction = func(ctx context.Context, run func(context.Context) error) error {
+		return n.Operator().Transaction(ctx, run)
+	}
 	c := console.New(console.Options{
 		Node: n.identity.Name, Key: key, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})

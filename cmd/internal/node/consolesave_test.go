@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/node/operate"
 	"muster/cmd/internal/node/operate/operatetest"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
@@ -31,7 +32,7 @@ func TestAtomicSave(t *testing.T) {
 		}
 		admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
 		err := x.Atomically(admin, func(ctx context.Context) error {
-			operation.Stage(ctx, []*log.Entry{cluster.SecretEntry("ldap.bind", []byte("sealed"))})
+			operate.Stage(ctx, []*log.Entry{cluster.SecretEntry("ldap.bind", []byte("sealed"))})
 			for _, name := range []string{"directory.base", "directory.bind_dn"} {
 				unset := http.WithCondition(ctx, fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(name, 0)})
 				if _, err := http.SettingsSet.Do(unset, x, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: "dc=mine"}}); err != nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/internal/node/operate"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -23,7 +24,7 @@ type proposer struct{ n *Node }
 
 // Propose implements router.Proposer.
 func (p proposer) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	if operation.Stage(ctx, entries) {
+	if operate.Stage(ctx, entries) {
 		return make([]fsm.Result, len(entries)), nil
 	}
 	return p.n.proposeTo(ctx, p.n.group, entries)

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -9,7 +8,6 @@ import (
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -56,23 +54,6 @@ func (o *Operator) SetSetting(ctx context.Context, name string, c adminapi.Setti
 		return adminapi.Done{}, err
 	}
 	return o.change(ctx, config.SetEntry(name, c.Value, id))
-}
-
-// Commit writes changes of settings and secrets as one record. From fsm.NestedSince, one rejected change rejects all.
-func (o *Operator) Commit(ctx context.Context, entries []*log.Entry) error {
-	if info, _ := cluster.Get(o.p.State); info.Version >= fsm.NestedSince && len(entries) > 1 {
-		always := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey("", 0)} // no setting has this name
-		all, err := fsm.If(always, entries...)
-		if err != nil {
-			return err
-		}
-		entries = []*log.Entry{all}
-	}
-	results, err := o.p.Proposer.Propose(ctx, entries...)
-	for _, r := range results {
-		err = cmp.Or(err, r.Err)
-	}
-	return err
 }
 
 // known says why the cluster cannot change the setting yet.

@@ -146,7 +146,7 @@ func member(name, host string) cluster.Member {
 func (w *World) Executor() *operation.Executor {
 	x := &operation.Executor{Logger: slog.New(slog.DiscardHandler), Domains: func() []string { return config.Domains(w.Rig.M) },
 		Record: func(context.Context, string, string, error) error { return nil }}
-	x.Commit = w.Operator.Commit
+	x.Transaction = w.Operator.Transaction
 	http.Register(x, w.Operator)
 	return x
 }
@@ -179,7 +179,7 @@ func (w *World) FailNext(errs ...error) {
 
 // Propose implements operate.Proposer.
 func (w *World) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	if operation.Stage(ctx, entries) {
+	if operate.Stage(ctx, entries) {
 		return make([]fsm.Result, len(entries)), nil
 	}
 	by := operation.CallerOf(ctx)
