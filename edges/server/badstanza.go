@@ -50,6 +50,9 @@ func parseStanza(item *xmltok.Item) (p *stanza.Packet, refusal *stanza.Error) {
 			return p, stanza.NewError(stanza.JIDMalformed, "the from or to JID is not valid (RFC 7622)")
 		}
 	}
+	if refusal := stanza.CheckSize(p); refusal != nil {
+		return p, refusal
+	}
 	if len(p.Inner) > plainBytes {
 		if _, err := xmltok.Parse(p.AppendTo(nil), stanzaLimits); err != nil {
 			return p, stanza.NewError(stanza.PolicyViolation, "the stanza is nested too deeply, or has too many elements or attributes")

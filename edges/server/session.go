@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -122,15 +121,6 @@ func (se *session) run(ctx context.Context, from jid.JID) {
 // settle tries until the cluster has dealt with some of a sender's stanzas, and returns with how many; 0: this node stops.
 // What was confirmed is not lost. After takeTime the sender of the first is told.
 func (se *session) settle(ctx context.Context, some []*stanza.Packet) int {
-	if e := stanza.CheckSize(some[0]); e != nil {
-		if reply := some[0].ErrorReply(e); reply != nil {
-			se.s.n.Router.RoutePacket(reply)
-		}
-		return 1
-	}
-	if i := slices.IndexFunc(some, func(p *stanza.Packet) bool { return stanza.CheckSize(p) != nil }); i > 0 {
-		some = some[:i]
-	}
 	until := time.Now().Add(takeTime)
 	for again := false; ; again = true {
 		one, cancel := context.WithTimeout(ctx, takeTime)

@@ -32,7 +32,7 @@ func TestSpecifications(t *testing.T) {
 		alice := w.login("alice/phone")
 		alice.send("<presence/>")
 		alice.send("<presence to='lobby@conference.example.com/al'/>")
-		for _, to := range []string{domain, "", "conference." + domain, "search." + domain, "upload." + domain, "lobby@conference." + domain} {
+		for _, to := range []string{domain, "", "conference." + domain, "pubsub." + domain, "search." + domain, "upload." + domain, "lobby@conference." + domain} {
 			for _, feature := range alice.shown(to) {
 				xep, known := rows.specification(feature)
 				if !known {

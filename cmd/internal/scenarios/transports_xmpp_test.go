@@ -384,12 +384,14 @@ func TestBadStanzasLeaveTheStreamOpen(t *testing.T) {
 			words("bob@partner.example", "al ice@example.com", "1"): "jid-malformed",
 			words("☃@partner.example", alice, "2"):                  "jid-malformed",
 			"<message from='bob@partner.example' to='" + alice + "'>" + strings.Repeat("<a>", 40) + strings.Repeat("</a>", 40) + "</message>": "policy-violation",
+
+			"<message from='bob@partner.example' to='" + alice + "'><body><![CDATA[" + strings.Repeat("&", 200_000) + "]]></body></message>": "exceeds 768 KiB",
 		} {
 			l.say(xml)
 			l.hears(condition)
 		}
 		l.say("<presence from='☃@partner.example' to='" + alice + "'/>" + words("bob@partner.example", alice, "next") + "<r xmlns='urn:xmpp:sm:3'/>")
-		l.hears("h='6'/>")
+		l.hears("h='7'/>")
 		d.awaitReceived("<body>next</body>")
 	})
 }
