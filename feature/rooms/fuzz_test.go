@@ -31,6 +31,7 @@ func FuzzMark(f *testing.F) {
 		f.Add(mark{how: how, since: 1 << 40, role: visitor, owner: true, nick: "Anna Lee"}.String())
 	}
 	f.Add("~ x  y")
+	f.Add(mark{role: participant, nick: "a:b", version: version{1, 40}, order: stanza.Order{Epoch: 7, Sequence: 99}}.String())
 	f.Fuzz(func(t *testing.T, s string) {
 		m, ok := parseMark(s)
 		if !ok {

@@ -65,6 +65,7 @@ type node struct {
 	listener    net.Listener
 	features    []router.Feature
 	dead        bool
+	logLags     bool // it does not apply the message log; under the world's mu
 }
 
 // newWorld builds a cluster of one node.
@@ -72,12 +73,17 @@ func newWorld(t testing.TB) *world { return newCluster(t, 1) }
 
 // newCluster builds a cluster of n nodes; before is called with each one before its router starts. Call it in a synctest bubble if time is to be virtual, and close it there.
 func newCluster(t testing.TB, n uint32, before ...func(*node)) *world {
+	return newClusterAt(t, log.NewestVersion, n, before...)
+}
+
+// newClusterAt is newCluster at a cluster version.
+func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...func(*node)) *world {
 	w := &world{t: t, net: simnet.New(1), nodes: map[uint32]*node{}, clients: map[string]*client{}}
 	for id := uint32(1); id <= n; id++ {
 		w.nodes[id] = w.newNode(id)
 	}
 	w.node = w.nodes[1]
-	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: member(1)}))
+	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: version, Node: member(1)}))
 	for id := uint32(2); id <= n; id++ {
 		token := cluster.HashToken([]byte{byte(id)})
 		w.must(cluster.TokenEntry(token, time.Now().Add(time.Hour)))
@@ -245,7 +251,7 @@ func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	w.kept = append(w.kept, record)
 	var results []fsm.Result
 	for id := uint32(1); id <= uint32(len(w.nodes)); id++ {
-		if n := w.nodes[id]; !n.dead {
+		if n := w.nodes[id]; !n.dead && !n.logLags {
 			results = n.messages.Apply(uint64(len(w.kept)), record)
 		}
 	}

@@ -131,3 +131,25 @@ func TestOldestInvitationExpires(t *testing.T) {
 		t.Errorf("invitations: %v", room.Invited)
 	}
 }
+
+func TestKicksAndDisclosure(t *testing.T) {
+	for version, want := range map[log.ClusterVersion]int{state.AccessSince - 1: 0, state.AccessSince: state.MaxKicks} {
+		r := rigAt(t, version)
+		var kicks []*state.Kick
+		for i := range uint64(state.MaxKicks + 1) {
+			kicks = append(kicks, &state.Kick{Session: i})
+		}
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{Anonymous: true}, Kicks: kicks}))
+		r.Must(state.SetEntry(state.Change{Room: lobby, Config: &state.Config{}}))
+		room, _ := state.Get(r.M, lobby)
+		if len(room.Kicks) != want || room.Disclosed.IsZero() != (want == 0) || want > 0 && room.Kicks[0].Session != 1 {
+			t.Errorf("version %d: %d kicks, disclosed at %v", version, len(room.Kicks), room.Disclosed)
+		}
+		later := state.SetEntry(state.Change{Room: lobby})
+		later.Time = fsmtest.Start.Add(72 * time.Hour)
+		r.Must(later)
+		if room, _ = state.Get(r.M, lobby); len(room.Kicks) > 0 {
+			t.Errorf("version %d: %d kicks did not expire", version, len(room.Kicks))
+		}
+	}
+}
