@@ -112,7 +112,7 @@ func (f *Feature) updateOf(room jid.JID, rep *report) (q *question, ready bool) 
 	switch {
 	case !f.isRoom(room):
 		return nil, true
-	case !here:
+	case !here, now.Ended && !in && !now.Joining: // the input of an ended session may never settle
 		return q, true
 	case in && rep.joined:
 		return membership(now.Member, f.r.Node(), room.WithResource(m.nick), now.Mark, now.Presence), true

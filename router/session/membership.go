@@ -20,6 +20,7 @@ type Membership struct {
 	Member
 	Mark     string         // the value of its PlaceMark; "": it is not in the place
 	Joining  bool           // it has the JoinMark
+	Ended    bool           // its stream is closed; input may still be pending
 	Settled  uint64         // the marks reflect the input up to this number
 	Received uint64         // number of its latest input
 	Presence *stanza.Packet // last published; nil: not available
@@ -42,7 +43,7 @@ func (t *Table) Membership(session uint64, place jid.JID) (Membership, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Membership{Member: Member{s.id, s.claims, s.full}, Mark: s.marks.m[PlaceMark+name], Joining: s.marks.m[JoinMark+name] != "",
-		Settled: s.settled, Received: s.seq, Presence: s.presence}, s.state != finished
+		Ended: s.ending != nil, Settled: s.settled, Received: s.seq, Presence: s.presence}, s.state != finished
 }
 
 // unmarked calls the OnUnmarked hook. The caller holds mu.

@@ -320,3 +320,22 @@ func TestRoomGapAheadOfTheLog(t *testing.T) {
 		}
 	})
 }
+
+// TestReplacedSessionWithAMessageInDoubt: the message reaches the room after the session's end, and must not bring it back.
+func TestReplacedSessionWithAMessageInDoubt(t *testing.T) {
+	withLateNews(t, func(t *testing.T, w *world, room jid.JID, _ *client) {
+		phone := w.login("bob/phone")
+		knock(phone, room)
+		w.net.Cut(host(2), host(3))
+		w.net.Cut(host(1), host(2))
+		say(w, "bob/phone", room, "in doubt")
+		w.router.LeaderContact(time.Minute)
+		w.settle()
+		w.login("bob/phone")
+		w.router.LeaderContact(0)
+		healLinks(w)
+		if bobIsIn(t, w, room) {
+			t.Error("the replaced session is in the room")
+		}
+	})
+}
