@@ -3,6 +3,7 @@ package router
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,7 +42,8 @@ type Actor struct {
 	epoch           uint64
 	moved           bool
 	sessions        []*Attached
-	bound           uint64 // the highest number of a session
+	closing         []*Attached // sessions of this node that the actor has ended, until their end arrives
+	bound           uint64      // the highest number of a session
 	recent          recent
 	handed          singles // kept messages that its sessions were given
 	owed            []owed
@@ -349,10 +351,10 @@ func (a *Actor) leave() {
 	a.askElsewhere()
 	a.redirectResumptions()
 	a.values = nil
-	for _, at := range a.Sessions() {
+	for _, at := range slices.Concat(a.sessions, a.closing) {
 		a.detach(at)
 	}
-	a.awaited = nil
+	a.awaited, a.closing = nil, nil
 	a.passOwed()
 	a.dropWaiting()
 	a.wake()

@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -233,8 +234,17 @@ func (a *Actor) detach(at *Attached) {
 func (a *Actor) end(at *Attached, cond stanza.StreamCondition, text string) {
 	if !at.gone {
 		a.part(at, false)
-		a.update(at, frame.Item{Op: frame.OpEnd, Key: string(cond), Value: text})
+		a.sendEnd(at, cond, text)
 	}
+}
+
+// sendEnd closes the stream of a session that is off the list; cond is "" if it was resumed elsewhere. If the home moves
+// before the session's end arrives, a session of this node must be detached. Others follow the log by themselves.
+func (a *Actor) sendEnd(at *Attached, cond stanza.StreamCondition, text string) {
+	if at.session != nil && !slices.Contains(a.closing, at) {
+		a.closing = append(a.closing, at)
+	}
+	a.update(at, frame.Item{Op: frame.OpEnd, Key: string(cond), Value: text})
 }
 
 func (a *Actor) endSessions(resource string, cond stanza.StreamCondition, text string) {

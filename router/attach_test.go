@@ -162,3 +162,29 @@ func TestUpdatesDelayedAcrossTwoMoves(t *testing.T) {
 		}
 	})
 }
+
+// TestReplacedWhileItsInputIsHeld: a session whose end waits behind its input is released although the home moves, and
+// the request that its client never confirmed is answered.
+func TestReplacedWhileItsInputIsHeld(t *testing.T) {
+	simulateWith(t, 2, func(reg *Registry) {
+		reg.OnMessageSend(func(c *Ctx, _ *stanza.Packet) bool {
+			c.Async(func(context.Context) error { time.Sleep(time.Second); return nil }, func(*Ctx, error) {})
+			return true
+		})
+	}, func(g *rig) {
+		g.users(1, "alice", "bob")
+		time.Sleep(time.Second)
+		old, bob := g.online(1, "alice/a"), g.online(1, "bob/b")
+		old.message("bob", "held")
+		unconfirmed := request("get", "alice/a", "q", "urn:x")
+		unconfirmed.From = bob.s.JID()
+		old.s.End(false, []*stanza.Packet{unconfirmed})
+		g.online(1, "alice/a")
+		g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 2))
+		time.Sleep(5 * time.Second)
+		if g.nodes[1].r.sessions.Get(old.s.ID()) != nil {
+			t.Error("the replaced session is still listed")
+		}
+		bob.want("iq error alice/a q service-unavailable")
+	})
+}

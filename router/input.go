@@ -233,6 +233,7 @@ func (a *Actor) unbind(at *Attached, u *session.Ending) {
 		a.part(at, u.Clean)
 	}
 	a.r.attached.remove(at)
+	a.closing = slices.DeleteFunc(a.closing, func(other *Attached) bool { return other == at })
 	for _, p := range slices.Concat(at.missed, u.Undelivered, at.aside) {
 		if !at.replaced || p.Number == 0 { // else it was offered where the session is now
 			a.undelivered(p)

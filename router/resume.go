@@ -114,5 +114,5 @@ func (a *Actor) displace(old *Attached) {
 // outrun lets go of a session whose client has another connection. Frames of its node still find it, so that its end is heard.
 func (a *Actor) outrun(old *Attached) {
 	a.displace(old)
-	a.update(old, frame.Item{Op: frame.OpEnd})
+	a.sendEnd(old, "", "")
 }

@@ -39,11 +39,7 @@ func (s *Session) End(clean bool, undelivered []*stanza.Packet) {
 	s.unblock()
 	switch s.state {
 	case finished: // the home has released it already
-		go func() {
-			for _, p := range undelivered {
-				s.t.node.Return(s.user, p)
-			}
-		}()
+		go s.returnAll(undelivered)
 	case attached:
 		s.home.End(s.ending)
 	}
@@ -108,7 +104,23 @@ func (s *Session) lastWord() *stanza.Packet {
 // Discard ends a session that has no home.
 func (s *Session) Discard(cond stanza.StreamCondition, text string) {
 	s.Terminate(cond, text)
+	s.mu.Lock()
+	ending := s.ending
+	if s.state == finished {
+		ending = nil
+	}
+	s.state = finished // a later End returns its stanzas itself
+	s.mu.Unlock()
 	s.finish()
+	if ending != nil && !s.Moved() {
+		s.returnAll(ending.Undelivered)
+	}
+}
+
+func (s *Session) returnAll(ps []*stanza.Packet) {
+	for _, p := range ps {
+		s.t.node.Return(s.user, p)
+	}
 }
 
 // Disconnect breaks the client's connection. The edge decides whether the session can be resumed.
