@@ -14,7 +14,7 @@ import (
 // The way of a kept message, from top to bottom; docs/ARCHITECTURE.md shows where each step runs. A message that must
 // last is written to the message log by its sender's actor; that makes it the server's. Every node sees it in that log,
 // and the recipient's home hands it to the recipient's actor from there, in the order of the log. What is done with it
-// there, and which sessions were offered what, stands in offered.go.
+// there, and which sessions were offered what, stands in backlog.go.
 
 // Keeper is the feature that knows the message log: what is written there, and how it is read. The router asks it
 // along the way of each message, in the order of these methods. All but Arrived, Taken and Pending run in an actor.
