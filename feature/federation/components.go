@@ -85,7 +85,7 @@ func (f *Feature) replace(body []byte) []byte {
 
 // closeReplaced closes the connections whose replacement this node missed while it was partitioned.
 func (f *Feature) closeReplaced() {
-	if f.components.Replace == nil || len(f.componentNames()) == 0 {
+	if len(f.componentNames()) == 0 || f.components.Replace == nil {
 		return
 	}
 	for domain, latest := range f.latestConnections() { // order: independent
