@@ -47,7 +47,11 @@ const (
 func (s *Server) connect(ctx context.Context, key pair, tell step, login func(*stream, features) error) (*stream, error) {
 	var all []target
 	problem := tell.run("find the server in DNS", func() (err error) {
-		all, err = s.targets(ctx, key.remote)
+		if all, err = s.targets(ctx, key.remote); err == nil && tell != nil {
+			if err = s.checkFallback(ctx, all[0]); err != nil {
+				all = nil
+			}
+		}
 		return err
 	})
 	for _, t := range all {

@@ -119,10 +119,10 @@ func (l *link) state() (string, time.Time) {
 func (l *link) run(ctx context.Context) {
 	defer l.s.contain("link")
 	for failed := 0; ; {
-		before := l.finished.Load()
+		before := l.progress.Load()
 		err := l.connect(ctx)
 		l.mu.Lock()
-		if l.up && (l.finished.Load() > before || l.left() == 0) { // else a server that accepts only logins would be tried forever
+		if l.up && (l.progress.Load() > before || l.left() == 0) { // else a server that accepts only logins would be tried forever
 			failed = 0
 		}
 		cut := l.up || l.previous != "" && l.unconfirmed() // it was there a moment ago
@@ -248,7 +248,8 @@ func (l *link) counted(ctx context.Context, st *stream) error {
 				l.in.stream = st
 				l.in.mu.Unlock()
 			}
-			return st.write(l.again())
+			_ = st.write(l.again()) // talk notices a failure, which one of these stanzas may have caused
+			return nil
 		}
 	}
 	l.unmanaged()

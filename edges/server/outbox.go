@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,8 +16,9 @@ type parcel struct {
 	p    *stanza.Packet
 	done func(error)
 
-	suspect bool // it was unconfirmed when the remote server rejected a stanza
-	cuts    int  // connections that broke while it was on trial
+	interrupted bool // it was unconfirmed when a stream ended
+	suspect     bool // it may have ended a stream, and is sent only on trial
+	cuts        int  // streams that ended while it was on trial
 }
 
 // outbox is what is on its way to another server: over one stream, or over several of which each resumes the last
@@ -42,7 +44,7 @@ type outbox struct {
 	limit    int           // advertised maximum stanza size in bytes; 0: none
 	accepted int           // size of the largest stanza delivered
 	trial    *parcel       // the only unconfirmed stanza; see undeliverable.go
-	finished atomic.Uint64 // stanzas delivered or rejected
+	progress atomic.Uint64 // stanzas delivered or rejected, and steps in the search for one that ends streams
 }
 
 // Limits of an outbox.
@@ -151,7 +153,7 @@ func render(batch []*parcel, ask bool) []byte {
 
 // finish reports that stanzas were delivered, or rejected with err.
 func (o *outbox) finish(done []*parcel, err error) {
-	o.finished.Add(uint64(len(done)))
+	o.progress.Add(uint64(len(done)))
 	o.mu.Lock()
 	for _, one := range done {
 		o.bytes -= one.p.Size()
@@ -226,10 +228,14 @@ func (o *outbox) manage(on bool) {
 	o.managed, o.acked, o.unasked, o.asked, o.ask = on, 0, 0, false, time.Time{}
 }
 
-// again returns what was sent and not confirmed, to be sent on a stream that resumes the last.
+// again returns what was sent and not confirmed, to be sent on a stream that resumes the last. Suspects return to
+// the queue instead, from which flush sends them one at a time.
 func (o *outbox) again() []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if slices.ContainsFunc(o.sent, func(one *parcel) bool { return one.suspect }) {
+		o.waiting, o.sent, o.trial = append(o.sent, o.waiting...), nil, nil
+	}
 	o.moved, o.unasked, o.asked = time.Now(), 0, len(o.sent) > 0
 	return render(o.sent, len(o.sent) > 0)
 }

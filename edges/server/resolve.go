@@ -95,6 +95,20 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 	return out, nil
 }
 
+// checkFallback fails if a domain without SRV records has no address either. A connection test reports that as a DNS failure.
+func (s *Server) checkFallback(ctx context.Context, t target) error {
+	if !t.last || s.dialer != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dnsTime)
+	defer cancel()
+	var unknown *net.DNSError
+	if _, err := s.systemDNS(ctx).LookupHost(ctx, t.host); !errors.As(err, &unknown) || !unknown.IsNotFound {
+		return nil
+	}
+	return fault.New(fault.NotFound, "server.resolve", t.host, "DNS has no address for "+t.host+", and DNS has no SRV record _xmpp-server._tcp."+t.host)
+}
+
 func portText(port uint16) string {
 	_, text, _ := net.SplitHostPort((&net.TCPAddr{Port: int(port)}).String())
 	return text

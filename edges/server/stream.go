@@ -129,23 +129,27 @@ func streamError(item *xmltok.Item) error {
 	if err != nil {
 		return err
 	}
-	what := "unknown"
-	text := ""
+	what, text, tooBig := "undefined-condition", "", false
 	for _, child := range e.Elements() {
-		if child.Local == "text" {
+		switch {
+		case child.Space != stanza.NSStreams: // application-specific (RFC 6120 section 4.9.4)
+			tooBig = tooBig || child.Local == "stanza-too-big"
+		case child.Local == "text":
 			text = ": " + child.Text()
-		} else {
+		default:
 			what = child.Local
 		}
 	}
-	condition, code := peerError(what), fault.Unavailable
+	condition, code := peerError{what, tooBig}, fault.Unavailable
 	if what == "host-unknown" || what == "host-gone" {
 		code = fault.NotFound
 	}
-	if meant := endings[what]; meant != "" {
+	if tooBig {
+		what = "a stanza exceeds its size limit (" + what + ")"
+	} else if meant := endings[what]; meant != "" {
 		what = meant + " (" + what + ")"
 	}
-	return &fault.Error{Code: code, Op: "server.stream", Text: "it ended the stream: " + what + text, Err: condition}
+	return &fault.Error{Code: code, Op: "server.stream", Text: "the remote server closed the stream: " + what + text, Err: condition}
 }
 
 // restart begins the stream anew over conn: after TLS, after login.

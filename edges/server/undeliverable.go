@@ -10,12 +10,15 @@ import (
 
 // A server that does not accept a stanza closes the stream without naming the stanza. To find it, a doubtful stanza
 // goes on trial: it is the only unconfirmed one on the stream. Doubtful are a stanza larger than any that the server has
-// accepted, and those that were unconfirmed when it closed the stream with a stanza-related error.
+// accepted, and those that were unconfirmed when it closed the stream: once with a stanza-related error, or twice in any
+// other way.
 
 const (
 	safeBytes = 10_000          // every server accepts this size (RFC 6120 section 13.12)
 	trialTime = 2 * time.Second // without stream management, a stream that stays open this long has accepted the stanza
-	maxCuts   = 3               // connections that a large stanza on trial may break without a stream error
+	maxCuts   = 3               // streams that may end on a stanza on trial without a stanza-related error
+
+	maxBusyCuts = 10 // the same for resource-constraint, which is usually temporary
 )
 
 // stanzaErrors are the stream errors that one stanza can cause.
@@ -24,16 +27,24 @@ var stanzaErrors = map[string]bool{
 	"invalid-namespace": true, "unsupported-encoding": true, "unsupported-stanza-type": true, "improper-addressing": true, "invalid-from": true,
 }
 
-// peerError is the condition of a stream error that the remote server sent.
-type peerError string
+// unrelatedErrors are the stream errors that no stanza causes.
+var unrelatedErrors = map[string]bool{
+	"system-shutdown": true, "reset": true, "conflict": true, "connection-timeout": true, "see-other-host": true, "host-gone": true, "host-unknown": true,
+}
 
-func (e peerError) Error() string { return string(e) }
+// peerError is a stream error that the remote server sent.
+type peerError struct {
+	condition string // the defined condition (RFC 6120 section 4.9.3)
+	tooBig    bool   // it came with <stanza-too-big/>
+}
+
+func (e peerError) Error() string { return e.condition }
 
 // setLimit takes the stanza size limit that a stream advertises (XEP-0478); 0: none.
 func (o *outbox) setLimit(bytes int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.limit = bytes
+	o.limit, o.accepted = bytes, 0 // the server may have restarted with a lower limit
 }
 
 // large reports whether a stanza may exceed a limit that the server does not advertise. The caller holds mu.
@@ -79,30 +90,48 @@ func (o *outbox) acquit(force bool) {
 }
 
 // blame examines why a stream ended, and fails the stanza on trial if that was the cause. It reports whether the stream
-// must not be resumed, because resumption would repeat the same stanzas.
+// must not be resumed, because the remote server has rejected a stanza.
 func (o *outbox) blame(err error) bool {
-	var condition peerError
+	var peer peerError
 	var own *streamEnd
-	rejected := errors.As(err, &condition) && stanzaErrors[string(condition)]
-	cut := err != nil && condition == "" && !errors.As(err, &own) && !fault.Is(err, fault.Timeout)
+	errors.As(err, &peer)
+	if err == nil || unrelatedErrors[peer.condition] || errors.As(err, &own) || fault.Is(err, fault.Timeout) {
+		return false
+	}
+	rejected := peer.tooBig || stanzaErrors[peer.condition]
+	limit := maxCuts
+	if peer.condition == "resource-constraint" {
+		limit = maxBusyCuts
+	}
 	o.mu.Lock()
 	for _, one := range o.sent {
-		one.suspect = one.suspect || rejected
+		one.suspect, one.interrupted = one.suspect || one.interrupted || rejected, true
+	}
+	if len(o.sent) > 0 {
+		o.progress.Add(1) // each stanza gets here a limited number of times
 	}
 	one := o.trial
-	if one != nil && cut && o.large(one) {
+	if one != nil {
 		one.cuts++
 	}
-	if one == nil || !rejected && one.cuts < maxCuts {
+	if one == nil || !rejected && one.cuts < limit {
 		o.mu.Unlock()
 		return rejected
 	}
-	why := fault.New(fault.NotAcceptable, "server.send", o.remote, o.remote+" rejected this stanza ("+string(condition)+")")
-	if o.large(one) {
-		why = fault.New(fault.TooLarge, "server.send", o.remote, o.remote+" closed the stream on this stanza of "+strconv.Itoa(one.p.Size())+" bytes, which is probably too large")
+	code, size := fault.TooLarge, strconv.Itoa(one.p.Size())
+	var why string
+	switch {
+	case peer.tooBig:
+		why = "rejected this stanza of " + size + " bytes as too large"
+	case o.large(one):
+		why = "closed the stream on this stanza of " + size + " bytes, which is probably too large"
+	case peer.condition != "":
+		code, why = fault.NotAcceptable, "rejected this stanza ("+peer.condition+")"
+	default:
+		code, why = fault.NotAcceptable, "closed the connection each time it received this stanza"
 	}
 	o.sent = nil
 	o.mu.Unlock()
-	o.finish([]*parcel{one}, why)
+	o.finish([]*parcel{one}, fault.New(code, "server.send", o.remote, o.remote+" "+why))
 	return true
 }

@@ -55,15 +55,15 @@ func (f *Feature) in(c *router.Ctx, p *stanza.Packet) bool {
 		return true
 	}
 	typ, ok := rosterstate.ParseType(p.Type)
-	if !ok {
+	if !ok && !bouncedRequest(c, p) {
 		return false // plain, unavailable, error: the router's table
 	}
 	for _, at := range c.Sessions() {
-		if at.Available() || typ != rosterstate.Subscribe && at.Mark("interested") != "" {
+		if at.Available() || p.Type != stanza.TypeSubscribe && at.Mark("interested") != "" {
 			c.Deliver(at, p)
 		}
 	}
-	if typ == rosterstate.Subscribed {
+	if ok && typ == rosterstate.Subscribed {
 		f.grant(c, p.From.Bare(), heard)
 	}
 	return true

@@ -75,6 +75,16 @@ func request(item rosterstate.Item, to jid.JID) *stanza.Packet {
 	return stanza.WithInner(stanza.KindPresence, stanza.TypeSubscribe, "", item.Contact, to, nil)
 }
 
+// bouncedRequest reports whether p is the error for a pending subscription request. It is addressed to the bare JID,
+// which was the request's sender (RFC 6121 section 3.1.2).
+func bouncedRequest(c *router.Ctx, p *stanza.Packet) bool {
+	if !p.IsError() || p.To.Resource != "" {
+		return false
+	}
+	item, _ := rosterstate.Get(c.State(), c.User(), p.From.Bare())
+	return item.Ask
+}
+
 // askAgain sends a request once more of which the contact knows nothing (RFC 6121 section 3.1.2): when it came there was
 // no such account, or too many waited for an answer.
 func (f *Feature) askAgain(c *router.Ctx, contact jid.JID) {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -123,6 +124,9 @@ type peerStream struct {
 	conn net.Conn
 	dec  *xmltok.Decoder
 	rest []byte
+
+	refuse  func(s *peerStream) // ends the stream on a stanza that is never accepted; default: policy-violation
+	session *atomic.Int32       // stanzas handled in the resumable session; nil: no resumption
 }
 
 func (s *peerStream) write(xml string) { _, _ = io.WriteString(s.conn, xml) } // a failure shows when reading
@@ -147,8 +151,8 @@ func (s *peerStream) next() xmltok.Item {
 }
 
 // fail ends the stream with an error, and reads on so that the error is not lost in a TCP reset.
-func (s *peerStream) fail(condition string) {
-	s.write("<stream:error><" + condition + " xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error></stream:stream>")
+func (s *peerStream) fail(condition string, details ...string) {
+	s.write("<stream:error><" + condition + " xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>" + strings.Join(details, "") + "</stream:error></stream:stream>")
 	_, _ = io.Copy(io.Discard, s.conn)
 	s.conn.Close()
 }
@@ -162,6 +166,11 @@ func (s *peerStream) receive(far *farEnd) (failed bool) {
 		case item.Local == "":
 			s.conn.Close()
 			return false
+		case item.Local == "resume":
+			handled = int(s.session.Load())
+			s.write(fmt.Sprintf("<resumed xmlns='urn:xmpp:sm:3' previd='s' h='%d'/>", handled))
+		case item.Local == "enable" && s.session != nil:
+			s.write("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='s'/>")
 		case item.Local == "enable":
 			s.write("<enabled xmlns='urn:xmpp:sm:3'/>")
 		case item.Local == "r":
@@ -178,7 +187,14 @@ func (s *peerStream) receive(far *farEnd) (failed bool) {
 			}
 			switch far.react(p.Element(body).Text()) {
 			case refuseTooLarge, refuseForGood:
-				s.fail("policy-violation")
+				if s.session != nil {
+					s.session.Store(int32(handled - 1))
+				}
+				if s.refuse != nil {
+					s.refuse(s)
+				} else {
+					s.fail("policy-violation")
+				}
 				return true
 			case refuseForNow:
 				s.fail("resource-constraint")
@@ -232,6 +248,9 @@ type partnerServer struct {
 	acks      bool   // XEP-0198
 	advertise bool   // XEP-0478
 	domain    string // as DNS has it; default: partnerDomain
+
+	refuse  func(s *peerStream) // see peerStream
+	session *atomic.Int32
 
 	*edgeCluster
 	cert []tls.Certificate
@@ -303,6 +322,7 @@ func (p *partnerServer) serve(s *peerStream, far *farEnd) {
 		features += fmt.Sprintf("<limits xmlns='%s'><max-bytes>%d</max-bytes></limits>", stanza.NSStreamLimits, far.limit)
 	}
 	offer(features)
+	s.refuse, s.session = p.refuse, p.session
 	s.receive(far)
 }
 
@@ -331,6 +351,45 @@ func (p *partnerServer) login(t *testing.T, node uint32) *peerStream {
 // TestOversizedWithoutAcks: even without stream management, the stanzas behind an oversized one are not lost.
 func TestOversizedWithoutAcks(t *testing.T) {
 	runDelivery(t, transportRow{limit: 120_000, start: partnerServer{}.start}, deliveryCases["oversized message"])
+}
+
+// TestStanzaThatEndsTheStream: it bounces and blocks nothing, however the remote server ends the stream.
+func TestStanzaThatEndsTheStream(t *testing.T) {
+	t.Parallel()
+	tooBig := func(s *peerStream) { s.fail("policy-violation", "<stanza-too-big xmlns='urn:xmpp:errors'/>") }
+	for name, tt := range map[string]struct {
+		refuse       func(s *peerStream)
+		test, bounce string
+	}{
+		"stanza-too-big":        {tooBig, "oversized message", "as too large"},
+		"internal-server-error": {func(s *peerStream) { s.fail("internal-server-error") }, "permanent refusal", "not-acceptable"},
+		"no stream error":       {func(s *peerStream) { s.conn.Close() }, "permanent refusal", "not-acceptable"},
+	} {
+		for mode, session := range map[string]*atomic.Int32{"resumption": {}, "no resumption": nil} {
+			t.Run(name+"/"+mode, func(t *testing.T) {
+				p := partnerServer{acks: true, refuse: tt.refuse, session: session}
+				runDelivery(t, transportRow{limit: 120_000, start: p.start}, func(d *delivery) {
+					deliveryCases[tt.test](d)
+					d.awaitReceived(tt.bounce)
+				})
+			})
+		}
+	}
+}
+
+// TestSubscriptionRequestBounces: the error is addressed to the user's bare JID, and reaches the client.
+func TestSubscriptionRequestBounces(t *testing.T) {
+	p := &partnerServer{acks: true}
+	runDelivery(t, transportRow{limit: 1000, start: p.open}, func(d *delivery) {
+		d.connect(1)
+		d.alice.send("<presence/>")
+		d.alice.send("<presence type='subscribe' to='" + d.to + "'/>")
+		d.sendAll("behind")
+		d.expect([]string{"behind"})
+		p.login(t, 2).write("<presence type='error' from='" + d.to + "' to='alice@example.com'><error type='cancel'>" +
+			"<remote-server-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>")
+		d.awaitReceived("remote-server-not-found")
+	})
 }
 
 // TestComponentDomainHasAQueue: many bots are addressed by their bare domain.
