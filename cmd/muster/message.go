@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/feature/message"
 	"muster/internal/fault"
 )
 
@@ -88,7 +89,12 @@ func way(t *adminapi.Trace) string {
 		fmt.Fprintf(&b, "  id %q", t.ID)
 	}
 	b.WriteByte('\n')
+	bounced := false
 	for _, s := range t.Steps {
+		if bounced && s.What == message.Confirmed {
+			continue // its removal from the queue
+		}
+		bounced = bounced || s.What == message.Refused && s.Number != 0
 		fmt.Fprintf(&b, "    %s  %s at %s", clock(s.At), s.What, s.Node)
 		if s.Client != "" {
 			b.WriteString(" to " + s.Client)
@@ -99,8 +105,12 @@ func way(t *adminapi.Trace) string {
 		b.WriteByte('\n')
 	}
 	switch {
+	case bounced:
+		b.WriteString("    bounced: it could not be delivered, and the sender was sent an error\n")
 	case t.Waits:
 		b.WriteString("    queued: no client of the recipient has acknowledged it\n")
+	case t.Kept && len(t.Steps) == 0:
+		b.WriteString("    no longer queued: it was delivered or bounced, and its trace has expired\n")
 	case t.Kept:
 		b.WriteString("    delivered: a client of the recipient received it or can fetch it from the archive\n")
 	case t.Gone:

@@ -1,6 +1,11 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"muster/edges/http/adminapi"
+)
 
 // TestTraceFindsNothing: what there is not is named: a user's messages, or the one with that id.
 func TestTraceFindsNothing(t *testing.T) {
@@ -8,4 +13,12 @@ func TestTraceFindsNothing(t *testing.T) {
 	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no messages since ", "--since")
 	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"), "sent and received no messages from 2026-01-02 14:49:00 to 2026-01-02 15:19:00")
 	contains(t, s.must("message", "trace", "m-1"), "no such message")
+}
+
+// TestTraceOfBouncedMessage: a bounced message leaves the queue like a delivered one, and is not called delivered.
+func TestTraceOfBouncedMessage(t *testing.T) {
+	got := way(&adminapi.Trace{Kept: true, Steps: []adminapi.TraceStep{{What: "accepted", Number: 1}, {What: "refused", Number: 1}, {What: "confirmed", Number: 1}}})
+	if !strings.Contains(got, "bounced:") || strings.Contains(got, "delivered:") || strings.Contains(got, "confirmed") {
+		t.Error(got)
+	}
 }

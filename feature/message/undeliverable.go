@@ -65,9 +65,14 @@ func (f *Feature) onUndeliverable(c *router.Ctx, body []byte, reply func([]byte,
 	}
 }
 
+// Bounced records for the message trace that an accepted message was returned to its sender.
+func (f *Feature) Bounced(p *stanza.Packet, reason string) {
+	f.journal.add(Event{What: Refused, Number: p.Number, From: p.From.String(), To: p.To.String(), Reason: reason})
+}
+
 // bounce returns a message to its sender and removes it from the user's offline queue.
 func (f *Feature) bounce(user jid.JID, p *stanza.Packet, why *stanza.Error) {
-	f.journal.add(Event{What: Refused, Number: p.Number, From: p.From.String(), To: p.To.String(), Reason: why.Text})
+	f.Bounced(p, why.Text)
 	if answer := p.ErrorReply(why); answer != nil {
 		f.r.RoutePacket(answer)
 	}

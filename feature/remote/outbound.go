@@ -218,6 +218,9 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 	case fault.TooLarge, fault.NotAcceptable, fault.Overloaded:
 		e = stanza.FromFault(err)
 	}
+	if f.onBounce != nil && p.Kind == stanza.KindMessage && p.Number != 0 {
+		f.onBounce(p, fault.Public(err))
+	}
 	if reply := p.ErrorReply(e); reply != nil {
 		f.r.RoutePacket(reply)
 	}

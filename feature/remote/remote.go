@@ -34,6 +34,7 @@ type Feature struct {
 	r          *router.Router
 	keeps      []Keep
 	observers  []func(c *router.Ctx, p *stanza.Packet) bool
+	onBounce   func(p *stanza.Packet, reason string)
 	transports []router.Transport
 	windows    windows
 	told       told
@@ -55,6 +56,12 @@ func (f *Feature) Register(t router.Transport) { f.transports = append(f.transpo
 // Observe shows fn each transient inbound stanza in its sender's actor. If fn returns true, the stanza goes no further.
 func (f *Feature) Observe(fn func(c *router.Ctx, p *stanza.Packet) bool) *Feature {
 	f.observers = append(f.observers, fn)
+	return f
+}
+
+// OnBounce has fn called for each queued message that bounces.
+func (f *Feature) OnBounce(fn func(p *stanza.Packet, reason string)) *Feature {
+	f.onBounce = fn
 	return f
 }
 
@@ -212,6 +219,7 @@ func (f *Feature) expireUnroutable() {
 				break
 			}
 			if p, err := stanza.ParsePacket(m.XML); err == nil {
+				p.Number = n
 				f.bounce(p, fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+owner.Domain))
 			}
 			f.r.Arrived(owner, n)

@@ -58,7 +58,7 @@ func Features(release string) []router.Feature {
 	presences := composed.New()
 	meetings := calendar.New(presences)
 	messages, groups := message.New(archive.Keeps), rooms.New()
-	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad)
+	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
