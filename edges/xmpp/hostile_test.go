@@ -67,7 +67,7 @@ func heap() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapInuse + m.StackInuse)
+	return int64(m.HeapAlloc + m.StackInuse) // HeapInuse would add fragmentation, which varies with GOGC
 }
 
 // TestBombsLeaveNothing: after thousands of bombs less than 1 MiB more is in use (S1).

@@ -76,15 +76,30 @@ func (s *Session) forward(in numbered) {
 // settle notes that the home has finished the input up to seq, and replicated it up to lasting. The caller holds mu.
 func (s *Session) settle(seq, lasting uint64) {
 	s.settled, s.lasting = max(s.settled, seq), max(s.lasting, lasting)
-	n := 0
-	for n < len(s.inflight) && s.inflight[n].seq <= seq {
-		n++
+	n, replicate := 0, false
+	for ; n < len(s.inflight) && s.inflight[n].seq <= seq; n++ {
+		replicate = replicate || s.inflight[n].seq > s.lasting && !repeatable(s.inflight[n].p)
+	}
+	if replicate && s.record != nil {
+		s.Confirm(s.settled)
 	}
 	if n > 0 {
 		s.inflight = slices.Delete(s.inflight, 0, n)
 		s.unblock()
 	}
 	s.tellHandled()
+}
+
+// repeatable reports whether a stanza may be handled twice. A client that resumes at another node resends all input
+// that is not replicated as finished, and a second room join or IQ set would undo what others have done since.
+func repeatable(p *stanza.Packet) bool {
+	switch {
+	case p == nil:
+		return true
+	case p.Kind == stanza.KindPresence:
+		return p.To.IsZero()
+	}
+	return p.Kind != stanza.KindIQ || p.Type != stanza.TypeSet
 }
 
 // unblock wakes a Receive that waits for the input window. The caller holds mu.

@@ -200,3 +200,37 @@ func TestLegacyHome(t *testing.T) {
 		c.want(t, "presence unavailable home")
 	})
 }
+
+// progress is a Recorder that notes how much input is replicated as finished.
+type progress struct{ handled uint64 }
+
+func (*progress) Record(Recorded)                {}
+func (*progress) Holder(uint64) uint32           { return 0 }
+func (r *progress) Confirm(p Progress, _ func()) { r.handled = p.Handled }
+
+// TestUnrepeatableInputIsReplicated: a client that resumes elsewhere must not resend what would undo later changes.
+func TestUnrepeatableInputIsReplicated(t *testing.T) {
+	for name, tc := range map[string]struct {
+		p    stanza.Packet
+		want uint64
+	}{
+		"room join":  {stanza.Packet{Kind: stanza.KindPresence, To: addr("room/bob")}, 1},
+		"IQ set":     {stanza.Packet{Kind: stanza.KindIQ, Type: stanza.TypeSet}, 1},
+		"IQ get":     {stanza.Packet{Kind: stanza.KindIQ, Type: stanza.TypeGet}, 0},
+		"presence":   {stanza.Packet{Kind: stanza.KindPresence}, 0},
+		"chat state": {stanza.Packet{Kind: stanza.KindMessage, To: addr("ann")}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g, recorded := newRig(t), &progress{}
+			g.table.Recorder = recorded
+			s, _, at := g.login()
+			s.Record(Record{Key: []byte("key")})
+			if err := s.Receive(t.Context(), &tc.p); err != nil {
+				t.Fatal(err)
+			}
+			if g.update(at, frame.Item{Op: frame.OpCredit, N: 1}); recorded.handled != tc.want {
+				t.Errorf("%s: %d inputs are replicated", name, recorded.handled)
+			}
+		})
+	}
+}

@@ -35,7 +35,7 @@ var grantKinds = []grantKind{
 		c.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
 		c.Close()
 		return func() bool {
-			return slices.Contains(l.Clients().Clients(labUser), xmpp.Client{Resource: "mobile"})
+			return slices.ContainsFunc(l.Clients().Clients(labUser), func(c xmpp.Client) bool { return c.Resource == "mobile" && c.Address == "" })
 		}
 	}},
 	{"FAST token", "login", func(l *lab) func() bool {
