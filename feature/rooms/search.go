@@ -232,7 +232,7 @@ func (f *Feature) oldSearch(c *router.Ctx, iq *stanza.Packet) {
 	}, func(c *router.Ctx, _ error) {
 		b := stanza.NewBuilder("").Open("query", nsOldSearch).Open("x", stanza.NSData, "type", "result")
 		field(b, "hidden", "FORM_TYPE", "", nsOldSearch)
-		columns := []string{"jid", "Address", "name", "Name", "description", "Description", "nusers", "People"}
+		columns := []string{"jid", "JID", "name", "Name", "description", "Description", "nusers", "Occupants"}
 		b.Open("reported", "")
 		for i := 0; i < len(columns); i += 2 {
 			b.Leaf("field", "", "var", columns[i], "label", columns[i+1])

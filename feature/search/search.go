@@ -67,7 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return "search"
 	})
 	scope := reg.Serve(router.Host{Name: "search", Serves: serves, Domains: domains})
-	reg.Identity(scope, "directory", "user", "People")
+	reg.Identity(scope, "directory", "user", "User directory")
 	reg.HandleIQ(scope, stanza.NSSearch, "query", f.handle)
 	reg.Advertise(scope, stanza.NSSearch)
 	return nil

@@ -36,6 +36,7 @@ import (
 	"muster/internal/fileserver/fileservertest"
 	"muster/internal/jid"
 	"muster/log"
+	"muster/monitor"
 	"muster/replication/backup"
 	"muster/replication/pki"
 )
@@ -536,6 +537,9 @@ func (l *lab) restore(conf bootstrap.Config, in backup.Input) *backup.Report {
 func (l *lab) restart(conf bootstrap.Config) {
 	l.start(Options{Config: conf, Logger: quiet(), Edges: modules.Edges()})
 	l.await("the node is never ready", l.isReady)
+	l.await("a service never starts", func() bool { // readiness does not wait for the optional ones, such as file transfer
+		return !slices.ContainsFunc(l.Runner().Report(), func(s monitor.ServiceStatus) bool { return s.State != monitor.Started && !s.Intended() })
+	})
 }
 
 // rows returns the content of all tables.
