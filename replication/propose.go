@@ -435,7 +435,7 @@ func decodeApplied(b []byte) (applied, error) {
 		res := fsm.Result{Index: r.u64()}
 		code, text := fault.Code(r.u8()), string(r.bytes(int(r.u16())))
 		if code != 0 {
-			res.Err = fault.New(code, "log.propose", "", text)
+			res.Err = forwardedFault(code, text)
 		}
 		if v := r.bytes(int(r.u32())); len(v) > 0 {
 			res.Value = v

@@ -1,0 +1,28 @@
+package replication
+
+import (
+	"testing"
+
+	"muster/fsm"
+	"muster/internal/fault"
+)
+
+func TestForwardedResultKeepsReason(t *testing.T) {
+	for text, want := range map[string]fault.Reason{
+		"the node has another pubsub#access_model": fault.PreconditionNotMet,
+		"an item has at most 1024 bytes here":      fault.PayloadTooBig,
+		"the node is full":                         fault.NodeFull,
+		"the node exists already":                  "",
+	} {
+		stored := fault.New(fault.Conflict, "pubsub.publish", "", text)
+		for _, sent := range []error{stored, fault.Reword(stored)} {
+			got, err := decodeApplied(encodeApplied(applied{results: []fsm.Result{{Err: sent}}}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if reason := fault.ReasonOf(got.results[0].Err); reason != want {
+				t.Errorf("%v: the reason is %q, want %q", sent, reason, want)
+			}
+		}
+	}
+}
