@@ -69,7 +69,7 @@ func TestConsoleTasks(t *testing.T) {
 		test func()
 	}{
 		{"saving settings", r.savingSettings}, {"finding settings", r.findingSettings}, {"reverting", r.reverting}, {"unsaved values", r.unsavedValues},
-		{"secrets", r.savingSecrets}, {"troubleshooter", r.troubleshooter}, {"rooms", r.roomPages}, {"imports", r.importPages}, {"tokens", r.tokenPage},
+		{"secrets", r.savingSecrets}, {"troubleshooter", r.troubleshooter}, {"rooms", r.roomPages}, {"pubsub", r.pubsubPages}, {"imports", r.importPages}, {"tokens", r.tokenPage},
 	} {
 		t.Run(c.name, func(t *testing.T) { r.t = t; c.test() })
 	}

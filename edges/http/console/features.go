@@ -181,14 +181,45 @@ func (q *request) operationPage() (page operationPage, err error) {
 	if page.Subject = q.URL.Query().Get(first); page.Subject == "" {
 		return page, nil
 	}
+	subject := url.Values{first: {page.Subject}}
+	for _, f := range q.subjectFields(o) {
+		if value := q.URL.Query().Get(f); f != first && value != "" {
+			subject.Set(f, value)
+			page.Subject += " · " + value
+		}
+	}
 	for _, f := range q.features() {
 		for _, other := range f.Operations {
 			if fields := other.Fields(); f.Name == name && other.Name != o.Name && !makes(other) && len(fields) > 0 && fields[0].Name == first {
-				page.Related = append(page.Related, q.view(other, url.Values{first: {page.Subject}}))
+				page.Related = append(page.Related, q.view(other, subject))
 			}
 		}
 	}
 	return page, nil
+}
+
+// showOf returns the operation that shows the object of another: room.show for room.list, and pubsub.service-show for
+// pubsub.service-list.
+func (q *request) showOf(o operation.Operation) (operation.Operation, error) {
+	if i := strings.LastIndex(o.Name, "-"); i >= 0 {
+		if show, err := q.operation(o.Name[:i] + "-show"); err == nil {
+			return show, nil
+		}
+	}
+	group, _, _ := strings.Cut(o.Name, ".")
+	return q.operation(group + ".show")
+}
+
+// subjectFields returns the names of the fields that together identify the object of an operation.
+func (q *request) subjectFields(o operation.Operation) (names []string) {
+	if show, err := q.showOf(o); err == nil {
+		for _, f := range show.Fields() {
+			if f.Positional && !f.Optional {
+				names = append(names, f.Name)
+			}
+		}
+	}
+	return names
 }
 
 // doOperation carries an operation out that changes something, or that needs a secret, which no address may hold.
@@ -306,15 +337,15 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 // table makes a table of a list. The first column leads to the operation that shows one.
 func (q *request) table(name string, rows []json.RawMessage, o operation.Operation) block {
 	b := block{Title: q.texts.field(o.Name, name)}
-	group, _, _ := strings.Cut(o.Name, ".")
-	show, err := q.operation(group + ".show")
+	show, err := q.showOf(o)
 	link := err == nil && q.may(show.Role) && show.Name != o.Name && len(show.Fields()) > 0
+	keys := q.subjectFields(o)
 	for _, raw := range rows {
 		pairs := pairsOf(raw)
 		if pairs == nil {
 			pairs = []pair{{name, raw}}
 		}
-		row := make([]cell, len(b.Columns))
+		row, subject, named := make([]cell, len(b.Columns)), url.Values{}, 0
 		for _, p := range pairs {
 			title := q.texts.field(o.Name, name+"."+p.name)
 			i := slices.Index(b.Columns, title)
@@ -322,8 +353,15 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 				i, b.Columns, row = len(b.Columns), append(b.Columns, title), append(row, cell{})
 			}
 			row[i] = q.cell(p)
+			var value string
+			if slices.Contains(keys, p.name) && json.Unmarshal(p.value, &value) == nil {
+				subject.Set(p.name, value)
+				named = i
+			}
 		}
-		if link && row[0].URL == "" && row[0].Text != "" {
+		if link && len(keys) > 1 && len(subject) == len(keys) { // several columns name the object; the last one is the link
+			row[named].URL = Root + "do/" + show.Name + "?" + subject.Encode()
+		} else if link && row[0].URL == "" && row[0].Text != "" {
 			row[0].URL = Root + "do/" + show.Name + "?" + url.Values{show.Fields()[0].Name: {row[0].Text}}.Encode()
 		}
 		b.Rows = append(b.Rows, row)
