@@ -164,7 +164,9 @@ func (f *Feature) tellAbroad(c *router.Ctx, w watcher, n *news) {
 	for resource, client := range a.clients {
 		if who := c.User().WithResource(resource); w.contact && slices.Contains(client.nodes, n.node) && !blocks(c.State(), owner, who) {
 			told[who] = true
-			f.sendAbroad(who, n.as(w.subscription(who)))
+			if !w.capsTold {
+				f.sendAbroad(who, n.as(w.subscription(who)))
+			}
 		}
 	}
 	for i := range w.subscribed {

@@ -43,13 +43,14 @@ func refusalFor(r fsm.Reader, owner jid.JID, n state.Node, who jid.JID) *stanza.
 
 // refusalOf is refusalFor with what the node lists of the reader. A service node uses the roster of its creator.
 func refusalOf(r fsm.Reader, owner jid.JID, n state.Node, listed state.Person) *stanza.Error {
+	outcast := isOutcast(r, owner, n, listed)
 	if n.Service {
 		owner = n.Creator
 	}
 	switch model := n.Config.Get(state.AccessModel); {
 	case n.Private():
 		return special(stanza.NotAllowed, "only the owner may read this node", "closed-node")
-	case listed.Affiliation == "outcast":
+	case outcast:
 		return stanza.NewError(stanza.Forbidden, "you may not read this node")
 	case listed.Affiliation == "member", listed.Affiliation == "publisher", listed.Affiliation == "owner", model == "open":
 		return nil
@@ -69,6 +70,14 @@ func refusalOf(r fsm.Reader, owner jid.JID, n state.Node, listed state.Person) *
 		return special(stanza.NotAllowed, "you are not on this node's access list", "closed-node")
 	}
 	return nil
+}
+
+// isOutcast reports whether a node bans a JID: itself, or its domain unless the JID has an affiliation of its own.
+func isOutcast(r fsm.Reader, holder jid.JID, n state.Node, listed state.Person) bool {
+	if listed.Affiliation == "none" && !listed.JID.IsDomain() {
+		listed = state.GetPerson(r, holder, n.Name, jid.JID{Domain: listed.JID.Domain})
+	}
+	return listed.Affiliation == "outcast"
 }
 
 // MayRead reports whether somebody may read a node of owner that exists.
@@ -106,6 +115,7 @@ type watcher struct {
 	jid        jid.JID // bare
 	contact    bool    // sees the owner's presence: told if its clients' capabilities say so
 	subscribed []state.Subscription
+	capsTold   bool // the clients that ask by their capabilities have the notification already
 }
 
 // watchers returns who is to be told of changes of a node, its owner first.

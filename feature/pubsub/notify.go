@@ -64,7 +64,13 @@ func (f *Feature) changed(ch fsm.Change) {
 		f.serviceChanged(e)
 		return
 	}
-	f.notify(e, watchers(r.State(), e.User, e.Node))
+	all := watchers(r.State(), e.User, e.Node)
+	f.notify(e, all)
+	if e.What == state.IsDeleted {
+		a := f.audiences.of(e.Index, state.ServiceNode{Service: e.User, Name: e.Node.Name})
+		a.deleted, a.watchers = &e, all
+		f.notifyDeparted(a)
+	}
 	f.tellViews(e)
 	f.late.note(e)
 }
@@ -109,13 +115,14 @@ func (f *Feature) tellViews(e state.Event) {
 // news is a change as watchers are told of it.
 type news struct {
 	node  string
+	time  time.Time // of the item; zero for other events
 	plain *stanza.Packet
 	read  func() *stanza.Packet // with a body if there is a text; it is made for the first who asked for one
 }
 
 func newsOf(e state.Event) *news {
 	plain := notification(e, false)
-	return &news{node: e.Node.Name, plain: plain, read: sync.OnceValue(func() *stanza.Packet {
+	return &news{node: e.Node.Name, time: e.Item.Time, plain: plain, read: sync.OnceValue(func() *stanza.Packet {
 		if text := textOf(e.Item.XML); text != "" && e.What == state.IsPublished {
 			return notificationWith(e, false, text)
 		}
@@ -144,7 +151,9 @@ func tell(c *router.Ctx, w watcher, n *news) {
 			continue
 		}
 		s := w.subscription(at.JID)
-		if w.contact && wants(at, n.node) || s != nil && heeds(s, at) {
+		if w.capsTold && wants(at, n.node) {
+			told = true
+		} else if w.contact && wants(at, n.node) || s != nil && heeds(s, at) {
 			told = true
 			deliver(c, at, n.as(cmp.Or(s, whole)))
 		} else if s == nil {

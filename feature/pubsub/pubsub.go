@@ -95,6 +95,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	for _, t := range []*fsm.Table{state.Items, state.Retracted, state.Nodes} {
 		reg.Watch(t, f.changed)
 	}
+	reg.Watch(state.People, f.departed)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)
 	f.setupService(reg)

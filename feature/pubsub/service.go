@@ -74,7 +74,7 @@ func (f *Feature) setupService(reg *router.Registry) {
 	reg.HandleIQ(scope, stanza.NSPubSubOwner, "pubsub", f.enqueue)
 	reg.HandleIQ(scope, stanza.NSPing, "ping", func(c *router.Ctx, iq *stanza.Packet) { c.Reply(iq.Result(nil)) })
 	reg.DiscoPager(scope, f.serviceNodes)
-	reg.Watch(state.People, f.departed)
+	reg.Watch(state.People, f.arrivedInService)
 }
 
 // admits reports whether a JID may use the service at all.
@@ -239,13 +239,27 @@ func (q *request) publishTo(n state.Node, options []state.Given, items []state.I
 	if bare {
 		items = []state.Item{{}} // its row makes every cluster node send the notification
 	}
-	return q.propose(func(value []byte) func(*stanza.Builder) {
+	q.commit(func(_ *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			q.refuse(publicationError(res.Err))
+			return
+		}
 		q.f.count.published.Add(1)
 		if bare {
-			return nil
+			q.result(nil)
+		} else {
+			q.result(q.published(state.Published(res.Value)...))
 		}
-		return q.published(state.Published(value)...)
 	}, state.ContributeEntry(q.c.User(), q.node, q.asker, options, items, false))
+	return nil
+}
+
+// publicationError is fromFault for a publication to a service node, which is full when a storage quota is used up.
+func publicationError(err error) *stanza.Error {
+	if fault.Is(err, fault.TooLarge) && fault.ReasonOf(err) == "" {
+		return special(stanza.Conflict, stanza.FromFault(err).Text, "node-full")
+	}
+	return fromFault(err)
 }
 
 // signalsOnly reports whether a service node is transient and notification-only: its events have no item.
@@ -267,7 +281,7 @@ func checkItems(c state.Config, items []state.Item) *stanza.Error {
 // discoverable reports whether service discovery shows a service node to a JID: one that it may read, or ask to subscribe to.
 func discoverable(r fsm.Reader, service jid.JID, n state.Node, who jid.JID) bool {
 	listed := state.GetPerson(r, service, n.Name, who)
-	return refusalOf(r, service, n, listed) == nil || n.Config.Get(state.AccessModel) == "authorize" && listed.Affiliation != "outcast"
+	return refusalOf(r, service, n, listed) == nil || n.Config.Get(state.AccessModel) == "authorize" && !isOutcast(r, service, n, listed)
 }
 
 // serviceNodes is the router.Pager of the service.

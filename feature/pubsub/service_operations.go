@@ -9,6 +9,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 )
 
 func (f *Feature) serviceOperations() []operation.Operation {
@@ -154,15 +155,25 @@ func (f *Feature) opServiceShow(_ context.Context, in *ServiceNodeQuery) (*Servi
 	return out, nil
 }
 
+// Confirmation is the result of a change to a service node.
+type Confirmation struct {
+	Text string `json:"text"`
+}
+
+var (
+	textAffiliated = phrase.New("pubsub.affiliated", "The affiliation of %s with pubsub node %s is now %s.")
+	textDeleted    = phrase.New("pubsub.deleted", "Deleted pubsub node %s.")
+)
+
 // ServiceAffiliation is the input of pubsub.service-affiliation.
 type ServiceAffiliation struct {
 	Service     string `json:"service" arg:"" help:"Domain of the service, such as pubsub.example.com."`
 	Node        string `json:"node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
-	JID         string `json:"jid" arg:"" help:"Bare JID of a local user, a federated user or a component."`
+	JID         string `json:"jid" arg:"" help:"Bare JID of a local user, a federated user or a component. A remote domain as outcast bans its users."`
 	Affiliation string `json:"affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
 }
 
-func (f *Feature) opServiceAffiliation(ctx context.Context, in *ServiceAffiliation) (*Done, error) {
+func (f *Feature) opServiceAffiliation(ctx context.Context, in *ServiceAffiliation) (*Confirmation, error) {
 	const op = "pubsub.service-affiliation"
 	service, n, err := serviceNode(f.reg.Router().State(), op, in.Service, in.Node)
 	if err != nil {
@@ -172,13 +183,13 @@ func (f *Feature) opServiceAffiliation(ctx context.Context, in *ServiceAffiliati
 	if err != nil {
 		return nil, fault.New(fault.BadRequest, op, in.JID, "invalid JID; expected a form such as alice@example.com")
 	}
-	return &Done{}, f.reg.Router().Propose(ctx, state.AffiliateEntry(service, n.Name, who, in.Affiliation))
+	return &Confirmation{textAffiliated.Text(who.Bare().String(), n.Name, in.Affiliation)}, f.reg.Router().Propose(ctx, state.AffiliateEntry(service, n.Name, who, in.Affiliation))
 }
 
-func (f *Feature) opServiceDelete(ctx context.Context, in *ServiceNodeName) (*Done, error) {
+func (f *Feature) opServiceDelete(ctx context.Context, in *ServiceNodeName) (*Confirmation, error) {
 	service, n, err := serviceNode(f.reg.Router().State(), "pubsub.service-delete", in.Service, in.Node)
 	if err != nil {
 		return nil, err
 	}
-	return &Done{}, f.reg.Router().Propose(ctx, state.DeleteEntry(service, n.Name))
+	return &Confirmation{textDeleted.Text(n.Name)}, f.reg.Router().Propose(ctx, state.DeleteEntry(service, n.Name))
 }

@@ -14,7 +14,7 @@ import (
 func (q *request) subscriber() (jid.JID, *stanza.Error) {
 	who, err := jid.Parse(q.action.Attr("jid"))
 	if err != nil || who.Bare() != q.asker {
-		return who, special(stanza.BadRequest, "you can only subscribe your own JID", "invalid-jid")
+		return who, special(stanza.BadRequest, "the jid attribute must be your own JID", "invalid-jid")
 	}
 	return who, nil
 }
@@ -36,7 +36,7 @@ func (q *request) subscribe() *stanza.Error {
 	if refusal := refusalFor(q.c.State(), q.c.User(), n, q.asker); refusal != nil {
 		listed := state.GetPerson(q.c.State(), q.c.User(), n.Name, q.asker)
 		stranger := !n.Service && !isContact(q.c.State(), q.c.User(), q.asker)
-		if n.Config.Get(state.AccessModel) != "authorize" || listed.Affiliation == "outcast" || n.Private() || stranger {
+		if n.Config.Get(state.AccessModel) != "authorize" || isOutcast(q.c.State(), q.c.User(), n, listed) || n.Private() || stranger {
 			return q.hide(refusal)
 		}
 		if n.Service && slices.ContainsFunc(listed.Subscriptions, func(s state.Subscription) bool { return s.Pending }) {
@@ -85,6 +85,9 @@ func (q *request) subscribe() *stanza.Error {
 
 // unsubscribe handles XEP-0060 section 6.2.
 func (q *request) unsubscribe() *stanza.Error {
+	if other, err := jid.Parse(q.action.Attr("jid")); err == nil && other.Bare() != q.asker {
+		return q.hide(stanza.NewError(stanza.Forbidden, "you can only unsubscribe your own JID"))
+	}
 	who, refusal := q.subscriber()
 	if refusal != nil {
 		return q.hide(refusal)

@@ -14,7 +14,7 @@ import (
 // Subscribers of the service are notified as those of PEP are: each cluster node reads the change from the control log
 // and notifies the subscribers homed there. The service actor takes no part, so its failover loses no notification.
 
-// audience is what the change feed knows of a service node while it handles one log record.
+// audience is what the change feed knows of a node while it handles one log record.
 type audience struct {
 	watchers []watcher
 	loaded   bool
@@ -70,7 +70,7 @@ func (f *Feature) serviceChanged(e state.Event) {
 	f.notify(e, a.watchers)
 }
 
-// departed follows the deletions from the lists of service nodes.
+// departed follows the deletions from the lists of nodes.
 func (f *Feature) departed(ch fsm.Change) {
 	if node, p, ok := state.DecodeDeparture(ch); ok {
 		a := f.audiences.of(ch.Index, node)
@@ -84,11 +84,23 @@ func (f *Feature) notifyDeparted(a *audience) {
 		return
 	}
 	for _, p := range a.departed {
-		if w, ok := f.subscriberOf(a.deleted.User, a.deleted.Node, p); ok {
+		if w, ok := f.formerSubscriber(a, p); ok {
 			f.notify(*a.deleted, []watcher{w})
 		}
 	}
 	a.departed = nil
+}
+
+// formerSubscriber is subscriberOf for a deleted node. Of a PEP node, a.watchers have been notified as contacts.
+func (f *Feature) formerSubscriber(a *audience, p state.Person) (watcher, bool) {
+	r, holder, n := f.reg.Router().State(), a.deleted.User, a.deleted.Node
+	if n.Service {
+		return f.subscriberOf(holder, n, p)
+	}
+	p.Subscriptions = running(p)
+	contact := slices.ContainsFunc(a.watchers, func(w watcher) bool { return w.jid == p.JID })
+	ok := len(p.Subscriptions) > 0 && n.Config.Is(state.Notifications) && !blocks(r, holder, p.JID) && (p.JID == holder || refusalOf(r, holder, n, p) == nil)
+	return watcher{jid: p.JID, subscribed: p.Subscriptions, contact: contact, capsTold: contact}, ok
 }
 
 // subscriptionFor returns the subscription under which a session is notified now; nil if there is none. One of the
@@ -113,6 +125,7 @@ func (f *Feature) tellSessions(c *router.Ctx, w watcher, n *news) {
 		if s := w.subscriptionFor(at); s != nil {
 			f.count.notified.Add(1)
 			deliver(c, at, n.as(s))
+			advance(c, at, n.time)
 		}
 	}
 }
@@ -124,6 +137,9 @@ const maxReplayed = 20
 // change of the home node it sends the items published since instead: the session may have missed their notifications.
 func (f *Feature) greetSubscriber(c *router.Ctx, at *router.Attached, since time.Time) {
 	r := c.State()
+	if notified := notifiedUntil(at); !since.IsZero() && notified.After(since) {
+		since = notified
+	}
 	for _, node := range state.ServiceNodesOf(r, c.User()) {
 		n, ok := state.GetNode(r, node.Service, node.Name)
 		if !ok || !f.serves(node.Service.Domain) || blocks(r, c.User(), node.Service) {
@@ -131,7 +147,11 @@ func (f *Feature) greetSubscriber(c *router.Ctx, at *router.Attached, since time
 		}
 		w, ok := f.subscriberOf(node.Service, n, state.GetPerson(r, node.Service, n.Name, c.User()))
 		s := w.subscriptionFor(at)
-		if !ok || s == nil || since.IsZero() && n.Config.Get(state.SendLast) != "on_sub_and_presence" {
+		if !ok || s == nil {
+			continue
+		}
+		advanceToLast(c, at, node)
+		if since.IsZero() && n.Config.Get(state.SendLast) != "on_sub_and_presence" {
 			continue
 		}
 		var items []state.Item

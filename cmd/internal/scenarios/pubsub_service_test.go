@@ -163,6 +163,50 @@ func TestPubSubService(t *testing.T) {
 		s.has(page, `jid="dan@partner.example" affiliation="publisher"`, "<last>dan@partner.example</last>")
 		s.lacks(page, `affiliation="owner"`)
 	})
+	withService(t, "domain as outcast", func(s serviceRig) {
+		ban := func(node string) {
+			s.has(s.asOwner("alice", "set", "<affiliations node='"+node+"'><affiliation jid='partner.example' affiliation='outcast'/></affiliations>"), iqAccepted)
+		}
+		s.create("alice", "news", "publish_model=open")
+		s.create("alice", "club", "access_model=authorize")
+		s.subscribe(remoteUser, "news")
+		ban("news")
+		ban("club")
+		s.publish("alice", "news", "1")
+		s.lacks(s.received(remoteUser), "<event")
+		s.has(s.read(remoteUser, "news"), "<forbidden")
+		s.has(s.publish(remoteUser, "news", "2"), "<forbidden")
+		s.has(s.subscribe(remoteUser, "club"), "<forbidden")
+		s.lacks(s.iq(remoteUser, "get", itemsQuery), "<item ")
+		s.has(s.read("bob", "news"), "text of 1")
+		s.setAffiliation("alice", "news", remoteUser, "member")
+		s.has(s.read(remoteUser, "news"), "text of 1")
+	})
+	withService(t, "error conditions", func(s serviceRig) {
+		publish := func(size int) string {
+			return s.ask("alice", "set", "<publish node='n'><item><x xmlns='urn:test'>"+strings.Repeat("x", size)+"</x></item></publish>")
+		}
+		s.has(publish(210_000), "<not-acceptable", "<payload-too-big")
+		s.step("set pubsub.service_max_bytes 102400")
+		s.has(publish(110_000), "<conflict", "<node-full")
+		s.has(s.ask("bob", "set", "<unsubscribe node='n' jid='alice@example.com'/>"), "<forbidden")
+	})
+	withService(t, "planned change of the subscriber's home node", func(s serviceRig) {
+		move := func(home int) {
+			s.step("wait 11s")
+			s.step(fmt.Sprint("home bob ", home))
+			s.step("wait 5s")
+			s.lacks(s.received("bob"), "<event")
+		}
+		move(1)
+		s.publish("alice", "news", "0")
+		s.has(s.subscribe("bob", "news"), "text of 0")
+		move(2)
+		s.publish("alice", "news", "1")
+		s.notified("text of 1", "bob")
+		move(1)
+		move(3)
+	})
 	withService(t, "presence access model", func(s serviceRig) {
 		s.step("befriend alice bob")
 		s.create("alice", "friends", "access_model=presence")

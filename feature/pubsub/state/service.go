@@ -27,7 +27,7 @@ var (
 	MaxServiceBytes = config.Int("pubsub.service_max_bytes", 10<<20, 100<<10, 1<<30, config.Cluster,
 		"Maximum total size of the items in the pubsub service nodes that one user or component has created, in bytes.")
 	MaxSubscribers = config.Int("pubsub.service_max_subscribers", 20_000, 1, 100_000, config.Cluster,
-		"Maximum subscribed or affiliated JIDs per node of the pubsub service.")
+		"Maximum subscribed or affiliated bare JIDs per node of the pubsub service. Each may hold up to 20 subscriptions.")
 )
 
 var (
@@ -248,11 +248,21 @@ func releaseNodes(tx *fsm.Tx, creator string) error {
 	return nil
 }
 
-// DecodeDeparture returns what a service node listed of a JID whose row a change of People has deleted.
+// DecodeArrival returns the JID that a change of People has added to the list of a service node.
+func DecodeArrival(c fsm.Change) (node ServiceNode, who jid.JID, ok bool) {
+	parts := fsm.SplitKey(c.Key)
+	if c.Before != nil || c.After == nil || !isService(parts[0]) {
+		return node, who, false
+	}
+	return ServiceNode{Service: jid.JID{Domain: parts[0]}, Name: parts[1]}, jid.MustParse(parts[2]), true
+}
+
+// DecodeDeparture returns what a node listed of a JID whose row a change of People has deleted. The Service of a PEP
+// node is its account.
 func DecodeDeparture(c fsm.Change) (node ServiceNode, p Person, ok bool) {
 	parts := fsm.SplitKey(c.Key)
-	if c.Before == nil || c.After != nil || !isService(parts[0]) {
+	if c.Before == nil || c.After != nil {
 		return node, p, false
 	}
-	return ServiceNode{Service: jid.JID{Domain: parts[0]}, Name: parts[1]}, personOf(parts[2], c.Before), true
+	return ServiceNode{Service: jid.MustParse(parts[0]), Name: parts[1]}, personOf(parts[2], c.Before), true
 }
