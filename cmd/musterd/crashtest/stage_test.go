@@ -178,22 +178,6 @@ func (s *stage) survivors(hit []*node) []*node {
 	return out
 }
 
-// digests runs the operator's comparison on every node until all tables of all nodes are equal.
-func (s *testCluster) digests(limit time.Duration) string {
-	last := ""
-	for _, n := range s.nodes {
-		ok := eventually(limit, 200*time.Millisecond, func() bool {
-			out, errs, status := n.muster("replication", "status")
-			last = n.name + ": " + out + errs
-			return status == 0
-		})
-		if !ok {
-			return last
-		}
-	}
-	return ""
-}
-
 // first shortens a list for a message.
 func first(list []string) []string {
 	const shown = 8
