@@ -126,7 +126,7 @@ try {
     const other = await browser.newPage(); // its 404 is expected
     await other.goto(console_() + "nothing");
     await other.bringToFront();
-    assert(await other.evaluate(async () => { await refresh(); await refresh(); return document.getElementById("lost").hidden; }));
+    assert(await other.evaluate(async () => { await window.refresh(); await window.refresh(); return document.getElementById("lost").hidden; }));
     await other.close();
   });
   await step("rooms are imported, found and edited", async () => {
