@@ -23,7 +23,7 @@ func (f *Feature) bound(c *router.Ctx) {
 		roster := rosterstate.Items(c.State(), c.User())
 		f.greet(c, roster)
 		if !c.Session.TracksView() {
-			for _, resource := range f.ended(c.User(), roster) {
+			for _, resource := range f.ended(c.User(), roster, state.List(c.State(), c.User())) {
 				hide(c, c.Session, resource.Bare(), resource.Resource)
 			}
 		}
@@ -31,15 +31,14 @@ func (f *Feature) bound(c *router.Ctx) {
 	f.takeHeld(c)
 }
 
-// ended returns the resources of a user and its contacts that became unavailable recently.
-func (f *Feature) ended(user jid.JID, roster []rosterstate.Item) (resources []jid.JID) {
+// ended returns the resources of a user and its contacts that became unavailable recently. blocked is the user's blocklist.
+func (f *Feature) ended(user jid.JID, roster []rosterstate.Item, blocked []jid.JID) (resources []jid.JID) {
 	r := f.reg.Router()
 	for _, item := range roster {
 		gone := r.Hot().Recent(item.Contact)
 		if len(gone) == 0 || !item.Sub.HasTo() || !f.audience.showsEnd(item.Contact, user) {
 			continue
 		}
-		blocked := state.List(r.State(), user)
 		for _, g := range gone {
 			if resource := item.Contact.WithResource(g.Resource); !state.Blocked(blocked, resource) {
 				resources = append(resources, resource)
@@ -55,8 +54,8 @@ func (f *Feature) ended(user jid.JID, roster []rosterstate.Item) (resources []ji
 // Candidates implements session.Presence.
 func (f *Feature) Candidates(user jid.JID) []jid.JID {
 	r := f.reg.Router()
-	roster := rosterstate.Items(r.State(), user)
-	resources := f.ended(user, roster)
+	roster, blocked := rosterstate.Items(r.State(), user), state.List(r.State(), user)
+	resources := f.ended(user, roster, blocked)
 	for _, row := range r.Hot().Heads(user) {
 		resources = append(resources, user.WithResource(row.Resource))
 	}
@@ -65,7 +64,7 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 			continue
 		}
 		for _, row := range r.Hot().Heads(item.Contact) {
-			if resource := item.Contact.WithResource(row.Resource); f.permitted(user, resource) {
+			if resource := item.Contact.WithResource(row.Resource); f.permitted(user, resource, blocked) {
 				resources = append(resources, resource)
 			}
 		}
@@ -75,12 +74,13 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 
 // Visible implements session.Presence.
 func (f *Feature) Visible(client, resource jid.JID) bool {
-	_, available := f.reg.Router().Hot().Row(resource.Bare(), resource.Resource)
-	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource))
+	r := f.reg.Router()
+	_, available := r.Hot().Row(resource.Bare(), resource.Resource)
+	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource, state.List(r.State(), client.Bare())))
 }
 
-// permitted reports whether subscriptions and blocklists let a watcher see a contact's resource.
-func (f *Feature) permitted(watcher, resource jid.JID) bool {
-	blocked, ok := f.audience.shows(resource.Bare(), watcher.Bare())
-	return ok && !state.Blocked(blocked, watcher) && !state.Blocked(state.List(f.reg.Router().State(), watcher.Bare()), resource)
+// permitted reports whether subscriptions and blocklists let a watcher see a contact's resource. blocked is the watcher's blocklist.
+func (f *Feature) permitted(watcher, resource jid.JID, blocked []jid.JID) bool {
+	contactBlocks, ok := f.audience.shows(resource.Bare(), watcher.Bare())
+	return ok && !state.Blocked(contactBlocks, watcher) && !state.Blocked(blocked, resource)
 }
