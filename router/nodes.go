@@ -186,12 +186,9 @@ func (b *births) started(node uint32) {
 	b.at[node] = time.Now()
 }
 
-// of returns when a node's start was learned of; zero for one that ran before this node did.
-func (b *births) of(node uint32) time.Time {
+// age returns for how long a node has been running at least; long, for one that ran before this node did.
+func (b *births) age(node uint32) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.at[node]
+	return time.Since(b.at[node])
 }
-
-// age returns for how long a node has been running at least; long, for one that ran before this node did.
-func (b *births) age(node uint32) time.Duration { return time.Since(b.of(node)) }

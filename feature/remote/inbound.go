@@ -245,7 +245,7 @@ func passing(err error) bool {
 	return fault.Is(err, fault.NoQuorum) || fault.Is(err, fault.Timeout) || fault.Is(err, fault.Unavailable)
 }
 
-// subscription writes a request or an answer of somebody abroad to the log, and passes on what follows.
+// subscription writes a subscription stanza from a remote JID to the log, and passes on what follows.
 func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.Type, done func(c *router.Ctx, err error)) {
 	bare := p.Clone()
 	bare.From, bare.To = c.User(), p.To.Bare()
