@@ -14,10 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/idna"
-
 	"muster/fsm/config"
 	"muster/internal/certs"
+	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/plural"
 )
@@ -161,11 +160,7 @@ func daysInWords(d time.Duration) string {
 func (j *judge) names(leaf *x509.Certificate) {
 	var lacks []string
 	for _, d := range j.f.Domains {
-		ascii, err := idna.Lookup.ToASCII(d)
-		if err != nil {
-			ascii = d
-		}
-		if leaf.VerifyHostname(ascii) != nil {
+		if leaf.VerifyHostname(jid.ASCIIDomain(d)) != nil {
 			lacks = append(lacks, d)
 		}
 	}

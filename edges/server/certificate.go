@@ -9,6 +9,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // judge says why a certificate does not prove that a server speaks for a domain; nil if it does. What it was issued for
@@ -47,7 +48,7 @@ func (s *Server) judgeWith(live *config.Live, chain []*x509.Certificate, domain 
 		}
 		return refuse("its certificate is not valid", err)
 	}
-	if err := leaf.VerifyHostname(asciiDomain(domain)); err != nil {
+	if err := leaf.VerifyHostname(jid.ASCIIDomain(domain)); err != nil {
 		return refuse(certified(leaf)+" and not for "+domain, err)
 	}
 	return nil
@@ -81,7 +82,7 @@ func (s *Server) serverTLS(domain string) *tls.Config {
 // clientTLS is for streams to others.
 func (s *Server) clientTLS(key pair) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, ServerName: asciiDomain(key.remote), NextProtos: []string{"xmpp-server"},
+		MinVersion: tls.VersionTLS12, ServerName: jid.ASCIIDomain(key.remote), NextProtos: []string{"xmpp-server"},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return s.n.Certs.For(key.local), nil },
 		InsecureSkipVerify:   true, // judge decides, by the settings
 	}

@@ -3,8 +3,6 @@ package server
 import (
 	"strings"
 
-	"golang.org/x/net/idna"
-
 	"muster/internal/jid"
 )
 
@@ -14,12 +12,4 @@ func normalDomain(domain string) string {
 		return j.Domain
 	}
 	return strings.ToLower(domain)
-}
-
-// asciiDomain returns a domain with A-labels, as DNS, SNI and certificates have it (RFC 6125 section 6.4.2).
-func asciiDomain(domain string) string {
-	if ascii, err := idna.Lookup.ToASCII(domain); err == nil {
-		return ascii
-	}
-	return domain
 }

@@ -15,6 +15,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/draft"
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // target is an address at which a domain's server may be.
@@ -60,7 +61,7 @@ func (s *Server) targets(ctx context.Context, domain string) ([]target, error) {
 		failed   [2]error
 		lookups  sync.WaitGroup
 	)
-	name := asciiDomain(domain)
+	name := jid.ASCIIDomain(domain)
 	for i, service := range services { // at once: one lookup may time out
 		lookups.Go(func() {
 			var what *net.DNSError

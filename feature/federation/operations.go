@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/idna"
-
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/draft"
@@ -229,7 +227,7 @@ func (f *Feature) webRecords(domain string) (out []Record) {
 			}
 		}
 		for _, address := range all {
-			out = append(out, Record{"_xmppconnect." + zoneName(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
+			out = append(out, Record{"_xmppconnect." + jid.ASCIIDomain(domain) + `. 3600 IN TXT "` + way.name + "=" + address + `"`})
 		}
 	}
 	return out
@@ -260,7 +258,7 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 		if f.r.IsLocalDomain(domain) {
 			out.Records = append(out.Records, f.webRecords(domain)...)
 			if uploads == "true" && uploadURL == "" {
-				out.Records = append(out.Records, uploadRecords(ctx, zoneName(domain), cluster.Nodes(f.r.State()), net.DefaultResolver.LookupNetIP)...)
+				out.Records = append(out.Records, uploadRecords(ctx, jid.ASCIIDomain(domain), cluster.Nodes(f.r.State()), net.DefaultResolver.LookupNetIP)...)
 			}
 		}
 	}
@@ -287,22 +285,14 @@ func records(domains []string, clients func(domain string) bool, nodes []cluster
 					if address = address.Unmap(); address.Is4() {
 						kind = "A"
 					}
-					host = strings.ToLower(n.Name) + "." + zoneName(domains[0])
+					host = strings.ToLower(n.Name) + "." + jid.ASCIIDomain(domains[0])
 					if name := (Record{host + ". 3600 IN " + kind + " " + address.String()}); !slices.Contains(names, name) {
 						names = append(names, name)
 					}
 				}
-				out = append(out, Record{s.name + "._tcp." + zoneName(domain) + ". 3600 IN SRV 10 10 " + port + " " + strings.TrimSuffix(host, ".") + "."})
+				out = append(out, Record{s.name + "._tcp." + jid.ASCIIDomain(domain) + ". 3600 IN SRV 10 10 " + port + " " + strings.TrimSuffix(host, ".") + "."})
 			}
 		}
 	}
 	return append(out, names...)
-}
-
-// zoneName returns a domain as a DNS zone has it, with A-labels.
-func zoneName(domain string) string {
-	if ascii, err := idna.Lookup.ToASCII(domain); err == nil {
-		return ascii
-	}
-	return domain
 }

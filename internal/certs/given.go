@@ -8,9 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/net/idna"
-
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // Upload is a server's certificate as somebody hands it over, in any of the forms that files may have.
@@ -96,8 +95,6 @@ func (s *Set) Give(g *Given) error { return s.main.Give(g) }
 
 // Others reports whether a domain has a certificate of its own, so that the one for everybody need not name it.
 func (s *Set) Others(domain string) bool {
-	if ascii, err := idna.Lookup.ToASCII(domain); err == nil {
-		domain = ascii
-	}
+	domain = jid.ASCIIDomain(domain)
 	return slices.ContainsFunc(*s.others.Load(), func(one *Source) bool { return one.Certificate().Leaf.VerifyHostname(domain) == nil })
 }

@@ -12,9 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/idna"
-
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // Set is all certificates that a node shows: one for everybody, and those of single
@@ -59,9 +58,7 @@ func (s *Set) For(domain string) *tls.Certificate {
 	if len(others) == 0 || domain == "" {
 		return best
 	}
-	if ascii, err := idna.Lookup.ToASCII(domain); err == nil {
-		domain = ascii // as certificates have it
-	}
+	domain = jid.ASCIIDomain(domain)
 	now := time.Now()
 	for i, one := range append([]*Source{s.main}, others...) {
 		c := one.Certificate()
