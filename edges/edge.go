@@ -21,6 +21,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/auth"
 	"muster/internal/certs"
+	"muster/internal/outside"
 	"muster/log"
 	"muster/monitor"
 	"muster/router"
@@ -57,6 +58,7 @@ type Node struct {
 	Auth     *auth.Service
 	Certs    *certs.Set
 	Alarms   *monitor.Alarms
+	Outside  *outside.Hub
 	Logger   *slog.Logger
 	Key      []byte // a secret that this edge has on every node of the cluster
 	Propose  func(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error)

@@ -86,7 +86,7 @@ func (n *Node) edgeNode(label string, logger *slog.Logger) (*edges.Node, error) 
 	}
 	return &edges.Node{
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
-		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms,
+		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms, Outside: n.outside,
 		Logger: logger, Key: key, Propose: proposer{n}.Propose,
 		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
 	}, nil

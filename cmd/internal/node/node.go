@@ -33,6 +33,7 @@ import (
 	"muster/internal/certs"
 	"muster/internal/disk"
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/internal/store"
 	"muster/log"
 	"muster/monitor"
@@ -59,6 +60,7 @@ type Node struct {
 	certs     *certs.Set
 	auth      *auth.Service
 	proxies   *proxy.Trust
+	outside   *outside.Hub
 	clients   *xmpp.Server
 	logins    *history.Book
 	people    people               // of the company's directory
@@ -123,7 +125,7 @@ func Open(o Options) (*Node, error) {
 	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1)}
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openRouter, n.openRetention, n.openServices} {
+	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openOutside, n.openRouter, n.openRetention, n.openServices} {
 		if err := step(); err != nil {
 			n.close()
 			return nil, err

@@ -1,0 +1,98 @@
+package outside
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// connectTimeout bounds the TCP connection and the TLS handshake, each.
+const connectTimeout = 10 * time.Second
+
+// Transport is an HTTP transport that obeys the current proxy settings on every request. Its fields
+// may be adjusted before the first request, except Proxy and OnProxyConnectResponse.
+type Transport struct {
+	*http.Transport
+	hub *Hub
+}
+
+// Transport returns a transport for requests to outside systems. trust verifies the destination, also through a proxy; nil: the system trust store.
+func (h *Hub) Transport(trust *tls.Config) *Transport {
+	if h == nil {
+		h = NewHub(Options{})
+	}
+	return &Transport{hub: h, Transport: &http.Transport{
+		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			via, _ := r.Context().Value(viaKey{}).(*url.URL)
+			return via, nil
+		},
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, r *http.Request, res *http.Response) error {
+			if res.StatusCode == http.StatusOK {
+				return nil
+			}
+			return &proxyRefusal{res.StatusCode, r.Host}
+		},
+	}}
+}
+
+type viaKey struct{}
+
+// proxyRefusal is the proxy's own error response.
+type proxyRefusal struct {
+	status      int
+	destination string
+}
+
+func (r *proxyRefusal) Error() string {
+	if r.status == http.StatusProxyAuthRequired {
+		return "authentication failed (HTTP status 407): check outbound.proxy_user, and set the password with muster integration proxy-password"
+	}
+	return fmt.Sprintf("HTTP status %d for CONNECT %s: allow it at the proxy, or add it to outbound.proxy_bypass", r.status, r.destination)
+}
+
+// RoundTrip implements http.RoundTripper. The proxy is a system of its own, so its rejected password
+// suspends the proxy. For the destination, every failure of the proxy is Temporary.
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	via := t.hub.o.Proxy().route(r.URL)
+	if via == nil {
+		return t.Transport.RoundTrip(r)
+	}
+	var (
+		res  *http.Response
+		err  error
+		sent bool
+	)
+	proxyErr := t.hub.proxy.Try(r.Context(), via.Host, func(ctx context.Context, _ string) error {
+		sent = true
+		res, err = t.Transport.RoundTrip(r.WithContext(context.WithValue(ctx, viaKey{}, via)))
+		if err == nil && res.StatusCode == http.StatusProxyAuthRequired && r.URL.Scheme == "http" {
+			res.Body.Close()
+			err = &proxyRefusal{status: res.StatusCode}
+		}
+		return proxyFailure(err)
+	})
+	if !sent && r.Body != nil {
+		r.Body.Close()
+	}
+	if _, refused := errors.AsType[*proxyRefusal](err); refused || proxyErr != nil && ClassOf(proxyErr) != Refused {
+		return nil, Temporary.Mark(fmt.Errorf("proxy %s: %s", via.Host, describe(proxyErr)))
+	}
+	return res, err
+}
+
+// proxyFailure classifies a request's error from the proxy's point of view.
+func proxyFailure(err error) error {
+	if refusal, ok := errors.AsType[*proxyRefusal](err); ok && refusal.status == http.StatusProxyAuthRequired {
+		return Rejected.Mark(err)
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "proxyconnect" {
+		return op.Err
+	}
+	return Refused.Mark(err) // a matter of one destination
+}
