@@ -4,13 +4,12 @@
 // Callers: package node hands a Manager to the synchronisation. Invariants:
 // the password travels inside TLS only, to a server whose certificate was
 // checked, and is in no error; one request is under way at a time, since the
-// interface answers large ones singly; what the server cannot do now is waited
-// for, and what it refuses comes back as a fault that says what to do.
+// interface answers large ones singly; failures follow the policy of package
+// outside, and come back as a fault that says what to do.
 package axl
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/xml"
 	"fmt"
 	"net/http"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // Person is somebody of the call manager.
@@ -58,25 +58,27 @@ const (
 	overlap   = 50   // of two pages: who goes meanwhile moves the others up
 )
 
-// Client speaks with one server of a call manager. It is for one goroutine.
+// Client talks to one server of a CUCM cluster at a time, and fails over to the others. It is for one goroutine.
 type Client struct {
 	Server  string // host:port
 	Release string // of the call manager: "15.0.1.12900-234"
 	Schema  string // version of the interface that both know
 
+	manager        *Manager
 	user, password string
 	cookies        map[string]*http.Cookie
 	http           *http.Client
+	chosen         time.Time // when Server was chosen; zero: it has not answered yet
+	only           string    // in a connection test, the server to use
 	busy           func(why string)
-	pause          time.Duration // before a busy server is asked again; it doubles
 	page           int
 }
 
 // newClient returns a client that has not asked anything yet.
-func newClient(server, user, password string, trust *tls.Config, busy func(string)) *Client {
-	return &Client{Server: server, user: user, password: password, cookies: map[string]*http.Cookie{}, busy: busy, pause: 2 * time.Second, page: firstPage,
+func (m *Manager) newClient(user, password string, busy func(string)) *Client {
+	return &Client{manager: m, user: user, password: password, cookies: map[string]*http.Cookie{}, busy: busy, page: firstPage,
 		http: &http.Client{
-			Transport:     &http.Transport{TLSClientConfig: trust, TLSHandshakeTimeout: connectTime, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute, ResponseHeaderTimeout: answerTime},
+			Transport:     m.hub.Transport(nil),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the password is for this server
 		}}
 }
@@ -84,17 +86,27 @@ func newClient(server, user, password string, trust *tls.Config, busy func(strin
 // Close ends the connection.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// negotiate finds the newest schema version that both sides know.
-func (c *Client) negotiate(ctx context.Context) error {
+// negotiate connects to a server and finds the newest schema version that both sides know.
+func (c *Client) negotiate(ctx context.Context, server string) error {
+	how, err := trust(server, c.manager.account().Certificate)
+	if err != nil {
+		return fault.New(fault.NotAcceptable, "callmanager.connect", server, err.Error())
+	}
+	c.Close()
+	clear(c.cookies)
+	c.Server, c.chosen, c.http.Transport = server, time.Time{}, c.manager.hub.Transport(how)
 	var answer struct {
 		Version string `xml:"return>componentVersion>version"`
 	}
 	for _, v := range versions {
 		c.Schema = v
-		err := c.call(ctx, "getCCMVersion", "", &answer)
+		err := c.ask(ctx, "getCCMVersion", "", &answer)
 		if err == nil {
-			c.Release = strings.TrimSpace(answer.Version)
+			c.Release, c.chosen = strings.TrimSpace(answer.Version), time.Now()
 			return nil
+		}
+		if outside.ClassOf(err) == outside.Refused { // not an item: this server is of no use
+			return outside.Temporary.Mark(err)
 		}
 		if !isRefusedVersion(err) {
 			return err

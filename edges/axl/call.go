@@ -7,21 +7,23 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // Limits of a request.
 const (
-	connectTime = 10 * time.Second
-	answerTime  = 2 * time.Minute // until an answer begins: large ones are gathered first
-	patience    = 10 * time.Minute
-	maxPause    = 30 * time.Second
-	maxAnswer   = 64 << 20 // bytes; the interface itself stops at 8 MB
+	requestTime = 30 * time.Second // for a whole request and its response
+	bulkTime    = 3 * time.Minute  // the same for pages of lists and SQL queries, which CUCM gathers first
+	patience    = 10 * time.Minute // for which a request is repeated while CUCM is throttling
+	stickiness  = 15 * time.Minute // for which a fallback server is kept: each switch costs a full synchronization
+	maxAnswer   = 64 << 20         // bytes; the interface itself stops at 8 MB
 )
 
 // Codes of the interface's faults.
@@ -80,38 +82,85 @@ func tooLarge(err error) (rows int, ok bool) {
 func isBusy(err error) bool {
 	var s status
 	var r *refusal
-	return errors.As(err, &s) && s == http.StatusServiceUnavailable || errors.As(err, &r) && strings.Contains(strings.ToLower(r.Text), "memory allocation consumed")
+	return errors.As(err, &s) && (s == http.StatusServiceUnavailable || s == http.StatusTooManyRequests) || errors.As(err, &r) && strings.Contains(strings.ToLower(r.Text), "memory allocation consumed")
 }
 
-// call carries out an operation, and waits while the server is busy. body is what stands in the operation's element.
+// call carries out an operation; body is the content of its element. While all servers are busy, it waits.
 func (c *Client) call(ctx context.Context, operation, body string, answer any) error {
-	until := time.Now().Add(patience)
-	for pause := c.pause; ; pause = min(2*pause, maxPause) {
-		err := c.ask(ctx, operation, body, answer)
+	return c.exchange(ctx, func(ctx context.Context) error {
+		reflect.ValueOf(answer).Elem().SetZero() // an earlier attempt may have read a part
+		return c.ask(ctx, operation, body, answer)
+	})
+}
+
+// exchange runs a request under the failure policy.
+func (c *Client) exchange(ctx context.Context, request func(context.Context) error) error {
+	attempt := func(ctx context.Context, server string) error {
+		if server != c.Server || c.chosen.IsZero() {
+			if err := c.negotiate(ctx, server); err != nil {
+				return err
+			}
+		}
+		return request(ctx)
+	}
+	system := c.manager.system
+	if c.only != "" {
+		return asFault(system.Try(ctx, c.only, attempt))
+	}
+	for until := time.Now().Add(patience); ; {
+		err := c.failover(ctx, attempt)
+		pause := system.Delay()
 		if !isBusy(err) || time.Now().Add(pause).After(until) {
-			return c.explain(operation, err)
+			return asFault(err)
 		}
 		if c.busy != nil {
-			c.busy("CUCM is throttling requests; retrying in " + pause.String())
+			c.busy("CUCM is throttling requests; retrying in " + pause.Round(time.Second).String())
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return c.explain(operation, err)
+		if system.Wait(ctx) != nil {
+			return err
 		}
 	}
+}
+
+// failover tries a recently chosen server first, and otherwise the servers in their configured order.
+func (c *Client) failover(ctx context.Context, attempt func(context.Context, string) error) error {
+	if time.Since(c.chosen) < stickiness {
+		ctx = outside.Prefer(ctx, c.Server)
+	}
+	return c.manager.system.Do(ctx, attempt)
+}
+
+// asFault explains an error that the policy returned instead of an attempt.
+func asFault(err error) error {
+	suspended, ok := errors.AsType[*outside.SuspendedError](err)
+	switch {
+	case ok:
+		return &fault.Error{Code: fault.Unauthorized, Op: "callmanager.connect", Text: suspended.Error(), Err: err}
+	case errors.Is(err, outside.ErrOff):
+		return fault.New(fault.NotFound, "callmanager.connect", "", "CUCM is not configured: set callmanager.servers")
+	}
+	return err
 }
 
 // ask carries out an operation once. Each log-in costs the server a session: it is kept by its cookies, until the server has forgotten it.
 func (c *Client) ask(ctx context.Context, operation, body string, answer any) error {
+	limit := c.manager.requestTime
+	if operation == "executeSQLQuery" || strings.Contains(body, "<skip>") {
+		limit = bulkTime
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	known := len(c.cookies) > 0
-	err := c.send(ctx, operation, body, answer)
+	err := c.send(limited, operation, body, answer)
 	var s status
 	if known && errors.As(err, &s) && (s == http.StatusNotFound || s == http.StatusUnauthorized) {
 		clear(c.cookies)
-		err = c.send(ctx, operation, body, answer)
+		err = c.send(limited, operation, body, answer)
 	}
-	return err
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("no complete response to %s within %s", operation, limit)
+	}
+	return c.explain(operation, err)
 }
 
 func (c *Client) send(ctx context.Context, operation, body string, answer any) error {
@@ -145,9 +194,17 @@ func (c *Client) send(ctx context.Context, operation, body string, answer any) e
 	}
 	if res.StatusCode != http.StatusOK && res.StatusCode != http.StatusInternalServerError {
 		_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 64<<10)) // so that the connection can be used again
-		return status(res.StatusCode)
+		err := outside.FromStatus(res.StatusCode, res.Header, status(res.StatusCode))
+		if err == nil || outside.ClassOf(err) == outside.Refused { // AXL refuses items with SOAP faults; a 403 or 404 concerns the service
+			return status(res.StatusCode)
+		}
+		return err
 	}
-	return read(io.LimitReader(res.Body, maxAnswer), answer)
+	err = read(io.LimitReader(res.Body, maxAnswer), answer)
+	if _, refused := codeOf(err); refused && !isBusy(err) {
+		return outside.Refused.Mark(err)
+	}
+	return err
 }
 
 // read takes the content of an envelope: what was asked for, or a fault.
@@ -201,12 +258,12 @@ func (c *Client) explain(operation string, err error) error {
 	case errors.As(err, &s):
 		switch s {
 		case http.StatusUnauthorized:
-			code, text = fault.Unauthorized, "CUCM "+c.Server+" rejected the user name or the password: check callmanager.user, and set the password with muster sync password"
+			code, text = fault.Unauthorized, "CUCM "+c.Server+" rejected the user name or the password: check callmanager.user, and set the password with muster sync password"+c.manager.hint
 		case http.StatusForbidden:
 			code, text = fault.Forbidden, "the user "+c.user+" has no AXL access on CUCM "+c.Server+": add it to a group with the role Standard AXL API Access"
 		case http.StatusNotFound:
 			code, text = fault.NotFound, c.Server+" has no AXL service: activate the Cisco AXL Web Service on that server, or specify another port"
-		case http.StatusServiceUnavailable:
+		case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 			text = "CUCM " + c.Server + " is busy, possibly with a bulk job: try again in a few minutes"
 		default:
 			text = "CUCM " + c.Server + " responded with " + s.Error()

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/url"
 	"strings"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // Step is something that was tried with a server, and how it went.
@@ -27,6 +29,7 @@ const examineTime = 15 * time.Second
 func (m *Manager) Examine(ctx context.Context) []Step {
 	servers, _ := parseServers(m.account().Servers) // they were checked when they were set
 	all := []Step{}
+	ctx = outside.AsTest(ctx)
 	for _, server := range servers {
 		m.examine(ctx, server, func(what string, do func(context.Context) (string, error)) bool {
 			ctx, cancel := context.WithTimeout(ctx, examineTime)
@@ -47,6 +50,11 @@ func (m *Manager) Examine(ctx context.Context) []Step {
 }
 
 func (m *Manager) examine(ctx context.Context, server string, step func(string, func(context.Context) (string, error)) bool) {
+	if via := m.hub.Via(&url.URL{Scheme: "https", Host: server}); via != "" {
+		step("proxy", func(context.Context) (string, error) { return via, nil })
+		m.examineInterface(server, step)
+		return
+	}
 	host, port, _ := net.SplitHostPort(server)
 	addresses := []string{host}
 	if net.ParseIP(host) == nil && !step("DNS", func(ctx context.Context) (_ string, err error) {
@@ -81,17 +89,23 @@ func (m *Manager) examine(ctx context.Context, server string, step func(string, 
 	}) {
 		return
 	}
-	m.examineInterface(server, how, step)
+	m.examineInterface(server, step)
 }
 
 // examineInterface tells what the server's answer to one request says of each step.
-func (m *Manager) examineInterface(server string, how *tls.Config, step func(string, func(context.Context) (string, error)) bool) {
+func (m *Manager) examineInterface(server string, step func(string, func(context.Context) (string, error)) bool) {
 	user, password, missing := m.login()
-	c := newClient(server, user, password, how, nil)
+	c := m.newClient(user, password, nil)
+	c.only = server
 	defer c.Close()
 	var answer error
 	if !step("HTTP", func(ctx context.Context) (string, error) {
-		if answer = c.negotiate(ctx); fault.Is(answer, fault.Unauthorized) || fault.Is(answer, fault.Forbidden) || answer == nil {
+		if missing != nil { // an anonymous request, whose rejection says nothing about credentials
+			answer = c.negotiate(ctx, server)
+		} else {
+			answer = c.exchange(ctx, func(context.Context) error { return nil })
+		}
+		if fault.Is(answer, fault.Unauthorized) || fault.Is(answer, fault.Forbidden) || answer == nil {
 			return "the AXL service responds", nil
 		}
 		return "", answer

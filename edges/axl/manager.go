@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // Account says how a call manager is reached.
@@ -21,18 +23,47 @@ type Manager struct {
 	account func() Account
 	secret  func() (string, error)
 	hint    string // after "muster sync password"
+
+	hub         *outside.Hub
+	system      *outside.System
+	requestTime time.Duration
 }
+
+func newManager(account func() Account, secret func() (string, error), hint string) *Manager {
+	m := &Manager{account: account, secret: secret, hint: hint, requestTime: requestTime}
+	return m.Track(nil, "", m.Config)
+}
+
+// Track registers the CUCM cluster of that name ("": the default one) with the node's hub, and returns m.
+// current must return the saved configuration even after m has been replaced.
+func (m *Manager) Track(hub *outside.Hub, name string, current func() outside.Config) *Manager {
+	m.hub = hub
+	m.system = hub.System(outside.Spec{Name: strings.TrimSuffix("cucm-"+name, "-"), Test: "muster sync preflight", Config: current,
+		Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second}, OwnAlarm: true})
+	return m
+}
+
+// Config returns the servers and credentials for the failure policy.
+func (m *Manager) Config() outside.Config {
+	a := m.account()
+	servers, _ := parseServers(a.Servers) // checked when they were set
+	secret, _ := m.secret()               // Connect reports an unreadable one
+	return outside.Config{Servers: servers, Credentials: a.User + "\x00" + secret}
+}
+
+// Polling is outside.System.Polling for this CUCM cluster.
+func (m *Manager) Polling() (stop func()) { return m.system.Polling() }
 
 // New returns the call manager that the settings describe. secret is the password of callmanager.user; "" if none is set.
 func New(live *config.Live, secret func() (string, error)) *Manager {
-	return &Manager{func() Account {
+	return newManager(func() Account {
 		return Account{live.String(setServers), live.String(setUser), live.String(setCertificate)}
-	}, secret, ""}
+	}, secret, "")
 }
 
 // NewFurther returns a call manager that has a name.
 func NewFurther(name string, a Account, secret func() (string, error)) *Manager {
-	return &Manager{func() Account { return a }, secret, " --callmanager " + name}
+	return newManager(func() Account { return a }, secret, " --callmanager "+name)
 }
 
 // Check says what is wrong with an account.
@@ -85,20 +116,10 @@ func (m *Manager) Connect(ctx context.Context, busy func(why string)) (*Client, 
 	if err != nil {
 		return nil, fault.New(fault.NotAcceptable, "callmanager.connect", "", err.Error())
 	}
-	var first error
-	for _, server := range servers {
-		how, err := trust(server, a.Certificate)
-		if err != nil {
-			return nil, fault.New(fault.NotAcceptable, "callmanager.connect", server, err.Error())
-		}
-		c := newClient(server, user, password, how, busy)
-		if err = c.negotiate(ctx); err == nil {
-			return c, nil
-		}
+	c := m.newClient(user, password, busy)
+	if err := c.exchange(ctx, func(context.Context) error { return nil }); err != nil {
 		c.Close()
-		if first == nil {
-			first = err
-		}
+		return nil, err
 	}
-	return nil, first
+	return c, nil
 }

@@ -92,7 +92,10 @@ func (f *follower) session(ctx context.Context) (err error) {
 	}
 }
 
-func (f *follower) interval() time.Duration { return f.r.Live().Duration(setInterval) }
+func (f *follower) interval() time.Duration { return Interval(f.r.Live()) }
+
+// Interval returns the time between two polls for changes.
+func Interval(live *config.Live) time.Duration { return live.Duration(setInterval) }
 
 // round reads everybody once, then follows the changes for a day or until somebody wants everything read again.
 func (f *follower) round(ctx context.Context, src Source) error {

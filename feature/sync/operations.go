@@ -211,7 +211,7 @@ func (f *Feature) statusOf(p progress) *Status {
 		out.Problems = append(out.Problems, Problem{"", p.Homes})
 	}
 	switch {
-	case p.Doing != "":
+	case p.Doing != "" || p.Waits != "":
 		out.State, out.Text = StateWorking, textSyncWorking.Text(p.text())
 	case p.Error != "":
 		out.State, out.Text = StateFailing, textSyncFailing.Text(p.Since.Local().Format("2006-01-02 15:04:05"), p.Error)

@@ -93,6 +93,7 @@ type Source interface {
 type CallManager interface {
 	All() map[string]string // by name a text that changes with the settings; "" names that of the settings
 	Connect(ctx context.Context, name string, busy func(why string)) (Source, error)
+	Polling(name string) (stop func()) // declares that this node is expected to reach it regularly
 	Examine(ctx context.Context) []Step
 	Check(m state.Manager) error // what is wrong with a further one
 	// Seal encrypts a secret for the log; name is where it will stand.
@@ -196,6 +197,7 @@ func (f *Feature) begin(ctx context.Context, name string) (end func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer f.cm.Polling(name)()
 		one.follow(ctx)
 	}()
 	return func() {

@@ -146,7 +146,11 @@ func (s *System) order(ctx context.Context, c Config) (order []string, err error
 	for _, name := range c.Servers {
 		v := s.servers[name]
 		if v == nil || !now.Before(v.next) {
-			order = append(order, name)
+			if ctx.Value(preferKey{}) == name {
+				order = slices.Insert(order, 0, name)
+			} else {
+				order = append(order, name)
+			}
 			continue
 		}
 		if s.spec.Load().Eager && RetryAfter(v.err) == 0 {
@@ -341,6 +345,13 @@ func (s *System) Polling() (stop func()) {
 			}
 		}
 	})
+}
+
+type preferKey struct{}
+
+// Prefer makes Do start with that server unless it is backing off, for callers that have a session there.
+func Prefer(ctx context.Context, server string) context.Context {
+	return context.WithValue(ctx, preferKey{}, server)
 }
 
 type (

@@ -22,8 +22,12 @@ func (p phoneSystem) each(fn func(name string, m *axl.Manager)) {
 		fn("", p.first)
 	}
 	for _, m := range state.Managers(p.n.machine) {
-		fn(m.Name, axl.NewFurther(m.Name, account(m), func() (string, error) { return p.Open(callmanager.SecretOf(m.Name)) }))
+		fn(m.Name, p.track(m.Name, p.further(m)))
 	}
+}
+
+func (p phoneSystem) further(m state.Manager) *axl.Manager {
+	return axl.NewFurther(m.Name, account(m), func() (string, error) { return p.Open(callmanager.SecretOf(m.Name)) })
 }
 
 func account(m state.Manager) axl.Account {
@@ -46,7 +50,9 @@ var _ callmanager.CallManager = phoneSystem{}
 func (n *Node) openCallManager() {
 	for _, f := range n.o.Features {
 		if s, ok := f.(*callmanager.Feature); ok {
-			s.Use(phoneSystem{axl.New(n.live, func() (string, error) { return vault{n}.Open(callmanager.SecretName) }), vault{n}})
+			p := phoneSystem{vault: vault{n}}
+			p.first = p.track("", p.saved(""))
+			s.Use(p)
 			n.sync = s
 		}
 	}
@@ -70,7 +76,7 @@ func (s source) SyncFacts() monitor.SyncFacts {
 // Examine implements callmanager.CallManager.
 func (p phoneSystem) Examine(ctx context.Context) []callmanager.Step {
 	steps := []callmanager.Step{}
-	p.first = axl.New(p.n.live.With(draft.Settings(ctx)), func() (string, error) { return draft.Secret(ctx, callmanager.SecretName, p.Open) })
+	p.first = p.track("", axl.New(p.n.live.With(draft.Settings(ctx)), func() (string, error) { return draft.Secret(ctx, callmanager.SecretName, p.Open) }))
 	p.each(func(_ string, m *axl.Manager) {
 		for _, s := range m.Examine(ctx) {
 			steps = append(steps, callmanager.Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
