@@ -81,6 +81,7 @@ const (
 	DomainRemove      Kind = 21
 	SettingSet        Kind = 22
 	SettingReset      Kind = 23
+	IntegrationPause  Kind = 24
 	BalanceOrder      Kind = 26
 	UserCreate        Kind = 30
 	UserUpdate        Kind = 31
@@ -187,6 +188,7 @@ var kinds = []KindInfo{
 	{DomainRemove, "domain.remove", "fsm/config", Control, 1, false, false},
 	{SettingSet, "setting.set", "fsm/config", Control, 1, false, false},
 	{SettingReset, "setting.reset", "fsm/config", Control, 1, false, false},
+	{IntegrationPause, "integration.suspend", "feature/integrations/state", Control, 5, false, true},
 	{BalanceOrder, "assign.balance", "fsm/cluster", Control, 1, false, false},
 	{UserCreate, "user.create", "fsm/user", Control, 1, false, false},
 	{UserUpdate, "user.update", "fsm/user", Control, 1, false, false},

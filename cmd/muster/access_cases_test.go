@@ -149,6 +149,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"calendar.person":   {{in: object{"user": alice, "calendar": "off"}, prepare: first("calendar.person", object{"user": alice, "calendar": "on"})}},
 		"calls.secret":      {{in: object{"secret": testSecret}}},
 
+		"integration.proxy-password": {{in: password}},
+		"integration.resume":         {{in: object{"system": "proxy"}, shows: "not suspended"}},
+
 		"certs.check":  {{in: cert, cli: "certs check " + certFiles, web: uploadCert}},
 		"certs.forget": {{cli: "certs forget", web: "POST certificates/forget", prepare: first("certs.install", cert)}},
 		"certs.install": {{in: cert, cli: "certs install " + certFiles, prepare: func(c *accessCase) {

@@ -43,21 +43,22 @@ func (c *cli) addOperations(all []operation.Operation) {
 
 // groupHelp describes the command groups that consist only of declared operations.
 var groupHelp = map[string]string{
-	"audit":      "Read the audit log.",
-	"calendar":   "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",
-	"calls":      "Manage the TURN secret for audio and video calls.",
-	"component":  "List external components (XEP-0114).",
-	"directory":  "Manage LDAP authentication, groups and account polling.",
-	"endpoint":   "Publish presence for users from external sources.",
-	"federation": "Show and test XMPP federation (s2s).",
-	"file":       "Manage uploaded files and file storage.",
-	"phone":      "Manage users' SIP credentials and directory numbers.",
-	"presence":   "Show, explain and override composed presence.",
-	"pubsub":     "Manage users' PEP data and the nodes of the pubsub service.",
-	"role":       "Manage administrative roles.",
-	"push":       "Show the push services of mobile clients.",
-	"sip":        "Show and test SIP trunks and presence gateways.",
-	"token":      "Manage REST API tokens.",
+	"audit":       "Read the audit log.",
+	"calendar":    "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",
+	"calls":       "Manage the TURN secret for audio and video calls.",
+	"component":   "List external components (XEP-0114).",
+	"directory":   "Manage LDAP authentication, groups and account polling.",
+	"endpoint":    "Publish presence for users from external sources.",
+	"federation":  "Show and test XMPP federation (s2s).",
+	"file":        "Manage uploaded files and file storage.",
+	"integration": "Show the status of outside systems, and manage the outbound proxy.",
+	"phone":       "Manage users' SIP credentials and directory numbers.",
+	"presence":    "Show, explain and override composed presence.",
+	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",
+	"role":        "Manage administrative roles.",
+	"push":        "Show the push services of mobile clients.",
+	"sip":         "Show and test SIP trunks and presence gateways.",
+	"token":       "Manage REST API tokens.",
 }
 
 // summary says what a group can do: "Create, list, show."

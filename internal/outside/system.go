@@ -230,7 +230,9 @@ func (s *System) admit(test *test, fingerprint string) error {
 		if err, ok := test.rejected.Load(s); ok {
 			return Rejected.Mark(fmt.Errorf("not tried again, to avoid an account lockout: %w", err.(error)))
 		}
-		return nil
+		if !test.routine {
+			return nil
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -355,15 +357,24 @@ func Prefer(ctx context.Context, server string) context.Context {
 }
 
 type (
-	testKey struct{}
-	test    struct{ rejected sync.Map } // *System → error
+	testKey    struct{}
+	routineKey struct{}
+	test       struct {
+		rejected sync.Map // *System → error
+		routine  bool
+	}
 )
 
 // AsTest marks an administrator's connection test. Its attempts ignore backoff and suspension, but
 // stop after one rejection. Unless the context carries a draft, results are recorded and a success
 // ends the suspension, so run only exchanges that use the credentials through the System.
 func AsTest(ctx context.Context) context.Context {
-	return context.WithValue(ctx, testKey{}, new(test))
+	return context.WithValue(ctx, testKey{}, &test{routine: ctx.Value(routineKey{}) != nil})
+}
+
+// AsRoutine makes the tests under ctx respect a suspension. It is for checks that run whenever a page is opened.
+func AsRoutine(ctx context.Context) context.Context {
+	return context.WithValue(ctx, routineKey{}, true)
 }
 
 func testOf(ctx context.Context) *test {

@@ -21,6 +21,7 @@ import (
 	"muster/feature/entitytime"
 	"muster/feature/federation"
 	"muster/feature/files"
+	"muster/feature/integrations"
 	"muster/feature/last"
 	"muster/feature/message"
 	"muster/feature/multicast"
@@ -99,6 +100,7 @@ func Features(release string) []router.Feature {
 		audit.New(),
 		notify.New(),
 		backups.New(),
+		integrations.New(),
 		directory.New(),
 		callmanager.New(),
 		staff,

@@ -4,6 +4,7 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 
+	"muster/feature/integrations"
 	"muster/internal/outside"
 )
 
@@ -14,6 +15,9 @@ func (n *Node) openOutside() error {
 		return err
 	}
 	o := outside.Options{Node: n.identity.Name, Key: key}
+	for _, f := range partsAs[*integrations.Feature](n) {
+		f.Configure(&o, n.machine, n.live, vault{n})
+	}
 	n.outside = outside.NewHub(o)
 	for _, f := range partsAs[outside.User](n) {
 		f.UseOutside(n.outside)

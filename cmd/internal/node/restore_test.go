@@ -135,6 +135,8 @@ var otherTables = map[string]string{
 	"cluster.secrets":  "restoredSecrets",
 	"user.remote":      "no operation writes it yet",
 
+	"integrations.suspensions": "ends within outbound.credentials_pause",
+
 	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history": "the nodes are new",
 	"message.sessions message.inputs message.ended message.refusals":                                                                                                "client sessions end",
 	"user.tombstones sync.about notify.open notify.cursors":                                                                                                         "progress of background work, which continues",
@@ -149,7 +151,8 @@ var growingTables = strings.Fields("audit.count files.trail notify.events messag
 // restoredSecrets has, for each stored secret, the operation that sets it.
 var restoredSecrets = map[string]string{
 	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret",
-	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
+	"outbound.proxy": "integration.proxy-password",
+	"ldap.bind":      "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
 	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", pki.SecretFakeSalt: "",
 }
@@ -162,6 +165,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test d
 var keyUsers = strings.Fields(`
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
+	cmd/internal/node/outside.go feature/integrations/operations.go
 	edges/http/console/session.go edges/server/component.go edges/server/dialback.go edges/sip/auth.go edges/xmpp/authenticate.go edges/xmpp/tokens.go
 	feature/backups/destination.go feature/backups/operations.go feature/calendar/operations.go feature/calls/calls.go feature/directory/directory.go
 	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sync/operations.go`)

@@ -25,7 +25,8 @@ type integrationPage struct {
 	Configured bool
 	Alarms     []monitor.Alarm
 	Status     *operationView
-	NoStatus   string // why the status is unavailable
+	Servers    *operationView // of its system
+	NoStatus   string         // why the status is unavailable
 	Sections   []formSection
 	Overrides  []nodeValue
 	CanTest    bool
@@ -93,6 +94,9 @@ func (in integration) alarmsOf(active []monitor.Alarm) []monitor.Alarm {
 		key := name + "\n" + strings.TrimPrefix(a.Reason, "on "+strings.TrimPrefix(a.Name, name+"@")+": ")
 		repeated := seen[key]
 		seen[key] = true
+		if kind, system, _ := strings.Cut(name, "/"); in.owns(system) && (kind == "credentials-rejected" || kind == "no-recent-success") {
+			return repeated
+		}
 		return repeated || !slices.ContainsFunc(in.alarms, func(prefix string) bool { return strings.HasPrefix(a.Name, prefix) })
 	})
 }
@@ -189,6 +193,9 @@ func (q *request) showIntegration(page *integrationPage) error {
 		if page.Status, err = q.runWith(q.Context(), page.in.status, nil); err != nil {
 			page.NoStatus = fault.Public(err)
 		}
+	}
+	if page.Configured && page.in.system != "" && q.mayRun(systemStatus) {
+		page.Servers, _ = q.runWith(q.Context(), systemStatus, map[string][]string{"system": {page.in.system}}) // the page is useful without it
 	}
 	for _, name := range page.in.tasks {
 		if o, err := q.operation(name); err == nil && q.may(o.Role) {

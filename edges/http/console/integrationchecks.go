@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/monitor"
 )
 
@@ -21,7 +22,7 @@ const (
 
 // integrationFindings checks every configured integration: its alarms, and a connection test if the reader may run it.
 func (q *request) integrationFindings(active []monitor.Alarm) []finding {
-	ctx, cancel := context.WithTimeout(q.Context(), checkTime)
+	ctx, cancel := context.WithTimeout(outside.AsRoutine(q.Context()), checkTime)
 	defer cancel()
 	var checks []func() finding
 	for _, in := range integrations {
@@ -30,7 +31,7 @@ func (q *request) integrationFindings(active []monitor.Alarm) []finding {
 		}
 		title := q.texts.say("integration." + in.name)
 		base := finding{Group: "integrations", Level: well, URL: Root + in.path(), Link: title, Fix: q.texts.say("check.integrationfix")}
-		if len(in.alarms) > 0 {
+		if len(in.alarms) > 0 && in.status != systemStatus { // systemFindings covers the shared alarms
 			checks = append(checks, func() finding { return q.alarmFinding(base, in.alarmsOf(active)) })
 		}
 		if in.name == "turn" {
@@ -58,8 +59,9 @@ func (q *request) integrationFindings(active []monitor.Alarm) []finding {
 	for i, check := range checks {
 		running.Go(func() { all[i] = check() })
 	}
+	systems := q.systemFindings(ctx)
 	running.Wait()
-	return all
+	return append(all, systems...)
 }
 
 func (q *request) alarmFinding(f finding, alarms []monitor.Alarm) finding {

@@ -8,6 +8,7 @@ type integration struct {
 	switches []string // it is configured if one of these settings differs from its default
 	sections []section
 	alarms   []string // prefixes of its alarms' names
+	system   string   // its name in package outside: the page shows that system's servers and alarms
 
 	status    string // operation whose output is shown and refreshed; it must be cheap and not audited
 	test      string // operation behind "Test connection"; it reads unsaved values through package draft
@@ -39,6 +40,7 @@ var secrets = map[string]secret{
 	"secret.ldap":         {"ldap.bind", "directory.password", "password", "", ""},
 	"secret.cucm":         {"callmanager.password", "sync.password", "password", "", ""},
 	"secret.calendar":     {"calendar.password", "calendar.password", "password", "", ""},
+	"secret.proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", ""},
 	"secret.turn":         {"calls.turn", "calls.secret", "secret", "", ""},
 	"secret.bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget"},
 	"secret.copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget"},
@@ -57,6 +59,7 @@ var integrations = []integration{
 			{"users", []string{"directory.base", "directory.filter", "directory.make_accounts"}},
 			{"groups", []string{"directory.groups_base", "directory.groups"}},
 		},
+		system: "ldap",
 		status: "directory.groups", test: "directory.test", testInput: "user", check: "directory.test",
 		tasks: []string{"directory.test", "directory.sync", "directory.poll", "directory.suspended", "directory.accept"},
 		forms: []string{"features/directory", "do/directory."},
@@ -67,6 +70,7 @@ var integrations = []integration{
 			{"connection", []string{"callmanager.servers", "callmanager.certificate", "callmanager.user", "secret.cucm"}},
 			{"synchronization", []string{"callmanager.domain", "callmanager.interval", "callmanager.assignment", "callmanager.write_assignment"}},
 		},
+		system: "cucm",
 		status: "sync.status", test: "sync.preflight", check: "sync.preflight",
 		tasks: []string{"sync.preflight", "sync.now", "sync.confirm", "sync.resolve", "sync.forget", "sync.connect", "sync.password", "sync.disconnect"},
 		forms: []string{"features/sync", "do/sync."},
@@ -89,6 +93,7 @@ var integrations = []integration{
 			{"microsoft365", []string{"calendar.tenant", "calendar.login"}},
 			{"icalendar", []string{"calendar.url"}},
 		},
+		system: "calendar",
 		status: "calendar.status", test: "calendar.test", testInput: "user", check: "calendar.test",
 		tasks: []string{"calendar.test", "calendar.person"},
 		forms: []string{"features/calendar", "do/calendar."},
@@ -166,6 +171,13 @@ var integrations = []integration{
 		test:  "alarm.test",
 		tasks: []string{"alarm.history"},
 		forms: []string{"features/alarm", "do/alarm."},
+	},
+	{
+		name: "outbound", area: "outbound", alarms: []string{"credentials-rejected/", "no-recent-success/"},
+		sections: []section{{"proxy", []string{"outbound.proxy", "outbound.proxy_bypass", "outbound.proxy_user", "secret.proxy"}}},
+		status:   systemStatus,
+		tasks:    []string{"integration.resume"},
+		forms:    []string{"features/integration", "do/integration."},
 	},
 }
 

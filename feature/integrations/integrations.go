@@ -1,0 +1,99 @@
+// Package integrations is the cluster's side of package outside: the outbound proxy settings, the
+// replicated suspensions, and the status, alarms and metrics of every registered system.
+//
+// Callers: package node builds its outside.Hub from Configure. Invariant: the proxy password is
+// sealed before it is logged, and appears in no output.
+package integrations
+
+import (
+	"context"
+	"time"
+
+	"muster/feature/integrations/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/metric"
+	"muster/internal/outside"
+	"muster/monitor"
+	"muster/router"
+)
+
+const secretProxy = "outbound.proxy"
+
+var (
+	setProxy = config.String("outbound.proxy", "", outside.CheckProxyURL, config.Node,
+		"HTTP proxy for requests to CUCM (AXL), calendar servers, S3 and webhooks: http://proxy.example.com:3128. Empty: connect directly.")
+	setProxyUser = config.String("outbound.proxy_user", "", nil, config.Cluster,
+		"User name for Basic authentication at outbound.proxy. Set its password with muster integration proxy-password. Empty: no authentication.")
+	setBypass = config.String("outbound.proxy_bypass", "", outside.CheckBypass, config.Node,
+		"Destinations that are reached without outbound.proxy: domains (with their subdomains), IP addresses and CIDR ranges, such as corp.example.com,10.0.0.0/8. Empty: none.").List(config.Commas)
+	setPause = config.Duration("outbound.credentials_pause", outside.DefaultPause, time.Minute, 24*time.Hour, config.Cluster,
+		"Time for which no node uses credentials that an outside system has rejected, unless they are changed. Keep it above the reset interval of your account lockout policy.")
+)
+
+// Vault stores the cluster's secrets.
+type Vault interface {
+	router.Sealer
+	Open(name string) (string, error)
+}
+
+// Feature reports on the outside systems.
+type Feature struct {
+	router *router.Router
+	vault  Vault
+	hub    *outside.Hub
+}
+
+var (
+	_ router.Feature   = (*Feature)(nil)
+	_ outside.User     = (*Feature)(nil)
+	_ monitor.Reporter = (*Feature)(nil)
+	_ metric.Source    = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New() *Feature { return &Feature{} }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "integrations" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+// UseOutside implements outside.User.
+func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
+	reg.OnAskNode(askStatus, f.answerStatus)
+	reg.OnAskNode(askResume, f.answerResume)
+	return nil
+}
+
+// Configure connects a hub's options to the settings and the control log. It is called before Setup.
+func (f *Feature) Configure(o *outside.Options, r fsm.Reader, live *config.Live, vault Vault) {
+	f.vault = vault
+	o.Store = store{f, r}
+	o.Pause = func() time.Duration { return live.Duration(setPause) }
+	o.Proxy = func() outside.Proxy {
+		p := outside.Proxy{URL: live.String(setProxy), User: live.String(setProxyUser), Bypass: live.String(setBypass)}
+		if p.URL != "" && p.User != "" {
+			p.Password, _ = vault.Open(secretProxy) // without it, the proxy's 407 names the remedy
+		}
+		return p
+	}
+}
+
+type store struct {
+	f *Feature
+	r fsm.Reader
+}
+
+// Load implements outside.Store.
+func (s store) Load(system string) outside.Suspension { return state.Get(s.r, system) }
+
+// Save implements outside.Store. It fails without a quorum and below cluster version 5.
+func (s store) Save(ctx context.Context, system string, record outside.Suspension) error {
+	return s.f.router.Propose(ctx, state.SuspendEntry(system, record))
+}

@@ -1,0 +1,57 @@
+package integrations
+
+import (
+	"cmp"
+	"time"
+
+	"muster/internal/metric"
+	"muster/internal/outside"
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+var (
+	alarmRejected = monitor.DeclareAlarm("credentials-rejected/SYSTEM", monitor.Critical,
+		"An outside system rejected Muster's credentials. To avoid an account lockout, no node uses them until they change or `outbound.credentials_pause` ends.",
+		"Set the correct credentials. If you fixed the account in the outside system instead, run `muster integration resume SYSTEM`.")
+	alarmStale = monitor.DeclareAlarm("no-recent-success/SYSTEM", monitor.Warning,
+		"No exchange with an outside system has succeeded for longer than expected. Muster keeps its data and retries.",
+		"See the last error with `muster integration status SYSTEM`.")
+
+	textRejected = phrase.New("alarm.credentials-rejected.reason", "%s rejected the credentials: %s. To avoid an account lockout, they are not retried for now. Set the correct credentials, or fix the account and run muster integration resume %s")
+	textStale    = phrase.New("alarm.no-recent-success.reason", "no exchange with %s has succeeded since %s UTC: %s. Retrying; diagnose with %s")
+)
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	for _, s := range f.hub.Statuses() {
+		switch {
+		case s.State == outside.Suspended:
+			all = append(all, monitor.Alarm{Name: alarmRejected + s.Name, Severity: monitor.Critical, Since: s.Since,
+				Reason: textRejected.Text(s.Name, s.LastError, s.Name)})
+		case s.State == outside.Stale && !s.OwnAlarm:
+			all = append(all, monitor.Alarm{Name: alarmStale + s.Name, Severity: monitor.Warning, Since: s.Since,
+				Reason: textStale.Text(s.Name, s.Since.UTC().Format(time.DateTime), cmp.Or(s.LastError, noResponse), cmp.Or(s.Test, "muster integration status "+s.Name))})
+		}
+	}
+	return all
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() (all []metric.Sample) {
+	for _, s := range f.hub.Statuses() {
+		system := metric.Label{Name: "system", Value: s.Name}
+		all = append(all, metric.Gauge("muster_integration_suspended", "1 while an outside system's credentials are not used because it rejected them.", metric.Flag(s.State == outside.Suspended), system))
+		if !s.LastSuccess.IsZero() {
+			all = append(all, metric.Gauge("muster_integration_success_age_seconds", "Time since this node's last successful exchange with an outside system.", time.Since(s.LastSuccess).Seconds(), system))
+		}
+		for class, n := range s.Counts {
+			all = append(all, metric.Counter("muster_integration_exchanges_total", "Exchanges with an outside system, by result: ok, temporary, credentials-rejected or item-refused.",
+				float64(n), system, metric.Label{Name: "result", Value: outside.Class(class).String()}))
+		}
+		for _, v := range s.Servers {
+			all = append(all, metric.Gauge("muster_integration_server_failing", "1 if the last exchange with a server of an outside system failed.", metric.Flag(v.Error != ""), system, metric.Label{Name: "server", Value: v.Name}))
+		}
+	}
+	return all
+}

@@ -1,0 +1,60 @@
+// Package state records which outside systems have rejected their credentials, so that no node uses them again.
+//
+// Callers: the integrations feature proposes and reads. Invariants: a system has at most one
+// record, the latest; a record holds a keyed hash of the credentials, never the credentials.
+package state
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/feature/integrations/state/integrationspb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/outside"
+	"muster/log"
+)
+
+// maxRecord bounds a record, in bytes: a reason of outside.MaxReason, a host name and some short fields.
+const maxRecord = 2048
+
+var suspensions = fsm.NewTable("integrations.suspensions").Since(5) // system → Suspension
+
+// Module returns the module of suspensions.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:     "feature/integrations/state",
+		Tables:   []*fsm.Table{suspensions},
+		Handlers: map[log.Kind]fsm.Handler{log.IntegrationPause: suspend},
+	}
+}
+
+// SuspendEntry stores a system's record, unless a later one exists.
+func SuspendEntry(system string, s outside.Suspension) *log.Entry {
+	return log.New(log.IntegrationPause, &integrationspb.Suspension{
+		System: fsm.Text(system), Fingerprint: s.Fingerprint, At: s.At.UnixMilli(), Node: fsm.Text(s.Node), Reason: fsm.Text(s.Reason)})
+}
+
+// Get returns a system's record; the zero value if there is none.
+func Get(r fsm.Reader, system string) outside.Suspension {
+	var row integrationspb.Suspension
+	if value, ok := r.Get(suspensions, []byte(system)); !ok || proto.Unmarshal(value, &row) != nil {
+		return outside.Suspension{}
+	}
+	return outside.Suspension{Fingerprint: row.Fingerprint, At: time.UnixMilli(row.At), Node: row.Node, Reason: row.Reason}
+}
+
+func suspend(tx *fsm.Tx, e *log.Entry) error {
+	var body integrationspb.Suspension
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if body.System == "" || proto.Size(&body) > maxRecord {
+		return fault.New(fault.BadRequest, "integration.suspend", "", "the record names no system or is too long")
+	}
+	if time.UnixMilli(body.At).After(Get(tx, body.System).At) {
+		tx.Save(suspensions, []byte(body.System), &integrationspb.Suspension{Fingerprint: body.Fingerprint, At: body.At, Node: body.Node, Reason: body.Reason})
+	}
+	return nil
+}

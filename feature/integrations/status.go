@@ -1,0 +1,145 @@
+package integrations
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/outside"
+	"muster/internal/phrase"
+)
+
+const (
+	askStatus  = "integration.status"
+	askTimeout = 3 * time.Second
+	noResponse = "no response"
+)
+
+var (
+	textNone    = phrase.New("integration.none", "No matching outside system is configured.")
+	textWorking = phrase.New("integration.working", "No server is failing.")
+	textFailing = phrase.New("integration.failing", "Needs attention: %s.")
+	textSilent  = phrase.New("integration.silent", "%s No response from these nodes: %s.")
+)
+
+// Query selects systems.
+type Query struct {
+	System string `json:"system" arg:"" optional:"" help:"Show only this system, such as ldap or cucm."`
+}
+
+// Status is the state of the outside systems across the cluster.
+type Status struct {
+	Text    string   `json:"text"`
+	Servers []Server `json:"servers"`
+}
+
+// Server is one server of a system, as one node sees it.
+type Server struct {
+	System  string        `json:"system"`
+	Server  string        `json:"server"`
+	Node    string        `json:"node"`
+	State   outside.State `json:"state"`
+	Success time.Time     `json:"last_success,omitzero"`
+	Age     string        `json:"age"` // of Success: "1m30s"
+	Retry   time.Time     `json:"next_attempt,omitzero"`
+	Problem string        `json:"problem"`
+}
+
+func (s Server) failing() bool { return s.State != outside.Idle && s.State != outside.Healthy }
+
+// refusalShown is how long the status mentions a refused item.
+const refusalShown = time.Hour
+
+// rowsOf returns a row for each server of a system.
+func rowsOf(s outside.Status, now time.Time) (rows []Server) {
+	for _, v := range s.Servers {
+		row := Server{System: s.Name, Server: v.Name, State: outside.Idle, Success: v.LastSuccess.Truncate(time.Second), Problem: v.Error}
+		if !v.LastSuccess.IsZero() {
+			row.State, row.Age = outside.Healthy, now.Sub(v.LastSuccess).Round(time.Second).String()
+		}
+		if v.Retry.After(now) {
+			row.Retry = v.Retry.Truncate(time.Second)
+		}
+		switch {
+		case s.State == outside.Suspended:
+			row.State, row.Retry, row.Problem = s.State, s.Until.Truncate(time.Second), s.LastError
+		case s.State == outside.Stale:
+			row.State, row.Problem = s.State, cmp.Or(v.Error, s.LastError, noResponse)
+		case v.Error != "":
+			row.State = outside.Failing
+		case row.State == outside.Healthy && now.Sub(s.RefusedAt) < refusalShown:
+			row.Problem = "last refused item: " + s.LastRefusal
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (f *Feature) answerStatus([]byte) []byte {
+	var rows []Server
+	for _, s := range f.hub.Statuses() {
+		rows = append(rows, rowsOf(s, time.Now())...)
+	}
+	body, _ := json.Marshal(rows) // strings and times
+	return body
+}
+
+func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := f.router.AskNodes(ctx, askStatus, nil)
+	answers[f.router.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
+	var rows []Server
+	var silent []string
+	for _, n := range cluster.Nodes(f.router.State()) {
+		var its []Server
+		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
+			silent = append(silent, n.Name)
+		}
+		for _, row := range its {
+			if row.Node = n.Name; q.System == "" || strings.HasPrefix(row.System+"-", strings.ToLower(q.System)+"-") {
+				rows = append(rows, row)
+			}
+		}
+	}
+	out := summarize(rows)
+	if len(silent) > 0 {
+		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
+	}
+	return out, nil
+}
+
+// summarize omits the nodes that have not used a system, unless no node has.
+func summarize(rows []Server) *Status {
+	slices.SortStableFunc(rows, func(a, b Server) int { return cmp.Compare(a.System, b.System) })
+	used, usedOn, first := map[string]bool{}, map[[2]string]bool{}, map[string]string{}
+	var failing []string
+	for _, row := range rows {
+		first[row.System] = cmp.Or(first[row.System], row.Node)
+		if row.State != outside.Idle {
+			used[row.System], usedOn[[2]string{row.System, row.Node}] = true, true
+		}
+		if row.failing() {
+			failing = append(failing, row.System)
+		}
+	}
+	out := &Status{Text: textWorking.Text(), Servers: []Server{}}
+	for _, row := range rows {
+		if usedOn[[2]string{row.System, row.Node}] {
+			out.Servers = append(out.Servers, row)
+		} else if !used[row.System] && row.Node == first[row.System] {
+			row.Node = ""
+			out.Servers = append(out.Servers, row)
+		}
+	}
+	if len(rows) == 0 {
+		out.Text = textNone.Text()
+	} else if len(failing) > 0 {
+		out.Text = textFailing.Text(strings.Join(slices.Compact(failing), ", "))
+	}
+	return out
+}
