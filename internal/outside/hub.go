@@ -45,7 +45,7 @@ func NewHub(o Options) *Hub {
 		o.Proxy = func() Proxy { return Proxy{} }
 	}
 	h := &Hub{o: o, systems: map[string]*System{}}
-	h.proxy = h.System(Spec{Name: ProxyName, Config: h.proxyConfig})
+	h.proxy = h.System(Spec{Name: ProxyName, Config: h.proxyConfig, PerNode: true})
 	return h
 }
 

@@ -117,7 +117,11 @@ func (h *Hub) proxyConfig() Config {
 	if err != nil {
 		return Config{}
 	}
-	return Config{Servers: []string{address}, Credentials: p.User + "\x00" + p.Password}
+	c := Config{Servers: []string{address}, Credentials: p.User + "\x00" + p.Password}
+	if p.User == "" || p.Password == "" { // no account can be locked, so another proxy is tried at once
+		c.Credentials += address
+	}
+	return c
 }
 
 // Via returns the HOST:PORT of the proxy through which a URL is reached; "" for a direct connection.

@@ -77,7 +77,7 @@ func (s *System) Status() Status {
 		out.State, out.Since = Failing, s.waiting
 	case failing > 0:
 		out.State = Degraded
-	case s.accepted:
+	case s.accepted || working > 0:
 		out.State = Healthy
 	}
 	return out

@@ -24,6 +24,8 @@ type Spec struct {
 	Eager bool
 	// OwnAlarm says that the integration has an older alarm for a lack of success, so the shared one is not raised.
 	OwnAlarm bool
+	// PerNode says that nodes may have different servers for the same account. A suspension then depends on the credentials alone.
+	PerNode bool
 }
 
 // Config is a system's current configuration. Changing Servers or Credentials ends all backoff and any suspension.
@@ -44,7 +46,8 @@ type System struct {
 	spec atomic.Pointer[Spec]
 
 	mu          sync.Mutex
-	fingerprint string // of the configuration that the next four fields are about
+	fingerprint string // of the configuration that the next five fields are about
+	names       []string
 	servers     map[string]*server
 	accepted    bool      // the credentials have worked since they were last changed or rejected
 	waiting     time.Time // since when a success is due; zero: none is
@@ -75,12 +78,18 @@ type server struct {
 
 // config returns the current configuration, and resets the state if it has changed.
 func (s *System) config() (c Config, fingerprint string) {
-	c = s.spec.Load().Config()
-	fingerprint = s.hub.fingerprint(s.name, c)
+	spec := s.spec.Load()
+	c = spec.Config()
+	identity := c
+	if spec.PerNode {
+		identity.Servers = nil
+	}
+	fingerprint = s.hub.fingerprint(s.name, identity)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if fingerprint != s.fingerprint {
+	if fingerprint != s.fingerprint || !slices.Equal(c.Servers, s.names) {
 		old := s.servers
+		s.names = slices.Clone(c.Servers)
 		s.fingerprint, s.servers, s.accepted, s.waiting, s.last = fingerprint, map[string]*server{}, false, time.Time{}, failure{}
 		for _, name := range c.Servers {
 			s.servers[name] = &server{probe: make(chan struct{}, 1)}
@@ -127,7 +136,7 @@ func (s *System) Try(ctx context.Context, server string, exchange func(ctx conte
 // reply. Check Suspended before starting one.
 func (s *System) Record(server string, err error) {
 	_, fingerprint := s.config()
-	s.record(fingerprint, server, err)
+	s.record(fingerprint, server, err, false)
 }
 
 // order returns the servers to try, or why there is none.
@@ -171,12 +180,14 @@ func (s *System) order(ctx context.Context, c Config) (order []string, err error
 const probeWait = 2 * time.Second
 
 func (s *System) attempt(ctx context.Context, c Config, fingerprint, name string, exchange func(context.Context, string) error) error {
-	test := testOf(ctx)
-	if test == nil && c.Credentials != "" {
-		defer s.awaitProbe(ctx, name)()
-	}
-	if err := s.admit(test, fingerprint); err != nil {
-		return err
+	test, anonymous := testOf(ctx), ctx.Value(anonymousKey{}) != nil
+	if !anonymous {
+		if test == nil && c.Credentials != "" {
+			defer s.awaitProbe(ctx, name)()
+		}
+		if err := s.admit(test, fingerprint); err != nil {
+			return err
+		}
 	}
 	limited := ctx
 	if c.Timeout > 0 {
@@ -191,9 +202,10 @@ func (s *System) attempt(ctx context.Context, c Config, fingerprint, name string
 	if test != nil && ClassOf(err) == Rejected {
 		test.rejected.Store(s, err)
 	}
-	if abandoned := ClassOf(err) == Temporary && errors.Is(ctx.Err(), context.Canceled); !abandoned && !draft.In(ctx) {
-		s.record(fingerprint, name, err)
-		if test != nil && err == nil {
+	blameless := ClassOf(err) == Temporary && (errors.Is(ctx.Err(), context.Canceled) || ctx.Value(optionalKey{}) != nil)
+	if !blameless && !draft.In(ctx) {
+		s.record(fingerprint, name, err, anonymous)
+		if test != nil && err == nil && !anonymous {
 			s.Resume()
 		}
 	}
@@ -245,7 +257,10 @@ func (s *System) admit(test *test, fingerprint string) error {
 	return nil
 }
 
-func (s *System) record(fingerprint, name string, err error) {
+func (s *System) record(fingerprint, name string, err error, anonymous bool) {
+	if _, notAttempted := errors.AsType[*SuspendedError](err); notAttempted {
+		return
+	}
 	now, class := s.hub.o.Now(), ClassOf(err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -262,7 +277,7 @@ func (s *System) record(fingerprint, name string, err error) {
 			s.refusal = failure{err, now}
 		}
 		*v = server{success: now, probe: v.probe}
-		s.success, s.accepted, s.waiting, s.last = now, true, time.Time{}, failure{}
+		s.success, s.accepted, s.waiting, s.last = now, s.accepted || !anonymous, time.Time{}, failure{}
 		if s.pollers > 0 {
 			s.waiting = now
 		}
@@ -347,37 +362,4 @@ func (s *System) Polling() (stop func()) {
 			}
 		}
 	})
-}
-
-type preferKey struct{}
-
-// Prefer makes Do start with that server unless it is backing off, for callers that have a session there.
-func Prefer(ctx context.Context, server string) context.Context {
-	return context.WithValue(ctx, preferKey{}, server)
-}
-
-type (
-	testKey    struct{}
-	routineKey struct{}
-	test       struct {
-		rejected sync.Map // *System → error
-		routine  bool
-	}
-)
-
-// AsTest marks an administrator's connection test. Its attempts ignore backoff and suspension, but
-// stop after one rejection. Unless the context carries a draft, results are recorded and a success
-// ends the suspension, so run only exchanges that use the credentials through the System.
-func AsTest(ctx context.Context) context.Context {
-	return context.WithValue(ctx, testKey{}, &test{routine: ctx.Value(routineKey{}) != nil})
-}
-
-// AsRoutine makes the tests under ctx respect a suspension. It is for checks that run whenever a page is opened.
-func AsRoutine(ctx context.Context) context.Context {
-	return context.WithValue(ctx, routineKey{}, true)
-}
-
-func testOf(ctx context.Context) *test {
-	t, _ := ctx.Value(testKey{}).(*test)
-	return t
 }
