@@ -73,7 +73,7 @@ func (d *Directory) Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]
 		return nil, p.untrusting
 	}
 	for batch := range slices.Chunk(users, accountBatch) {
-		if err := p.readWith(ctx, d.login(p), func(l *link) error { return p.readAccounts(l, batch, states) }); err != nil {
+		if err := d.search(ctx, p, func(l *link) error { return p.readAccounts(l, batch, states) }); err != nil {
 			return nil, &fault.Error{Code: fault.Unavailable, Op: "directory.accounts", Text: plainly(err).Error(), Err: err}
 		}
 	}

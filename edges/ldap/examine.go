@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 )
 
 // Step is something that was tried with a server, and how it went.
@@ -28,6 +29,7 @@ type Step struct {
 // address) it ends before the search, without a password before that is tried.
 func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) []Step {
 	p := d.plan()
+	ctx = outside.AsTest(ctx)
 	var all []Step
 	for _, s := range p.servers {
 		tell := reporter(func(step string, took time.Duration, result string, err error) {
@@ -65,19 +67,21 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 		return
 	}
 	defer func() { go l.Close() }()
-	if p.pattern == "" {
-		if err = tell.step("search account", func() (string, error) { return orAnonymous(p.account), d.login(p)(l) }); err != nil {
+	login := func() error {
+		return d.system.Try(ctx, s.String(), func(context.Context, string) error { return d.bind(p, l) })
+	}
+	if p.pattern == "" || p.account != "" {
+		if err = tell.step("search account", func() (string, error) { return orAnonymous(p.account), login() }); err != nil {
 			return
 		}
+	}
+	if p.pattern == "" {
 		if tell.step("user search base", func() (string, error) { return p.checkUserBase(l) }) != nil {
 			return
 		}
 	}
 	if p.groups != "" || p.groupsBase != p.base {
 		err := tell.step("group search base", func() (string, error) {
-			if err := d.login(p)(l); err != nil { // not done yet if users bind directly
-				return "", err
-			}
 			_, err := p.probe(l, setGroupsBase.Name(), p.groupsBase, cmp.Or(p.groups, "(objectClass=*)"))
 			return p.groupsBase, err
 		})
@@ -96,7 +100,7 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 	if err != nil || password == "" {
 		return
 	}
-	tell.step("password", func() (string, error) { return "accepted", judge(who, l.Bind(name, password)) })
+	tell.step("password", func() (string, error) { return "accepted", p.judge(who, l.Bind(name, password)) })
 }
 
 // checkUserBase fails unless the user filter matches at least one entry under the search base.

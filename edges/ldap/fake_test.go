@@ -32,6 +32,7 @@ type fake struct {
 	direct bool     // TLS from the first byte
 	most   int      // entries of one search; 0: no limit
 	mute   bool     // it takes connections, and says nothing
+	result int      // if set, the result code of every bind and search
 	conns  []net.Conn
 }
 
@@ -157,6 +158,9 @@ func (f *fake) bind(dn, password string) (int, string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.binds = append(f.binds, dn+"\x00"+password)
+	if f.result != 0 {
+		return f.result, ""
+	}
 	for _, p := range f.people {
 		if p.dn == dn && (p.password == password || password == "") {
 			if p.refusal != "" {
@@ -172,8 +176,15 @@ func (f *fake) bind(dn, password string) (int, string) {
 func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 	base, scope := op.Children[0].Value.(string), op.Children[1].Value.(int64)
 	f.mu.Lock()
-	people, most, sent := slices.Clone(f.people), f.most, 0
+	people, most, sent, result := slices.Clone(f.people), f.most, 0, f.result
 	f.mu.Unlock()
+	if strings.HasSuffix(base, "dc=child,dc=corp") {
+		result = ldap.LDAPResultReferral
+	}
+	if result != 0 {
+		f.answer(c, id, ldap.ApplicationSearchResultDone, result, "")
+		return
+	}
 	if strings.HasPrefix(base, "ou=nope,") {
 		f.answer(c, id, ldap.ApplicationSearchResultDone, ldap.LDAPResultNoSuchObject, "")
 		return

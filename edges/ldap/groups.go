@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 )
 
 // Limits of reading groups.
@@ -37,8 +39,9 @@ type roll struct {
 	mu     sync.Mutex // held while somebody reads
 	plan   *plan
 	began  time.Time
-	people map[string]string // DN, as folded writes it → user name; "" for what is nobody
-	groups map[string]listed // by id
+	people map[string]string          // DN, as folded writes it → user name; "" for what is nobody
+	groups map[string]listed          // by id
+	skip   func(dn string, why error) // reports an entry that the server refuses
 }
 
 // listed is a group as it was read.
@@ -75,7 +78,13 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	if anew || r.plan != p || time.Since(r.began) > fullAfter {
 		r.plan, r.began, r.people, r.groups = p, time.Now(), map[string]string{}, map[string]listed{}
 	}
-	err := p.readWith(ctx, d.login(p), func(l *link) error { return r.read(l, tell) })
+	err := d.search(ctx, p, func(l *link) error {
+		r.skip = func(dn string, why error) {
+			d.o.Logger.Warn("directory_entry_skipped", "dn", dn, "error", why)
+			d.system.Record(l.server.String(), outside.Refused.Mark(fmt.Errorf("%s: %w", dn, why)))
+		}
+		return r.read(l, tell)
+	})
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "directory.groups", Text: "LDAP groups cannot be read: " + plainly(err).Error(), Err: err}
 	}
@@ -98,7 +107,7 @@ func (r *roll) read(l *link, tell func(people, groups int)) error {
 	}); isLimit(err) {
 		return errLimit
 	} else if err != nil {
-		return explained(err)
+		return err
 	}
 	for id := range r.groups { // order: any
 		if !there[id] {
@@ -107,8 +116,11 @@ func (r *roll) read(l *link, tell func(people, groups int)) error {
 	}
 	for i, e := range changed {
 		g, err := readGroup(l, e)
-		if err != nil {
-			return explained(err)
+		if isWithheld(err) { // the group keeps the members that were last read
+			r.skip(e.DN, err)
+			continue
+		} else if err != nil {
+			return err
 		}
 		r.groups[idOf(e)] = g
 		tell(len(r.people), len(r.groups)-len(changed)+i+1)
@@ -116,11 +128,16 @@ func (r *roll) read(l *link, tell func(people, groups int)) error {
 	return r.findPeople(l, tell)
 }
 
-var errLimit = errors.New("the LDAP size limit for directory.bind_dn was exceeded: raise it, or narrow directory.groups (OpenLDAP: limits dn.exact=\"…\" size=unlimited)")
+var errLimit = outside.Refused.Mark(errors.New("the LDAP size limit for directory.bind_dn was exceeded: raise it, or narrow directory.groups (OpenLDAP: limits dn.exact=\"…\" size=unlimited)"))
 
 // isLimit reports whether a server gave less than there is.
 func isLimit(err error) bool {
 	return ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultTimeLimitExceeded, ldap.LDAPResultAdminLimitExceeded)
+}
+
+// isWithheld reports whether a server refuses one entry: it is in another domain of the forest (RFC 4511 section 4.1.10), or not readable.
+func isWithheld(err error) bool {
+	return ldap.IsErrorAnyOf(err, ldap.LDAPResultReferral, ldap.LDAPResultInsufficientAccessRights)
 }
 
 // idOf returns what an entry keeps when it is renamed or moved.
@@ -194,7 +211,7 @@ func (r *roll) findPeople(l *link, tell func(people, groups int)) error {
 	if all {
 		err := r.readPeople(l, r.plan.base, ldap.ScopeWholeSubtree, func() { tell(len(r.people), len(r.groups)) })
 		if all = !isLimit(err); all && err != nil {
-			return explained(err)
+			return err
 		}
 	}
 	for key, dn := range missing { // order: any
@@ -202,8 +219,10 @@ func (r *roll) findPeople(l *link, tell func(people, groups int)) error {
 			continue
 		}
 		if !all {
-			if err := r.readPeople(l, dn, ldap.ScopeBaseObject, func() {}); err != nil && !ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultInsufficientAccessRights) {
-				return explained(err)
+			if err := r.readPeople(l, dn, ldap.ScopeBaseObject, func() {}); isWithheld(err) {
+				r.skip(dn, err)
+			} else if err != nil && !ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax) {
+				return err
 			}
 		}
 		if len(r.people)%pageSize == 0 {
@@ -222,7 +241,7 @@ func (r *roll) knows(key string) bool {
 	return ok
 }
 
-var errCrowd = errors.New("the LDAP directory has more than a million users under directory.base")
+var errCrowd = outside.Refused.Mark(errors.New("the LDAP directory has more than a million users under directory.base"))
 
 func (r *roll) readPeople(l *link, base string, scope int, more func()) error {
 	search := ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, 0, 0, false, "(&"+strings.NewReplacer("{user}", "*", "{address}", "*", "{domain}", "*").Replace(r.plan.filter)+r.plan.active+")",

@@ -25,6 +25,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 	"muster/monitor"
 )
 
@@ -40,10 +41,11 @@ func init() { ber.MaxPacketLengthBytes = maxAnswer }
 
 // Options are what a Directory needs.
 type Options struct {
-	Live   *config.Live
-	Secret func() (string, error) // the password of the account that searches; "": none is set
-	Alarms *monitor.Alarms        // hears of servers that do not answer; nil: nobody does
-	Logger *slog.Logger           // nil: slog.Default
+	Live    *config.Live
+	Secret  func() (string, error) // the password of the account that searches; "": none is set
+	Alarms  *monitor.Alarms        // hears of servers that do not answer; nil: nobody does
+	Outside *outside.Hub           // nil: failures are tracked by this Directory alone
+	Logger  *slog.Logger           // nil: slog.Default
 
 	// Epoch returns a value that changes when a user's login is revoked, which invalidates cached results; may be nil.
 	Epoch func(who jid.JID) uint64
@@ -54,6 +56,7 @@ type Options struct {
 // Directory is a company's directory as the settings describe it. While they name no server it does nothing.
 type Directory struct {
 	o      Options
+	system *outside.System
 	places chan struct{}
 	memory memory
 	cards  cards
@@ -71,7 +74,9 @@ func New(o Options) *Directory {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Directory{o: o, places: make(chan struct{}, maxChecks), memory: newMemory(), reading: reading{places: make(chan struct{}, maxReads)}}
+	d := &Directory{o: o, places: make(chan struct{}, maxChecks), memory: newMemory(), reading: reading{places: make(chan struct{}, maxReads)}}
+	d.system = o.Outside.System(d.spec())
+	return d
 }
 
 // Person is what the directory tells of somebody; either may be empty.
@@ -130,8 +135,8 @@ func (d *Directory) Check(ctx context.Context, who jid.JID, password string) (Pe
 	}
 	name, person, err := d.find(ctx, p, who)
 	if err == nil {
-		err = p.ask(ctx, nil, func(l *link) error { return l.Bind(name, password) })
-		err = judge(who, err)
+		err = d.ask(ctx, p, nil, func(l *link) error { return l.Bind(name, password) })
+		err = p.judge(who, err)
 		d.observe(ctx, p, who, person.account, err)
 	}
 	if err != nil && !fault.Is(err, fault.Unauthorized) && !fault.Is(err, fault.Gone) && !fault.Is(err, fault.Forbidden) {
@@ -154,7 +159,7 @@ func (d *Directory) find(ctx context.Context, p *plan, who jid.JID) (name string
 		return name, person, nil
 	}
 	var found *ldap.SearchResult
-	err = p.ask(ctx, d.login(p), func(l *link) (err error) {
+	err = d.ask(ctx, p, d.login(p), func(l *link) (err error) {
 		found, err = l.Search(p.search(who))
 		return err
 	})
@@ -183,33 +188,8 @@ func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string,
 	return e.DN, person, nil
 }
 
-// unusable is what people are told while the directory does not let this server search.
-const unusable = "the LDAP directory is unavailable: ask your administrator"
-
 func unknown(who jid.JID) error {
 	return fault.New(fault.Unauthorized, "directory.find", who.String(), "no such user in the LDAP directory")
-}
-
-// login returns what logs a connection in as the account that searches.
-func (d *Directory) login(p *plan) func(*link) error {
-	return func(l *link) error {
-		if p.account == "" {
-			return nil
-		}
-		secret, err := d.o.Secret()
-		if err == nil && secret == "" {
-			err = errors.New("the LDAP search account has no password: set it with muster directory password")
-		}
-		if err == nil {
-			if err = l.Bind(p.account, secret); isLost(err) {
-				return err
-			}
-		}
-		if err != nil {
-			return &fault.Error{Code: fault.Unavailable, Op: "directory.login", Subject: p.account, Text: unusable, Err: explained(err)}
-		}
-		return nil
-	}
 }
 
 // reasons are what Active Directory says in a refusal, as "data 52e". It says the ones with a code only to who knows the password.
@@ -229,7 +209,7 @@ var reasons = map[string]struct {
 }
 
 // judge says what the directory's answer to a password means.
-func judge(who jid.JID, err error) error {
+func (p *plan) judge(who jid.JID, err error) error {
 	switch {
 	case err == nil || !fault.Is(err, fault.Internal): // right, or a fault of our own
 		return err
@@ -241,16 +221,9 @@ func judge(who jid.JID, err error) error {
 			}
 		}
 		return fault.New(fault.Unauthorized, "directory.check", who.String(), "wrong password (rejected by LDAP)")
-	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultInappropriateAuthentication):
+	case ldap.IsErrorWithCode(err, ldap.LDAPResultInappropriateAuthentication), // the entry has no password
+		p.pattern != "" && ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax): // after a search, the entry is known to exist
 		return unknown(who)
 	}
 	return &fault.Error{Code: fault.Unavailable, Op: "directory.check", Subject: who.String(), Text: unusable, Err: err}
-}
-
-// explained replaces a refusal by what it says to people.
-func explained(err error) error {
-	if ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
-		return errors.New("the LDAP server rejected directory.bind_dn or its password: set the password with muster directory password (" + err.Error() + ")")
-	}
-	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 	"muster/internal/person"
 )
 
@@ -131,34 +132,14 @@ func (d *Directory) read(ctx context.Context, p *plan, fn func(*link) error) err
 	case <-ctx.Done():
 		return errSlow()
 	}
-	err := p.readWith(ctx, d.login(p), fn)
+	err := d.search(ctx, p, fn)
 	switch {
-	case isLost(err):
+	case outside.ClassOf(err) == outside.Temporary:
 		d.reading.rest(err, d.o.Logger)
 	case err != nil && !isLimit(err):
 		d.reading.refused(err, d.o.Logger)
 	}
 	return err
-}
-
-// readWith is ask for what does not matter to log-ins: no server is said to be away because of it.
-func (p *plan) readWith(ctx context.Context, login func(*link) error, fn func(*link) error) error {
-	last := error(lost{errSlow()})
-	for _, s := range p.servers {
-		if _, _, err := s.state(); err != nil {
-			last = lost{err}
-			continue // the watch sees when it is back
-		}
-		err := s.use(ctx, p, login, fn)
-		if ctx.Err() != nil {
-			return lost{errSlow()}
-		}
-		if !isLost(err) {
-			return err
-		}
-		last = err
-	}
-	return last
 }
 
 func errSlow() error {
@@ -228,7 +209,7 @@ func (p *plan) matching(domain string, terms map[string]string) string {
 		}
 		b.WriteString("(|")
 		for _, a := range attributes {
-			b.WriteString("(" + a + "=" + first + ldap.EscapeFilter(terms[field]) + "*)")
+			b.WriteString("(" + a + "=" + first + ldap.EscapeFilter(jid.Unescape(terms[field])) + "*)")
 		}
 		b.WriteString(")")
 	}

@@ -111,7 +111,7 @@ func TestSlowDirectory(t *testing.T) {
 	if !w.reading.rests() {
 		t.Error("the next one has to wait, too")
 	}
-	if _, _, err := w.plan().servers[0].state(); err != nil {
+	if err := w.system.Status().Servers[0].Error; err != "" {
 		t.Errorf("log-ins pass the server over: %v", err)
 	}
 	r, _ := w.cards.get(bob)

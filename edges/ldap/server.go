@@ -3,7 +3,6 @@ package ldap
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -11,14 +10,13 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // Limits of connections to a server.
 const (
-	maxIdle   = 8                // that wait for the next log-in
-	idleTime  = time.Minute      // after which one is not trusted any more: directories and load balancers close it
-	awayPause = 10 * time.Second // in which a server that did not answer is not asked for log-ins
+	maxIdle  = 8           // that wait for the next log-in
+	idleTime = time.Minute // after which one is not trusted any more: directories and load balancers close it
 )
 
 // server is one of the directory's, with the connections to it that are open.
@@ -26,16 +24,17 @@ type server struct {
 	address
 	trust *tls.Config
 
-	mu   sync.Mutex
-	idle []*link
-	err  error     // why it does not answer; nil: it does, as far as anybody knows
-	away time.Time // since when
-	next time.Time // when it may be asked again
+	binding chan struct{} // held during a bind of the search account that may be rejected
+
+	mu    sync.Mutex
+	idle  []*link
+	bound time.Time // when the search account last bound
 }
 
 // link is a connection. What it is logged in as changes with each password that is checked.
 type link struct {
 	*ldap.Conn
+	server *server
 	search bool // logged in as the account that searches
 	used   time.Time
 }
@@ -96,7 +95,7 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 		return nil, err
 	}
 	conn.SetTimeout(timeout)
-	return &link{Conn: conn}, raw.SetDeadline(time.Time{})
+	return &link{Conn: conn, server: s}, raw.SetDeadline(time.Time{})
 }
 
 // idleLink returns a connection that waits, of the wanted sort; nil if there is none.
@@ -138,109 +137,43 @@ func (s *server) close() {
 	s.idle = nil
 }
 
-// use calls fn with a connection. One that waited may have died meanwhile: then fn is called again with a new one.
-func (s *server) use(ctx context.Context, p *plan, login func(*link) error, fn func(*link) error) error {
-	for {
-		l := s.idleLink(login != nil)
-		old := l != nil
-		var err error
-		if !old {
-			if l, err = s.open(ctx, p.timeout, nil); err != nil {
-				return lost{err}
-			}
-			if login != nil {
-				if err = login(l); err != nil {
-					go l.Close()
-					return err
-				}
-				l.search = true
-			}
-		}
-		stop := context.AfterFunc(ctx, func() { l.Close() })
-		err = fn(l)
-		if !stop() || isLost(err) {
-			go l.Close()
-			if old && ctx.Err() == nil {
-				continue
-			}
+// use calls fn with a connection, and returns a classified error. login is nil for a connection that users bind on.
+// If a pooled connection turns out to be dead, fn is called again with a new one.
+func (s *server) use(ctx context.Context, p *plan, login func(context.Context, *link) error, fn func(*link) error) error {
+	if l := s.idleLink(login != nil); l != nil {
+		begun := time.Now()
+		err := s.run(ctx, l, fn)
+		if outside.ClassOf(err) != outside.Temporary || ctx.Err() != nil {
 			return err
 		}
+		s.close() // the other pooled connections are no better
+		if hung := time.Since(begun) >= p.timeout; hung && s != p.servers[len(p.servers)-1] {
+			return err
+		}
+	}
+	l, err := s.open(ctx, p.timeout, nil)
+	if err != nil {
+		return withoutCode(err)
+	}
+	l.search = login != nil
+	return s.run(ctx, l, func(l *link) error {
+		if login != nil {
+			if err := login(ctx, l); err != nil {
+				return err
+			}
+		}
+		return fn(l)
+	})
+}
+
+// run calls fn, and pools the connection if it is still usable.
+func (s *server) run(ctx context.Context, l *link, fn func(*link) error) error {
+	stop := context.AfterFunc(ctx, func() { l.Close() })
+	err := classify(fn(l))
+	if stop() && answered(err) {
 		s.giveBack(l)
-		return err
+	} else {
+		go l.Close()
 	}
+	return err
 }
-
-// lost is an error of the way to a server, or of a server that cannot work now.
-type lost struct{ error }
-
-func (l lost) Unwrap() error { return l.error }
-
-func isLost(err error) bool {
-	var (
-		l      lost
-		answer *ldap.Error
-		ours   *fault.Error
-	)
-	switch {
-	case err == nil:
-		return false
-	case errors.As(err, &l):
-		return true
-	case !errors.As(err, &answer):
-		return !errors.As(err, &ours) // the connection's own
-	}
-	return ldap.IsErrorAnyOf(err, ldap.ErrorNetwork, ldap.ErrorUnexpectedMessage, ldap.ErrorUnexpectedResponse,
-		ldap.LDAPResultBusy, ldap.LDAPResultUnavailable, ldap.LDAPResultTimeout)
-}
-
-// setState remembers whether the server answered.
-func (s *server) setState(err error) {
-	now := time.Now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case err == nil:
-		s.away = time.Time{}
-	case s.err == nil:
-		s.away = now
-	}
-	s.err, s.next = err, now.Add(awayPause)
-}
-
-// state returns why and since when the server does not answer; nil if it does.
-func (s *server) state() (since time.Time, rests bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.away, s.err != nil && time.Now().Before(s.next), s.err
-}
-
-// ask calls fn with a connection to the first server that answers. Those that did not of late are left out.
-func (p *plan) ask(ctx context.Context, login func(*link) error, fn func(*link) error) error {
-	var last error
-	for _, s := range p.servers {
-		if _, rests, err := s.state(); rests {
-			last = fmt.Errorf("%s: %w", s, err)
-			continue
-		}
-		err := s.use(ctx, p, login, fn)
-		if ctx.Err() != nil {
-			return &fault.Error{Code: fault.Unavailable, Op: "directory.ask", Text: noAnswer, Err: ctx.Err()}
-		}
-		if !isLost(err) {
-			if !fault.Is(err, fault.Unavailable) { // the account that searches is refused: the watch tells that
-				s.setState(nil)
-			}
-			return err
-		}
-		s.setState(err)
-		last = fmt.Errorf("%s: %w", s, err)
-	}
-	var refused *fault.Error
-	if errors.As(last, &refused) {
-		return refused
-	}
-	return &fault.Error{Code: fault.Unavailable, Op: "directory.ask", Text: noAnswer, Err: last}
-}
-
-// noAnswer is what people are told.
-const noAnswer = "the LDAP directory is not responding: try again in a moment"

@@ -3,13 +3,14 @@ package ldap
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/monitor"
 )
 
@@ -38,23 +39,14 @@ func (d *Directory) Run(ctx context.Context) {
 func (d *Directory) watch(ctx context.Context) {
 	p := d.plan()
 	login := d.login(p)
-	if p.pattern != "" {
-		login = nil // nobody searches
+	if p.pattern != "" { // logins do not depend on the search account
+		ctx, login = outside.Anonymous(ctx), nil
 	}
-	done := make(chan struct{})
+	var checks sync.WaitGroup
 	for _, s := range p.servers {
-		go func() {
-			defer func() { done <- struct{}{} }()
-			err := p.untrusting
-			if err == nil {
-				err = s.use(ctx, p, login, greet)
-			}
-			s.setState(err)
-		}()
+		checks.Go(func() { _ = d.system.Try(ctx, s.String(), p.exchange(2*p.timeout, login, greet)) }) // the system records the result
 	}
-	for range p.servers {
-		<-done
-	}
+	checks.Wait()
 	if ctx.Err() == nil {
 		d.tell(p)
 	}
@@ -63,7 +55,7 @@ func (d *Directory) watch(ctx context.Context) {
 // greet asks for nothing in particular. What the server answers does not matter.
 func greet(l *link) error {
 	_, err := l.Search(ldap.NewSearchRequest("", ldap.ScopeBaseObject, ldap.NeverDerefAliases, 1, 0, false, "(objectClass=*)", []string{"1.1"}, nil))
-	if isLost(err) {
+	if !answered(classify(err)) {
 		return err
 	}
 	return nil
@@ -76,11 +68,15 @@ func (d *Directory) tell(p *plan) {
 	}
 	var away []string
 	since := time.Time{}
-	for _, s := range p.servers {
-		if from, _, err := s.state(); err != nil {
-			away = append(away, fmt.Sprintf("%s: %v", s, plainly(err)))
-			if since.IsZero() || from.Before(since) {
-				since = from
+	status := d.system.Status()
+	for _, s := range status.Servers {
+		if status.State == outside.Suspended && p.pattern == "" {
+			s.Error, s.Since = status.LastError, status.Since
+		}
+		if s.Error != "" {
+			away = append(away, s.Name+": "+s.Error)
+			if since.IsZero() || s.Since.Before(since) {
+				since = s.Since
 			}
 		}
 	}
@@ -90,7 +86,7 @@ func (d *Directory) tell(p *plan) {
 	case len(away) > 0:
 		a := monitor.Alarm{Name: Alarm, Severity: monitor.Warning, Since: since,
 			Reason: textDirectoryAwaySome.Text(strings.Join(away, "; "))}
-		if len(away) == len(p.servers) {
+		if len(away) == len(status.Servers) {
 			a.Severity, a.Stage = monitor.Critical, 1
 			a.Reason = textDirectoryAwayAll.Text(strings.Join(away, "; "))
 		}
@@ -111,9 +107,5 @@ func plainly(err error) error {
 	case f != nil:
 		return errors.New(f.Public())
 	}
-	var network *ldap.Error
-	if errors.As(err, &network) && network.ResultCode == ldap.ErrorNetwork && network.Err != nil {
-		err = network.Err
-	}
-	return err
+	return withoutCode(err)
 }

@@ -21,7 +21,7 @@ func TestUnreadableBindPassword(t *testing.T) {
 		return "", errors.New("wrong key")
 	}
 	w.Run(ctx)
-	if _, _, err := w.plan().servers[0].state(); err != nil {
+	if err := w.system.Status().Servers[0].Error; err != "" {
 		t.Errorf("the first start after a restore marks the server as unavailable: %v", err)
 	}
 

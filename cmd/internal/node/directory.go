@@ -33,7 +33,7 @@ var (
 
 // openDirectory makes the directory that the settings describe.
 func (n *Node) openDirectory() {
-	o := ldap.Options{Live: n.live, Secret: n.directorySecret, Alarms: n.alarms, Logger: n.logger, Epoch: func(who jid.JID) uint64 {
+	o := ldap.Options{Live: n.live, Secret: n.directorySecret, Alarms: n.alarms, Outside: n.outside, Logger: n.logger, Epoch: func(who jid.JID) uint64 {
 		u, _ := user.Get(n.machine, who.String())
 		return uint64(u.Created.Unix())<<24 + u.Epochs.Login // also differs for a new account with the same name
 	}}
