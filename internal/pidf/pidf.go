@@ -7,7 +7,6 @@
 package pidf
 
 import (
-	"bytes"
 	"encoding/xml"
 	"io"
 	"slices"
@@ -27,6 +26,7 @@ const (
 	maxTuples     = 64
 	maxActivities = 16 // of one person or tuple
 	maxText       = 256
+	maxNote       = 1024 // bytes of a written note: an XMPP status can be longer than a datagram
 )
 
 // The namespaces.
@@ -44,6 +44,9 @@ type Document struct {
 	Activities []string
 	Note       string
 	Tuples     []Tuple
+
+	DialogInfo bool     // it was read from a dialog-info document
+	Dialogs    []string // the IDs of the dialogs in that document
 
 	Publisher string // who published it, as its receiver tells publishers apart; "": not known. It stands in no document
 	Grant     string // the credential that authorized the publication; likewise not part of the XML
@@ -64,7 +67,7 @@ func Parse(b []byte) (*Document, error) {
 	if len(b) > MaxSize {
 		return nil, fault.New(fault.TooLarge, "pidf.parse", "", "the presence document is too large")
 	}
-	d := xml.NewDecoder(bytes.NewReader(b))
+	d := NewDecoder(b)
 	p := &parser{doc: &Document{}}
 	for {
 		token, err := d.Token()
@@ -143,10 +146,11 @@ func attribute(e xml.StartElement, name string) string {
 	return ""
 }
 
-func cut(s string) string {
-	s = strings.TrimSpace(s)
-	if len(s) > maxText {
-		s = strings.ToValidUTF8(s[:maxText], "")
+func cut(s string) string { return truncated(strings.TrimSpace(s), maxText) }
+
+func truncated(s string, limit int) string {
+	if len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit], "")
 	}
 	return s
 }

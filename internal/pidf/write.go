@@ -3,17 +3,22 @@ package pidf
 import (
 	"bytes"
 	"encoding/xml"
+	"slices"
 	"time"
 )
 
 // Write renders a document. draft: for a call manager, whose activities are in the namespace of a draft and stand in the tuples as well.
 func (d *Document) Write(draft bool) []byte {
-	activities := nsRPID
+	// Phones such as baresip search the text for <rpid:busy/> and the like. Only the person's activities have that
+	// prefix, so that these phones find the composed state and not that of a single device.
+	person, prefix, namespaces := d.Activities, "rpid", `xmlns:rpid="`+nsRPID+`" xmlns:e="`+nsRPID
 	if draft {
-		activities = nsDraft
+		prefix, namespaces = "e", `xmlns:e="`+nsDraft
+	} else if slices.Contains(person, "meeting") && !slices.Contains(person, "busy") { // they do not know meetings
+		person = append(slices.Clone(person), "busy")
 	}
 	w := &writer{}
-	w.raw(`<?xml version="1.0" encoding="UTF-8"?>` + "\n" + `<presence xmlns="` + nsPIDF + `" xmlns:dm="` + nsModel + `" xmlns:e="` + activities + `" xmlns:ce="` + nsCisco + `" entity="`)
+	w.raw(`<?xml version="1.0" encoding="UTF-8"?>` + "\n" + `<presence xmlns="` + nsPIDF + `" xmlns:dm="` + nsModel + `" ` + namespaces + `" xmlns:ce="` + nsCisco + `" entity="`)
 	w.text(d.Entity)
 	w.raw(`">`)
 	for _, t := range d.Tuples {
@@ -22,11 +27,11 @@ func (d *Document) Write(draft bool) []byte {
 		w.raw(`"><status>`)
 		w.element("basic", map[bool]string{true: "open", false: "closed"}[t.Open])
 		if draft {
-			w.activities(t.Activities)
+			w.activities("e", t.Activities)
 		}
 		w.raw(`</status>`)
 		if !draft {
-			w.activities(t.Activities)
+			w.activities("e", t.Activities)
 		}
 		if t.Contact != "" {
 			w.element("contact", t.Contact)
@@ -41,9 +46,9 @@ func (d *Document) Write(draft bool) []byte {
 	}
 	if len(d.Activities) > 0 || d.Note != "" {
 		w.raw(`<dm:person id="person">`)
-		w.activities(d.Activities)
+		w.activities(prefix, person)
 		if d.Note != "" {
-			w.element("dm:note", d.Note)
+			w.element("dm:note", truncated(d.Note, maxNote))
 		}
 		w.raw(`</dm:person>`)
 	}
@@ -64,20 +69,20 @@ func (w *writer) element(name, text string) {
 }
 
 // activities writes those that have a name in RFC 4480, and the call manager's own.
-func (w *writer) activities(all []string) {
+func (w *writer) activities(prefix string, all []string) {
 	if len(all) == 0 {
 		return
 	}
-	w.raw("<e:activities>")
+	w.raw("<" + prefix + ":activities>")
 	for _, a := range all {
 		switch {
 		case rpid[a]:
-			w.raw("<e:" + a + "/>")
+			w.raw("<" + prefix + ":" + a + "/>")
 		case cisco[a]:
 			w.raw("<ce:" + a + "/>")
 		}
 	}
-	w.raw("</e:activities>")
+	w.raw("</" + prefix + ":activities>")
 }
 
 var cisco = map[string]bool{"alerting": true, "available": true, "dnd": true}
