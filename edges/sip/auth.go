@@ -2,6 +2,7 @@ package sip
 
 import (
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base32"
@@ -128,22 +129,30 @@ func (n *nonces) use(nonce string, count int, now time.Time) bool {
 	return true
 }
 
-// nonce makes one that every node recognises: its time, and a proof.
+// A nonce consists of its time, a random salt that makes it unique (RFC 7616 section 3.3), and a MAC that every node can verify.
+const nonceHead, nonceMAC = 8 + 8, 16 // bytes
+
 func (s *service) nonce(at time.Time) string {
-	b := binary.BigEndian.AppendUint64(nil, uint64(at.Unix()))
+	head := make([]byte, nonceHead)
+	_, _ = rand.Read(head) // never fails
+	binary.BigEndian.PutUint64(head, uint64(at.Unix()))
+	return s.signNonce(head)
+}
+
+func (s *service) signNonce(head []byte) string {
 	mac := hmac.New(sha256.New, s.Key)
-	mac.Write(append([]byte("nonce\x00"), b...))
-	return hex.EncodeToString(mac.Sum(b)[:24])
+	mac.Write(append([]byte("nonce\x00"), head...))
+	return hex.EncodeToString(head) + hex.EncodeToString(mac.Sum(nil)[:nonceMAC])
 }
 
 // fresh reports whether a nonce was made here, or by another node, a short while ago.
 func (s *service) fresh(nonce string, now time.Time) bool {
 	b, err := hex.DecodeString(nonce)
-	if err != nil || len(b) != 24 {
+	if err != nil || len(b) != nonceHead+nonceMAC {
 		return false
 	}
 	at := time.Unix(int64(binary.BigEndian.Uint64(b)), 0)
-	return hmac.Equal([]byte(s.nonce(at)), []byte(nonce)) && now.Sub(at) < nonceTime && at.Sub(now) < time.Minute
+	return hmac.Equal([]byte(s.signNonce(b[:nonceHead])), []byte(nonce)) && now.Sub(at) < nonceTime && at.Sub(now) < time.Minute
 }
 
 // login finds out who sent a request (RFC 3261 section 22). nil: q.sender has logged in.
@@ -156,12 +165,8 @@ func (s *service) login(q *request) *sip.Response {
 	if err != nil || c.QOP != "auth" || c.Algorithm != "" && !strings.EqualFold(c.Algorithm, "MD5") {
 		return s.challenge(q.Request, false)
 	}
-	name := c.Username
-	if !strings.Contains(name, "@") {
-		name += "@" + c.Realm
-	}
-	u, err := jid.Parse(name)
-	if err != nil {
+	u := s.digestUser(c, h.Value())
+	if u.IsZero() {
 		return s.challenge(q.Request, false)
 	}
 	now := time.Now()

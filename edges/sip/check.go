@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/emiago/sipgo/sip"
@@ -66,13 +67,12 @@ func check(r *sip.Request) *sip.Response {
 		return bad("Body Cut Off")
 	case unknownExtensions(r) != "":
 		return with(respond(r, sip.StatusBadExtension, "Bad Extension"), "Unsupported", unknownExtensions(r))
-	case seen["content-encoding"] > 0 && !strings.EqualFold(r.GetHeader("Content-Encoding").Value(), "identity"):
-		res := respond(r, sip.StatusUnsupportedMediaType, "Unsupported Encoding")
-		res.AppendHeader(sip.NewHeader("Accept-Encoding", "identity"))
-		return res
 	}
 	return nil
 }
+
+// extensions are the option tags that a request may require.
+var extensions = map[sip.RequestMethod][]string{sip.SUBSCRIBE: {listExtension, bringsList}, sip.REGISTER: {pathExtension}}
 
 // unknownExtensions returns what a request insists on and nobody here knows, separated by commas.
 func unknownExtensions(r *sip.Request) string {
@@ -80,7 +80,7 @@ func unknownExtensions(r *sip.Request) string {
 	for _, h := range r.GetHeaders("Require") {
 		for name := range strings.SplitSeq(h.Value(), ",") {
 			name = strings.TrimSpace(name)
-			if lower := strings.ToLower(name); r.Method != sip.SUBSCRIBE || lower != listExtension && lower != bringsList {
+			if !slices.Contains(extensions[r.Method], strings.ToLower(name)) {
 				all = append(all, name)
 			}
 		}

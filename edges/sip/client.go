@@ -205,7 +205,16 @@ func conditionOf(p *stanza.Packet) stanza.Condition {
 func (c *client) End(stanza.StreamCondition, string) { go c.end(false) }
 
 // end ends the session. What the phone did not take goes to the user's other clients, or waits.
-func (c *client) end(clean bool) {
+func (c *client) end(clean bool) { c.s.hangUpAll(c.close(clean)) }
+
+func (s *service) hangUpAll(talks []*talk) {
+	for _, t := range talks {
+		s.hangUp(t, true)
+	}
+}
+
+// close is the part of end that does not block. It returns the message sessions that still need a BYE.
+func (c *client) close(clean bool) []*talk {
 	c.s.clients.mu.Lock()
 	if c.s.clients.all[c.key] == c {
 		delete(c.s.clients.all, c.key)
@@ -217,12 +226,10 @@ func (c *client) end(clean bool) {
 	session, talks := c.session, slices.Clone(c.talks)
 	c.writing.stop()
 	c.mu.Unlock()
-	for _, t := range talks {
-		c.s.hangUp(t, true)
-	}
 	if session != nil {
 		session.End(clean, rest)
 	}
+	return talks
 }
 
 // age ends clients whose registration is over, and those that have not sent anything for long; and sessions in which nobody has written for long.

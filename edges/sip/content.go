@@ -11,6 +11,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/pidf"
 )
 
 // The types of what people at phones send.
@@ -89,7 +90,7 @@ func (c *content) readTyping(body []byte) error {
 		State   string   `xml:"state"`
 		Refresh int      `xml:"refresh"` // seconds
 	}
-	if len(body) > maxTypingNote || xml.Unmarshal(body, &note) != nil {
+	if len(body) > maxTypingNote || pidf.NewDecoder(body).Decode(&note) != nil {
 		return unreadable("the isComposing document cannot be parsed")
 	}
 	if c.typing = typingIdle; strings.TrimSpace(note.State) == typingActive { // other states count as idle

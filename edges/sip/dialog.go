@@ -27,13 +27,15 @@ type dialog struct {
 	Remote  string    `json:"remote"` // the watcher's, with its tag
 	Watcher jid.JID   `json:"watcher"`
 	Began   time.Time `json:"began"`
-	Seen    uint32    `json:"seen"`           // CSeq of the watcher's last request
-	Turn    uint32    `json:"turn,omitempty"` // how often another node went on with it
-	Old     bool      `json:"old,omitempty"`  // it wants documents in the call manager's draft
-	Type    string    `json:"type,omitempty"` // of documents, if not the usual one
+	Seen    uint32    `json:"seen"`             // CSeq of the watcher's last request
+	Turn    uint32    `json:"turn,omitempty"`   // how often another node went on with it
+	Old     bool      `json:"old,omitempty"`    // it wants documents in the call manager's draft
+	Type    string    `json:"type,omitempty"`   // of documents, if not the usual one
+	Entity  string    `json:"entity,omitempty"` // the URI that was subscribed to, unless it is the user's own
 
 	Contacts bool     `json:"contacts,omitempty"` // it is to the watcher's contacts
 	List     []string `json:"list,omitempty"`     // it is to these addresses
+	Linphone bool     `json:"linphone,omitempty"` // see adaptToLinphone
 	flow
 }
 
@@ -114,14 +116,34 @@ func (s *service) returned(r *sip.Request) bool {
 	return false
 }
 
+// firstHop returns the first route, or else the Contact.
+func (f flow) firstHop() (u sip.Uri, ok bool) {
+	if len(f.Routes) > 0 {
+		u, ok = headerURI(f.Routes[0])
+	} else {
+		ok = sip.ParseUri(f.Contact, &u) == nil
+	}
+	return u, ok && u.Host != ""
+}
+
+// secure switches the flow to a trunk to TLS if its first hop asks for that (RFC 3263 section 4.1) and this node has a
+// TLS listener to name in Via and Contact.
+func (s *service) secure(f flow) flow {
+	if !f.Trusted || f.Transport == "TLS" || s.Addresses[keyTLS] == "" && s.Addresses[keyMutual] == "" {
+		return f
+	}
+	if u, ok := f.firstHop(); ok {
+		if transport, _ := u.UriParams.Get("transport"); strings.EqualFold(transport, "tls") || strings.EqualFold(u.Scheme, "sips") {
+			f.Transport = "TLS"
+		}
+	}
+	return f
+}
+
 // next is the address of the first hop that a peer asks for; "" if it names none. A name without a port has port 0: DNS says which.
 func next(f flow) string {
-	var u sip.Uri
-	text := f.Contact
-	if len(f.Routes) > 0 {
-		text = strings.Trim(strings.TrimSpace(strings.Split(f.Routes[0], ",")[0]), "<>")
-	}
-	if sip.ParseUri(text, &u) != nil || u.Host == "" {
+	u, ok := f.firstHop()
+	if !ok {
 		return ""
 	}
 	host, port := strings.Trim(u.Host, "[]"), u.Port

@@ -14,6 +14,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/metric"
+	"muster/internal/pidf"
 )
 
 // request is one that is well-formed, of somebody who is known.
@@ -121,6 +122,9 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h handler) (r
 			return res, nil
 		}
 	}
+	if res := decompress(r); res != nil {
+		return res, nil
+	}
 	return h(q)
 }
 
@@ -190,8 +194,9 @@ func (s *service) refuse(r *sip.Request, err error) *sip.Response {
 
 func (s *service) options(q *request) (*sip.Response, func()) {
 	res := with(respond(q.Request, sip.StatusOK, "OK"), "Allow", allow)
-	with(res, "Accept", documents+", "+writings+", application/sdp, "+listsType)
-	with(res, "Supported", listExtension+", "+bringsList)
+	with(res, "Accept", documents+", "+writings+", application/sdp, "+listsType+", "+pidf.DialogContentType)
+	with(res, "Accept-Encoding", encodings)
+	with(res, "Supported", listExtension+", "+bringsList+", "+pathExtension)
 	return with(res, "Allow-Events", events), nil
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/emiago/sipgo"
 	"github.com/emiago/sipgo/sip"
 
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 )
 
@@ -93,7 +92,7 @@ func (r *run) stop() {
 func (s *service) listen(r *run) (err error) {
 	tcp := &sip.TransportTCP{ReadTimeout: idleTime, WriteTimeout: writeTime, DialerCreate: neverDials}
 	overTLS := &sip.TransportTLS{TransportTCP: &sip.TransportTCP{ReadTimeout: idleTime, WriteTimeout: writeTime, DialerCreate: neverDials}}
-	r.ua, err = sipgo.NewUA(sipgo.WithUserAgent("Muster"), sipgo.WithUserAgentHostname(s.domain()),
+	r.ua, err = sipgo.NewUA(sipgo.WithUserAgent("Muster"), sipgo.WithUserAgentHostname(s.domain()), sipgo.WithUserAgentParser(newParser()),
 		sipgo.WithUserAgentTransportLayerOptions(sip.WithTransportLayerTransports(sip.TransportsConfig{TCP: tcp, TLS: overTLS})),
 		sipgo.WithUserAgentTransactionLayerOptions(sip.WithTransactionLayerUnhandledResponseHandler(func(res *sip.Response) { s.guard(func() { s.answered(res) }) })))
 	if err != nil {
@@ -281,17 +280,4 @@ func (s *service) domain() string {
 		return all[0]
 	}
 	return "localhost"
-}
-
-// ours reports whether a host is a node of this cluster, by name or address.
-func (s *service) ours(host string) bool {
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true // who reached this node by an address means this node
-	}
-	for _, n := range cluster.Nodes(s.State) {
-		if at, _, err := net.SplitHostPort(n.Addrs[nameListen]); n.Name == host || err == nil && at == host {
-			return true
-		}
-	}
-	return false
 }

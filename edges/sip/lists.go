@@ -13,6 +13,7 @@ import (
 	"github.com/emiago/sipgo/sip"
 
 	"muster/internal/jid"
+	"muster/internal/pidf"
 )
 
 // A phone may watch a list by one subscription (RFC 4662): its user's contacts, at the address contacts@DOMAIN, or a
@@ -26,10 +27,10 @@ const (
 	contactsName  = "contacts"
 	listSuffix    = ".list"
 
-	maxList      = 250      // entries: a list of all of them fits into one datagram with all names, see maxListNames
-	maxListNames = 24 << 10 // bytes of all their addresses and names
+	maxList      = 250      // entries: with maxListNames, the full list without documents fits into one datagram
+	maxListNames = 24 << 10 // bytes of all their URIs and names, as XML
 	maxLists     = 10       // that one user's phones watch
-	maxShown     = 24 << 10 // bytes of documents in one notification; those that do not fit come in the next one
+	maxShown     = 16 << 10 // bytes of a notification, beyond which documents are left to the next one
 )
 
 // Contacts is what the feature that composes presence knows of users' contacts.
@@ -44,6 +45,11 @@ type Contacts interface {
 type member struct {
 	uri, name string
 	user      jid.JID // zero: nobody here
+}
+
+// size is the largest size of the entry in an RLMI document without a cid, in bytes.
+func (m member) size() int {
+	return len(escaped(m.uri)) + len(escaped(m.name)) + len(`<resource uri=""><name></name><instance id="1" state="terminated" reason="rejected"/></resource>`)
 }
 
 // listed is what the watcher of a list has been told. Guarded by watches.mu.
@@ -65,6 +71,14 @@ func (d *dialog) kindOf(event string) string {
 	return event
 }
 
+// adaptToLinphone makes a list subscription of Linphone deviate from the RFCs where it must: Linphone 5.1 ignores a
+// notification unless the event is spelled "Presence", and finds a part only by "Content-Id" without angle brackets.
+func (d *dialog) adaptToLinphone(userAgent string) {
+	if d.isList() && d.Event == "presence" && strings.Contains(strings.ToLower(userAgent), "linphone") {
+		d.Event, d.Linphone = "Presence", true
+	}
+}
+
 // listAsked finds out whether a subscription is to a list, and notes which one in d. u is then who watches it.
 func (s *service) listAsked(q *request, event string, d *dialog) (u jid.JID, res *sip.Response) {
 	r := q.Request
@@ -72,7 +86,7 @@ func (s *service) listAsked(q *request, event string, d *dialog) (u jid.JID, res
 		uris, err := readList(r.Body())
 		size := 0
 		for _, uri := range uris {
-			size += len(uri)
+			size += len(escaped(uri))
 		}
 		switch {
 		case err != nil || len(uris) == 0:
@@ -81,7 +95,7 @@ func (s *service) listAsked(q *request, event string, d *dialog) (u jid.JID, res
 			return u, respond(r, sip.StatusRequestEntityTooLarge, fmt.Sprintf("More Than %d Entries", maxList))
 		}
 		d.List = uris
-	} else if asked, ok := s.account(r.Recipient); ok && asked.Local == contactsName && !s.Router.IsUser(asked) {
+	} else if asked, ok := s.target(q, r.Recipient); ok && asked.Local == contactsName && !s.Router.IsUser(asked) {
 		d.Contacts = true
 	} else {
 		return u, nil
@@ -92,9 +106,7 @@ func (s *service) listAsked(q *request, event string, d *dialog) (u jid.JID, res
 	if packages[event].own {
 		return u, with(respond(r, statusBadEvent, "Bad Event"), "Allow-Events", "dialog, presence")
 	}
-	if u = q.sender; q.trusted {
-		u, _ = s.account(r.From().Address)
-	}
+	u = s.subscriber(q)
 	lists := 0
 	for _, row := range s.Router.Soft().Heads(u) {
 		if strings.HasSuffix(row.Resource, listSuffix) {
@@ -108,6 +120,15 @@ func (s *service) listAsked(q *request, event string, d *dialog) (u jid.JID, res
 		return u, later(respond(r, sip.StatusServiceUnavailable, "Too Many Lists"))
 	}
 	return u, nil
+}
+
+// subscriber returns the user who sent a SUBSCRIBE, or the zero JID.
+func (s *service) subscriber(q *request) jid.JID {
+	if !q.trusted {
+		return q.sender
+	}
+	u, _ := s.account(q.From().Address)
+	return u
 }
 
 // hasToken reports whether a header lists a word.
@@ -125,7 +146,7 @@ func hasToken(r *sip.Request, header, word string) bool {
 // readList reads the entries of a list (RFC 4826 section 3, as RFC 5363 section 8 restricts it). Lists within lists count as one; what refers to lists elsewhere does not count.
 func readList(b []byte) (uris []string, err error) {
 	const ns = "urn:ietf:params:xml:ns:resource-lists"
-	d := xml.NewDecoder(strings.NewReader(string(b)))
+	d := pidf.NewDecoder(b)
 	rooted := false
 	for depth := 0; ; {
 		token, err := d.Token()
@@ -157,7 +178,7 @@ func readList(b []byte) (uris []string, err error) {
 	}
 }
 
-// members returns who is in a list. Of contacts there are as many as fit.
+// members returns who is in a list. Of contacts there are as many as fit; names get the remaining space.
 func (s *service) members(u jid.JID, d *dialog) (all []member) {
 	if !d.Contacts {
 		for _, uri := range d.List {
@@ -175,13 +196,25 @@ func (s *service) members(u jid.JID, d *dialog) (all []member) {
 	contacts, names := s.contacts.Contacts(u)
 	size := 0
 	for i, who := range contacts {
-		m := member{uriOf(who), names[i], who}
-		if size += len(m.uri) + len(m.name); len(all) == maxList || size > maxListNames {
+		m := member{uri: uriOf(who), user: who}
+		if size += len(escaped(m.uri)); i == maxList || size > maxListNames {
 			break
 		}
 		all = append(all, m)
 	}
+	for i := range all {
+		if n := len(escaped(names[i])); size+n <= maxListNames {
+			all[i].name, size = names[i], size+n
+		}
+	}
 	return all
+}
+
+// isListed reports whether a user is in a list that this node serves.
+func (s *service) isListed(u jid.JID) bool {
+	s.watches.mu.Lock()
+	defer s.watches.mu.Unlock()
+	return len(s.watches.lists[u]) > 0
 }
 
 // memberChanged tells those who watch a list that a user is in.
@@ -295,20 +328,35 @@ type listWriter struct {
 func (l *listWriter) write(members []member, due map[jid.JID]*rendering) (later []member) {
 	uri := "sip:" + contactsName + "@" + l.watcher.Domain
 	if !l.d.Contacts {
-		uri, _, _ = strings.Cut(strings.TrimPrefix(l.d.Local, "<"), ">")
+		to, _ := headerURI(l.d.Local)
+		uri = withoutParams(to)
+	}
+	reserved := 0 // for the entries that a full list has yet to name
+	if l.full {
+		for _, m := range members {
+			reserved += m.size()
+		}
 	}
 	fmt.Fprintf(&l.list, `<?xml version="1.0" encoding="UTF-8"?>`+"\n"+`<list xmlns="urn:ietf:params:xml:ns:rlmi" uri="%s" version="%d" fullState="%t">`, escaped(uri), l.version, l.full)
 	for i, m := range members {
+		hidden := m.user.IsZero() || !l.s.Router.IsUser(m.user) || !l.d.Trusted && m.user != l.watcher && !l.s.presence.Shows(m.user, l.watcher) // nobody learns who exists
+		deferred := !hidden && l.list.Len()+l.parts.Len()+reserved > maxShown && (l.full || l.parts.Len() > 0)
+		if deferred {
+			later = append(later, m)
+		}
+		if l.full {
+			reserved -= m.size()
+		} else if deferred {
+			continue
+		}
 		fmt.Fprintf(&l.list, `<resource uri="%s">`, escaped(m.uri))
 		if m.name != "" {
 			fmt.Fprintf(&l.list, `<name>%s</name>`, escaped(m.name))
 		}
 		switch {
-		case m.user.IsZero() || !l.s.Router.IsUser(m.user) || !l.d.Trusted && m.user != l.watcher && !l.s.presence.Shows(m.user, l.watcher): // nobody learns who exists
+		case hidden:
 			l.list.WriteString(`<instance id="1" state="terminated" reason="rejected"/>`)
-		case l.parts.Len() > maxShown:
-			later = append(later, m)
-			l.list.WriteString(`<instance id="1" state="active"/>`)
+		case deferred: // no instance yet: an active one must have a document (RFC 4662 section 5.5)
 		default:
 			shown := due[m.user]
 			if shown == nil {
@@ -317,7 +365,7 @@ func (l *listWriter) write(members []member, due map[jid.JID]*rendering) (later 
 			cid := fmt.Sprintf("%d.%s@%s", i+1, l.id, l.watcher.Domain)
 			fmt.Fprintf(&l.list, `<instance id="1" state="active" cid="%s"/>`, cid)
 			now := shown.notice(l.d)
-			l.part(cid, now)
+			l.part(cid, now.about(m.uri))
 			l.shown[m.user] = now.sum
 		}
 		l.list.WriteString(`</resource>`)
@@ -331,12 +379,17 @@ func (l *listWriter) part(cid string, n notice) {
 	if n.versioned {
 		version = strconv.FormatUint(uint64(l.seq), 10)
 	}
-	fmt.Fprintf(&l.parts, "--%s\r\nContent-Type: %s\r\nContent-ID: <%s>\r\nContent-Transfer-Encoding: binary\r\n\r\n%s%s%s\r\n", l.id, n.kind, cid, n.text, version, n.rest)
+	id := "Content-ID: <" + cid + ">"
+	if l.d.Linphone {
+		id = "Content-Id: " + cid
+	}
+	fmt.Fprintf(&l.parts, "--%s\r\nContent-Type: %s\r\n%s\r\nContent-Transfer-Encoding: binary\r\n\r\n%s%s%s\r\n", l.id, n.kind, id, n.text, version, n.rest)
 }
 
 func (l *listWriter) notice() notice {
 	first := "0." + l.id + "@" + l.watcher.Domain
 	var b strings.Builder
 	fmt.Fprintf(&b, "--%s\r\nContent-Type: application/rlmi+xml;charset=\"UTF-8\"\r\nContent-ID: <%s>\r\nContent-Transfer-Encoding: binary\r\n\r\n%s\r\n%s--%s--\r\n", l.id, first, l.list.String(), l.parts.String(), l.id)
-	return notice{kind: fmt.Sprintf(`multipart/related;type="application/rlmi+xml";start="<%s>";boundary="%s"`, first, l.id), text: []byte(b.String()), list: true}
+	// Linphone 5.1 crashes on a quoted boundary.
+	return notice{kind: fmt.Sprintf(`multipart/related;type="application/rlmi+xml";start="<%s>";boundary=%s`, first, l.id), text: []byte(b.String()), list: true}
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -41,7 +40,7 @@ var outcomes = map[stanza.Condition]struct {
 // writers returns who writes to whom, by the headers of a request that is within no session; res refuses it.
 func (s *service) writers(q *request) (from, to jid.JID, res *sip.Response) {
 	from, known := s.account(q.From().Address)
-	to, ok := s.account(q.Recipient)
+	to, ok := s.target(q, q.Recipient)
 	switch {
 	case !known || !s.mayLogIn(from) || !q.may(from):
 		res = respond(q.Request, sip.StatusForbidden, "Forbidden")
@@ -160,33 +159,4 @@ func (s *service) write(u jid.JID, f flow, from jid.JID, what content) answer {
 		s.aim(run, r, f)
 		return r
 	})
-}
-
-// uriOf is a user's SIP address.
-func uriOf(u jid.JID) string { return "sip:" + addressOf(u) }
-
-// addressOf is a user's address within a URI.
-func addressOf(u jid.JID) string { return escapedLocal(u) + "@" + u.Domain }
-
-// escapedLocal is the first part of that. What a URI cannot hold is escaped (RFC 3261 section 25.1).
-func escapedLocal(u jid.JID) string {
-	plain := func(c byte) bool {
-		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-_.!~*'()&=+$,;?/", c) >= 0
-	}
-	i := 0
-	for i < len(u.Local) && plain(u.Local[i]) {
-		i++
-	}
-	if i == len(u.Local) {
-		return u.Local
-	}
-	var b strings.Builder
-	for _, c := range []byte(u.Local) {
-		if plain(c) {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, "%%%02X", c)
-		}
-	}
-	return b.String()
 }

@@ -29,18 +29,21 @@ type watchKey struct {
 // watch is a subscription that this node serves. One notification is under way
 // at a time; what changes meanwhile is in the next one.
 type watch struct {
-	busy   bool
-	due    bool // something may have changed
-	always bool // the watcher is told even if nothing has: it has just subscribed
-	over   bool // it is no longer served
-	begun  bool // it began at this node
-	failed uint8
-	seq    uint32
-	count  uint32      // version of its next document
-	told   uint64      // the rendering that it was shown last
-	last   fingerprint // of what it was shown: the text of all of them would be most of the memory
-	list   *listed     // of one that watches a list
-	next   *rendering  // what it is shown next, from after the last change; nil: there is none yet
+	busy     bool
+	due      bool // something may have changed
+	always   bool // the watcher is told even if nothing has: it has just subscribed
+	over     bool // it is no longer served
+	begun    bool // it began at this node
+	renewed  bool // the subscriber has refreshed it since the last notification was started
+	failed   uint8
+	outgoing uint64      // ID of the last notification in pending
+	retry    *time.Timer // running between a failed notification and the next attempt
+	seq      uint32
+	count    uint32      // version of its next document
+	told     uint64      // the rendering that it was shown last
+	last     fingerprint // of what it was shown: the text of all of them would be most of the memory
+	list     *listed     // of one that watches a list
+	next     *rendering  // what it is shown next, from after the last change; nil: there is none yet
 }
 
 // watches are the subscriptions that this node serves.
@@ -227,7 +230,7 @@ func (s *service) tell(t turn) {
 		return
 	}
 	always, last, shown := w.always, w.last, w.next
-	w.due, w.always, w.next = false, false, nil
+	w.due, w.always, w.renewed, w.next = false, false, false, nil
 	if shown != nil && shown.at < w.told { // it has seen a later one
 		shown = nil
 	}
@@ -251,6 +254,7 @@ func (s *service) tell(t turn) {
 	if d.isList() {
 		now, news = s.listNotice(k, d, w, always, func() uint32 { number, _ = s.number(w, d); return number })
 	} else if now = shown.notice(d); always || now.sum != last {
+		now = now.about(d.Entity)
 		number, now.version = s.number(w, d)
 	} else {
 		news = false
@@ -259,8 +263,44 @@ func (s *service) tell(t turn) {
 		s.rest(k, w)
 		return
 	}
+	if !d.carries(now) {
+		s.Logger.Warn("sip_notify_too_large", "user", k.user, "event", eventName(d.Event), "to", d.Source, "bytes", now.size())
+		s.last(k, d, "probation;retry-after=3600")
+		return
+	}
 	left := int(time.Until(row.Since) / time.Second)
-	s.notify(k.user, d, number, "active;expires="+strconv.Itoa(max(left, 0)), now, func(a answer) { s.heard(k, w, row.Session, shown.at, now.sum, a) })
+	id := s.notify(k.user, d, number, "active;expires="+strconv.Itoa(max(left, 0)), now, func(a answer) { s.heard(k, w, row.Session, shown.at, now.sum, a) })
+	s.watches.mu.Lock()
+	w.outgoing = id
+	s.watches.mu.Unlock()
+}
+
+// maxDatagramBody is the size of the largest body sent over UDP, in bytes. It leaves 8 KiB of a datagram for headers.
+const maxDatagramBody = 56 << 10
+
+// carries reports whether the subscription's transport can carry a notice.
+func (d *dialog) carries(n notice) bool { return d.Transport != "UDP" || n.size() <= maxDatagramBody }
+
+// refreshed sends the full state after a refresh, without waiting for a backoff. If the subscriber has moved, as after a
+// NAT rebinding, the notification to its old address is abandoned.
+func (s *service) refreshed(k watchKey, moved bool) {
+	ws := &s.watches
+	ws.mu.Lock()
+	w := ws.all[k]
+	if w == nil {
+		ws.mu.Unlock()
+		return
+	}
+	if w.retry != nil && w.retry.Stop() {
+		w.retry, w.busy = nil, false
+	}
+	w.renewed, w.failed = true, 0
+	outgoing := w.outgoing
+	s.due(k, w, true, nil)
+	ws.mu.Unlock()
+	if moved {
+		s.pending.finish(outgoing, answer{})
+	}
 }
 
 // rest ends a watcher's turn; another one begins if something has changed meanwhile.
@@ -278,33 +318,59 @@ func (s *service) heard(k watchKey, w *watch, session, shown uint64, sum fingerp
 		s.forget(k, w)
 		return
 	}
-	again := min(a.again, longestPause)
-	switch {
-	case a.status >= 200 && a.status < 300:
-		s.watches.mu.Lock()
+	ws := &s.watches
+	ws.mu.Lock()
+	if succeeded(a.status) {
 		w.told, w.last, w.failed = shown, sum, 0
-		s.watches.mu.Unlock()
+		ws.mu.Unlock()
 		s.rest(k, w)
 		return
-	case a.status == 0 && w.failed+1 < maxFailures: // a phone that has lost its connection often has another one soon
-		again = retryNotify << w.failed
-		w.failed++
-	case a.status == statusRequestPending: // RFC 3261 section 14.1, for the side that has not chosen the Call-ID
-		again = max(again, jitter(time.Second))
-	case a.status == 0 || a.status == sip.StatusCallTransactionDoesNotExists || a.status == statusBadEvent:
-		again = 0
+	}
+	again, end := afterFailure(a, w.failed)
+	if w.renewed && (a.status == 0 || a.status == sip.StatusRequestTimeout) { // the refresh is newer than the silence
+		again, end = 0, false
+	}
+	w.always, w.failed = true, min(w.failed+1, maxFailures) // the next notification has the full state
+	if w.list != nil && again == 0 && !w.renewed {          // the rest of a long list would repeat the rejected full state without end
+		w.due = false
 	}
 	if again > 0 { // it stays busy: what changes until then is in the next one
-		time.AfterFunc(again, func() {
-			s.watches.mu.Lock()
-			defer s.watches.mu.Unlock()
-			w.due, w.always = true, true
+		w.retry = time.AfterFunc(again, func() {
+			ws.mu.Lock()
+			defer ws.mu.Unlock()
+			w.due, w.retry = true, nil
 			s.line(turn{k, w})
 		})
-		return
 	}
-	s.forget(k, w)
-	s.jobs.enqueue(s.guard, func() { s.Router.Soft().Delete(k.user, k.resource, session, nil, "") })
+	ws.mu.Unlock()
+	switch {
+	case end:
+		s.forget(k, w)
+		s.jobs.enqueue(s.guard, func() { s.Router.Soft().Delete(k.user, k.resource, session, nil, "") })
+	case again == 0:
+		s.rest(k, w)
+	}
+}
+
+// endsSubscription are the responses to a NOTIFY that end its subscription (RFC 6665 section 4.2.2); 408 is a timeout.
+var endsSubscription = []int{404, 405, 408, 410, 416, 480, 481, 482, 483, 484, 485, 489, 501, 604}
+
+// afterFailure decides what follows a failed NOTIFY, given the number of consecutive failures before it: a retry, the
+// end of the subscription, or neither, in which case the next change is sent as usual.
+func afterFailure(a answer, failed uint8) (retry time.Duration, end bool) {
+	switch {
+	case a.status == sip.StatusCallTransactionDoesNotExists || a.status == statusBadEvent:
+		return 0, true
+	case a.again > 0:
+		return min(a.again, longestPause), false
+	case slices.Contains(endsSubscription, a.status):
+		return 0, true
+	case a.status == statusRequestPending: // RFC 3261 section 14.1, for the side that has not chosen the Call-ID
+		return jitter(time.Second), false
+	case (a.status == 0 || a.status/100 == 5 && !rejected(a.status)) && failed+1 < maxFailures:
+		return retryNotify << failed, false
+	}
+	return 0, a.status == 0
 }
 
 // forget ends the service of a subscription. w, if not nil, is the one that is meant: another may have taken its place.
@@ -367,19 +433,22 @@ func (s *service) last(k watchKey, d *dialog, reason string) {
 		s.watches.enlist(k, w, nil)
 		s.watches.mu.Unlock()
 	default:
-		shown = s.render(k.user).notice(d)
+		shown = s.render(k.user).notice(d).about(d.Entity)
 		shown.version = version
+	}
+	if !d.carries(shown) {
+		shown = notice{}
 	}
 	s.forget(k, nil)
 	s.notify(k.user, d, number, "terminated;reason="+reason, shown, func(answer) {})
 }
 
-// notify sends one notification, and waits for nothing: done hears what came of it.
-func (s *service) notify(u jid.JID, d *dialog, seq uint32, state string, shown notice, done func(answer)) {
+// notify sends one notification, and waits for nothing: done hears what came of it. It returns the ID in pending.
+func (s *service) notify(u jid.JID, d *dialog, seq uint32, state string, shown notice, done func(answer)) uint64 {
 	run := s.run.Load()
 	if run == nil {
 		done(answer{})
-		return
+		return 0
 	}
 	s.count.notified.Add(1)
 	o := s.pending.begin(done)
@@ -388,10 +457,10 @@ func (s *service) notify(u jid.JID, d *dialog, seq uint32, state string, shown n
 		b := s.notification(u, d, seq, state, shown, hop.own, s.pending.branchOf(o))
 		if run.datagrams.send(b, hop.to) != nil {
 			s.pending.finish(o.id, answer{})
-			return
+			return o.id
 		}
 		s.pending.sent(o, b, hop.to)
-		return
+		return o.id
 	}
 	s.jobs.enqueue(s.guard, func() {
 		if err := s.post(run, u, d, seq, state, shown, hop.address, o); err != nil {
@@ -399,6 +468,7 @@ func (s *service) notify(u jid.JID, d *dialog, seq uint32, state string, shown n
 			s.pending.finish(o.id, answer{})
 		}
 	})
+	return o.id
 }
 
 // notification writes the request. host is where the watcher reaches this node.

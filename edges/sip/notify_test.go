@@ -20,6 +20,29 @@ func TestLaterChange(t *testing.T) {
 	}
 }
 
+func TestAfterFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer answer
+		failed uint8
+		retry  time.Duration
+		end    bool
+	}{
+		"503":             {answer{status: 503}, 1, 2 * retryNotify, false},
+		"503 again":       {answer{status: 503}, maxFailures, 0, false},
+		"Retry-After":     {answer{503, time.Minute}, maxFailures, time.Minute, false},
+		"rejected":        {answer{status: 415}, 0, 0, false},
+		"too large":       {answer{status: 513}, 0, 0, false},
+		"timeout":         {answer{status: 408}, 0, 0, true},
+		"not implemented": {answer{status: 501}, 0, 0, true},
+		"unsent":          {answer{}, 0, retryNotify, false},
+		"unreachable":     {answer{}, maxFailures, 0, true},
+	} {
+		if retry, end := afterFailure(c.answer, c.failed); retry != c.retry || end != c.end {
+			t.Errorf("%s: retry %s, end %t", name, retry, end)
+		}
+	}
+}
+
 // Versions of documents begin at 0 and rise by one. Those of the node that goes on with a subscription are higher.
 func TestVersions(t *testing.T) {
 	s := &service{}

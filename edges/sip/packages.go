@@ -29,8 +29,8 @@ var packages map[string]eventPackage
 
 func init() {
 	packages = map[string]eventPackage{
-		"presence":       {types: documents, body: func(s *service, u jid.JID, old bool) []byte { return s.presence.Document(u).Write(old) }},
-		"dialog":         {types: "application/dialog-info+xml", body: calls},
+		"presence":       {types: documents, body: presenceOf},
+		"dialog":         {types: pidf.DialogContentType, body: calls},
 		"presence.winfo": {types: "application/watcherinfo+xml", own: true, body: watchersOf},
 	}
 }
@@ -84,6 +84,31 @@ func (r *rendering) notice(d *dialog) notice {
 	out.text, out.rest, out.versioned = bytes.Cut(text, []byte(versionMark))
 	r.all = append(r.all, rendered{event, d.Old, out})
 	return out
+}
+
+// about returns the notice with another URI as its entity: phones match a notification to a key by the URI that they
+// subscribed to, which may be a directory number. "" changes nothing.
+func (n notice) about(uri string) notice {
+	if uri == "" {
+		return n
+	}
+	const attribute = ` entity="`
+	for _, text := range []*[]byte{&n.text, &n.rest} {
+		if before, after, ok := bytes.Cut(*text, []byte(attribute)); ok {
+			*text = slices.Concat(before, []byte(attribute+escaped(uri)), after[bytes.IndexByte(after, '"'):])
+			break
+		}
+	}
+	return n
+}
+
+// size is the length of the body, without the version.
+func (n notice) size() int { return len(n.text) + len(n.rest) }
+
+func presenceOf(s *service, u jid.JID, old bool) []byte {
+	d := s.presence.Document(u)
+	d.Entity = uriOf(u)
+	return d.Write(old)
 }
 
 // calls writes whether a user is in a call, or called (RFC 4235): phones light a lamp by it, whatever else the user's

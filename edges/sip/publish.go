@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -22,13 +24,13 @@ const documents = "application/pidf+xml, application/cpim-pidf+xml"
 // answerTime is how long a request may take: a sender over UDP gives up after 32 seconds, and asks again long before.
 const answerTime = 8 * time.Second
 
-// publish takes in presence (RFC 3903 section 6).
+// publish takes in presence or dialog state (RFC 3903 section 6).
 func (s *service) publish(q *request) (*sip.Response, func()) {
 	r := q.Request
-	if value(r, "Event") != "presence" {
+	if event := value(r, "Event"); event != "presence" && event != "dialog" {
 		return with(respond(r, statusBadEvent, "Bad Event"), "Allow-Events", events), nil
 	}
-	u, ok := s.account(r.Recipient)
+	u, ok := s.target(q, r.Recipient)
 	var people []jid.JID
 	if ok {
 		people = s.presence.People(u)
@@ -86,7 +88,7 @@ func publisher(q *request) string {
 	if !ok {
 		return ""
 	}
-	return q.source.Addr().String() + " " + via.Host
+	return q.source.Addr().String() + " " + via.Host + " " + valueOf(q, "User-Agent") // one host may run several softphones
 }
 
 // document reads the body of a publication; a renewal has none.
@@ -97,10 +99,14 @@ func document(r *sip.Request, tag string) (*pidf.Document, *sip.Response) {
 		}
 		return nil, nil
 	}
-	if t := value(r, "Content-Type"); t != pidf.ContentType && t != "application/cpim-pidf+xml" {
-		return nil, with(respond(r, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", documents)
+	types, parse := documents, pidf.Parse
+	if value(r, "Event") == "dialog" {
+		types, parse = pidf.DialogContentType, pidf.ParseDialogs
 	}
-	d, err := pidf.Parse(r.Body())
+	if !slices.Contains(strings.Split(types, ", "), value(r, "Content-Type")) {
+		return nil, with(respond(r, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", types)
+	}
+	d, err := parse(r.Body())
 	if err != nil {
 		return nil, respond(r, sip.StatusBadRequest, map[bool]string{true: "Document Too Large", false: "Bad Presence Document"}[fault.Is(err, fault.TooLarge)])
 	}

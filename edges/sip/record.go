@@ -67,6 +67,8 @@ func (r *recordReader) dialog(d *dialog) bool {
 			d.Old = r.truth()
 		case "type":
 			d.Type = r.text()
+		case "entity":
+			d.Entity = r.text()
 		case "transport":
 			d.Transport = r.text()
 		case "source":
@@ -79,6 +81,8 @@ func (r *recordReader) dialog(d *dialog) bool {
 			d.Grant = r.text()
 		case "contacts":
 			d.Contacts = r.truth()
+		case "linphone":
+			d.Linphone = r.truth()
 		case "list":
 			d.List = r.texts()
 		case "routes":

@@ -2,13 +2,13 @@ package sip
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -21,10 +21,13 @@ const maxRegistration = 10 * time.Minute
 // maxContacts bounds the addresses in one registration.
 const maxContacts = 5
 
+// pathExtension is the option tag of RFC 3327.
+const pathExtension = "path"
+
 // register notes where a user's phone is reached (RFC 3261 section 10.3).
 func (s *service) register(q *request) (*sip.Response, func()) {
 	r := q.Request
-	u, ok := s.account(r.To().Address)
+	u, ok := s.target(q, r.To().Address)
 	switch {
 	case !ok || !s.Router.IsUser(u):
 		return respond(r, sip.StatusNotFound, "Not Found"), nil
@@ -35,7 +38,17 @@ func (s *service) register(q *request) (*sip.Response, func()) {
 	if len(contacts) > maxContacts {
 		return respond(r, sip.StatusBadRequest, "Too Many Contacts"), nil
 	}
+	var path []string
+	for _, h := range r.GetHeaders("Path") {
+		if _, ok := headerURI(h.Value()); !ok {
+			return respond(r, sip.StatusBadRequest, "Bad Path"), nil
+		}
+		path = append(path, h.Value())
+	}
 	var begun []*client
+	here := unbind{User: u, CallID: string(*r.CallID()), CSeq: r.CSeq().SeqNo}
+	elsewhere := here // a binding that is refreshed here ends there
+	nodes := s.presence.PhoneNodes(u)
 	for _, h := range contacts {
 		c, ok := h.(*sip.ContactHeader)
 		if !ok {
@@ -53,12 +66,20 @@ func (s *service) register(q *request) (*sip.Response, func()) {
 			if expires != 0 || len(contacts) > 1 {
 				return respond(r, sip.StatusBadRequest, "* Is For The End Of All"), nil
 			}
-			for _, old := range s.registered(u) {
-				old.end(true)
-			}
+			here.All, elsewhere.All = true, true
 			break
 		}
-		one, err := s.enrol(q, u, c, min(expires, maxRegistration))
+		names := []string{bindingKey(c), c.Address.String()}
+		if expires == 0 {
+			here.Contacts, elsewhere.Contacts = append(here.Contacts, names...), append(elsewhere.Contacts, names...)
+			continue
+		}
+		elsewhere.Contacts = append(elsewhere.Contacts, names[0])
+		one, err := s.enrol(q, u, c, path, min(expires, maxRegistration))
+		if fault.Is(err, fault.Conflict) { // session.conflict is reject, and another node has the binding
+			s.unbindElsewhere(nodes, elsewhere)
+			err = fault.New(fault.Unavailable, "sip.register", u.String(), "the registration is moving from another node; try again")
+		}
 		if err != nil {
 			return s.refuse(r, err), nil
 		}
@@ -66,11 +87,18 @@ func (s *service) register(q *request) (*sip.Response, func()) {
 			begun = append(begun, one)
 		}
 	}
+	if here.All || len(here.Contacts) > 0 { // a very recent binding may not be known here yet
+		nodes = nil
+		for _, n := range cluster.Nodes(s.State) {
+			nodes = append(nodes, n.ID)
+		}
+	}
 	res := respond(r, sip.StatusOK, "OK")
-	for _, c := range s.registered(u) {
-		c.mu.Lock()
-		with(res, "Contact", fmt.Sprintf("<%s>;expires=%d", c.flow.Contact, max(0, int(time.Until(c.until).Round(time.Second)/time.Second))))
-		c.mu.Unlock()
+	for _, b := range append(s.unbind(here), s.unbindElsewhere(nodes, elsewhere)...) {
+		with(res, "Contact", fmt.Sprintf("<%s>;expires=%d", b.Contact, b.Expires))
+	}
+	for _, hop := range path {
+		with(res, "Path", hop)
 	}
 	return res, func() {
 		for _, c := range s.registered(u) {
@@ -94,37 +122,44 @@ func (s *service) registered(u jid.JID) (all []*client) {
 	return all
 }
 
-// enrol begins, prolongs or ends one registration; it returns a client that is new.
-func (s *service) enrol(q *request, u jid.JID, contact *sip.ContactHeader, expires time.Duration) (begun *client, err error) {
-	f := flow{Transport: q.Transport(), Source: q.source.String(), Contact: contact.Address.String(), Trusted: q.trusted, Grant: q.grant}
-	k := clientKey{u, f.Contact}
-	if instance, ok := contact.Params.Get("+sip.instance"); ok { // the same phone after a restart (RFC 5626 section 4.1)
-		k.contact = instance
+// bindingKey identifies a binding: by instance ID, which survives a restart of the phone (RFC 5626 section 4.1), or by URI.
+func bindingKey(contact *sip.ContactHeader) string {
+	if instance, _ := contact.Params.Get("+sip.instance"); instance != "" {
+		return instance
 	}
+	return contact.Address.String()
+}
+
+// enrol adds or refreshes one binding; it returns a client that is new.
+func (s *service) enrol(q *request, u jid.JID, contact *sip.ContactHeader, path []string, expires time.Duration) (begun *client, err error) {
+	f := s.secure(flow{Transport: q.Transport(), Source: q.source.String(), Contact: contact.Address.String(), Routes: path, Trusted: q.trusted, Grant: q.grant})
+	k := clientKey{u, bindingKey(contact)}
 	s.clients.mu.Lock()
 	c := s.clients.all[k]
 	s.clients.mu.Unlock()
-	if expires == 0 {
-		if c != nil {
-			c.end(true)
-		}
-		return nil, nil
-	}
 	if c == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 		defer cancel()
-		sum := sha256.Sum256([]byte(k.contact))
-		if c, err = s.client(ctx, k, "phone-"+hex.EncodeToString(sum[:3])); err != nil {
+		if c, err = s.client(ctx, k, s.presence.PhoneResource(k.contact)); err != nil {
 			return nil, err
 		}
 		begun = c
 	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	if id := string(*q.CallID()); id == c.callID && q.CSeq().SeqNo <= c.cseq {
+		c.mu.Unlock()
 		return nil, fault.New(fault.BadRequest, "sip.register", u.String(), "a later registration came before this one")
 	}
+	oldSource, talks := c.flow.Source, slices.Clone(c.talks)
 	c.callID, c.cseq, c.flow, c.until = string(*q.CallID()), q.CSeq().SeqNo, f, time.Now().Add(expires)
+	c.mu.Unlock()
+	for _, t := range talks { // after a NAT rebinding, message sessions follow the registration
+		t.mu.Lock()
+		if t.flow.Source == oldSource {
+			t.flow.Transport, t.flow.Source = f.Transport, f.Source
+		}
+		t.mu.Unlock()
+	}
 	return begun, nil
 }
 

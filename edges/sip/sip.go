@@ -14,8 +14,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -82,8 +80,13 @@ type Presence interface {
 	Shows(u, watcher jid.JID) bool
 	// Document returns a user's presence as everything together makes it.
 	Document(u jid.JID) *pidf.Document
-	// Watch registers fn to be told of users whose presence may have changed.
-	Watch(fn func(u jid.JID))
+	// PhoneResource returns the resource for the session of the phone with the given Contact or instance ID.
+	PhoneResource(binding string) string
+	// PhoneNodes returns the nodes at which a user has registered phones.
+	PhoneNodes(u jid.JID) []uint32
+	// Watch registers fn to be told of users whose presence may have changed. For users without publications and
+	// subscriptions that happens only if wanted reports true.
+	Watch(fn func(u jid.JID), wanted func(u jid.JID) bool)
 }
 
 // Passwords is the feature with which administrators read a user's password for phones.
@@ -156,10 +159,11 @@ func open(n *edges.Node) (monitor.Service, error) {
 		return nil, fault.New(fault.Internal, "sip.open", "", "a required feature is missing: composed presence, lines or messages")
 	}
 	s.lines.OnLines(s.gateways.changed)
-	s.presence.Watch(s.presenceChanged)
+	s.presence.Watch(s.presenceChanged, s.isListed)
 	s.contacts.WatchContacts(s.contactsChanged)
 	n.Router.Soft().OnChange(s.rowChanged)
 	n.Router.Registry().OnRevoke(s.revoked)
+	n.Router.Registry().OnAskNode(askBindings, s.answerBindings)
 	n.Router.Registry().OnRehome(func() {
 		s.inherited()
 		s.jobs.enqueue(s.guard, func() { s.presence.Withdraw(s.isRevoked) })
@@ -190,33 +194,4 @@ func (s *service) Changes(all []fsm.Change) {
 			return
 		}
 	}
-}
-
-// account returns the user that a URI names, by address or by the number of a line. Phones often know this server by
-// its address only: then it is the one IM domain, if there is but one.
-func (s *service) account(u sip.Uri) (jid.JID, bool) {
-	if scheme := strings.ToLower(u.Scheme); scheme != "sip" && scheme != "sips" && scheme != "pres" && scheme != "im" {
-		return jid.JID{}, false
-	}
-	local, domain := u.User, strings.ToLower(u.Host)
-	if u.Raw() != "" { // pres: and im: are kept as they are
-		local, domain, _ = strings.Cut(u.Raw(), "@")
-	}
-	if s.Router.IsLocalDomain(domain) && !s.Router.IsUser(jid.JID{Local: local, Domain: domain}) || !s.Router.IsLocalDomain(domain) && s.ours(domain) {
-		if owner, ok := s.lines.OwnerOf(local); ok {
-			return owner, true
-		}
-	}
-	if !s.Router.IsLocalDomain(domain) {
-		all := s.Router.IMDomains()
-		if len(all) != 1 || !s.ours(domain) {
-			return jid.JID{}, false
-		}
-		domain = all[0]
-	}
-	if plain, err := url.PathUnescape(local); err == nil { // RFC 3261 section 19.1.2
-		local = plain
-	}
-	j, err := jid.New(local, domain, "")
-	return j, err == nil && local != ""
 }

@@ -168,6 +168,7 @@ func TestOffer(t *testing.T) {
 // FuzzRecord: what is read the short way is what encoding/json reads.
 func FuzzRecord(f *testing.F) {
 	d := aDialog(1)
+	d.Entity = "sip:8001@example.com"
 	text, err := d.record()
 	if err != nil {
 		f.Fatal(err)

@@ -36,13 +36,14 @@ func (s *service) subscribe(q *request) (*sip.Response, func()) {
 	if tag, _ := r.To().Params.Get("tag"); tag != "" {
 		return s.resubscribe(q, f, tag, expires)
 	}
-	d := &dialog{Event: r.GetHeader("Event").Value(), CallID: string(*r.CallID()), Remote: r.From().Value(), Watcher: q.sender, Began: time.Now(), Seen: r.CSeq().SeqNo, flow: f}
+	d := &dialog{Event: r.GetHeader("Event").Value(), CallID: string(*r.CallID()), Remote: r.From().Value(), Watcher: q.sender, Began: time.Now(), Seen: r.CSeq().SeqNo, flow: s.secure(f)}
 	u, res := s.listAsked(q, event, d)
 	if res != nil {
 		return res, nil
 	}
 	if !d.isList() {
-		u, ok = s.account(r.Recipient)
+		u, ok = s.target(q, r.Recipient)
+		d.Entity = s.entity(q, u)
 	}
 	ok = ok && s.Router.IsUser(u)
 	switch {
@@ -58,6 +59,7 @@ func (s *service) subscribe(q *request) (*sip.Response, func()) {
 	}
 	if h := r.GetHeader("User-Agent"); h != nil {
 		d.Old = strings.Contains(h.Value(), "Cisco")
+		d.adaptToLinphone(h.Value())
 	}
 	res = s.subscribed(q, u, d, expires)
 	d.Local = res.To().Value()
@@ -74,6 +76,19 @@ func (s *service) subscribe(q *request) (*sip.Response, func()) {
 	return res, func() { s.wake(watchKey{u, resource}, true, nil) }
 }
 
+// entity returns the URI by which a subscriber knows a user, or "" if it is the user's own. A proxy may have rewritten
+// the Request-URI, but not To.
+func (s *service) entity(q *request, u jid.JID) string {
+	uri := q.Recipient
+	if named, ok := s.target(q, q.To().Address); ok && named == u {
+		uri = q.To().Address
+	}
+	if text := withoutParams(uri); text != uriOf(u) {
+		return text
+	}
+	return ""
+}
+
 func (s *service) subscribed(q *request, u jid.JID, d *dialog, expires time.Duration) *sip.Response {
 	res := with(respond(q.Request, sip.StatusOK, "OK"), "Expires", strconv.Itoa(int(expires/time.Second)))
 	if d.isList() {
@@ -88,23 +103,27 @@ func (s *service) resubscribe(q *request, f flow, own string, expires time.Durat
 	remote, _ := r.From().Params.Get("tag")
 	event := value(r, "Event")
 	resource, number := dialogID(event, string(*r.CallID()), own, remote)
-	u, ok := s.account(r.To().Address)
+	u, _ := s.target(q, r.To().Address)
 	row, known := s.Router.Soft().Row(u, resource)
-	if !known { // one to a list is of whoever watches it
-		if u = q.sender; q.trusted {
-			u, ok = s.account(r.From().Address)
-		}
+	if !known { // To may be an alias that only a proxy knows; the Request-URI is our Contact
+		u, _ = s.target(q, r.Recipient)
+		row, known = s.Router.Soft().Row(u, resource)
+	}
+	if !known { // a list subscription is stored with its subscriber
+		u = s.subscriber(q)
 		resource, number = dialogID(event+listSuffix, string(*r.CallID()), own, remote)
 		row, known = s.Router.Soft().Row(u, resource)
 	}
 	d, readable := readDialog(&row)
 	switch {
-	case !ok || !known || !readable || d.Watcher != q.sender || d.Trusted != q.trusted:
+	case !known || !readable || d.Watcher != q.sender || d.Trusted != q.trusted:
 		return respond(r, sip.StatusCallTransactionDoesNotExists, "Subscription Does Not Exist"), nil
 	case r.CSeq().SeqNo <= d.Seen:
 		return respond(r, sip.StatusInternalServerError, "CSeq Out Of Order"), nil // RFC 3261 section 12.2.2
 	}
 	f.Routes = d.Routes
+	f = s.secure(f)
+	moved := f.Source != d.Source || f.Contact != d.Contact || f.Transport != d.Transport
 	if d.Seen, d.flow = r.CSeq().SeqNo, f; row.Node != s.ID {
 		d.Turn++
 	}
@@ -116,7 +135,7 @@ func (s *service) resubscribe(q *request, f flow, own string, expires time.Durat
 	if expires == 0 { // it was kept so that it is this node's to end
 		return res, func() { s.last(watchKey{u, resource}, d, "timeout") }
 	}
-	return res, func() { s.wake(watchKey{u, resource}, true, nil) }
+	return res, func() { s.refreshed(watchKey{u, resource}, moved) }
 }
 
 func (s *service) watchers(u jid.JID) int {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"slices"
 	"strings"
@@ -252,8 +251,7 @@ func (s *service) phoneAt(ctx context.Context, u jid.JID, f flow) (c *client, be
 	if c := s.registeredAt(u, f.Source); c != nil {
 		return c, false, nil
 	}
-	sum := sha256.Sum256([]byte(f.Contact))
-	c, err = s.client(ctx, clientKey{u, f.Contact}, "phone-"+hex.EncodeToString(sum[:3]))
+	c, err = s.client(ctx, clientKey{u, f.Contact}, s.presence.PhoneResource(f.Contact))
 	if err != nil {
 		return nil, false, err
 	}
@@ -415,6 +413,9 @@ func (c *client) call(with jid.JID) (*talk, int) {
 	if res == nil {
 		cancelled := newRequest(sip.CANCEL, target, t.local, t.remote, t.callID, t.seq)
 		cancelled.PrependHeader(sip.HeaderClone(r.Via()))
+		for _, route := range f.Routes {
+			cancelled.AppendHeader(sip.NewHeader("Route", route))
+		}
 		cancelled.SetTransport(r.Transport())
 		cancelled.SetDestination(r.Destination())
 		cancelled.Laddr = r.Laddr
@@ -430,6 +431,7 @@ func (c *client) call(with jid.JID) (*talk, int) {
 	if at := res.Contact(); at != nil {
 		t.flow.Contact = at.Address.String()
 	}
+	t.flow.Routes = nil // Path applies only to the initial request
 	for _, h := range slices.Backward(res.GetHeaders("Record-Route")) {
 		t.flow.Routes = append(t.flow.Routes, h.Value())
 	}

@@ -58,6 +58,7 @@ type Feature struct {
 	changed  map[jid.JID]bool // users to look at again
 	working  bool
 	watchers []func(jid.JID)
+	wanted   []func(jid.JID) bool
 	readers  map[*reader]bool // who follows presence now
 	contacts []func(jid.JID)  // are told of users whose contacts have changed
 }
@@ -76,7 +77,7 @@ func (*Feature) Name() string { return "composed" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.OnRow(func(c hot.Change) {
-		if f.router.Soft().Online(c.User) || f.followed() {
+		if f.router.Soft().Online(c.User) || f.followed() || f.concernsPhone(c) || f.isWanted(c.User) {
 			f.look(c.User)
 		}
 	})
@@ -96,7 +97,14 @@ func (f *Feature) Setup(reg *router.Registry) error {
 }
 
 // Watch registers fn to be told, on every node, of users whose composed presence may have changed. Call it before the router starts.
-func (f *Feature) Watch(fn func(user jid.JID)) { f.watchers = append(f.watchers, fn) }
+// Users who have only XMPP clients and no SIP subscriptions are skipped unless wanted, which must not block, reports true.
+func (f *Feature) Watch(fn func(user jid.JID), wanted func(user jid.JID) bool) {
+	f.watchers, f.wanted = append(f.watchers, fn), append(f.wanted, wanted)
+}
+
+func (f *Feature) isWanted(u jid.JID) bool {
+	return slices.ContainsFunc(f.wanted, func(wanted func(jid.JID) bool) bool { return wanted(u) })
+}
 
 // look has a user looked at soon. It runs on the stores' side, which must not wait.
 func (f *Feature) look(u jid.JID) {
@@ -202,6 +210,9 @@ func (f *Feature) readInput(row hot.Row) (in record, ok bool) {
 // clientInput reads what a client says of its user.
 func clientInput(row hot.Row) Input {
 	in := Input{Kind: Client, Name: row.Resource, State: Available, Since: row.Since}
+	if isPhoneResource(row.Resource) {
+		in.Kind = Phone
+	}
 	p, err := stanza.ParsePacket(row.Presence)
 	if err != nil {
 		return in
@@ -264,6 +275,9 @@ func (f *Feature) Document(u jid.JID) *pidf.Document {
 		}
 		d.Tuples = append(d.Tuples, pidf.Tuple{ID: id, Open: in.State != Offline, Activities: doing, Since: in.Since})
 	}
+	if i := slices.IndexFunc(d.Tuples, func(t pidf.Tuple) bool { return t.Open }); i > 0 { // many phones read only the first
+		d.Tuples[0], d.Tuples[i] = d.Tuples[i], d.Tuples[0]
+	}
 	if len(d.Tuples) == 0 {
 		d.Tuples = []pidf.Tuple{{ID: "account", Open: now.State != Offline, Activities: activities[now.State]}}
 	}
@@ -321,7 +335,10 @@ const priority = 127
 func (f *Feature) stanza(u jid.JID) []byte {
 	inputs := f.Inputs(u)
 	now := f.compose(inputs)
-	if now.By == nil || now.By.Kind == Client || now.By.Kind == Phone && now.State == Available || !f.has(u) {
+	if now.By == nil || now.By.Kind == Phone && now.State == Available || !f.has(u) {
+		return nil
+	}
+	if now.By.Kind == Client && (now.State == Available || len(f.PhoneNodes(u)) == 0) { // else contacts would see the phone's "available"
 		return nil
 	}
 	if now.By.Kind == Endpoint && now.Note == "" && slices.ContainsFunc(inputs, func(in Input) bool { return in.Kind == Client && !in.Idle && in.State == now.State }) {

@@ -139,18 +139,34 @@ func phoneInput(d *pidf.Document) record {
 	return in
 }
 
-// phoneOf names a phone as its publisher does, also after that one has begun anew and forgotten its tags.
+// phoneOf identifies what a publication describes. Entity tags identify publications, but a publisher that restarts
+// loses them: its initial PUBLISH then replaces the publications whose identity starts with its own.
+//
+// A line is identified by its contact. Tuple IDs are unique only within a document (RFC 3863 section 4.1.2) and serve
+// only if there is no contact. Proxies publish each call separately, so dialog IDs are a suffix; a document without
+// dialogs replaces all calls of the line.
 func phoneOf(d *pidf.Document) string {
 	if d.Publisher == "" {
 		return ""
 	}
-	entity, _, _ := strings.Cut(d.Entity, "@") // call managers name themselves behind it, each one of a group differently
-	sum := sha256.New()
-	fmt.Fprintf(sum, "%s\x00%s", d.Publisher, entity)
-	for _, t := range d.Tuples {
-		fmt.Fprintf(sum, "\x00%s", t.ID)
+	user := func(uri string) string { // each CUCM node puts its own address after the @
+		name, _, _ := strings.Cut(uri, "@")
+		return name
 	}
-	return hex.EncodeToString(sum.Sum(nil)[:8])
+	var lines []string
+	for _, t := range d.Tuples {
+		lines = append(lines, cmp.Or(user(t.Contact), t.ID))
+	}
+	line := hashOfSet(d.Publisher+"\x00"+user(d.Entity)+"\x00"+strconv.FormatBool(d.DialogInfo), lines)
+	if len(d.Dialogs) == 0 {
+		return line
+	}
+	return line + hashOfSet("", d.Dialogs)
+}
+
+func hashOfSet(prefix string, set []string) string {
+	sum := sha256.Sum256([]byte(prefix + "\x00" + strings.Join(slices.Compact(slices.Sorted(slices.Values(set))), "\x00")))
+	return hex.EncodeToString(sum[:8])
 }
 
 // ask has a user's home make a change.
@@ -188,7 +204,7 @@ func (f *Feature) write(u jid.JID, c change) error {
 		return fault.New(fault.NotFound, "presence.publish", u.String(), "there is no publication to refresh")
 	case !ok && c.Keep: // there is nothing to prolong
 		return nil
-	case !ok && !c.Remove && f.count(u, c.Input.Of) >= maxInputs:
+	case !ok && !c.Remove && f.count(u, c.Input.Of) >= maxInputs && !f.evictClosed(u):
 		return fault.New(fault.TooLarge, "presence.publish", u.String(), "too many phones and API clients publish presence for "+u.String())
 	}
 	if c.Keep {
@@ -210,7 +226,7 @@ func (f *Feature) write(u jid.JID, c change) error {
 	}
 	if !ok && c.Input.Of != "" { // its publisher has begun anew: what it said before that, it will neither change nor end
 		for _, old := range store.RowsOf(u, inputPrefix) {
-			if in, readable := f.readInput(old); readable && in.Of == c.Input.Of && old.Resource != resource {
+			if in, readable := f.readInput(old); readable && strings.HasPrefix(in.Of, c.Input.Of) && old.Resource != resource {
 				f.remove(old)
 			}
 		}
@@ -227,11 +243,22 @@ func (f *Feature) remove(row hot.Row) {
 	store.Delete(row.User, row.Resource, row.Session, nil, "")
 }
 
+// evictClosed removes one publication that has no effect on presence, such as an ended call, and reports whether there was one.
+func (f *Feature) evictClosed(u jid.JID) bool {
+	for _, row := range f.router.Soft().RowsOf(u, inputPrefix) {
+		if in, ok := f.readInput(row); ok && in.Kind == Phone && in.State == Offline && in.Tag != "" {
+			f.remove(row)
+			return true
+		}
+	}
+	return false
+}
+
 // count returns how many inputs a user has, but for those of one phone.
 func (f *Feature) count(u jid.JID, but string) int {
 	n := 0
 	for _, row := range f.router.Soft().RowsOf(u, inputPrefix) {
-		if in, ok := f.readInput(row); ok && (but == "" || in.Of != but) {
+		if in, ok := f.readInput(row); ok && (but == "" || !strings.HasPrefix(in.Of, but)) {
 			n++
 		}
 	}

@@ -139,15 +139,15 @@ func (f *Feature) show(_ context.Context, in *Who) (*Login, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Login{User: u.Local, Domain: u.Domain, Password: password}, nil
+	return &Login{User: jid.Unescape(u.Local), Domain: u.Domain, Password: password}, nil
 }
 
 func (f *Feature) rotate(ctx context.Context, in *Who) (*Login, error) {
-	old, err := f.show(ctx, in) // refuses users whose new password could not be shown
-	if err != nil {
+	if _, err := f.show(ctx, in); err != nil { // refuses users whose new password could not be shown
 		return nil, err
 	}
-	if err := f.router.Propose(ctx, user.RotateSIPEntry(old.User+"@"+old.Domain)); err != nil {
+	u, _ := jid.Parse(in.User) // show has validated it
+	if err := f.router.Propose(ctx, user.RotateSIPEntry(u.Bare().String())); err != nil {
 		return nil, err
 	}
 	return f.show(ctx, in)

@@ -31,6 +31,7 @@ module account.so
 module contact.so
 module ctrl_tcp.so
 module menu.so
+module_app presence.so
 ctrl_tcp_listen 127.0.0.1:{port}
 """
 
@@ -85,7 +86,7 @@ class Office:
         await until(lambda: sorted(alice.inbox[before:]) == wanted, 10, f"each text arrives once: {alice.inbox[before:]}")
 
     async def phone(self, bob):
-        """A text each way between the person and a phone that has logged in."""
+        """A text each way between the person and a phone that has logged in, which also shows the person as busy."""
         shown = subprocess.run([self.cluster.bin / "muster", "--data", self.cluster.nodes[0]["data"], "phone", "password", self.owner["jid"]],
                                capture_output=True, text=True, check=True, cwd=self.cluster.root).stdout
         password = re.search(r"password\s+(\S+)", shown)[1]
@@ -94,7 +95,7 @@ class Office:
         modules = next(Path("/usr/lib").glob("**/baresip/modules"))
         (home / "config").write_text(CONFIG.format(modules=modules, port=port))
         (home / "accounts").write_text(f'<sip:{self.owner["jid"]}>;auth_user={self.name};auth_pass={password};outbound="sip:{self.sip(1)};transport=udp";regint=120\n')
-        (home / "contacts").write_text(f'"Friend" <sip:{self.friend["jid"]}>\n')
+        (home / "contacts").write_text(f'"Friend" <sip:{self.friend["jid"]}>;presence=p2p\n')
         with open(home / "log", "w+b") as log:
             phone = await asyncio.create_subprocess_exec("baresip", "-s", "-f", home, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             try:
@@ -107,6 +108,9 @@ class Office:
                 writer.write(b"%d:%s," % (len(order), order))
                 await until(lambda: (self.owner["jid"], "In five minutes") in bob.inbox, 10, "the phone's answer arrives")
                 writer.close()
+                await until(lambda: "<basic>open</basic>" in said(), 15, "baresip subscribes to its contact")
+                bob.send_presence(pshow="dnd")
+                await until(lambda: re.search(r"changed status from \S*Online\S* to \S*Busy", said()), 10, "baresip shows the contact as busy")
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     phone.terminate()
@@ -128,7 +132,7 @@ async def main(cluster):
         await checks.attempt("SIPp: a phone off hook and on hook, seen at an XMPP client", office.off_hook(alice, bob))
         await checks.attempt(f"SIPp: {WATCHERS} watchers come, are told, and go", office.sipp("watch", "-s", office.quiet, "-m", str(WATCHERS), "-r", "100"), 70)
         await checks.attempt("SIPp: the same over TCP", office.sipp("watch", "-s", office.quiet, "-m", "50", "-r", "50", "-t", "t1"), 70)
-        await checks.attempt("baresip: logs in, gets a message from an XMPP client and answers it", office.phone(bob), 60)
+        await checks.attempt("baresip: logs in, gets a message from an XMPP client, answers it, and shows the client as busy", office.phone(bob), 60)
         await bob.leave()
     return checks.close()
 

@@ -282,7 +282,7 @@ func TestPublisherBeginsAnew(t *testing.T) {
 	}
 	idle := strings.Replace(offHook, "e:on-the-phone", "e:unknown", 1)
 	first := publish(1, offHook)
-	publish(2, strings.Replace(idle, `id="8001"`, `id="mobile"`, 1))
+	publish(2, strings.Replace(idle, "<contact>sip:8001", "<contact>sip:mobile", 1))
 	publish(2, strings.Replace(idle, "@192.0.2.7", "@192.0.2.8", 2))                   // the other node of the call manager
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) { // the node that is asked hears of it soon
 		page := o.do("presence.explain", []string{"user=alice@example.com"}).(*composed.Explained)
@@ -337,7 +337,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		"no such user":      {"PUBLISH sip:nobody@example.com", event(), offHook, "404", ""},
 		"a foreign domain":  {"PUBLISH sip:alice@example.org", event(), offHook, "404", ""},
-		"another event":     {publish, []string{"Event: dialog"}, offHook, "489", "Allow-Events: dialog, presence, presence.winfo"},
+		"another event":     {publish, []string{"Event: message-summary"}, offHook, "489", "Allow-Events: dialog, presence, presence.winfo"},
 		"no event":          {publish, nil, offHook, "489", "Allow-Events: dialog, presence, presence.winfo"},
 		"another type":      {publish, []string{"Event: presence", "Content-Type: text/plain"}, "hello", "415", "Accept: application/pidf+xml, application/cpim-pidf+xml"},
 		"too short":         {publish, event("Expires: 5"), offHook, "423", "Min-Expires: 60"},
@@ -348,7 +348,7 @@ func TestRefusals(t *testing.T) {
 		"telephone number":  {"PUBLISH tel:+15551234", event(), offHook, "416", ""},
 		"another CSeq":      {publish, event("CSeq: 900 SUBSCRIBE"), offHook, "400", ""},
 		"no tag":            {publish, event("From: <sip:alice@example.com>"), offHook, "400", ""},
-		"compressed":        {publish, event("Content-Encoding: gzip"), offHook, "415", "Accept-Encoding: identity"},
+		"compressed":        {publish, event("Content-Encoding: br"), offHook, "415", "Accept-Encoding: deflate, gzip, identity"},
 		"a call": {"INVITE sip:alice@example.com", []string{"Contact: <sip:bob@127.0.0.1>", "Content-Type: application/sdp"},
 			"v=0\r\nm=audio 4000 RTP/AVP 0\r\n", "488", "Warning: *"},
 		"no way back":     {"INVITE sip:alice@example.com", nil, "", "400", ""},
@@ -636,7 +636,8 @@ func TestRefusedNotifications(t *testing.T) {
 	for answer, again := range map[string]bool{
 		"503 Overloaded\r\nRetry-After: 1": true,
 		"491 Request Pending":              true,
-		"401 Unauthorized":                 false,
+		"503 Service Unavailable":          true,
+		"404 Not Found":                    false,
 		"481 No Such Subscription":         false,
 		"489 Bad Event\r\nRetry-After: 1":  false,
 	} {

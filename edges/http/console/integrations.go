@@ -78,7 +78,7 @@ var integrations = []integration{
 	{
 		name: "sip", area: "sip", switches: []string{"sip.trunks", "sip.trunk_names", "sip.gateways"}, alarms: []string{"sip-"},
 		sections: []section{
-			{"trunks", []string{"sip.trunks", "sip.trunk_names"}},
+			{"trunks", []string{"sip.trunks", "sip.trunk_names", "sip.host_names"}},
 			{"gateways", []string{"sip.gateways", "sip.gateway_tls"}},
 			{"tls", []string{"sip.authorities"}},
 		},

@@ -1,0 +1,232 @@
+package sip
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/emiago/sipgo/sip"
+	"github.com/icholy/digest"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/jid"
+)
+
+// Mapping between SIP names and JIDs. SIP carries a user name unescaped, a JID in the form of XEP-0106 (RFC 7247 section 6).
+
+var setHostNames = config.String("sip.host_names", "", checkHostNames, config.Cluster,
+	"DNS names (SRV or host names) that SIP peers use for this cluster in a URI, besides IM domains, node names and IP addresses. Empty: trunks may use any subdomain of an IM domain.").List(config.Spaces)
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]{0,253}$`)
+
+func checkHostNames(text string) error {
+	for name := range strings.FieldsSeq(text) {
+		if !hostName.MatchString(name) {
+			return errors.New(name + " is not a DNS name; enter it without scheme, port or _sip._tcp, for example presence.example.com")
+		}
+	}
+	return nil
+}
+
+func canonicalHost(host string) string {
+	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
+}
+
+// ours reports whether a canonical host names this cluster or one of its nodes.
+func (s *service) ours(host string) bool {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true // a peer that reached this node by an IP address means this node
+	}
+	for name := range strings.FieldsSeq(s.Live.String(setHostNames)) {
+		if canonicalHost(name) == host {
+			return true
+		}
+	}
+	label, parent, _ := strings.Cut(host, ".")
+	for _, n := range cluster.Nodes(s.State) {
+		if strings.EqualFold(n.Name, host) || strings.EqualFold(n.Name, label) && s.Router.IsLocalDomain(parent) {
+			return true
+		}
+		for _, listener := range []string{nameListen, nameTLS, nameMutual} {
+			if at, _, err := net.SplitHostPort(n.Addrs[listener]); err == nil && at != "" && canonicalHost(at) == host {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// parentDomain returns the closest IM domain above a host, or "".
+func (s *service) parentDomain(host string) string {
+	for host != "" {
+		if _, host, _ = strings.Cut(host, "."); host != "" && s.Router.IsLocalDomain(host) {
+			break
+		}
+	}
+	return host
+}
+
+// account returns the JID that a URI names, by user name or directory number. The user need not exist.
+func (s *service) account(u sip.Uri) (jid.JID, bool) { return s.accountAt(u, s.ours) }
+
+// target is account for the URI that a request is addressed to. A trunk puts its configured destination there, often an
+// SRV name in an IM domain. Other peers could mean a federated subdomain.
+func (s *service) target(q *request, u sip.Uri) (jid.JID, bool) {
+	return s.accountAt(u, func(host string) bool {
+		return s.ours(host) || q.trusted && s.Live.String(setHostNames) == "" && s.parentDomain(host) != "" && !s.Router.Serves(host)
+	})
+}
+
+func (s *service) accountAt(u sip.Uri, ours func(host string) bool) (jid.JID, bool) {
+	if scheme := strings.ToLower(u.Scheme); scheme != "sip" && scheme != "sips" && scheme != "pres" && scheme != "im" {
+		return jid.JID{}, false
+	}
+	name, host := u.User, u.Host
+	if u.Raw() != "" { // the library does not parse pres: and im:
+		name, host, _ = strings.Cut(u.Raw(), "@")
+	}
+	name, host = percentDecoded(name), canonicalHost(host)
+	if s.Router.IsLocalDomain(host) {
+		j, exists := s.userNamed(name, host)
+		if !exists {
+			if owner, ok := s.lines.OwnerOf(name); ok {
+				return owner, true
+			}
+		}
+		return j, j.Local != ""
+	}
+	if !ours(host) {
+		return jid.JID{}, false
+	}
+	if owner, ok := s.lines.OwnerOf(name); ok {
+		return owner, true
+	}
+	return s.userInAnyDomain(name, s.parentDomain(host))
+}
+
+// userInAnyDomain resolves a user name without a domain. It fails if several IM domains have it and preferred is not one.
+func (s *service) userInAnyDomain(name, preferred string) (jid.JID, bool) {
+	var found []jid.JID
+	for _, domain := range s.Router.IMDomains() {
+		if j, exists := s.userNamed(name, domain); exists && domain == preferred {
+			return j, true
+		} else if exists {
+			found = append(found, j)
+		}
+	}
+	if len(found) == 0 { // it may be a shared line or a list
+		j, _ := s.userNamed(name, s.domain())
+		return j, j.Local != ""
+	}
+	if len(found) > 1 {
+		return jid.JID{}, false
+	}
+	return found[0], true
+}
+
+// userNamed returns the JID for a SIP user name, or the zero JID. A name that is already escaped is accepted as well.
+func (s *service) userNamed(name, domain string) (j jid.JID, exists bool) {
+	j, err := jid.New(jid.Escape(name), domain, "")
+	if err != nil || j.Local == "" {
+		return jid.JID{}, false
+	}
+	if s.Router.IsUser(j) {
+		return j, true
+	}
+	if verbatim, err := jid.New(name, domain, ""); err == nil && verbatim != j && s.Router.IsUser(verbatim) {
+		return verbatim, true
+	}
+	return j, false
+}
+
+func percentDecoded(name string) string {
+	if plain, err := url.PathUnescape(name); err == nil { // RFC 3261 section 19.1.2
+		return plain
+	}
+	return name
+}
+
+var quotedUsername = regexp.MustCompile(`\busername="([^"]*)"`)
+
+// digestUser returns the JID that digest credentials name, as NAME or NAME@DOMAIN, or the zero JID. Many phones do not
+// quote a backslash in the name; c.Username is then corrected to what the phone has hashed.
+func (s *service) digestUser(c *digest.Credentials, header string) (u jid.JID) {
+	spellings := []string{c.Username}
+	if m := quotedUsername.FindStringSubmatch(header); m != nil && m[1] != c.Username {
+		spellings = append(spellings, m[1])
+	}
+	for _, spelling := range spellings {
+		for _, name := range slices.Compact([]string{spelling, percentDecoded(spelling)}) {
+			readings := [][2]string{{name, c.Realm}} // a user ID may contain an @ itself
+			if at := strings.LastIndexByte(name, '@'); at >= 0 {
+				readings = slices.Insert(readings, 0, [2]string{name[:at], name[at+1:]})
+			}
+			for _, r := range readings {
+				j, exists := s.userNamed(r[0], r[1])
+				if exists {
+					c.Username = spelling
+					return j
+				}
+				if u.IsZero() {
+					u = j
+				}
+			}
+		}
+	}
+	return u
+}
+
+// uriOf is a user's SIP URI.
+func uriOf(u jid.JID) string { return "sip:" + addressOf(u) }
+
+// addressOf is uriOf without the scheme.
+func addressOf(u jid.JID) string { return escapedLocal(u) + "@" + u.Domain }
+
+// escapedLocal is the user part of uriOf, percent-encoded (RFC 3261 section 25.1).
+func escapedLocal(u jid.JID) string {
+	name := u.Local
+	if strings.Contains(name, `\`) && jid.Escape(jid.Unescape(name)) == name {
+		name = jid.Unescape(name)
+	}
+	plain := func(c byte) bool {
+		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-_.!~*'()&=+$,;?", c) >= 0
+	}
+	i := 0
+	for i < len(name) && plain(name[i]) {
+		i++
+	}
+	if i == len(name) {
+		return name
+	}
+	var b strings.Builder
+	for _, c := range []byte(name) {
+		if plain(c) {
+			b.WriteByte(c)
+		} else {
+			fmt.Fprintf(&b, "%%%02X", c)
+		}
+	}
+	return b.String()
+}
+
+// headerURI returns the first URI in the value of a To, Route or Path header.
+func headerURI(value string) (u sip.Uri, ok bool) {
+	if end := strings.Index(value, ">"); end >= 0 && strings.HasPrefix(strings.TrimSpace(value), "<") {
+		value = value[:end+1]
+	}
+	var params sip.HeaderParams
+	_, err := sip.ParseAddressValue(strings.TrimSpace(value), &u, &params)
+	return u, err == nil && (u.Host != "" || u.Raw() != "")
+}
+
+// withoutParams writes a URI without password, parameters and headers.
+func withoutParams(u sip.Uri) string {
+	u.Password, u.UriParams, u.Headers = "", nil, nil
+	return u.String()
+}
