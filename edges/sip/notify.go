@@ -35,6 +35,7 @@ type watch struct {
 	over     bool // it is no longer served
 	begun    bool // it began at this node
 	renewed  bool // the subscriber has refreshed it since the last notification was started
+	moved    bool // that refresh came from another address
 	failed   uint8
 	outgoing uint64      // ID of the last notification in pending
 	retry    *time.Timer // running between a failed notification and the next attempt
@@ -230,7 +231,7 @@ func (s *service) tell(t turn) {
 		return
 	}
 	always, last, shown := w.always, w.last, w.next
-	w.due, w.always, w.renewed, w.next = false, false, false, nil
+	w.due, w.always, w.renewed, w.moved, w.next = false, false, false, false, nil
 	if shown != nil && shown.at < w.told { // it has seen a later one
 		shown = nil
 	}
@@ -272,7 +273,11 @@ func (s *service) tell(t turn) {
 	id := s.notify(k.user, d, number, "active;expires="+strconv.Itoa(max(left, 0)), now, func(a answer) { s.heard(k, w, row.Session, shown.at, now.sum, a) })
 	s.watches.mu.Lock()
 	w.outgoing = id
+	moved := w.moved
 	s.watches.mu.Unlock()
+	if moved { // while it was being sent
+		s.pending.finish(id, answer{})
+	}
 }
 
 // maxDatagramBody is the size of the largest body sent over UDP, in bytes. It leaves 8 KiB of a datagram for headers.
@@ -294,7 +299,7 @@ func (s *service) refreshed(k watchKey, moved bool) {
 	if w.retry != nil && w.retry.Stop() {
 		w.retry, w.busy = nil, false
 	}
-	w.renewed, w.failed = true, 0
+	w.renewed, w.moved, w.failed = true, w.moved || moved, 0
 	outgoing := w.outgoing
 	s.due(k, w, true, nil)
 	ws.mu.Unlock()
