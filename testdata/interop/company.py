@@ -74,6 +74,7 @@ async def finds(person: Person, colleague: str) -> None:
 
 
 async def all_goes_on(cluster: Cluster, alice: Person, bob: Person, manager: Beside, directory: Beside) -> None:
+    Admin(cluster)("directory", "poll")  # records the entries' IDs from the first server, which the second must match
     manager.stop()
     os.kill(int(re.search(r"kill (\d+)", directory.said).group(1)), signal.SIGTERM)
     await alice.say(bob, "Is the directory down?")

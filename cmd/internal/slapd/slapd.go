@@ -6,6 +6,7 @@ package slapd
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -172,6 +173,9 @@ func (d Directory) ldif() []byte {
 			}
 		}
 		line("dn", dn)
+		// Replicas agree on entryUUID. With random ones, each user would count as re-created after a failover.
+		id := sha256.Sum256([]byte(dn))
+		line("entryUUID", fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16]))
 		for i := 0; i < len(pairs); i += 2 {
 			line(pairs[i], pairs[i+1])
 		}
