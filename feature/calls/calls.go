@@ -13,6 +13,7 @@ import (
 	"encoding/base64"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/fsm/config"
@@ -93,9 +94,12 @@ func (f *Feature) secret() string {
 	return secret
 }
 
+// turnEscapes percent-encodes the backslash of an escaped localpart (XEP-0106): coturn rejects user names that contain one.
+var turnEscapes = strings.NewReplacer(`\`, "%5C", "%", "%25")
+
 // credentialsFor makes what TURN servers take that know the secret (coturn: use-auth-secret). The time in the name is when they end.
 func credentialsFor(who jid.JID, secret string, until time.Time) (name, password string) {
-	name = strconv.FormatInt(until.Unix(), 10) + ":" + who.Bare().String()
+	name = strconv.FormatInt(until.Unix(), 10) + ":" + turnEscapes.Replace(who.Bare().String())
 	mac := hmac.New(sha1.New, []byte(secret))
 	mac.Write([]byte(name))
 	return name, base64.StdEncoding.EncodeToString(mac.Sum(nil))

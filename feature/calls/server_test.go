@@ -53,3 +53,10 @@ func FuzzParseServers(f *testing.F) {
 		}
 	})
 }
+
+func TestCredentialsOfEscapedName(t *testing.T) {
+	name, _ := credentialsFor(jid.MustParse(`o\27brien@example.com`), "north", time.Unix(1700000000, 0))
+	if want := "1700000000:o%5C27brien@example.com"; name != want {
+		t.Errorf("got %s, want %s", name, want)
+	}
+}
