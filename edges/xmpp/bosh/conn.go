@@ -16,7 +16,7 @@ import (
 // Limits of a session. Clients are told of those that concern them.
 const (
 	MaxHold    = 1                // requests that are held at once: one is enough for a client that keeps its connections
-	MaxWait    = time.Minute      // that a request is held; proxies end silent ones sooner or later
+	MaxWait    = 50 * time.Second // that a request is held: below the 60 s after which nginx and most load balancers time out
 	Inactivity = time.Minute      // without a request, after which the client counts as lost
 	MaxPause   = 2 * time.Minute  // for which a client may announce that it will not ask, as while a page is loaded
 	Polling    = 2 * time.Second  // between two requests that carry nothing, of a client that polls
