@@ -9,7 +9,9 @@
 package calendar
 
 import (
+	"cmp"
 	"context"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 	"muster/monitor"
 )
 
@@ -36,7 +39,7 @@ type feature interface {
 func open(n *edges.Node) (monitor.Service, error) {
 	for _, f := range n.Features {
 		if f, ok := f.(feature); ok {
-			c := New(n.Live, f.CalendarPassword)
+			c := New(n.Live, n.Outside, f.CalendarPassword)
 			f.UseCalendars(c)
 			return service{c}, nil
 		}
@@ -69,6 +72,8 @@ func (s service) Stop(context.Context) error {
 type Client struct {
 	live   *config.Live
 	secret func() (string, error)
+	hub    *outside.Hub
+	system *outside.System
 
 	mu      sync.Mutex
 	text    string // the settings that current follows
@@ -83,7 +88,7 @@ var (
 // way is how one kind of server is asked.
 type way interface {
 	batch() int
-	read(ctx context.Context, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error)
+	read(ctx context.Context, server string, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error)
 	examine(ctx context.Context, mailbox string, tell *steps)
 	close()
 }
@@ -91,12 +96,25 @@ type way interface {
 // teller is a way on which the server also tells of changes.
 type teller interface {
 	told() int
-	tell(ctx context.Context, mailboxes []string, changed func(mailboxes []string)) error
+	tell(ctx context.Context, mailboxes []string, changed func(mailboxes []string)) (server string, err error)
 }
 
 // New returns the client. secret is the password of calendar.user; "" if none is set.
-func New(live *config.Live, secret func() (string, error)) *Client {
-	return &Client{live: live, secret: secret}
+func New(live *config.Live, hub *outside.Hub, secret func() (string, error)) *Client {
+	c := &Client{live: live, hub: hub, secret: secret}
+	c.system = hub.System(outside.Spec{Name: "calendar", Test: "muster calendar test", OwnAlarm: true, Config: c.config,
+		Backoff: outside.Backoff{First: 5 * time.Second, Max: 2 * time.Minute}})
+	return c
+}
+
+// System implements freebusy.Server.
+func (c *Client) System() *outside.System { return c.system }
+
+func (c *Client) config() outside.Config {
+	if c.live.String(setKind) == off {
+		return outside.Config{}
+	}
+	return outside.Config{Servers: c.account().names(), Credentials: c.Settings(), Timeout: answerTime}
 }
 
 // account is what the settings say.
@@ -104,11 +122,36 @@ type account struct {
 	kind, servers, user, certificate, tenant, login, url string
 	password                                             string
 	missing                                              error // why there is no password
+	hub                                                  *outside.Hub
 }
+
+// names returns the servers as the failure policy knows them. Incomplete settings yield the kind, so that their error is tracked too.
+func (a account) names() (all []string) {
+	var servers []*url.URL
+	switch a.kind {
+	case exchangeKind:
+		servers, _ = parseServers(a.servers, exchangePath)
+	case microsoft365:
+		servers, _ = parseServers(cmp.Or(a.servers, graphServer), "")
+	case icalendar:
+		if u, err := url.Parse(placeFor(a.url, "u@example.com")); err == nil && u.Host != "" {
+			return []string{u.Host}
+		}
+	}
+	for _, u := range servers {
+		all = append(all, nameOf(u))
+	}
+	if len(all) == 0 {
+		return []string{a.kind}
+	}
+	return all
+}
+
+func nameOf(u *url.URL) string { return u.Host + strings.TrimSuffix(u.Path, exchangePath) }
 
 func (c *Client) account() account {
 	a := account{kind: c.live.String(setKind), servers: c.live.String(setServers), user: c.live.String(setUser), certificate: c.live.String(setCertificate),
-		tenant: c.live.String(setTenant), login: c.live.String(setLogin), url: c.live.String(setURL)}
+		tenant: c.live.String(setTenant), login: c.live.String(setLogin), url: c.live.String(setURL), hub: c.hub}
 	a.password, a.missing = c.secret()
 	return a
 }
@@ -177,12 +220,15 @@ func (c *Client) Batch() int {
 }
 
 // Read implements freebusy.Server.
-func (c *Client) Read(ctx context.Context, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
-	w, err := c.way()
-	if err != nil {
-		return nil, err
-	}
-	return w.read(ctx, mailboxes, from, to)
+func (c *Client) Read(ctx context.Context, mailboxes []string, from, to time.Time) (got []freebusy.Answer, err error) {
+	err = c.system.Do(ctx, func(ctx context.Context, server string) error {
+		w, err := c.way()
+		if err == nil {
+			got, err = w.read(ctx, server, mailboxes, from, to)
+		}
+		return err
+	})
+	return got, err
 }
 
 // Told implements freebusy.Teller.
@@ -205,15 +251,23 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 	if !ok {
 		return fault.New(fault.NotSupported, "calendar.tell", "", "this calendar type does not support change notifications")
 	}
-	return t.tell(ctx, mailboxes, changed)
+	if err := c.system.Suspended(); err != nil {
+		return err
+	}
+	server, err := t.tell(ctx, mailboxes, changed)
+	if outside.ClassOf(err) == outside.Rejected { // other failures of a stream leave polling alone
+		c.system.Record(server, err)
+	}
+	return err
 }
 
 // Examine implements freebusy.Server. It has connections of its own.
 func (c *Client) Examine(ctx context.Context, mailbox string) []freebusy.Step {
-	tell := &steps{ctx: ctx, all: []freebusy.Step{}}
-	w, err := New(c.live.With(draft.Settings(ctx)), func() (string, error) {
+	tell := &steps{ctx: outside.AsTest(ctx), system: c.system, all: []freebusy.Step{}}
+	unsaved := &Client{live: c.live.With(draft.Settings(ctx)), hub: c.hub, secret: func() (string, error) {
 		return draft.Secret(ctx, freebusy.SecretName, func(string) (string, error) { return c.secret() })
-	}).account().way()
+	}}
+	w, err := unsaved.account().way()
 	if err != nil {
 		tell.try("settings", func(context.Context) (string, error) { return "", err })
 		return tell.all

@@ -9,16 +9,16 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/Azure/go-ntlmssp"
-
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 )
 
 // Exchange is asked by GetUserAvailability, which needs no more than the right that everybody of an organisation has by
@@ -50,8 +50,7 @@ type exchange struct {
 
 type exchangeServer struct {
 	at   *url.URL
-	base *http.Transport
-	rt   http.RoundTripper // logs in by what the server offers: NTLM, or Basic
+	auth *authenticator
 }
 
 func newExchange(a account) (way, error) {
@@ -68,11 +67,11 @@ func newExchange(a account) (way, error) {
 	}
 	e := &exchange{account: a, subscriptions: map[string]subscription{}}
 	for _, u := range servers {
-		base, err := transport(u, a.certificate)
+		how, err := trust(u.Hostname(), a.certificate)
 		if err != nil {
 			return nil, err
 		}
-		e.servers = append(e.servers, &exchangeServer{u, base, ntlmssp.Negotiator{RoundTripper: base, AllowBasicAuth: true}})
+		e.servers = append(e.servers, &exchangeServer{u, &authenticator{user: a.user, password: a.password, open: func() *outside.Transport { return a.hub.Transport(how) }}})
 	}
 	return e, nil
 }
@@ -81,31 +80,26 @@ func (e *exchange) batch() int { return exchangeBatch }
 
 func (e *exchange) close() {
 	for _, s := range e.servers {
-		s.base.CloseIdleConnections()
+		s.auth.close()
 	}
 }
 
-// read asks the server that answered last, or else the next one that can be reached.
-func (e *exchange) read(ctx context.Context, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
-	var first error
-	begin := int(e.good.Load())
-	for i := range e.servers {
-		at := (begin + i) % len(e.servers)
-		got, err := e.ask(ctx, e.servers[at], mailboxes, from, to)
-		if !fault.Is(err, fault.Unavailable) {
-			e.good.Store(int32(at))
-			return got, err
-		}
-		if first == nil {
-			first = err
-		}
+func (e *exchange) read(ctx context.Context, server string, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
+	at := slices.IndexFunc(e.servers, func(s *exchangeServer) bool { return nameOf(s.at) == server })
+	if at < 0 {
+		return nil, incomplete("calendar.servers changed during the request")
 	}
-	return nil, first
+	got, err := e.ask(ctx, e.servers[at], mailboxes, from, to)
+	if err == nil {
+		e.good.Store(int32(at))
+	}
+	return got, err
 }
 
 func (e *exchange) examine(ctx context.Context, mailbox string, tell *steps) {
+	var err error
 	for _, s := range e.servers {
-		if !tell.connect(s.at, e.certificate) {
+		if !tell.connect(s.at, e.account) || outside.ClassOf(err) == outside.Rejected {
 			continue
 		}
 		asked := mailbox
@@ -113,10 +107,13 @@ func (e *exchange) examine(ctx context.Context, mailbox string, tell *steps) {
 			asked = nobody
 		}
 		var got []freebusy.Answer
-		var err error
 		if !tell.try("HTTP", func(ctx context.Context) (string, error) {
 			from := time.Now().UTC().Truncate(24 * time.Hour)
-			if got, err = e.ask(ctx, s, []string{asked}, from, from.Add(72*time.Hour)); fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Forbidden) {
+			err = tell.system.Try(ctx, nameOf(s.at), func(ctx context.Context, _ string) (err error) {
+				got, err = e.ask(ctx, s, []string{asked}, from, from.Add(72*time.Hour))
+				return err
+			})
+			if fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Forbidden) {
 				return "Exchange Web Services (EWS) respond", nil
 			}
 			return "Exchange Web Services (EWS) respond", err
@@ -154,18 +151,16 @@ func availabilityRequest(mailboxes []string, from, to time.Time) []byte {
 
 func (e *exchange) ask(ctx context.Context, s *exchangeServer, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
 	host := hostPort(s.at)
-	res, err := do(ctx, s.rt, http.MethodPost, s.at.String(), map[string]string{"Content-Type": "text/xml; charset=utf-8", "Accept": "text/xml"}, e.user, e.password, availabilityRequest(mailboxes, from, to))
+	response, err := e.post(ctx, s, http.Header{}, availabilityRequest(mailboxes, from, to))
+	if err != nil {
+		return nil, err
+	}
+	res, err := readAnswer(host, response)
 	if err != nil {
 		return nil, err
 	}
 	refuse := func(code fault.Code, text string) ([]freebusy.Answer, error) {
 		return nil, fault.New(code, "calendar.ask", host, text)
-	}
-	if err := res.busy(host); err != nil {
-		return nil, err
-	}
-	if err := e.problem(s, res.status); err != nil {
-		return nil, err
 	}
 	got, err := readAvailability(bytes.NewReader(res.body), from)
 	var r *refusal
@@ -182,6 +177,24 @@ func (e *exchange) ask(ctx context.Context, s *exchangeServer, mailboxes []strin
 	return got, nil
 }
 
+// post sends a SOAP request, and returns the response if it comes from the service. The caller closes its body.
+func (e *exchange) post(ctx context.Context, s *exchangeServer, header http.Header, body []byte) (*http.Response, error) {
+	header.Set("Content-Type", "text/xml; charset=utf-8")
+	header.Set("Accept", "text/xml")
+	res, err := s.auth.post(ctx, s.at.String(), header, body)
+	if err != nil {
+		return nil, unreachable(s.at.Host, err)
+	}
+	if err = (&answer{status: res.StatusCode, header: res.Header}).busy(hostPort(s.at)); err == nil {
+		err = e.problem(s, res.StatusCode)
+	}
+	if err != nil {
+		_ = res.Body.Close()
+		return nil, err
+	}
+	return res, nil
+}
+
 // problem is the error of an answer that is none of the service.
 func (e *exchange) problem(s *exchangeServer, status int) error {
 	host := hostPort(s.at)
@@ -190,13 +203,13 @@ func (e *exchange) problem(s *exchangeServer, status int) error {
 	case http.StatusOK, http.StatusInternalServerError:
 		return nil
 	case http.StatusUnauthorized:
-		return refuse(fault.Unauthorized, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password")
+		return outside.Rejected.Mark(refuse(fault.Unauthorized, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password"))
 	case http.StatusForbidden:
 		return refuse(fault.Forbidden, "the account "+e.user+" may not use Exchange Web Services at "+host)
 	case http.StatusNotFound:
 		return refuse(fault.NotFound, host+" has no Exchange Web Services at "+s.at.Path+": is it an Exchange server?")
 	case http.StatusBadRequest:
-		return refuse(fault.NotAcceptable, "the calendar server "+host+" rejected the request as invalid")
+		return outside.Refused.Mark(refuse(fault.NotAcceptable, "the calendar server "+host+" rejected the request as invalid"))
 	}
 	return refuse(fault.Unavailable, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(status))
 }
@@ -216,11 +229,11 @@ func (r *refusal) explain(host, user string) error {
 	code, text := fault.Unavailable, "the calendar server "+host+" answers: "+r.Error()
 	switch {
 	case r.code == codeBusy:
-		return &freebusy.Wait{For: r.wait, Why: "the calendar server " + host + " is busy"}
+		return outside.After(r.wait, errBusy(host))
 	case r.code == "ErrorAccessDenied" || strings.HasPrefix(r.code, "ErrorImpersonat"):
 		code, text = fault.Forbidden, "the account "+user+" may not read free/busy data at "+host+": "+r.Error()
 	case strings.HasPrefix(r.code, "ErrorInvalid") || r.code == "ErrorSchemaValidation" || r.code == "ErrorMailboxDataArrayTooBig":
-		code = fault.NotAcceptable
+		return outside.Refused.Mark(fault.New(fault.NotAcceptable, "calendar.ask", host, text))
 	}
 	return fault.New(code, "calendar.ask", host, text)
 }
@@ -235,7 +248,7 @@ type message struct {
 	} `xml:"MessageXml>Value"`
 }
 
-// backOff returns how long the server wants to be left alone.
+// backOff returns how long the server wants to be left alone; 0 if it does not say.
 func (m message) backOff() time.Duration {
 	for _, v := range m.Values {
 		if v.Name == "BackOffMilliseconds" {
@@ -244,7 +257,7 @@ func (m message) backOff() time.Duration {
 			}
 		}
 	}
-	return usualWait
+	return 0
 }
 
 // availability is the answer for one mailbox.

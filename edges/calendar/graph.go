@@ -1,12 +1,15 @@
 package calendar
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 )
 
 // Microsoft 365 is asked by getSchedule of Microsoft Graph. An application logs in for itself (RFC 6749 section 4.4), and
@@ -29,12 +33,13 @@ const (
 type graph struct {
 	account
 	server, login *url.URL
-	rt, loginRT   *http.Transport
+	rt, loginRT   *outside.Transport
 
 	mu    sync.Mutex
 	token string
 	until time.Time // the token's end
-	asker string    // a mailbox that there is
+	asker string    // the mailbox in whose name the last request succeeded
+	avoid string    // the one in whose name the last request failed
 }
 
 func newGraph(a account) (way, error) {
@@ -56,8 +61,8 @@ func newGraph(a account) (way, error) {
 	if len(servers) == 1 {
 		g.server = servers[0]
 	}
-	if g.rt, err = transport(g.server, a.certificate); err == nil {
-		g.loginRT, err = transport(g.login, a.certificate)
+	if g.rt, err = a.transport(g.server); err == nil {
+		g.loginRT, err = a.transport(g.login)
 	}
 	return g, err
 }
@@ -96,9 +101,9 @@ func (g *graph) bearer(ctx context.Context, anew bool) (string, error) {
 	case err == nil && res.status == http.StatusOK && body.Token != "":
 		g.token, g.until = body.Token, time.Now().Add(time.Duration(min(max(body.Expires, 0), 24*60*60))*time.Second-tokenSpare)
 		return g.token, nil
-	case err == nil && body.Error != "":
+	case err == nil && body.Error != "" && body.Error != "temporarily_unavailable" && (res.status == http.StatusBadRequest || res.status == http.StatusUnauthorized):
 		why, _, _ := strings.Cut(body.Description, "\r\n")
-		return "", fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster calendar password", host, why, body.Error))
+		return "", outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.login", host, fmt.Sprintf("%s rejected the application's login: %.300s (%.40s). Check calendar.tenant and calendar.user, and set the client secret with muster calendar password", host, why, body.Error)))
 	}
 	return "", fault.New(fault.Unavailable, "calendar.login", host, host+" answers with HTTP status "+strconv.Itoa(res.status)+" instead of a token")
 }
@@ -134,53 +139,54 @@ func (t graphTime) read() (time.Time, error) {
 	return at, nil
 }
 
-// errNoAsker is the answer where the mailbox in whose name was asked is none.
-var errNoAsker = errors.New("no such mailbox")
-
-func (g *graph) read(ctx context.Context, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
-	g.mu.Lock()
-	asker := g.asker
-	g.mu.Unlock()
-	all := make([]freebusy.Answer, len(mailboxes))
-	askers := mailboxes
-	if asker != "" {
-		askers = append([]string{asker}, mailboxes...)
-	}
-	missing := map[string]bool{}
-	for _, asker := range askers {
-		if missing[asker] {
+// read asks in the name of the first mailbox that Graph accepts for it. A mailbox that does not exist, or that an
+// application access policy excludes, affects no other.
+func (g *graph) read(ctx context.Context, _ string, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
+	var got map[string]freebusy.Answer
+	unusable := map[string]error{}
+	for _, asker := range g.askers(mailboxes) {
+		if unusable[asker] != nil {
 			continue
 		}
-		var there []string
-		for _, m := range mailboxes {
-			if !missing[m] {
-				there = append(there, m)
-			}
-		}
-		got, err := g.ask(ctx, asker, there, from, to)
-		if errors.Is(err, errNoAsker) {
-			missing[asker] = true
+		var err error
+		got, err = g.ask(ctx, asker, mailboxes, from, to)
+		if errors.Is(err, freebusy.ErrNobody) || errors.Is(err, freebusy.ErrRefused) {
+			unusable[asker] = err
 			continue
 		}
+		g.asked(asker, err == nil)
 		if err != nil {
 			return nil, err
 		}
-		g.mu.Lock()
-		g.asker = asker
-		g.mu.Unlock()
-		for i, m := range mailboxes {
-			if a, ok := got[strings.ToLower(m)]; ok {
-				all[i] = a
-			} else {
-				all[i].Err = freebusy.ErrNobody
-			}
-		}
-		return all, nil
+		break
 	}
-	for i := range all { // nobody is there
-		all[i].Err = freebusy.ErrNobody
+	all := make([]freebusy.Answer, len(mailboxes))
+	for i, m := range mailboxes {
+		var ok bool
+		if all[i], ok = got[strings.ToLower(m)]; !ok {
+			all[i].Err = cmp.Or[error](unusable[m], freebusy.ErrNobody)
+		}
 	}
 	return all, nil
+}
+
+// askers returns the mailboxes in whose name a request can be made, the most promising first.
+func (g *graph) askers(mailboxes []string) []string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.asker != "" {
+		return append([]string{g.asker}, mailboxes...)
+	}
+	next := slices.Index(mailboxes, g.avoid) + 1
+	return slices.Concat(mailboxes[next:], mailboxes[:next])
+}
+
+func (g *graph) asked(asker string, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.asker, g.avoid = asker, ""; !ok {
+		g.asker, g.avoid = "", asker
+	}
 }
 
 // ask asks in the name of one mailbox, with a new token if the last one is not good any more.
@@ -206,7 +212,7 @@ func (g *graph) ask(ctx context.Context, asker string, mailboxes []string, from,
 		if err != nil {
 			return nil, err
 		}
-		if res.status == http.StatusUnauthorized && !anew {
+		if tokenRejected(res) && !anew {
 			continue
 		}
 		if res.status != http.StatusOK {
@@ -220,6 +226,11 @@ func (g *graph) ask(ctx context.Context, asker string, mailboxes []string, from,
 	}
 }
 
+// tokenRejected reports whether a response is about the token. Graph also answers 401 for single mailboxes.
+func tokenRejected(res *answer) bool {
+	return res.status == http.StatusUnauthorized && bytes.Contains(res.body, []byte("InvalidAuthenticationToken"))
+}
+
 func refusedByGraph(host string, res *answer) error {
 	var body struct {
 		Error struct {
@@ -231,13 +242,14 @@ func refusedByGraph(host string, res *answer) error {
 	said := fmt.Sprintf("%.300s (%.60s)", body.Error.Text, body.Error.Code)
 	switch res.status {
 	case http.StatusNotFound:
-		return errNoAsker
-	case http.StatusUnauthorized:
-		return fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the application's token: "+said)
-	case http.StatusForbidden:
-		return fault.New(fault.Forbidden, "calendar.ask", host, "the application may not read calendars: give it the application permission Calendars.ReadBasic.All, with the consent of an administrator ("+said+")")
+		return freebusy.ErrNobody
+	case http.StatusUnauthorized, http.StatusForbidden:
+		if tokenRejected(res) {
+			return outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the application's token: "+said))
+		}
+		return fmt.Errorf("%w: %s. The application needs the permission Calendars.ReadBasic.All with admin consent, and no access policy that excludes the mailbox", freebusy.ErrRefused, said)
 	case http.StatusBadRequest:
-		return fault.New(fault.NotAcceptable, "calendar.ask", host, "the calendar server "+host+" rejected the request: "+said)
+		return outside.Refused.Mark(fault.New(fault.NotAcceptable, "calendar.ask", host, "the calendar server "+host+" rejected the request: "+said))
 	}
 	return fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
 }
@@ -299,17 +311,20 @@ var (
 )
 
 func (g *graph) examine(ctx context.Context, mailbox string, tell *steps) {
-	if !tell.connect(g.login, g.certificate) || !tell.try("credentials", func(ctx context.Context) (string, error) {
-		_, err := g.bearer(ctx, true)
+	if !tell.connect(g.login, g.account) || !tell.try("credentials", func(ctx context.Context) (string, error) {
+		err := tell.system.Try(ctx, nameOf(g.server), func(ctx context.Context, _ string) error {
+			_, err := g.bearer(ctx, true)
+			return err
+		})
 		return "the application " + g.user + " is logged in", err
-	}) || !tell.connect(g.server, g.certificate) || mailbox == "" {
+	}) || !tell.connect(g.server, g.account) || mailbox == "" {
 		return
 	}
 	var got []freebusy.Answer
 	var err error
 	if tell.try("HTTP", func(ctx context.Context) (string, error) {
 		from := time.Now().UTC().Truncate(24 * time.Hour)
-		got, err = g.read(ctx, []string{mailbox}, from, from.Add(72*time.Hour))
+		got, err = g.read(ctx, "", []string{mailbox}, from, from.Add(72*time.Hour))
 		return "Microsoft Graph answers", err
 	}) {
 		tell.mailbox(mailbox, got, nil)

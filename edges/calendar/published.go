@@ -12,6 +12,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 )
 
 // Other servers publish when somebody is busy as a component VFREEBUSY (RFC 5545 section 3.6.4), at an address for each
@@ -22,7 +23,7 @@ const publishedBatch = 10 // mailboxes, one after the other
 type published struct {
 	account
 	at *url.URL // the server
-	rt *http.Transport
+	rt *outside.Transport
 }
 
 func newPublished(a account) (way, error) {
@@ -37,7 +38,7 @@ func newPublished(a account) (way, error) {
 		return nil, incomplete("calendar.url is not a valid URL")
 	}
 	p := &published{account: a, at: u}
-	p.rt, err = transport(u, a.certificate)
+	p.rt, err = a.transport(u)
 	return p, err
 }
 
@@ -45,17 +46,22 @@ func (p *published) batch() int { return publishedBatch }
 
 func (p *published) close() { p.rt.CloseIdleConnections() }
 
-func (p *published) read(ctx context.Context, mailboxes []string, _, _ time.Time) ([]freebusy.Answer, error) {
-	all := make([]freebusy.Answer, len(mailboxes))
+// read takes a 5xx response for a failure of the server only if it serves none of the mailboxes.
+func (p *published) read(ctx context.Context, _ string, mailboxes []string, _, _ time.Time) ([]freebusy.Answer, error) {
+	all, broken := make([]freebusy.Answer, len(mailboxes)), 0
 	for i, m := range mailboxes {
 		var err error
-		if all[i], err = p.get(ctx, m); err != nil {
+		if all[i], err = p.get(ctx, m); err == nil {
+			continue
+		}
+		if broken++; all[i].Err == nil || broken == len(mailboxes) {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
+// get returns a 5xx response's error in the answer as well.
 func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer, err error) {
 	host := hostPort(p.at)
 	res, err := do(ctx, p.rt, http.MethodGet, placeFor(p.url, mailbox), map[string]string{"Accept": "text/calendar"}, p.user, p.password, nil)
@@ -73,9 +79,10 @@ func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer,
 	case res.status == http.StatusForbidden:
 		a.Err = freebusy.ErrRefused
 	case res.status == http.StatusUnauthorized:
-		return a, fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password")
+		return a, outside.Rejected.Mark(fault.New(fault.Unauthorized, "calendar.ask", host, "the calendar server "+host+" rejected the user name or the password: check calendar.user, and set the password with muster calendar password"))
 	case res.status >= http.StatusInternalServerError:
-		return a, fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
+		a.Err = fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" answers with HTTP status "+strconv.Itoa(res.status))
+		return a, a.Err
 	default:
 		a.Err = fmt.Errorf("the server answers with HTTP status %d", res.status)
 	}
@@ -83,13 +90,17 @@ func (p *published) get(ctx context.Context, mailbox string) (a freebusy.Answer,
 }
 
 func (p *published) examine(_ context.Context, mailbox string, tell *steps) {
-	if !tell.connect(p.at, p.certificate) || mailbox == "" {
+	if !tell.connect(p.at, p.account) || mailbox == "" {
 		return
 	}
 	var got freebusy.Answer
 	var err error
 	if tell.try("HTTP", func(ctx context.Context) (string, error) {
-		if got, err = p.get(ctx, mailbox); fault.Is(err, fault.Unauthorized) {
+		err = tell.system.Try(ctx, p.at.Host, func(ctx context.Context, _ string) (err error) {
+			got, err = p.get(ctx, mailbox)
+			return err
+		})
+		if fault.Is(err, fault.Unauthorized) {
 			return "the server answers", nil
 		}
 		return "the server answers", err

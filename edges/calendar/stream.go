@@ -1,7 +1,6 @@
 package calendar
 
 import (
-	"bytes"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -20,7 +19,6 @@ import (
 const (
 	streamBatch   = 200 // subscriptions on one connection; the server takes no more
 	streamMinutes = 30  // after which the server ends a connection; the longest time that it takes
-	maxDenials    = 3   // after which nobody else is tried, if the account may act for nobody
 	affinity      = "X-BackEndOverrideCookie"
 )
 
@@ -33,8 +31,12 @@ type subscription struct {
 
 func (*exchange) told() int { return streamBatch }
 
-func (e *exchange) tell(ctx context.Context, mailboxes []string, changed func([]string)) error {
+func (e *exchange) tell(ctx context.Context, mailboxes []string, changed func([]string)) (string, error) {
 	s := e.servers[e.good.Load()]
+	return nameOf(s.at), e.stream(ctx, s, mailboxes, changed)
+}
+
+func (e *exchange) stream(ctx context.Context, s *exchangeServer, mailboxes []string, changed func([]string)) error {
 	owners, first, err := e.subscribeAll(ctx, s, mailboxes)
 	if err != nil {
 		return err
@@ -49,7 +51,9 @@ func (e *exchange) tell(ctx context.Context, mailboxes []string, changed func([]
 	}
 	ctx, cancel := context.WithTimeout(ctx, (streamMinutes+1)*time.Minute)
 	defer cancel()
+	unanswered := time.AfterFunc(answerTime, cancel)
 	res, err := e.send(ctx, s, first, e.subscribed(first).cookie, fmt.Sprintf(`<m:GetStreamingEvents><m:SubscriptionIds>%s</m:SubscriptionIds><m:ConnectionTimeout>%d</m:ConnectionTimeout></m:GetStreamingEvents>`, ids.String(), streamMinutes))
+	unanswered.Stop()
 	if err != nil {
 		return err
 	}
@@ -70,16 +74,13 @@ func (e *exchange) tell(ctx context.Context, mailboxes []string, changed func([]
 // subscribeAll has subscriptions for as many of the mailboxes as the server allows, and returns their ids. first has the first one.
 func (e *exchange) subscribeAll(ctx context.Context, s *exchangeServer, mailboxes []string) (owners map[string]string, first string, err error) {
 	owners = map[string]string{}
-	denied, cookie := 0, ""
+	cookie := ""
 	for _, m := range mailboxes {
 		have := e.subscribed(m)
 		if have.server != s || first != "" && have.cookie != cookie {
 			have, err = e.subscribe(ctx, s, m, first, cookie)
 			switch {
 			case fault.Is(err, fault.Forbidden), fault.Is(err, fault.NotFound), fault.Is(err, fault.NotAcceptable): // it may be about this one alone
-				if denied++; first == "" && denied == maxDenials {
-					return nil, "", err
-				}
 				continue
 			case err != nil:
 				return nil, "", err
@@ -153,35 +154,17 @@ func (e *exchange) subscribe(ctx context.Context, s *exchangeServer, mailbox, fi
 func (e *exchange) send(ctx context.Context, s *exchangeServer, mailbox, cookie, question string, near ...string) (*http.Response, error) {
 	body := `<?xml version="1.0" encoding="utf-8"?><s:Envelope xmlns:s="` + nsSOAP + `" xmlns:m="` + nsMessages + `" xmlns:t="` + nsTypes + `"><s:Header><t:RequestServerVersion Version="Exchange2013"/>` +
 		`<t:ExchangeImpersonation><t:ConnectingSID><t:PrimarySmtpAddress>` + escape(mailbox) + `</t:PrimarySmtpAddress></t:ConnectingSID></t:ExchangeImpersonation></s:Header><s:Body>` + question + `</s:Body></s:Envelope>`
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.at.String(), bytes.NewReader([]byte(body)))
-	if err != nil {
-		return nil, err
-	}
 	anchor := mailbox
 	if len(near) > 0 && near[0] != "" {
 		anchor = near[0]
 	}
-	r.Header.Set("Content-Type", "text/xml; charset=utf-8")
-	r.Header.Set("Accept", "text/xml")
-	r.Header.Set("X-AnchorMailbox", anchor)
-	r.Header.Set("X-PreferServerAffinity", "true")
+	header := http.Header{}
+	header.Set("X-AnchorMailbox", anchor)
+	header.Set("X-PreferServerAffinity", "true")
 	if cookie != "" {
-		r.AddCookie(&http.Cookie{Name: affinity, Value: cookie})
+		header.Set("Cookie", (&http.Cookie{Name: affinity, Value: cookie}).String())
 	}
-	r.SetBasicAuth(e.user, e.password)
-	client := http.Client{Transport: s.rt, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	res, err := client.Do(r)
-	if err != nil {
-		return nil, unreachable(r.URL.Host, err)
-	}
-	if err = (&answer{status: res.StatusCode, header: res.Header}).busy(hostPort(s.at)); err == nil {
-		err = e.problem(s, res.StatusCode)
-	}
-	if err != nil {
-		_ = res.Body.Close()
-		return nil, err
-	}
-	return res, nil
+	return e.post(ctx, s, header, []byte(body))
 }
 
 // explain makes an error of what is wrong with an answer.

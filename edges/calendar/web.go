@@ -12,34 +12,31 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 	"muster/internal/plural"
 )
 
 // Limits of a request.
 const (
-	connectTime = 10 * time.Second
 	answerTime  = time.Minute
 	maxAnswer   = 16 << 20 // bytes: a hundred people with a hundred entries a day have less
 	examineTime = 15 * time.Second
-	usualWait   = 30 * time.Second // for a server that is busy and does not say how long
 )
 
 // transport returns connections to one server. Its certificate is trusted if it was named itself, since many servers inside
 // companies sign their own; else by an authority, the named ones or those of the system.
-func transport(u *url.URL, certificates string) (*http.Transport, error) {
-	how, err := trust(u.Hostname(), certificates)
+func (a account) transport(u *url.URL) (*outside.Transport, error) {
+	how, err := trust(u.Hostname(), a.certificate)
 	if err != nil {
 		return nil, err
 	}
-	return &http.Transport{TLSClientConfig: how, DialContext: (&net.Dialer{Timeout: connectTime}).DialContext, TLSHandshakeTimeout: connectTime,
-		MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute, ResponseHeaderTimeout: answerTime}, nil
+	return a.hub.Transport(how), nil
 }
 
 func trust(host, certificates string) (*tls.Config, error) {
@@ -70,8 +67,6 @@ type answer struct {
 
 // do sends a request and reads the answer. Redirects are not followed: the password is for this server.
 func do(ctx context.Context, rt http.RoundTripper, method, address string, header map[string]string, user, password string, body []byte) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -87,13 +82,18 @@ func do(ctx context.Context, rt http.RoundTripper, method, address string, heade
 	if err != nil {
 		return nil, unreachable(r.URL.Host, err)
 	}
+	return readAnswer(r.URL.Host, res)
+}
+
+// readAnswer reads and closes a response.
+func readAnswer(host string, res *http.Response) (*answer, error) {
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
 	if err == nil && len(text) > maxAnswer {
 		err = errors.New("its answer is too long")
 	}
 	if err != nil {
-		return nil, unreachable(r.URL.Host, err)
+		return nil, unreachable(host, err)
 	}
 	return &answer{res.StatusCode, res.Header, text}, nil
 }
@@ -112,18 +112,17 @@ func (a *answer) busy(host string) error {
 	if a.status != http.StatusTooManyRequests && a.status != http.StatusServiceUnavailable {
 		return nil
 	}
-	wait, text := usualWait, strings.TrimSpace(a.header.Get("Retry-After"))
-	if seconds, err := strconv.Atoi(text); err == nil && seconds >= 0 {
-		wait = time.Duration(min(seconds, 24*60*60)) * time.Second
-	} else if at, err := http.ParseTime(text); err == nil {
-		wait = max(0, time.Until(at))
-	}
-	return &freebusy.Wait{For: wait, Why: "the calendar server " + host + " is busy"}
+	return outside.FromStatus(a.status, a.header, errBusy(host))
+}
+
+func errBusy(host string) error {
+	return fault.New(fault.Unavailable, "calendar.ask", host, "the calendar server "+host+" is busy")
 }
 
 // steps gathers how an examination goes.
 type steps struct {
 	ctx    context.Context
+	system *outside.System
 	server string
 	all    []freebusy.Step
 }
@@ -145,9 +144,19 @@ func (s *steps) try(what string, do func(context.Context) (string, error)) bool 
 }
 
 // connect tries the way to a server up to TLS.
-func (s *steps) connect(u *url.URL, certificates string) bool {
+func (s *steps) connect(u *url.URL, a account) bool {
 	host, port, _ := net.SplitHostPort(hostPort(u))
 	s.server = hostPort(u)
+	if proxy := a.hub.Via(u); proxy != "" {
+		return s.try("TLS", func(ctx context.Context) (string, error) {
+			t, err := a.transport(u)
+			if err == nil {
+				defer t.CloseIdleConnections()
+				_, err = do(ctx, t, http.MethodHead, "https://"+u.Host+"/", nil, "", "", nil)
+			}
+			return "through the proxy " + proxy, err
+		})
+	}
 	addresses := []string{host}
 	if net.ParseIP(host) == nil && !s.try("DNS", func(ctx context.Context) (_ string, err error) {
 		addresses, err = net.DefaultResolver.LookupHost(ctx, host)
@@ -168,7 +177,7 @@ func (s *steps) connect(u *url.URL, certificates string) bool {
 	}
 	defer conn.Close()
 	return s.try("TLS", func(ctx context.Context) (string, error) {
-		how, err := trust(host, certificates)
+		how, err := trust(host, a.certificate)
 		if err != nil {
 			return "", err
 		}

@@ -11,6 +11,7 @@
 package calendar
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -165,10 +166,17 @@ func (f *Feature) mailboxWith(live *config.Live, u user.User) string {
 	switch {
 	case p.Mailbox != "":
 		return p.Mailbox
-	case pattern != "":
-		return strings.NewReplacer("{user}", who.Local, "{domain}", who.Domain).Replace(pattern)
-	case u.Email != "":
+	case pattern == "" && u.Email != "":
 		return u.Email
 	}
-	return u.Name
+	return mailboxOf(cmp.Or(pattern, "{user}@{domain}"), who)
+}
+
+// mailboxOf fills in a mailbox template. A user name that is an email address itself (XEP-0106) is its own mailbox.
+func mailboxOf(pattern string, who jid.JID) string {
+	name := jid.Unescape(who.Local)
+	if state.ValidMailbox(name) {
+		return name
+	}
+	return strings.NewReplacer("{user}", name, "{domain}", who.Domain).Replace(pattern)
 }

@@ -38,7 +38,7 @@ func (w *watch) keepTime(ctx context.Context) {
 func (w *watch) due(now time.Time) (changes []change, next time.Duration) {
 	live := w.f.router.Live()
 	spread, keep := live.Duration(setSpread), live.Duration(setKeep)
-	next = longestWait
+	next = idleWait
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.people { // order: each by itself

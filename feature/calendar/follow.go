@@ -1,6 +1,7 @@
 package calendar
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/fnv"
@@ -15,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/freebusy"
 	"muster/internal/jid"
+	"muster/internal/outside"
 )
 
 var (
@@ -24,16 +26,14 @@ var (
 
 // How a server is asked.
 const (
-	readTime    = 2 * time.Minute        // for one answer
-	gap         = 200 * time.Millisecond // between two questions: everybody of a large company is known after half a minute
-	settle      = 2 * time.Second        // between two looks at accounts and settings, which may change often
-	firstPause  = 5 * time.Second        // after a question that failed; it doubles
-	wrongPause  = 30 * time.Minute       // after a wrong password, unless it is set anew: servers lock accounts that try often
-	longestWait = time.Hour              // whatever a server asks for
-	askNobody   = time.Hour              // until a mailbox that the server does not have is asked for again
-	gather      = 20                     // one of so many parts of the interval earlier, who is nearly due is read with others
-	maxParts    = 40                     // questions to find the mailboxes that the server does not take
-	window      = 72 * time.Hour         // that is asked for, from last midnight on: more than any interval, and than is kept
+	gap       = 200 * time.Millisecond // between two questions: everybody of a large company is known after half a minute
+	settle    = 2 * time.Second        // between two looks at accounts and settings, which may change often
+	idleWait  = time.Hour              // while nothing is due
+	recheck   = time.Second            // between looks at a backoff or suspension, which another node may end
+	askNobody = time.Hour              // until a mailbox that the server does not have is asked for again
+	gather    = 20                     // one of so many parts of the interval earlier, who is nearly due is read with others
+	maxParts  = 40                     // questions to find the mailboxes that the server does not take
+	window    = 72 * time.Hour         // that is asked for, from last midnight on: more than any interval, and than is kept
 )
 
 // How presence follows.
@@ -69,11 +69,10 @@ type watch struct {
 	people   map[jid.JID]*person
 	counted  bool
 	settings string
-	pause    time.Duration // that is over at until
-	until    time.Time
 	last     time.Time // success
 	trouble  error     // of the server; nil: it answers
 	since    time.Time // of the trouble
+	denied   bool      // the server has refused every mailbox
 	asked    map[string]float64
 	deaf     error // why the server does not tell of changes; nil: it does, or is not to
 }
@@ -87,6 +86,7 @@ func (f *Feature) follow(ctx context.Context) {
 	w := &watch{f: f, began: time.Now(), turn: make(chan struct{}, 1), news: make(chan struct{}, 1), people: map[jid.JID]*person{}, asked: map[string]float64{}}
 	f.setWatch(w)
 	defer f.setWatch(nil)
+	defer f.server.System().Polling()()
 	var clock sync.WaitGroup
 	defer clock.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -170,7 +170,7 @@ func (w *watch) count() {
 	defer w.mu.Unlock()
 	w.counted = true
 	if anew := f.secret.Swap(false); anew || w.settings != settings {
-		w.settings, w.pause, w.until, w.trouble, w.since = settings, 0, time.Time{}, nil, time.Time{}
+		w.settings, w.trouble, w.since, w.denied = settings, nil, time.Time{}, false
 		for _, p := range w.people { // order: each by itself
 			p.due, p.problem = time.Time{}, nil
 		}
@@ -209,10 +209,10 @@ func (w *watch) next(now time.Time) ([]*person, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.settings == "" {
-		return nil, longestWait // settings wake it
+		return nil, idleWait // settings wake it
 	}
-	if wait := w.until.Sub(now); wait > 0 {
-		return nil, wait
+	if wait := w.f.server.System().Delay(); wait > 0 {
+		return nil, min(wait, recheck)
 	}
 	var due []*person
 	earliest := now.Add(interval)
@@ -277,20 +277,16 @@ func (w *watch) ask(ctx context.Context, batch []*person) result {
 // read asks one question. If the server does not take it, halves are asked, so that nobody suffers for another one's mailbox.
 func (w *watch) read(ctx context.Context, mailboxes []string, parts *int) ([]freebusy.Answer, error) {
 	*parts--
-	limited, cancel := context.WithTimeout(ctx, readTime)
-	defer cancel()
 	from := time.Now().UTC().Truncate(24 * time.Hour)
-	got, err := w.f.server.Read(limited, mailboxes, from, from.Add(window))
+	got, err := w.f.server.Read(ctx, mailboxes, from, from.Add(window))
 	w.note(err)
 	switch {
 	case err == nil && len(got) != len(mailboxes):
 		return nil, fault.New(fault.Unavailable, "calendar.read", "", "the calendar server returned other mailboxes than requested")
-	case err == nil || !fault.Is(err, fault.NotAcceptable):
+	case outside.ClassOf(err) != outside.Refused:
 		return got, err
-	case len(mailboxes) == 1:
-		return []freebusy.Answer{{Err: err}}, nil
-	case *parts <= 0:
-		return nil, err
+	case len(mailboxes) == 1 || *parts <= 0:
+		return slices.Repeat([]freebusy.Answer{{Err: err}}, len(mailboxes)), nil
 	}
 	half := len(mailboxes) / 2
 	one, err := w.read(ctx, mailboxes[:half], parts)
@@ -304,11 +300,10 @@ func (w *watch) read(ctx context.Context, mailboxes []string, parts *int) ([]fre
 // note counts a question by what came of it.
 func (w *watch) note(err error) {
 	outcome := "answered"
-	var wait *freebusy.Wait
 	switch {
-	case errors.As(err, &wait):
+	case outside.RetryAfter(err) > 0:
 		outcome = "put_off"
-	case fault.Is(err, fault.NotAcceptable):
+	case outside.ClassOf(err) == outside.Refused:
 		outcome = "refused"
 	case err != nil:
 		outcome = "failed"
@@ -326,10 +321,10 @@ func (w *watch) take(batch []*person, r result) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r.err != nil {
-		w.failed(r.err, now)
+		w.failed(batch, r.err, now)
 		return
 	}
-	w.pause, w.trouble, w.since, w.last = 0, nil, time.Time{}, now
+	w.trouble, w.last = nil, now
 	next := interval
 	if batch[0].read.IsZero() { // those who were read together at first are spread over the interval from then on
 		next = interval/2 + rand.N(interval/2+1)
@@ -337,38 +332,75 @@ func (w *watch) take(batch []*person, r result) {
 	for i, p := range batch {
 		a := r.answers[i]
 		p.due, p.problem = now.Add(next), a.Err
-		switch a.Err {
-		case nil:
+		switch {
+		case a.Err == nil:
 			p.read, p.spans = now, freebusy.Merge(a.Spans, counts)
 			if since, until, ok := w.f.presence.Meeting(p.user); !ok {
 				p.shown = freebusy.Span{} // it was lost, or is over
 			} else {
 				p.shown = freebusy.Span{Start: since, End: until}
 			}
-		case freebusy.ErrNobody, freebusy.ErrRefused:
+		case errors.Is(a.Err, freebusy.ErrNobody), errors.Is(a.Err, freebusy.ErrRefused):
 			p.read, p.spans = now, nil
 			p.due = now.Add(max(interval, askNobody))
 		}
 	}
+	if w.checkDenied(batch, now, interval); w.trouble == nil {
+		w.since = time.Time{}
+	}
 	w.wakeClock()
 }
 
-// failed puts the next question off: as long as the server wants, or a little longer each time.
-func (w *watch) failed(err error, now time.Time) {
-	w.pause = min(max(2*w.pause, firstPause), max(firstPause, w.f.router.Live().Duration(setInterval)))
-	pause := w.pause
-	var wait *freebusy.Wait
-	if errors.As(err, &wait) {
-		pause, w.pause = min(max(wait.For, time.Second), longestWait), 0
-	} else if fault.Is(err, fault.Unauthorized) {
-		pause = wrongPause
+// checkDenied tells a missing permission from single refused mailboxes: the server refuses all that it has. One batch is
+// then retried every interval, and its success makes the others due.
+func (w *watch) checkDenied(batch []*person, now time.Time, interval time.Duration) {
+	if slices.ContainsFunc(batch, func(p *person) bool { return p.problem == nil }) {
+		if w.denied {
+			for _, p := range w.people { // order: each by itself
+				if errors.Is(p.problem, freebusy.ErrRefused) {
+					p.due = now
+				}
+			}
+		}
+		w.denied = false
+		return
 	}
-	w.until = now.Add(pause)
+	var refusal error
+	for _, p := range w.people { // order: any refusal serves as the example
+		if p.mailbox != "" && p.problem == nil {
+			return
+		}
+		if errors.Is(p.problem, freebusy.ErrRefused) {
+			refusal = p.problem
+		}
+	}
+	if refusal == nil {
+		return
+	}
+	for _, p := range batch {
+		p.due = now.Add(interval)
+	}
+	w.denied, w.trouble, w.since = true, fault.New(fault.Forbidden, "calendar.read", "", "every mailbox was refused: "+refusal.Error()), cmp.Or(w.since, now)
+}
+
+// failed notes a failed request. Its users go to the end of the queue, in case one of their mailboxes causes it.
+func (w *watch) failed(batch []*person, err error, now time.Time) {
+	for _, p := range batch {
+		p.due = now
+	}
 	if w.trouble == nil {
 		w.since = now
-		w.f.router.Logger().Warn("calendars_not_read", "error", err, "again_in", pause.String())
+		w.f.router.Logger().Warn("calendars_not_read", "error", err, "again_in", w.f.server.System().Delay().String())
 	}
 	w.trouble = err
+}
+
+// problem returns why calendars cannot be read, and since when. A suspension may stem from another node.
+func (w *watch) problem() (time.Time, error) {
+	if suspended, ok := errors.AsType[*outside.SuspendedError](w.f.server.System().Suspended()); ok && w.trouble == nil {
+		return suspended.Since, fault.New(fault.Unauthorized, "calendar.read", "", suspended.Reason)
+	}
+	return w.since, w.trouble
 }
 
 func (w *watch) wakeClock() {

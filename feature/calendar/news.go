@@ -9,8 +9,8 @@ import (
 
 	"muster/feature/calendar/state"
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 )
 
 var setStreams = config.Int("calendar.streams", 0, 0, 100, config.Cluster,
@@ -20,8 +20,9 @@ var setStreams = config.Int("calendar.streams", 0, 0, 100, config.Cluster,
 const (
 	regroup   = 15 * time.Second // between two looks at who is to be told of
 	newsPause = 3 * time.Second  // from a change to reading it: one thing that people do makes several
-	mostPause = 10 * time.Minute // after connections that failed
 )
+
+var streamBackoff = outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
 
 // stream is a connection on which the server tells of some people.
 type stream struct {
@@ -114,7 +115,7 @@ func (w *watch) groups(all []*stream, streams int, t freebusy.Teller) (groups []
 
 // listen has the server tell of some people, again and again.
 func (w *watch) listen(ctx context.Context, t freebusy.Teller, mailboxes []string) {
-	for pause := firstPause; ctx.Err() == nil; {
+	for failures := 0; ctx.Err() == nil; {
 		err := errors.New("internal error")
 		w.f.router.Guard("calendar changes", func() { err = t.Tell(ctx, mailboxes, w.changed) })
 		if ctx.Err() != nil {
@@ -126,18 +127,12 @@ func (w *watch) listen(ctx context.Context, t freebusy.Teller, mailboxes []strin
 		}
 		w.deaf = err
 		w.mu.Unlock()
-		var wait *freebusy.Wait
-		switch {
-		case err == nil: // as usual, after a while
-			pause = firstPause
+		if err == nil { // the server ends every stream after a while
+			failures = 0
 			sleep(ctx, time.Second)
-		case errors.As(err, &wait):
-			sleep(ctx, min(max(wait.For, time.Second), longestWait))
-		case fault.Is(err, fault.Unauthorized):
-			sleep(ctx, wrongPause)
-		default:
-			sleep(ctx, pause)
-			pause = min(2*pause, mostPause)
+		} else {
+			failures++
+			sleep(ctx, streamBackoff.Delay(failures, err))
 		}
 	}
 }

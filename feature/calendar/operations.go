@@ -127,9 +127,10 @@ func (w *watch) report(now time.Time) *known {
 	slices.SortFunc(out.Mailboxes, func(a, b Mailbox) int { return strings.Compare(a.User, b.User) })
 	out.Unknown = len(out.Mailboxes)
 	out.Mailboxes = out.Mailboxes[:min(len(out.Mailboxes), examples)]
-	out.Last, out.Since = w.last, w.since
-	if w.trouble != nil {
-		out.Problem, out.Next = sentence(w.trouble), w.until
+	since, trouble := w.problem()
+	out.Last, out.Since = w.last, since
+	if trouble != nil {
+		out.Problem, out.Next = sentence(trouble), now.Add(w.f.server.System().Delay())
 	}
 	for outcome, n := range w.asked { // order: copied
 		out.asked[outcome] = n
@@ -137,8 +138,10 @@ func (w *watch) report(now time.Time) *known {
 	switch {
 	case out.off:
 		out.Text = noServer
-	case w.trouble != nil:
+	case trouble != nil && (w.last.IsZero() || w.denied):
 		out.Text = textCalendarFailing.Text()
+	case trouble != nil:
+		out.Text = textCalendarStale.Text(now.Sub(w.last).Round(time.Second).String())
 	case w.last.IsZero():
 		out.Text = textCalendarStarting.Text()
 	default:
@@ -297,6 +300,9 @@ func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
 	if err := f.router.KeepSecret(ctx, f.vault, SecretName, in.Password); err != nil {
 		return nil, err
 	}
+	if f.server != nil {
+		f.server.System().Resume() // the same password, for an account that was unlocked
+	}
 	return &Done{textCalendarPasswordSet.Text()}, nil
 }
 
@@ -314,14 +320,15 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now, keep := time.Now(), f.router.Live().Duration(setKeep)
-	if w.trouble == nil || now.Sub(w.since) < quiet && !fault.Is(w.trouble, fault.Unauthorized) && !fault.Is(w.trouble, fault.Forbidden) {
+	since, trouble := w.problem()
+	if trouble == nil || now.Sub(since) < quiet && !fault.Is(trouble, fault.Unauthorized) && !fault.Is(trouble, fault.Forbidden) {
 		return nil
 	}
-	reason := textCalendarFailedCached.Text(sentence(w.trouble))
-	if known := w.last; known.IsZero() || now.Sub(known) > keep {
-		reason = textCalendarFailed.Text(sentence(w.trouble))
+	reason := textCalendarFailedCached.Text(sentence(trouble))
+	if known := w.last; known.IsZero() || w.denied || now.Sub(known) > keep {
+		reason = textCalendarFailed.Text(sentence(trouble))
 	}
-	return []monitor.Alarm{{Name: alarmFailed, Severity: monitor.Warning, Since: w.since, Reason: reason}}
+	return []monitor.Alarm{{Name: alarmFailed, Severity: monitor.Warning, Since: since, Reason: reason}}
 }
 
 // Metrics implements metric.Source. The node that reads has them.

@@ -9,6 +9,7 @@ var (
 	textCalendarTestFailed     = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
 	textCalendarTestPassed     = phrase.New("calendar.test-passed", "All checks passed.")
 	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster calendar test.")
+	textCalendarStale          = phrase.New("calendar.stale", "Calendars cannot be read. The last success was %s ago. Diagnose with muster calendar test.")
 	textCalendarNoNode         = phrase.New("calendar.no-node", "No node is reading calendars. Try again in a moment.")
 	textCalendarOff            = phrase.New("calendar.off", "The calendar integration is off. Set calendar.kind and calendar.servers to turn it on.")
 	textCalendarPasswordSet    = phrase.New("calendar.password-set", "The password is set. Verify it with muster calendar test.")

@@ -8,9 +8,10 @@ package freebusy
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
+
+	"muster/internal/outside"
 )
 
 // Status is how busy somebody is.
@@ -35,7 +36,7 @@ type Span struct {
 // Answer is what a server says of one mailbox.
 type Answer struct {
 	Spans []Span // in any order; they may overlap
-	Err   error  // nil, ErrNobody, ErrRefused, or what is wrong for the moment
+	Err   error  // nil, one that matches ErrNobody or ErrRefused, or what is wrong for the moment
 }
 
 // reason is why a server has no answer about one mailbox, which lasts.
@@ -50,17 +51,6 @@ const (
 	ErrRefused = reason("the service account may not read this user's free/busy data")
 )
 
-// Wait is the error of a server that asks to be left alone for a while.
-type Wait struct {
-	For time.Duration
-	Why string
-}
-
-// Error implements error.
-func (w *Wait) Error() string {
-	return fmt.Sprintf("%s: retry after %v", w.Why, w.For.Round(time.Second))
-}
-
 // Step is something that was tried with a server, and how it went.
 type Step struct {
 	Server string
@@ -74,10 +64,12 @@ type Step struct {
 type Server interface {
 	// Settings returns what decides who is asked, and as whom, as a text that changes with it; "" if nobody is.
 	Settings() string
+	// System returns the failure policy under which Read runs.
+	System() *outside.System
 	// Batch returns for how many mailboxes Read may be called.
 	Batch() int
 	// Read returns what is known of mailboxes in that time, an answer for each, in their order. An error is about all of them:
-	// a *Wait, a fault with code NotAcceptable for a question that the server does not take, or any other one.
+	// its class is outside.Refused if the server rejects this request, which may be because of one mailbox.
 	Read(ctx context.Context, mailboxes []string, from, to time.Time) ([]Answer, error)
 	// Examine goes the way of a question step by step, to the first that fails; without a mailbox it ends before that.
 	Examine(ctx context.Context, mailbox string) []Step

@@ -1,8 +1,8 @@
 package exchange_test
 
 import (
+	"strconv"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +15,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 	"muster/log"
 )
 
@@ -26,6 +27,7 @@ type world struct {
 	rig      *fsmtest.Rig
 	live     *config.Live
 	password string
+	proxy    outside.Proxy
 }
 
 const tenant = "example.onmicrosoft.com"
@@ -40,7 +42,7 @@ func newWorld(t *testing.T, kind string) *world {
 	rig := fsmtest.New(t, cluster.Module(), config.Module())
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "0123456789abcdef0123456789abcdef", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}))
 	w := &world{t: t, rig: rig, s: s, live: config.NewLive(rig.M, 1), password: "secret"}
-	w.Client = calendar.New(w.live, func() (string, error) { return w.password, nil })
+	w.Client = calendar.New(w.live, outside.NewHub(outside.Options{Proxy: func() outside.Proxy { return w.proxy }}), func() (string, error) { return w.password, nil })
 	for name, value := range map[string]string{"user": "muster", "certificate": string(s.Certificate), "servers": s.Address, "login": s.Address, "tenant": tenant, "url": "https://" + s.Address + "/freebusy/{mailbox}.ifb", "kind": kind} {
 		w.set(name, value)
 	}
@@ -88,8 +90,7 @@ func TestKinds(t *testing.T) {
 				t.Errorf("in digits: %+v, %v", got, err)
 			}
 			w.s.Set("busy", true)
-			var wait *freebusy.Wait
-			if _, err = w.ask("ada@example.test"); !errors.As(err, &wait) || wait.For != 3*time.Second {
+			if _, err = w.ask("ada@example.test"); outside.RetryAfter(err) != 3*time.Second {
 				t.Errorf("a busy server: %v", err)
 			}
 		})
@@ -112,7 +113,7 @@ func TestLogins(t *testing.T) {
 		if _, err := w.ask("ada@example.test"); err != nil || ntlm && w.s.Requests("login") != before {
 			t.Errorf("a connection that is logged in has to log in again: %v", err)
 		}
-		w.password = "wrong"
+		w.password = "wrong" + strconv.FormatBool(ntlm) // a rejected password is not tried twice
 		if _, err := w.ask("ada@example.test"); !fault.Is(err, fault.Unauthorized) || strings.Contains(err.Error(), "wrong") {
 			t.Errorf("a wrong password, NTLM %v: %v", ntlm, err)
 		}
@@ -157,7 +158,7 @@ func TestExamine(t *testing.T) {
 		{"exchange", "", "user", "", "", "settings!", "calendar.user"},
 		{"microsoft365", "", "", "", "ada@example.test", "TCP TLS credentials TCP TLS HTTP mailbox", "busy until"},
 		{"microsoft365", "password", "", "", "", "TCP TLS credentials!", "AADSTS7000215"},
-		{"microsoft365", "rights", "", "", "ada@example.test", "TCP TLS credentials TCP TLS HTTP!", "Calendars.ReadBasic.All"},
+		{"microsoft365", "rights", "", "", "ada@example.test", "TCP TLS credentials TCP TLS HTTP mailbox!", "Calendars.ReadBasic.All"},
 		{"icalendar", "", "", "", "ada@example.test", "TCP TLS HTTP mailbox", "busy until"},
 	} {
 		w := newWorld(t, tt.kind)

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/outside"
 	"muster/router"
 )
 
@@ -25,15 +26,24 @@ type calendars struct {
 	entries map[string][]freebusy.Span
 	locked  bool          // it refuses the password
 	silent  bool          // no response
+	denied  bool          // it refuses every mailbox
 	wait    time.Duration // that it wants to be left alone
 	dislike string        // a mailbox for whose sake it refuses a whole question
 	asked   []int         // how many mailboxes at a time
 	tells   int           // of how many mailboxes it tells at once on a connection
 	hearing map[*func([]string)][]string
 	begun   int // connections
+	system  *outside.System
 }
 
 func (c *calendars) serve(features []router.Feature) {
+	if c.system == nil {
+		c.system = outside.NewHub(outside.Options{}).System(outside.Spec{Name: "calendar", Config: func() outside.Config {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return outside.Config{Servers: []string{"mail"}, Credentials: fmt.Sprint(c.locked)}
+		}})
+	}
 	for _, f := range features {
 		if f, ok := f.(*calendar.Feature); ok {
 			f.UseCalendars(c)
@@ -81,25 +91,38 @@ func (c *calendars) Settings() string {
 // Batch implements freebusy.Server.
 func (*calendars) Batch() int { return 100 }
 
+// System implements freebusy.Server.
+func (c *calendars) System() *outside.System { return c.system }
+
 // Read implements freebusy.Server.
-func (c *calendars) Read(_ context.Context, mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
+func (c *calendars) Read(ctx context.Context, mailboxes []string, from, to time.Time) (got []freebusy.Answer, err error) {
+	err = c.system.Do(ctx, func(context.Context, string) (err error) {
+		got, err = c.read(mailboxes, from, to)
+		return err
+	})
+	return got, err
+}
+
+func (c *calendars) read(mailboxes []string, from, to time.Time) ([]freebusy.Answer, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.asked = append(c.asked, len(mailboxes))
 	switch {
 	case c.wait > 0:
-		return nil, &freebusy.Wait{For: c.wait, Why: "the server is busy"}
+		return nil, outside.After(c.wait, fault.New(fault.Unavailable, "test", "", "the server is busy"))
 	case c.locked:
-		return nil, fault.New(fault.Unauthorized, "test", "", "the password is wrong")
+		return nil, outside.Rejected.Mark(fault.New(fault.Unauthorized, "test", "", "the password is wrong"))
 	case c.silent:
 		return nil, fault.New(fault.Unavailable, "test", "", "the server is gone")
 	case slices.Contains(mailboxes, c.dislike):
-		return nil, fault.New(fault.NotAcceptable, "test", "", "the server does not like a mailbox")
+		return nil, outside.Refused.Mark(fault.New(fault.NotAcceptable, "test", "", "the server does not like a mailbox"))
 	}
 	out := make([]freebusy.Answer, len(mailboxes))
 	for i, m := range mailboxes {
 		if strings.HasPrefix(m, "nobody") {
 			out[i].Err = freebusy.ErrNobody
+		} else if c.denied {
+			out[i].Err = freebusy.ErrRefused
 		}
 		for _, s := range c.entries[m] {
 			if s.End.After(from) && s.Start.Before(to) {
@@ -191,7 +214,7 @@ func TestCalendarServerGone(t *testing.T) {
 				t.Errorf("after %v more: %s, not %s", tt.after, got, tt.want)
 			}
 		}
-		if s := w.calendarStatus(); !strings.Contains(s.Problem, "the server is gone") {
+		if s := w.calendarStatus(); !strings.Contains(s.Problem, "the server is gone") || !strings.Contains(s.Text, "The last success was 4h5") {
 			t.Errorf("the status is %+v", s)
 		}
 		w.calendars.change(func() { w.calendars.silent = false })
@@ -308,6 +331,42 @@ func TestCalendarPassword(t *testing.T) {
 		w.settle()
 		if s := w.calendarStatus(); s.Problem != "" || s.Read != 1 {
 			t.Errorf("after a password was set: %+v", s)
+		}
+	})
+}
+
+// TestCalendarPermissionMissing: refusals of all mailboxes are a failure, which ends within an interval of its repair.
+func TestCalendarPermissionMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.close()
+		w.calendars.denied = true
+		w.meetTogether(101)
+		time.Sleep(time.Minute)
+		if s := w.calendarStatus(); !strings.Contains(s.Problem, "every mailbox was refused") {
+			t.Errorf("without the permission: %+v", s)
+		}
+		w.calendars.change(func() { w.calendars.denied = false })
+		time.Sleep(5 * time.Minute)
+		if s := w.calendarStatus(); s.Problem != "" || s.Read != 101 {
+			t.Errorf("with the permission: %+v", s)
+		}
+	})
+}
+
+// TestCalendarEscapedNames: mailbox addresses contain the unescaped user name (XEP-0106).
+func TestCalendarEscapedNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.close()
+		for name, mailbox := range map[string]string{`o\27brien`: "o'brien@" + domain, `ada\40corp.example`: "ada@corp.example"} {
+			w.addUser(name, false)
+			w.calendars.meet(mailbox, 0, time.Hour, "busy")
+		}
+		w.must(config.SetEntry("presence.meeting_alone", "true", 0))
+		time.Sleep(time.Minute)
+		if s := w.calendarStatus(); s.InMeeting != 2 {
+			t.Errorf("the status is %+v", s)
 		}
 	})
 }
