@@ -8,7 +8,7 @@ import (
 // The alarms of this package.
 var (
 	alarmFailed = monitor.DeclareAlarm("backup-failed", monitor.Warning,
-		"The latest stored backup was not written, or old backups could not be deleted. A scheduled backup is retried hourly.",
+		"The latest stored backup was not written, or old backups could not be deleted. A scheduled backup is retried after 2 minutes, then at growing intervals of up to an hour.",
 		"Diagnose with `muster backup test`, then run `muster backup write`.")
 	alarmIncomplete = monitor.DeclareAlarm("backup-incomplete", monitor.Warning,
 		"The latest backup with uploaded files lacks some, because no node could supply them. It can still be restored.",

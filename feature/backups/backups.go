@@ -27,6 +27,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/operation"
+	"muster/internal/outside"
 	"muster/monitor"
 	"muster/router"
 )
@@ -83,8 +84,10 @@ type Host interface {
 
 // Feature keeps backups.
 type Feature struct {
-	r    *router.Router
-	host Host // nil: this node keeps none
+	r      *router.Router
+	host   Host // nil: this node keeps none
+	hub    *outside.Hub
+	system *outside.System // the destination
 
 	mu     sync.Mutex
 	ctx    context.Context // of Run; nil: it does not run
@@ -124,6 +127,7 @@ func (*Feature) Name() string { return "backups" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
+	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster backup test", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
 	reg.OnAskNode(askList, f.answerList)
 	reg.OnAskNode(askCheck, f.answerCheck)
 	return nil
@@ -132,23 +136,24 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Use gives the feature its node, before Run.
 func (f *Feature) Use(h Host) { f.host = h }
 
-// Times of daily backups.
-const (
-	step  = 2 * time.Second // between looks at the clock, and into the folder if there is a time
-	retry = time.Hour       // after a backup that could not be written
-)
+const step = 2 * time.Second // between looks at the clock, and into the folder if there is a time
+
+// retries spaces the attempts at a daily backup.
+var retries = outside.Backoff{First: 2 * time.Minute, Max: time.Hour}
 
 // Run writes the daily backups until ctx ends, and waits for what goes on in the background.
 func (f *Feature) Run(ctx context.Context) {
 	f.mu.Lock()
 	f.ctx = ctx
 	f.mu.Unlock()
-	var tried time.Time
-	for ctx.Err() == nil {
-		if now := time.Now(); now.Sub(tried) > retry && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
-			tried = now
+	var next time.Time
+	for failures := 0; ctx.Err() == nil; {
+		if now := time.Now(); !now.Before(next) && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
 			if err := f.write(ctx, ""); err == nil {
-				tried = time.Time{}
+				failures = 0
+			} else {
+				failures++
+				next = time.Now().Add(retries.Delay(failures, err))
 			}
 		}
 		select {
@@ -238,6 +243,9 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 		if passphrase == "" {
 			return errNoPassphrase
 		}
+	}
+	if err := f.system.Suspended(); err != nil {
+		return err
 	}
 	store, err := f.store()
 	if err != nil {

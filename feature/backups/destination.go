@@ -16,6 +16,7 @@ import (
 	"muster/internal/backupstore"
 	"muster/internal/fault"
 	"muster/internal/fileserver"
+	"muster/internal/outside"
 )
 
 var (
@@ -72,6 +73,18 @@ func checkHostKeys(text string) error {
 
 func (f *Feature) destination() string { return f.r.Live().String(setDestination) }
 
+// UseOutside implements outside.User.
+func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
+
+func (f *Feature) destinationConfig() outside.Config {
+	if f.destination() == "" || f.host == nil {
+		return outside.Config{}
+	}
+	live := f.r.Live()
+	secret, _ := f.host.Open(destinationSecret) // store reports the error
+	return outside.Config{Servers: []string{f.destination()}, Credentials: live.String(setS3Key) + "\x00" + live.String(setS3Region) + "\x00" + secret}
+}
+
 func (f *Feature) directory() backupstore.Directory {
 	return backupstore.Directory{Path: f.folder(), Spare: f.host.Spare()}
 }
@@ -87,9 +100,13 @@ func (f *Feature) store() (backupstore.Store, error) {
 		return nil, err
 	}
 	live := f.r.Live()
-	return backupstore.Open(backupstore.Remote{URL: url, Secret: secret, Protected: f.guarded(),
+	store, err := backupstore.Open(backupstore.Remote{URL: url, Secret: secret, Hub: f.hub, Protected: f.guarded(),
 		AccessKey: live.String(setS3Key), Region: live.String(setS3Region), CA: live.String(setS3CA),
 		HostKeys: live.String(setHostKey), HostKeySetting: "backup.sftp_host_key", Key: ed25519.NewKeyFromSeed(f.host.SFTPKeySeed())})
+	if err != nil {
+		return nil, err
+	}
+	return backupstore.Tracked(store, f.system), nil
 }
 
 // writesDaily reports whether this node writes the scheduled backups: every node to its own directory, but only
@@ -197,6 +214,7 @@ func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, 
 		return nil, errNoFolder
 	}
 	defer f.listing.invalidate()
+	defer f.system.Resume() // the same password, for an account that was unlocked
 	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.KeepSecret(ctx, f.host, destinationSecret, in.Secret)
 }
 
@@ -212,7 +230,7 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
 	if f.host == nil {
 		return nil, errNoFolder
 	}
-	ctx, cancel := context.WithTimeout(ctx, testTime)
+	ctx, cancel := context.WithTimeout(outside.AsTest(ctx), testTime)
 	defer cancel()
 	store, err := f.store()
 	if err != nil {

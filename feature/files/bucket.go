@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,8 +16,10 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/blob"
 	"muster/internal/bucket"
+	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/metric"
+	"muster/internal/outside"
 )
 
 // A bucket of an S3-compatible store can keep the files in place of the nodes' disks. A file says where it is, so that
@@ -65,7 +68,7 @@ func checkAuthorities(text string) error {
 
 const (
 	probeEvery  = time.Minute // between looks whether the bucket is there
-	probeAgain  = 10 * time.Second
+	probeAgain  = time.Second // at the earliest, after a failure
 	probeTime   = 30 * time.Second
 	sweepEvery  = 24 * time.Hour
 	unsweptTime = 7 * 24 * time.Hour // for which an object without a row stays: its upload may be under way
@@ -80,8 +83,10 @@ type bucketState struct {
 	mu    sync.Mutex
 	place bucket.Place
 	open  *bucket.Bucket
-	since time.Time // of err
-	err   error     // why it cannot be used; nil: it can, or nobody asked
+
+	system     *outside.System
+	failed     chan struct{} // a request has failed, so the next probe is due
+	unwritable atomic.Bool   // the last upload failed, so a probe must write
 
 	sweeping bool          // this node removes what is gone
 	dropped  []string      // objects to remove
@@ -89,6 +94,22 @@ type bucketState struct {
 
 	failures atomic.Int64
 }
+
+// UseOutside implements outside.User.
+func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
+
+func (f *Feature) bucketSpec() outside.Spec {
+	return outside.Spec{Name: "files-s3", Test: "muster file test bucket", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
+		Config: func() outside.Config {
+			if f.r.Live().String(bucketAt) == "" && !f.inBucket() {
+				return outside.Config{}
+			}
+			p, _ := f.bucketPlace(context.Background()) // openBucket reports the error
+			return outside.Config{Servers: []string{f.bucketName()}, Credentials: strings.Join([]string{p.Key, p.Secret, p.Region, p.Authorities}, "\x00"), MaxAge: 5 * probeEvery}
+		}}
+}
+
+func (f *Feature) bucketName() string { return cmp.Or(f.r.Live().String(bucketAt), onBucket) }
 
 func (f *Feature) inBucket() bool { return f.r.Live().String(storage) == onBucket }
 
@@ -100,16 +121,22 @@ func (f *Feature) prefix() string {
 	return info.ID + "/"
 }
 
-// openBucket returns the bucket that the settings name now.
-func (f *Feature) openBucket() (*bucket.Bucket, error) {
-	live := f.r.Live()
-	p := bucket.Place{Address: live.String(bucketAt), Region: live.String(bucketRegion), Key: live.String(bucketKey), Authorities: live.String(bucketAuthorities)}
-	if p.Address == "" {
-		return nil, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket is not set")
+// bucketPlace returns the bucket's settings, with the unsaved values of a connection test.
+func (f *Feature) bucketPlace(ctx context.Context) (p bucket.Place, err error) {
+	live := f.r.Live().With(draft.Settings(ctx))
+	p = bucket.Place{Address: live.String(bucketAt), Region: live.String(bucketRegion), Key: live.String(bucketKey), Authorities: live.String(bucketAuthorities),
+		Protected: restore.Pending(f.r.State()), Hub: f.hub}
+	if p.Address == "" || f.means.Secrets == nil {
+		return p, fault.New(fault.Unavailable, "file.bucket", "", "files.bucket is not set")
 	}
-	p.Protected = restore.Pending(f.r.State())
-	var err error
-	if p.Secret, err = f.means.Secrets.Open(secretOf(theBucket)); err != nil {
+	p.Secret, err = draft.Secret(ctx, secretOf(theBucket), f.means.Secrets.Open)
+	return p, err
+}
+
+// openBucket returns the bucket that the settings name now, unless its credentials are suspended.
+func (f *Feature) openBucket() (*bucket.Bucket, error) {
+	p, err := f.bucketPlace(context.Background())
+	if err = cmp.Or(err, f.bucket.system.Suspended()); err != nil {
 		return nil, err
 	}
 	s := &f.bucket
@@ -126,7 +153,6 @@ func (f *Feature) openBucket() (*bucket.Bucket, error) {
 		s.open.Close()
 	}
 	s.open, s.place = b, p
-	s.err = nil // it was another one's
 	return b, nil
 }
 
@@ -141,40 +167,49 @@ func (f *Feature) canKeep() bool {
 
 // did notes what came of using the bucket, and returns what people are told. What they gave up themselves says nothing about it.
 func (f *Feature) did(ctx context.Context, err error) error {
-	if err != nil && (ctx.Err() != nil || !fault.Is(err, fault.Unavailable)) {
+	s, class := &f.bucket, outside.ClassOf(err)
+	_, suspended := errors.AsType[*outside.SuspendedError](err)
+	if class == outside.Temporary && (ctx.Err() != nil || !fault.Is(err, fault.Unavailable)) {
 		return err
 	}
-	s := &f.bucket
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err == nil {
-		if s.err != nil {
-			f.logger().Info("files_bucket_back", "after", time.Since(s.since))
+	since, before := s.failing()
+	if !suspended {
+		s.system.Record(f.bucketName(), err)
+	}
+	if class == outside.OK || fault.Is(err, fault.NotFound) {
+		if before != nil {
+			f.logger().Info("files_bucket_back", "after", time.Since(since))
 		}
-		s.err = nil
-		return nil
+		return err
 	}
 	s.failures.Add(1)
-	if s.err == nil {
-		s.since = time.Now()
+	if class == outside.Refused {
+		f.logger().Warn("files_bucket_refused", "error", err)
+	} else if before == nil {
 		f.logger().Warn("files_bucket_failed", "error", err)
+		select {
+		case s.failed <- struct{}{}:
+		default:
+		}
 	}
-	s.err = err
 	return &fault.Error{Code: errBucket.Code, Op: errBucket.Op, Text: errBucket.Text, Err: err}
 }
 
 // failing returns since when the bucket cannot be used, and why; nil if it can.
 func (s *bucketState) failing() (time.Time, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.since, s.err
+	status := s.system.Status()
+	if status.LastError == "" {
+		return time.Time{}, nil
+	}
+	return status.Since, fault.New(fault.Unavailable, "file.bucket", "", status.LastError)
 }
 
 // toBucket keeps a file while it arrives.
-func (f *Feature) toBucket(ctx context.Context, draft *blob.Draft, file state.File) error {
+func (f *Feature) toBucket(ctx context.Context, upload *blob.Draft, file state.File) error {
 	b, err := f.openBucket()
 	if err == nil {
-		err = b.Put(ctx, file.Object, file.Size, func(at, n int64) (bucket.Part, error) { return draft.Part(at, n) })
+		err = b.Put(ctx, file.Object, file.Size, func(at, n int64) (bucket.Part, error) { return upload.Part(at, n) })
+		f.bucket.unwritable.Store(ctx.Err() == nil && fault.Is(err, fault.Unavailable))
 	}
 	return f.did(ctx, err)
 }
@@ -225,13 +260,14 @@ func (f *Feature) discard(shelf *blob.Shelf, file state.File) {
 
 // watchBucket finds out whether the bucket can be used, before people do.
 func (f *Feature) watchBucket(ctx context.Context) {
-	for ctx.Err() == nil {
+	for f.bucket.system.Wait(ctx) == nil {
 		pause := probeEvery
 		if !f.probe(ctx) {
 			pause = probeAgain
 		}
 		select {
 		case <-time.After(pause):
+		case <-f.bucket.failed:
 		case <-ctx.Done():
 		}
 	}
@@ -240,16 +276,23 @@ func (f *Feature) watchBucket(ctx context.Context) {
 func (f *Feature) probe(ctx context.Context) bool {
 	defer f.recovered()
 	if f.r.Live().String(bucketAt) == "" && !f.inBucket() {
-		return f.did(ctx, nil) == nil
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	b, err := f.openBucket()
-	if err == nil {
+	switch {
+	case err != nil:
+	case f.bucket.unwritable.Load() && f.inBucket():
+		err = b.Try(ctx, f.testObject(), func(_ string, err error) error { return err })
+		f.bucket.unwritable.Store(outside.ClassOf(err) == outside.Temporary)
+	default:
 		err = b.Reach(ctx)
 	}
 	return f.did(context.Background(), err) == nil
 }
+
+func (f *Feature) testObject() string { return f.objectOf("test-" + f.newID()) }
 
 func (f *Feature) recovered() {
 	if v := recover(); v != nil {
@@ -288,7 +331,7 @@ func (f *Feature) sweep(ctx context.Context) {
 		pause := lookEvery
 		if f.r.Live().String(bucketAt) != "" && !restore.Pending(f.r.State()) {
 			if !f.removeDropped(ctx) {
-				pause = retryEvery
+				pause = max(retryEvery, s.system.Delay())
 			} else if time.Since(swept) > sweepEvery && f.sweepOnce(ctx) {
 				swept = time.Now()
 			}
@@ -312,7 +355,7 @@ func (f *Feature) removeDropped(ctx context.Context) bool {
 		if err == nil {
 			err = b.Remove(ctx, object)
 		}
-		if f.did(ctx, err) != nil {
+		if f.did(ctx, err) != nil && outside.ClassOf(err) != outside.Refused { // the daily sweep tries a refused one again
 			s.mu.Lock()
 			s.dropped = append(s.dropped, all[i:]...)
 			s.mu.Unlock()
@@ -336,7 +379,7 @@ func (f *Feature) sweepOnce(ctx context.Context) bool {
 	if n > 0 {
 		f.logger().Info("files_bucket_swept", "objects", n)
 	}
-	return f.did(ctx, err) == nil
+	return f.did(ctx, err) == nil || outside.ClassOf(err) == outside.Refused
 }
 
 func (f *Feature) bucketMetrics() []metric.Sample {
@@ -354,10 +397,26 @@ func (f *Feature) bucketMetrics() []metric.Sample {
 }
 
 // tryBucket does with a small file all that is done with people's.
+// It has its own connections, and ignores a suspension.
 func (f *Feature) tryBucket(ctx context.Context, did func(step string, err error) error) error {
-	b, err := f.openBucket()
+	p, err := f.bucketPlace(ctx)
+	var b *bucket.Bucket
+	if err == nil {
+		b, err = bucket.Open(p)
+	}
 	if err != nil {
 		return did("read the settings", err)
 	}
-	return f.did(ctx, b.Try(ctx, f.objectOf("test-"+f.newID()), did))
+	defer b.Close()
+	return f.bucket.system.Try(outside.AsTest(ctx), f.bucketName(), func(ctx context.Context, _ string) error { return b.Try(ctx, f.testObject(), did) })
+}
+
+// opTestBucket is the console's "Test connection" for file storage.
+func (f *Feature) opTestBucket(ctx context.Context, _ *Nothing) (*Tested, error) {
+	if f.r.Live().With(draft.Settings(ctx)).String(bucketAt) == "" {
+		return nil, fault.New(fault.NotAcceptable, "file.test-bucket", "", "there is no bucket to test; enter its URL")
+	}
+	out := &Tested{Steps: []Step{}}
+	out.Failed = f.tryBucket(ctx, func(step string, err error) error { return out.did(theBucket, step, err) }) != nil
+	return out, nil
 }

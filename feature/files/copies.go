@@ -1,9 +1,12 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +19,7 @@ import (
 	"muster/internal/fileid"
 	"muster/internal/fileserver"
 	"muster/internal/metric"
+	"muster/internal/outside"
 	"muster/monitor"
 )
 
@@ -37,6 +41,8 @@ const (
 
 // outsideState is what a node knows of the file server.
 type outsideState struct {
+	system *outside.System
+
 	mu    sync.Mutex
 	since time.Time // of err
 	err   error     // why copies cannot be written; nil: they can, or this node writes none
@@ -45,18 +51,32 @@ type outsideState struct {
 	copied, failures atomic.Int64
 }
 
+func (f *Feature) copiesSpec() outside.Spec {
+	return outside.Spec{Name: "files-sftp", Test: "muster file test copies", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: time.Minute},
+		Config: func() outside.Config {
+			if f.r.Live().String(state.CopyTo) == "" || f.means.Secrets == nil {
+				return outside.Config{}
+			}
+			password, _ := f.means.Secrets.Open(secretOf(theCopies)) // outsidePlace reports the error
+			return outside.Config{Servers: []string{f.r.Live().String(state.CopyTo)}, Credentials: f.r.Live().String(copiesHostKey) + "\x00" + password}
+		}}
+}
+
 // copyOut writes copies of files to the file server, on one node of the cluster.
 func (f *Feature) copyOut(ctx context.Context) {
 	defer f.outside.did(nil) // another node has the say then
 	defer f.recovered()
-	for ctx.Err() == nil {
+	defer f.outside.system.Polling()()
+	for f.outside.system.Wait(ctx) == nil {
 		pause := lookEvery
 		if f.r.Live().String(state.CopyTo) == "" || restore.Pending(f.r.State()) {
 			f.outside.did(nil)
 		} else if err := f.copyAll(ctx); err != nil && ctx.Err() == nil {
 			f.logger().Warn("files_not_copied", "error", err)
 			f.outside.did(err)
-			pause = retryEvery
+			if pause = retryEvery; f.outside.system.Delay() > 0 {
+				continue
+			}
 		} else {
 			f.outside.did(nil)
 		}
@@ -88,9 +108,9 @@ func (s *outsideState) poke() {
 }
 
 // waiting returns which files are to be copied now. What is held back for its check waits, and so does what was refused.
-func (f *Feature) waiting() (all []state.File) {
+func (f *Feature) waiting(skipped map[string]error) (all []state.File) {
 	state.Uncopied(f.r.State(), func(file state.File) bool {
-		if file.Verdict == state.Good {
+		if file.Verdict == state.Good && skipped[file.ID] == nil {
 			all = append(all, file)
 		}
 		return len(all) < state.MaxFiles
@@ -98,29 +118,32 @@ func (f *Feature) waiting() (all []state.File) {
 	return all
 }
 
-// copyAll copies what waits. A file that no node can give just now holds up no other.
+// copyAll copies the queued files. It skips those that the server refuses or no node can supply, and returns the error of one of them.
 func (f *Feature) copyAll(ctx context.Context) error {
-	var unread error
-	for {
-		files := f.waiting()
-		if len(files) == 0 {
-			return nil
-		}
-		place, err := f.outsidePlace()
-		if err != nil {
+	skipped := map[string]error{}
+	for files := f.waiting(skipped); len(files) > 0; files = f.waiting(skipped) {
+		before, copied := len(skipped), 0
+		err := f.outside.system.Do(ctx, func(ctx context.Context, _ string) error {
+			place, err := f.outsidePlace()
+			if err == nil {
+				copied, err = f.copySome(ctx, place, files, skipped)
+			}
+			return err
+		})
+		if err != nil && outside.ClassOf(err) != outside.Refused {
 			return err
 		}
-		copied, err := f.copySome(ctx, place, files, &unread)
-		if err != nil {
-			return err
-		}
-		if copied == 0 {
-			return unread
+		if copied == 0 && len(skipped) == before {
+			break
 		}
 	}
+	if len(skipped) == 0 {
+		return nil
+	}
+	return skipped[slices.Min(slices.Collect(maps.Keys(skipped)))]
 }
 
-func (f *Feature) copySome(ctx context.Context, place fileserver.Place, files []state.File, unread *error) (copied int, err error) {
+func (f *Feature) copySome(ctx context.Context, place fileserver.Place, files []state.File, skipped map[string]error) (copied int, err error) {
 	server, err := fileserver.Dial(ctx, place, nil)
 	if err != nil {
 		return 0, err
@@ -129,6 +152,7 @@ func (f *Feature) copySome(ctx context.Context, place fileserver.Place, files []
 	defer stop()
 	defer server.Close()
 	var done []string
+	var refused error
 	tell := func() error {
 		if len(done) == 0 {
 			return nil
@@ -153,14 +177,16 @@ func (f *Feature) copySome(ctx context.Context, place fileserver.Place, files []
 				err = tell()
 			}
 		case !fileserver.Failed(err):
-			*unread = err
-			err = nil
+			skipped[file.ID], err = err, nil
+		case outside.ClassOf(err) == outside.Refused:
+			skipped[file.ID], refused, err = err, err, nil
 		}
 		if err != nil {
 			return copied, errors.Join(err, tell())
 		}
 	}
-	return copied, tell()
+	err = cmp.Or(tell(), refused)
+	return copied, err
 }
 
 // outsideName is where a copy is: folders for the day and the hour (UTC) in which the file came.
@@ -204,8 +230,12 @@ func (f *Feature) outsideMetrics() []metric.Sample {
 	}
 }
 
-// tryOutside writes a small file to the file server and removes it.
+// tryOutside writes a small file to the file server and removes it. It ignores a suspension.
 func (f *Feature) tryOutside(ctx context.Context, did func(step string, err error) error) error {
+	return f.outside.system.Do(outside.AsTest(ctx), func(ctx context.Context, _ string) error { return f.writeTestCopy(ctx, did) })
+}
+
+func (f *Feature) writeTestCopy(ctx context.Context, did func(step string, err error) error) error {
 	place, err := f.outsidePlace()
 	if err != nil {
 		return did("read the password", err)

@@ -37,6 +37,7 @@ import (
 	"muster/internal/blob"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -119,6 +120,7 @@ type Feature struct {
 
 	count   counters
 	trail   chronicle
+	hub     *outside.Hub
 	bucket  bucketState
 	outside outsideState
 }
@@ -130,7 +132,7 @@ func New() *Feature {
 	return &Feature{poked: newSignal(), wakeSpread: newSignal(), wakeCensus: newSignal(), scrubber: scrubber{wake: newSignal()},
 		drains: drains{byNode: map[uint32]*drain{}, leases: map[uint32]time.Time{}},
 		coming: map[string]int64{}, by: map[string]int64{}, parts: map[string]*part{}, rests: map[string]*rest{},
-		bucket: bucketState{poked: make(chan struct{}, 1)}, outside: outsideState{poked: make(chan struct{}, 1)}}
+		bucket: bucketState{failed: make(chan struct{}, 1), poked: make(chan struct{}, 1)}, outside: outsideState{poked: make(chan struct{}, 1)}}
 }
 
 // Name implements router.Feature.
@@ -145,6 +147,7 @@ func (f *Feature) Use(m Means) { f.means, f.peers = m, newPeers(m.Dial) }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
+	f.bucket.system, f.outside.system = f.hub.System(f.bucketSpec()), f.hub.System(f.copiesSpec())
 	serves, domains := f.r.Below(func() string {
 		if !f.on() {
 			return ""

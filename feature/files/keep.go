@@ -12,7 +12,7 @@ import (
 
 const (
 	lookEvery   = 5 * time.Minute  // between comparisons of the disk with the rows
-	retryEvery  = 30 * time.Second // between attempts to reach the bucket or the file server
+	retryEvery  = 30 * time.Second // before files that could not be deleted or copied are tried again
 	tendEvery   = time.Minute      // between looks at all rows
 	tendShare   = 60               // part of the time that these looks may take
 	lastWrite   = 2 * time.Second  // for the log of files, when the node stops

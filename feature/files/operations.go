@@ -19,7 +19,10 @@ var _ operation.Declarer = (*Feature)(nil)
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
+	testBucket := operation.Custom("file.test-bucket", operation.Administrator, "Test an S3 bucket with unsaved settings.", f.opTestBucket)
+	testBucket.Changes = true
 	return []operation.Operation{
+		testBucket,
 		operation.New("file.list", operation.HelpDesk, "List uploaded files, largest first.", f.opList),
 		operation.New("file.show", operation.HelpDesk, "Show an uploaded file's owner, checksum and storage location.", f.opShow),
 		operation.New("file.status", operation.Reader, "Show the replication state of uploaded files and the progress of each node's checksum verification.", f.opStatus),

@@ -114,6 +114,11 @@ func (f *Feature) opSecret(ctx context.Context, in *Secret) (*Done, error) {
 	if err != nil {
 		return nil, err
 	}
+	system := f.bucket.system
+	if in.Of == theCopies {
+		system = f.outside.system
+	}
+	defer system.Resume() // the same secret, for an account that was unlocked
 	return &Done{textFilesSecretSaved.Text()}, f.r.Propose(ctx, cluster.SecretEntry(secretOf(in.Of), sealed))
 }
 

@@ -2,6 +2,7 @@ package backupstore
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"muster/internal/backupfile"
+	"muster/internal/bucket"
 	"muster/internal/fault"
 )
 
@@ -32,6 +34,7 @@ const indexEnding = ".txt"
 const unfinishedTime = 7 * 24 * time.Hour
 
 // Prune deletes all but the latest keep backups of a cluster, then the files of the pool that no backup needs.
+// It skips what the server refuses to delete, and returns the first refusal at the end.
 func Prune(ctx context.Context, s Store, cluster string, keep int, pool Pool) error {
 	backups, err := Backups(ctx, s)
 	if err != nil {
@@ -44,14 +47,16 @@ func Prune(ctx context.Context, s Store, cluster string, keep int, pool Pool) er
 			ours = append(ours, b.Name)
 		}
 	}
+	var skipped bucket.Skipped
 	slices.Sort(ours) // the names contain the time
 	for _, name := range ours[:max(0, len(ours)-keep)] {
-		if err := s.Delete(ctx, name); err != nil {
+		if err := s.Delete(ctx, name); err == nil {
+			retained[pool.Index(name)] = false
+		} else if !skipped.Add(err) {
 			return err
 		}
-		retained[pool.Index(name)] = false
 	}
-	return pool.collect(ctx, s, retained)
+	return cmp.Or(pool.collect(ctx, s, retained), skipped.First)
 }
 
 // collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
@@ -83,12 +88,13 @@ func (p Pool) collect(ctx context.Context, s Store, retained map[string]bool) er
 			unused[index.Name] = true
 		}
 	}
+	var skipped bucket.Skipped
 	for name := range unused {
-		if err := s.Delete(ctx, name); err != nil {
+		if err := s.Delete(ctx, name); err != nil && !skipped.Add(err) {
 			return err
 		}
 	}
-	return nil
+	return skipped.First
 }
 
 // IDSize is the length of a file's ID in a pool: hexadecimal digits.

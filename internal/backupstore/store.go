@@ -21,6 +21,7 @@ import (
 	"muster/internal/bucket"
 	"muster/internal/fault"
 	"muster/internal/fileserver"
+	"muster/internal/outside"
 )
 
 // Store is a place for backups. Names are relative and use slashes. One goroutine uses it at a time.
@@ -52,7 +53,8 @@ type Remote struct {
 	Secret    string // S3 secret access key, or SFTP password
 	Protected bool   // refuse all writes and deletions (fsm/restore.Pending)
 
-	AccessKey, Region, CA string // S3
+	AccessKey, Region, CA string       // S3
+	Hub                   *outside.Hub // S3: provides the proxy; nil: none
 
 	HostKeys       string             // SFTP, as ssh-keyscan prints them
 	HostKeySetting string             // the setting or flag that holds them, for error messages
@@ -86,7 +88,7 @@ func Open(r Remote) (Store, error) {
 			prefix += "/"
 		}
 		u.Path, u.RawPath = "/"+name, ""
-		b, err := bucket.Open(bucket.Place{Address: u.String(), Region: r.Region, Key: r.AccessKey, Secret: r.Secret, Authorities: r.CA})
+		b, err := bucket.Open(bucket.Place{Address: u.String(), Region: r.Region, Key: r.AccessKey, Secret: r.Secret, Authorities: r.CA, Hub: r.Hub})
 		if err != nil {
 			return nil, invalid
 		}

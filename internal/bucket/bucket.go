@@ -2,7 +2,7 @@
 //
 // Callers: feature/files, and internal/backupstore. Invariants: a file is in
 // the bucket whole or not at all; memory does not grow with its size; only the
-// address that was given is ever contacted, and nothing but the key that was
+// address that was given is ever contacted, through the proxy if one is set, and nothing but the key that was
 // given is used for it; a store that stands still ends in an error in minutes.
 package bucket
 
@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -27,6 +26,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 const (
@@ -43,8 +43,9 @@ type Place struct {
 	Address     string // https://s3.example.com/bucket
 	Region      string // "": the store is asked
 	Key, Secret string
-	Authorities string // PEM of those by whom the store is trusted; "": the system's
-	Protected   bool   // another cluster may own the objects: nothing is deleted (fsm/restore.Pending)
+	Authorities string       // PEM of those by whom the store is trusted; "": the system's
+	Protected   bool         // another cluster may own the objects: nothing is deleted (fsm/restore.Pending)
+	Hub         *outside.Hub // provides the proxy; nil: none
 }
 
 var errProtected = fault.New(fault.NotAllowed, "bucket.remove", "", "a restored cluster deletes nothing in the bucket until muster backup confirm-restore is run")
@@ -70,7 +71,7 @@ type Bucket struct {
 	store *url.URL
 	name  string
 	trust *tls.Config
-	http  *http.Transport
+	http  *transport
 	core  *minio.Core
 }
 
@@ -85,10 +86,9 @@ func Open(p Place) (*Bucket, error) {
 		b.trust.RootCAs = x509.NewCertPool()
 		b.trust.RootCAs.AppendCertsFromPEM([]byte(p.Authorities))
 	}
-	b.http = &http.Transport{
-		DialContext: dial, TLSClientConfig: b.trust, TLSHandshakeTimeout: dialTime, ResponseHeaderTimeout: stallTime, IdleConnTimeout: idleTime,
-		MaxIdleConnsPerHost: 16, DisableCompression: true, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10,
-	}
+	b.http = &transport{Transport: p.Hub.Transport(b.trust)}
+	b.http.DialContext, b.http.TLSHandshakeTimeout, b.http.ResponseHeaderTimeout, b.http.IdleConnTimeout = dial, dialTime, stallTime, idleTime
+	b.http.MaxIdleConnsPerHost, b.http.DisableCompression, b.http.WriteBufferSize, b.http.ReadBufferSize = 16, true, 64<<10, 64<<10
 	b.core, err = minio.NewCore(store.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(p.Key, p.Secret, ""), Secure: store.Scheme == "https", Region: p.Region, MaxRetries: tries, Transport: b.http,
 	})
@@ -205,13 +205,13 @@ func (b *Bucket) Get(ctx context.Context, key string, size, from int64) (io.Read
 			return nil, fault.Wrap(err, fault.BadRequest, "bucket.get", key)
 		}
 	}
-	body, info, _, err := b.core.GetObject(ctx, b.name, key, o)
+	body, info, _, err := b.core.GetObject(download(ctx), b.name, key, o)
 	if err != nil {
 		return nil, b.failed("get", err)
 	}
 	if info.Size != size-from {
 		_ = body.Close()
-		return nil, fault.New(fault.NotFound, "bucket.get", key, "the file in the bucket has another size")
+		return nil, outside.Refused.Mark(fault.New(fault.NotFound, "bucket.get", key, "the file in the bucket has another size"))
 	}
 	return body, nil
 }
@@ -220,7 +220,7 @@ func (b *Bucket) Get(ctx context.Context, key string, size, from int64) (io.Read
 func (b *Bucket) Has(ctx context.Context, key string, size int64) error {
 	info, err := b.core.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
 	if err == nil && info.Size != size {
-		return fault.New(fault.NotFound, "bucket.stat", key, "the file in the bucket has another size")
+		return outside.Refused.Mark(fault.New(fault.NotFound, "bucket.stat", key, "the file in the bucket has another size"))
 	}
 	return b.failed("stat", err)
 }
@@ -238,21 +238,23 @@ func (b *Bucket) Remove(ctx context.Context, key string) error {
 }
 
 // Reach reports why the bucket cannot be used just now; nil if it can.
+// It lists one object, because the response to HEAD does not tell a wrong key from a missing permission.
 func (b *Bucket) Reach(ctx context.Context) error {
-	there, err := b.core.BucketExists(ctx, b.name)
-	if err == nil && !there {
-		return fault.New(fault.Unavailable, "bucket.reach", b.name, "there is no bucket "+b.name+" at "+b.store.Host)
+	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{MaxKeys: 1}) {
+		return b.failed("reach", o.Err)
 	}
-	return b.failed("reach", err)
+	return b.failed("reach", ctx.Err())
 }
 
 // Sweep removes what lies below a prefix, is older than a time, and is not wanted: files, and uploads that nobody finished.
+// It skips what the server refuses, and returns the first refusal at the end.
 func (b *Bucket) Sweep(ctx context.Context, prefix string, before time.Time, wanted func(key string) bool) (removed int, err error) {
 	if b.place.Protected {
 		return 0, errProtected
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the lists
+	var skipped Skipped
 	for o := range b.core.Client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if o.Err != nil {
 			return removed, b.failed("list", o.Err)
@@ -260,36 +262,75 @@ func (b *Bucket) Sweep(ctx context.Context, prefix string, before time.Time, wan
 		if o.LastModified.After(before) || wanted(o.Key) {
 			continue
 		}
-		if err := b.Remove(ctx, o.Key); err != nil {
+		if err := b.Remove(ctx, o.Key); err == nil {
+			removed++
+		} else if !skipped.Add(err) {
 			return removed, err
 		}
-		removed++
 	}
 	for o := range b.core.ListIncompleteUploads(ctx, b.name, prefix, true) {
-		if o.Err != nil {
-			return removed, b.failed("list", o.Err)
-		}
-		if !o.Initiated.After(before) {
-			if err := b.core.AbortMultipartUpload(ctx, b.name, o.Key, o.UploadID); err != nil {
-				return removed, b.failed("abort", err)
+		err := b.failed("list-uploads", o.Err)
+		if err == nil && !o.Initiated.After(before) {
+			if err = b.failed("abort", b.core.AbortMultipartUpload(ctx, b.name, o.Key, o.UploadID)); err == nil {
+				removed++
 			}
-			removed++
+		}
+		if err != nil && !skipped.Add(err) {
+			return removed, err
 		}
 	}
-	return removed, nil
+	return removed, skipped.First
+}
+
+// Skipped collects the refusals of single objects while work on the others continues.
+type Skipped struct{ First error }
+
+// Add reports whether err is such a refusal.
+func (s *Skipped) Add(err error) bool {
+	refused := outside.ClassOf(err) == outside.Refused
+	if refused && s.First == nil {
+		s.First = err
+	}
+	return refused
+}
+
+// actions are the policy actions that the operations need.
+var actions = map[string]string{
+	"put": "s3:PutObject", "get": "s3:GetObject", "stat": "s3:GetObject", "remove": "s3:DeleteObject", "list": "s3:ListBucket", "reach": "s3:ListBucket",
+	"list-uploads": "s3:ListBucketMultipartUploads", "abort": "s3:AbortMultipartUpload",
+}
+
+// classOf classifies the server's error response to an operation.
+func classOf(op string, answer minio.ErrorResponse) outside.Class {
+	switch answer.Code {
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
+		return outside.Rejected
+	case "NoSuchBucket", "RequestTimeTooSkewed", "RequestTimeout", "AuthorizationHeaderMalformed":
+		return outside.Temporary
+	case "EntityTooLarge", "KeyTooLongError":
+		return outside.Refused
+	case "NotImplemented":
+		if op == "list-uploads" {
+			return outside.Refused
+		}
+	}
+	class := outside.ClassOf(outside.FromStatus(answer.StatusCode, nil, nil))
+	if class == outside.OK || class == outside.Refused && (op == "put" || op == "reach") { // a new object is refused like any other
+		return outside.Temporary
+	}
+	return class
 }
 
 // reasons are what a store's refusals mean for who set it up.
 var reasons = map[string]string{
 	"NoSuchBucket":          "the bucket does not exist",
-	"AccessDenied":          "access denied: the access key needs s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject",
 	"InvalidAccessKeyId":    "unknown access key ID",
 	"SignatureDoesNotMatch": "the secret access key does not match the access key ID",
 	"RequestTimeTooSkewed":  "the clocks of this host and the S3 server differ too much",
 	"PermanentRedirect":     "the bucket is at another endpoint or in another region",
 }
 
-// failed puts a store's error into words. What is the caller's own passes.
+// failed explains and classifies the server's error. The caller's own errors pass unchanged.
 func (b *Bucket) failed(op string, err error) error {
 	if err == nil {
 		return nil
@@ -299,12 +340,19 @@ func (b *Bucket) failed(op string, err error) error {
 	}
 	answer := minio.ToErrorResponse(err)
 	if answer.Code == "NoSuchKey" {
-		return &fault.Error{Code: fault.NotFound, Op: "bucket." + op, Subject: b.name, Text: "the object does not exist in the bucket", Err: err}
+		return outside.Refused.Mark(&fault.Error{Code: fault.NotFound, Op: "bucket." + op, Subject: b.name, Text: "the object does not exist in the bucket", Err: err})
 	}
 	why := cmp.Or(reasons[answer.Code], answer.Message, err.Error())
-	var op2 *net.OpError
-	if errors.As(err, &op2) {
-		why = op2.Err.Error()
+	if answer.Code == "AccessDenied" {
+		why = "access denied: the access key needs " + actions[op]
+	} else if network, ok := errors.AsType[*net.OpError](err); ok {
+		why = network.Err.Error()
+	} else if request, ok := errors.AsType[*url.Error](err); ok {
+		why = request.Err.Error()
 	}
-	return &fault.Error{Code: fault.Unavailable, Op: "bucket." + op, Subject: b.name, Text: fmt.Sprintf("%s: %s", b.store.Host, strings.TrimSuffix(why, ".")), Err: err}
+	err = &fault.Error{Code: fault.Unavailable, Op: "bucket." + op, Subject: b.name, Text: fmt.Sprintf("%s: %s", b.store.Host, strings.TrimSuffix(why, ".")), Err: err}
+	if class := classOf(op, answer); class != outside.Temporary {
+		return class.Mark(err)
+	}
+	return outside.After(b.http.pause(0), err)
 }

@@ -21,7 +21,7 @@ func (b *Bucket) PutStream(ctx context.Context, key string, size int64, r io.Rea
 
 // GetAll opens an object and returns its size. Fault: NotFound.
 func (b *Bucket) GetAll(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	body, info, _, err := b.core.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
+	body, info, _, err := b.core.GetObject(download(ctx), b.name, key, minio.GetObjectOptions{})
 	return body, info.Size, b.failed("get", err)
 }
 

@@ -28,7 +28,7 @@ func (b *Bucket) Try(ctx context.Context, key string, did func(step string, err 
 	if err == nil && !bytes.Equal(got, content[7:]) {
 		err = errors.New("the content read differs from the content written")
 	}
-	_, listed := b.Sweep(ctx, key, time.Unix(0, 0), func(string) bool { return true })
+	listed := b.List(ctx, key, true, func(string, int64, time.Time) {})
 	removed := b.Remove(ctx, key)
 	for _, step := range []struct {
 		what string
@@ -52,6 +52,9 @@ func (b *Bucket) read(ctx context.Context, key string, size, from int64) ([]byte
 
 // connect tells apart what is wrong before the store says a word.
 func (b *Bucket) connect(ctx context.Context, did func(step string, err error) error) error {
+	if proxy := b.place.Hub.Via(b.store); proxy != "" {
+		return did("use the proxy "+proxy, nil)
+	}
 	port := b.store.Port()
 	if port == "" {
 		port = map[string]string{"https": "443", "http": "80"}[b.store.Scheme]

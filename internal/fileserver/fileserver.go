@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/url"
 	"os"
@@ -21,17 +22,24 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 const (
 	dialTime  = 10 * time.Second
 	stallTime = time.Minute // for the server to take or answer the next piece
+
+	// The login must complete within loginTime, and an operation within requestTime plus the time that its data takes at minRate.
+	loginTime   = time.Minute
+	requestTime = 5 * time.Minute
+	minRate     = 8 << 10 // bytes per second
 )
 
 // Place is where copies go, and how the server is known and entered.
@@ -140,6 +148,8 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 			return slices.Repeat([]string{p.Password}, len(questions)), nil
 		}))
 	}
+	ctx, cancel := context.WithTimeout(ctx, loginTime)
+	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	c, channels, requests, err := ssh.NewClientConn(lively{conn}, address, config)
@@ -148,7 +158,10 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 		if wrongKey != nil {
 			return nil, did("verify the host key", failed(address, wrongKey))
 		}
-		return nil, did("log in as "+user, failed(address, err))
+		if err = failed(address, err); strings.Contains(err.Error(), "unable to authenticate") { // package ssh has no error value for it
+			err = outside.Rejected.Mark(err)
+		}
+		return nil, did("log in as "+user, err)
 	}
 	s := &Server{dir: dir, protected: p.Protected, ssh: ssh.NewClient(c, channels, requests)}
 	if err := errors.Join(did("verify the host key", nil), did("log in as "+user, nil)); err != nil {
@@ -203,6 +216,7 @@ func (s *Server) Write(name string, size int64, at time.Time, content io.Reader)
 	if s.protected {
 		return errProtected
 	}
+	defer s.limit(size).Stop()
 	place := path.Join(s.dir, name)
 	folder := path.Dir(place)
 	if err := s.sftp.MkdirAll(folder); err != nil {
@@ -260,7 +274,13 @@ func (s *Server) Remove(name string) error {
 	if s.protected {
 		return errProtected
 	}
+	defer s.limit(0).Stop()
 	return failed(name, s.sftp.Remove(path.Join(s.dir, name)))
+}
+
+// limit closes the connection unless the timer is stopped in time for an operation on size bytes.
+func (s *Server) limit(size int64) *time.Timer {
+	return time.AfterFunc(requestTime+time.Duration(size/minRate)*time.Second, s.Close)
 }
 
 // Close ends the connection, whatever the server does.
@@ -272,7 +292,20 @@ func failed(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &fault.Error{Code: fault.Unavailable, Op: op, Subject: what, Text: what + ": " + strings.TrimPrefix(err.Error(), "ssh: "), Err: err}
+	f := &fault.Error{Code: fault.Unavailable, Op: op, Subject: what, Text: what + ": " + strings.TrimPrefix(err.Error(), "ssh: "), Err: err}
+	if refusal(err) {
+		return outside.Refused.Mark(f)
+	}
+	return f
+}
+
+// refusal reports whether the server answered with an error about one path.
+func refusal(err error) bool {
+	if status, ok := errors.AsType[*sftp.StatusError](err); ok {
+		return status.FxCode() != sftp.ErrSSHFxNoConnection && status.FxCode() != sftp.ErrSSHFxConnectionLost
+	}
+	_, network := errors.AsType[*os.SyscallError](err)
+	return !network && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR))
 }
 
 // counted notes what was read, and whether it was the reader that failed. Its size lets the client send several pieces at once.

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // readAhead is the size of one read in bytes. The client splits it into concurrent requests, which hides latency.
@@ -15,10 +16,11 @@ const readAhead = 1 << 20
 
 // Open opens a file and returns its size. Fault: NotFound.
 func (s *Server) Open(name string) (io.ReadCloser, int64, error) {
+	defer s.limit(0).Stop()
 	name = path.Join(s.dir, name)
 	f, err := s.sftp.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fault.New(fault.NotFound, "sftp.open", name, name+" does not exist on the SFTP server")
+		return nil, 0, outside.Refused.Mark(fault.New(fault.NotFound, "sftp.open", name, name+" does not exist on the SFTP server"))
 	}
 	if err != nil {
 		return nil, 0, failed(name, err)
@@ -36,6 +38,7 @@ func (s *Server) Open(name string) (io.ReadCloser, int64, error) {
 
 // ReadDir lists a directory. One that does not exist is empty.
 func (s *Server) ReadDir(name string) ([]fs.FileInfo, error) {
+	defer s.limit(0).Stop()
 	name = path.Join(s.dir, name)
 	all, err := s.sftp.ReadDir(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,5 +11,5 @@ func (n *Node) registerOperations() {
 	x := n.router.Executor()
 	x.Barrier = func(ctx context.Context) error { return reach(ctx, n.group) }
 	http.Register(x, n.Operator())
-	x.Add(n.diagnoseOperation(), n.bucketTestOperation())
+	x.Add(n.diagnoseOperation())
 }

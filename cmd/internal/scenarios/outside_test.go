@@ -7,9 +7,11 @@ import (
 	"io"
 	"math"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/feature/files"
+	filestate "muster/feature/files/state"
 	"muster/fsm/config"
 	"muster/internal/bucket/buckettest"
 	"muster/internal/fault"
@@ -263,6 +266,67 @@ func TestBucket(t *testing.T) {
 	}
 	s.do("file.delete", []string{"files=" + id})
 	s.until("the object goes", func() bool { return len(store.Objects()) == 0 })
+}
+
+// TestBucketRefusals: an object that cannot be deleted stops nothing, and a rejected key is not used again until it changes.
+func TestBucketRefusals(t *testing.T) {
+	s, store := newSender(t, 1), buckettest.New(t)
+	s.set("files.bucket", store.Address)
+	s.set("files.bucket_key", store.Key)
+	s.set("files.storage", "bucket")
+	s.addUser(`o\27brien`, false)
+	s.alice = s.loginAt(1, `o\27brien/phone`)
+	var ids []string
+	for range 3 {
+		id, err := s.send("content")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, id)
+	}
+	store.Deny(func(r *http.Request) bool {
+		return strings.Contains(r.URL.Path, ids[0]) || r.URL.Query().Has("uploads")
+	})
+	s.do("file.delete", []string{"files=" + ids[0]})
+	s.do("file.delete", []string{"files=" + ids[1]})
+	s.until("the second object is deleted", func() bool { return len(store.Objects()) == 2 })
+	if _, err := s.send("more"); err != nil || len(s.f.Alarms()) != 0 {
+		t.Errorf("after refusals: %v, %+v", err, s.f.Alarms())
+	}
+
+	s.set("files.bucket_key", "other")
+	_, _ = s.fetch(ids[2], 0)
+	if _, err := s.fetch(ids[2], 0); err == nil || !strings.Contains(err.Error(), "suspended") || !strings.Contains(s.f.Alarms()[0].Reason, "unknown access key ID") {
+		t.Errorf("with a wrong key: %v, %+v", err, s.f.Alarms())
+	}
+	s.set("files.bucket_key", store.Key)
+	if got, err := s.fetch(ids[2], 0); got != "content" || len(s.f.Alarms()) != 0 {
+		t.Errorf("with the right key: %v, %+v", err, s.f.Alarms())
+	}
+}
+
+// TestCopiesSkipRefusedFile: a file that the SFTP server refuses stays queued and is reported, and the others are copied.
+func TestCopiesSkipRefusedFile(t *testing.T) {
+	s, dir, server := newSender(t, 1), t.TempDir(), fileservertest.New(t, "")
+	s.set("files.copies", "sftp://muster@"+server.Address+dir)
+	var ids []string
+	for range 3 {
+		id, err := s.send("content")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, id)
+	}
+	first, _ := filestate.Get(s.node.router.State(), slices.Min(ids))
+	if err := os.MkdirAll(filepath.Join(dir, first.Time.UTC().Format("20060102/15"), first.ID+" "+first.Name, "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.set("files.copies_host_key", server.Key)
+	s.until("only the refused file is queued", func() bool {
+		queued := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !filestate.WaitsForCopy(s.node.router.State(), id) })
+		alarms := s.f.Alarms()
+		return slices.Equal(queued, []string{first.ID}) && len(alarms) == 1 && strings.Contains(alarms[0].Reason, first.Name)
+	})
 }
 
 // TestCopies: a file server gets a copy of every file that came since it was named, also of those that came while it was away.

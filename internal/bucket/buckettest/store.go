@@ -31,6 +31,7 @@ type Store struct {
 	objects map[string]object
 	uploads map[string]map[int][]byte // by "KEY\x00ID"
 	broken  bool
+	deny    func(*http.Request) bool
 	largest int
 }
 
@@ -53,6 +54,13 @@ func (s *Store) Break(broken bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.broken = broken
+}
+
+// Deny answers the requests that match with AccessDenied; nil: none.
+func (s *Store) Deny(match func(*http.Request) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deny = match
 }
 
 // Damage inverts the byte at an offset in every object that is long enough.
@@ -110,6 +118,8 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, "NoSuchBucket")
 	case !strings.Contains(r.Header.Get("Authorization"), "Credential="+s.Key+"/"):
 		refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
+	case s.deny != nil && s.deny(r):
+		refuse(w, http.StatusForbidden, "AccessDenied")
 	case len(body) > 0 && len(claimed) == 64 && claimed != hex.EncodeToString(sum[:]):
 		refuse(w, http.StatusBadRequest, "XAmzContentSHA256Mismatch")
 	case query.Has("location"):

@@ -1,0 +1,41 @@
+package backupstore
+
+import (
+	"context"
+	"io"
+
+	"muster/internal/outside"
+)
+
+// Tracked returns a remote store whose requests follow the failure policy of a system.
+func Tracked(s Store, system *outside.System) Store {
+	if p, ok := s.(protected); ok { // its refusals are not the server's
+		return protected{tracked{p.Store, system}}
+	}
+	return tracked{s, system}
+}
+
+type tracked struct {
+	Store
+	system *outside.System
+}
+
+func (t tracked) Put(ctx context.Context, name string, size int64, r io.Reader) error {
+	return t.system.Do(ctx, func(ctx context.Context, _ string) error { return t.Store.Put(ctx, name, size, r) })
+}
+
+func (t tracked) Get(ctx context.Context, name string) (r io.ReadCloser, size int64, err error) {
+	err = t.system.Do(ctx, func(context.Context, string) (err error) {
+		r, size, err = t.Store.Get(ctx, name) // r outlives the attempt's context
+		return err
+	})
+	return r, size, err
+}
+
+func (t tracked) List(ctx context.Context, dir string, deep bool, fn func(Object)) error {
+	return t.system.Do(ctx, func(ctx context.Context, _ string) error { return t.Store.List(ctx, dir, deep, fn) })
+}
+
+func (t tracked) Delete(ctx context.Context, name string) error {
+	return t.system.Do(ctx, func(ctx context.Context, _ string) error { return t.Store.Delete(ctx, name) })
+}
