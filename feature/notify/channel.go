@@ -12,6 +12,7 @@ import (
 
 	"muster/feature/notify/state"
 	"muster/internal/fault"
+	"muster/internal/outside"
 )
 
 // The channels by which alarms are told.
@@ -84,7 +85,7 @@ func (m Message) title() string {
 
 // sender tells messages to one destination, as the settings have it now.
 type sender interface {
-	// send tells the messages, all or none; it notes each step.
+	// send delivers the messages and notes each step. After an error of class outside.Refused they must not be sent again.
 	send(ctx context.Context, t *trail, all []Message) error
 }
 
@@ -92,12 +93,15 @@ type sender interface {
 type one func(ctx context.Context, t *trail, m Message) error
 
 func (fn one) send(ctx context.Context, t *trail, all []Message) error {
+	var refused error
 	for _, m := range all {
-		if err := fn(ctx, t, m); err != nil {
+		if err := fn(ctx, t, m); outside.ClassOf(err) == outside.Refused {
+			refused = err
+		} else if err != nil {
 			return err
 		}
 	}
-	return nil
+	return refused
 }
 
 // Step is one step on the way to a destination.
@@ -114,12 +118,17 @@ type trail struct {
 	steps   []Step
 }
 
-// did notes a step and returns its error, if any, in words that hold no secret.
+// did notes a step and returns its error, if any, with its class and without secrets.
 func (t *trail) did(what string, err error) error {
 	result := "done"
 	if err != nil {
 		result = "FAILED: " + t.clean(err.Error())
-		err = &fault.Error{Code: fault.Unavailable, Op: "notify." + t.channel, Text: t.clean(what + ": " + err.Error())}
+		cleaned := &fault.Error{Code: fault.Unavailable, Op: "notify." + t.channel, Text: t.clean(what + ": " + err.Error())}
+		if class := outside.ClassOf(err); class == outside.Temporary {
+			err = outside.After(outside.RetryAfter(err), cleaned)
+		} else {
+			err = class.Mark(cleaned)
+		}
 	}
 	t.steps = append(t.steps, Step{t.channel, t.clean(what), result})
 	return err

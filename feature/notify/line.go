@@ -10,14 +10,9 @@ import (
 	"time"
 
 	"muster/feature/notify/state"
+	"muster/internal/outside"
 	"muster/log"
 	"muster/monitor"
-)
-
-// Pauses after an attempt that failed; each is twice as long as the one before.
-const (
-	firstPause = 5 * time.Second
-	lastPause  = 10 * time.Minute
 )
 
 const (
@@ -29,19 +24,20 @@ const (
 // line is one channel as this node tells it.
 type line struct {
 	channel      string
+	system       *outside.System
 	sent, failed atomic.Uint64
 
 	// Of the goroutine that tells.
-	to    string // the destination that next and pause are about
-	next  time.Time
-	pause time.Duration
-	told  uint64 // number of the last event that this node told
+	to   string    // the destination that next and the failures are about
+	next time.Time // of the next mail
+	told uint64    // number of the last event that this node told
 
-	mu     sync.Mutex
-	beside []Message // to be told beside the log's events
-	err    error     // of the last attempt
-	since  time.Time
-	tries  int
+	mu      sync.Mutex
+	beside  []Message // to be told beside the log's events
+	err     error     // of the last attempt
+	since   time.Time
+	tries   int
+	refused error // of the last delivery, which skipped a message or a recipient
 }
 
 // add has messages told that do not wait in the log.
@@ -72,37 +68,49 @@ func (l *line) drop(count int) {
 func (l *line) failing() (time.Time, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tries < showAfter {
+	if l.tries < showAfter && outside.ClassOf(l.err) != outside.Rejected {
 		return time.Time{}, nil
 	}
 	return l.since, l.err
 }
 
-func (l *line) outcome(now time.Time, err error, count int) {
+// refusal returns what the last delivery skipped.
+func (l *line) refusal() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.err = err
+	return l.refused
+}
+
+// outcome notes an attempt, and reports whether its messages are done with.
+func (l *line) outcome(now time.Time, err error, count int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if err == nil {
 		l.sent.Add(uint64(count))
-		l.tries, l.pause, l.next = 0, 0, now
+	} else {
+		l.failed.Add(1)
+	}
+	if err == nil || outside.ClassOf(err) == outside.Refused {
+		l.tries, l.err, l.refused = 0, nil, err
 		if l.channel == mail {
 			l.next = now.Add(mailPause)
 		}
-		return
+		return true
 	}
-	l.failed.Add(1)
+	l.err = err
 	if l.tries++; l.tries == 1 {
 		l.since = now
 	}
-	l.pause = min(max(2*l.pause, firstPause), lastPause)
-	l.next = now.Add(l.pause)
+	return false
 }
 
-// idle forgets a failure: there is nothing that this node has to tell.
-func (l *line) idle() {
+// idle forgets a failure: there is nothing that this node has to tell. obsolete: its last refusal too.
+func (l *line) idle(obsolete bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tries, l.err, l.pause = 0, nil, 0
+	if l.tries, l.err = 0, nil; obsolete {
+		l.refused = nil
+	}
 }
 
 // tell makes one attempt to tell what the channel has not been told yet.
@@ -114,31 +122,32 @@ func (f *Feature) tell(ctx context.Context, l *line) {
 	}
 	if to != l.to { // what failed before may work now
 		l.to, l.next = to, time.Time{}
-		l.idle()
+		l.idle(true)
 	}
 	all, done := f.waiting(ctx, l, s != nil)
 	if s == nil || len(all) == 0 {
 		if done != nil {
 			done()
 		}
-		l.idle()
+		l.idle(!f.leads.Load())
 		return
 	}
-	if time.Now().Before(l.next) {
+	if time.Now().Before(l.next) || l.system.Delay() > 0 {
 		return
 	}
 	t := &trail{channel: l.channel, secrets: secrets}
-	limited, cancel := context.WithTimeout(ctx, sendTime)
-	defer cancel()
-	err = s.send(limited, t, all)
-	if ctx.Err() != nil {
+	err = l.system.Do(ctx, func(ctx context.Context, _ string) error { return s.send(ctx, t, all) })
+	switch {
+	case ctx.Err() != nil:
 		return
-	}
-	if l.outcome(time.Now(), err, len(all)); err != nil {
-		f.r.Logger().Warn("alarms_not_told", "channel", l.channel, "count", len(all), "error", err, "next", l.next)
+	case !l.outcome(time.Now(), err, len(all)):
+		f.r.Logger().Warn("alarms_not_told", "channel", l.channel, "count", len(all), "error", err, "next", time.Now().Add(l.system.Delay()))
 		return
+	case err != nil:
+		f.r.Logger().Warn("alarms_refused", "channel", l.channel, "count", len(all), "error", err)
+	default:
+		f.r.Logger().Info("alarms_told", "channel", l.channel, "count", len(all))
 	}
-	f.r.Logger().Info("alarms_told", "channel", l.channel, "count", len(all))
 	done()
 }
 

@@ -8,8 +8,11 @@ import (
 	"mime"
 	"mime/quotedprintable"
 	"net/smtp"
+	"net/textproto"
 	"strings"
 	"time"
+
+	"muster/internal/outside"
 )
 
 // mailer sends mails about alarms: what is to be told at one time is one mail.
@@ -52,29 +55,51 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 		}
 	}
 	if s.user != "" {
-		if err := t.did("log in as "+s.user, c.Auth(s.login(c))); err != nil {
+		if err := t.did("log in as "+s.user, markReply(c.Auth(s.login(c)), outside.Rejected, "534", "535")); err != nil {
 			return err
 		}
 	}
 	if err := t.did("send from "+s.from, c.Mail(s.from)); err != nil {
 		return err
 	}
+	var refused []error
 	for _, to := range s.to {
-		if err := t.did("send to "+to, c.Rcpt(to)); err != nil {
+		err := t.did("send to "+to, markReply(c.Rcpt(to), outside.Refused, "5", "450 4.2.2", "452 4.2.2")) // 4.2.2: mailbox full
+		if outside.ClassOf(err) == outside.Refused {
+			refused = append(refused, err)
+		} else if err != nil {
 			return err
 		}
+	}
+	if len(refused) == len(s.to) { // such as a relay restriction: the alarms stay queued
+		return outside.Temporary.Mark(refused[0])
 	}
 	w, err := c.Data()
 	if err == nil {
 		if _, err = w.Write(s.text(all)); err == nil {
-			err = w.Close()
+			err = markReply(w.Close(), outside.Refused, "552", "554", "550 5.6")
 		}
 	}
 	if err := t.did("send the message", err); err != nil {
 		return err
 	}
 	_ = c.Quit() // the mail is taken
+	if len(refused) > 0 {
+		return refused[0]
+	}
 	return nil
+}
+
+// markReply gives err a class if it is an SMTP reply that begins with one of the prefixes.
+func markReply(err error, class outside.Class, prefixes ...string) error {
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
+		for _, prefix := range prefixes {
+			if strings.HasPrefix(fmt.Sprint(reply.Code, " ", reply.Msg), prefix) {
+				return class.Mark(err)
+			}
+		}
+	}
+	return err
 }
 
 // login chooses what the server takes: Exchange offers LOGIN alone.

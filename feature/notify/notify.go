@@ -15,6 +15,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,11 +23,13 @@ import (
 	"muster/feature/notify/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/operation"
+	"muster/internal/outside"
 	"muster/monitor"
 	"muster/router"
 )
@@ -50,6 +53,7 @@ type Host interface {
 type Feature struct {
 	r     *router.Router
 	host  Host
+	hub   *outside.Hub
 	began time.Time
 	leads atomic.Bool
 	lines []*line
@@ -82,7 +86,37 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
+	for _, l := range f.lines {
+		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster alarm test " + l.channel, OwnAlarm: true,
+			Backoff: outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
+	}
 	return nil
+}
+
+// UseOutside implements outside.User.
+func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
+
+func (f *Feature) config(channel string) outside.Config {
+	if f.host == nil {
+		return outside.Config{}
+	}
+	s, what, _, _ := f.destination(context.Background(), channel) // tell logs the error
+	if s == nil {
+		return outside.Config{}
+	}
+	return outside.Config{Servers: []string{hostOf(addressOf(f.r.Live(), channel))}, Credentials: what, Timeout: sendTime, MaxAge: staleAfter}
+}
+
+// staleAfter is how long deliveries may fail before the status says that there is no recent success.
+const staleAfter = 5 * time.Minute
+
+// hostOf returns the host and port of a destination. The rest of a webhook's URL may be secret.
+func hostOf(address string) string {
+	if _, rest, ok := strings.Cut(address, "://"); ok {
+		address = rest
+	}
+	host, _, _ := strings.Cut(address, "/")
+	return host
 }
 
 // Use gives the feature its node, before Run.
@@ -129,11 +163,8 @@ func secretName(of string) string { return "notify." + of }
 // privacySecret is the second one of SNMPv3.
 const privacySecret = "snmp-privacy"
 
-// destination returns a sender to what the settings say now, and what makes it differ from another; nil if there is none.
-func (f *Feature) destination(ctx context.Context, channel string) (s sender, what string, secrets []string, err error) {
-	live := f.r.Live().With(draft.Settings(ctx))
-	authorities := live.String(setAuthorities)
-	var set string
+// addressOf returns a channel's URL or server; "" if the channel is off.
+func addressOf(live *config.Live, channel string) (set string) {
 	switch channel {
 	case webhook:
 		set = live.String(setWebhook)
@@ -146,6 +177,14 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 	case snmp:
 		set = live.String(setSNMP)
 	}
+	return set
+}
+
+// destination returns a sender to what the settings say now, and what makes it differ from another; nil if there is none.
+func (f *Feature) destination(ctx context.Context, channel string) (s sender, what string, secrets []string, err error) {
+	live := f.r.Live().With(draft.Settings(ctx))
+	authorities := live.String(setAuthorities)
+	set := addressOf(live, channel)
 	if set == "" {
 		return nil, "", nil, nil
 	}
@@ -156,7 +195,7 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 	secrets = []string{secret}
 	switch channel {
 	case webhook:
-		s = newWebhook(set, secret, authorities)
+		s = newWebhook(f.hub, set, secret, authorities)
 	case mail:
 		m := mailer{to: split(live.String(setMailTo)), from: live.String(setMailFrom), user: live.String(setMailUser), password: secret, trusts: authorities}
 		m.server, _ = parseServer(set, mailPorts)
@@ -186,6 +225,8 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		if since, err := l.failing(); err != nil {
 			all = append(all, monitor.Alarm{Name: alarmFailed + l.channel, Severity: monitor.Warning, Since: since,
 				Reason: textNotifyFailed.Text(l.channel, fault.Public(err), l.channel)})
+		} else if err := l.refusal(); err != nil {
+			all = append(all, monitor.Alarm{Name: alarmFailed + l.channel, Severity: monitor.Warning, Reason: textNotifyRefused.Text(l.channel, fault.Public(err))})
 		}
 	}
 	return all
@@ -234,7 +275,8 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	m.Incident = m.ID
 	out := &Tested{Steps: []Step{}}
 	set, failed := 0, 0
-	for _, name := range channels {
+	for _, l := range f.lines {
+		name := l.channel
 		if in.Channel != "" && in.Channel != name {
 			continue
 		}
@@ -247,8 +289,8 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 		if err != nil {
 			err = t.did("read the secret", err)
 		} else {
-			limited, cancel := context.WithTimeout(ctx, sendTime)
-			err = s.send(limited, t, []Message{m.complete()})
+			limited, cancel := context.WithTimeout(outside.AsTest(ctx), sendTime)
+			err = l.system.Try(limited, hostOf(addressOf(f.r.Live(), name)), func(ctx context.Context, _ string) error { return s.send(ctx, t, []Message{m.complete()}) })
 			cancel()
 		}
 		if err != nil {
@@ -292,6 +334,9 @@ func (f *Feature) secret(ctx context.Context, in *Secret) (*Done, error) {
 	}
 	if err := f.r.KeepSecret(ctx, f.host, secretName(in.Of), in.Secret); err != nil {
 		return nil, err
+	}
+	if i := slices.Index(channels, in.Of); i >= 0 {
+		f.lines[i].system.Resume() // the same secret, for an account that was unlocked
 	}
 	return &Done{textNotifySecretSet.Text()}, nil
 }

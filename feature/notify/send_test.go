@@ -81,7 +81,7 @@ func TestWebhook(t *testing.T) {
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 	send := func(address, secret string) (*trail, error) {
 		tr := &trail{channel: webhook, secrets: []string{secret}}
-		return tr, newWebhook(address, secret, authority).send(t.Context(), tr, []Message{example})
+		return tr, newWebhook(nil, address, secret, authority).send(t.Context(), tr, []Message{example})
 	}
 	if _, err := send(s.URL+"/a", "s3cret"); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestWebhook(t *testing.T) {
 		t.Errorf("without a secret: %v", err)
 	}
 	tr := &trail{channel: webhook}
-	if err := newWebhook(s.URL, "", "").send(t.Context(), tr, []Message{example}); err == nil || !strings.Contains(tr.steps[len(tr.steps)-1].Result, "certificate") {
+	if err := newWebhook(nil, s.URL, "", "").send(t.Context(), tr, []Message{example}); err == nil || !strings.Contains(tr.steps[len(tr.steps)-1].Result, "certificate") {
 		t.Errorf("a certificate that nobody trusts: %v %v", err, tr.steps)
 	}
 }
@@ -114,6 +114,7 @@ type mailbox struct {
 	secure     *tls.Config
 	mail       strings.Builder
 	encrypted  bool
+	replies    map[string]string // by the beginning of a command
 }
 
 func (b *mailbox) serve(c net.Conn) {
@@ -140,7 +141,14 @@ func (b *mailbox) serve(c net.Conn) {
 			return
 		}
 		l = strings.TrimSpace(l)
+		for command, reply := range b.replies {
+			if strings.HasPrefix(l, command) {
+				l = "REPLY " + reply
+			}
+		}
 		switch verb, rest, _ := strings.Cut(l, " "); strings.ToUpper(verb) {
+		case "REPLY":
+			say(rest)
 		case "EHLO":
 			say("250-test\r\n250-" + strings.Join(b.extensions, "\r\n250-") + "\r\n250 HELP")
 		case "STARTTLS":

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -48,25 +47,5 @@ func TestChanges(t *testing.T) {
 		if got != step.want {
 			t.Errorf("step %d: got %q, want %q", i, got, step.want)
 		}
-	}
-}
-
-// TestPauses: after a failure the next attempt waits, longer each time, and an outage is an alarm after some.
-func TestPauses(t *testing.T) {
-	l, now := &line{channel: webhook}, time.Unix(0, 0)
-	got := ""
-	for range 9 {
-		l.outcome(now, fmt.Errorf("no"), 1)
-		got += fmt.Sprint(l.next.Sub(now), " ")
-		if _, err := l.failing(); (err != nil) != (l.tries >= showAfter) {
-			t.Errorf("after %d attempts the alarm says %v", l.tries, err)
-		}
-	}
-	if want := "5s 10s 20s 40s 1m20s 2m40s 5m20s 10m0s 10m0s "; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	l.outcome(now, nil, 1)
-	if _, err := l.failing(); err != nil || !l.next.Equal(now) {
-		t.Error("a success ends neither pause nor alarm")
 	}
 }

@@ -11,13 +11,15 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"muster/internal/outside"
 )
 
 // secretMark stands in the address for what is secret in it.
 const secretMark = "{secret}"
 
-// newWebhook posts alarms as JSON. It asks the address that was set and no other: neither a proxy nor where an answer leads.
-func newWebhook(address, secret, authorities string) sender {
+// newWebhook posts alarms as JSON. It follows no redirects. Through a proxy, an https URL is tunneled and verified end to end.
+func newWebhook(hub *outside.Hub, address, secret, authorities string) sender {
 	return one(func(ctx context.Context, t *trail, m Message) error {
 		body, err := json.Marshal(m)
 		if err != nil {
@@ -40,11 +42,16 @@ func newWebhook(address, secret, authorities string) sender {
 		if to.port == "" {
 			to.port = map[string]string{"https": "443", "http": "80"}[to.scheme]
 		}
-		web := &http.Transport{DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, t, network, to, nil) },
-			DialTLSContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return dial(ctx, t, network, to, trust(to.host, authorities))
-			}}
+		web, step := hub.Transport(trust(to.host, authorities)), "post the alarm"
+		web.DisableKeepAlives = true
+		if proxy := hub.Via(r.URL); proxy != "" {
+			step += " through the proxy " + proxy
+		} else {
+			web.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, t, network, to, nil) }
+			web.DialTLSContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return dial(ctx, t, network, to, web.TLSClientConfig)
+			}
+		}
 		client := http.Client{Transport: web, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 		answer, err := client.Do(r)
 		if err != nil {
@@ -55,22 +62,29 @@ func newWebhook(address, secret, authorities string) sender {
 			if n := len(t.steps); n > 0 && strings.HasPrefix(t.steps[n-1].Result, "FAILED") {
 				return err // noted where it happened
 			}
-			return t.did("post the alarm", err)
+			return t.did(step, err)
 		}
 		defer answer.Body.Close()
 		said, _ := io.ReadAll(io.LimitReader(answer.Body, 200))
-		return t.did("post the alarm", refusal(answer.StatusCode, answer.Status, string(said)))
+		return t.did(step, refusal(answer, string(said)))
 	})
 }
 
-func refusal(code int, status, said string) error {
-	switch {
-	case code >= 200 && code < 300:
-		return nil
-	case code >= 300 && code < 400:
-		return fmt.Errorf("the response is %s, a redirect: set notify.webhook to its target if that is correct", status)
+// refusal returns the error of a response, with its class. Only a complaint about the body concerns one message.
+func refusal(answer *http.Response, said string) error {
+	err := fmt.Errorf("the response is %s %s", answer.Status, strings.TrimSpace(printable(said)))
+	switch code := answer.StatusCode; {
+	case code/100 == 3:
+		return fmt.Errorf("the response is %s, a redirect: set notify.webhook to its target if that is correct", answer.Status)
+	case code == http.StatusForbidden:
+		return outside.Rejected.Mark(err)
+	case code == http.StatusBadRequest, code == http.StatusConflict, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
+		return outside.Refused.Mark(err)
 	}
-	return fmt.Errorf("the response is %s %s", status, strings.TrimSpace(printable(said)))
+	if err = outside.FromStatus(answer.StatusCode, answer.Header, err); outside.ClassOf(err) == outside.Refused {
+		return outside.Temporary.Mark(err)
+	}
+	return err
 }
 
 // printable replaces what would break a line.
