@@ -153,7 +153,7 @@ func (f *Feature) askContacts() {
 			return true
 		}
 		for _, item := range rosterstate.OwnItems(f.r.State(), who) {
-			if seen(item) && !asked[item.Contact] && f.Talks(item.Contact.Domain) {
+			if seen(item) && !asked[item.Contact] && f.Talks(item.Contact.Domain) && !f.gatewayOnly(item.Contact.Domain) {
 				asked[item.Contact] = true
 				f.r.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", who, item.Contact, nil))
 			}

@@ -102,7 +102,7 @@ func New(queue *remote.Feature) *Feature {
 		Serves: func(domain string) bool { return f.Component(domain) != "" }})
 	queue.Register(router.Transport{Name: "s2s",
 		Serves: func(domain string) bool { return f.ways.Carry != nil && f.Talks(domain) },
-		Send:   func(p *stanza.Packet, done func(error)) { f.ways.Carry(f.abroad(p), done) },
+		Send:   f.send,
 		Retry: func(domain string) {
 			if f.ways.Seen != nil {
 				f.ways.Seen(domain)
@@ -146,6 +146,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Open reports whether the cluster talks to any other server.
 func (f *Feature) Open() bool {
+	if strings.TrimSpace(f.r.Live().String(gateways)) != "" {
+		return true
+	}
 	switch f.r.Live().String(policy) {
 	case open:
 		return true
@@ -165,6 +168,11 @@ func (f *Feature) talksWith(live *config.Live, domain string) bool {
 	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" {
 		return false
 	}
+	return federates(live, domain) || within(live.String(gateways), domain)
+}
+
+// federates reports whether federation.policy allows a domain.
+func federates(live *config.Live, domain string) bool {
 	switch live.String(policy) {
 	case open:
 		return true
@@ -188,7 +196,7 @@ func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) 
 	all := make([]*stanza.Packet, 0, len(ps))
 	for _, p := range ps {
 		p, known := f.home(p)
-		if known {
+		if known && (fromGateway(p) || !f.gatewayOnly(p.From.Domain)) {
 			all = append(all, p)
 			continue
 		}

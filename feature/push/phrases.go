@@ -7,5 +7,6 @@ var (
 	textPushAllowed    = phrase.New("push.allowed", "All registered push services are allowed.")
 	textPushNone       = phrase.New("push.none", "No client has registered a push service.")
 	textPushBlocked    = phrase.New("push.blocked", "Some clients receive no push notifications because their push service is not allowed.")
-	textPushNotPartner = phrase.New("push.not-partner", "XMPP federation does not allow this domain; add it to the federation partners")
+	textPushNotPartner = phrase.New("push.not-partner", "this domain is not allowed; add it to push.gateways")
+	textPushFailed     = phrase.New("alarm.push-failed", "push notifications cannot be delivered to %s, so mobile clients miss new messages. See muster push status")
 )

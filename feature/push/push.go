@@ -7,7 +7,7 @@
 // meanwhile is in the next one.
 //
 // Invariants: a service outside the cluster is addressed from the user's domain (sender.go); it learns
-// of senders and texts only if a setting allows that; one that refuses is asked no more.
+// of senders and texts only if a setting allows that; a registration is deleted only if the service rejects it as such (gateway.go).
 package push
 
 import (
@@ -27,6 +27,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/metric"
+	"muster/internal/outside"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -49,6 +50,7 @@ const (
 type Feature struct {
 	r                          *router.Router
 	followed                   followed
+	gateways                   gateways
 	allowed                    func(domain string) bool
 	sent, refused, switchedOff atomic.Uint64
 	requests                   sync.Map // ID → request
@@ -58,7 +60,7 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New() *Feature { return &Feature{gateways: gateways{all: map[string]*gateway{}}} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "push" }
@@ -242,6 +244,8 @@ type line struct {
 	asked   time.Time // zero: nothing
 	next    *note     // to be told after that
 	looking bool      // its client will be looked at again
+	last    note      // that was sent
+	retries int       // of last
 }
 
 type linesKey struct{}
@@ -265,11 +269,20 @@ func (f *Feature) tell(c *router.Ctx, s state.Service, n note) {
 	if u, _ := user.Get(c.State(), c.User().String()); !u.Active() || !state.Registered(c.State(), c.User(), s) {
 		return // revoked while the notification was queued
 	}
+	if !f.reachable(s.JID.Domain) {
+		f.refused.Add(1)
+		f.record(s.JID, errNotAllowed)
+		return
+	}
+	if l.last != n {
+		l.last, l.retries = n, 0
+	}
 	now := time.Now()
 	l.asked = now
 	c.After(answerTime, func(c *router.Ctx) {
 		if l.asked.Equal(now) {
 			f.refused.Add(1)
+			f.record(s.JID, errNoAnswer) // no retry: it may have reached the device
 			f.ready(c, s, l)
 		}
 	})
@@ -299,31 +312,33 @@ func (f *Feature) answered(c *router.Ctx, p *stanza.Packet) router.Verdict {
 		return router.Drop
 	}
 	s := state.List(c.State(), c.User())[i]
-	if p.Type == stanza.TypeError {
+	l, err := lineTo(c, s), failure(p)
+	if f.record(s.JID, err); err != nil {
 		f.refused.Add(1)
-		if final(p) {
-			f.switchedOff.Add(1)
-			f.r.Logger().Info("push_switched_off", "user", c.User(), "service", s.JID)
-			c.Propose(func(*router.Ctx, fsm.Result) {}, state.DisableEntry(c.User(), s.JID, s.Node)) // if that fails, the next refusal tries again
-			return router.Drop
-		}
 	}
-	f.ready(c, s, lineTo(c, s))
+	switch outside.ClassOf(err) {
+	case outside.Refused:
+		f.switchedOff.Add(1)
+		f.r.Logger().Info("push_switched_off", "user", c.User(), "service", s.JID)
+		c.Propose(func(*router.Ctx, fsm.Result) {}, state.DisableEntry(c.User(), s.JID, s.Node)) // if that fails, the next refusal tries again
+		return router.Drop
+	case outside.Temporary:
+		f.retry(c, s, l, err)
+	}
+	f.ready(c, s, l)
 	return router.Drop
 }
 
-// final reports whether a service does not want to be asked again (XEP-0357 section 7.1); one that cannot be reached may be back.
-func final(p *stanza.Packet) bool {
-	ch, ok := p.Child(stanza.NSClient, "error")
-	if !ok {
-		return false
+// retry repeats the last notification after a backoff, unless a newer one replaces it or the client is back.
+func (f *Feature) retry(c *router.Ctx, s state.Service, l *line, err error) {
+	n := l.last
+	if l.asked.IsZero() || l.retries == maxRetries {
+		return
 	}
-	e := p.Element(ch)
-	for _, passing := range []stanza.Condition{stanza.ServiceUnavailable, stanza.RecipientUnavailable, stanza.RemoteServerNotFound, stanza.RemoteServerTimeout,
-		stanza.InternalServerError, stanza.ResourceConstraint} {
-		if e.Find(stanza.NSStanzas, string(passing)) != nil {
-			return false
+	l.retries++
+	c.After(backoff.Delay(l.retries, err), func(c *router.Ctx) {
+		if l.last == n {
+			f.consider(c, s, n, true)
 		}
-	}
-	return e.Attr("type") != "wait"
+	})
 }

@@ -211,7 +211,7 @@ func (f *Feature) concerns(r fsm.Reader, p *stanza.Packet, who jid.JID, nick str
 	if encrypted(p) {
 		return true
 	}
-	return mentions(p, who, nick, rooms.PersonOf(r, p.From, who).Nick, who.Local)
+	return mentions(p, who, nick, rooms.PersonOf(r, p.From, who).Nick, jid.Unescape(who.Local))
 }
 
 // mentions reports whether a message refers to somebody (XEP-0372), or its text has one of their names.

@@ -20,7 +20,7 @@ func (f *Feature) UseFederation(allowed func(domain string) bool) *Feature {
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
-		operation.New("push.status", operation.Reader, "List the push services that clients have registered, and whether federation allows them.", f.status),
+		operation.New("push.status", operation.Reader, "List the push services that clients have registered, and whether they are allowed.", f.status),
 	}
 }
 
@@ -50,7 +50,7 @@ func (f *Feature) status(context.Context, *NoInput) (*Status, error) {
 	})
 	out := &Status{Text: textPushAllowed.Text(), Services: []ServiceStatus{}}
 	for _, domain := range slices.Sorted(maps.Keys(counts)) {
-		s := ServiceStatus{Domain: domain, Registrations: counts[domain], OK: f.r.Serves(domain) || f.allowed != nil && f.allowed(domain)}
+		s := ServiceStatus{Domain: domain, Registrations: counts[domain], OK: f.reachable(domain)}
 		if !s.OK {
 			s.Problem = textPushNotPartner.Text()
 			out.Text, out.Failed = textPushBlocked.Text(), true

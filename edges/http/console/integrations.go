@@ -148,8 +148,8 @@ var integrations = []integration{
 		forms: []string{"do/backup.test", "do/backup.secret", "do/backup.forget-secret"},
 	},
 	{
-		name: "push", area: "push",
-		sections: []section{{"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}}},
+		name: "push", area: "push", alarms: []string{"push-"},
+		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}}},
 		status:   "push.status", test: "federation.test", testInput: "domain", check: "push.status",
 		forms: []string{"features/push", "do/push."},
 	},
