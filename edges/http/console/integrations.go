@@ -121,6 +121,7 @@ var integrations = []integration{
 	},
 	{
 		name: "files", area: "files", switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
+		system: "files-s3",
 		sections: []section{
 			{"uploads", []string{"files.enabled", "files.address", "files.max_size", "files.quota", "files.expiry"}},
 			{"bucket", []string{"files.storage", "files.bucket", "files.bucket_region", "files.bucket_key", "secret.bucket", "files.bucket_authorities"}},
@@ -132,6 +133,7 @@ var integrations = []integration{
 	},
 	{
 		name: "file-copies", switches: []string{"files.copies"}, alarms: []string{"files-copies"},
+		system:   "files-sftp",
 		sections: []section{{"connection", []string{"files.copies", "files.copies_host_key", "secret.copies"}}},
 		test:     "file.test", savedOnly: true,
 		tasks: []string{"file.key"},
@@ -139,6 +141,7 @@ var integrations = []integration{
 	},
 	{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
+		system: "backup",
 		sections: []section{
 			{"connection", []string{"backup.destination", "secret.backup", "backup.files"}},
 			{"s3", []string{"backup.s3_key", "backup.s3_region", "backup.s3_authorities"}},
@@ -149,6 +152,7 @@ var integrations = []integration{
 	},
 	{
 		name: "push", area: "push", alarms: []string{"push-"},
+		system:   "push",
 		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}}},
 		status:   "push.status", test: "federation.test", testInput: "domain", check: "push.status",
 		forms: []string{"features/push", "do/push."},
@@ -160,6 +164,7 @@ var integrations = []integration{
 	},
 	{
 		name: "alarms", area: "notify", switches: []string{"notify.webhook", "notify.mail_server", "notify.syslog", "notify.snmp"}, alarms: []string{"notify-"},
+		system: "alarm",
 		sections: []section{
 			{"alarms", []string{"notify.severity", "notify.after"}},
 			{"email", []string{"notify.mail_server", "notify.mail_to", "notify.mail_from", "notify.mail_user", "secret.mail"}},
