@@ -174,7 +174,7 @@ func (f *Feature) did(ctx context.Context, err error) error {
 	}
 	since, before := s.failing()
 	if !suspended {
-		s.system.Record(f.bucketName(), err)
+		s.system.Record(f.bucketName(), redacted(err))
 	}
 	if class == outside.OK || fault.Is(err, fault.NotFound) {
 		if before != nil {

@@ -128,7 +128,7 @@ func (f *Feature) copyAll(ctx context.Context) error {
 			if err == nil {
 				copied, err = f.copySome(ctx, place, files, skipped)
 			}
-			return err
+			return redacted(err)
 		})
 		if err != nil && outside.ClassOf(err) != outside.Refused {
 			return err

@@ -7,6 +7,7 @@ import (
 	"muster/feature/files/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/fileid"
 )
 
 // What administrators do about the places outside the cluster where files go: the bucket, and the file server for copies.
@@ -88,6 +89,14 @@ func words(err error) string {
 		return fault.Public(err)
 	}
 	return err.Error()
+}
+
+// redacted removes download keys from the text of an error that the status of outside systems will show. Its class is preserved.
+func redacted(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fault.Error{Code: fault.Unavailable, Op: "file.storage", Text: fileid.Redact(words(err)), Err: err}
 }
 
 // Secret is a new secret.
