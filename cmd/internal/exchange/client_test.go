@@ -1,9 +1,9 @@
 package exchange_test
 
 import (
-	"strconv"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
