@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/fsm/user"
 	"muster/internal/auth/sasl"
 	"muster/router/stanza"
 	"muster/router/xmltok"
@@ -127,7 +128,7 @@ func (st *stream) loggedIn(step sasl.Step) {
 func (st *stream) enter(a sasl.Account) {
 	st.run.srv.counters.logins.Add(1)
 	st.user = a.User
-	st.noteGrant(a.Created, a.SHA256.StoredKey)
+	st.noteGrant(a.Created, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
 	st.neg.exchange, st.neg.request = nil, nil
 	st.admitted()
 	if !st.unlimited && !a.Admin {

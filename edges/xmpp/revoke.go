@@ -57,7 +57,7 @@ func (s *session) recheckGrant() {
 }
 
 func grantOf(u user.User) grant {
-	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.SHA256.StoredKey)}
+	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.PasswordKey())}
 }
 
 func (s *session) endIfRevoked(u user.User) {

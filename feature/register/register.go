@@ -113,7 +113,7 @@ func (f *Feature) changePassword(c *router.Ctx, iq *stanza.Packet, el *stanza.El
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this is not your account")))
 		return
 	}
-	if u, ok := user.Get(c.State(), c.User().String()); ok && u.SHA256.IsZero() {
+	if u, ok := user.Get(c.State(), c.User().String()); ok && !u.HasPassword() {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "your password is managed by your organization's LDAP directory: change it there")))
 		return
 	}

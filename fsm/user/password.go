@@ -1,6 +1,8 @@
 package user
 
 import (
+	"bytes"
+
 	"muster/fsm"
 	"muster/fsm/user/userpb"
 	"muster/log"
@@ -41,6 +43,34 @@ func (u User) TokenKeys() [2][]byte {
 		return u.Kept.Tokens
 	}
 	return [2][]byte{u.SHA256.StoredKey, u.SHA1.StoredKey}
+}
+
+// PasswordKey returns what identifies the user's password in sessions and derived credentials.
+func (u User) PasswordKey() []byte {
+	return PasswordKey(u.SHA256.StoredKey, u.SHA1.StoredKey, u.Kept.Tokens)
+}
+
+// PasswordKey returns the SHA-256 stored key, unless UpgradeEntry added it: the password stayed the same, and so does its empty key.
+func PasswordKey(sha256, sha1 []byte, tokens [2][]byte) []byte {
+	if len(tokens[0]) == 0 && len(sha1) > 0 && bytes.Equal(tokens[1], sha1) {
+		return nil
+	}
+	return sha256
+}
+
+// UpgradeEntry adds the verifier that a migrated password lacks. From SinceEpochs on it revokes nothing. It is refused if u changed meanwhile.
+func UpgradeEntry(u User, sha256, sha1 Verifier) *log.Entry {
+	e := PasswordEntryKeeping(u.Name, sha256, sha1, Kept{Tokens: u.TokenKeys()})
+	e.Expect = u.Revision
+	return e
+}
+
+// upgrades reports whether an entry is an UpgradeEntry for the row.
+func upgrades(row *userpb.UserRow, body *userpb.Password) bool {
+	retains := func(old, next *userpb.Verifier) bool {
+		return next != nil && bytes.Equal(next.TokenKey, old.GetStoredKey()) && (old == nil || bytes.Equal(next.StoredKey, old.StoredKey))
+	}
+	return (row.Sha256 == nil) != (row.Sha1 == nil) && retains(row.Sha256, body.Sha256) && retains(row.Sha1, body.Sha1)
 }
 
 // PasswordEntry replaces a user's verifiers; two zero ones take the password away.

@@ -89,7 +89,7 @@ func RevocationOf(c fsm.Change) (r Revocation, ok bool) {
 	if after == nil || !after.Created.Equal(before.Created) {
 		return Revocation{name, CauseDeleted, AllRights}, true
 	}
-	password := !bytes.Equal(before.SHA256.StoredKey, after.SHA256.StoredKey)
+	password := !bytes.Equal(before.PasswordKey(), after.PasswordKey())
 	add(before.Active() && !after.Active(), CauseDisabled, AllRights)
 	add(password && !after.Kept.Sessions || before.Epochs.Login != after.Epochs.Login, CausePassword, AllRights)
 	add(before.Admin && !after.Admin || before.Epochs.Role != after.Epochs.Role, CauseRole, RightRole)
@@ -162,6 +162,8 @@ func (h Hooks) revoke(tx *fsm.Tx, name string, lost fsm.Rights, keep string) {
 func lostByPassword(tx *fsm.Tx, row *userpb.UserRow, body *userpb.Password) fsm.Rights {
 	switch {
 	case bytes.Equal(row.Sha256.GetStoredKey(), body.Sha256.GetStoredKey()) && bytes.Equal(row.Sha1.GetStoredKey(), body.Sha1.GetStoredKey()):
+		return 0
+	case tx.Version() >= SinceEpochs && upgrades(row, body):
 		return 0
 	case body.Sha256.GetKeepSessions() || !EndOnPassword.Get(tx, 0):
 		return RightSIP // the SIP password derives from the account's password

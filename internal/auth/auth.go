@@ -53,6 +53,7 @@ type Service struct {
 	counters  [credentialKinds]counters
 	accepted  recent // generated credentials whose use is already in the history
 	rejected  recent // likewise for failures
+	partial   partialAccounts
 	unlimited netlist.Matcher
 	completes chan struct{} // semaphore: one verifier upgrade at a time
 
@@ -69,6 +70,7 @@ func New(o Options) *Service {
 		o.Iterations = neighbour(o.State)
 	}
 	s := &Service{o: o, alarms: map[string]bool{}, completes: make(chan struct{}, 1)}
+	s.partial.examples = map[missingHash]example{}
 	for kind := range s.guards {
 		s.guards[kind] = newGuard(s.knows)
 	}
@@ -100,13 +102,17 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// Changes deletes the login history and lockouts of deleted users.
+// Changes notes migrated passwords, and deletes the login history and lockouts of deleted users.
 func (s *Service) Changes(changes []fsm.Change) {
 	for _, c := range changes {
-		if c.Table != user.Table || c.Before == nil || c.After != nil {
+		if c.Table != user.Table {
 			continue
 		}
-		name, _, _, _ := user.DecodeChange(c)
+		name, _, after, _ := user.DecodeChange(c)
+		if after != nil {
+			s.partial.changed(*after)
+			continue
+		}
 		for _, g := range s.guards {
 			g.unlock(name)
 		}

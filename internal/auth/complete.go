@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/auth/sasl"
 	"muster/internal/scram"
@@ -35,10 +36,17 @@ func (s *Service) completePassword(a sasl.Account, sha256, sha1 scram.Verifier) 
 
 func (s *Service) commitVerifiers(ctx context.Context, a sasl.Account, sha256, sha1 user.Verifier) error {
 	u, ok := user.Get(s.o.State, a.User.String())
-	if !ok || !bytes.Equal(u.SHA256.StoredKey, sha256.StoredKey) || len(u.SHA256.PreparedStoredKey) > 0 {
+	if !ok || !bytes.Equal(u.SHA256.StoredKey, a.SHA256.StoredKey) || !bytes.Equal(u.SHA1.StoredKey, a.SHA1.StoredKey) || len(u.SHA256.PreparedStoredKey) > 0 && !u.SHA1.IsZero() {
 		return nil // deleted, changed, or completed by another login
 	}
-	results, err := s.o.Propose(ctx, user.CompleteEntry(u, sha256, sha1))
+	entry := user.CompleteEntry(u, sha256, sha1)
+	if u.SHA256.IsZero() || u.SHA1.IsZero() {
+		if info, _ := cluster.Get(s.o.State); info.Version < user.SinceEpochs {
+			return nil // older nodes would take it for a password change
+		}
+		entry = user.UpgradeEntry(u, sha256, sha1)
+	}
+	results, err := s.o.Propose(ctx, entry)
 	if err != nil {
 		return err
 	}

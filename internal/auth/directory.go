@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"cmp"
+
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/auth/sasl"
@@ -38,20 +40,24 @@ const maxNeighbours = 64
 // is nobody. It is the same on every node, and at every try.
 func neighbour(r fsm.Reader) func(name string) int {
 	return func(name string) int {
-		n, seen := 0, 0
-		look := func(u user.User) bool {
-			n = u.SHA256.Iterations
-			seen++
-			return n == 0 && seen < maxNeighbours
-		}
-		user.Scan(r, "", name, look)
-		if n == 0 { // the last of all: go round
-			seen = 0
-			user.Scan(r, "", "", look)
-		}
-		if n == 0 {
-			n = scram.DefaultIterations
-		}
-		return n
+		u := nextWithPassword(r, name)
+		return cmp.Or(u.SHA256.Iterations, u.SHA1.Iterations, scram.DefaultIterations)
 	}
+}
+
+// nextWithPassword returns the user with a local password who follows a name; the zero User if there is none nearby.
+func nextWithPassword(r fsm.Reader, name string) (next user.User) {
+	for _, after := range []string{name, ""} { // the last of all: go round
+		seen := 0
+		user.Scan(r, "", after, func(u user.User) bool {
+			if seen++; u.HasPassword() {
+				next = u
+			}
+			return next.Name == "" && seen < maxNeighbours
+		})
+		if next.Name != "" {
+			break
+		}
+	}
+	return next
 }

@@ -1,8 +1,13 @@
 package auth
 
 import (
+	"slices"
+	"strings"
+
+	"muster/fsm/config"
 	"muster/internal/auth/sasl"
 	"muster/internal/jid"
+	"muster/internal/scram"
 )
 
 // Mechanisms returns the password mechanisms to offer to a peer. from is the bare JID that it claims, if any.
@@ -13,10 +18,34 @@ import (
 // they have logged in before, is offered all. Elsewhere the list would tell strangers who has one.
 func (s *Service) Mechanisms(p sasl.Peer, from jid.JID) []string {
 	if s.o.Elsewhere == nil || !s.o.Elsewhere.Serves(p.Domain) {
-		return sasl.Mechanisms(p)
+		return s.verifiable(p, from)
 	}
 	if a, ok := s.o.Accounts.Account(from); ok && a.HasPassword() && s.knows(from.String(), p.Address) {
-		return sasl.Mechanisms(p)
+		return s.verifiable(p, from)
 	}
 	return []string{"PLAIN"}
+}
+
+// verifiable returns the mechanisms without the SCRAM variants that would fail for a migrated password.
+// A peer that names no account is offered what works for every account of the domain.
+// An unknown name gets the offer of the next user, so that the offer does not reveal which accounts exist.
+func (s *Service) verifiable(p sasl.Peer, from jid.JID) []string {
+	names := sasl.Mechanisms(p)
+	if !config.IsDomain(s.o.State, p.Domain) {
+		return names
+	}
+	for _, h := range []scram.Hash{scram.SHA256, scram.SHA1} {
+		missing := s.partial.any(s.o.State, missingHash{p.Domain, h})
+		if missing && from.Local != "" {
+			if a, ok := s.o.Accounts.Account(from); ok && a.HasPassword() {
+				missing = a.Lacks(h)
+			} else {
+				missing = lacks(nextWithPassword(s.o.State, from.String()), h)
+			}
+		}
+		if missing {
+			names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSuffix(name, "-PLUS") == h.String() })
+		}
+	}
+	return names
 }

@@ -172,6 +172,15 @@ func (v Verifier) Complete(h Hash, password string) (Verifier, bool) {
 	return v, true
 }
 
+// Sibling returns the verifier of v's password for another hash function, with the same salt and iterations.
+func (v Verifier) Sibling(h Hash, password string) (Verifier, error) {
+	f, err := formsOf(password)
+	if err != nil {
+		return Verifier{}, err
+	}
+	return derive(h, f, v.Salt, v.Iterations), nil
+}
+
 // Fake returns the verifier to use for a user that does not exist: stable for
 // the name as long as key is the same, with the iteration count that a real
 // user has, and behind no password. All nodes that share key agree on it.

@@ -148,7 +148,7 @@ func (q *request) userFindings() []finding {
 		if a, ok := cluster.AssignmentOf(q.c.o.State, u.Name); !ok || a.Home == 0 {
 			homeless = append(homeless, u.Name)
 		}
-		if u.SHA256.IsZero() && q.setDirectory() == "" {
+		if !u.HasPassword() && q.setDirectory() == "" {
 			locked = append(locked, u.Name)
 		}
 		if address := strings.ToLower(u.Email); address != "" {

@@ -38,7 +38,7 @@ func newPlainChecker(workers int) *plainChecker {
 }
 
 // check reports whether password is behind v. Its error is a fault with code Overloaded when no worker got free in time.
-func (p *plainChecker) check(ctx context.Context, name string, v scram.Verifier, password string) (bool, error) {
+func (p *plainChecker) check(ctx context.Context, name string, h scram.Hash, v scram.Verifier, password string) (bool, error) {
 	tag := p.tag(name, v, password)
 	if p.remembered(tag) {
 		return true, nil
@@ -51,7 +51,7 @@ func (p *plainChecker) check(ctx context.Context, name string, v scram.Verifier,
 	case <-ctx.Done():
 		return false, fault.New(fault.Overloaded, "sasl.plain", name, "too many concurrent logins: try again in a moment")
 	}
-	ok := v.Matches(scram.SHA256, password)
+	ok := v.Matches(h, password)
 	if ok {
 		p.remember(tag)
 	}

@@ -65,6 +65,14 @@ type Account struct {
 	Admin        bool // may administer the cluster
 }
 
+// Lacks reports whether the account has a local password without a verifier for h, as after a migration.
+func (a Account) Lacks(h scram.Hash) bool {
+	if h == scram.SHA1 {
+		return a.HasPassword() && len(a.SHA1.StoredKey) == 0
+	}
+	return a.HasPassword() && len(a.SHA256.StoredKey) == 0
+}
+
 // Directory finds accounts.
 type Directory interface {
 	// Account returns the account of that bare address; false if there is none.
@@ -103,7 +111,7 @@ type Options struct {
 	Workers    int                   // passwords that are hashed at once; 0 means one
 	Tokens     Tokens                // nil: no mechanism that uses a token
 
-	// Complete hears of verifiers that an earlier release made, with what they lacked, once their password is known. nil: nobody does.
+	// Complete hears of verifiers that an earlier release or another server made, with what they lacked, once their password is known. nil: nobody does.
 	Complete func(a Account, sha256, sha1 scram.Verifier)
 }
 
@@ -223,6 +231,9 @@ func (e *Exchange) lookup(name string) (scram.Verifier, error) {
 	if err := e.find(name); err != nil {
 		return scram.Verifier{}, err
 	}
+	if e.scram == nil && e.account.Lacks(scram.SHA256) { // PLAIN works with either verifier
+		e.mechanism.hash = scram.SHA1
+	}
 	v := scram.Fake(e.a.o.FakeKey, e.mechanism.hash, e.name, e.a.o.Iterations(e.name))
 	own := e.account.SHA256
 	if e.mechanism.hash == scram.SHA1 {
@@ -262,7 +273,7 @@ func (e *Exchange) checkPlain(ctx context.Context, msg []byte) Step {
 	if !e.known && e.elsewhere() {
 		return e.askElsewhere(ctx, v, string(parts[0]), string(parts[2]))
 	}
-	ok, err := e.a.plain.check(ctx, e.name, v, string(parts[2]))
+	ok, err := e.a.plain.check(ctx, e.name, e.mechanism.hash, v, string(parts[2]))
 	if err != nil {
 		return e.refused(err)
 	}
@@ -279,12 +290,23 @@ func (e *Exchange) complete(password string) {
 	if e.a.o.Complete == nil || !e.known {
 		return
 	}
-	v256, lacked := e.account.SHA256.Complete(scram.SHA256, password)
-	if !lacked {
-		return
+	v256, v1 := e.account.SHA256, e.account.SHA1
+	var err error
+	switch {
+	case e.account.Lacks(scram.SHA256):
+		v256, err = v1.Sibling(scram.SHA256, password)
+	case e.account.Lacks(scram.SHA1):
+		v1, err = v256.Sibling(scram.SHA1, password)
+	default:
+		var lacked bool
+		if v256, lacked = v256.Complete(scram.SHA256, password); !lacked {
+			return
+		}
+		v1, _ = v1.Complete(scram.SHA1, password)
 	}
-	v1, _ := e.account.SHA1.Complete(scram.SHA1, password)
-	e.a.o.Complete(e.account, v256, v1)
+	if err == nil {
+		e.a.o.Complete(e.account, v256, v1)
+	}
 }
 
 // wrong is the one text for a wrong name and a wrong password.
@@ -335,6 +357,8 @@ func (e *Exchange) reason() string {
 	switch {
 	case !e.exists:
 		return "there is no such user"
+	case e.account.Lacks(e.mechanism.hash):
+		return "the migrated password has no " + e.mechanism.hash.String() + " verifier, and the client ignored the offered mechanisms: log in once with PLAIN or set a new password"
 	case !e.known && e.elsewhere():
 		return "the client uses SCRAM, which cannot be verified against LDAP: configure it to use PLAIN"
 	case !e.known:

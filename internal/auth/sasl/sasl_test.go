@@ -269,7 +269,7 @@ func TestPlainCache(t *testing.T) {
 	}
 	p := newPlainChecker(1)
 	check := func(v scram.Verifier, pass string) bool {
-		ok, err := p.check(context.Background(), "alice", v, pass)
+		ok, err := p.check(context.Background(), "alice", scram.SHA256, v, pass)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -297,11 +297,11 @@ func TestPlainWorkersAreBounded(t *testing.T) {
 	p.slots <- struct{}{} // busy
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := p.check(ctx, "alice", scram.Verifier{}, "x"); !fault.Is(err, fault.Overloaded) {
+	if _, err := p.check(ctx, "alice", scram.SHA256, scram.Verifier{}, "x"); !fault.Is(err, fault.Overloaded) {
 		t.Errorf("got %v", err)
 	}
 	<-p.slots
-	if ok, err := p.check(context.Background(), "alice", scram.Verifier{}, "x"); ok || err != nil {
+	if ok, err := p.check(context.Background(), "alice", scram.SHA256, scram.Verifier{}, "x"); ok || err != nil {
 		t.Errorf("got %v, %v", ok, err)
 	}
 }
