@@ -42,6 +42,7 @@ func Changes() []Change {
 		{4, "Settings for CA certificates and federation partners may be 64 KiB long; the limit was 4 KiB."},
 		{4, "Users may allow others to publish to their PEP nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
+		{5, "A migrated password gains its missing SCRAM verifier at the first PLAIN login, and a repeated import does not restore removed items."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
@@ -90,6 +91,7 @@ const (
 	RosterSet         Kind = 40
 	RosterRemove      Kind = 41
 	Subscription      Kind = 42
+	ImportRecord      Kind = 45
 	BlockAdd          Kind = 50
 	BlockRemove       Kind = 51
 	PrivateSet        Kind = 52
@@ -197,6 +199,7 @@ var kinds = []KindInfo{
 	{RosterSet, "roster.set", "feature/roster/state", Control, 1, false, false},
 	{RosterRemove, "roster.remove", "feature/roster/state", Control, 1, false, false},
 	{Subscription, "roster.subscription", "feature/roster/state", Control, 1, false, false},
+	{ImportRecord, "import.record", "feature/transfer/state", Control, 5, false, false},
 	{BlockAdd, "blocking.add", "feature/blocking/state", Control, 1, false, false},
 	{BlockRemove, "blocking.remove", "feature/blocking/state", Control, 1, false, false},
 	{PrivateSet, "private.set", "feature/private/state", Control, 1, false, false},

@@ -76,6 +76,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		group                     = r.must("cluster.status", nil)["groups"].([]any)[0].(object)["name"].(string)
 		cert                      = object{"body": object{"file": "cert.pem", "certificate": certPEM, "key": keyPEM}}
 		certFiles, uploadCert     = r.config.Cert + " " + r.config.Key, "UPLOAD certificates/new?cert=" + r.config.Cert + "&key=" + r.config.Key
+		roomDump                  = r.file("room.dump", "{tables,[{muc_room,[{attributes,[name_host,opts]}]}]}.\n"+`{muc_room,{<<"team">>,<<"conference.x.test">>},[{persistent,true}]}.`)
 		team, newTeam             = object{"room": "team@conference.x.test"}, object{"room": "team@conference.x.test", "owner": bob}
 		badge, busy               = object{"user": alice, "endpoint": "badge"}, object{"user": alice, "endpoint": "badge", "state": "busy"}
 		password, passphrase      = object{"password": testSecret}, object{"passphrase": testSecret}
@@ -266,6 +267,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"room.show":           {{in: ofLobby, shows: bob}},
 		"roster.import":       {{in: pair, cli: "roster import " + pairsCSV, prepare: freshCarol}},
 		"roster.import-check": {{in: pair, cli: "roster import --dry-run " + pairsCSV, prepare: freshCarol}},
+		"roster.export":       {{cli: "roster export -", web: "POST rosters/export", shows: "bob"}},
+		"room.migrate":        {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import " + roomDump, prepare: first("room.destroy", team)}},
+		"room.migrate-check":  {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import --dry-run " + roomDump, prepare: first("room.destroy", team)}},
+		"user.import-check":   {{in: object{"user": carol, "password": testSecret}, prepare: noCarol}},
 		"roster.list":         {{in: ofAlice, shows: bob}},
 
 		"services.list":  {{cli: "services list", shows: "router"}},

@@ -37,10 +37,11 @@ type importer[T any] struct {
 	tableFlags
 	file    string
 	columns []sheet.Column
-	what    string // "users"
-	done    string // "created"
-	same    string // "existed already"
-	path    string // of the API; with /check it writes nothing
+	wide    []string // see sheet.Options
+	what    string   // "users"
+	done    string   // "created"
+	same    string   // "existed already"
+	path    string   // of the API; with /check it writes nothing
 
 	parse   func(values map[string]string) (T, error)                        // quick; finds what is wrong without the cluster
 	prepare func(*T) error                                                   // what costs time, on all processors
@@ -48,6 +49,9 @@ type importer[T any] struct {
 
 	table *sheet.Table
 }
+
+// errMerged is returned by parse for a row that extends the item of an earlier one.
+var errMerged = errors.New("merged into an earlier row")
 
 // item is a row with what is sent for it.
 type item[T any] struct {
@@ -101,7 +105,7 @@ func (im *importer[T]) read() ([]item[T], error) {
 		defer f.Close()
 		in, name = f, im.file
 	}
-	t, err := sheet.Read(in, name, sheet.Options{Columns: im.columns, Encoding: im.Encoding, NoHeading: im.NoHeading})
+	t, err := sheet.Read(in, name, sheet.Options{Columns: im.columns, Wide: im.wide, Encoding: im.Encoding, NoHeading: im.NoHeading})
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +115,7 @@ func (im *importer[T]) read() ([]item[T], error) {
 		v, err := im.parse(r.Values)
 		var f *fault.Error
 		switch {
+		case errors.Is(err, errMerged):
 		case errors.As(err, &f) && f.Code == fault.BadRequest || errors.As(err, &f) && f.Code == fault.NotAcceptable:
 			t.Refuse(r, f.Public())
 		case err != nil:

@@ -1,37 +1,74 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/migrate"
+	"muster/internal/plural"
 	"muster/internal/sheet"
 )
 
 type rosterCmd struct {
-	Import rosterImportCmd `cmd:"" help:"Import mutual roster subscriptions from a CSV or Excel file."`
+	Import rosterImportCmd `cmd:"" help:"Import contacts from a CSV or Excel file, such as a Cisco IM and Presence contact list export."`
+	Export rosterExportCmd `cmd:"" help:"Export all rosters as a CSV file in the contact list format of Cisco IM and Presence."`
 
 	kong.Plugins // commands of declared operations
 }
 
 type rosterImportCmd struct {
-	File string `arg:"" help:"CSV or Excel file with the columns user and contact; - for standard input. Each pair is subscribed in both directions."`
+	File string `arg:"" help:"CSV or Excel file; - for standard input. With the columns user and contact, each pair is subscribed in both directions. With Cisco's columns (User ID, User Domain, Contact ID, Contact Domain, Nickname, Group Name), the user is subscribed to the contact."`
 	tableFlags
 }
 
 // Run creates the contacts of the table.
 func (c *rosterImportCmd) Run(a *app) error {
-	im := &importer[adminapi.Pair]{app: a, tableFlags: c.tableFlags, file: c.File, what: "contacts", done: "made", same: "existed already", path: "/contacts",
-		columns: []sheet.Column{sheet.User, sheet.Contact, sheet.Subscription}}
-	complete := im.completer()
-	im.parse = func(values map[string]string) (p adminapi.Pair, err error) {
-		if s := values[sheet.Subscription.Name]; s != "" && s != "both" {
-			return p, fault.New(fault.BadRequest, "roster.import", s, "the subscription is "+s+", but must be both")
+	im := &importer[*adminapi.Pair]{app: a, tableFlags: c.tableFlags, file: c.File, what: "contacts", done: "made", same: "existed already", path: "/contacts",
+		columns: sheet.RosterColumns, wide: sheet.CiscoOrder}
+	rosters := sheet.Rosters{Complete: im.completer()}
+	im.parse = func(values map[string]string) (*adminapi.Pair, error) {
+		item, err := rosters.Add(values)
+		if item == nil && err == nil {
+			err = errMerged
 		}
-		if p.User, err = complete(values[sheet.User.Name]); err == nil {
-			p.Contact, err = complete(values[sheet.Contact.Name])
-		}
-		return p, err
+		return (*adminapi.Pair)(item), err
 	}
 	return im.run()
+}
+
+type rosterExportCmd struct {
+	File   string `arg:"" help:"New output file; - for standard output."`
+	Prefix string `help:"Only users whose JID has this prefix."`
+}
+
+// Run writes the contact lists.
+func (c *rosterExportCmd) Run(a *app) error {
+	rows, err := migrate.ContactLists(a.ctx, a.operate, c.Prefix)
+	if err != nil {
+		return err
+	}
+	if c.File == "-" {
+		return rows.WriteCSV(a.out)
+	}
+	f, err := os.OpenFile(c.File, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		defer f.Close()
+		err = rows.WriteCSV(f)
+	}
+	if err != nil {
+		return &fault.Error{Code: fault.BadRequest, Op: "roster.export", Subject: c.File, Text: "cannot write " + c.File + ": choose a new file in an existing directory", Err: err}
+	}
+	fmt.Fprintf(a.out, "%s written to %s\n", plural.Count(len(rows.Rows), "row", "rows"), c.File)
+	return nil
+}
+
+// operate runs a declared operation on the node.
+func (a *app) operate(ctx context.Context, name string, in, out any) error {
+	return a.node.Call(ctx, http.MethodPost, "/operations/"+name, in, out)
 }

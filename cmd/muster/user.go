@@ -23,7 +23,7 @@ type userCmd struct {
 	Name    userNameCmd    `cmd:"" help:"Change the display name that contacts see."`
 	List    userListCmd    `cmd:"" help:"List users."`
 	Show    userShowCmd    `cmd:"" help:"Show a user with sessions, logins and login failures."`
-	Import  userImportCmd  `cmd:"" help:"Import users from a CSV or Excel file, or accounts with their data from an XEP-0227 export."`
+	Import  userImportCmd  `cmd:"" help:"Import users from a CSV or Excel file, or migrate accounts and rooms from ejabberd, Prosody, Openfire or an XEP-0227 export."`
 	Export  userExportCmd  `cmd:"" help:"Export accounts with all their data in XEP-0227 format."`
 
 	kong.Plugins // what features declare

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"unicode"
 
@@ -10,13 +11,14 @@ import (
 	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/migrate"
 	"muster/internal/scram"
 	"muster/internal/sheet"
 )
 
 type userImportCmd struct {
-	File       string `arg:"" help:"CSV or Excel file; - for standard input. Columns, in any order under a header: user, password, and optionally name and e-mail."`
-	Format     string `default:"table" enum:"table,xep0227" help:"Input format: table (CSV or Excel) or xep0227 (a file or directory exported from ejabberd or Prosody)."`
+	File       string `arg:"" help:"CSV or Excel file (- for standard input) with the columns user, password, and optionally name and e-mail; or another server's export as a file, directory or ZIP archive."`
+	Format     string `default:"auto" enum:"auto,table,xep0227,ejabberd,prosody,openfire" help:"Input format: auto (detect), table (CSV or Excel), xep0227, ejabberd (file of ejabberdctl dump), prosody (data directory) or openfire (user export)."`
 	Names      bool   `help:"Only update the display names and email addresses of existing users. No passwords are needed."`
 	Iterations int    `default:"4096" help:"SCRAM iteration count for the stored passwords; at least 4096."`
 	tableFlags
@@ -31,8 +33,15 @@ type newcomer struct {
 // Run creates the users of the table. Those that exist already are counted and
 // left alone, so that an import that broke off can simply be run again.
 func (c *userImportCmd) Run(a *app) error {
-	if c.Format == "xep0227" {
-		return importAccounts(a, c.File, c.Quiet)
+	if c.Format != "table" {
+		source, err := migrate.Open(c.File, migrate.Format(c.Format))
+		if err == nil {
+			defer source.Close()
+			return c.migrate(a, source)
+		}
+		if info, statErr := os.Stat(c.File); c.Format != "auto" || statErr == nil && info.IsDir() {
+			return fault.New(fault.BadRequest, "user.import", c.File, fault.Public(err))
+		}
 	}
 	if c.Iterations < scram.MinIterations {
 		return fault.New(fault.NotAcceptable, "user.import", "", fmt.Sprintf("--iterations must be at least %d", scram.MinIterations))

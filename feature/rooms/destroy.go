@@ -86,7 +86,7 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 	}
 	r.held++
 	r.delivered = max(r.delivered, last.Number)
-	r.purge(c, last.Number+1, func(c *router.Ctx, err error) {
+	r.purge(c, message.Last(c.Messages())+1, func(c *router.Ctx, err error) {
 		run(c, err)
 		r.release(c)
 	})
@@ -94,17 +94,30 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 
 // purge deletes the room's messages below a number.
 func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err error)) {
+	r.sweep(c, before, false, done)
+}
+
+// sweep deletes the messages that were sent here, and then the imported ones.
+func (r *room) sweep(c *router.Ctx, before uint64, imported bool, done func(c *router.Ctx, err error)) {
 	if _, _, left := message.Ends(c.Messages(), r.jid.String()); !left {
 		done(c, nil)
 		return
 	}
+	entry := message.PurgeEntry(r.jid.String(), before)
+	if imported {
+		entry = message.PurgePastEntry(r.jid.String(), before, time.Time{})
+	}
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
 		if res.Err == nil && message.More(res.Value) {
-			r.purge(c, before, done)
+			r.sweep(c, before, imported, done)
+			return
+		}
+		if res.Err == nil && !imported && message.HasPast(c.Messages(), r.jid.String()) {
+			r.sweep(c, before, true, done)
 			return
 		}
 		done(c, res.Err)
-	}, message.PurgeEntry(r.jid.String(), before))
+	}, entry)
 }
 
 // cleanTime bounds an administrator's wait for the deletion of a predecessor's messages.

@@ -48,6 +48,8 @@ func (r *room) readHistory(c *router.Ctx, w wanted) (list []message.Message) {
 		}
 		list = append(list, page.Messages...)
 	}
-	slices.SortStableFunc(list, func(a, b message.Message) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortStableFunc(list, func(a, b message.Message) int {
+		return cmp.Or(cmp.Compare(a.Number, b.Number), a.Time.Compare(b.Time)) // imported messages have no number
+	})
 	return list
 }

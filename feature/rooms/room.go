@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"muster/feature/rooms/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -188,10 +189,14 @@ func (r *room) roleFor(is state.Affiliation) role {
 
 // occupantID names a user in this room for ever, and tells nobody who it is.
 func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
-	secret, _ := cluster.Secret(c.State(), "auth.fake-salt")
+	return occupantID(c.State(), r.jid, who)
+}
+
+func occupantID(state fsm.Reader, room, who jid.JID) string {
+	secret, _ := cluster.Secret(state, "auth.fake-salt")
 	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("occupant\x00" + r.jid.String() + "\x00" + who.Bare().String()))
-	if n := user.Generation(c.State(), who.Bare().String()); n > 0 {
+	mac.Write([]byte("occupant\x00" + room.String() + "\x00" + who.Bare().String()))
+	if n := user.Generation(state, who.Bare().String()); n > 0 {
 		mac.Write([]byte("\x00" + strconv.FormatUint(n, 10)))
 	}
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18])

@@ -14,6 +14,7 @@ import (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("roster.list", operation.HelpDesk, "List a user's roster with subscription states.", f.list),
+		operation.Sensitive("roster.export", operation.Administrator, "Export rosters in the contact list format of Cisco IM and Presence, in parts if they are large.", f.export),
 	}
 }
 

@@ -9,9 +9,8 @@ import (
 
 	feature "muster/feature/message"
 	message "muster/feature/message/state"
-	"muster/fsm/cluster"
-	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/migrate"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -24,31 +23,48 @@ const archivesSince = 3
 
 // history is what a piece has of another server's archive.
 type history struct {
-	entries []*log.Entry
-	taken   map[string]message.Past // by their ids
-	oldest  time.Time               // what is older is not kept here
+	items  []item
+	taken  map[string]message.Past // by their ids
+	oldest time.Time               // what is older is not kept here
 }
 
-// archived takes a message that an archive had there, with its id and its time.
-func (im *imported) archived(result *stanza.Element) {
-	if im.f.r.MessageLog() == nil {
-		im.left("an archived message", "this cluster has no archives")
-		return
-	}
-	if info, _ := cluster.Get(im.r); info.Version < archivesSince {
+// hasArchives reports whether the cluster can store an archived message, and else counts it as skipped.
+func (im *imported) hasArchives(it item, since log.ClusterVersion) bool {
+	switch {
+	case im.f.r.MessageLog() == nil:
+		im.skip(it, "this cluster has no archives")
+	case im.version() < since:
 		im.out.Later++
+		im.out.Kinds.Skip(it.kind, 1, im.who.String(), "they require a newer cluster version: upgrade all nodes, run `muster cluster version raise` and import again")
+	default:
+		return true
+	}
+	return false
+}
+
+// archived imports a message of an account's archive, with its ID and its time.
+func (im *imported) archived(result *stanza.Element) {
+	it := item{kind: migrate.Archived, what: "an archived message"}
+	if !im.hasArchives(it, archivesSince) {
 		return
 	}
 	past, p, why := readPast(result.Find(stanza.NSForward, "forwarded"), im.who)
 	if why != "" {
-		im.left("an archived message", why)
+		im.skip(it, why)
 		return
 	}
-	if !past.Sent {
-		if _, ok := message.ByOrigin(im.f.r.Messages(), past.Other, letterOrigin(content(p))); ok {
-			return // it waited there as well, so it waits here, or did
+	past.ID = result.Attr("id")
+	if key, at := keyOf(p), past.Time.Unix(); !past.Sent && (im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(p, key.content, 0, key.second, at, at+1, at-1)) {
+		if twin, ok := im.fresh(it.kind, it.what, []byte(another(past))); ok {
+			im.reached(twin) // the offline message is in the archive
 		}
+		return
 	}
+	im.keep(it, past)
+}
+
+// keep queues a message for an archive that lacks it.
+func (im *imported) keep(it item, past message.Past) {
 	h := &im.history
 	if h.taken == nil {
 		h.taken = map[string]message.Past{}
@@ -58,9 +74,10 @@ func (im *imported) archived(result *stanza.Element) {
 	}
 	if past.Time.Before(h.oldest) {
 		im.out.Old++
+		im.out.Kinds.Skip(it.kind, 1, im.who.String(), "they are older than archive.max_age")
 		return
 	}
-	if past.ID = result.Attr("id"); past.ID == "" || len(past.ID) > message.MaxPastID/2 {
+	if past.ID == "" || len(past.ID) > message.MaxPastID/2 {
 		past.ID = "import"
 		past.ID = another(past)
 	}
@@ -75,13 +92,16 @@ func (im *imported) archived(result *stanza.Element) {
 		switch {
 		case !ok:
 			h.taken[past.ID] = past
-			h.entries = append(h.entries, message.PastEntry(past))
+			it.entries = []*log.Entry{message.PastEntry(past)}
+			h.items = append(h.items, it)
 			return
 		case have.Time.Sub(past.Time).Abs() < time.Second || bytes.Equal(have.XML, past.XML): // stamps may be rounded
+			im.add(it)
 			return
 		}
 		past.ID = another(past)
 	}
+	im.skip(it, "other messages have its ID")
 }
 
 // another is an id that follows from a message and the id that it had.
@@ -90,18 +110,34 @@ func another(p message.Past) string {
 	return p.ID + "-" + hex.EncodeToString(sum[:12])
 }
 
-// readPast reads an archived message of an owner; why says what is wrong with it.
-func readPast(forwarded *stanza.Element, owner jid.JID) (past message.Past, p *stanza.Packet, why string) {
-	stamp, err := time.Parse(time.RFC3339Nano, forwarded.Find(stanza.NSDelay, "delay").Attr("stamp"))
-	if err != nil || stamp.Year() < 1970 || stamp.Year() > 2200 {
-		return past, nil, "it has no timestamp"
+// readForwarded returns an archived message and its time; why says what is wrong with it.
+func readForwarded(forwarded *stanza.Element) (p *stanza.Packet, stamp time.Time, why string) {
+	if forwarded == nil {
+		return nil, stamp, "it is not a message"
+	}
+	delay := forwarded.Find(stanza.NSDelay, "delay")
+	if delay != nil {
+		stamp, _ = time.Parse(time.RFC3339Nano, delay.Attr("stamp")) // else zero
+	}
+	if stamp.Year() < 1970 || stamp.Year() > 2200 || stamp.Unix() < 0 {
+		return nil, stamp, "it has no timestamp"
 	}
 	el := forwarded.Find(stanza.NSClient, "message")
 	if el == nil {
-		return past, nil, "it is not a message"
+		return nil, stamp, "it is not a message"
 	}
-	if p, err = stanza.ParsePacket(el.Append(nil)); err != nil {
-		return past, nil, "it is not a valid client stanza"
+	p, err := stanza.ParsePacket(el.Append(nil))
+	if err != nil {
+		return nil, stamp, invalidStanza
+	}
+	return p, stamp, ""
+}
+
+// readPast reads an archived message of an owner; why says what is wrong with it.
+func readPast(forwarded *stanza.Element, owner jid.JID) (past message.Past, p *stanza.Packet, why string) {
+	p, stamp, why := readForwarded(forwarded)
+	if why != "" {
+		return past, nil, why
 	}
 	if p.To.IsZero() {
 		p.To = owner
@@ -157,27 +193,6 @@ func (im *imported) afresh(ctx context.Context, last uint64) error {
 			}
 			more = message.More(results[0].Value)
 		}
-	}
-	return nil
-}
-
-// remember writes the archived messages.
-func (im *imported) remember(ctx context.Context) error {
-	for all := im.history.entries; len(all) > 0; {
-		n := min(len(all), historyRecord)
-		results, err := im.f.r.MessageLog().Propose(ctx, all[:n]...)
-		if err != nil {
-			return err
-		}
-		for _, res := range results {
-			switch {
-			case res.Err != nil:
-				im.left("an archived message", fault.Public(res.Err))
-			case message.AddedPast(res.Value):
-				im.out.Messages++
-			}
-		}
-		all = all[n:]
 	}
 	return nil
 }

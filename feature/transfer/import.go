@@ -1,144 +1,133 @@
 package transfer
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
-	"encoding/hex"
 	"slices"
-	"strconv"
-	"strings"
 
-	blocking "muster/feature/blocking/state"
+	"github.com/cespare/xxhash/v2"
+
 	message "muster/feature/message/state"
-	private "muster/feature/private/state"
-	pubsub "muster/feature/pubsub/state"
-	roster "muster/feature/roster/state"
-	vcard "muster/feature/vcard/state"
+	"muster/feature/transfer/state"
 	"muster/fsm"
-	"muster/fsm/user"
-	"muster/internal/auth"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/scram"
+	"muster/internal/migrate"
 	"muster/log"
 	"muster/router/stanza"
 )
 
-// imported is a piece that is being taken.
+// imported is a piece that is being imported into an account or a room.
 type imported struct {
 	f       *Feature
 	r       fsm.Reader
 	who     jid.JID
+	dryRun  bool
 	el      *stanza.Element // <user/>
-	entries []*log.Entry
-	about   []string // what each entry is about
-	letters []*log.Entry
+	items   []item          // for the control log
+	letters []item          // for the message log
 	history history
-	waiting map[[32]byte]bool // contents of the messages that wait here; nil: not looked yet
+	offline offline
 	out     Taken
+
+	before, now []uint64       // fingerprints of the items of earlier imports, ascending, and of this one
+	hasCard     bool           // this piece sets the vCard
+	hasMarks    bool           // this piece has had the legacy bookmarks
+	space       map[string]int // by PEP node: how many items fit without displacing any
 }
 
-func (f *Feature) newImport(who jid.JID, xml string) (*imported, error) {
+// item is something that the report counts, with the entries that import it.
+type item struct {
+	kind        migrate.Kind
+	what        string // names it in the report
+	fingerprint uint64 // 0: it is not recorded
+	entries     []*log.Entry
+}
+
+const invalidStanza = "it is not a valid client stanza"
+
+func (f *Feature) newImport(who jid.JID, xml string, dryRun bool) (*imported, error) {
 	el, err := parse(xml)
 	if err != nil {
 		return nil, fault.New(fault.BadRequest, "user.import", who.String(), "the data of "+who.String()+" is not valid XML: "+err.Error())
 	}
-	return &imported{f: f, r: f.r.State(), who: who, el: el, out: Taken{Left: []string{}}}, nil
+	r := f.r.State()
+	return &imported{f: f, r: r, who: who, dryRun: dryRun, el: el, before: state.Imported(r, who), space: map[string]int{},
+		out: Taken{Left: []string{}, Kinds: migrate.Report{}}}, nil
 }
 
-// create makes the account with its password, or with what the other server kept of that.
-func (im *imported) create(ctx context.Context, password string) error {
-	u := user.User{Name: im.who.String(), IM: true, Presence: true}
-	for _, el := range im.el.All(nsScram, "scram-credentials") {
-		v, err := credentials(el)
-		switch {
-		case err != nil:
-			im.left("credentials", err.Error())
-		case el.Attr("mechanism") == "SCRAM-SHA-256":
-			u.SHA256 = v
-		case el.Attr("mechanism") == "SCRAM-SHA-1":
-			u.SHA1 = v
-		}
-	}
-	if password != "" {
-		v256, v1, err := auth.NewVerifiers(im.r, password, scram.MinIterations)
-		if err != nil {
-			return fault.New(fault.BadRequest, "user.import", u.Name, u.Name+": "+fault.Public(err))
-		}
-		u.SHA256, u.SHA1 = v256, v1
-	}
-	if el := im.el.Find(stanza.NSVCard, "vCard"); el != nil {
-		u.DisplayName = strings.TrimSpace(el.Find(stanza.NSVCard, "FN").Text())
-	}
-	if len(u.DisplayName) > user.MaxDisplayName {
-		u.DisplayName = ""
-	}
-	err := im.f.r.Propose(ctx, user.CreateEntry(u))
-	im.out.Created = err == nil
-	if fault.Is(err, fault.Conflict) {
-		return nil
-	}
-	return err
+func (im *imported) version() log.ClusterVersion {
+	info, _ := cluster.Get(im.r)
+	return info.Version
 }
 
-// keySizes are the lengths of a mechanism's keys, in bytes.
-var keySizes = map[string]int{"SCRAM-SHA-1": 20, "SCRAM-SHA-256": 32}
-
-func credentials(el *stanza.Element) (v user.Verifier, err error) {
-	size := keySizes[el.Attr("mechanism")]
-	if v.Iterations, err = strconv.Atoi(strings.TrimSpace(el.Find(nsScram, "iter-count").Text())); err != nil || v.Iterations < 1 {
-		return v, fault.New(fault.BadRequest, "user.import", "", "the number of iterations is missing")
+// fresh returns an item with some content. If an earlier import had it, it is counted as present and ok is false:
+// whatever became of it since is newer than the export.
+func (im *imported) fresh(kind migrate.Kind, what string, content []byte) (it item, ok bool) {
+	it = item{kind: kind, what: what, fingerprint: max(1, xxhash.Sum64(slices.Concat([]byte(string(kind)+"\x00"+what+"\x00"), content)))}
+	if _, known := slices.BinarySearch(im.before, it.fingerprint); known {
+		im.out.Kinds.Have(kind)
+		return it, false
 	}
-	key := func(name string) []byte {
-		b, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(el.Find(nsScram, name).Text()))
-		return b
-	}
-	v.Salt, v.ServerKey, v.StoredKey = key("salt"), key("server-key"), key("stored-key")
-	if len(v.StoredKey) != size { // ejabberd encodes them twice
-		for _, k := range []*[]byte{&v.Salt, &v.ServerKey, &v.StoredKey} {
-			*k, _ = base64.StdEncoding.DecodeString(string(*k))
-		}
-	}
-	if len(v.StoredKey) != size || len(v.ServerKey) != size || len(v.Salt) == 0 {
-		return v, fault.New(fault.BadRequest, "user.import", "", "the keys for "+el.Attr("mechanism")+" are incomplete")
-	}
-	return v, nil
+	return it, true
 }
 
-func (im *imported) left(what, why string) { im.out.Left = append(im.out.Left, what+": "+why) }
+// add queues an item. Without entries, it is present already.
+func (im *imported) add(it item, entries ...*log.Entry) {
+	if it.entries = entries; len(entries) > 0 {
+		im.items = append(im.items, it)
+		return
+	}
+	im.out.Kinds.Have(it.kind)
+	im.record(it)
+}
 
-func (im *imported) add(what string, entries ...*log.Entry) {
-	for _, e := range entries {
-		im.entries, im.about = append(im.entries, e), append(im.about, what)
+// done counts an item as imported.
+func (im *imported) done(it item) {
+	im.out.Kinds.Import(it.kind)
+	im.record(it)
+}
+
+// reached counts an item whose state the cluster has already. The import of another account may have produced that state a moment ago,
+// so it counts as imported where the record can tell a first import from a repeated one.
+func (im *imported) reached(it item) {
+	if im.version() >= state.Since {
+		im.done(it)
+	} else {
+		im.add(it)
 	}
 }
 
-// inOneRecord is how many entries are proposed at once.
+func (im *imported) record(it item) {
+	if it.fingerprint != 0 {
+		im.now = append(im.now, it.fingerprint)
+	}
+}
+
+func (im *imported) skip(it item, why string) {
+	im.out.Left = append(im.out.Left, it.what+": "+why)
+	im.out.Kinds.Skip(it.kind, 1, im.who.String()+" ("+it.what+")", why)
+}
+
+// inOneRecord is how many items are proposed at once.
 const inOneRecord = 64
 
-// run takes what is not there yet.
-func (im *imported) run(ctx context.Context) (*Taken, error) {
-	for _, el := range im.el.Elements() {
-		im.collect(el)
-	}
-	for len(im.entries) > 0 {
-		n := min(len(im.entries), inOneRecord)
-		if err := im.propose(ctx, im.f.r.Proposer(), im.entries[:n], im.about); err != nil {
-			return nil, err
-		}
-		im.entries, im.about = im.entries[n:], im.about[n:]
-	}
-	if len(im.letters) > 0 {
-		if err := im.propose(ctx, im.f.r.MessageLog(), im.letters, slices.Repeat([]string{"an offline message"}, len(im.letters))); err != nil {
+// write proposes what was collected, and then records it. A retry after a crash in between finds the items present.
+func (im *imported) write(ctx context.Context) (*Taken, error) {
+	for items := range slices.Chunk(im.items, inOneRecord) {
+		if err := im.propose(ctx, im.f.r.Proposer(), items); err != nil {
 			return nil, err
 		}
 	}
-	if err := im.remember(ctx); err != nil {
-		return nil, err
+	for items := range slices.Chunk(append(im.letters, im.history.items...), historyRecord) {
+		if err := im.propose(ctx, im.f.r.MessageLog(), items); err != nil {
+			return nil, err
+		}
+	}
+	if len(im.now) > 0 && !im.dryRun && im.version() >= state.Since {
+		if err := im.f.r.Propose(ctx, state.RecordEntry(im.who, im.now)); err != nil {
+			return nil, err
+		}
 	}
 	return &im.out, nil
 }
@@ -147,252 +136,100 @@ type proposer interface {
 	Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error)
 }
 
-func (im *imported) propose(ctx context.Context, to proposer, entries []*log.Entry, about []string) error {
-	results, err := to.Propose(ctx, entries...)
-	if err != nil {
-		return err
+func (im *imported) propose(ctx context.Context, to proposer, items []item) (err error) {
+	var entries []*log.Entry
+	for _, it := range items {
+		entries = append(entries, it.entries...)
 	}
-	for i, res := range results {
-		_, repeat := message.PutResult(res.Value)
-		switch {
-		case res.Err != nil:
-			im.left(about[i], fault.Public(res.Err))
-		case entries[i].Kind != log.MessagePut || repeat == message.New:
-			im.out.Changed++
+	results := make([]fsm.Result, len(entries))
+	if !im.dryRun {
+		if results, err = to.Propose(ctx, entries...); err != nil {
+			return err
 		}
+	}
+	for _, it := range items {
+		im.count(it, results[:len(it.entries)])
+		results = results[len(it.entries):]
 	}
 	return nil
 }
 
-func (im *imported) collect(el *stanza.Element) {
+func (im *imported) count(it item, results []fsm.Result) {
+	if i := slices.IndexFunc(results, func(res fsm.Result) bool { return res.Err != nil }); i >= 0 {
+		im.skip(it, fault.Public(results[i].Err))
+		return
+	}
+	kind, value := it.entries[0].Kind, results[0].Value
+	_, repeat := message.PutResult(value)
+	switch {
+	case kind == log.MessagePut && repeat != message.New, kind == log.PastPut && !im.dryRun && !message.AddedPast(value):
+		im.out.Kinds.Have(it.kind)
+		return
+	case kind == log.PastPut:
+		im.out.Messages++
+	default:
+		im.out.Changed += len(it.entries)
+	}
+	im.done(it)
+}
+
+// collect queues what an account's piece has. The vCard, offline messages and PEP nodes go first: other elements depend on them.
+func (im *imported) collect() {
+	first := func(el *stanza.Element) int {
+		if el.Local == "vCard" || el.Local == "offline-messages" || el.Space == stanza.NSPubSubOwner {
+			return 0
+		}
+		return 1
+	}
+	all := im.el.Elements()
+	slices.SortStableFunc(all, func(a, b *stanza.Element) int { return first(a) - first(b) })
+	for _, el := range all {
+		im.element(el)
+	}
+}
+
+func (im *imported) element(el *stanza.Element) {
+	each := func(take func(*stanza.Element)) {
+		for _, child := range el.Elements() {
+			take(child)
+		}
+	}
 	switch el.Space + " " + el.Local {
 	case stanza.NSRoster + " query":
-		for _, item := range el.All(stanza.NSRoster, "item") {
-			im.contact(item)
-		}
-	case stanza.NSClient + " presence":
-		if from, err := jid.Parse(el.Attr("from")); err == nil && el.Attr("type") == "subscribe" {
-			if have, _ := roster.Own(im.r, im.who, from); !have.PendingIn && !have.Sub.HasFrom() {
-				im.add("a subscription request from "+from.String(), roster.SubscriptionEntry(roster.Request{From: from, To: im.who, Type: roster.Subscribe, Payload: el.Append(nil)}))
-			}
-		}
+		each(im.contact)
+	case stanza.NSClient + " presence", nsData + " presence":
+		im.request(asClient(el))
 	case stanza.NSVCard + " vCard":
 		im.card(el)
 	case stanza.NSPrivate + " query":
-		for _, child := range el.Elements() {
-			im.private(child)
-		}
+		each(func(child *stanza.Element) { im.private(migrate.Private, child) })
 	case stanza.NSBlocking + " blocklist":
-		im.block(el.All(stanza.NSBlocking, "item"), "jid")
-	case "jabber:iq:privacy query":
-		for _, list := range el.All("jabber:iq:privacy", "list") {
-			denied := slices.DeleteFunc(list.All("jabber:iq:privacy", "item"), func(i *stanza.Element) bool {
-				return i.Attr("type") != "jid" || i.Attr("action") != "deny" || len(i.Elements()) > 0 // what is denied in part only has no equal here
-			})
-			im.block(denied, "value")
-		}
+		each(func(child *stanza.Element) { im.block(child.Attr("jid")) })
+	case nsPrivacy + " query":
+		im.privacy(el)
+	case stanza.NSMAM + " prefs":
+		im.preferences(el)
 	case stanza.NSPubSubOwner + " pubsub":
-		im.nodes(el)
+		each(im.node)
 	case stanza.NSPubSub + " pubsub":
-		for _, items := range el.All(stanza.NSPubSub, "items") {
-			im.items(items)
-		}
+		each(im.published)
 	case nsArchive + " archive":
-		for _, result := range el.All(stanza.NSMAM, "result") {
-			im.archived(result)
-		}
+		each(im.archived)
 	case nsData + " offline-messages":
-		for _, m := range el.All(stanza.NSClient, "message") {
-			im.letter(m)
-		}
-	case nsScram + " scram-credentials": // create has them
+		each(im.letter)
+	case nsScram + " scram-credentials", migrate.NSAccount + " account": // see account
 	default:
-		im.left(el.Local, "this server does not support it")
+		im.skip(item{kind: migrate.Other, what: el.Local}, "this server does not support it")
 	}
 }
 
-func (im *imported) contact(item *stanza.Element) {
-	who, err := jid.Parse(item.Attr("jid"))
-	if err != nil || who.Bare() == im.who {
-		im.left("contact "+item.Attr("jid"), "invalid contact JID")
-		return
-	}
-	who = who.Bare()
-	var groups []string
-	for _, g := range item.All(stanza.NSRoster, "group") {
-		if text := strings.TrimSpace(g.Text()); text != "" && !slices.Contains(groups, text) {
-			groups = append(groups, text)
+// asClient moves a stanza into the client namespace if it inherited the export's, as Prosody's and Openfire's do.
+func asClient(el *stanza.Element) *stanza.Element {
+	if el.Space == nsData {
+		el.Space = stanza.NSClient
+		for _, child := range el.Elements() {
+			asClient(child)
 		}
 	}
-	what := "contact " + who.String()
-	have, known := roster.Own(im.r, im.who, who)
-	if !known || have.Hidden {
-		im.add(what, roster.SetEntry(im.who, who, item.Attr("name"), groups))
-	}
-	sub := item.Attr("subscription")
-	ask := func(from, to jid.JID) {
-		im.add(what, roster.SubscriptionEntry(roster.Request{From: from, To: to, Type: roster.Subscribe}), roster.SubscriptionEntry(roster.Request{From: to, To: from, Type: roster.Subscribed}))
-	}
-	if (sub == "to" || sub == "both") && !have.Sub.HasTo() {
-		ask(im.who, who)
-	}
-	if (sub == "from" || sub == "both") && !have.Sub.HasFrom() {
-		ask(who, im.who)
-	}
-	if item.Attr("ask") == "subscribe" && !have.Ask && !have.Sub.HasTo() && sub != "to" && sub != "both" {
-		im.add(what, roster.SubscriptionEntry(roster.Request{From: im.who, To: who, Type: roster.Subscribe}))
-	}
-}
-
-func (im *imported) card(el *stanza.Element) {
-	if _, ok := vcard.Get(im.r, im.who); ok {
-		return
-	}
-	rest, entries := im.f.pictures.Keep(im.r, im.who, el)
-	if len(entries) > 0 {
-		el = rest
-	}
-	if card, ok := stored(el); ok {
-		im.add("vCard", append(entries, vcard.SetEntry(im.who, card))...)
-	} else {
-		im.left("vCard", "it is not a valid client stanza")
-	}
-}
-
-func (im *imported) private(el *stanza.Element) {
-	if local, ns := im.f.marks.Element(); el.Local == local && el.Space == ns {
-		if have, ok := im.f.marks.Read(im.r, im.who); ok && len(have) > 0 {
-			return
-		}
-		if entries := im.f.marks.Write(im.r, im.who, el); len(entries) > 0 {
-			im.add("bookmarks", entries...)
-			return
-		}
-	}
-	if _, have := private.Get(im.r, im.who, el.Local, el.Space); have {
-		return
-	}
-	if xml, ok := stored(el); ok {
-		im.add("private "+el.Space, private.SetEntry(im.who, el.Local, el.Space, xml))
-	} else {
-		im.left("private "+el.Space, "it is not a valid client stanza")
-	}
-}
-
-func (im *imported) block(items []*stanza.Element, attr string) {
-	have := blocking.List(im.r, im.who)
-	var fresh []jid.JID
-	for _, item := range items {
-		if j, err := jid.Parse(item.Attr(attr)); err == nil && !slices.Contains(have, j) {
-			fresh = append(fresh, j)
-		}
-	}
-	if len(fresh) > 0 {
-		im.add("blocked addresses", blocking.AddEntry(im.who, fresh))
-	}
-}
-
-// nodes makes nodes with the options that there are here (XEP-0227 section 4.9.1).
-func (im *imported) nodes(el *stanza.Element) {
-	for _, configure := range el.All(stanza.NSPubSubOwner, "configure") {
-		node := configure.Attr("node")
-		if _, ok := pubsub.GetNode(im.r, im.who, node); ok {
-			continue
-		}
-		var given []pubsub.Given
-		if x := configure.Find(stanza.NSData, "x"); x != nil {
-			for _, field := range x.All(stanza.NSData, "field") {
-				var values []string
-				for _, v := range field.All(stanza.NSData, "value") {
-					values = append(values, v.Text())
-				}
-				i := slices.IndexFunc(pubsub.Options(), func(o pubsub.Option) bool { return o.Name == field.Attr("var") })
-				if i >= 0 && takes(pubsub.Choices(im.r, pubsub.Options()[i]), values) {
-					given = append(given, pubsub.Given{Name: field.Attr("var"), Values: values})
-				}
-			}
-		}
-		im.add("node "+node, pubsub.CreateEntry(im.who, node, pubsub.Enforce(node, given)))
-	}
-	for _, list := range el.All(stanza.NSPubSubOwner, "affiliations") {
-		for _, a := range list.All(stanza.NSPubSubOwner, "affiliation") {
-			who, err := jid.Parse(a.Attr("jid"))
-			if err == nil && who.Bare() != im.who && pubsub.GetPerson(im.r, im.who, list.Attr("node"), who).Affiliation != a.Attr("affiliation") {
-				im.add("node "+list.Attr("node"), pubsub.AffiliateEntry(im.who, list.Attr("node"), who, a.Attr("affiliation")))
-			}
-		}
-	}
-}
-
-// takes reports whether an option has a value here that another server gave it.
-func takes(choices, values []string) bool {
-	return len(values) > 0 && (choices == nil || len(values) == 1 && slices.Contains(choices, values[0]))
-}
-
-func (im *imported) items(el *stanza.Element) {
-	node := el.Attr("node")
-	for _, item := range el.All(stanza.NSPubSub, "item") {
-		it := pubsub.Item{ID: item.Attr("id")}
-		if children := item.Elements(); len(children) > 0 {
-			var ok bool
-			if it.XML, ok = stored(children[0]); !ok {
-				im.left("item of "+node, "it is not a valid client stanza")
-				continue
-			}
-		}
-		if have, ok := pubsub.GetItem(im.r, im.who, node, it.ID); ok && bytes.Equal(have.XML, it.XML) {
-			continue
-		}
-		author, err := jid.Parse(item.Attr("publisher"))
-		switch {
-		case err != nil || author.Bare() == im.who:
-			im.add("item of "+node, pubsub.PublishEntries(im.r, im.who, node, nil, it)...)
-		case pubsub.OthersPublish(im.r):
-			im.add("item of "+author.Bare().String()+" in "+node, pubsub.ContributeEntry(im.who, node, author, nil, []pubsub.Item{it}, false))
-		default:
-			im.left("item of "+node, "it was published by another user, which requires a newer cluster version")
-		}
-	}
-}
-
-// content names a message, whenever it was sent.
-func content(p *stanza.Packet) [32]byte {
-	return sha256.Sum256(p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSDelay }).AppendTo(nil))
-}
-
-// letterOrigin is by what a message that waited there is known here.
-func letterOrigin(content [32]byte) message.Origin {
-	return message.Origin{ID: "import-" + hex.EncodeToString(content[:])}
-}
-
-// letter has a message that waited there wait here. The same one is known when it comes again.
-func (im *imported) letter(el *stanza.Element) {
-	p, err := stanza.ParsePacket(el.Append(nil))
-	if err != nil || p.From.IsZero() || im.f.r.MessageLog() == nil {
-		im.left("an offline message", "it has no sender")
-		return
-	}
-	if p.To.Bare() != im.who {
-		p.To = im.who
-	}
-	p = ownedBy(p, im.who)
-	sum := content(p)
-	if im.waiting == nil {
-		im.waiting = map[[32]byte]bool{}
-		for _, n := range message.Inbox(im.f.r.Messages(), im.who.String()) {
-			if m, ok := message.ByNumber(im.f.r.Messages(), n); ok {
-				if q, err := stanza.ParsePacket(m.XML); err == nil {
-					im.waiting[content(q)] = true
-				}
-			}
-		}
-	}
-	if im.waiting[sum] {
-		return
-	}
-	var ids [16]byte
-	_, _ = rand.Read(ids[:]) // never fails
-	im.letters = append(im.letters, message.PutEntry(message.Put{From: p.From.Bare().String(), To: im.who.String(), XML: p.AppendTo(nil), KeepReceived: true,
-		Origin: letterOrigin(sum), Limit: partMessages * 100,
-		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
+	return el
 }

@@ -1,9 +1,8 @@
-// Package transfer takes accounts out with all their data and in again, in the
-// format that servers share (XEP-0227). cmd/internal/modules lists it; muster
-// user export and muster user import call its operations piece by piece.
+// Package transfer exports accounts with all their data in XEP-0227 format, and imports accounts and rooms.
+// cmd/internal/modules lists it; muster user export and internal/migrate call its operations piece by piece.
 //
-// Invariants: what is there already is left as it is, so that an import can be
-// repeated; a piece of an export is bounded, however much an account holds.
+// Invariants: existing data is never replaced, so that an import can be repeated; a dry run proposes nothing;
+// every element of a piece is counted; a piece of an export is bounded, however much an account holds.
 package transfer
 
 import (
@@ -12,11 +11,13 @@ import (
 
 	message "muster/feature/message/state"
 	"muster/feature/private"
+	"muster/feature/transfer/state"
 	"muster/feature/vcard"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/migrate"
 	"muster/internal/operation"
 	"muster/router"
 )
@@ -26,6 +27,7 @@ type Feature struct {
 	r        *router.Router
 	marks    private.Shared
 	pictures vcard.Pictures
+	rooms    Rooms
 }
 
 var (
@@ -34,12 +36,15 @@ var (
 )
 
 // New returns the feature. Bookmarks and pictures of older clients are imported as those of newer ones.
-func New(marks private.Shared, pictures vcard.Pictures) *Feature {
-	return &Feature{marks: marks, pictures: pictures}
+func New(marks private.Shared, pictures vcard.Pictures, rooms Rooms) *Feature {
+	return &Feature{marks: marks, pictures: pictures, rooms: rooms}
 }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "transfer" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
 
 // MessageState implements router.Keeping: archives that came with accounts are in tables of their own.
 func (*Feature) MessageState() fsm.Module { return message.PastModule() }
@@ -54,8 +59,19 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Sensitive("user.export", operation.Administrator, "Export one user's data as XML (XEP-0227), in parts if it is large. To export all users to a file, use the CLI.", f.export),
-		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", f.take),
+		operation.Change("user.import", operation.Administrator, "Import XEP-0227 data into an account, creating the account if necessary.", writing(f.take)),
+		operation.New("user.import-check", operation.Administrator, "Report what importing XEP-0227 data into an account would do, without writing.", dryRun(f.take)),
+		operation.Change("room.migrate", operation.Administrator, "Import a MUC room from another server, with its affiliations and history.", writing(f.takeRoom)),
+		operation.New("room.migrate-check", operation.Administrator, "Report what importing a MUC room from another server would do, without writing.", dryRun(f.takeRoom)),
 	}
+}
+
+func writing[In any](take func(context.Context, *In, bool) (*Taken, error)) func(context.Context, *In) (*Taken, error) {
+	return func(ctx context.Context, in *In) (*Taken, error) { return take(ctx, in, false) }
+}
+
+func dryRun[In any](take func(context.Context, *In, bool) (*Taken, error)) func(context.Context, *In) (*Taken, error) {
+	return func(ctx context.Context, in *In) (*Taken, error) { return take(ctx, in, true) }
 }
 
 // Place is where an export goes on.
@@ -93,28 +109,22 @@ type Taken struct {
 	Old      int      `json:"old"`      // archived messages that are older than archive.max_age
 	Later    int      `json:"later"`    // archived messages that need a newer cluster version
 	Left     []string `json:"left"`     // what could not be taken, and why
+
+	Kinds migrate.Report `json:"kinds"` // read, imported, present and skipped, by kind of data
 }
 
-func (f *Feature) take(ctx context.Context, in *Piece) (*Taken, error) {
+func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, error) {
 	who, err := jid.Parse(in.User)
 	if err != nil || who.Local == "" || !who.IsBare() {
 		return nil, fault.New(fault.BadRequest, "user.import", in.User, strings.TrimSpace(jid.ExplainUser(in.User)))
 	}
-	im, err := f.newImport(who, in.XML)
+	im, err := f.newImport(who, in.XML, dryRun)
 	if err != nil {
 		return nil, err
 	}
-	if !user.Exists(f.r.State(), who.String()) {
-		had := uint64(0)
-		if f.r.MessageLog() != nil {
-			had = message.Last(f.r.Messages())
-		}
-		if err := im.create(ctx, in.Password); err != nil {
-			return nil, err
-		}
-		if err := im.afresh(ctx, had); err != nil {
-			return nil, err
-		}
+	if err := im.account(ctx, in.Password); err != nil {
+		return nil, err
 	}
-	return im.run(ctx)
+	im.collect()
+	return im.write(ctx)
 }

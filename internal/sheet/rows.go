@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -55,6 +56,8 @@ func (t *Table) fill(records []record, o plan) error {
 	if h.at >= 0 {
 		t.Heading, t.heading = records[h.at].line, records[h.at].cells
 		l.under(h, t.heading)
+	} else if o.Wide != nil && wide(records) {
+		l.named(o.Wide)
 	} else {
 		l.inOrder(records)
 	}
@@ -88,6 +91,23 @@ func (l *layout) under(h heading, cells []string) {
 		if clean(c) != "" {
 			l.width = i + 1
 		}
+	}
+}
+
+// minWide is the number of cells from which Options.Wide applies.
+const minWide = 6
+
+// wide reports whether the first data row has the shape of Options.Wide.
+func wide(records []record) bool {
+	i := slices.IndexFunc(records, func(r record) bool { return !r.comment && filled(r.cells) > 1 })
+	return i >= 0 && len(records[i].cells) >= minWide && filled(records[i].cells[:4]) == 4
+}
+
+// named places the columns in the given order.
+func (l *layout) named(order []string) {
+	l.width = len(order)
+	for _, c := range l.columns {
+		l.at = append(l.at, slices.Index(order, c.Name))
 	}
 }
 

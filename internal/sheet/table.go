@@ -35,9 +35,10 @@ const (
 // Options say what a table shall hold.
 type Options struct {
 	Columns   []Column
-	Encoding  string // of a text file that does not mark it; "" for UTF-8
-	NoHeading bool   // the first line is a row, whatever it looks like
-	Form      bool   // the file comes from a web form, so errors name no command-line flags
+	Encoding  string   // of a text file that does not mark it; "" for UTF-8
+	NoHeading bool     // the first line is a row, whatever it looks like
+	Wide      []string // column order of a file without a header whose rows have at least six cells
+	Form      bool     // the file comes from a web form, so errors name no command-line flags
 }
 
 // Row is a row whose wanted cells are all there.

@@ -36,7 +36,7 @@ var (
 		family name, last name, surname, sn, Nachname, Familienname, Zuname, nom de famille, apellido, apellidos, cognome, apelido, sobrenome, achternaam, familienaam, nazwisko, 姓,
 		příjmení, priezvisko, фамилия, прізвище, soyad, soyadı, efternamn, efternavn, etternavn, sukunimi, vezetéknév`}
 	Contact = Column{Name: "contact", Required: true, Listed: true, Words: `
-		contact, contact name, contact address, buddy, friend, colleague, Kontakt, Kontaktname, Kontaktadresse, Kollege, contact de l'utilisateur, contacto, contatto, contato, contactpersoon, kontakty,
+		contact, contact id, contact jid, contact name, contact address, buddy, friend, colleague, Kontakt, Kontaktname, Kontaktadresse, Kollege, contact de l'utilisateur, contacto, contatto, contato, contactpersoon, kontakty,
 		联系人, 好友, 聯絡人, 聯繫人, 連絡先, コンタクト, 友だち, контакт, kişi, kontaktperson, yhteystieto, 연락처, επαφή`}
 	Room = Column{Name: "room", Required: true, Listed: true, Free: true, Words: `
 		room, room name, room address, chat room, chatroom, channel, conference, conference room, group chat, Raum, Raumname, Chatraum, Gruppenchat, Kanal, Konferenz, Konferenzraum,

@@ -205,15 +205,22 @@ func (w *workbook) count() error {
 // readFormats learns which cell formats show numbers as they are: general, whole numbers and text (section 18.8.30).
 func (w *workbook) readFormats() error {
 	inCells := false
+	verbatim := map[string]bool{"": true, "0": true, "1": true, "49": true}
 	return w.walk("xl/styles.xml", func(_ *xml.Decoder, el xml.StartElement) error {
 		switch el.Name.Local {
+		case "numFmt": // LibreOffice declares even the built-in formats as custom ones
+			code := strings.ToLower(attr(el, "formatCode"))
+			if len(w.special) == 0 && (code == "general" || code == "standard" || code == "0" || code == "#" || code == "@") {
+				verbatim[attr(el, "numFmtId")] = true
+				return w.count()
+			}
 		case "cellXfs":
 			inCells = true
 		case "cellStyles", "dxfs":
 			inCells = false
 		case "xf":
 			if id := attr(el, "numFmtId"); inCells {
-				w.special = append(w.special, id != "" && id != "0" && id != "1" && id != "49")
+				w.special = append(w.special, !verbatim[id])
 				return w.count()
 			}
 		}

@@ -19,7 +19,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/operation", "internal/metric", "internal/pidf", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -66,6 +66,8 @@ feature/push -> feature/message/state: clients are woken for what waits
 feature/push -> feature/rooms/state: clients are woken for what is said in rooms
 feature/reports -> feature/message/state: reported messages are in the message log
 feature/blocking -> feature/reports/state: whoever blocks may report
+feature/transfer -> feature/archive/state: archiving preferences are imported
+feature/transfer -> feature/rooms/state: rooms are imported
 feature/transfer -> feature/blocking/state: an account goes out with all that it has
 feature/transfer -> feature/message: what is too old for archives does not come in
 feature/transfer -> feature/message/state: an account goes out with all that it has

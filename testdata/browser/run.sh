@@ -92,6 +92,7 @@ node "$HERE/walk.mjs"
 packages slapd
 node "$HERE/integrations.mjs"
 node "$HERE/chat-basics.mjs"
+node "$HERE/migration.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe

@@ -103,12 +103,13 @@ class Ejabberd(Partner):
         (self.dir / "ejabberd.yml").write_text(self.fill(EJABBERD, ca, dns))
         (self.dir / "inetrc").write_text(self.fill(NAMES, ca, dns))
         self.users: list[str] = []
+        self.options: list[str] = []  # of erl
 
     def start(self) -> None:
         files = subprocess.run(["dpkg", "-L", "ejabberd"], capture_output=True, text=True, check=True).stdout.split()
         libraries = next(Path(f).parents[1] for f in files if f.endswith("/ebin"))
         place = {"ERL_LIBS": libraries, "EJABBERD_CONFIG_PATH": self.dir / "ejabberd.yml", "EJABBERD_LOG_PATH": self.dir / "ejabberd.log"}
-        command = ["erl", "-noinput", "-kernel", "inetrc", f'"{self.dir}/inetrc"', "-mnesia", "dir", f'"{self.dir}/spool"', "-s", "ejabberd"]
+        command = ["erl", "-noinput", *self.options, "-kernel", "inetrc", f'"{self.dir}/inetrc"', "-mnesia", "dir", f'"{self.dir}/spool"', "-s", "ejabberd"]
         self.process = subprocess.Popen(  # without distribution, so that no epmd stays behind
             [*command, "-eval", ", ".join([*self.users, "ok."])], cwd=self.dir, stdout=(self.dir / "out.log").open("wb"), stderr=subprocess.STDOUT,
             env={"HOME": str(self.dir), "PATH": "/usr/bin:/bin", **{k: str(v) for k, v in place.items()}},

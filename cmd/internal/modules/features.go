@@ -87,7 +87,7 @@ func Features(release string) []router.Feature {
 		people,
 		files.New(),
 		bytestreams.New(),
-		transfer.New(marks, pictures),
+		transfer.New(marks, pictures, groups),
 		pictures,
 		cards,
 		last.New(),

@@ -42,7 +42,7 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 		return n.Operator().Transaction(ctx, run)
 	}
 	c := console.New(console.Options{
-		Node: n.identity.Name, Key: key, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
+		Node: n.identity.Name, Key: key, Temp: n.o.Config.Data, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})
 	n.background.Go(func() { c.Run(n.ctx) })
 	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth})

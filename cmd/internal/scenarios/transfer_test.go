@@ -11,6 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/migrate"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -22,7 +23,7 @@ const account = `<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='SCRA
 <offline-messages><message xmlns='jabber:client' from='nurse@example.org/x' to='alice@example.com' type='chat'><body>Madam!</body><delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/></message></offline-messages>
 <query xmlns='jabber:iq:private'><x xmlns='urn:x:notes'>n</x><storage xmlns='storage:bookmarks'><conference jid='team@conference.example.com' name='Team'/></storage></query>
 <vCard xmlns='vcard-temp'><FN>Alice Lee</FN></vCard><presence xmlns='jabber:client' type='subscribe' from='mercutio@example.org'/>
-<query xmlns='jabber:iq:privacy'><list name='p'><item type='jid' value='tybalt@example.org' action='deny' order='1'/><item type='jid' value='half@example.org' action='deny' order='2'><message/></item></list></query>
+<query xmlns='jabber:iq:privacy'><default name='p'/><list name='p'><item type='jid' value='tybalt@example.org' action='deny' order='1'/><item type='jid' value='half@example.org' action='deny' order='2'><message/></item></list></query>
 <pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><configure node='urn:x:nick'><x xmlns='jabber:x:data' type='form'><field var='pubsub#access_model'><value>open</value></field><field var='pubsub#odd'><value>1</value></field></x></configure></pubsub>
 <pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:x:nick'><item id='current'><nick xmlns='urn:x'>Al</nick></item></items></pubsub>
 <odd xmlns='urn:x:odd'/>`
@@ -61,7 +62,7 @@ func TestTransfer(t *testing.T) {
 		w.addUser("bob", false)
 		took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account})
 		w.settle()
-		if !took.Created || len(took.Left) != 1 || !strings.HasPrefix(took.Left[0], "odd") {
+		if !took.Created || len(took.Left) != 2 || !strings.Contains(took.Left[0], "half@") || !strings.HasPrefix(took.Left[1], "odd") {
 			t.Errorf("the first import: %+v", took)
 		}
 		if u, _ := user.Get(w.machine, "alice@example.com"); len(u.SHA256.StoredKey) != 32 || u.DisplayName != "Alice Lee" {
@@ -159,7 +160,7 @@ func TestTransferArchive(t *testing.T) {
 		// what a deleted account leaves goes soon, so it is not there already for one that comes after it
 		account := w.whole("alice@example.com")
 		w.must(user.DeleteEntry("alice@example.com"))
-		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account}); !took.Created || took.Messages != 6 {
+		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account}); !took.Created || took.Messages != 4 || took.Kinds.Of(migrate.Offline).Imported != 2 {
 			t.Errorf("an account that was deleted comes back: %+v", took)
 		}
 		w.must(config.SetEntry("archive.max_age", "24h", 0))

@@ -122,10 +122,14 @@ type UserChange struct {
 	Directory    bool `json:"directory,omitempty"`     // the password here is forgotten, that of the company's directory counts
 }
 
-// Pair is a mutual contact to create: each in the other's roster, both subscribed.
+// Pair is a contact to create. Unless OneWay is set, each is in the other's roster and both are subscribed.
 type Pair struct {
 	User    string `json:"user"`
 	Contact string `json:"contact"`
+
+	Name   string   `json:"name,omitempty"` // of the contact, in the user's roster
+	Groups []string `json:"groups,omitempty"`
+	OneWay bool     `json:"one_way,omitempty"` // only the user is subscribed; the contact may be external
 }
 
 // Setting is a setting with its declaration.

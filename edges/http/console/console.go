@@ -44,6 +44,7 @@ type People interface {
 // Options are what a console works with.
 type Options struct {
 	Node     string // the name of the one that serves the pages
+	Temp     string // directory for uploaded exports; "": the system's
 	Key      []byte // a secret that the console has on every node of the cluster
 	State    fsm.Reader
 	People   People
@@ -57,13 +58,14 @@ type Options struct {
 
 // Console serves the pages.
 type Console struct {
-	o       Options
-	tasks   *background
-	watch   *watch
-	imports *imports
-	handed  handedOver // certificates
-	cross   *nethttp.CrossOriginProtection
-	now     func() time.Time
+	o          Options
+	tasks      *background
+	watch      *watch
+	imports    *imports
+	migrations migrations
+	handed     handedOver // certificates
+	cross      *nethttp.CrossOriginProtection
+	now        func() time.Time
 }
 
 // New returns a console and registers its own operations with the executor. Run keeps its figures.
@@ -96,7 +98,7 @@ func (c *Console) Routes() []edges.Route {
 		{Pattern: Root, Handler: c.guarded(route{operation: anyRole, do: notFound})},
 	}
 	for _, r := range all {
-		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup})
+		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup || r.pattern == uploadMigration})
 	}
 	return routes
 }

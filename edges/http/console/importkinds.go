@@ -22,6 +22,7 @@ type importKind struct {
 	jobs    string // the path of an import in progress, without its ID
 	audit   string
 	columns []sheet.Column
+	wide    []string // see sheet.Options
 	// parser returns a function that converts the rows of one file. A nil item was merged into an earlier one.
 	parser func(q *request) func(values map[string]string) (item any, err error)
 	// send imports or only checks items, and returns an outcome for each.
@@ -44,14 +45,19 @@ var userImport = &importKind{
 var rosterImport = &importKind{
 	Texts: "importrosters", Path: "rosters/import", Back: "users", jobs: "rosters/import/job/", audit: "roster.import",
 	Example: "user,contact\nanna.berg,omar.said\nanna.berg,lena.voss@DOMAIN",
-	columns: []sheet.Column{sheet.User, sheet.Contact, sheet.Subscription},
+	columns: sheet.RosterColumns, wide: sheet.CiscoOrder,
 	parser: func(q *request) func(map[string]string) (any, error) {
 		domain := q.domain()
+		rosters := sheet.Rosters{Complete: func(name string) (string, error) { return withDomain(name, domain), nil }}
 		return func(v map[string]string) (any, error) {
 			if s := v[sheet.Subscription.Name]; s != "" && s != "both" {
 				return nil, fault.New(fault.BadRequest, "roster.import", s, q.texts.say("importrosters.both", s))
 			}
-			return adminapi.Pair{User: withDomain(v[sheet.User.Name], domain), Contact: withDomain(v[sheet.Contact.Name], domain)}, nil
+			item, err := rosters.Add(v)
+			if item == nil {
+				return nil, err
+			}
+			return (*adminapi.Pair)(item), nil
 		}
 	},
 	send: sendBatch(http.RosterImport, http.RosterImportCheck),
@@ -103,6 +109,9 @@ func sendBatch[T any](write, verify http.Builtin[adminapi.Body[[]T], adminapi.Ou
 	return func(ctx context.Context, x *operation.Executor, _ string, items []any, check bool) ([]adminapi.Outcome, error) {
 		var in adminapi.Body[[]T]
 		for _, item := range items {
+			if extended, ok := item.(*T); ok { // later rows may have been merged into it
+				item = *extended
+			}
 			in.Body = append(in.Body, item.(T))
 		}
 		if check {

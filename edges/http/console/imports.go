@@ -153,7 +153,7 @@ func (q *request) readTable(k *importKind) (*job, error) {
 		return nil, fault.New(fault.BadRequest, k.audit, "", q.texts.say("import.nofile"))
 	}
 	defer file.Close()
-	t, err := sheet.Read(file, head.Filename, sheet.Options{Columns: k.columns, Encoding: q.FormValue("encoding"), NoHeading: q.FormValue("noheading") != "", Form: true})
+	t, err := sheet.Read(file, head.Filename, sheet.Options{Columns: k.columns, Wide: k.wide, Encoding: q.FormValue("encoding"), NoHeading: q.FormValue("noheading") != "", Form: true})
 	if err != nil {
 		return nil, err
 	}

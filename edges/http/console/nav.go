@@ -30,7 +30,7 @@ var navigation = []navSection{
 		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
 		{"import.title", "import", "user.create", nil},
 		{"importrosters.title", "rosters/import", "roster.import", nil},
-		{"feature.user", "features/user", "user.export", []string{"do/user."}},
+		{"feature.user", "migration", "user.import", []string{"features/user", "do/user."}},
 		{"feature.pubsub", "features/pubsub", "pubsub.list", []string{"do/pubsub."}},
 	}},
 	{"messaging", "chat", []navEntry{

@@ -41,7 +41,7 @@ func (o *Operator) ListUsers(ctx context.Context, prefix, after string, limit in
 func (o *Operator) show(u user.User, names map[uint32]string) adminapi.User {
 	a, _ := cluster.AssignmentOf(o.p.State, u.Name)
 	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
-		Created: u.Created, Password: !u.SHA256.IsZero(), Directory: u.SHA256.IsZero() && o.inDirectory(u.Name), Home: names[a.Home], Backup: names[a.Backup]}
+		Created: u.Created, Password: u.HasPassword(), Directory: !u.HasPassword() && o.inDirectory(u.Name), Home: names[a.Home], Backup: names[a.Backup]}
 }
 
 // inDirectory reports whether people of a user's domain may have their passwords in the company's directory.
@@ -226,8 +226,8 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) (adminapi.Done, 
 	return o.change(ctx, user.DeleteEntry(u.Name))
 }
 
-// ImportPairs implements http.Users: each pair becomes mutual contacts by the
-// same four steps that two clients would take, in one record.
+// ImportPairs implements http.Users: each pair becomes contacts by the
+// same steps that two clients would take, in one record.
 func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
 	b := newBatch(len(pairs))
 	for i, p := range pairs {
@@ -240,27 +240,6 @@ func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]ad
 		b.add(i, entries...)
 	}
 	return b.run(ctx, o)
-}
-
-func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair) ([]*log.Entry, error) {
-	u, err := o.find(ctx, p.User)
-	if err != nil {
-		return nil, err
-	}
-	c, err := o.find(ctx, p.Contact)
-	if err != nil {
-		return nil, err
-	}
-	a, b := jid.MustParse(u.Name), jid.MustParse(c.Name)
-	if a == b {
-		return nil, fault.New(fault.BadRequest, "admin.contact", u.Name, "users cannot be their own contact")
-	}
-	ab, _ := roster.Own(o.p.State, a, b)
-	ba, _ := roster.Own(o.p.State, b, a)
-	if ab.Sub == roster.Both && ba.Sub == roster.Both {
-		return nil, fault.New(fault.Conflict, "admin.contact", u.Name, "they are already contacts")
-	}
-	return []*log.Entry{step(a, b, roster.Subscribe), step(b, a, roster.Subscribed), step(b, a, roster.Subscribe), step(a, b, roster.Subscribed)}, nil
 }
 
 // step is one of them. Among contacts each changes nothing, so that a retry does no harm; an import has millions.

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"muster/internal/fault"
+	"muster/internal/migrate"
+	"muster/internal/plural"
+)
+
+// migrate imports another server's export and prints the report.
+func (c *userImportCmd) migrate(a *app, source *migrate.Source) error {
+	if c.Names || c.Problems != "" {
+		return &outcome{usageStatus, "--names and --problems apply only to CSV and Excel files"}
+	}
+	domain := c.Domain
+	im := &migrate.Import{Source: source, Call: a.operate, DryRun: c.DryRun, Domain: func() (_ string, err error) {
+		if domain == "" {
+			if domain, err = a.onlyDomain(); fault.Is(err, fault.BadRequest) {
+				err = &outcome{usageStatus, "an Openfire export names no domain, and the cluster has several: add --domain"}
+			}
+		}
+		return domain, err
+	}}
+	begun := time.Now()
+	err := runWithProgress(a, im, newLine(a, c.Quiet))
+	report, _ := im.Progress()
+	if err != nil && len(report) == 0 {
+		return err
+	}
+	printMigration(a, report, c.DryRun)
+	if err != nil {
+		fmt.Fprintln(a.out, "The import stopped early. Repeat it to continue.")
+		return err
+	}
+	accounts, sum, verb := report.Of(migrate.Accounts), report.Total(), "imported"
+	if c.DryRun {
+		verb = "to be imported"
+	}
+	fmt.Fprintf(a.out, "%s (%s): %s %s, %d already present, %d skipped in %s\n", plural.Count(accounts.Read, "account", "accounts"), source.Format,
+		plural.Count(sum.Imported, "item", "items"), verb, sum.Present, sum.Skipped, time.Since(begun).Round(100*time.Millisecond))
+	if c.DryRun {
+		fmt.Fprintln(a.out, "nothing was written: this was a dry run")
+	}
+	if accounts.Skipped > 0 {
+		return &outcome{partStatus, fmt.Sprintf("%d of %d accounts were skipped", accounts.Skipped, accounts.Read)}
+	}
+	return nil
+}
+
+func runWithProgress(a *app, im *migrate.Import, line *line) error {
+	defer line.end()
+	ended := make(chan error, 1)
+	go func() { ended <- im.Run(a.ctx) }()
+	tick := time.NewTicker(250 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-tick.C:
+			report, percent := im.Progress()
+			line.show(fmt.Sprintf("%d%% read: %d accounts, %d items", percent, report.Of(migrate.Accounts).Read, report.Total().Read))
+		}
+	}
+}
+
+func printMigration(a *app, report migrate.Report, dryRun bool) {
+	imported := "IMPORTED"
+	if dryRun {
+		imported = "TO IMPORT"
+	}
+	t := newTable(a.out, "DATA", "READ", imported, "PRESENT", "SKIPPED")
+	for _, k := range report {
+		t.row(k.Kind.Title(), fmt.Sprint(k.Read), fmt.Sprint(k.Imported), fmt.Sprint(k.Present), fmt.Sprint(k.Skipped))
+	}
+	_ = t.flush() // the summary follows on the same writer
+	printable := func(text string) string {
+		return strings.Map(func(r rune) rune {
+			if unicode.IsControl(r) {
+				return ' '
+			}
+			return r
+		}, text)
+	}
+	for _, k := range report {
+		for _, r := range k.Reasons {
+			fmt.Fprintf(a.out, "%s, %d skipped: %s\n  for example %s\n", k.Kind.Title(), r.Count, printable(r.Text), printable(strings.Join(r.Examples, ", ")))
+		}
+	}
+}

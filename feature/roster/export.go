@@ -1,0 +1,64 @@
+package roster
+
+import (
+	"context"
+
+	"muster/feature/roster/state"
+	"muster/fsm/user"
+	"muster/internal/jid"
+)
+
+// exportRows is the number of rows after which a page of roster.export ends, at the next user.
+const exportRows = 5000
+
+// ExportQuery is the input of roster.export.
+type ExportQuery struct {
+	Prefix string `json:"prefix" help:"Only users whose JID has this prefix."`
+	After  string `json:"after" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
+}
+
+// Exported is a page of roster.export.
+type Exported struct {
+	Rows []ExportRow `json:"rows"`
+	Next string      `json:"next"` // "" on the last page
+}
+
+// ExportRow is a row of a Cisco IM and Presence contact list: one contact in one group.
+type ExportRow struct {
+	User          string `json:"user_id"`
+	UserDomain    string `json:"user_domain"`
+	Contact       string `json:"contact_id"`
+	ContactDomain string `json:"contact_domain"`
+	Nickname      string `json:"nickname"`
+	Group         string `json:"group_name"`
+}
+
+func (f *Feature) export(_ context.Context, q *ExportQuery) (*Exported, error) {
+	r, out := f.reg.Router().State(), &Exported{Rows: []ExportRow{}}
+	var owners []string
+	user.Scan(r, q.Prefix, q.After, func(u user.User) bool {
+		owners = append(owners, u.Name)
+		return len(owners) <= exportRows
+	})
+	for i, name := range owners {
+		if len(out.Rows) >= exportRows || i == exportRows {
+			out.Next = name
+			break
+		}
+		owner := jid.MustParse(name)
+		for _, item := range state.OwnItems(r, owner) {
+			// The format has no subscription column, so an import would subscribe the user to a mere watcher.
+			watcher := item.Sub == state.From && !item.Ask && item.Name == "" && len(item.Groups) == 0
+			if watcher || item.Contact.Local == "" {
+				continue
+			}
+			if len(item.Groups) == 0 {
+				item.Groups = []string{""}
+			}
+			for _, group := range item.Groups {
+				out.Rows = append(out.Rows, ExportRow{jid.Unescape(owner.Local), owner.Domain, jid.Unescape(item.Contact.Local), item.Contact.Domain, item.Name, group})
+			}
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,146 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"strconv"
+	"strings"
+
+	message "muster/feature/message/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/auth"
+	"muster/internal/fault"
+	"muster/internal/migrate"
+	"muster/internal/scram"
+	"muster/router/stanza"
+)
+
+// account creates the account unless it exists. It is counted in a piece that creates it or has nothing else.
+func (im *imported) account(ctx context.Context, password string) error {
+	keys := im.el.All(nsScram, "scram-credentials")
+	secret := item{kind: migrate.Passwords, what: "credentials"}
+	if u, ok := user.Get(im.r, im.who.String()); ok {
+		if im.onlyAccount() {
+			im.out.Kinds.Have(migrate.Accounts)
+		}
+		if given := password != "" || len(keys) > 0; given && u.HasPassword() {
+			im.out.Kinds.Have(migrate.Passwords)
+		} else if given {
+			im.skip(secret, "the account exists without a local password, as for LDAP authentication")
+		}
+		return nil
+	}
+	if !config.IsDomain(im.r, im.who.Domain) {
+		return fault.New(fault.BadRequest, "user.import", im.who.String(), im.who.Domain+" is not a domain of this cluster: add it with `muster domain add` and import again")
+	}
+	u := im.newUser()
+	unusable := setPassword(&u, password, keys)
+	if !im.dryRun {
+		if err := im.create(ctx, u); fault.Is(err, fault.Conflict) {
+			return im.account(ctx, password) // created meanwhile
+		} else if err != nil {
+			return err
+		}
+	} else if !im.onlyAccount() && password == "" && len(keys) == 0 {
+		return nil // a later piece of an account that the dry run has counted
+	}
+	im.out.Created = true
+	im.out.Kinds.Import(migrate.Accounts)
+	if u.HasPassword() {
+		im.out.Kinds.Import(migrate.Passwords)
+	} else if unusable != nil {
+		im.skip(secret, unusable.Error()+": set a new password")
+	}
+	return nil
+}
+
+func (im *imported) onlyAccount() bool {
+	return len(im.el.Elements()) == len(im.el.All(nsScram, "scram-credentials"))+len(im.el.All(migrate.NSAccount, "account"))
+}
+
+func (im *imported) newUser() user.User {
+	u := user.User{Name: im.who.String(), IM: true, Presence: true}
+	if el := im.el.Find(migrate.NSAccount, "account"); el != nil {
+		u.IM, u.DisplayName = el.Attr("disabled") != "true", displayName(el.Attr("name"))
+		if email := strings.TrimSpace(el.Attr("email")); len(email) <= user.MaxEmail {
+			u.Email = email
+		}
+	}
+	return u
+}
+
+// displayName returns "" for a name that is too long.
+func displayName(name string) string {
+	if name = strings.TrimSpace(name); len(name) <= user.MaxDisplayName {
+		return name
+	}
+	return ""
+}
+
+func (im *imported) create(ctx context.Context, u user.User) error {
+	had := uint64(0)
+	if im.f.r.MessageLog() != nil {
+		had = message.Last(im.f.r.Messages())
+	}
+	if err := im.f.r.Propose(ctx, user.CreateEntry(u)); err != nil {
+		return err
+	}
+	return im.afresh(ctx, had)
+}
+
+// setPassword gives a user what is usable of the exported credentials, and returns why anything is not.
+// The password policy does not apply: these are no new passwords.
+func setPassword(u *user.User, password string, keys []*stanza.Element) (unusable error) {
+	if password != "" {
+		v256, v1, err := auth.Policy{}.Verifiers(password, scram.MinIterations)
+		if err == nil {
+			u.SHA256, u.SHA1 = v256, v1
+			return nil
+		}
+		unusable = errors.New(fault.Public(err))
+	}
+	for _, el := range keys {
+		switch v, err := credentials(el); {
+		case err != nil:
+			unusable = cmp.Or(unusable, err)
+		case el.Attr("mechanism") == "SCRAM-SHA-256":
+			u.SHA256 = v
+		default:
+			u.SHA1 = v
+		}
+	}
+	return unusable
+}
+
+// keySizes are the lengths of a mechanism's keys, in bytes.
+var keySizes = map[string]int{"SCRAM-SHA-1": 20, "SCRAM-SHA-256": 32}
+
+// The salt lengths that package user stores, in bytes.
+const minSalt, maxSalt = 8, 64
+
+func credentials(el *stanza.Element) (v user.Verifier, err error) {
+	size, ok := keySizes[el.Attr("mechanism")]
+	if !ok {
+		return v, errors.New("only SCRAM-SHA-1 and SCRAM-SHA-256 credentials can be imported")
+	}
+	if v.Iterations, err = strconv.Atoi(strings.TrimSpace(el.Find(nsScram, "iter-count").Text())); err != nil || v.Iterations < scram.MinIterations || v.Iterations > scram.MaxIterations {
+		return v, errors.New("the SCRAM iteration count is not between 4096 and 10000000")
+	}
+	key := func(name string) []byte {
+		b, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(el.Find(nsScram, name).Text()))
+		return b
+	}
+	v.Salt, v.ServerKey, v.StoredKey = key("salt"), key("server-key"), key("stored-key")
+	if len(v.StoredKey) != size { // ejabberd encodes them twice
+		for _, k := range []*[]byte{&v.Salt, &v.ServerKey, &v.StoredKey} {
+			*k, _ = base64.StdEncoding.DecodeString(string(*k))
+		}
+	}
+	if len(v.StoredKey) != size || len(v.ServerKey) != size || len(v.Salt) < minSalt || len(v.Salt) > maxSalt {
+		return v, errors.New("the keys for " + el.Attr("mechanism") + " are incomplete")
+	}
+	return v, nil
+}

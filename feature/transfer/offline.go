@@ -1,0 +1,101 @@
+package transfer
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/internal/migrate"
+	"muster/router/stanza"
+)
+
+// letterKey identifies an offline message by its content and the second of its delay stamp. The second is 0 without a stamp.
+type letterKey struct {
+	content [32]byte
+	second  int64
+}
+
+// offline is what a piece knows about offline messages.
+type offline struct {
+	queued map[letterKey]bool // in the account's inbox; nil: not read yet
+	seen   map[letterKey]int  // in this piece
+}
+
+func keyOf(p *stanza.Packet) letterKey {
+	k := letterKey{content: sha256.Sum256(p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSDelay }).AppendTo(nil))}
+	if ch, ok := p.Child(stanza.NSDelay, "delay"); ok {
+		if at, err := time.Parse(time.RFC3339Nano, p.Element(ch).Attr("stamp")); err == nil {
+			k.second = at.Unix()
+		}
+	}
+	return k
+}
+
+// origin names the nth message with this key in the message log. Earlier releases used the form without a stamp for all.
+func (k letterKey) origin(n int) message.Origin {
+	if k.second == 0 && n == 0 {
+		return message.Origin{ID: fmt.Sprintf("import-%x", k.content)}
+	}
+	return message.Origin{ID: fmt.Sprintf("import-%x-%d-%d", k.content, k.second, n)}
+}
+
+// wasOffline reports whether a message was imported as an offline message with a stamp in one of those seconds.
+func (im *imported) wasOffline(p *stanza.Packet, content [32]byte, seconds ...int64) bool {
+	for _, second := range seconds {
+		if _, ok := message.ByOrigin(im.f.r.Messages(), p.From.Bare().String(), letterKey{content, second}.origin(0)); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// letter queues an offline message for delivery at the next login.
+func (im *imported) letter(el *stanza.Element) {
+	p, err := stanza.ParsePacket(asClient(el).Append(nil))
+	if err != nil || p.Kind != stanza.KindMessage || p.From.IsZero() || im.f.r.MessageLog() == nil {
+		im.skip(item{kind: migrate.Offline, what: "an offline message"}, "it is not a valid message with a sender")
+		return
+	}
+	if p.To.Bare() != im.who {
+		p.To = im.who
+	}
+	p = ownedBy(p, im.who)
+	im.readInbox()
+	key := keyOf(p)
+	origin := key.origin(im.offline.seen[key])
+	im.offline.seen[key]++
+	it, ok := im.fresh(migrate.Offline, "an offline message", []byte(origin.ID))
+	if !ok {
+		return
+	}
+	if _, known := message.ByOrigin(im.f.r.Messages(), p.From.Bare().String(), origin); known || im.offline.queued[key] || key.second != 0 && im.wasOffline(p, key.content, 0) {
+		im.add(it)
+		return
+	}
+	var ids [16]byte
+	_, _ = rand.Read(ids[:]) // never fails
+	it.entries = append(it.entries, message.PutEntry(message.Put{From: p.From.Bare().String(), To: im.who.String(), XML: p.AppendTo(nil), KeepReceived: true,
+		Origin: origin, Limit: partMessages * 100, SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
+	im.letters = append(im.letters, it)
+}
+
+// readInbox lets an account's own export be imported without duplicates.
+func (im *imported) readInbox() {
+	if im.offline.queued != nil {
+		return
+	}
+	im.offline = offline{map[letterKey]bool{}, map[letterKey]int{}}
+	for _, n := range message.OwnInbox(im.r, im.f.r.Messages(), im.who.String()) {
+		m, _ := message.ByNumber(im.f.r.Messages(), n)
+		if p, err := stanza.ParsePacket(m.XML); err == nil {
+			key := keyOf(p)
+			if key.second == 0 {
+				key.second = m.Time.Unix() // as the export stamps it
+			}
+			im.offline.queued[key] = true
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	message "muster/feature/message/state"
+	rooms "muster/feature/rooms/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/migrate"
+	"muster/router/stanza"
+)
+
+// roomHistorySince is the cluster version whose nodes delete imported messages together with their room.
+const roomHistorySince = 5
+
+// Rooms is what an import needs of the MUC service.
+type Rooms interface {
+	// Serves reports whether a JID names a room of this cluster.
+	Serves(room jid.JID) bool
+	// Create creates a persistent room.
+	Create(ctx context.Context, ch rooms.Change) error
+	// AsArchived returns a message as the room would have archived it. author is zero if it is unknown.
+	AsArchived(room, author jid.JID, p *stanza.Packet) *stanza.Packet
+}
+
+// RoomPiece is a part of a room that comes from another server.
+type RoomPiece struct {
+	Room       string `json:"room" arg:"" help:"JID of the room."`
+	Definition string `json:"definition" secret:"" help:"The room's configuration, subject and affiliations as a JSON object. Empty: only add history to an existing room."`
+	XML        string `json:"xml" secret:"" help:"The room's message history as an XEP-0227 <archive> element."`
+}
+
+func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Taken, error) {
+	room, err := jid.Parse(in.Room)
+	if err != nil || !room.IsBare() || f.r.MessageLog() == nil || !f.rooms.Serves(room) {
+		return nil, fault.New(fault.BadRequest, "room.migrate", in.Room, "the room's JID is not in a MUC domain of this cluster: add the service's name to rooms.names and import again")
+	}
+	im, err := f.newImport(room, in.XML, dryRun)
+	if err != nil {
+		return nil, err
+	}
+	if in.Definition != "" {
+		var definition migrate.Room
+		if err := json.Unmarshal([]byte(in.Definition), &definition); err != nil {
+			return nil, fault.New(fault.BadRequest, "room.migrate", in.Room, "the definition is not a valid JSON object for a room")
+		}
+		if err := im.room(ctx, &definition); err != nil {
+			return nil, err
+		}
+	} else if _, exists := rooms.Get(im.r, room); !exists && !dryRun {
+		return nil, fault.New(fault.BadRequest, "room.migrate", in.Room, "there is no such room")
+	}
+	for _, result := range im.el.Find(nsArchive, "archive").Elements() {
+		im.said(result)
+	}
+	return im.write(ctx)
+}
+
+// room creates a room with all its affiliations in one entry. An existing room stays as it is.
+func (im *imported) room(ctx context.Context, d *migrate.Room) error {
+	people := im.affiliations(d.Affiliations)
+	if have, exists := rooms.Get(im.r, im.who); exists {
+		return im.compareRoom(have, people)
+	}
+	ch := rooms.Change{Room: im.who, People: people, Config: &rooms.Config{Persistent: true, Name: cut(d.Name, rooms.MaxName), Description: cut(d.Description, rooms.MaxText),
+		Lang: d.Lang, Password: d.Password, Hidden: d.Hidden, MembersOnly: d.MembersOnly, Moderated: d.Moderated, Anonymous: d.Anonymous,
+		OpenSubject: d.OpenSubject, OpenInvites: d.OpenInvites, Unlogged: d.NoArchive, MaxOccupants: d.MaxOccupants,
+		PrivateMessages: uint32(max(0, slices.Index([]string{"anyone", "participants", "moderators", "none"}, d.PrivateMessages)))}}
+	if d.Subject != "" {
+		if ch.Subject = (&rooms.Subject{Text: cut(d.Subject, rooms.MaxText), Nick: cut(d.SubjectNick, rooms.MaxName), Time: d.SubjectTime}); d.SubjectTime.IsZero() {
+			ch.Subject.Time = time.Now()
+		}
+	}
+	if card, err := stanza.ParseElement([]byte(d.VCard)); err == nil && card.Space == stanza.NSVCard && len(card.Append(nil)) <= rooms.MaxAvatar {
+		ch.Avatar = card.Append(nil)
+	} else if d.VCard != "" {
+		im.skip(item{kind: migrate.VCards, what: "room avatar"}, "it is invalid or larger than 256 KiB")
+	}
+	if !im.dryRun {
+		if err := im.f.rooms.Create(ctx, ch); err != nil {
+			return err
+		}
+	}
+	im.out.Created = true
+	im.out.Kinds.Import(migrate.Rooms)
+	im.out.Kinds.Add(migrate.Tally{Kind: migrate.Affiliations, Imported: len(people)})
+	return nil
+}
+
+// compareRoom counts an existing room as present if it is the exported one. Another room must not get its history.
+func (im *imported) compareRoom(have rooms.Room, people []rooms.Person) error {
+	same := func(p rooms.Person) bool {
+		return rooms.PersonOf(im.r, im.who, jid.MustParse(p.JID)).Affiliation == p.Affiliation
+	}
+	owners := slices.DeleteFunc(slices.Clone(people), func(p rooms.Person) bool { return p.Affiliation != rooms.Owner })
+	if !slices.ContainsFunc(owners, same) && len(owners)+have.Owners > 0 {
+		return fault.New(fault.Conflict, "room.migrate", im.who.String(), "a room with this JID and other owners exists: destroy it and import again")
+	}
+	im.out.Kinds.Have(migrate.Rooms)
+	for _, p := range people {
+		if same(p) {
+			im.out.Kinds.Have(migrate.Affiliations)
+		} else {
+			im.skip(item{kind: migrate.Affiliations, what: p.JID}, "the room exists, and its affiliations are retained")
+		}
+	}
+	return nil
+}
+
+// affiliations returns the valid ones. A JID without an account gets no rights, which a later account of that name would inherit.
+func (im *imported) affiliations(all []migrate.Affiliation) (people []rooms.Person) {
+	reserved := map[string]bool{"": true}
+	for _, a := range all {
+		it := item{kind: migrate.Affiliations, what: a.JID}
+		who, err := jid.Parse(a.JID)
+		switch is, known := rooms.ParseAffiliation(a.Affiliation); {
+		case err != nil || !known || is == rooms.None || who.Local == "" && is > rooms.Member:
+			im.skip(it, "invalid JID or affiliation")
+		case is != rooms.Outcast && im.absent(who.Bare()):
+			im.skip(it, noAccount)
+		case len(people) == rooms.MaxAffiliations:
+			im.skip(it, "the room has too many affiliations")
+		default:
+			p := rooms.Person{JID: who.Bare().String(), Affiliation: is, Reason: cut(a.Reason, rooms.MaxText)}
+			if nick, err := jid.New(im.who.Local, im.who.Domain, a.Nick); err == nil && !reserved[nick.Resource] {
+				p.Nick, reserved[nick.Resource] = nick.Resource, true
+			}
+			people = append(people, p)
+		}
+	}
+	return people
+}
+
+// cut shortens a text to a number of bytes.
+func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }
+
+// said imports a message of a room's history. Its author's real JID is in a muc#user element, as in XEP-0313 section 6.1.2.
+func (im *imported) said(result *stanza.Element) {
+	it := item{kind: migrate.RoomMessages, what: "a room message"}
+	if !im.hasArchives(it, roomHistorySince) {
+		return
+	}
+	p, at, why := readForwarded(result.Find(stanza.NSForward, "forwarded"))
+	if why == "" && (p.From.Bare() != im.who || p.Type != stanza.TypeGroupchat) {
+		why = "it is not a groupchat message of this room"
+	}
+	if why != "" {
+		im.skip(it, why)
+		return
+	}
+	past := message.Past{Owner: im.who.String(), Other: im.who.String(), Time: at}
+	var author jid.JID
+	for _, ch := range p.Children { // the last one is the server's; an earlier one may be forged
+		if ch.Space != stanza.NSMUCUser {
+			continue
+		}
+		if el := p.Element(ch).Find(stanza.NSMUCUser, "item"); el != nil {
+			if j, err := jid.Parse(el.Attr("jid")); err == nil {
+				author, past.Other = j.Bare(), j.Bare().String()
+			}
+		}
+	}
+	past.XML = im.f.rooms.AsArchived(im.who, author, p).AppendTo(nil)
+	if past.ID = result.Attr("id"); message.NumberOf(past.ID) != 0 { // sessions would order live messages by it
+		past.ID = another(past)
+	}
+	im.keep(it, past)
+}

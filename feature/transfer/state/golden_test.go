@@ -1,0 +1,15 @@
+package state_test
+
+import (
+	"testing"
+
+	"muster/feature/transfer/state"
+	"muster/fsm"
+	"muster/fsm/goldentest"
+)
+
+func TestGolden(t *testing.T) {
+	goldentest.Control(t, []fsm.Module{state.Module()},
+		goldentest.Record(state.RecordEntry(goldentest.Alice, []uint64{7, 3, 7})),
+	)
+}

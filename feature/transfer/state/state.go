@@ -1,0 +1,70 @@
+// Package state records fingerprints of the items that were imported into each account, so that a repeated import
+// does not restore what the user has removed or changed since.
+//
+// Callers: the transfer feature proposes and reads. Invariant: only users have a row, and it is deleted with them.
+package state
+
+import (
+	"slices"
+
+	"muster/feature/transfer/state/transferpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// Since is the cluster version that records imported items.
+const Since = 5
+
+// MaxItems is how many fingerprints are stored per account (800 KB). Further items are not recorded.
+const MaxItems = 100_000
+
+var imported = fsm.NewTable("transfer.imported").Since(Since) // user → RecordRow
+
+// Module returns the module of import records.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/transfer/state",
+		Tables:      []*fsm.Table{imported},
+		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: record},
+		UserDeleted: deleteUser,
+	}
+}
+
+// RecordEntry adds fingerprints to a user's record. Fault: NotFound.
+func RecordEntry(u jid.JID, items []uint64) *log.Entry {
+	return log.New(log.ImportRecord, &transferpb.Record{User: u.Bare().String(), Items: items})
+}
+
+// Imported returns a user's fingerprints in ascending order.
+func Imported(r fsm.Reader, u jid.JID) []uint64 {
+	var row transferpb.RecordRow
+	fsm.Load(r, imported, []byte(u.Bare().String()), &row)
+	return row.Items
+}
+
+func record(tx *fsm.Tx, e *log.Entry) error {
+	var body transferpb.Record
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if !user.Exists(tx, body.User) {
+		return fault.New(fault.NotFound, "import.record", body.User, "there is no such user")
+	}
+	var row transferpb.RecordRow
+	fsm.Load(tx, imported, []byte(body.User), &row)
+	row.Items = append(row.Items, body.Items[:min(len(body.Items), MaxItems-len(row.Items))]...)
+	slices.Sort(row.Items)
+	row.Items = slices.Compact(row.Items)
+	tx.Save(imported, []byte(body.User), &row)
+	return nil
+}
+
+func deleteUser(tx *fsm.Tx, name string) error {
+	if _, ok := tx.Get(imported, []byte(name)); ok {
+		tx.Delete(imported, []byte(name))
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package migrate
+
+import (
+	"bufio"
+	"encoding/xml"
+	"errors"
+	"io"
+	"strings"
+
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// maxNested is the deepest nesting of an XML file that is read at all.
+const maxNested = 10_000
+
+// xmlFile reads XML in bounded memory.
+type xmlFile struct {
+	d      *xml.Decoder
+	in     io.Reader
+	budget int // bytes that the current token may still read
+	depth  int
+}
+
+func newXMLFile(r io.Reader) *xmlFile {
+	f := &xmlFile{in: transform.NewReader(r, unicode.BOMOverride(transform.Nop))}
+	f.d = xml.NewDecoder(bufio.NewReaderSize(f, 64<<10))
+	f.d.CharsetReader = func(name string, in io.Reader) (io.Reader, error) {
+		if strings.HasPrefix(strings.ToLower(name), "utf-16") { // converted above
+			return in, nil
+		}
+		encoding, err := htmlindex.Get(name)
+		if err != nil {
+			return nil, err
+		}
+		return encoding.NewDecoder().Reader(in), nil
+	}
+	return f
+}
+
+// Read implements io.Reader for the decoder.
+func (f *xmlFile) Read(b []byte) (int, error) {
+	if f.budget <= 0 {
+		return 0, errors.New("it has a tag or a text that is larger than 16 MiB")
+	}
+	n, err := f.in.Read(b)
+	f.budget -= n
+	return n, err
+}
+
+func (f *xmlFile) token() (xml.Token, error) {
+	f.budget = maxRecord
+	token, err := f.d.Token()
+	switch token.(type) {
+	case xml.StartElement:
+		if f.depth++; f.depth > maxNested {
+			return nil, errTooDeep
+		}
+	case xml.EndElement:
+		f.depth--
+	}
+	return token, err
+}
+
+// child returns the next child of the current element; nil at its end, or at the end of the file.
+func (f *xmlFile) child() (*xml.StartElement, error) {
+	for {
+		token, err := f.token()
+		if err == io.EOF {
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+		switch t := token.(type) {
+		case xml.StartElement:
+			return &t, nil
+		case xml.EndElement:
+			return nil, nil
+		}
+	}
+}
+
+// each calls visit for the children of the current element, and skips what visit leaves unread of each.
+func (f *xmlFile) each(visit func(*xml.StartElement) error) error {
+	for level := f.depth; ; {
+		el, err := f.child()
+		if el == nil {
+			return err
+		}
+		for err = visit(el); err == nil && f.depth > level; {
+			_, err = f.token()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// text returns the character data of the current element, cut off behind maxElement.
+func (f *xmlFile) text() (string, error) {
+	var b strings.Builder
+	for level := f.depth; f.depth >= level; {
+		token, err := f.token()
+		if err != nil {
+			return "", err
+		}
+		if t, ok := token.(xml.CharData); ok && b.Len() <= maxElement {
+			b.Write(t)
+		}
+	}
+	return b.String(), nil
+}
+
+// copy returns the current element with its namespace. refusal is set if it exceeds a limit; err if the file cannot be read on.
+func (f *xmlFile) copy(start *xml.StartElement) (element string, refusal, err error) {
+	var b strings.Builder
+	scopes := []string{"?"}
+	for token := xml.Token(*start); ; {
+		switch t := token.(type) {
+		case xml.StartElement:
+			writeStart(&b, t, scopes[len(scopes)-1])
+			scopes = append(scopes, t.Name.Space)
+		case xml.CharData:
+			_ = xml.EscapeText(&b, t) // a Builder takes all
+		case xml.EndElement:
+			b.WriteString("</" + t.Name.Local + ">")
+			if scopes = scopes[:len(scopes)-1]; len(scopes) == 1 {
+				return b.String(), nil, nil
+			}
+		}
+		if b.Len() > maxElement {
+			return "", errTooLarge, nil
+		} else if len(scopes) > maxElementDepth {
+			return "", errTooDeep, nil
+		}
+		if token, err = f.token(); err != nil {
+			return "", nil, err
+		}
+	}
+}
+
+func writeStart(b *strings.Builder, t xml.StartElement, scope string) {
+	b.WriteString("<" + t.Name.Local)
+	if t.Name.Space != scope {
+		b.WriteString(" xmlns='" + Escape(strings.Replace(t.Name.Space, nsPIEOld, nsPIE, 1)) + "'")
+	}
+	for _, a := range t.Attr {
+		switch a.Name.Space {
+		case "":
+			if a.Name.Local != "xmlns" {
+				b.WriteString(" " + a.Name.Local + "='" + Escape(a.Value) + "'")
+			}
+		case "xml", "http://www.w3.org/XML/1998/namespace":
+			b.WriteString(" xml:" + a.Name.Local + "='" + Escape(a.Value) + "'")
+		}
+	}
+	b.WriteString(">")
+}
+
+func attr(start *xml.StartElement, name string) string {
+	for _, a := range start.Attr {
+		if a.Name.Local == name && a.Name.Space == "" {
+			return a.Value
+		}
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package sheet
+
+import (
+	"slices"
+	"strings"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+// The further columns of a Cisco IM and Presence contact list export.
+var (
+	UserDomain    = Column{Name: "user domain", Words: "user domain"}
+	ContactDomain = Column{Name: "contact domain", Words: "contact domain"}
+	Nickname      = Column{Name: "nickname", Free: true, Words: "nickname, nick, alias"}
+	Group         = Column{Name: "group", Free: true, Words: "group name, group"}
+	state         = Column{Name: "state", Words: "state"} // a seventh column that is not used
+)
+
+// RosterColumns are the columns of a roster import.
+var RosterColumns = []Column{User, Contact, Subscription, UserDomain, ContactDomain, Nickname, Group, state}
+
+// CiscoOrder is the column order of a Cisco contact list export, for Options.Wide.
+var CiscoOrder = []string{User.Name, UserDomain.Name, Contact.Name, ContactDomain.Name, Nickname.Name, Group.Name, state.Name}
+
+// CiscoHeader is the header row of a Cisco contact list export.
+var CiscoHeader = []string{"User ID", "User Domain", "Contact ID", "Contact Domain", "Nickname", "Group Name"}
+
+// RosterItem is a contact in a user's roster.
+type RosterItem struct {
+	User, Contact string
+	Name          string
+	Groups        []string
+	OneWay        bool // the user subscribes to the contact only, as in Cisco's contact lists
+}
+
+// Rosters converts the rows of one roster import.
+type Rosters struct {
+	Complete func(name string) (string, error) // adds the default domain to a name without one
+
+	items map[[2]string]*RosterItem
+}
+
+// Add returns a row's item. A Cisco contact list has one row per group: later rows extend the first one's item and return nil.
+func (r *Rosters) Add(v map[string]string) (*RosterItem, error) {
+	if s := v[Subscription.Name]; s != "" && s != "both" {
+		return nil, fault.New(fault.BadRequest, "roster.import", s, "the subscription is "+s+", but must be both")
+	}
+	owner, err := r.address(v[User.Name], v[UserDomain.Name])
+	if err != nil {
+		return nil, err
+	}
+	contact, err := r.address(v[Contact.Name], v[ContactDomain.Name])
+	if err != nil {
+		return nil, err
+	}
+	item := &RosterItem{User: owner, Contact: contact, OneWay: v[UserDomain.Name]+v[ContactDomain.Name] != "" && v[Subscription.Name] == ""}
+	key := [2]string{strings.ToLower(owner), strings.ToLower(contact)}
+	first, merged := r.items[key]
+	if merged {
+		item = first
+	} else if item.OneWay || v[Group.Name] != "" {
+		if r.items == nil {
+			r.items = map[[2]string]*RosterItem{}
+		}
+		r.items[key] = item
+	}
+	if item.Name == "" {
+		item.Name = unquoted(v[Nickname.Name])
+	}
+	if g := unquoted(v[Group.Name]); g != "" && !slices.Contains(item.Groups, g) {
+		item.Groups = append(item.Groups, g)
+	}
+	if merged {
+		return nil, nil
+	}
+	return item, nil
+}
+
+// address joins an ID and its domain. Cisco's IDs may contain an @ or a space, which a JID escapes (XEP-0106).
+func (r *Rosters) address(id, domain string) (string, error) {
+	if domain == "" {
+		return r.Complete(id)
+	}
+	if id = unquoted(id); jid.Unescape(id) == id {
+		id = jid.Escape(id)
+	}
+	return id + "@" + domain, nil
+}
+
+// unquoted removes the apostrophe that keeps spreadsheets from evaluating an exported cell as a formula.
+func unquoted(cell string) string {
+	if len(cell) > 1 && cell[0] == '\'' && strings.ContainsRune("=+-@", rune(cell[1])) {
+		return cell[1:]
+	}
+	return cell
+}
