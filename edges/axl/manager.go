@@ -51,6 +51,9 @@ func (m *Manager) Config() outside.Config {
 	return outside.Config{Servers: servers, Credentials: a.User + "\x00" + secret}
 }
 
+// Resume is outside.System.Resume for this CUCM cluster.
+func (m *Manager) Resume() { m.system.Resume() }
+
 // Polling is outside.System.Polling for this CUCM cluster.
 func (m *Manager) Polling() (stop func()) { return m.system.Polling() }
 

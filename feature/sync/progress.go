@@ -128,6 +128,9 @@ func (f *Feature) wakeUp(everything bool) []byte {
 		return nil
 	}
 	for _, one := range f.running { // order: each by itself
+		if everything { // an administrator asked, so rejected credentials get one more attempt
+			f.cm.Resume(one.name)
+		}
 		one.mu.Lock()
 		one.everything = one.everything || everything
 		one.mu.Unlock()

@@ -55,6 +55,8 @@ func TestTransport(t *testing.T) {
 	var requests atomic.Int32
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch requests.Add(1); {
+		case r.Header.Get("Proxy-Authorization") == "Basic "+base64.StdEncoding.EncodeToString([]byte("muster:tiny")):
+			w.WriteHeader(http.StatusUnauthorized)
 		case r.Header.Get("Proxy-Authorization") != "Basic "+base64.StdEncoding.EncodeToString([]byte("muster:p@ss")):
 			w.WriteHeader(http.StatusProxyAuthRequired)
 		case r.Method != http.MethodConnect:
@@ -84,6 +86,7 @@ func TestTransport(t *testing.T) {
 		{"no proxy", Proxy{}, origin.URL, "origin", 0},
 		{"wrong password", Proxy{URL: proxy.URL, User: "muster", Password: "wrong"}, origin.URL, "407", 1},
 		{"the same again", Proxy{URL: proxy.URL, User: "muster", Password: "wrong"}, origin.URL, "suspended", 0},
+		{"401 instead of 407", Proxy{URL: proxy.URL, User: "muster", Password: "tiny"}, origin.URL, "authentication failed", 1},
 		{"no password, plain HTTP", Proxy{URL: proxy.URL}, "http://origin.test", "407", 1},
 		{"CONNECT", right, origin.URL, "origin", 1},
 		{"plain HTTP", right, "http://origin.test", "forwarded", 1},

@@ -89,7 +89,7 @@ func (s *System) config() (c Config, fingerprint string) {
 	defer s.mu.Unlock()
 	if fingerprint != s.fingerprint || !slices.Equal(c.Servers, s.names) {
 		old := s.servers
-		s.names = slices.Clone(c.Servers)
+		s.names, s.refusal = slices.Clone(c.Servers), failure{}
 		s.fingerprint, s.servers, s.accepted, s.waiting, s.last = fingerprint, map[string]*server{}, false, time.Time{}, failure{}
 		for _, name := range c.Servers {
 			s.servers[name] = &server{probe: make(chan struct{}, 1)}

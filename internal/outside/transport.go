@@ -49,9 +49,14 @@ type proxyRefusal struct {
 	destination string
 }
 
+// rejected reports whether authentication failed. Tinyproxy answers a wrong password with 401.
+func (r *proxyRefusal) rejected() bool {
+	return r.status == http.StatusProxyAuthRequired || r.status == http.StatusUnauthorized
+}
+
 func (r *proxyRefusal) Error() string {
-	if r.status == http.StatusProxyAuthRequired {
-		return "authentication failed (HTTP status 407): check outbound.proxy_user, and set the password with muster integration proxy-password"
+	if r.rejected() {
+		return fmt.Sprintf("authentication failed (HTTP status %d): check outbound.proxy_user, and set the password with muster integration proxy-password", r.status)
 	}
 	return fmt.Sprintf("HTTP status %d for CONNECT %s: allow it at the proxy, or add it to outbound.proxy_bypass", r.status, r.destination)
 }
@@ -68,7 +73,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		err  error
 		sent bool
 	)
-	proxyErr := t.hub.proxy.Try(r.Context(), via.Host, func(ctx context.Context, _ string) error {
+	ctx := context.WithValue(r.Context(), anonymousKey{}, nil) // a request without credentials of its own still uses the proxy's
+	proxyErr := t.hub.proxy.Try(ctx, via.Host, func(ctx context.Context, _ string) error {
 		sent = true
 		res, err = t.Transport.RoundTrip(r.WithContext(context.WithValue(ctx, viaKey{}, via)))
 		if err == nil && res.StatusCode == http.StatusProxyAuthRequired && r.URL.Scheme == "http" {
@@ -88,7 +94,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // proxyFailure classifies a request's error from the proxy's point of view.
 func proxyFailure(err error) error {
-	if refusal, ok := errors.AsType[*proxyRefusal](err); ok && refusal.status == http.StatusProxyAuthRequired {
+	if refusal, ok := errors.AsType[*proxyRefusal](err); ok && refusal.rejected() {
 		return Rejected.Mark(err)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "proxyconnect" {

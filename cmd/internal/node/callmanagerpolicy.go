@@ -40,3 +40,10 @@ func (p phoneSystem) Polling(name string) (stop func()) {
 	}
 	return func() {}
 }
+
+// Resume implements callmanager.CallManager.
+func (p phoneSystem) Resume(name string) {
+	if m := p.saved(name); m != nil {
+		p.track(name, m).Resume()
+	}
+}
