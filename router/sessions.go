@@ -32,6 +32,7 @@ type (
 	Taken         = session.Taken
 	Marked        = session.Marked
 	PlaceOrder    = session.PlaceOrder
+	Position      = session.Position
 )
 
 // BindRequest asks for a session.

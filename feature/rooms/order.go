@@ -93,39 +93,46 @@ func (f *Feature) knows(j jid.JID) bool {
 }
 
 // Follow implements router.PlaceOrder.
-func (f *Feature) Follow(s *router.Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up uint64) {
-	room := p.From.Bare()
-	if f.recall(p).again { // asked for, also by one that had it
-		return nil, true, false, max(sent, n)
+func (f *Feature) Follow(s *router.Session, sent router.Position, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up router.Position) {
+	room, next := p.From.Bare(), router.Position{Number: n}
+	again := f.recall(p).again // asked for, also by one that had it
+	switch {
+	case n <= sent.Number:
+		return nil, again, false, sent
+	case again:
+		return nil, true, false, router.Position{Number: n, History: true}
+	case p.Stamp != nil && sent.Number != 0 && p.Stamp.Previous <= sent.Number:
+		return nil, true, false, next
 	}
-	if n <= sent {
-		return nil, false, false, sent
-	}
-	if p.Stamp != nil && sent != 0 && p.Stamp.Previous <= sent {
-		return nil, true, false, n
-	}
-	after := sent
+	var after uint64
 	switch m, ok := parseMark(s.Mark(markKey(room))); {
-	case sent != 0:
-		if ok && m.how == certain { // the join history omits some messages
-			after = max(sent, min(m.since, n-1))
-		}
+	case sent.Number != 0:
+		after = gapStart(sent, m, n)
 	case !ok || m.how == entering && n <= m.since:
-		return nil, true, false, n
+		return nil, true, false, next
 	case m.how == returning || n <= m.since:
 		return nil, false, false, sent // the first comes when it is known what the client has
 	default:
 		after = m.since
 	}
 	if p.Stamp != nil && p.Stamp.Previous <= after {
-		return nil, true, false, n
+		return nil, true, false, next
 	}
 	for _, q := range f.between(room, after, n) {
 		if f.r.ScreenStored(s.User(), q).Passes() {
 			before = append(before, addressed(q, s.JID()))
 		}
 	}
-	return before, true, p.Stamp != nil || len(before) > 0, n
+	return before, true, p.Stamp != nil || len(before) > 0, next
+}
+
+// gapStart returns the number after which a client is owed every message before n. It skips what the join history
+// omitted. After a live message it skips nothing, because a replayed join also advances the mark.
+func gapStart(sent router.Position, m mark, n uint64) uint64 {
+	if sent.History && m.how == certain {
+		return max(sent.Number, min(m.since, n-1))
+	}
+	return sent.Number
 }
 
 // between returns what was said between two messages of a room.

@@ -18,17 +18,23 @@ import (
 type PlaceOrder interface {
 	// Number returns the place of a message in the order of the log; 0: it is none that has one.
 	Number(p *stanza.Packet) uint64
-	// Follow says what a client gets that was sent the place's messages up to one number, and now gets p, whose number is
-	// n: those that it lacks before, and whether p itself is due. up is the number that it was sent then. gap reports that
+	// Follow says what a client gets that was sent the place's messages up to one position, and now gets p, whose number is
+	// n: those that it lacks before, and whether p itself is due. up is its position then. gap reports that
 	// the client lacks messages, even if this node's log has none of them yet. It is called with
 	// the session locked: it may read the logs and the session's marks, and nothing else.
-	Follow(s *Session, sent, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up uint64)
+	Follow(s *Session, sent Position, n uint64, p *stanza.Packet) (before []*stanza.Packet, due, gap bool, up Position)
+}
+
+// Position is the last message of a place that a client was sent.
+type Position struct {
+	Number  uint64 // 0: none
+	History bool   // it was part of the discussion history on join
 }
 
 // heard is what a client has of a place: numbers of kept messages.
 type heard struct {
 	place     jid.JID
-	sent      uint64
+	sent      Position
 	confirmed uint64 // by stream management
 
 	member      bool         // the session has the place's mark; false: not checked yet
@@ -57,7 +63,7 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	h := s.heardOf(p.From.Bare())
 	before, due, gap, up := o.Follow(s, h.sent, n, p)
 	switch {
-	case h.first != nil && up > o.Number(h.first):
+	case h.first != nil && up.Number > o.Number(h.first):
 		if n > o.Number(h.latest) {
 			h.latest = p
 		}

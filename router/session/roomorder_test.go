@@ -29,14 +29,14 @@ func (*laggingPlace) Number(p *stanza.Packet) uint64 {
 }
 
 // Follow implements PlaceOrder.
-func (l *laggingPlace) Follow(_ *Session, sent, n uint64, _ *stanza.Packet) (before []*stanza.Packet, due, gap bool, up uint64) {
-	if n <= sent || n>>fsm.OrdinalBits < l.needs.Load() {
+func (l *laggingPlace) Follow(_ *Session, sent Position, n uint64, _ *stanza.Packet) (before []*stanza.Packet, due, gap bool, up Position) {
+	if n <= sent.Number || n>>fsm.OrdinalBits < l.needs.Load() {
 		return nil, false, false, sent
 	}
-	for i := max(sent>>fsm.OrdinalBits+1, l.needs.Load()); i < n>>fsm.OrdinalBits && i <= l.Index(); i++ {
+	for i := max(sent.Number>>fsm.OrdinalBits+1, l.needs.Load()); i < n>>fsm.OrdinalBits && i <= l.Index(); i++ {
 		before = append(before, saidAt(i))
 	}
-	return before, true, len(before) > 0, n
+	return before, true, len(before) > 0, Position{Number: n}
 }
 
 func saidAt(index uint64) *stanza.Packet {
