@@ -75,9 +75,10 @@ func (w *watch) leaders() {
 }
 
 // quorum reports whether there is a majority of voters that run and reach each other, and whether such a majority has a leader in it.
+// A node that was cut off has an outdated list of voters, so a leader is judged by its own list.
 func (c *Cluster) quorum() (need, have bool) {
 	var alive []*Host
-	voters := 0
+	voters, leaders := 0, map[*Host][]uint32{}
 	for _, h := range c.Hosts() {
 		p := h.proc.Load()
 		if p == nil || p.ends.Load() || p.node.Group() == nil {
@@ -88,6 +89,9 @@ func (c *Cluster) quorum() (need, have bool) {
 		if slices.Contains(known, h.ID) {
 			alive = append(alive, h)
 		}
+		if h.leads() {
+			leaders[h] = known
+		}
 	}
 	for set := range 1 << len(alive) {
 		var members []*Host
@@ -96,12 +100,12 @@ func (c *Cluster) quorum() (need, have bool) {
 				members = append(members, h)
 			}
 		}
-		if 2*len(members) <= voters || !c.connected(members) {
+		if !c.connected(members) {
 			continue
 		}
-		need = true
+		need = need || 2*len(members) > voters
 		for _, h := range members {
-			if h.leads() {
+			if own, ok := leaders[h]; ok && 2*len(members) > len(own) {
 				return true, true
 			}
 		}
