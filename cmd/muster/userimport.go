@@ -40,7 +40,7 @@ func (c *userImportCmd) Run(a *app) error {
 			return c.migrate(a, source)
 		}
 		if info, statErr := os.Stat(c.File); c.Format != "auto" || statErr == nil && info.IsDir() {
-			return fault.New(fault.BadRequest, "user.import", c.File, fault.Public(err))
+			return err
 		}
 	}
 	if c.Iterations < scram.MinIterations {

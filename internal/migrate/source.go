@@ -42,18 +42,18 @@ type Source struct {
 	closer     io.Closer
 }
 
-// Open opens a file, a directory or a ZIP archive. The fault has the code NotSupported if it is not an export of that format.
+// Open opens a file, a directory or a ZIP archive. It fails if that is not an export of the format.
 func Open(name string, format Format) (*Source, error) {
 	info, err := os.Stat(name)
 	switch {
 	case name == "-":
-		return nil, fault.New(fault.NotSupported, "user.import", name, "an export cannot come from standard input, because it is read several times")
+		return nil, invalid(name, "an export cannot come from standard input, because it is read several times")
 	case err != nil:
 		return nil, unreadable(name, err)
 	case info.IsDir():
 		return detect(&Source{name: name, files: os.DirFS(name)}, ".", format)
 	case !info.Mode().IsRegular():
-		return nil, fault.New(fault.NotSupported, "user.import", name, name+" is not a regular file; an export is read several times")
+		return nil, invalid(name, name+" is not a regular file; an export is read several times")
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -121,7 +121,7 @@ func detect(s *Source, root string, want Format) (*Source, error) {
 		root = dirs[0]
 	}
 	if s.Format == "" {
-		return nil, fault.New(fault.NotSupported, "user.import", s.name, s.name+" is not "+expected[want])
+		return nil, invalid(s.name, s.name+" is not "+expected[want])
 	}
 	return s, nil
 }

@@ -83,9 +83,10 @@ type Affiliation struct {
 
 // Bounds of a stream.
 const (
-	pieceBytes  = 512 << 10 // of one owner's data in a request
-	bufferBytes = 32 << 20  // of all unsent pieces
-	maxElement  = 2 << 20   // bytes; more than any server lets a client store in one element
+	pieceBytes   = 512 << 10 // of one owner's data in a request
+	worthSending = 32 << 10  // bytes from which a piece is sent when the reader turns to another owner
+	bufferBytes  = 32 << 20  // of all unsent pieces
+	maxElement   = 2 << 20   // bytes; more than any server lets a client store in one element
 )
 
 // piece is the part of an account's or a room's data that one request carries.
@@ -109,6 +110,7 @@ type stream struct {
 
 	pieces   map[string]*piece
 	buffered int
+	last     string // owner of the latest element
 }
 
 func (s *stream) piece(owner string) *piece {
@@ -152,6 +154,10 @@ func (s *stream) add(owner string, in section, element string, err error) {
 	if p := s.pieces[owner]; p != nil && s.stage != accountStage && p.xml.Len()+len(element) > pieceBytes {
 		s.flush(owner)
 	}
+	if p := s.pieces[s.last]; p != nil && s.last != owner && s.stage != accountStage && p.xml.Len() > worthSending {
+		s.flush(s.last)
+	}
+	s.last = owner
 	p := s.piece(owner)
 	before := p.xml.Len()
 	if in != p.in {

@@ -4,14 +4,17 @@ migration.py CLUSTER.JSON      MIGRATION_PORTS moves the old servers' ports; KEE
 """
 
 import asyncio
+import json
 import os
 import re
 import secrets
 import shutil
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
+import urllib.request
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
@@ -156,6 +159,22 @@ async def imported(cluster, export, *flags):
     return {kind: int(n) for kind, n in re.findall(r"(?m)^([A-Za-z ]+?) +\d+ +(\d+) +\d+ +\d+$", done.stdout)}
 
 
+async def uploaded(cluster, export):
+    """Repeats the import through the REST API, with a directory as a ZIP archive."""
+    name = "migration-" + secrets.token_hex(3)
+    token = re.search(r"(?m)^token +(\S+)", (await muster(cluster, "token", "create", name, "--role", "administrator")).stdout)[1]
+    file = Path(shutil.make_archive(export, "zip", export)) if export.is_dir() else export
+    request = urllib.request.Request(f"https://{cluster.nodes[0]['addresses']['https']}/api/migration", file.read_bytes(), {"Authorization": "Bearer " + token})
+    context = ssl.create_default_context(cafile=cluster.ca)
+    context.check_hostname = False  # the certificate names the domain
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    try:
+        last = json.loads((await asyncio.to_thread(lambda: opener.open(request, timeout=60).readlines()))[-1])
+    finally:
+        await muster(cluster, "token", "revoke", name)
+    expect(last.get("done") and len(last["kinds"]) > 10 and all(k["read"] == k["present"] for k in last["kinds"]), last)
+
+
 async def offline(cluster, node, users):
     cleo = await User(cluster, users[2]).arrive(node)
     try:
@@ -190,6 +209,7 @@ async def migrate(checks, cluster, name, server):
         first, second = await imported(cluster, export), await imported(cluster, export)
         checks.record(f"{name}: the import does what the dry run reported", first == planned and first["Accounts"] == 3, "" if first == planned else f"{planned}, then {first}")
         checks.record(f"{name}: a second import adds nothing", second and not any(second.values()), [k for k, n in second.items() if n] or "")
+        await checks.attempt(f"{name}: an upload to the REST API finds everything present", uploaded(cluster, export))
         after = await observe(cluster, node, users, room)
         for what, old in before.items():
             same = old and after[what] == old

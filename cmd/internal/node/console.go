@@ -45,7 +45,7 @@ func (n *Node) openConsole() ([]edges.Route, error) {
 		Node: n.identity.Name, Key: key, Temp: n.o.Config.Data, State: n.machine, People: who, Executor: n.router.Executor(), Reports: n.shelf(), Backups: kept, Network: network{}, Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
 	})
 	n.background.Go(func() { c.Run(n.ctx) })
-	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth})
+	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth, Temp: n.o.Config.Data})
 	talk := chat.New(chat.Options{State: n.machine, Release: n.o.Release})
 	return append(closedWhile(n.administrationClosed, slices.Concat(c.Routes(), api.Routes())), closedWhile(n.clientsClosed, talk.Routes())...), nil
 }

@@ -59,7 +59,7 @@ func TestInterfaceIsDescribed(t *testing.T) {
 	if err := json.NewDecoder(r.Body).Decode(&doc); err != nil {
 		t.Fatal(err)
 	}
-	described := 0
+	described := len(doc.Paths["/migration"]) // it runs many operations
 	for _, o := range d.executor().All() {
 		method, path, ok := strings.Cut(o.Route, " ")
 		if !ok {
@@ -88,6 +88,23 @@ func TestInterfaceIsDescribed(t *testing.T) {
 	}
 	if all != described {
 		t.Errorf("%d are described, and there are %d", all, described)
+	}
+}
+
+// TestMigrationRefusals: testdata/interop/migration.py has the successful import.
+func TestMigrationRefusals(t *testing.T) {
+	d := newDesk(t)
+	const export = "<server-data xmlns='urn:xmpp:pie:0'/>"
+	for _, tt := range []struct {
+		query, token, body string
+		want               int
+	}{
+		{"", "", export, 401}, {"", "help-desk", export, 403}, {"?dryrun=true", "administrator", export, 400},
+		{"?dry_run=perhaps", "administrator", export, 400}, {"", "administrator", "user,password", 400}, {"?dry_run=true", "administrator", export, 200},
+	} {
+		if r := d.api("POST", "/api/migration"+tt.query, tt.token, tt.body); r.StatusCode != tt.want {
+			t.Errorf("%+v: %d %s", tt, r.StatusCode, text(t, r))
+		}
 	}
 }
 

@@ -41,6 +41,7 @@ type Options struct {
 	State    fsm.Reader // for ETags
 	Tokens   Tokens
 	Auth     *auth.Service
+	Temp     string // directory for uploaded exports; "": the system's
 }
 
 // API serves the interface.
@@ -62,6 +63,7 @@ func New(o Options) *API {
 			}
 		}
 	}
+	a.mux.HandleFunc(migrationRoute, a.migrate)
 	return a
 }
 
@@ -69,6 +71,7 @@ func New(o Options) *API {
 func (a *API) Routes() []edges.Route {
 	return []edges.Route{
 		{Pattern: "GET " + Root + "openapi.json", Handler: nethttp.HandlerFunc(a.describe)},
+		{Pattern: migrationRoute, Handler: nethttp.HandlerFunc(a.serve), Large: true},
 		{Pattern: Root, Handler: nethttp.HandlerFunc(a.serve)},
 	}
 }
@@ -114,7 +117,7 @@ func (a *API) serve(w nethttp.ResponseWriter, r *nethttp.Request) {
 		return
 	}
 	ctx := operation.As(r.Context(), operation.Caller{Name: name, Surface: "https", Role: role, From: r.RemoteAddr})
-	if r.Method == nethttp.MethodGet { // a change completes even if it revokes its own token
+	if r.Method == nethttp.MethodGet || r.Pattern == migrationRoute { // a single change completes even if it revokes its own token
 		valid, cancel := a.whileValid(ctx, strings.TrimSpace(secret))
 		defer cancel()
 		ctx = valid
