@@ -95,7 +95,7 @@ type CallManager interface {
 	Connect(ctx context.Context, name string, busy func(why string)) (Source, error)
 	Polling(name string) (stop func()) // declares that this node is expected to reach it regularly
 	Examine(ctx context.Context) []Step
-	Resume(name string) // ends a suspension after rejected credentials
+	Resume(name string)          // ends a suspension after rejected credentials
 	Check(m state.Manager) error // what is wrong with a further one
 	// Seal encrypts a secret for the log; name is where it will stand.
 	Seal(name, secret string) ([]byte, error)

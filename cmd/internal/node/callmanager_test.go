@@ -197,7 +197,7 @@ func TestServicesWaitForTheFirstSynchronisation(t *testing.T) {
 		return !ok && strings.Contains(why, "first full CUCM synchronization (") && strings.Contains(why, "password")
 	})
 	p.cm.Set("password", false)
-	p.wake()
+	p.do("sync.now", &sync.Nothing{})
 	p.await("its services wait for ever", p.isReady)
 	if p.enabled() != 3 {
 		t.Errorf("%d users", p.enabled())
