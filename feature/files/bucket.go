@@ -408,7 +408,21 @@ func (f *Feature) tryBucket(ctx context.Context, did func(step string, err error
 		return did("read the settings", err)
 	}
 	defer b.Close()
-	return f.bucket.system.Try(outside.AsTest(ctx), f.bucketName(), func(ctx context.Context, _ string) error { return b.Try(ctx, f.testObject(), did) })
+	err = f.bucket.system.Try(outside.AsTest(ctx), f.bucketName(), func(ctx context.Context, _ string) error { return b.Try(ctx, f.testObject(), did) })
+	if err == nil && !draft.In(ctx) {
+		f.bucket.reopen()
+	}
+	return err
+}
+
+// reopen discards the open bucket, and with it a pause that the server has asked for.
+func (s *bucketState) reopen() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open != nil {
+		s.open.Close()
+		s.open = nil
+	}
 }
 
 // opTestBucket is the console's "Test connection" for file storage.

@@ -75,8 +75,8 @@ class Outside:
         self.running: list[subprocess.Popen] = []
         self.changed: list[str] = []
 
-    def muster(self, *command: str, given: str | None = None) -> str:
-        data = self.cluster.nodes[0]["data"]
+    def muster(self, *command: str, given: str | None = None, node: int = 0) -> str:
+        data = self.cluster.nodes[node]["data"]
         done = subprocess.run([self.cluster.bin / "muster", "--data", data, *command], input=given, cwd=self.cluster.root, capture_output=True, text=True, timeout=60, check=False)
         expect(done.returncode in (0, 22), f"muster {' '.join(command)}: {done.stderr.strip()}")  # 22: what it tried does not work, and it says why
         return done.stdout
@@ -132,6 +132,8 @@ class Outside:
         except urllib.error.HTTPError as e:
             expect(e.code == 503 and b"try again later" in e.read(), f"a store that is away gives {e.code}")
         await self.run(port, *command, **secret)
+        for node in range(len(self.cluster.nodes)):  # a starting MinIO asks for a minute's pause, which a successful test ends
+            await until(lambda node=node: "Test passed" in self.muster("file", "test", "bucket", node=node), 30, "the bucket is back")
         await asyncio.to_thread(self.muster, "file", "delete", url)
         await until(lambda: not list(store.glob("people/*/*/xl.meta")), 60, "the object goes with its file")
         await asyncio.to_thread(self.muster, "file", "forget", "bucket")
