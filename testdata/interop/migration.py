@@ -159,12 +159,15 @@ async def imported(cluster, export, *flags):
     return {kind: int(n) for kind, n in re.findall(r"(?m)^([A-Za-z ]+?) +\d+ +(\d+) +\d+ +\d+$", done.stdout)}
 
 
+def as_upload(export):
+    return (Path(shutil.make_archive(export, "zip", export)) if export.is_dir() else export).read_bytes()
+
+
 async def uploaded(cluster, export):
     """Repeats the import through the REST API, with a directory as a ZIP archive."""
     name = "migration-" + secrets.token_hex(3)
     token = re.search(r"(?m)^token +(\S+)", (await muster(cluster, "token", "create", name, "--role", "administrator")).stdout)[1]
-    file = Path(shutil.make_archive(export, "zip", export)) if export.is_dir() else export
-    request = urllib.request.Request(f"https://{cluster.nodes[0]['addresses']['https']}/api/migration", file.read_bytes(), {"Authorization": "Bearer " + token})
+    request = urllib.request.Request(f"https://{cluster.nodes[0]['addresses']['https']}/api/migration", as_upload(export), {"Authorization": "Bearer " + token})
     context = ssl.create_default_context(cafile=cluster.ca)
     context.check_hostname = False  # the certificate names the domain
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))

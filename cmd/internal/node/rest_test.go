@@ -71,6 +71,9 @@ func TestInterfaceIsDescribed(t *testing.T) {
 		described++
 	}
 	for _, o := range d.Operations() {
+		if o.Custom { // counted above if it has a route
+			continue
+		}
 		if len(doc.Paths["/operations/"+o.Name]["post"].Responses) == 0 {
 			t.Errorf("%s is not described", o.Name)
 		}
