@@ -40,6 +40,8 @@ type Module struct {
 	UserDeleted, UserDisabled func(tx *Tx, user string) error
 	// UserRevoked deletes the rows that a user obtained with rights that the entry revokes; nil: there are none.
 	UserRevoked RevokeHook
+	// UserRenamed moves a user's rows to the new JID. A module with UserDeleted needs it, unless its rows are credentials.
+	UserRenamed RenameHook
 }
 
 // Rights is a set of rights of an account; fsm/user defines them.

@@ -13,6 +13,7 @@ type Table struct {
 	name   string
 	prefix []byte
 	since  log.ClusterVersion
+	index  *Mentions // nil: none
 }
 
 // NewTable declares a table. The name is stable: it is part of every stored key.

@@ -142,6 +142,9 @@ func (tx *Tx) Delete(t *Table, key []byte) {
 }
 
 func (tx *Tx) write(t *Table, key, value []byte, fresh bool) {
+	if t.index != nil {
+		t.index.update(tx, key, value)
+	}
 	full := t.key(key)
 	tx.own.put(string(full), row{table: t, full: full, value: value, fresh: fresh})
 }

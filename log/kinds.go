@@ -88,6 +88,9 @@ const (
 	UserUpdate        Kind = 31
 	UserPassword      Kind = 32
 	UserDelete        Kind = 33
+	UserRename        Kind = 37
+	UserRenamed       Kind = 38
+	MessageRename     Kind = 39
 	RosterSet         Kind = 40
 	RosterRemove      Kind = 41
 	Subscription      Kind = 42
@@ -123,6 +126,7 @@ const (
 	SyncPeople        Kind = 140
 	SyncStatus        Kind = 141
 	SyncConfirm       Kind = 142
+	SyncConfig        Kind = 143
 	DirectoryGroup    Kind = 150
 	FilePut           Kind = 160
 	FileRemove        Kind = 161
@@ -196,6 +200,9 @@ var kinds = []KindInfo{
 	{UserUpdate, "user.update", "fsm/user", Control, 1, false, false},
 	{UserPassword, "user.password", "fsm/user", Control, 1, false, false},
 	{UserDelete, "user.delete", "fsm/user", Control, 1, false, false},
+	{UserRename, "user.rename", "fsm/user", Control, 5, false, false},
+	{UserRenamed, "user.renamed", "fsm/user", Control, 5, false, true},
+	{MessageRename, "message.rename", "feature/message/state", Message, 5, false, true},
 	{RosterSet, "roster.set", "feature/roster/state", Control, 1, false, false},
 	{RosterRemove, "roster.remove", "feature/roster/state", Control, 1, false, false},
 	{Subscription, "roster.subscription", "feature/roster/state", Control, 1, false, false},
@@ -231,6 +238,7 @@ var kinds = []KindInfo{
 	{SyncPeople, "sync.people", "feature/sync/state", Control, 2, false, true},
 	{SyncStatus, "sync.status", "feature/sync/state", Control, 2, false, true},
 	{SyncConfirm, "sync.confirm", "feature/sync/state", Control, 2, false, true},
+	{SyncConfig, "sync.config", "feature/sync/state", Control, 5, false, true},
 	{DirectoryGroup, "directory.group", "feature/directory/state", Control, 2, false, false},
 	{FilePut, "file.put", "feature/files/state", Control, 2, false, false},
 	{FileRemove, "file.remove", "feature/files/state", Control, 2, false, false},

@@ -1,5 +1,5 @@
 // Package account ends the sessions of accounts that may no longer have any:
-// deleted or disabled. (A new password is the client edge's business, which knows
+// deleted, renamed or disabled, and renames users. (A new password is the client edge's business, which knows
 // what each session was opened with.)
 // It follows the revocation event, so that it does not matter who changed the user
 // and through what. cmd/musterd hands it to the router.
@@ -44,7 +44,11 @@ func (f *Feature) revoked(e router.Revocation) {
 			continue
 		}
 		if home, ok := r.HomeOf(account); !ok || home.Node == r.Node() { // a user who was deleted has no home: each node sees to its own
-			r.EndSessions(account, "", stanza.StreamNotAuthorized, lost.Cause.String())
+			text := lost.Cause.String()
+			if p, ok := user.PendingRename(r.State(), lost.User); ok && p.From == lost.User {
+				text = "the account was renamed to " + p.To
+			}
+			r.EndSessions(account, "", stanza.StreamNotAuthorized, text)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type retractions struct {
 	owner  string
 	lo, hi uint64 // the messages in [lo, hi) are indexed
 	byRef  map[reference][]retraction
+
+	rewritten uint64 // message.Rewritten when byRef was started: references contain JIDs
 }
 
 type retractionsKey struct{}
@@ -56,8 +58,8 @@ func WithoutModerated(r fsm.Reader, room string, list []message.Message) []messa
 // cover indexes all messages from a number on. If ctx ends first, the next call continues.
 func (x *retractions) cover(ctx context.Context, r fsm.Reader, from uint64) error {
 	end := message.Last(r) + 1
-	if x.hi == 0 {
-		x.lo, x.hi = end, end
+	if rewritten := message.Rewritten(r); x.hi == 0 || rewritten != x.rewritten {
+		x.lo, x.hi, x.byRef, x.rewritten = end, end, nil, rewritten
 	}
 	message.Each(r, x.owner, x.hi, end, false, func(m *message.Message) bool {
 		x.add(r, m)

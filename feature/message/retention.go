@@ -58,7 +58,7 @@ type RetentionConfig struct {
 }
 
 // Retention removes messages: those that are too old or too many, and those of
-// deleted users. It runs on every node and works where the message log's leader
+// deleted users. It also moves those of renamed users. It runs on every node and works where the message log's leader
 // is, in small steps with pauses. What it does is repeated without harm, so it
 // keeps no state of its own: a new leader looks through all owners once.
 //
@@ -72,6 +72,8 @@ type Retention struct {
 	deleted map[string]uint64 // users to purge → number of the first message that stays
 	all     bool              // look through all owners
 
+	renamed chan struct{} // signals a new rename
+
 	trimmed time.Time // of the last look
 	usage   uint64    // at the last look
 	credit  uint64    // bytes that were trimmed and are not yet free
@@ -79,13 +81,20 @@ type Retention struct {
 
 // NewRetention returns a retention that does nothing yet.
 func NewRetention(c RetentionConfig) *Retention {
-	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}}
+	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}, renamed: make(chan struct{}, 1)}
 }
 
 // ControlChanges takes in what an entry of the control log changed; node calls it from that machine's OnApply.
 func (t *Retention) ControlChanges(changes []fsm.Change) {
 	for _, c := range changes {
 		if c.Table != user.Table || c.After != nil {
+			continue
+		}
+		if t.renaming(string(c.Key)) {
+			select {
+			case t.renamed <- struct{}{}:
+			default:
+			}
 			continue
 		}
 		before := state.Last(t.Messages) + 1
@@ -112,6 +121,7 @@ func (t *Retention) Run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
+		case <-t.renamed:
 		case <-ctx.Done():
 			return
 		}
@@ -141,6 +151,9 @@ func (t *Retention) forget(keep bool) {
 
 // round does what is to be done now. An error ends it; the next round begins where it ended.
 func (t *Retention) round(ctx context.Context) error {
+	if err := t.moveRenamed(ctx); err != nil {
+		return err
+	}
 	if err := t.purge(ctx); err != nil {
 		return err
 	}
@@ -169,6 +182,9 @@ func (t *Retention) purge(ctx context.Context) error {
 		owner, noted, ok := t.next()
 		if !ok {
 			return nil
+		}
+		if err := t.moveRenamed(ctx); err != nil { // the owner may have been re-created and renamed
+			return err
 		}
 		var since time.Time
 		if from, held := t.Holder(owner); held { // somebody new has the name: what came since is theirs
@@ -217,7 +233,7 @@ func (t *Retention) findOrphans(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, owner := range orphans {
-		if _, held := t.Holder(owner); !held {
+		if _, held := t.Holder(owner); !held && !t.renaming(owner) {
 			t.deleted[owner] = before
 		}
 	}

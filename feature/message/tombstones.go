@@ -18,6 +18,9 @@ func (t *Retention) purgeTombstones(ctx context.Context) error {
 			return err
 		}
 		for _, dead := range user.Tombstones(t.Control, 1) {
+			if err := t.moveRenamed(ctx); err != nil { // the user may have been deleted while messages were still to be moved
+				return err
+			}
 			if err := t.purgeTombstone(ctx, dead, before); err != nil {
 				return err
 			}
@@ -35,13 +38,7 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 	if err := t.purgeOwner(ctx, dead.Name, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
 		return err
 	}
-	return t.withTimeout(ctx, func(ctx context.Context) error {
-		results, err := t.ControlLog.Propose(ctx, user.PurgedEntry(dead))
-		if err != nil {
-			return err
-		}
-		return results[0].Err
-	})
+	return t.write(ctx, t.ControlLog, user.PurgedEntry(dead))
 }
 
 // purgeOwner removes an owner's messages with numbers below noted, except those since a time, if that is not zero.

@@ -28,6 +28,16 @@ func Unassign(tx *fsm.Tx, user string) {
 	}
 }
 
+// MoveAssignment gives a renamed user's home and backup node to the new JID.
+func MoveAssignment(tx *fsm.Tx, from, to string) {
+	if a, ok := assignment(tx, from); ok {
+		bump(tx, 0, 1, 0) // hold takes it from the unassigned
+		hold(tx, to, Assignment{}, a, true)
+		tx.Save(AssignmentTable, []byte(to), &clusterpb.AssignmentRow{Home: a.Home, Backup: a.Backup, Revision: tx.Index()})
+		Unassign(tx, from)
+	}
+}
+
 // place moves a user to a home, keeps or chooses its backup, and leaves an
 // assignment that stays the same untouched. home 0 leaves it without any.
 func place(tx *fsm.Tx, user string, home uint32) {

@@ -20,11 +20,14 @@ func (s *StringSetting) Users() *StringSetting {
 }
 
 // RemoveUser removes a bare JID, in any spelling, from all settings declared with Users.
-func RemoveUser(tx *fsm.Tx, name string) {
+func RemoveUser(tx *fsm.Tx, name string) { RenameUser(tx, name, "") }
+
+// RenameUser is RemoveUser, but lists the JID to, unless it is empty, wherever name was listed.
+func RenameUser(tx *fsm.Tx, name, to string) {
 	for _, setting := range userLists {
 		tx.Scan(SettingTable, fsm.Prefix(setting), nil, func(key, value []byte) bool {
 			if rest := withoutUser(string(value), name); rest != string(value) {
-				tx.Put(SettingTable, key, []byte(rest))
+				tx.Put(SettingTable, key, []byte(strings.TrimSpace(withoutUser(rest, to)+" "+to)))
 			}
 			return true
 		})

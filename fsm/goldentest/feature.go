@@ -22,16 +22,11 @@ var (
 
 // Control checks a state package of the control log. The script must record each of the package's
 // kinds. The cluster version starts at 2 and is raised when a kind requires it.
-// After every step, deleting Alice must delete all rows that name her.
+// After every step, deleting Alice must delete all rows that name her, and renaming her must move them.
 func Control(t *testing.T, modules []fsm.Module, script ...Step) {
 	t.Helper()
 	CheckComplete(t, script, ownedBy(modules))
-	var hooks user.Hooks
-	for _, m := range modules {
-		if m.UserDeleted != nil {
-			hooks.Delete = append(hooks.Delete, m.UserDeleted)
-		}
-	}
+	hooks := user.HooksOf(modules...)
 	all := append([]fsm.Module{cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(hooks)}, modules...)
 	r := fsmtest.New(t, all...)
 	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
@@ -43,9 +38,11 @@ func Control(t *testing.T, modules []fsm.Module, script ...Step) {
 		raise(r, kind.Since)
 		Replay(r, s)
 		named = named || slices.ContainsFunc(modules, func(m fsm.Module) bool { return NamesAlice(r, m) })
-		fork := fsmtest.Over(t, r.Store.Copy(), all...)
-		raise(fork, log.NewestVersion)
-		CheckDeletion(fork)
+		for _, check := range []func(*fsmtest.Rig){CheckDeletion, CheckRename} {
+			fork := fsmtest.Over(t, r.Store.Copy(), all...)
+			raise(fork, log.NewestVersion)
+			check(fork)
+		}
 	}
 	if len(hooks.Delete) > 0 && !named {
 		t.Errorf("the golden script stores nothing about %s, so UserDeleted is not tested", Alice)

@@ -45,6 +45,7 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{log.TokenVoid: void},
 
 		UserDeleted: DeleteUser, UserDisabled: DisableUser,
+		UserRenamed: func(tx *fsm.Tx, _, to string) error { return DisableUser(tx, to) }, // voids tokens from an earlier use of that JID
 	}
 }
 

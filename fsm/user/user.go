@@ -48,6 +48,26 @@ type Hooks struct {
 	Delete  []Hook           // when a user is deleted
 	Disable []Hook           // when a user who might log in may no longer
 	Revoke  []fsm.RevokeHook // when a user loses rights
+	Rename  []fsm.RenameHook // when a user gets another JID; Delete then runs for the old one
+}
+
+// HooksOf collects the hooks of modules, in their order.
+func HooksOf(modules ...fsm.Module) (h Hooks) {
+	for _, m := range modules {
+		if m.UserDeleted != nil {
+			h.Delete = append(h.Delete, m.UserDeleted)
+		}
+		if m.UserDisabled != nil {
+			h.Disable = append(h.Disable, m.UserDisabled)
+		}
+		if m.UserRevoked != nil {
+			h.Revoke = append(h.Revoke, m.UserRevoked)
+		}
+		if m.UserRenamed != nil {
+			h.Rename = append(h.Rename, m.UserRenamed)
+		}
+	}
+	return h
 }
 
 // Module returns the module of users with hooks for deletion only.
@@ -57,7 +77,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:    create,
 			log.UserUpdate:    h.update,
@@ -66,6 +86,8 @@ func ModuleWith(h Hooks) fsm.Module {
 			log.UserDirectory: h.setDirectory,
 			log.UserRemote:    setRemote,
 			log.UserPurged:    purged,
+			log.UserRename:    h.rename,
+			log.UserRenamed:   renamed,
 			log.UserDelete:    func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
 		},
 	}
@@ -261,6 +283,9 @@ func create(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.NotFound, "user.create", body.Name, "the domain is not one of the cluster's; add it first")
 	case Exists(tx, body.Name):
 		return fault.New(fault.Conflict, "user.create", body.Name, "the user exists already")
+	}
+	if err := checkNotRenaming(tx, "user.create", body.Name); err != nil {
+		return err
 	}
 	row := &userpb.UserRow{
 		Im: body.Im, Presence: body.Presence, Admin: body.Admin, DisplayName: body.DisplayName, Email: body.Email,

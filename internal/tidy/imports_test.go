@@ -58,6 +58,8 @@ feature/presence -> feature/directory/state: colleagues of a company's group see
 feature/pubsub -> feature/directory/state: colleagues of a company's group see what each other publishes
 feature/roster -> feature/blocking/state: a subscription to a blocked contact is refused
 feature/archive -> feature/roster/state: users may have archived what they exchange with contacts
+feature/message -> feature/roster/state: a rename reaches the archives of contacts and the servers of federated ones
+feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/archive -> feature/message/state: an archive is read from the message log
 feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history
 feature/rooms -> feature/message/state: what is said in rooms is in the message log

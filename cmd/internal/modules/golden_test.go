@@ -100,6 +100,8 @@ func script() []goldentest.Step {
 		goldentest.Record(user.RotateSIPEntry(alice.String())),
 		goldentest.Setup(user.CreateEntry(user.User{Name: "lea@" + alice.Domain, IM: true})),
 		goldentest.Record(user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})),
+		goldentest.Record(user.RenameEntry("lea@"+alice.Domain, "leah@"+alice.Domain)),
+		goldentest.Record(user.RenamedEntry(user.Rename{From: "lea@" + alice.Domain, To: "leah@" + alice.Domain, Index: 7})),
 		goldentest.Setup(config.SetEntry("rooms.administrators", alice.String(), 0)),
 	}
 }

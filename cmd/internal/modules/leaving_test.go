@@ -13,7 +13,13 @@ import (
 
 // TestDeletedUsersAreGone: with all modules in one state machine, deleting a user deletes every row that
 // names the user, so that a later user of that name finds none. goldentest.Control checks each feature alone.
-func TestDeletedUsersAreGone(t *testing.T) {
+func TestDeletedUsersAreGone(t *testing.T) { goldentest.CheckDeletion(withAllRows(t)) }
+
+// TestRenamedUsersKeepEverything fails for a table that ignores renames.
+func TestRenamedUsersKeepEverything(t *testing.T) { goldentest.CheckRename(withAllRows(t)) }
+
+// withAllRows returns a state machine with all modules and the rows of all golden entries.
+func withAllRows(t *testing.T) *fsmtest.Rig {
 	r := fsmtest.New(t, modules.Control()...)
 	removals := []log.Kind{log.RosterRemove, log.BlockRemove, log.RoomDestroy, log.FileRemove, log.UserDelete, log.NodeRemove, log.NodeDown, log.DomainRemove, log.GroupRemove}
 	var entries []*log.Entry
@@ -28,5 +34,5 @@ func TestDeletedUsersAreGone(t *testing.T) {
 			r.Apply(e) // some depend on what was left out
 		}
 	}
-	goldentest.CheckDeletion(r)
+	return r
 }

@@ -37,19 +37,7 @@ func controlModules() []fsm.Module {
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b fsm.Module) int { return cmp.Compare(firstKind(a), firstKind(b)) })
-	var hooks user.Hooks
-	for _, m := range parts {
-		if m.UserDeleted != nil {
-			hooks.Delete = append(hooks.Delete, m.UserDeleted)
-		}
-		if m.UserRevoked != nil {
-			hooks.Revoke = append(hooks.Revoke, m.UserRevoked)
-		}
-		if m.UserDisabled != nil {
-			hooks.Disable = append(hooks.Disable, m.UserDisabled)
-		}
-	}
-	return append([]fsm.Module{cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(hooks)}, parts...)
+	return append([]fsm.Module{cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(user.HooksOf(parts...))}, parts...)
 }
 
 // firstKind is the lowest number of a kind that the module handles.

@@ -67,9 +67,10 @@ var Table = fsm.NewTable("archive.prefs") // user → Prefs
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/archive/state",
-		Tables:      []*fsm.Table{Table},
+		Tables:      []*fsm.Table{Table, mentions.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
 		UserDeleted: DeleteUser,
+		UserRenamed: renameUser,
 	}
 }
 

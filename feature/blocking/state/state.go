@@ -35,9 +35,10 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/blocking/state",
-		Tables:      []*fsm.Table{Lists, countTable},
+		Tables:      []*fsm.Table{Lists, countTable, blockers.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.BlockAdd: add, log.BlockRemove: remove},
 		UserDeleted: DeleteUser,
+		UserRenamed: renameUser,
 	}
 }
 

@@ -37,6 +37,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.CalendarPerson: set},
 		UserDeleted: forget,
+		UserRenamed: fsm.MoveRows(Table),
 	}
 }
 

@@ -44,6 +44,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Groups, people, head},
 		Handlers:    map[log.Kind]fsm.Handler{log.DirectoryGroup: change},
 		UserDeleted: forget,
+		UserRenamed: renameUser,
 	}
 }
 

@@ -58,6 +58,7 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{log.FilePut: put, log.FileRemove: remove, log.FileHold: hold,
 			log.FileTrail: note, log.FileForget: forgetTrail, log.FileJudge: judge, log.FileCopied: copied},
 		UserDeleted: forget,
+		UserRenamed: renameUser,
 	}
 }
 

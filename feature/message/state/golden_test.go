@@ -11,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/fsm/goldentest"
+	"muster/fsm/user"
 	"muster/log"
 )
 
@@ -42,5 +43,8 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.PastEntry(state.Past{Owner: alice.String(), Other: bob.String(), Sent: true, ID: "1600000000000000", Time: fsmtest.Start.Add(-time.Hour),
 			XML: []byte("<message from='alice@example.com/phone' to='bob@example.com'><body>hi</body></message>")})),
 		goldentest.Record(state.PurgePastEntry(alice.String(), 3<<12, fsmtest.Start)),
+		goldentest.Setup(cluster.MessageVersionEntry(4)),
+		goldentest.Setup(cluster.MessageVersionEntry(5)),
+		goldentest.Record(state.RenameEntry(user.Rename{From: bob.String(), To: "robert@example.com", Time: fsmtest.Start}, bob.String())),
 	)
 }

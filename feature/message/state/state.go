@@ -55,9 +55,9 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageTaken: taken, log.SessionForget: forget,
-			log.MessageTrim: trim, log.MessagePurge: purge,
+			log.MessageTrim: trim, log.MessagePurge: purge, log.MessageRename: rename,
 			log.SessionPut: putSession, log.SessionClaim: claim},
 	}
 }

@@ -31,6 +31,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Lines, owners},
 		Handlers:    map[log.Kind]fsm.Handler{log.PhoneLine: set},
 		UserDeleted: forget,
+		UserRenamed: renameUser,
 	}
 }
 
@@ -83,6 +84,14 @@ func forget(tx *fsm.Tx, name string) error {
 	if number, ok := tx.Get(Lines, []byte(name)); ok {
 		tx.Delete(owners, number)
 		tx.Delete(Lines, []byte(name))
+	}
+	return nil
+}
+
+func renameUser(tx *fsm.Tx, from, to string) error {
+	if number, ok := tx.Get(Lines, []byte(from)); ok {
+		tx.Put(owners, number, []byte(to))
+		tx.MovePrefix(Lines, from, to)
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Elements, countTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.PrivateSet: set},
 		UserDeleted: DeleteUser,
+		UserRenamed: fsm.MoveRows(Elements, countTable),
 	}
 }
 

@@ -71,6 +71,7 @@ func Module() fsm.Module {
 			log.PubSubRemove: remove, log.PubSubPerson: person,
 		},
 		UserDeleted: DeleteUser,
+		UserRenamed: renameUser,
 	}
 }
 
@@ -356,6 +357,9 @@ func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
 			return e, false // it was retracted, of which Retracted tells, or others came after it
 		}
 		e.Item = itemOf(parts[2], c.After)
+		if moved(r, c, parts[0], e.Item) {
+			return e, false
+		}
 		authorRemoved := e.Node.Service && e.Item.Author == "" // a user was deleted; nothing was published
 		return e, !authorRemoved
 	case Retracted:

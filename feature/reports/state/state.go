@@ -33,9 +33,10 @@ var reports = fsm.NewTable("reports.reports") // reporter, reported → Row
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/reports/state",
-		Tables:      []*fsm.Table{reports, kept, contents},
+		Tables:      []*fsm.Table{reports, kept, contents, mentions.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: put, log.ReportKeep: keep, log.ReportDrop: drop},
 		UserDeleted: forget,
+		UserRenamed: renameUser,
 	}
 }
 

@@ -38,6 +38,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{roles, ended, tokens},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: set, log.ConsoleEnd: end, log.APIToken: putToken, log.APITokenRevoke: revokeToken},
 		UserDeleted: forget,
+		UserRenamed: fsm.MoveRows(roles),
 		UserRevoked: revoked,
 	}
 }

@@ -53,9 +53,10 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/rooms/state",
-		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts},
+		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted: deleteUser,
+		UserRenamed: renameUser,
 	}
 }
 

@@ -18,6 +18,8 @@ type book struct {
 	tx   *fsm.Tx
 	user jid.JID
 	row  *rosterpb.RosterRow
+
+	renaming bool // items only move, so roster.max_contacts does not apply
 }
 
 func openBook(tx *fsm.Tx, user jid.JID) *book {
@@ -36,7 +38,7 @@ func (b *book) put(old, next Item) error {
 	switch {
 	case !wasVisible && !next.Hidden:
 		limit := maxContacts(b.tx)
-		if limit > 0 && int64(b.row.Contacts) >= limit {
+		if limit > 0 && !b.renaming && int64(b.row.Contacts) >= limit {
 			return fault.New(fault.TooLarge, "roster.set", b.user.String(), "the roster is full; remove a contact first")
 		}
 		b.row.Contacts++

@@ -49,13 +49,14 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/roster/state",
-		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals},
+		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.RosterSet:    setItem,
 			log.RosterRemove: removeItem,
 			log.Subscription: subscribe,
 		},
 		UserDeleted: DeleteUser,
+		UserRenamed: renameUser,
 	}
 }
 

@@ -44,9 +44,10 @@ func aboutKey(what, source string) []byte {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/sync/state",
-		Tables:      []*fsm.Table{people, about, lines, reach, managers},
-		Handlers:    map[log.Kind]fsm.Handler{log.SyncPeople: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines, log.SyncManager: setManager},
+		Tables:      []*fsm.Table{people, about, lines, reach, managers, ConfigTable, profiles},
+		Handlers:    map[log.Kind]fsm.Handler{log.SyncPeople: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines, log.SyncManager: setManager, log.SyncConfig: setConfig},
 		UserDeleted: forget,
+		UserRenamed: renameUser,
 	}
 }
 
@@ -56,6 +57,8 @@ type Person struct {
 	Name, Email  string
 	Gone         string // why the person is no user here any more; "": is one
 	Source       string // call manager; "": that of the settings
+	Profile      string // UUID of the assigned service profile; "": the default one
+	Confirmed    bool   // with Gone: an administrator confirmed it
 }
 
 // Status is what the last complete reading came to.
@@ -84,7 +87,8 @@ func PeopleEntry(addresses []string, said map[string]Person) *log.Entry {
 	body := &syncpb.People{}
 	for _, a := range addresses {
 		p := said[a]
-		body.People = append(body.People, &syncpb.Person{Address: a, Uuid: fsm.Text(p.UUID), Userid: fsm.Text(p.UserID), Name: fsm.Text(p.Name), Email: fsm.Text(p.Email), Gone: p.Gone, Source: p.Source})
+		body.People = append(body.People, &syncpb.Person{Address: a, Uuid: fsm.Text(p.UUID), Userid: fsm.Text(p.UserID), Name: fsm.Text(p.Name), Email: fsm.Text(p.Email), Gone: p.Gone, Source: p.Source,
+			Profile: fsm.Text(p.Profile), Confirmed: p.Confirmed})
 	}
 	return log.New(log.SyncPeople, body)
 }
@@ -126,7 +130,7 @@ func Each(r fsm.Reader, fn func(address string, p Person)) {
 func decode(b []byte) Person {
 	var row syncpb.Person
 	fsm.Decode(people, b, &row)
-	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source}
+	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source, row.Profile, row.Confirmed}
 }
 
 // GetStatus returns what the last complete reading of a call manager came to; false if there was none.
@@ -181,6 +185,27 @@ func forget(tx *fsm.Tx, name string) error {
 	tx.Delete(people, []byte(name))
 	putLines(tx, name, nil)
 	return nil
+}
+
+func renameUser(tx *fsm.Tx, from, to string) error {
+	var had syncpb.Holder
+	if fsm.Load(tx, lines, []byte(from), &had) {
+		putLines(tx, to, had.Lines)
+	}
+	tx.MovePrefix(people, from, to)
+	return nil
+}
+
+// RecentlyGone counts the users of a CUCM cluster who were deprovisioned after a time without a confirmation.
+func RecentlyGone(r fsm.Reader, source string, after time.Time) (n int) {
+	r.Scan(people, nil, nil, func(_, v []byte) bool {
+		var row syncpb.Person
+		if fsm.Decode(people, v, &row); row.Source == source && row.Gone != "" && !row.Confirmed && row.Since > after.UnixNano() {
+			n++
+		}
+		return true
+	})
+	return n
 }
 
 func setPeople(tx *fsm.Tx, e *log.Entry) error {

@@ -28,6 +28,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{Cards},
 		Handlers:    map[log.Kind]fsm.Handler{log.VCardSet: set},
 		UserDeleted: DeleteUser,
+		UserRenamed: fsm.MoveRows(Cards),
 	}
 }
 

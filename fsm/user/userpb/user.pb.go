@@ -832,6 +832,75 @@ func (x *SetRemote) GetTransport() string {
 	return ""
 }
 
+// Rename is the body of user.rename and user.renamed, and the row of a pending rename.
+type Rename struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of user.rename; not in its body
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`   // of user.rename, Unix nanoseconds; only in rows
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rename) Reset() {
+	*x = Rename{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rename) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rename) ProtoMessage() {}
+
+func (x *Rename) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rename.ProtoReflect.Descriptor instead.
+func (*Rename) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Rename) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Rename) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Rename) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Rename) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -912,7 +981,12 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"=\n" +
 	"\tSetRemote\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\ttransport\x18\x02 \x01(\tR\ttransportB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\ttransport\x18\x02 \x01(\tR\ttransport\"V\n" +
+	"\x06Rename\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04timeB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -926,7 +1000,7 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),     // 0: muster.fsm.user.Verifier
 	(*Create)(nil),       // 1: muster.fsm.user.Create
@@ -939,6 +1013,7 @@ var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*SetDirectory)(nil), // 8: muster.fsm.user.SetDirectory
 	(*Purged)(nil),       // 9: muster.fsm.user.Purged
 	(*SetRemote)(nil),    // 10: muster.fsm.user.SetRemote
+	(*Rename)(nil),       // 11: muster.fsm.user.Rename
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0, // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
@@ -968,7 +1043,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1268,6 +1268,127 @@ func (x *PastRemove) GetMost() uint32 {
 	return 0
 }
 
+// Rename is the body of message.rename.
+type Rename struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // whose messages; from, or a user who exchanged messages with from
+	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"` // of user.rename, Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rename) Reset() {
+	*x = Rename{}
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rename) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rename) ProtoMessage() {}
+
+func (x *Rename) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rename.ProtoReflect.Descriptor instead.
+func (*Rename) Descriptor() ([]byte, []int) {
+	return file_feature_message_state_messagepb_message_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Rename) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Rename) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Rename) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Rename) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+type RenameRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          int64                  `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`  // the latest Rename.time
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // of the last entry that rewrote a message
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameRow) Reset() {
+	*x = RenameRow{}
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameRow) ProtoMessage() {}
+
+func (x *RenameRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameRow.ProtoReflect.Descriptor instead.
+func (*RenameRow) Descriptor() ([]byte, []int) {
+	return file_feature_message_state_messagepb_message_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RenameRow) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *RenameRow) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 var File_feature_message_state_messagepb_message_proto protoreflect.FileDescriptor
 
 const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
@@ -1376,7 +1497,15 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
 	"\x05older\x18\x04 \x01(\x10R\x05older\x12\x12\n" +
-	"\x04most\x18\x05 \x01(\rR\x04mostB(Z&muster/feature/message/state/messagepbb\x06proto3"
+	"\x04most\x18\x05 \x01(\rR\x04most\"V\n" +
+	"\x06Rename\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\"5\n" +
+	"\tRenameRow\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05indexB(Z&muster/feature/message/state/messagepbb\x06proto3"
 
 var (
 	file_feature_message_state_messagepb_message_proto_rawDescOnce sync.Once
@@ -1390,7 +1519,7 @@ func file_feature_message_state_messagepb_message_proto_rawDescGZIP() []byte {
 	return file_feature_message_state_messagepb_message_proto_rawDescData
 }
 
-var file_feature_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_feature_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_feature_message_state_messagepb_message_proto_goTypes = []any{
 	(*Put)(nil),        // 0: muster.feature.message.Put
 	(*MessageRow)(nil), // 1: muster.feature.message.MessageRow
@@ -1408,6 +1537,8 @@ var file_feature_message_state_messagepb_message_proto_goTypes = []any{
 	(*Past)(nil),       // 13: muster.feature.message.Past
 	(*PastRow)(nil),    // 14: muster.feature.message.PastRow
 	(*PastRemove)(nil), // 15: muster.feature.message.PastRemove
+	(*Rename)(nil),     // 16: muster.feature.message.Rename
+	(*RenameRow)(nil),  // 17: muster.feature.message.RenameRow
 }
 var file_feature_message_state_messagepb_message_proto_depIdxs = []int32{
 	8, // 0: muster.feature.message.Taken.inboxes:type_name -> muster.feature.message.Inbox
@@ -1431,7 +1562,7 @@ func file_feature_message_state_messagepb_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_message_state_messagepb_message_proto_rawDesc), len(file_feature_message_state_messagepb_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

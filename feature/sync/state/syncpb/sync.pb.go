@@ -75,9 +75,11 @@ type Person struct {
 	Userid        string                 `protobuf:"bytes,3,opt,name=userid,proto3" json:"userid,omitempty"` // there
 	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Email         string                 `protobuf:"bytes,5,opt,name=email,proto3" json:"email,omitempty"`
-	Gone          string                 `protobuf:"bytes,6,opt,name=gone,proto3" json:"gone,omitempty"`     // why the call manager's user is none here; empty: is one
-	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`  // since when, Unix nanoseconds; only in rows
-	Source        string                 `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"` // call manager; empty: that of the settings
+	Gone          string                 `protobuf:"bytes,6,opt,name=gone,proto3" json:"gone,omitempty"`             // why the call manager's user is none here; empty: is one
+	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`          // since when, Unix nanoseconds; only in rows
+	Source        string                 `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`         // call manager; empty: that of the settings
+	Profile       string                 `protobuf:"bytes,9,opt,name=profile,proto3" json:"profile,omitempty"`       // UUID of the assigned service profile; empty: the default one
+	Confirmed     bool                   `protobuf:"varint,10,opt,name=confirmed,proto3" json:"confirmed,omitempty"` // an administrator confirmed the deprovisioning
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -166,6 +168,20 @@ func (x *Person) GetSource() string {
 		return x.Source
 	}
 	return ""
+}
+
+func (x *Person) GetProfile() string {
+	if x != nil {
+		return x.Profile
+	}
+	return ""
+}
+
+func (x *Person) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
 }
 
 // Status is what the last complete reading came to.
@@ -750,13 +766,450 @@ func (x *Manager) GetCertificate() string {
 	return ""
 }
 
+// Config is the configuration that is read from one CUCM cluster. Without its profiles it is a row.
+type Config struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Source         string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Profiles       []*Profile             `protobuf:"bytes,2,rep,name=profiles,proto3" json:"profiles,omitempty"`
+	DefaultProfile string                 `protobuf:"bytes,3,opt,name=default_profile,json=defaultProfile,proto3" json:"default_profile,omitempty"` // UUID; only in rows
+	Ldap           *LDAP                  `protobuf:"bytes,4,opt,name=ldap,proto3" json:"ldap,omitempty"`
+	Groups         []*Group               `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Config) Reset() {
+	*x = Config{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Config) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Config) ProtoMessage() {}
+
+func (x *Config) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Config.ProtoReflect.Descriptor instead.
+func (*Config) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Config) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Config) GetProfiles() []*Profile {
+	if x != nil {
+		return x.Profiles
+	}
+	return nil
+}
+
+func (x *Config) GetDefaultProfile() string {
+	if x != nil {
+		return x.DefaultProfile
+	}
+	return ""
+}
+
+func (x *Config) GetLdap() *LDAP {
+	if x != nil {
+		return x.Ldap
+	}
+	return nil
+}
+
+func (x *Config) GetGroups() []*Group {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// Profile is a service profile.
+type Profile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uuid          string                 `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	IsDefault     bool                   `protobuf:"varint,4,opt,name=is_default,json=isDefault,proto3" json:"is_default,omitempty"`
+	Services      []*Service             `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"` // by kind; within a kind primary, secondary, tertiary
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Profile) Reset() {
+	*x = Profile{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Profile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Profile) ProtoMessage() {}
+
+func (x *Profile) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Profile.ProtoReflect.Descriptor instead.
+func (*Profile) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Profile) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *Profile) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Profile) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Profile) GetIsDefault() bool {
+	if x != nil {
+		return x.IsDefault
+	}
+	return false
+}
+
+func (x *Profile) GetServices() []*Service {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// Service is a UC service in a service profile.
+type Service struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // CUCM's service type: CTI, Voicemail, MailStore, Conferencing, Directory, IM and Presence
+	Product       string                 `protobuf:"bytes,2,opt,name=product,proto3" json:"product,omitempty"`
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Host          string                 `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	Port          uint32                 `protobuf:"varint,5,opt,name=port,proto3" json:"port,omitempty"`
+	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Verification  string                 `protobuf:"bytes,7,opt,name=verification,proto3" json:"verification,omitempty"` // of the server's certificate, as the profile words it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Service) Reset() {
+	*x = Service{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Service) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Service) ProtoMessage() {}
+
+func (x *Service) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Service.ProtoReflect.Descriptor instead.
+func (*Service) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Service) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Service) GetProduct() string {
+	if x != nil {
+		return x.Product
+	}
+	return ""
+}
+
+func (x *Service) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Service) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Service) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Service) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *Service) GetVerification() string {
+	if x != nil {
+		return x.Verification
+	}
+	return ""
+}
+
+// LDAP is CUCM's LDAP authentication, without the password.
+type LDAP struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Enabled       bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	BindDn        string                 `protobuf:"bytes,2,opt,name=bind_dn,json=bindDn,proto3" json:"bind_dn,omitempty"`
+	SearchBase    string                 `protobuf:"bytes,3,opt,name=search_base,json=searchBase,proto3" json:"search_base,omitempty"`
+	Hosts         []*LDAPHost            `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"` // by priority
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LDAP) Reset() {
+	*x = LDAP{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LDAP) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LDAP) ProtoMessage() {}
+
+func (x *LDAP) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LDAP.ProtoReflect.Descriptor instead.
+func (*LDAP) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *LDAP) GetEnabled() bool {
+	if x != nil {
+		return x.Enabled
+	}
+	return false
+}
+
+func (x *LDAP) GetBindDn() string {
+	if x != nil {
+		return x.BindDn
+	}
+	return ""
+}
+
+func (x *LDAP) GetSearchBase() string {
+	if x != nil {
+		return x.SearchBase
+	}
+	return ""
+}
+
+func (x *LDAP) GetHosts() []*LDAPHost {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+type LDAPHost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Port          uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Tls           bool                   `protobuf:"varint,3,opt,name=tls,proto3" json:"tls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LDAPHost) Reset() {
+	*x = LDAPHost{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LDAPHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LDAPHost) ProtoMessage() {}
+
+func (x *LDAPHost) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LDAPHost.ProtoReflect.Descriptor instead.
+func (*LDAPHost) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *LDAPHost) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *LDAPHost) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *LDAPHost) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+// Group is a presence redundancy group.
+type Group struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Servers       []string               `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"`
+	Ha            bool                   `protobuf:"varint,3,opt,name=ha,proto3" json:"ha,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Group) Reset() {
+	*x = Group{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Group) ProtoMessage() {}
+
+func (x *Group) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Group.ProtoReflect.Descriptor instead.
+func (*Group) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Group) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Group) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *Group) GetHa() bool {
+	if x != nil {
+		return x.Ha
+	}
+	return false
+}
+
 var File_feature_sync_state_syncpb_sync_proto protoreflect.FileDescriptor
 
 const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\n" +
 	"$feature/sync/state/syncpb/sync.proto\x12\x13muster.feature.sync\"=\n" +
 	"\x06People\x123\n" +
-	"\x06people\x18\x01 \x03(\v2\x1b.muster.feature.sync.PersonR\x06people\"\xba\x01\n" +
+	"\x06people\x18\x01 \x03(\v2\x1b.muster.feature.sync.PersonR\x06people\"\xf2\x01\n" +
 	"\x06Person\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12\x16\n" +
@@ -765,7 +1218,10 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\x05email\x18\x05 \x01(\tR\x05email\x12\x12\n" +
 	"\x04gone\x18\x06 \x01(\tR\x04gone\x12\x14\n" +
 	"\x05since\x18\a \x01(\x03R\x05since\x12\x16\n" +
-	"\x06source\x18\b \x01(\tR\x06source\"\x9f\x03\n" +
+	"\x06source\x18\b \x01(\tR\x06source\x12\x18\n" +
+	"\aprofile\x18\t \x01(\tR\aprofile\x12\x1c\n" +
+	"\tconfirmed\x18\n" +
+	" \x01(\bR\tconfirmed\"\x9f\x03\n" +
 	"\x06Status\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\x12\x16\n" +
@@ -811,7 +1267,42 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x01(\tR\aservers\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12 \n" +
-	"\vcertificate\x18\x04 \x01(\tR\vcertificateB\"Z muster/feature/sync/state/syncpbb\x06proto3"
+	"\vcertificate\x18\x04 \x01(\tR\vcertificate\"\xe6\x01\n" +
+	"\x06Config\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x128\n" +
+	"\bprofiles\x18\x02 \x03(\v2\x1c.muster.feature.sync.ProfileR\bprofiles\x12'\n" +
+	"\x0fdefault_profile\x18\x03 \x01(\tR\x0edefaultProfile\x12-\n" +
+	"\x04ldap\x18\x04 \x01(\v2\x19.muster.feature.sync.LDAPR\x04ldap\x122\n" +
+	"\x06groups\x18\x05 \x03(\v2\x1a.muster.feature.sync.GroupR\x06groups\"\xac\x01\n" +
+	"\aProfile\x12\x12\n" +
+	"\x04uuid\x18\x01 \x01(\tR\x04uuid\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1d\n" +
+	"\n" +
+	"is_default\x18\x04 \x01(\bR\tisDefault\x128\n" +
+	"\bservices\x18\x05 \x03(\v2\x1c.muster.feature.sync.ServiceR\bservices\"\xb3\x01\n" +
+	"\aService\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
+	"\aproduct\x18\x02 \x01(\tR\aproduct\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\x05 \x01(\rR\x04port\x12\x1a\n" +
+	"\bprotocol\x18\x06 \x01(\tR\bprotocol\x12\"\n" +
+	"\fverification\x18\a \x01(\tR\fverification\"\x8f\x01\n" +
+	"\x04LDAP\x12\x18\n" +
+	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x17\n" +
+	"\abind_dn\x18\x02 \x01(\tR\x06bindDn\x12\x1f\n" +
+	"\vsearch_base\x18\x03 \x01(\tR\n" +
+	"searchBase\x123\n" +
+	"\x05hosts\x18\x04 \x03(\v2\x1d.muster.feature.sync.LDAPHostR\x05hosts\"D\n" +
+	"\bLDAPHost\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\x12\x10\n" +
+	"\x03tls\x18\x03 \x01(\bR\x03tls\"E\n" +
+	"\x05Group\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aservers\x18\x02 \x03(\tR\aservers\x12\x0e\n" +
+	"\x02ha\x18\x03 \x01(\bR\x02haB\"Z muster/feature/sync/state/syncpbb\x06proto3"
 
 var (
 	file_feature_sync_state_syncpb_sync_proto_rawDescOnce sync.Once
@@ -825,30 +1316,41 @@ func file_feature_sync_state_syncpb_sync_proto_rawDescGZIP() []byte {
 	return file_feature_sync_state_syncpb_sync_proto_rawDescData
 }
 
-var file_feature_sync_state_syncpb_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_feature_sync_state_syncpb_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_feature_sync_state_syncpb_sync_proto_goTypes = []any{
-	(*People)(nil),  // 0: muster.feature.sync.People
-	(*Person)(nil),  // 1: muster.feature.sync.Person
-	(*Status)(nil),  // 2: muster.feature.sync.Status
-	(*Pair)(nil),    // 3: muster.feature.sync.Pair
-	(*Refusal)(nil), // 4: muster.feature.sync.Refusal
-	(*Confirm)(nil), // 5: muster.feature.sync.Confirm
-	(*Lines)(nil),   // 6: muster.feature.sync.Lines
-	(*Holder)(nil),  // 7: muster.feature.sync.Holder
-	(*Line)(nil),    // 8: muster.feature.sync.Line
-	(*Manager)(nil), // 9: muster.feature.sync.Manager
+	(*People)(nil),   // 0: muster.feature.sync.People
+	(*Person)(nil),   // 1: muster.feature.sync.Person
+	(*Status)(nil),   // 2: muster.feature.sync.Status
+	(*Pair)(nil),     // 3: muster.feature.sync.Pair
+	(*Refusal)(nil),  // 4: muster.feature.sync.Refusal
+	(*Confirm)(nil),  // 5: muster.feature.sync.Confirm
+	(*Lines)(nil),    // 6: muster.feature.sync.Lines
+	(*Holder)(nil),   // 7: muster.feature.sync.Holder
+	(*Line)(nil),     // 8: muster.feature.sync.Line
+	(*Manager)(nil),  // 9: muster.feature.sync.Manager
+	(*Config)(nil),   // 10: muster.feature.sync.Config
+	(*Profile)(nil),  // 11: muster.feature.sync.Profile
+	(*Service)(nil),  // 12: muster.feature.sync.Service
+	(*LDAP)(nil),     // 13: muster.feature.sync.LDAP
+	(*LDAPHost)(nil), // 14: muster.feature.sync.LDAPHost
+	(*Group)(nil),    // 15: muster.feature.sync.Group
 }
 var file_feature_sync_state_syncpb_sync_proto_depIdxs = []int32{
-	1, // 0: muster.feature.sync.People.people:type_name -> muster.feature.sync.Person
-	3, // 1: muster.feature.sync.Status.pairs:type_name -> muster.feature.sync.Pair
-	4, // 2: muster.feature.sync.Status.refusals:type_name -> muster.feature.sync.Refusal
-	7, // 3: muster.feature.sync.Lines.holders:type_name -> muster.feature.sync.Holder
-	8, // 4: muster.feature.sync.Holder.lines:type_name -> muster.feature.sync.Line
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1,  // 0: muster.feature.sync.People.people:type_name -> muster.feature.sync.Person
+	3,  // 1: muster.feature.sync.Status.pairs:type_name -> muster.feature.sync.Pair
+	4,  // 2: muster.feature.sync.Status.refusals:type_name -> muster.feature.sync.Refusal
+	7,  // 3: muster.feature.sync.Lines.holders:type_name -> muster.feature.sync.Holder
+	8,  // 4: muster.feature.sync.Holder.lines:type_name -> muster.feature.sync.Line
+	11, // 5: muster.feature.sync.Config.profiles:type_name -> muster.feature.sync.Profile
+	13, // 6: muster.feature.sync.Config.ldap:type_name -> muster.feature.sync.LDAP
+	15, // 7: muster.feature.sync.Config.groups:type_name -> muster.feature.sync.Group
+	12, // 8: muster.feature.sync.Profile.services:type_name -> muster.feature.sync.Service
+	14, // 9: muster.feature.sync.LDAP.hosts:type_name -> muster.feature.sync.LDAPHost
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_feature_sync_state_syncpb_sync_proto_init() }
@@ -862,7 +1364,7 @@ func file_feature_sync_state_syncpb_sync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_sync_state_syncpb_sync_proto_rawDesc), len(file_feature_sync_state_syncpb_sync_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

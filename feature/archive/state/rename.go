@@ -1,0 +1,33 @@
+package state
+
+import (
+	"slices"
+
+	"muster/feature/archive/state/archivepb"
+	"muster/fsm"
+	"muster/fsm/user"
+)
+
+var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func(_, value []byte) []string {
+	var row archivepb.Prefs
+	fsm.Decode(Table, value, &row)
+	return slices.Concat(row.Always, row.Never)
+})
+
+// renameUser moves the user's preferences and updates the lists of others.
+func renameUser(tx *fsm.Tx, from, to string) error {
+	for _, key := range mentions.Rows(tx, from) {
+		var row archivepb.Prefs
+		fsm.Load(tx, Table, key, &row)
+		for _, list := range []*[]string{&row.Always, &row.Never} {
+			for i, j := range *list {
+				(*list)[i] = user.RenameJID(j, from, to)
+			}
+			slices.Sort(*list)
+			*list = slices.Compact(*list)
+		}
+		tx.Save(Table, key, &row)
+	}
+	tx.MovePrefix(Table, from, to)
+	return nil
+}

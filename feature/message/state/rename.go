@@ -1,0 +1,197 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"muster/feature/message/state/messagepb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// A rename rewrites messages one by one, each with all its references, so every state in between is consistent.
+// Numbers, times and archive IDs stay the same.
+
+var (
+	renames    = fsm.NewTable("message.renames").Since(user.SinceRename) // one RenameRow
+	renamesKey = []byte("last")
+)
+
+// renameBytes bounds the stanzas that one entry rewrites, beside MaxSweep.
+const renameBytes = 2 << 20
+
+// RenameEntry rewrites the next messages of a pending rename, newest first: the offline queue and archive of the user
+// if owner is the old JID, and otherwise the owner's archived messages with the user. More decodes the result.
+// Renames must be worked off oldest first. An entry of an older one is ignored, because its JIDs may have new holders.
+func RenameEntry(r user.Rename, owner string) *log.Entry {
+	return log.New(log.MessageRename, &messagepb.Rename{From: r.From, To: r.To, Owner: owner, Time: r.Time.UnixNano()})
+}
+
+// Rewritten returns a number that changes whenever a rename rewrites messages, for caches of their JIDs.
+func Rewritten(r fsm.Reader) uint64 {
+	var row messagepb.RenameRow
+	fsm.Load(r, renames, renamesKey, &row)
+	return row.Index
+}
+
+// Correspondents returns the JIDs with which an owner has archived messages. It costs one lookup for each.
+func Correspondents(r fsm.Reader, owner string) (all []string) {
+	prefix := fsm.Prefix(owner)
+	for _, t := range []*fsm.Table{withTable, pastWith} {
+		for from := prefix; from != nil; {
+			start := from
+			from = nil
+			r.Scan(t, prefix, start, func(k, _ []byte) bool {
+				other, _, _ := bytes.Cut(k[len(prefix):], []byte{0})
+				all, from = append(all, string(other)), slices.Concat(prefix, other, []byte{1})
+				return false
+			})
+		}
+	}
+	return all
+}
+
+// HasWith reports whether an owner has archived messages with a JID.
+func HasWith(r fsm.Reader, owner, other string) (has bool) {
+	for _, t := range []*fsm.Table{withTable, pastWith} {
+		r.Scan(t, fsm.Prefix(owner, other), nil, func(_, _ []byte) bool { has = true; return false })
+	}
+	return has
+}
+
+// rewriter is one entry of a rename.
+type rewriter struct {
+	tx       *fsm.Tx
+	from, to string
+	rows     int
+	bytes    int
+	moved    []uint64 // messages whose recipient was renamed
+}
+
+func (w *rewriter) full() bool { return w.rows >= MaxSweep || w.bytes >= renameBytes }
+
+func rename(tx *fsm.Tx, e *log.Entry) error {
+	var body messagepb.Rename
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if body.From == "" || body.To == "" || body.Owner == "" || body.From == body.To || slices.Contains([]byte(body.From+body.To+body.Owner), 0) {
+		return fault.New(fault.BadRequest, "message.rename", body.From, "a rename requires two different JIDs and an owner")
+	}
+	var last messagepb.RenameRow
+	if fsm.Load(tx, renames, renamesKey, &last); body.Time < last.Time {
+		tx.SetResult(moreResult(false))
+		return nil
+	}
+	w := &rewriter{tx: tx, from: body.From, to: body.To}
+	w.rewriteNext(body.Owner)
+	if last.Time = body.Time; w.rows > 0 {
+		last.Index = tx.Index()
+	}
+	tx.Save(renames, renamesKey, &last)
+	tx.SetResult(moreResult(w.full()))
+	return nil
+}
+
+func (w *rewriter) rewriteNext(owner string) {
+	index, pastIndex, prefix := withTable, pastWith, fsm.Prefix(owner, w.from)
+	if owner == w.from {
+		index, pastIndex, prefix = archives, PastMessages, fsm.Prefix(owner)
+		for _, n := range Inbox(w.tx, owner) { // oldest first, the order of delivery
+			if !w.full() {
+				w.rewrite(n)
+			}
+		}
+	}
+	w.tx.ScanBack(index, prefix, nil, func(k, _ []byte) bool {
+		if !w.full() {
+			w.rewrite(numberOf(k))
+		}
+		return !w.full()
+	})
+	w.tx.ScanBack(pastIndex, prefix, nil, func(k, _ []byte) bool {
+		if !w.full() {
+			w.rewritePast(owner, placeOf(k))
+		}
+		return !w.full()
+	})
+	w.moveQueued()
+}
+
+func (w *rewriter) rewrite(n uint64) {
+	tx := w.tx
+	var row messagepb.MessageRow
+	if !fsm.Load(tx, Messages, numberKey(n), &row) {
+		return
+	}
+	w.rows, w.bytes = w.rows+1, w.bytes+len(row.Xml)
+	if row.KeepSent {
+		unfile(tx, row.From, row.To, n)
+	}
+	if row.KeepReceived {
+		unfile(tx, row.To, row.From, n)
+	}
+	if row.From == w.from {
+		discard(tx, n, &row) // for its origin-id, which must not suppress a message of the JID's next holder
+		row.From, row.Origin = w.to, 0
+		if row.To == w.to { // to an earlier holder of the new JID: Message.ID now takes the owner for the recipient
+			row.RecipientId = row.SenderId
+		}
+	}
+	if row.To == w.from {
+		row.To, w.moved = w.to, append(w.moved, n)
+	}
+	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
+	tx.Save(Messages, numberKey(n), &row)
+	refile := func(owner, other string, d Direction) { // not Insert: the rows may exist in the store
+		tx.Put(archives, archiveKey(owner, n), []byte{byte(d)})
+		tx.Put(withTable, withKey(owner, other, n), nil)
+	}
+	if row.KeepSent {
+		refile(row.From, row.To, Sent)
+	}
+	if row.KeepReceived {
+		refile(row.To, row.From, Received)
+	}
+}
+
+// moveQueued moves the rewritten messages that are in the offline queue.
+func (w *rewriter) moveQueued() {
+	if len(w.moved) == 0 {
+		return
+	}
+	from, to := inboxOf(w.tx, w.from), inboxOf(w.tx, w.to)
+	move := func(from, to *[]uint64) {
+		for _, n := range w.moved {
+			if i, ok := slices.BinarySearch(*from, n); ok {
+				*from, *to = slices.Delete(*from, i, i+1), append(*to, n)
+			}
+		}
+		slices.Sort(*to)
+	}
+	move(&from.numbers, &to.numbers)
+	move(&from.only, &to.only)
+	from.save(w.tx, w.from)
+	to.save(w.tx, w.to)
+}
+
+// rewritePast rewrites an imported message, of which each archive has its own copy.
+func (w *rewriter) rewritePast(owner string, at place) {
+	tx := w.tx
+	var row messagepb.PastRow
+	if !fsm.Load(tx, PastMessages, pastKey(owner, at), &row) {
+		return
+	}
+	w.rows, w.bytes = w.rows+1, w.bytes+len(row.Xml)
+	tx.Delete(PastMessages, pastKey(owner, at))
+	tx.Delete(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...))
+	tx.Delete(pastIDs, fsm.Key(owner, row.Id))
+	owner, row.Other = user.RenameJID(owner, w.from, w.to), user.RenameJID(row.Other, w.from, w.to)
+	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
+	tx.Save(PastMessages, pastKey(owner, at), &row)
+	tx.Put(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...), nil)
+	tx.Put(pastIDs, fsm.Key(owner, row.Id), at.key())
+	tx.Put(pastTimes, at.key(), []byte(owner))
+}

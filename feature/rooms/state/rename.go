@@ -1,0 +1,49 @@
+package state
+
+import (
+	"slices"
+
+	"muster/feature/rooms/state/roomspb"
+	"muster/fsm"
+	"muster/fsm/user"
+)
+
+var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func(_, value []byte) (jids []string) {
+	var row roomspb.RoomRow
+	fsm.Decode(Rooms, value, &row)
+	for _, h := range row.Config.GetHats() {
+		jids = append(jids, h.Jid)
+	}
+	return jids
+})
+
+// renameUser moves a user's affiliations, reserved nicknames and hats. They replace an affiliation that the new JID had.
+func renameUser(tx *fsm.Tx, from, to string) error {
+	rooms := roomsOf(tx, from)
+	for _, key := range hatWearers.Rows(tx, from) {
+		rooms = append(rooms, string(key))
+	}
+	slices.Sort(rooms)
+	for _, room := range slices.Compact(rooms) {
+		var row roomspb.RoomRow
+		if !fsm.Load(tx, Rooms, []byte(room), &row) {
+			continue
+		}
+		var a roomspb.Affiliation
+		if fsm.Load(tx, Affiliations, fsm.Key(room, from), &a) {
+			forgetOne(tx, room, &row, &a)
+			a.Jid = to
+			if err := affiliate(tx, room, &row, &a); err != nil {
+				return err
+			}
+		}
+		for _, h := range row.Config.GetHats() {
+			if h.Jid == from && h.Generation == user.Generation(tx, from) {
+				h.Jid, h.Generation = to, user.Generation(tx, to)
+			}
+		}
+		row.Revision = tx.Index()
+		tx.Save(Rooms, []byte(room), &row)
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package state
+
+import (
+	"cmp"
+
+	"muster/feature/roster/state/rosterpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+)
+
+// unsubscribed indexes the items without a subscription. Any other item has a counterpart in the contact's own roster.
+var unsubscribed = fsm.NewMentions("roster.mentions", user.SinceRename, Rosters, func(key, value []byte) []string {
+	var row rosterpb.ItemRow
+	if fsm.Decode(Rosters, value, &row); Sub(row.Sub) != None {
+		return nil
+	}
+	return fsm.SplitKey(key)[1:]
+})
+
+// renameUser copies a user's roster to the new JID and replaces the old JID in the rosters of local users.
+func renameUser(tx *fsm.Tx, oldName, newName string) error {
+	from, to := mustParse(oldName), mustParse(newName)
+	items := collect(tx, from, func(i *Item) bool { return i.Contact != to })
+	var holders []jid.JID
+	for _, key := range unsubscribed.Rows(tx, oldName) {
+		holder, _ := splitItemKey(key)
+		holders = append(holders, holder)
+	}
+	for _, i := range items {
+		holders = append(holders, i.Contact)
+	}
+	for _, holder := range holders {
+		if err := replaceContact(tx, holder, from, to); err != nil {
+			return err
+		}
+	}
+	b := openBook(tx, to)
+	b.renaming = true
+	version := b.row.Version
+	for _, i := range items {
+		if !user.IsLocal(tx, i.Contact) {
+			if i = resubscribed(i); i.Hidden {
+				continue
+			}
+		}
+		i.Request = user.RenameInStanza(i.Request, oldName, newName)
+		waiting, _ := Own(tx, to, i.Contact) // a request for the new JID
+		if !waiting.Contact.IsZero() {
+			b.drop(waiting)
+		}
+		b.row.Version = version // all items get one version, and no client gets a delta from before it
+		if err := b.put(Item{}, i); err != nil {
+			return err
+		}
+	}
+	if b.row.Contacts > 0 {
+		b.row.Version = version
+		b.row.Floor = b.bump()
+		b.save()
+	}
+	return nil
+}
+
+// resubscribed returns the item of a federated contact, whose server knows only the old JID. The user asks again for the
+// contact's presence, and pre-approves the contact's request.
+func resubscribed(i Item) Item {
+	i.Ask, i.Approved = i.Ask || i.Sub.HasTo(), i.Approved || i.Sub.HasFrom()
+	i.Sub, i.PendingIn, i.Request = None, false, nil
+	return i
+}
+
+// replaceContact replaces from by to in one roster, if it has from. An item for to is merged into it.
+func replaceContact(tx *fsm.Tx, holder, from, to jid.JID) error {
+	item, ok := Own(tx, holder, from)
+	if !ok {
+		return nil
+	}
+	b := openBook(tx, holder)
+	b.renaming = true
+	b.drop(item)
+	if holder == to {
+		return nil
+	}
+	other, _ := Own(tx, holder, to)
+	item.Contact, item.Name = to, cmp.Or(item.Name, other.Name)
+	item.Request = user.RenameInStanza(item.Request, from.String(), to.String())
+	if len(item.Groups) == 0 {
+		item.Groups = other.Groups
+	}
+	item.Hidden = item.Hidden && (other.Contact.IsZero() || other.Hidden)
+	item.Revision = other.Revision
+	if request, ok := Own(tx, to, holder); ok {
+		openBook(tx, to).drop(request)
+	}
+	return b.put(other, item)
+}
+
+// RenameStanzas returns the subscription stanzas that a rename owes to federated contacts: they end the subscriptions
+// of the old JID, so that its next holder has none, and ask for those of the new JID.
+func RenameStanzas(r fsm.Reader, from, to jid.JID) (all []Stanza) {
+	for _, i := range OwnItems(r, to) {
+		if user.IsLocal(r, i.Contact) {
+			continue
+		}
+		if i.Approved || i.Sub.HasFrom() {
+			all = append(all, Stanza{Type: Unsubscribed, From: from, To: i.Contact})
+		}
+		if i.Ask || i.Sub.HasTo() {
+			all = append(all, Stanza{Type: Unsubscribe, From: from, To: i.Contact}, Stanza{Type: Subscribe, From: to, To: i.Contact})
+		}
+	}
+	return all
+}

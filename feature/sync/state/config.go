@@ -1,0 +1,133 @@
+package state
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/feature/sync/state/syncpb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// SinceConfig is the cluster version that stores CUCM's configuration.
+const SinceConfig log.ClusterVersion = 5
+
+// MaxConfig is the size limit of one CUCM cluster's configuration, in bytes: about 1,000 service profiles.
+const MaxConfig = 900 << 10
+
+var (
+	// ConfigTable changes when CUCM's LDAP hosts, redundancy groups or default service profile do.
+	ConfigTable = fsm.NewTable("sync.config").Since(SinceConfig)   // source and a zero byte → Config without profiles
+	profiles    = fsm.NewTable("sync.profiles").Since(SinceConfig) // source, UUID → Profile
+)
+
+// The parts of CUCM's configuration; sync.proto describes them.
+type (
+	Config   = syncpb.Config
+	Profile  = syncpb.Profile
+	Service  = syncpb.Service
+	LDAP     = syncpb.LDAP
+	LDAPHost = syncpb.LDAPHost
+	Group    = syncpb.Group
+)
+
+// ConfigEntry replaces the configuration of the CUCM cluster c.Source. Fault: TooLarge above MaxConfig.
+func ConfigEntry(c *Config) *log.Entry { return log.New(log.SyncConfig, c) }
+
+// GetConfig returns the configuration of a CUCM cluster, with its profiles in order of UUID. It is empty if none was read.
+func GetConfig(r fsm.Reader, source string) *Config {
+	c := configRow(r, source)
+	c.DefaultProfile = ""
+	r.Scan(profiles, fsm.Prefix(source), nil, func(_, v []byte) bool {
+		p := &Profile{}
+		fsm.Decode(profiles, v, p)
+		c.Profiles = append(c.Profiles, p)
+		return true
+	})
+	return c
+}
+
+// SameConfig reports whether c is stored. Its profiles must be in order of UUID.
+func SameConfig(r fsm.Reader, c *Config) bool { return proto.Equal(GetConfig(r, c.Source), c) }
+
+func configRow(r fsm.Reader, source string) *Config {
+	c := &Config{Source: source}
+	fsm.Load(r, ConfigTable, fsm.Prefix(source), c)
+	return c
+}
+
+// ProfileOf returns the service profile assigned to a CUCM user, or else the default one of the user's CUCM cluster.
+// It returns nil if there is neither, and for users who are not from CUCM or are deprovisioned.
+func ProfileOf(r fsm.Reader, address string) (p *Profile, assigned bool) {
+	who, ok := Get(r, address)
+	if !ok || who.Gone != "" {
+		return nil, false
+	}
+	p = &Profile{}
+	if who.Profile != "" && fsm.Load(r, profiles, fsm.Key(who.Source, who.Profile), p) {
+		return p, true
+	}
+	if fsm.Load(r, profiles, fsm.Key(who.Source, configRow(r, who.Source).DefaultProfile), p) {
+		return p, false
+	}
+	return nil, false
+}
+
+// LDAPServers returns the URLs of the hosts against which the main CUCM cluster authenticates end users, by priority.
+func LDAPServers(r fsm.Reader) (urls []string) {
+	if ldap := configRow(r, "").Ldap; ldap.GetEnabled() {
+		for _, h := range ldap.Hosts {
+			urls = append(urls, URL(h))
+		}
+	}
+	return urls
+}
+
+// URL returns an LDAP host in the form of the setting directory.servers.
+func URL(h *LDAPHost) string {
+	scheme := "ldap://"
+	if h.Tls {
+		scheme = "ldaps://"
+	}
+	return scheme + net.JoinHostPort(h.Host, strconv.Itoa(int(h.Port)))
+}
+
+func setConfig(tx *fsm.Tx, e *log.Entry) error {
+	var body Config
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	switch {
+	case len(e.Body) > MaxConfig:
+		return fault.New(fault.TooLarge, "sync.config", body.Source, "CUCM's configuration is too large")
+	case strings.Contains(body.Source, "\x00"):
+		return badSource(body.Source)
+	case slices.ContainsFunc(body.Profiles, func(p *Profile) bool { return p.Uuid == "" }):
+		return fault.New(fault.BadRequest, "sync.config", body.Source, "a service profile has no UUID")
+	}
+	dropConfig(tx, body.Source)
+	body.DefaultProfile = ""
+	for _, p := range body.Profiles {
+		if tx.Save(profiles, fsm.Key(body.Source, p.Uuid), p); p.IsDefault {
+			body.DefaultProfile = p.Uuid
+		}
+	}
+	body.Profiles = nil
+	tx.Save(ConfigTable, fsm.Prefix(body.Source), &body)
+	return nil
+}
+
+func dropConfig(tx *fsm.Tx, source string) {
+	if tx.Version() < SinceConfig {
+		return
+	}
+	for _, key := range fsm.Keys(tx, profiles, fsm.Prefix(source)) {
+		tx.Delete(profiles, key)
+	}
+	tx.Delete(ConfigTable, fsm.Prefix(source))
+}

@@ -1,0 +1,49 @@
+package goldentest
+
+import (
+	"slices"
+	"strings"
+
+	"muster/fsm/fsmtest"
+	"muster/fsm/user"
+)
+
+var (
+	// endedByRename are the tables whose rows a rename deletes: credentials, and notifications that were already sent.
+	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history"}
+	// removalTables tell clients that the old JID is gone.
+	removalTables = []string{"roster.removed"}
+)
+
+// rowsNaming counts the rows that name a JID, by table.
+func rowsNaming(r *fsmtest.Rig, name string) map[string]int {
+	rows := map[string]int{}
+	for k, v := range r.Store.Rows() {
+		table, key, _ := strings.Cut(k, "\x00")
+		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(removalTables, table) && (strings.Contains(key, name) || strings.Contains(v, name)) {
+			rows[table]++
+		}
+	}
+	return rows
+}
+
+// CheckRename renames Alice and fails the test for each table that still names her or has lost rows of hers.
+func CheckRename(r *fsmtest.Rig) {
+	r.TB.Helper()
+	from, to := Alice.String(), "alicia@"+Alice.Domain
+	no := ""
+	r.Must(user.UpdateEntry(from, user.Update{Email: &no})) // an email address may equal the JID, and stays
+	before := rowsNaming(r, from)
+	index := r.Must(user.RenameEntry(from, to)).Index
+	r.Must(user.RenamedEntry(user.Rename{From: from, To: to, Index: index}))
+	for table := range rowsNaming(r, from) {
+		r.TB.Errorf("%s still names %s after the rename", table, from)
+	}
+	after := rowsNaming(r, to)
+	for table, n := range before {
+		if after[table] < n && !slices.Contains(endedByRename, table) {
+			r.TB.Errorf("%s has %d of %d rows after a rename: move them in the module's UserRenamed", table, after[table], n)
+		}
+	}
+	r.Verify()
+}

@@ -1,0 +1,183 @@
+package user
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// One entry renames a user in all tables of the control log. Messages are in the message log, so the rename stays
+// pending until its leader has moved them. Meanwhile neither JID can be given to an account or renamed again.
+
+// SinceRename is the cluster version from which users can be renamed.
+const SinceRename log.ClusterVersion = 5
+
+// RenameTable holds each pending rename twice, under the old and the new JID.
+var RenameTable = fsm.NewTable("user.renames").Since(SinceRename)
+
+// Rename is a pending rename.
+type Rename struct {
+	From, To string // bare JIDs
+	Index    uint64 // of its entry
+	Time     time.Time
+}
+
+// RenameEntry gives a user another JID. The data, password and rights stay; sessions and tokens end. Faults: NotFound,
+// BadRequest, Conflict if the new JID is taken, Unavailable until the messages under one of the JIDs are moved or purged.
+func RenameEntry(from, to string) *log.Entry {
+	return log.New(log.UserRename, &userpb.Rename{From: fsm.Text(from), To: fsm.Text(to)})
+}
+
+// RenamedEntry completes a pending rename.
+func RenamedEntry(r Rename) *log.Entry {
+	return log.New(log.UserRenamed, &userpb.Rename{From: r.From, To: r.To, Index: r.Index})
+}
+
+// PendingRename returns the pending rename from or to a JID.
+func PendingRename(r fsm.Reader, name string) (Rename, bool) {
+	b, ok := r.Get(RenameTable, []byte(name))
+	if !ok {
+		return Rename{}, false
+	}
+	return decodeRename(b), true
+}
+
+// PendingRenames returns all pending renames, oldest first.
+func PendingRenames(r fsm.Reader) (all []Rename) {
+	r.Scan(RenameTable, nil, nil, func(k, v []byte) bool {
+		if one := decodeRename(v); one.From == string(k) {
+			all = append(all, one)
+		}
+		return true
+	})
+	slices.SortStableFunc(all, func(a, b Rename) int { return a.Time.Compare(b.Time) })
+	return all
+}
+
+func decodeRename(b []byte) Rename {
+	var row userpb.Rename
+	fsm.Decode(RenameTable, b, &row)
+	return Rename{row.From, row.To, row.Index, time.Unix(0, row.Time).UTC()}
+}
+
+// MessagesSettled reports whether no messages remain to be moved or purged under a JID, as a rename requires.
+func MessagesSettled(r fsm.Reader, name string) bool {
+	_, renaming := r.Get(RenameTable, []byte(name))
+	_, purging := r.Get(tombstones, []byte(name))
+	return !renaming && !purging
+}
+
+func checkNotRenaming(r fsm.Reader, op, name string) error {
+	if p, ok := PendingRename(r, name); ok {
+		return fault.New(fault.Unavailable, op, name, "the messages of "+p.From+" are still being moved to "+p.To+"; try again shortly")
+	}
+	return nil
+}
+
+func checkRename(tx *fsm.Tx, from, to string) error {
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "user.rename", to, text) }
+	j, err := jid.Parse(to)
+	switch {
+	case err != nil || j.Local == "" || !j.IsBare() || j.String() != to:
+		return refuse(fault.BadRequest, "the new JID must be a normalized name@domain")
+	case !config.IsDomain(tx, j.Domain):
+		return refuse(fault.NotFound, j.Domain+" is not an IM domain of the cluster; add it with muster domain add")
+	case Exists(tx, to) || RemoteTransport(tx, j) != "":
+		return refuse(fault.Conflict, "the user "+to+" already exists; rename or delete that user first")
+	}
+	for _, name := range []string{from, to} {
+		if err := checkNotRenaming(tx, "user.rename", name); err != nil {
+			return err
+		}
+		if !MessagesSettled(tx, name) {
+			return refuse(fault.Unavailable, "the messages of the deleted user "+name+" are still being purged; try again shortly")
+		}
+	}
+	return nil
+}
+
+func (h Hooks) rename(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.Rename
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	from, to := body.From, body.To
+	row, err := load(tx, e, from)
+	if err != nil {
+		return err
+	}
+	if err := checkRename(tx, from, to); err != nil {
+		return err
+	}
+	row.Generation = tx.Index()              // differs from that of every earlier holder of the new JID
+	Hooks{}.save(tx, to, row, AllRights, "") // credentials stay invalid even if the user gets the old JID back
+	addCount(tx, jid.MustParse(to).Domain, 1)
+	cluster.MoveAssignment(tx, from, to)
+	config.RenameUser(tx, from, to)
+	for _, fn := range h.Rename {
+		if err := fn(tx, from, to); err != nil {
+			return err
+		}
+	}
+	if err := run(tx, from, h.Delete); err != nil {
+		return err
+	}
+	tx.Delete(Table, []byte(from))
+	addCount(tx, jid.MustParse(from).Domain, -1)
+	pending := &userpb.Rename{From: from, To: to, Index: tx.Index(), Time: tx.Time().UnixNano()}
+	tx.Save(RenameTable, []byte(from), pending)
+	tx.Save(RenameTable, []byte(to), pending)
+	return nil
+}
+
+func renamed(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.Rename
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if p, ok := PendingRename(tx, body.From); ok && p.Index == body.Index {
+		tx.Delete(RenameTable, []byte(p.From))
+		tx.Delete(RenameTable, []byte(p.To))
+	}
+	return nil
+}
+
+// RenameJID returns a bare or full JID with the bare part from replaced by to. Any other JID is unchanged.
+func RenameJID(j, from, to string) string {
+	if rest, ok := strings.CutPrefix(j, from); ok && (rest == "" || rest[0] == '/') {
+		return to + rest
+	}
+	return j
+}
+
+// RenameInStanza applies RenameJID to the from and to attributes of a canonical stanza. The payload is unchanged.
+func RenameInStanza(xml []byte, from, to string) []byte {
+	var out []byte
+	rest := xml
+	for {
+		open := bytes.IndexAny(rest, `"'>`)
+		if open < 0 || rest[open] == '>' {
+			break
+		}
+		size := bytes.IndexByte(rest[open+1:], rest[open])
+		if size < 0 {
+			break
+		}
+		name, value := rest[:open], string(rest[open+1:open+1+size])
+		if bytes.HasSuffix(name, []byte(" from=")) || bytes.HasSuffix(name, []byte(" to=")) {
+			value = RenameJID(value, from, to)
+		}
+		out = append(append(append(out, rest[:open+1]...), value...), rest[open])
+		rest = rest[open+size+2:]
+	}
+	return append(out, rest...)
+}
