@@ -43,6 +43,8 @@ func Changes() []Change {
 		{4, "Users may allow others to publish to their PEP nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "A migrated password gains its missing SCRAM verifier at the first PLAIN login, and a repeated import does not restore removed items."},
+		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
+		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
@@ -127,6 +129,7 @@ const (
 	SyncStatus        Kind = 141
 	SyncConfirm       Kind = 142
 	SyncConfig        Kind = 143
+	SyncDND           Kind = 144
 	DirectoryGroup    Kind = 150
 	FilePut           Kind = 160
 	FileRemove        Kind = 161
@@ -239,6 +242,7 @@ var kinds = []KindInfo{
 	{SyncStatus, "sync.status", "feature/sync/state", Control, 2, false, true},
 	{SyncConfirm, "sync.confirm", "feature/sync/state", Control, 2, false, true},
 	{SyncConfig, "sync.config", "feature/sync/state", Control, 5, false, true},
+	{SyncDND, "sync.dnd", "feature/sync/state", Control, 5, false, true},
 	{DirectoryGroup, "directory.group", "feature/directory/state", Control, 2, false, false},
 	{FilePut, "file.put", "feature/files/state", Control, 2, false, false},
 	{FileRemove, "file.remove", "feature/files/state", Control, 2, false, false},

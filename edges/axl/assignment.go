@@ -56,6 +56,5 @@ func (c *Client) Assigned(ctx context.Context, userid string, fn func(userid, se
 
 // Assign writes to which server somebody is assigned.
 func (c *Client) Assign(ctx context.Context, userid, server string) error {
-	var done struct{}
-	return c.call(ctx, "assignPresenceUser", "<userid>"+escape(userid)+"</userid><server>"+escape(server)+"</server>", &done)
+	return c.write(ctx, "assignPresenceUser", "<userid>"+escape(userid)+"</userid><server>"+escape(server)+"</server>")
 }

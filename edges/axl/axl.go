@@ -28,6 +28,8 @@ type Person struct {
 	Name   string
 	Email  string
 
+	Profile string // UUID of the service profile; "": the default one
+
 	Enabled bool // for IM and presence
 	Home    bool // this call manager is the person's own
 	Active  bool // false: the directory that the person came from has her no more
@@ -45,6 +47,7 @@ type Changes struct {
 	Devices []string // the same of telephones
 	Numbers []string // and of lines
 	Homes   []string // people whose assignment to a server may have changed; some releases report enablement so, too
+	Config  bool     // a service profile, UC service or presence redundancy group changed
 	Next    Position
 	More    bool // there is more already
 }
@@ -116,7 +119,7 @@ func (c *Client) negotiate(ctx context.Context, server string) error {
 }
 
 // tags are what is asked of a person; every version has them, in this order. Values mean nothing, but the schema wants some.
-const tags = "<returnedTags><firstName/><lastName/><userid/><mailid/><status/><homeCluster>t</homeCluster><imAndPresenceEnable>t</imAndPresenceEnable><directoryUri/></returnedTags>"
+const tags = "<returnedTags><firstName/><lastName/><userid/><mailid/><status/><homeCluster>t</homeCluster><imAndPresenceEnable>t</imAndPresenceEnable><serviceProfile/><directoryUri/></returnedTags>"
 
 type user struct {
 	UUID   string `xml:"uuid,attr"`
@@ -128,15 +131,23 @@ type user struct {
 	Home   string `xml:"homeCluster"`
 	IM     string `xml:"imAndPresenceEnable"`
 	URI    string `xml:"directoryUri"`
+
+	Profile reference `xml:"serviceProfile"`
 }
 
 func (u user) person() Person {
 	p := Person{UUID: bare(u.UUID), UserID: u.UserID, Name: strings.Join(strings.Fields(u.First+" "+u.Last), " "), Email: strings.TrimSpace(u.Mail),
-		Enabled: truth(u.IM), Home: truth(u.Home), Active: strings.TrimSpace(u.Status) != "0"}
+		Enabled: truth(u.IM), Home: truth(u.Home), Active: active(u.Status), Profile: bare(u.Profile.UUID)}
 	if p.Email == "" {
 		p.Email = strings.TrimSpace(u.URI)
 	}
 	return p
+}
+
+// active reports whether a status is 1. Releases use 0 or 2 for inactive users. A response without a status disables nobody.
+func active(status string) bool {
+	status = strings.TrimSpace(status)
+	return status == "1" || status == ""
 }
 
 // bare is a UUID as SQL has it: answers write braces and capitals.
@@ -222,7 +233,8 @@ func (c *Client) Position(ctx context.Context) (Position, error) {
 }
 
 // changed are the sorts of objects whose changes concern people. Which of them an edit reports differs between releases.
-const changed = "<objectList><object>User</object><object>Phone</object><object>Line</object><object>AssignedPresenceUsers</object><object>UnassignedPresenceUsers</object></objectList>"
+const changed = "<objectList><object>User</object><object>Phone</object><object>Line</object><object>AssignedPresenceUsers</object><object>UnassignedPresenceUsers</object>" +
+	"<object>ServiceProfile</object><object>UcService</object><object>PresenceRedundancyGroup</object></objectList>"
 
 // Changes returns what changed since a position; the zero one is where the queue begins. A fault with code Gone says that
 // the queue has lost the place, so that everybody has to be read again.
@@ -255,6 +267,8 @@ func (c *Client) Changes(ctx context.Context, from Position) (Changes, error) {
 		switch ch.Type {
 		case "Phone":
 			out.Devices = append(out.Devices, bare(ch.UUID))
+		case "ServiceProfile", "UcService", "PresenceRedundancyGroup":
+			out.Config = true
 		case "Line":
 			out.Numbers = append(out.Numbers, bare(ch.UUID))
 		case "AssignedPresenceUsers", "UnassignedPresenceUsers":

@@ -53,7 +53,9 @@ func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 		if p, ok := callmanager.Get(r.State(), from); ok && p.Gone == "" {
 			return nil, fault.New(fault.NotAllowed, "user.rename", from, from+" is synchronized from CUCM: change the user ID there, and the account is renamed automatically")
 		}
-		f.awaitMessages(ctx, from, to)
+		if user.Exists(r.State(), from) && !user.Exists(r.State(), to) {
+			f.awaitMessages(ctx, from, to)
+		}
 		if err := r.Propose(ctx, user.RenameEntry(from, to)); err != nil {
 			return nil, err
 		}

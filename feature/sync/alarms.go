@@ -7,6 +7,9 @@ var (
 	alarmFailed = monitor.DeclareAlarm("sync-failed", monitor.Warning,
 		"CUCM user synchronization is failing. Existing users are unchanged. For an additional CUCM cluster, its name is appended to the alarm's name.",
 		"Diagnose with `muster sync preflight`.")
+	alarmDND = monitor.DeclareAlarm("sync-dnd", monitor.Warning,
+		"Do not disturb cannot be written to CUCM, so phones keep their previous state. Presence is not affected.",
+		"Check that `callmanager.user` has AXL write access, or turn `callmanager.write_dnd` off.")
 	alarmLosses = monitor.DeclareAlarm("sync-losses", monitor.Warning,
 		"Unusually many users were deprovisioned in CUCM. They stay enabled until you confirm.",
 		"Review them with `muster sync status`, then run `muster sync confirm`.")

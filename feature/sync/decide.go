@@ -68,6 +68,10 @@ type plan struct {
 	refused []refusal
 	claims  []claim
 	chosen  map[string]Person // who is a user, by address
+
+	renames []rename          // that can be proposed now
+	pinned  map[string]string // by key: the present JID of users who are still to be renamed
+	waiting bool              // a rename or a new account must wait, so the plan is incomplete
 }
 
 // refusal is somebody of a call manager who cannot be a user.
@@ -76,27 +80,19 @@ type refusal struct {
 	source string
 }
 
-// lost returns the users who are to be disabled since a call manager has them no more, and whether they are so many that
-// somebody has to confirm it: a call manager that was set up anew, or an import gone wrong there, must not log everybody out.
-func (pl *plan) lost(source string) (losses []step, tooMany bool) {
-	for _, l := range pl.losses {
-		if l.said.Source == source {
-			losses = append(losses, l)
-		}
-	}
-	return losses, len(losses) > 1 && len(losses)*5 > pl.users[source]
-}
-
 // decide compares the people of the call managers with the users here.
 func decide(r fsm.Reader, domain string, c census) *plan {
 	known := map[string]state.Person{}
 	state.Each(r, func(address string, p state.Person) { known[address] = p })
 	out := &plan{users: map[string]int{}, gone: map[string]int{}, enabled: map[string]int{}}
+	out.planRenames(r, domain, c, known)
 	out.chosen = out.choose(domain, c, known)
 	out.holdReused(known)
 	for address, p := range out.chosen { // order: sorted below
 		out.enabled[p.Source]++
-		if s, ok := wanted(r, address, p, known); ok {
+		if _, moving := user.PendingRename(r, address); moving && !user.Exists(r, address) {
+			out.waiting = true
+		} else if s, ok := wanted(r, address, p, known); ok {
 			out.steps = append(out.steps, s)
 		}
 	}
@@ -137,7 +133,7 @@ func (pl *plan) choose(domain string, c census, known map[string]state.Person) m
 			pl.refused = append(pl.refused, refusal{state.Refusal{UserID: p.UserID, Why: jid.ExplainLocal(jid.Escape(p.UserID), domain)}, p.Source})
 			continue
 		}
-		address := j.String()
+		address := cmp.Or(pl.pinned[key(p.Source, p.UUID)], j.String())
 		if was, ok := known[address]; ok && was.Gone == "" && c.awaited[was.Source] {
 			pl.pairs = append(pl.pairs, state.Pair{Address: address, User: was.UserID, Other: p.UserID, UserSource: was.Source, OtherSource: p.Source})
 			continue
@@ -177,7 +173,8 @@ func better(p, other Person, local string, was state.Person) bool {
 // wanted returns what it takes for a person to be a user here; false if nothing. What administrators changed here stays,
 // until the call manager says something new.
 func wanted(r fsm.Reader, address string, p Person, known map[string]state.Person) (step, bool) {
-	said := state.Person{UUID: p.UUID, UserID: p.UserID, Name: short(p.Name, user.MaxDisplayName), Email: short(p.Email, user.MaxEmail), Source: p.Source}
+	said := state.Person{UUID: p.UUID, UserID: p.UserID, Name: short(p.Name, user.MaxDisplayName), Email: short(p.Email, user.MaxEmail), Source: p.Source,
+		Profile: p.Profile}
 	was, before := known[address]
 	if before && was == said {
 		return step{}, false

@@ -203,7 +203,7 @@ func TestManyLossesAndTheLastAdministrator(t *testing.T) {
 	yes := true
 	tr.rig.Must(user.UpdateEntry("user9@x.test", user.Update{Admin: &yes}))
 	for losses := range 10 {
-		if lost, tooMany := tr.decide().lost(""); len(lost) != losses || tooMany != (losses > 2) {
+		if lost, tooMany := tr.decide().lost(tr.rig.M, "", time.Now()); len(lost) != losses || tooMany != (losses > 2) {
 			t.Errorf("%d losses, too many: %v, want %d", len(lost), tooMany, losses)
 		}
 		delete(tr.people, fmt.Sprint("user", losses))

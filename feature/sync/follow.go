@@ -115,6 +115,10 @@ func (f *follower) round(ctx context.Context, src Source) error {
 	if err := f.settle(ctx, src, b); err != nil {
 		return err
 	}
+	f.config.due = time.Time{}
+	if err := f.syncConfig(ctx, src); err != nil {
+		return err
+	}
 	f.update(func(p *progress) {
 		p.Read = time.Now()
 		f.everything = false // whoever asked for it meanwhile has it: what changed since is read next
@@ -122,6 +126,9 @@ func (f *follower) round(ctx context.Context, src Source) error {
 	h := &homes{wrote: map[string]bool{}}
 	for ctx.Err() == nil {
 		if at, err = f.change(ctx, src, at, b, h); err != nil {
+			return err
+		}
+		if err := f.syncConfig(ctx, src); err != nil {
 			return err
 		}
 		if more, err := f.assign(ctx, src, h); err != nil {
@@ -225,6 +232,9 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 		add(moved, got.Homes)
 		add(devices, got.Devices)
 		add(numbers, got.Numbers)
+		if got.Config {
+			f.config.due = time.Time{}
+		}
 		at, more = got.Next, got.More
 	}
 	h.stale = map[string]bool{}
@@ -248,7 +258,7 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 	}
 	was, _ := state.GetStatus(f.r.State(), f.name)
 	alone := len(f.cm.All()) == 1 // else what changed at another one may concern people of this one
-	if alone && !f.anyDecided() && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
+	if alone && !f.unfinished && !f.anyDecided() && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
 		return at, nil
 	}
 	return at, f.write(ctx, src, b)
@@ -317,18 +327,26 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 	defer f.deciding.Unlock()
 	f.book = b
 	known := f.census(b)
-	pl := decide(f.r.State(), domain, known)
+	pl, err := f.decideAfterRenames(ctx, domain, known)
+	if err != nil {
+		return err
+	}
+	f.unfinished = pl.waiting
 	f.claims.Store(&pl.claims)
 	s := state.Status{Source: f.name, Read: len(b.people), Enabled: pl.enabled[f.name], Disabled: pl.gone[f.name]}
 	s.Server, s.Release, s.Schema = src.About()
 	steps := pl.steps
-	if losses, tooMany := pl.lost(f.name); tooMany && len(losses) > state.Confirmed(f.r.State(), f.name, time.Now()) {
+	losses, tooMany := pl.lost(f.r.State(), f.name, time.Now().Add(-f.r.Live().Duration(setLossWindow)))
+	if tooMany && len(losses) > state.Confirmed(f.r.State(), f.name, time.Now()) {
 		s.Losses = len(losses)
 		for _, l := range losses[:min(len(losses), state.MaxListed)] {
 			s.Lost = append(s.Lost, l.address)
 		}
 	} else {
-		steps = append(steps, losses...)
+		for _, l := range losses {
+			l.said.Confirmed = tooMany
+			steps = append(steps, l)
+		}
 		s.Disabled += len(losses)
 	}
 	f.begins("writing users", len(steps))

@@ -22,6 +22,8 @@ func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("sync.preflight", operation.HelpDesk, "Test the CUCM AXL connection and show each step's result and duration.", f.preflight),
 		operation.New("sync.status", operation.Reader, "Show the progress and result of CUCM user synchronization.", f.status),
+		operation.New("sync.config", operation.Reader, "Show the service profiles, LDAP hosts and presence redundancy groups read from CUCM.", f.showConfig),
+		operation.New("sync.profile", operation.HelpDesk, "Show the CUCM service profile that applies to a user.", f.showProfile),
 		operation.Change("sync.now", operation.HelpDesk, "Start a full CUCM user synchronization.", f.now),
 		operation.Change("sync.confirm", operation.Administrator, "Confirm the pending bulk disabling of users deprovisioned in CUCM. Their data is retained.", f.confirm),
 		operation.Change("sync.resolve", operation.Administrator, "Decide whether a user who was deleted and re-created in CUCM with the same user ID keeps the old account.", f.resolve),
@@ -210,6 +212,13 @@ func (f *Feature) statusOf(p progress) *Status {
 	if p.Homes != "" {
 		out.Problems = append(out.Problems, Problem{"", p.Homes})
 	}
+	for _, text := range p.Config {
+		out.Problems = append(out.Problems, Problem{"", text})
+	}
+	if p.DND != "" {
+		out.Problems = append(out.Problems, Problem{"", "do not disturb is not written to CUCM: " + p.DND})
+	}
+	out.Problems = append(out.Problems, p.DNDRefused...)
 	switch {
 	case p.Doing != "" || p.Waits != "":
 		out.State, out.Text = StateWorking, textSyncWorking.Text(p.text())

@@ -35,6 +35,10 @@ type progress struct {
 	Unread  string    `json:"unread"` // why people's lines cannot be read, if so
 	Homes   string    `json:"homes"`  // what is wrong with the assignment to nodes
 
+	Config     []string  `json:"config,omitempty"`      // problems with service profiles, LDAP hosts and redundancy groups
+	DND        string    `json:"dnd,omitempty"`         // why do not disturb is not written back
+	DNDRefused []Problem `json:"dnd_refused,omitempty"` // the latest users for whom CUCM refused it
+
 	Others []progress `json:"others,omitempty"` // of the other call managers, in order of name
 }
 

@@ -32,6 +32,9 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		if p.Error != "" && (!heals || time.Since(p.Since) > patience) {
 			warn(alarmFailed, p.Since, textSyncFailed.Text(of, p.Error))
 		}
+		if p.DND != "" {
+			warn(alarmDND, time.Time{}, textSyncDND.Text(of, p.DND))
+		}
 		s, _ := state.GetStatus(f.r.State(), p.Name)
 		if s.Losses > 0 {
 			warn(alarmLosses, s.Time, textSyncLosses.Text(plural.Count(s.Losses, "user is", "users are"), of))

@@ -51,6 +51,8 @@ type Person struct {
 	Name   string
 	Email  string
 
+	Profile string // UUID of the service profile; "": the default one
+
 	Enabled bool // for IM and presence
 	Home    bool // this call manager is the person's own
 	Active  bool // false: the directory that the person came from has her no more
@@ -68,6 +70,7 @@ type Changes struct {
 	Devices []string // the same of telephones
 	Numbers []string // and of lines
 	Homes   []string // people whose assignment to a server may have changed, or more of them
+	Config  bool     // service profiles or redundancy groups changed
 	Next    Position
 	More    bool
 }
@@ -84,6 +87,11 @@ type Source interface {
 	Servers(ctx context.Context) ([]string, error)                                     // for IM and presence
 	Assigned(ctx context.Context, userid string, fn func(userid, server string)) error // "": everybody's
 	Assign(ctx context.Context, userid, server string) error
+	// Profiles returns the service profiles, except those that it passes to refused.
+	Profiles(ctx context.Context, refused func(uuid, name string, err error)) ([]*state.Profile, error)
+	LDAP(ctx context.Context) (*state.LDAP, error)
+	Groups(ctx context.Context) ([]*state.Group, error)
+	SetDND(ctx context.Context, uuid string, on bool) error // fault NotAcceptable: refused for this user
 	Position(ctx context.Context) (Position, error)
 	Changes(ctx context.Context, from Position) (Changes, error) // fault Gone: everybody has to be read again
 	Close()
@@ -106,6 +114,8 @@ type Feature struct {
 	r  *router.Router
 	cm CallManager
 
+	presence Presence // nil: do not disturb is not written back
+
 	mu      sync.Mutex
 	running map[string]*follower // by call manager, while this node synchronises
 
@@ -118,6 +128,10 @@ type follower struct {
 	*Feature
 	name string
 	book *book // nil: not read yet; guarded by deciding
+
+	unfinished bool // the last plan has renames that wait, so the next poll plans again
+	config     configReader
+	dnd        dndQueue
 
 	mu         sync.Mutex
 	progress   progress
@@ -143,6 +157,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.OnAskNode(askProgress, f.tellProgress)
+	f.watchDND(reg)
 	reg.OnAskNode(askReused, f.pendingClaims)
 	reg.OnAskNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
 	return nil
@@ -199,7 +214,10 @@ func (f *Feature) begin(ctx context.Context, name string) (end func()) {
 	go func() {
 		defer close(done)
 		defer f.cm.Polling(name)()
+		var writer sync.WaitGroup
+		writer.Go(func() { one.writeDND(ctx) })
 		one.follow(ctx)
+		writer.Wait()
 	}()
 	return func() {
 		cancel()

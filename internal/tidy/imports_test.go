@@ -59,6 +59,7 @@ feature/pubsub -> feature/directory/state: colleagues of a company's group see w
 feature/roster -> feature/blocking/state: a subscription to a blocked contact is refused
 feature/archive -> feature/roster/state: users may have archived what they exchange with contacts
 feature/message -> feature/roster/state: a rename reaches the archives of contacts and the servers of federated ones
+feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/archive -> feature/message/state: an archive is read from the message log
 feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history

@@ -14,6 +14,7 @@ var Faults = [][2]string{
 	{"small", "answers above 32 KB are refused, with a number of rows that is too high"},
 	{"password", "no password is right"},
 	{"role", "nobody may use the interface"},
+	{"readonly", "the application user may read but not write (401)"},
 	{"sql", "no query in SQL is answered"},
 }
 
@@ -89,7 +90,8 @@ func (s *Simulation) Change(what string, userids ...string) (n int, known bool) 
 	return n, isFlag || slices.Contains([]string{"add", "remove", "phone", "nophone", "assign"}, what)
 }
 
-// control answers POST /simulation/ORDER/NAME: a fault with on or off, restart, or a change of somebody.
+// control answers POST /simulation/ORDER/NAME: a fault with on or off, restart, or a change of somebody. dnd/USERID returns
+// whether do not disturb is on.
 func (s *Simulation) control(w http.ResponseWriter, r *http.Request, path string) {
 	if r.Method != http.MethodPost {
 		http.Error(w, "orders are posted", http.StatusMethodNotAllowed)
@@ -99,6 +101,10 @@ func (s *Simulation) control(w http.ResponseWriter, r *http.Request, path string
 	if order == "restart" {
 		s.Restart()
 		fmt.Fprintln(w, "the interface was restarted")
+		return
+	}
+	if order == "dnd" {
+		fmt.Fprintln(w, s.DND(name))
 		return
 	}
 	if (name == "on" || name == "off") && s.Set(order, name == "on") {

@@ -40,6 +40,10 @@ func (s *Simulation) do(op *element) (string, error) {
 		return done(p), nil
 	case "listChange":
 		return s.listChange(op)
+	case "listServiceProfile", "getServiceProfile", "listUcService", "getLdapAuthentication", "listPresenceRedundancyGroup":
+		return s.readConfig(op)
+	case "doChangeDNDStatus":
+		return s.changeDND(op)
 	case "removePhone":
 		return s.removePhone(op)
 	case "listProcessNode":
@@ -79,7 +83,7 @@ func (p *Person) value(tag string) string {
 	case "telephoneNumber":
 		return p.phone
 	case "status":
-		return map[bool]string{true: "1", false: "0"}[p.active]
+		return map[bool]string{true: "1", false: "2"}[p.active]
 	case "homeCluster":
 		return strconv.FormatBool(p.home)
 	case "imAndPresenceEnable":
@@ -94,6 +98,8 @@ func (p *Person) xml(tags []string) string {
 	for _, t := range tags {
 		if inside, ok := p.inside(t); ok {
 			b.WriteString("<" + t + ">" + inside + "</" + t + ">")
+		} else if t == "serviceProfile" && p.profile != "" {
+			b.WriteString(object(t, "profile"+p.profile, escaped(p.profile)))
 		} else if v := p.value(t); v == "" {
 			b.WriteString("<" + t + "/>")
 		} else {
@@ -229,6 +235,10 @@ func (p *Person) set(tag, text string) error {
 		p.department = text
 	case "telephoneNumber":
 		p.phone = text
+	case "serviceProfile":
+		p.profile = text
+	case "dndStatus":
+		return truth(&p.dnd)
 	case "homeCluster":
 		return truth(&p.home)
 	case "imAndPresenceEnable":
@@ -266,6 +276,9 @@ func (s *Simulation) updateUser(op *element) (string, error) {
 			return "", err
 		}
 		tags = append(tags, [2]string{strings.Replace(c.name, "newUserid", "userid", 1), c.text})
+	}
+	if other, _ := s.find(next.userid); other != nil && other != p {
+		return "", refused{-239, "Could not insert new row - duplicate value in a UNIQUE INDEX column (Unique Index:)."}
 	}
 	*p = next
 	s.note("u", p.uuid, tags...)

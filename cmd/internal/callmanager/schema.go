@@ -49,7 +49,7 @@ var requests = map[string][]part{
 	"listUser":        parts("searchCriteria{firstName? lastName? userid? department?} returnedTags{" + listedTags + "} skip? first?"),
 	"getUser":         parts("userid? uuid? returnedTags?{" + gottenTags + "}"),
 	"addUser":         parts("user{" + strings.Replace(writtenTags, "lastName? userid?", "lastName userid", 1) + "}"),
-	"updateUser":      parts("userid? uuid? firstName? lastName? newUserid? mailid? department? homeCluster? imAndPresenceEnable? telephoneNumber?"),
+	"updateUser":      parts("userid? uuid? firstName? lastName? newUserid? mailid? department? homeCluster? imAndPresenceEnable? serviceProfile? telephoneNumber?"),
 	"removeUser":      parts("userid? uuid?"),
 	"listChange":      parts("startChangeId? objectList?{object*}"),
 	"executeSQLQuery": parts("sql"),
@@ -59,6 +59,13 @@ var requests = map[string][]part{
 	"listAssignedPresenceUsers": parts("searchCriteria{userid? server? presenceRedundancyGroup?} returnedTags{userid? server? presenceRedundancyGroup?} skip? first?"),
 	"assignPresenceUser":        parts("userid server"),
 	"unassignPresenceUser":      parts("userid"),
+
+	"listServiceProfile":          parts("searchCriteria{name? description?} returnedTags{name? description? isDefault?} skip? first?"),
+	"getServiceProfile":           parts("name? uuid?"),
+	"listUcService":               parts("searchCriteria{name?} returnedTags{serviceType? productType? name? description? hostnameorip? port? protocol?} skip? first?"),
+	"getLdapAuthentication":       nil,
+	"listPresenceRedundancyGroup": parts("searchCriteria{name? description?} returnedTags{name? description? server1? server2? haEnabled? numUsers?} skip? first?"),
+	"doChangeDNDStatus":           parts("userID? uuid? dndStatus"),
 }
 
 // check holds an element to its sequence.

@@ -42,6 +42,9 @@ type Person struct {
 
 	phones []*phone // that the person controls and appears on; the first one's number is the primary one
 	server string   // to which the person is assigned
+
+	profile string // name of the service profile
+	dnd     bool
 }
 
 // phone is a telephone with a line.
@@ -84,6 +87,7 @@ type Simulation struct {
 	sessions map[string]time.Time
 	faults   map[string]bool
 	requests map[string]int // by operation, and "login"
+	config   Config
 }
 
 // New returns a call manager.
@@ -98,6 +102,7 @@ func New(o Options) *Simulation {
 		o.Versions = []string{"15.0", "14.0", "12.5", "12.0"}
 	}
 	s := &Simulation{o: o, byUUID: map[string]*Person{}, queue: token(4), first: 1, sessions: map[string]time.Time{}, faults: map[string]bool{}, requests: map[string]int{}}
+	s.config = defaultConfig()
 	for i, id := range o.Named {
 		s.insert(named(i, id))
 	}

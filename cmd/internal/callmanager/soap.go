@@ -163,6 +163,10 @@ func (s *Simulation) operate(w http.ResponseWriter, r *http.Request) {
 		s.answerFault(w, op.name, refused{5000, err.Error()})
 		return
 	}
+	if reads := strings.HasPrefix(op.name, "get") || strings.HasPrefix(op.name, "list") || op.name == "executeSQLQuery"; !reads && s.on("readonly") {
+		http.Error(w, http.StatusText(http.StatusUnauthorized), http.StatusUnauthorized)
+		return
+	}
 	s.mu.Lock()
 	s.requests[op.name]++
 	content, err := s.do(op)

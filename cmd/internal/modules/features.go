@@ -102,7 +102,7 @@ func Features(release string) []router.Feature {
 		backups.New(),
 		integrations.New(),
 		directory.New(),
-		callmanager.New(),
+		callmanager.New().UsePresence(presences),
 		staff,
 		federated,
 		queue, // last of those with addresses: what no other has may be another server's

@@ -120,7 +120,7 @@ func (s phoneSource) People(ctx context.Context, fn func([]callmanager.Person) e
 }
 
 func personOf(p axl.Person) callmanager.Person {
-	return callmanager.Person{UUID: p.UUID, UserID: p.UserID, Name: p.Name, Email: p.Email, Enabled: p.Enabled, Home: p.Home, Active: p.Active}
+	return callmanager.Person{UUID: p.UUID, UserID: p.UserID, Name: p.Name, Email: p.Email, Profile: p.Profile, Enabled: p.Enabled, Home: p.Home, Active: p.Active}
 }
 
 // Person implements callmanager.Source.
@@ -157,5 +157,5 @@ func (s phoneSource) Position(ctx context.Context) (callmanager.Position, error)
 // Changes implements callmanager.Source.
 func (s phoneSource) Changes(ctx context.Context, from callmanager.Position) (callmanager.Changes, error) {
 	got, err := s.Client.Changes(ctx, axl.Position(from))
-	return callmanager.Changes{People: got.People, Devices: got.Devices, Numbers: got.Numbers, Homes: got.Homes, Next: callmanager.Position(got.Next), More: got.More}, err
+	return callmanager.Changes{People: got.People, Devices: got.Devices, Numbers: got.Numbers, Homes: got.Homes, Config: got.Config, Next: callmanager.Position(got.Next), More: got.More}, err
 }

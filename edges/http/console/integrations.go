@@ -68,11 +68,12 @@ var integrations = []integration{
 		name: "cucm", area: "callmanager", switches: []string{"callmanager.servers"}, alarms: []string{"sync-"},
 		sections: []section{
 			{"connection", []string{"callmanager.servers", "callmanager.certificate", "callmanager.user", "secret.cucm"}},
-			{"synchronization", []string{"callmanager.domain", "callmanager.interval", "callmanager.assignment", "callmanager.write_assignment"}},
+			{"synchronization", []string{"callmanager.domain", "callmanager.interval", "callmanager.assignment", "callmanager.write_assignment",
+				"callmanager.write_dnd", "callmanager.use_ldap_hosts", "callmanager.use_groups", "callmanager.deletion_window"}},
 		},
 		system: "cucm",
 		status: "sync.status", test: "sync.preflight", check: "sync.preflight",
-		tasks: []string{"sync.preflight", "sync.now", "sync.confirm", "sync.resolve", "sync.forget", "sync.connect", "sync.password", "sync.disconnect"},
+		tasks: []string{"sync.preflight", "sync.now", "sync.config", "sync.profile", "sync.confirm", "sync.resolve", "sync.forget", "sync.connect", "sync.password", "sync.disconnect"},
 		forms: []string{"features/sync", "do/sync."},
 	},
 	{

@@ -36,6 +36,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "users/{user}/access", "user.change", setAccess},
 		{"GET " + Root + "users/{user}/edit", "user.change", userForm("edituser")},
 		{"POST " + Root + "users/{user}/edit", "user.change", editUser},
+		{"GET " + Root + "users/{user}/rename", "user.rename", userForm("renameuser")},
+		{"POST " + Root + "users/{user}/rename", "user.rename", renameUser},
 		{"POST " + Root + "users/{user}/role", "role.set", setRole},
 		{"GET " + Root + "logins", "login.list", showLogins},
 		{"POST " + Root + "logins", "login.unlock", unlock},

@@ -344,6 +344,14 @@ func editUser(q *request) error {
 	return q.done(userURL(q.PathValue("user")), "user.saved")
 }
 
+func renameUser(q *request) error {
+	var out struct{ User string }
+	if err := q.call("user.rename", map[string]any{"user": q.PathValue("user"), "to": q.PostFormValue("to")}, &out); err != nil {
+		return q.again(userForm("renameuser"), err)
+	}
+	return q.done(userURL(out.User), "user.renamed")
+}
+
 // setAccess lets a user log in, or does not. Who may not loses their sessions too.
 func setAccess(q *request) error {
 	may := q.PostFormValue("allow") == "yes"

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,9 +20,8 @@ const SinceConfig log.ClusterVersion = 5
 const MaxConfig = 900 << 10
 
 var (
-	// ConfigTable changes when CUCM's LDAP hosts, redundancy groups or default service profile do.
-	ConfigTable = fsm.NewTable("sync.config").Since(SinceConfig)   // source and a zero byte → Config without profiles
-	profiles    = fsm.NewTable("sync.profiles").Since(SinceConfig) // source, UUID → Profile
+	configs  = fsm.NewTable("sync.config").Since(SinceConfig)   // source and a zero byte → Config without profiles
+	profiles = fsm.NewTable("sync.profiles").Since(SinceConfig) // source, UUID → Profile
 )
 
 // The parts of CUCM's configuration; sync.proto describes them.
@@ -57,7 +55,7 @@ func SameConfig(r fsm.Reader, c *Config) bool { return proto.Equal(GetConfig(r, 
 
 func configRow(r fsm.Reader, source string) *Config {
 	c := &Config{Source: source}
-	fsm.Load(r, ConfigTable, fsm.Prefix(source), c)
+	fsm.Load(r, configs, fsm.Prefix(source), c)
 	return c
 }
 
@@ -78,9 +76,9 @@ func ProfileOf(r fsm.Reader, address string) (p *Profile, assigned bool) {
 	return nil, false
 }
 
-// LDAPServers returns the URLs of the hosts against which the main CUCM cluster authenticates end users, by priority.
-func LDAPServers(r fsm.Reader) (urls []string) {
-	if ldap := configRow(r, "").Ldap; ldap.GetEnabled() {
+// LDAPServers returns the URLs of the hosts against which CUCM authenticates end users, by priority.
+func LDAPServers(ldap *LDAP) (urls []string) {
+	if ldap.GetEnabled() {
 		for _, h := range ldap.Hosts {
 			urls = append(urls, URL(h))
 		}
@@ -94,7 +92,11 @@ func URL(h *LDAPHost) string {
 	if h.Tls {
 		scheme = "ldaps://"
 	}
-	return scheme + net.JoinHostPort(h.Host, strconv.Itoa(int(h.Port)))
+	host := h.Host
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return scheme + host + ":" + strconv.Itoa(int(h.Port))
 }
 
 func setConfig(tx *fsm.Tx, e *log.Entry) error {
@@ -110,7 +112,7 @@ func setConfig(tx *fsm.Tx, e *log.Entry) error {
 	case slices.ContainsFunc(body.Profiles, func(p *Profile) bool { return p.Uuid == "" }):
 		return fault.New(fault.BadRequest, "sync.config", body.Source, "a service profile has no UUID")
 	}
-	dropConfig(tx, body.Source)
+	dropRows(tx, body.Source, profiles)
 	body.DefaultProfile = ""
 	for _, p := range body.Profiles {
 		if tx.Save(profiles, fsm.Key(body.Source, p.Uuid), p); p.IsDefault {
@@ -118,16 +120,15 @@ func setConfig(tx *fsm.Tx, e *log.Entry) error {
 		}
 	}
 	body.Profiles = nil
-	tx.Save(ConfigTable, fsm.Prefix(body.Source), &body)
+	tx.Save(configs, fsm.Prefix(body.Source), &body)
 	return nil
 }
 
-func dropConfig(tx *fsm.Tx, source string) {
-	if tx.Version() < SinceConfig {
-		return
+// dropRows deletes the rows of one CUCM cluster.
+func dropRows(tx *fsm.Tx, source string, tables ...*fsm.Table) {
+	for _, t := range tables {
+		for _, key := range fsm.Keys(tx, t, fsm.Prefix(source)) {
+			tx.Delete(t, key)
+		}
 	}
-	for _, key := range fsm.Keys(tx, profiles, fsm.Prefix(source)) {
-		tx.Delete(profiles, key)
-	}
-	tx.Delete(ConfigTable, fsm.Prefix(source))
 }

@@ -20,5 +20,10 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.ConfirmEntry("", 2, until)),
 		goldentest.Record(state.ManagerEntry(state.Manager{Name: "berlin", Servers: "cucm1.berlin.example.com", User: "muster", Certificate: "PEM"})),
 		goldentest.Record(state.LinesEntry([]state.Holder{{Address: alice.String(), Lines: []state.Line{{Device: "SEP001122334455", Description: "Alice's desk", Number: "2001", Presence: true}}}})),
+		goldentest.Record(state.ConfigEntry(&state.Config{
+			Profiles: []*state.Profile{{Uuid: "p1", Name: "Standard", IsDefault: true, Services: []*state.Service{{Type: "CTI", Name: "cti1", Host: "cucm1", Port: 2748, Protocol: "TCP"}}}},
+			Ldap:     &state.LDAP{Enabled: true, Hosts: []*state.LDAPHost{{Host: "dc1", Port: 636, Tls: true}}},
+			Groups:   []*state.Group{{Name: "east", Servers: []string{"imp1", "imp2"}, Ha: true}}})),
+		goldentest.Record(state.DNDEntry("", []string{"0e9a41c2-77d0-4b1f-9c55-3d2e1f00a7b1"}, true)),
 	)
 }

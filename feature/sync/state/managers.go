@@ -66,6 +66,7 @@ func setManager(tx *fsm.Tx, e *log.Entry) error {
 		tx.Delete(managers, []byte(body.Name))
 		tx.Delete(about, statusKey(body.Name))
 		tx.Delete(about, confirmedKey(body.Name))
+		dropRows(tx, body.Name, configs, profiles, dndSet)
 		return nil
 	case len(body.Servers)+len(body.User) > maxServers || len(body.Certificate) > maxPEM || !exists && len(have) >= MaxManagers:
 		return fault.New(fault.TooLarge, "sync.manager", body.Name, "the texts are too long, or there are more than 30 further call managers")

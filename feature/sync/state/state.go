@@ -43,9 +43,10 @@ func aboutKey(what, source string) []byte {
 // Module returns the module of the synchronisation.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/sync/state",
-		Tables:      []*fsm.Table{people, about, lines, reach, managers, ConfigTable, profiles},
-		Handlers:    map[log.Kind]fsm.Handler{log.SyncPeople: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines, log.SyncManager: setManager, log.SyncConfig: setConfig},
+		Name:   "feature/sync/state",
+		Tables: []*fsm.Table{people, about, lines, reach, managers, configs, profiles, dndSet},
+		Handlers: map[log.Kind]fsm.Handler{log.SyncPeople: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines,
+			log.SyncManager: setManager, log.SyncConfig: setConfig, log.SyncDND: setDND},
 		UserDeleted: forget,
 		UserRenamed: renameUser,
 	}

@@ -1203,6 +1203,67 @@ func (x *Group) GetHa() bool {
 	return false
 }
 
+// DND records for which CUCM users this cluster has turned do not disturb on.
+type DND struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Uuids         []string               `protobuf:"bytes,2,rep,name=uuids,proto3" json:"uuids,omitempty"`
+	On            bool                   `protobuf:"varint,3,opt,name=on,proto3" json:"on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DND) Reset() {
+	*x = DND{}
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DND) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DND) ProtoMessage() {}
+
+func (x *DND) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_sync_state_syncpb_sync_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DND.ProtoReflect.Descriptor instead.
+func (*DND) Descriptor() ([]byte, []int) {
+	return file_feature_sync_state_syncpb_sync_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *DND) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *DND) GetUuids() []string {
+	if x != nil {
+		return x.Uuids
+	}
+	return nil
+}
+
+func (x *DND) GetOn() bool {
+	if x != nil {
+		return x.On
+	}
+	return false
+}
+
 var File_feature_sync_state_syncpb_sync_proto protoreflect.FileDescriptor
 
 const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
@@ -1302,7 +1363,11 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12\x0e\n" +
-	"\x02ha\x18\x03 \x01(\bR\x02haB\"Z muster/feature/sync/state/syncpbb\x06proto3"
+	"\x02ha\x18\x03 \x01(\bR\x02ha\"C\n" +
+	"\x03DND\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
+	"\x05uuids\x18\x02 \x03(\tR\x05uuids\x12\x0e\n" +
+	"\x02on\x18\x03 \x01(\bR\x02onB\"Z muster/feature/sync/state/syncpbb\x06proto3"
 
 var (
 	file_feature_sync_state_syncpb_sync_proto_rawDescOnce sync.Once
@@ -1316,7 +1381,7 @@ func file_feature_sync_state_syncpb_sync_proto_rawDescGZIP() []byte {
 	return file_feature_sync_state_syncpb_sync_proto_rawDescData
 }
 
-var file_feature_sync_state_syncpb_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_feature_sync_state_syncpb_sync_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_feature_sync_state_syncpb_sync_proto_goTypes = []any{
 	(*People)(nil),   // 0: muster.feature.sync.People
 	(*Person)(nil),   // 1: muster.feature.sync.Person
@@ -1334,6 +1399,7 @@ var file_feature_sync_state_syncpb_sync_proto_goTypes = []any{
 	(*LDAP)(nil),     // 13: muster.feature.sync.LDAP
 	(*LDAPHost)(nil), // 14: muster.feature.sync.LDAPHost
 	(*Group)(nil),    // 15: muster.feature.sync.Group
+	(*DND)(nil),      // 16: muster.feature.sync.DND
 }
 var file_feature_sync_state_syncpb_sync_proto_depIdxs = []int32{
 	1,  // 0: muster.feature.sync.People.people:type_name -> muster.feature.sync.Person
@@ -1364,7 +1430,7 @@ func file_feature_sync_state_syncpb_sync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_sync_state_syncpb_sync_proto_rawDesc), len(file_feature_sync_state_syncpb_sync_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,147 @@
+package sync
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/sync/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/log"
+)
+
+var setUseLDAP = config.Bool("callmanager.use_ldap_hosts", true, config.Cluster,
+	"Fill directory.servers with CUCM's LDAP authentication hosts and keep it up to date, unless it has a value of its own. Requires directory.base or directory.user_dn.")
+
+// configEvery is the longest time between two reads of the configuration: AXL does not report changes of LDAP authentication.
+const configEvery = 15 * time.Minute
+
+const ldapSetting = "directory.servers"
+
+// configReader is a follower's state of reading service profiles, LDAP hosts and redundancy groups.
+type configReader struct {
+	due      time.Time
+	problems []string // of the last read
+}
+
+// syncConfig reads CUCM's configuration if that is due, stores it, and applies that of the main CUCM cluster.
+func (f *follower) syncConfig(ctx context.Context, src Source) error {
+	if clusterVersion(f.r.State()) < state.SinceConfig {
+		return nil
+	}
+	ctx = operation.As(ctx, operation.Caller{Name: "call manager", Surface: "system"})
+	stored := state.GetConfig(f.r.State(), f.name)
+	now := stored
+	if !time.Now().Before(f.config.due) {
+		f.begins("reading service profiles, LDAP hosts and redundancy groups", 0)
+		var err error
+		if now, f.config.problems, err = readConfig(ctx, src, stored); err != nil {
+			return err
+		}
+	}
+	problems := slices.Clone(f.config.problems)
+	var entries []*log.Entry
+	if !state.SameConfig(f.r.State(), now) {
+		if e := state.ConfigEntry(now); len(e.Body) <= state.MaxConfig {
+			entries = append(entries, e)
+		} else {
+			f.config.problems = append(f.config.problems, "CUCM's service profiles exceed 900 KiB, so its configuration is not updated")
+			problems, now = slices.Clone(f.config.problems), stored
+		}
+	}
+	if f.name == "" {
+		problems = append(problems, f.applyGroups(ctx, stored.Groups, now.Groups)...)
+		if e := ldapEntry(f.r.State(), stored.Ldap, now.Ldap); e != nil { // in one record with the hosts that mark the value as CUCM's
+			entries = append(entries, e)
+		}
+	}
+	if len(entries) > 0 {
+		err := f.propose(ctx, entries...)
+		if err != nil && fault.CodeOf(err).Retryable() {
+			return err
+		} else if err != nil {
+			problems = append(problems, "CUCM's configuration cannot be applied: "+fault.Public(err))
+		}
+	}
+	if !time.Now().Before(f.config.due) {
+		f.config.due = time.Now().Add(configEvery)
+	}
+	f.update(func(p *progress) { p.Config = problems })
+	return nil
+}
+
+// readConfig returns CUCM's configuration. A part or a profile that CUCM refuses keeps its stored value and is reported.
+func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state.Config, problems []string, failure error) {
+	c = &state.Config{Source: stored.Source, Profiles: stored.Profiles, Ldap: stored.Ldap, Groups: stored.Groups}
+	ok := func(what string, err error) bool {
+		switch {
+		case err == nil:
+		case fault.Is(err, fault.NotAcceptable) || fault.Is(err, fault.TooLarge):
+			problems = append(problems, what+" cannot be read, so the last known state is kept: "+fault.Public(err))
+		default:
+			failure = err
+		}
+		return err == nil
+	}
+	var kept []*state.Profile
+	profiles, err := src.Profiles(ctx, func(uuid, name string, err error) {
+		ok("the service profile "+name, err)
+		if i := slices.IndexFunc(stored.Profiles, func(p *state.Profile) bool { return p.Uuid == uuid }); i >= 0 {
+			kept = append(kept, stored.Profiles[i])
+		}
+	})
+	if ok("service profiles", err) {
+		c.Profiles = slices.SortedFunc(slices.Values(append(profiles, kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
+	}
+	if failure == nil {
+		if ldap, err := src.LDAP(ctx); ok("LDAP authentication", err) {
+			c.Ldap = ldap
+		}
+	}
+	if failure == nil {
+		if groups, err := src.Groups(ctx); ok("presence redundancy groups", err) {
+			c.Groups = groups
+		}
+	}
+	return c, problems, failure
+}
+
+func setting(r fsm.Reader, name string) string {
+	value, _, _ := config.Effective(r, name, 0)
+	return value
+}
+
+func ldapServersInForce(r fsm.Reader) []string {
+	return strings.Fields(strings.ReplaceAll(setting(r, ldapSetting), ",", " "))
+}
+
+// whyNotLDAP says why CUCM's LDAP hosts do not apply; "" if they do. stored is what CUCM said last.
+func whyNotLDAP(r fsm.Reader, stored, now *state.LDAP) string {
+	switch inForce := ldapServersInForce(r); {
+	case len(state.LDAPServers(now)) == 0:
+		return "LDAP authentication is off in CUCM"
+	case !setUseLDAP.Get(r, 0):
+		return "callmanager.use_ldap_hosts is off"
+	case len(inForce) > 0 && !slices.Equal(inForce, state.LDAPServers(stored)):
+		return ldapSetting + " is configured locally"
+	case setting(r, "directory.base") == "" && setting(r, "directory.user_dn") == "":
+		return "set directory.base first"
+	}
+	return ""
+}
+
+// ldapEntry returns the entry that makes directory.servers follow CUCM; nil if there is nothing to do.
+func ldapEntry(r fsm.Reader, stored, now *state.LDAP) *log.Entry {
+	key := config.SettingKey(ldapSetting, 0)
+	unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(r, config.SettingTable, key)}
+	servers := state.LDAPServers(now)
+	if whyNotLDAP(r, stored, now) != "" || slices.Equal(servers, ldapServersInForce(r)) {
+		return nil
+	}
+	e, _ := fsm.If(unchanged, config.SetEntry(ldapSetting, strings.Join(servers, ","), 0)) // one small entry always encodes
+	return e
+}

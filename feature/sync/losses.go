@@ -1,0 +1,34 @@
+package sync
+
+import (
+	"time"
+
+	"muster/feature/sync/state"
+	"muster/fsm"
+	"muster/fsm/config"
+)
+
+var setLossWindow = config.Duration("callmanager.deletion_window", 24*time.Hour, 0, 30*24*time.Hour, config.Cluster,
+	"Period over which users deprovisioned in a CUCM cluster are counted. Beyond 20 % of its users, disabling waits for muster sync confirm. 0: count each poll separately.")
+
+// fewLosses is how many users may always leave over several polls, so that small clusters need no confirmations.
+const fewLosses = 5
+
+// lost returns the users of a CUCM cluster who are to be disabled, and whether an administrator must confirm that: a
+// reinstalled CUCM or a faulty bulk job must not log everybody out. Unconfirmed losses since a time count too.
+func (pl *plan) lost(r fsm.Reader, source string, since time.Time) (losses []step, tooMany bool) {
+	for _, l := range pl.losses {
+		if l.said.Source == source {
+			losses = append(losses, l)
+		}
+	}
+	if len(losses) == 0 {
+		return nil, false
+	}
+	if was, _ := state.GetStatus(r, source); was.Losses > 0 && len(losses) >= was.Losses {
+		return losses, true // the passing of the window does not confirm anything
+	}
+	recent := state.RecentlyGone(r, source, since)
+	all := recent + len(losses)
+	return losses, len(losses) > 1 && len(losses)*5 > pl.users[source] || all > fewLosses && all*5 > pl.users[source]+recent
+}
