@@ -1,0 +1,106 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"muster/cmd/internal/callmanager"
+	"muster/feature/composed"
+	sync "muster/feature/sync"
+	"muster/feature/sync/state"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user"
+)
+
+func (p *phoned) update(userid, tag, value string) {
+	p.t.Helper()
+	if err := p.cm.Update(userid, tag, value); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *phoned) problem(text string) bool {
+	for _, problem := range p.status().Problems {
+		if strings.Contains(problem.User+": "+problem.Problem, text) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestCUCMConfigurationAndRenames(t *testing.T) {
+	t.Parallel()
+	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
+	p.await("its users do not come", func() bool { return p.status().State == sync.StateGood })
+	profile := func(name string) *sync.UserProfile {
+		return p.do("sync.profile", &sync.OfUser{User: name + "@x.test"}).(*sync.UserProfile)
+	}
+	if got := profile("ann"); got.Profile != "Standard" || got.Assigned || len(got.Services) != 3 || got.Services[2] != (sync.ServiceLine{Profile: "Standard", Type: "CTI", Name: "cti-2", Host: "cucm2.example.test", Port: 2748, Protocol: "TCP"}) {
+		t.Errorf("the default profile is %+v", got)
+	}
+
+	servers := func() string { value, _, _ := config.Effective(p.State(), "directory.servers", 0); return value }
+	ldap := func(hosts ...string) {
+		p.cm.Configure(func(c *callmanager.Config) { c.LDAPHosts = hosts })
+		p.reads(sync.StateGood)
+	}
+	p.update("ann", "serviceProfile", "Sales")
+	p.cm.Configure(func(c *callmanager.Config) {
+		c.Groups, c.Profiles[0].Broken, c.Profiles[1].Services[0].Port = []callmanager.Group{{Name: "east", Server1: "n1", HA: true}}, true, 2749
+	})
+	p.wake()
+	p.await("the changes do not arrive", func() bool {
+		n, _ := cluster.NodeByID(p.State(), 1)
+		return n.Group == "east" && p.problem("the service profile Standard cannot be read")
+	})
+	if ann, ben := profile("ann"), profile("ben"); ann.Profile != "Sales" || ann.Services[2].Port != 2749 || ben.Profile != "Standard" {
+		t.Errorf("ann has %+v, ben %+v", ann, ben)
+	}
+	if ldap("127.0.0.2"); servers() != "" {
+		t.Errorf("without a search base, directory.servers is %q", servers())
+	}
+	p.set("directory.accounts_interval", "0")
+	p.set("directory.base", "dc=example,dc=test")
+	ldap("127.0.0.2")
+	if ldap("127.0.0.3"); servers() != "ldaps://127.0.0.3:636" || !p.do("sync.config", &sync.Nothing{}).(*sync.Configuration).LDAP[0].InUse {
+		t.Errorf("directory.servers is %q", servers())
+	}
+	p.set("directory.servers", "ldaps://127.0.0.1:1")
+	if ldap("127.0.0.2"); servers() != "ldaps://127.0.0.1:1" {
+		t.Errorf("the local directory.servers became %q", servers())
+	}
+
+	ann, _ := state.Get(p.State(), "ann@x.test")
+	p.update("ann", "newUserid", "anna")
+	p.update("ben", "newUserid", "ann")
+	p.wake()
+	p.await("the accounts are not renamed", func() bool { return !user.Exists(p.State(), "ben@x.test") && p.status().State == sync.StateGood })
+	if anna, _ := state.Get(p.State(), "anna@x.test"); anna.UUID != ann.UUID || p.enabled() != 2 || user.Count(p.State()) != 2 {
+		t.Errorf("anna is %+v, and there are %d users", anna, user.Count(p.State()))
+	}
+}
+
+func TestDNDIsWrittenToCUCM(t *testing.T) {
+	t.Parallel()
+	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
+	p.cm.Change("nophone", "ben")
+	p.await("its users do not come", func() bool { return p.status().State == sync.StateGood })
+	override := func(name, state string) {
+		p.do("presence.override", &composed.Chosen{User: name + "@x.test", State: state})
+	}
+	override("ann", "do-not-disturb")
+	override("ben", "do-not-disturb")
+	p.set("callmanager.write_dnd", "true")
+	p.await("ann's is not written, or ben's refusal is not listed", func() bool { return p.cm.DND("ann") && p.problem("ben: do not disturb was not changed") })
+	override("ann", "automatic")
+	p.await("ann's is not turned off", func() bool { return !p.cm.DND("ann") && len(state.DNDSet(p.State(), "")) == 1 })
+	if n := p.cm.Requests("doChangeDNDStatus"); n != 3 {
+		t.Errorf("%d writes for three changes", n)
+	}
+
+	p.cm.Set("readonly", true)
+	override("ann", "do-not-disturb")
+	p.await("a read-only account is not reported", func() bool { return p.problem("read-only AXL access") })
+	p.reads(sync.StateGood) // reads are not suspended
+}
