@@ -86,15 +86,18 @@ func NewRetention(c RetentionConfig) *Retention {
 
 // ControlChanges takes in what an entry of the control log changed; node calls it from that machine's OnApply.
 func (t *Retention) ControlChanges(changes []fsm.Change) {
+	renamed := map[string]bool{}
 	for _, c := range changes {
-		if c.Table != user.Table || c.After != nil {
-			continue
-		}
-		if t.renaming(string(c.Key)) {
+		if c.Table == user.RenameTable && c.After != nil {
+			renamed[string(c.Key)] = true
 			select {
 			case t.renamed <- struct{}{}:
 			default:
 			}
+		}
+	}
+	for _, c := range changes {
+		if c.Table != user.Table || c.After != nil || renamed[string(c.Key)] {
 			continue
 		}
 		before := state.Last(t.Messages) + 1

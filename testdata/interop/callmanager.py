@@ -15,7 +15,7 @@ import zeep
 from checks import Checks, expect, until
 from cluster import Cluster
 from directory import Admin
-from person import Person
+from person import Person, befriend
 from zeep.transports import Transport
 
 PEOPLE = 1000
@@ -120,6 +120,39 @@ async def phones_and_nodes(cluster: Cluster, admin: Admin, manager: CallManager)
     return f"on {node}"
 
 
+async def renamed(cluster: Cluster, admin: Admin, manager: CallManager) -> str:
+    """A new user ID keeps the account, a service profile follows the user, and do not disturb reaches the phones."""
+    axl, password, node = manager.client(), "a password of her own", cluster.nodes[-1]["name"]
+    old, new, other = (f"{local}@{cluster.domain}" for local in ("user00600", "married", "user00601"))
+    for jid in (old, other):
+        admin("user", "passwd", "--stdin", jid, text=password + "\n")
+    before, after, contact = (Person(cluster, {"jid": jid, "password": password}) for jid in (old, new, other))
+
+    def dnd() -> bool:
+        return manager.session(manager.password).post(f"https://{manager.address}/simulation/dnd/married").text.strip() == "true"
+
+    try:
+        await before.arrive(cluster.nodes[0]["name"])
+        await contact.arrive(node)
+        await befriend(before, contact)
+        profiles = axl.listServiceProfile(searchCriteria={"name": "%"}, returnedTags={"name": "", "isDefault": ""})["return"].serviceProfile
+        profile = next(p.name for p in profiles if p.isDefault == "false")
+        axl.updateUser(userid="user00600", newUserid="married", serviceProfile=profile)
+        await until(lambda: new in contact.client_roster and contact.client_roster[new]["subscription"] == "both", 30, "the contact gets a roster push")
+        await after.arrive(node)
+        await until(lambda: profile in admin("sync", "profile", new), 15, "the service profile is assigned")
+        axl.doChangeDNDStatus(userID="married", dndStatus="false")
+        admin("settings", "set", "callmanager.write_dnd", "true")
+        after.send_presence(pshow="dnd")
+        await until(dnd, 10, "do not disturb is on in CUCM")
+        after.send_presence()
+        await until(lambda: not dnd(), 10, "do not disturb is off in CUCM")
+    finally:
+        for person in (before, after, contact):
+            await person.leave()
+    return f"service profile {profile}"
+
+
 async def second_one(cluster: Cluster, admin: Admin) -> str:
     berlin = CallManager(cluster, "berlin")
     try:
@@ -145,9 +178,10 @@ async def main(arguments: argparse.Namespace) -> int:
             await checks.attempt("so does o'brien", logs_in(cluster, admin, r"o\27brien"))
             await checks.attempt("who is disabled there is disabled here", change_arrives(cluster, admin, manager), 40)
             await checks.attempt("phones and nodes follow the call manager", phones_and_nodes(cluster, admin, manager), 40)
+            await checks.attempt("a changed user ID keeps the account, and do not disturb is written back", renamed(cluster, admin, manager), 60)
             await checks.attempt("a second call manager's people come, too", second_one(cluster, admin), 40)
     finally:
-        for name in ("servers", "user", "certificate", "interval", "assignment"):
+        for name in ("servers", "user", "certificate", "interval", "assignment", "write_dnd"):
             admin("settings", "reset", "callmanager." + name)
         manager.stop()
     return checks.close()

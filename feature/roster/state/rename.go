@@ -54,7 +54,7 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 			return err
 		}
 	}
-	if b.row.Contacts > 0 {
+	if _, had := tx.Get(rosterTable, rosterKey(from)); had {
 		b.row.Version = version
 		b.row.Floor = b.bump()
 		b.save()

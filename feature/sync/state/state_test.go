@@ -148,6 +148,8 @@ func TestRefusals(t *testing.T) {
 	r := rig(t)
 	r.Refused(state.StatusEntry(state.Status{Lost: make([]string, state.MaxListed+1)}), fault.TooLarge)
 	r.Refused(state.PeopleEntry(make([]string, state.MaxPeople+1), nil), fault.TooLarge)
+	r.Must(cluster.VersionEntry(log.NewestVersion))
+	r.Refused(state.ConfigEntry(&state.Config{Profiles: []*state.Profile{{Name: "no UUID"}}}), fault.BadRequest)
 	for kind := range state.Module().Handlers {
 		r.Refused(&log.Entry{Kind: kind, Body: []byte{0xff}}, fault.BadRequest)
 	}
