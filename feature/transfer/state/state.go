@@ -30,6 +30,7 @@ func Module() fsm.Module {
 		Tables:      []*fsm.Table{imported},
 		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: record},
 		UserDeleted: deleteUser,
+		UserRenamed: fsm.MoveRows(imported),
 	}
 }
 
