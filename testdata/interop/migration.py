@@ -24,6 +24,7 @@ from person import Person, befriend
 from slixmpp.exceptions import IqError
 from sources import OldEjabberd, OldProsody
 
+ROOT = Path(__file__).resolve().parents[2]
 PORTS = int(os.environ.get("MIGRATION_PORTS", "12200"))
 MUC, PUBSUB = "http://jabber.org/protocol/muc", "http://jabber.org/protocol/pubsub"
 NOTES = "urn:example:notes"
@@ -226,7 +227,7 @@ async def migrate(checks, cluster, name, server):
 
 
 async def main():
-    checks, cluster = Checks(), Cluster(sys.argv[1], Path(__file__).resolve().parents[2])
+    checks, cluster = Checks(), Cluster(sys.argv[1], ROOT)
     with tempfile.TemporaryDirectory() as work, socket.socket(type=socket.SOCK_DGRAM) as dns:
         dns.bind(("127.0.0.1", 0))  # the old servers' resolver: no query leaves the machine
         os.chmod(work, 0o755)  # ejabberdctl switches to the user ejabberd
