@@ -32,6 +32,7 @@ type SuspendedError struct {
 	Since, Until time.Time
 }
 
+// Error returns the rejection and the end of the suspension.
 func (e *SuspendedError) Error() string {
 	return fmt.Sprintf("%s; suspended until the credentials change or %s UTC", e.Reason, e.Until.UTC().Format(time.DateTime))
 }
