@@ -151,7 +151,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"calls.secret":      {{in: object{"secret": testSecret}}},
 
 		"integration.proxy-password": {{in: password}},
-		"integration.resume":         {{in: object{"system": "proxy"}, shows: "not suspended"}},
+		"integration.resume":         {{in: object{"system": "proxy"}, shows: "not suspended", noop: true}},
 
 		"certs.check":  {{in: cert, cli: "certs check " + certFiles, web: uploadCert}},
 		"certs.forget": {{cli: "certs forget", web: "POST certificates/forget", prepare: first("certs.install", cert)}},
