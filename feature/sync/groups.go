@@ -39,6 +39,9 @@ func localGroup(r fsm.Reader, g *state.Group, ofCUCM []*state.Group) (want clust
 	case len(g.Servers) == 0:
 		return want, "it has no servers"
 	}
+	if _, applied := cluster.GroupByName(r, groupName(g)); !applied && !g.Ha { // a first sync or an upgrade must not end failover
+		return want, "high availability is off for it in CUCM"
+	}
 	want = cluster.Group{Name: groupName(g), HA: g.Ha}
 	for _, server := range g.Servers {
 		id, ok := nodeNamed(cluster.Nodes(r), server)

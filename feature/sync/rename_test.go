@@ -123,7 +123,14 @@ func TestGroupsFollowCUCM(t *testing.T) {
 			t.Errorf("%v: %s, want %s", servers, got, want)
 		}
 	}
+	withoutHA := &state.Group{Name: "East Coast", Servers: []string{"n1", "n3"}}
+	if _, whyNot := localGroup(tr.rig.M, withoutHA, []*state.Group{withoutHA}); whyNot == "" {
+		t.Error("a new group without high availability turns failover off")
+	}
 	apply("[{East-Coast [1 3] true} {group-1 [2] true}]", "n1.example.com", "N3")
+	if group, whyNot := localGroup(tr.rig.M, withoutHA, []*state.Group{withoutHA}); whyNot != "" || group.HA {
+		t.Errorf("an applied group does not follow CUCM: %+v, %s", group, whyNot)
+	}
 	apply("[{East-Coast [1 2] true} {group-2 [3] true}]", "n1", "n2")
 	apply("n9 is not a node of this cluster", "n1", "n9")
 	tr.rig.Must(cluster.GroupEntry(cluster.Group{Name: "mine", Nodes: []uint32{3}, HA: true}))
