@@ -26,6 +26,7 @@ const (
 const (
 	inOneRecord = 500 // users that are written at once
 	askSingly   = 500 // people who are asked for one by one
+	maxSkipped  = 50  // users that CUCM refuses to return; more are a failure of the server
 )
 
 // follow synchronises until ctx ends, whatever happens.
@@ -104,7 +105,7 @@ func (f *follower) round(ctx context.Context, src Source) error {
 	if err != nil {
 		return err
 	}
-	b := &book{}
+	b := &book{skipped: map[string]string{}}
 	defer f.hold(nil) // what is not followed is not known
 	if b.people, err = f.read(ctx, src); err != nil {
 		return err
@@ -194,21 +195,26 @@ func (f *follower) settle(ctx context.Context, src Source, b *book) error {
 		for id, p := range again { // order: each goes to its own place
 			b.people[id] = p
 		}
-	} else if err := f.ask(ctx, src, missing, b.people); err != nil {
+	} else if err := f.ask(ctx, src, missing, b); err != nil {
 		return err
 	}
 	return f.write(ctx, src, b)
 }
 
-// ask reads single people again.
-func (f *follower) ask(ctx context.Context, src Source, ids []string, people map[string]Person) error {
+// ask reads single people again. One whom CUCM refuses to return is skipped, and retried at every poll.
+func (f *follower) ask(ctx context.Context, src Source, ids []string, b *book) error {
 	f.begins("reading changes", len(ids))
 	for i, id := range ids {
 		p, ok, err := src.Person(ctx, id)
-		if err != nil {
+		delete(b.skipped, id)
+		switch {
+		case err == nil:
+			f.know(b.people, id, p, ok)
+		case fault.Is(err, fault.NotAcceptable) && len(b.skipped) < maxSkipped:
+			b.skipped[id] = "CUCM does not return this user, so the account is left unchanged: " + fault.Public(err)
+		default:
 			return err
 		}
-		f.know(people, id, p, ok)
 		f.step(i + 1)
 	}
 	return nil
@@ -249,16 +255,19 @@ func (f *follower) change(ctx context.Context, src Source, at Position, b *book,
 	if len(changed) > askSingly && len(changed)*10 > len(b.people) {
 		return at, fault.New(fault.Gone, "sync.change", "", "too many changes; starting a full synchronization")
 	}
+	skipped := maps.Clone(b.skipped)
+	add(changed, slices.Collect(maps.Keys(skipped)))
 	ids := slices.Collect(maps.Keys(changed))
-	if err := f.ask(ctx, src, ids, b.people); err != nil {
+	if err := f.ask(ctx, src, ids, b); err != nil {
 		return at, err
 	}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return b.skipped[id] != "" })
 	if err := f.changeLines(ctx, src, b, ids, slices.Collect(maps.Keys(devices)), slices.Collect(maps.Keys(numbers))); err != nil {
 		return at, err
 	}
 	was, _ := state.GetStatus(f.r.State(), f.name)
 	alone := len(f.cm.All()) == 1 // else what changed at another one may concern people of this one
-	if alone && !f.unfinished && !f.anyDecided() && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
+	if alone && maps.Equal(skipped, b.skipped) && !f.unfinished && !f.anyDecided() && len(ids)+len(devices)+len(numbers) == 0 && (was.Losses == 0 || state.Confirmed(f.r.State(), f.name, time.Now()) == 0) {
 		return at, nil
 	}
 	return at, f.write(ctx, src, b)
@@ -335,6 +344,7 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 	f.claims.Store(&pl.claims)
 	s := state.Status{Source: f.name, Read: len(b.people), Enabled: pl.enabled[f.name], Disabled: pl.gone[f.name]}
 	s.Server, s.Release, s.Schema = src.About()
+	pl.skip(f.r.State(), f.name, b.skipped)
 	steps := pl.steps
 	losses, tooMany := pl.lost(f.r.State(), f.name, time.Now().Add(-f.r.Live().Duration(setLossWindow)))
 	if tooMany && len(losses) > state.Confirmed(f.r.State(), f.name, time.Now()) {

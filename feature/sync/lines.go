@@ -34,6 +34,8 @@ const (
 type book struct {
 	people map[string]Person // by UUID
 	lines  map[string][]Line // by the person's UUID; nil: they could not be read, and stay as they are
+
+	skipped map[string]string // why CUCM refused to return a person, by UUID; only the follower's goroutine uses it
 }
 
 // readLines reads everybody's lines. A call manager that does not answer such queries is asked for people one by one, if they are few.

@@ -1,6 +1,9 @@
 package sync
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"muster/feature/sync/state"
@@ -13,6 +16,23 @@ var setLossWindow = config.Duration("callmanager.deletion_window", 24*time.Hour,
 
 // fewLosses is how many users may always leave over several polls, so that small clusters need no confirmations.
 const fewLosses = 5
+
+// skip reports the users that CUCM refused to return, and keeps them from being disabled for their absence.
+func (pl *plan) skip(r fsm.Reader, source string, skipped map[string]string) {
+	if len(skipped) == 0 {
+		return
+	}
+	pl.losses = slices.DeleteFunc(pl.losses, func(l step) bool { return l.said.Source == source && skipped[l.said.UUID] != "" })
+	names := map[string]string{}
+	state.Each(r, func(_ string, p state.Person) {
+		if p.Source == source && skipped[p.UUID] != "" {
+			names[p.UUID] = p.UserID
+		}
+	})
+	for _, id := range slices.Sorted(maps.Keys(skipped)) {
+		pl.refused = append(pl.refused, refusal{state.Refusal{UserID: cmp.Or(names[id], id), Why: skipped[id]}, source})
+	}
+}
 
 // lost returns the users of a CUCM cluster who are to be disabled, and whether an administrator must confirm that: a
 // reinstalled CUCM or a faulty bulk job must not log everybody out. Unconfirmed losses since a time count too.

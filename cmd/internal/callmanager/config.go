@@ -12,6 +12,8 @@ type Config struct {
 	Profiles  []Profile
 	LDAPHosts []string // authenticate end users over LDAPS; none: LDAP authentication is off
 	Groups    []Group
+
+	BrokenUser string // getUser fails for this user ID, and listUser omits it
 }
 
 // Profile is a service profile.

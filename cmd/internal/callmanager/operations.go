@@ -3,6 +3,7 @@ package callmanager
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -18,6 +19,9 @@ func (s *Simulation) do(op *element) (string, error) {
 		p, _, err := s.named(op)
 		if err != nil {
 			return "", err
+		}
+		if p.userid == s.config.BrokenUser {
+			return "", refused{-243, "Could not position within a table (enduser)"}
 		}
 		var tags []string
 		for _, t := range parts(gottenTags) {
@@ -137,6 +141,9 @@ func (s *Simulation) listUser(op *element) (string, error) {
 			}
 		}
 		found = fewer
+	}
+	if broken := s.config.BrokenUser; broken != "" {
+		found = slices.DeleteFunc(slices.Clone(found), func(p *Person) bool { return p.userid == broken })
 	}
 	found, err := page(op, found)
 	if err != nil {

@@ -104,3 +104,24 @@ func TestDNDIsWrittenToCUCM(t *testing.T) {
 	p.await("a read-only account is not reported", func() bool { return p.problem("read-only AXL access") })
 	p.reads(sync.StateGood) // reads are not suspended
 }
+
+func TestRefusedCUCMUserIsSkipped(t *testing.T) {
+	t.Parallel()
+	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
+	p.await("its users do not come", func() bool { return p.status().State == sync.StateGood })
+	const skipped = "ann: CUCM does not return this user"
+	p.cm.Configure(func(c *callmanager.Config) { c.BrokenUser = "ann" })
+	p.update("ann", "newUserid", "ann")
+	p.update("ben", "newUserid", "benjamin")
+	p.wake()
+	p.await("one refused user stops the others", func() bool { return user.Exists(p.State(), "benjamin@x.test") && p.problem(skipped) })
+
+	p.reads(sync.StateGood)
+	if p.enabled() != 2 || !p.problem(skipped) {
+		t.Errorf("after a full sync, %d users are enabled, and the status is %+v", p.enabled(), p.status())
+	}
+
+	p.cm.Configure(func(c *callmanager.Config) { c.BrokenUser = "" })
+	p.wake()
+	p.await("the user is not retried", func() bool { return !p.problem(skipped) })
+}
