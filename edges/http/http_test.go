@@ -290,7 +290,7 @@ func TestAdminRoutes(t *testing.T) {
 		{"PATCH", "/admin/users/a@b", ``, 400, ""},
 		{"DELETE", "/admin/users/a@b", "", 200, "delete a@b"},
 		{"PUT", "/admin/users/a@b", "", 405, ""},
-		{"POST", "/admin/contacts", `[{"user":"a","contact":"b"}]`, 200, "pairs [{a b}]"},
+		{"POST", "/admin/contacts", `[{"user":"a","contact":"b"}]`, 200, "pairs [{a b  [] false}]"},
 		{"POST", "/admin/contacts", `7`, 400, ""},
 		{"GET", "/admin/settings?node=n2", "", 200, "settings n2"},
 		{"PUT", "/admin/settings/x.y", `{"value":"1","node":"n"}`, 200, "set x.y {Value:1 Node:n}"},

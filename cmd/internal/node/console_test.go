@@ -319,6 +319,9 @@ func TestOperationsByRole(t *testing.T) {
 	d := newDesk(t)
 	sessions := d.sessions()
 	for _, o := range d.Operations() {
+		if o.Custom { // it has no generic page; TestAccess covers it
+			continue
+		}
 		for _, role := range everyRole {
 			session := sessions[role]
 			for _, form := range []url.Values{nil, {}} {

@@ -28,6 +28,7 @@ import (
 	pubsub "muster/feature/pubsub/state"
 	push "muster/feature/push/state"
 	rooms "muster/feature/rooms/state"
+	transfer "muster/feature/transfer/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -90,6 +91,8 @@ const (
 
 var restoredViews = map[string]restoredView{
 	"users":           {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
+	"renamed user":    {"roster.mentions blocking.mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"CUCM profiles":   {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":         {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
 	"settings":        {"config.settings config.history", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
 	"roster":          {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
@@ -139,11 +142,11 @@ var otherTables = map[string]string{
 
 	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history": "the nodes are new",
 	"message.sessions message.inputs message.ended message.refusals":                                                                                                "client sessions end",
-	"user.tombstones sync.about notify.open notify.cursors":                                                                                                         "progress of background work, which continues",
+	"user.tombstones user.renames message.renames sync.about sync.dnd notify.open notify.cursors":                                                                   "progress of background work, which continues",
 }
 
-// unlistedTables can be read only with Exchange or a SIP trunk, so only their rows are compared.
-var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners")
+// unlistedTables can be read only with Exchange, a SIP trunk or a repeated import, so only their rows are compared.
+var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners transfer.imported")
 
 // growingTables gain or change rows when the restored cluster runs, so only their views are compared.
 var growingTables = strings.Fields("audit.count files.trail notify.events message.inboxes")
@@ -158,14 +161,14 @@ var restoredSecrets = map[string]string{
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret.
-var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.configure room.create user.import")
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.configure room.create room.migrate room.migrate-check user.import user.import-check")
 
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
-	cmd/internal/node/outside.go feature/integrations/operations.go
+	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/server/component.go edges/server/dialback.go edges/sip/auth.go edges/xmpp/authenticate.go edges/xmpp/tokens.go
 	feature/backups/destination.go feature/backups/operations.go feature/calendar/operations.go feature/calls/calls.go feature/directory/directory.go
 	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sync/operations.go`)
@@ -289,6 +292,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.fillSecrets()
 	l.fillClientData()
+	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
 	for _, call := range [][2]string{
 		{"room.create", `{"room":"` + labRoom + `","owner":"bob@x.test"}`},
 		{"role.set", `{"user":"carol@x.test","role":"reader"}`},
