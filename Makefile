@@ -42,10 +42,13 @@ packages: build ## A deb and an rpm in dist/
 	for form in deb rpm; do ARCH=$$($(GO) env GOARCH) VERSION=$(PACKAGE) dist/tool/nfpm package --config packaging/nfpm.yaml --packager $$form --target dist/ || exit 1; done
 	rm -rf dist/root dist/tool
 
+# These slow packages would otherwise start last and run alone.
+SLOW_TESTS := ./replication ./edges/xmpp
+
 # Most tests wait for clusters more than they compute, so more packages run at once than there are processors.
 # vet is left to make lint: it would analyze every dependency here.
 test: ## All tests
-	$(GOGC_TOOLS) $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 1)) ./...
+	$(GOGC_TOOLS) $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_TESTS) ./...
 
 guide: ## Build and test the example of docs/adding-a-feature.md
 	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy

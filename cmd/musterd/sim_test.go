@@ -16,7 +16,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "simulate only this seed, and print the trace")
-	seedsFlag = flag.Int("seeds", 5, "how many seeds to simulate") // .ci/run continues after the default
+	seedsFlag = flag.Int("seeds", 2, "how many seeds to simulate") // .ci/run continues after the default
 	fromFlag  = flag.Uint64("from", 1, "the first of them")
 	liveFlag  = flag.Bool("live", false, "print the trace while it grows")
 )
