@@ -86,6 +86,10 @@ const boundRecently = time.Second
 // login returns bind for pooled connections. If the password was changed in the directory, a burst of
 // logins opens many connections at once; only the first of them may try the old password.
 func (d *Directory) login(p *plan) func(context.Context, *link) error {
+	secret, _ := d.o.Secret() // bind reports an unreadable one
+	for _, s := range p.servers {
+		s.useSecret(secret)
+	}
 	return func(ctx context.Context, l *link) error {
 		s := l.server
 		select {

@@ -118,6 +118,15 @@ func TestRejectedAccountIsTriedOnce(t *testing.T) {
 	}
 }
 
+func TestNewPasswordIsUsedAtOnce(t *testing.T) {
+	t.Parallel()
+	w, _, _, _ := twoServers(t)
+	w.o.Secret = func() (string, error) { return "wrong", nil }
+	if _, err := w.check(`o\27brien`, "x"); !fault.Is(err, fault.Unavailable) || w.system.Suspended() == nil {
+		t.Errorf("a pooled connection hides the wrong password: %v", err)
+	}
+}
+
 func TestReferredMemberIsSkipped(t *testing.T) {
 	t.Parallel()
 	w, _, _, _ := twoServers(t)

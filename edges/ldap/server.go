@@ -2,6 +2,7 @@ package ldap
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -26,9 +27,10 @@ type server struct {
 
 	binding chan struct{} // held during a bind of the search account that may be rejected
 
-	mu    sync.Mutex
-	idle  []*link
-	bound time.Time // when the search account last bound
+	mu     sync.Mutex
+	idle   []*link
+	bound  time.Time         // when the search account last bound
+	secret [sha256.Size]byte // hash of the search account's password
 }
 
 // link is a connection. What it is logged in as changes with each password that is checked.
@@ -125,6 +127,20 @@ func (s *server) giveBack(l *link) {
 		s.idle = s.idle[1:]
 	}
 	s.idle = append(s.idle, l)
+}
+
+// useSecret drops the pooled connections if the search account's password has changed, so that a wrong one shows at once.
+func (s *server) useSecret(password string) {
+	hash := sha256.Sum256([]byte(password))
+	s.mu.Lock()
+	changed := s.secret != hash
+	if changed {
+		s.secret, s.bound = hash, time.Time{}
+	}
+	s.mu.Unlock()
+	if changed {
+		s.close()
+	}
 }
 
 // close closes the connections that wait.
