@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -158,6 +159,9 @@ func (x *Executor) Reject(ctx context.Context, o Operation, subject string, caus
 	return err
 }
 
+// urlPassword matches the credentials in a URL. Settings refuse them, and the refusal must not record them.
+var urlPassword = regexp.MustCompile(`(://[^\s:/]*):\S*@`)
+
 // Audit writes an entry to the node's log and to the audit log. Do calls it; others call it only
 // to record the result of background work.
 func (x *Executor) Audit(ctx context.Context, what, subject string, outcome error) error {
@@ -165,6 +169,7 @@ func (x *Executor) Audit(ctx context.Context, what, subject string, outcome erro
 	by, result := CallerOf(ctx), "done"
 	if outcome != nil {
 		result = fault.CodeOf(outcome).String()
+		subject = urlPassword.ReplaceAllString(subject, "$1:***@")
 	}
 	x.Logger.Info("operation", "what", what, "subject", subject, "by", by.Name, "through", by.Surface, "outcome", result, "from", by.IP())
 	err := x.Record(ctx, what, subject, outcome)

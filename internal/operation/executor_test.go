@@ -53,3 +53,16 @@ func TestExecutorUnderFailures(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusedURLIsAuditedWithoutPassword(t *testing.T) {
+	var audited string
+	x := &Executor{Logger: slog.New(slog.DiscardHandler), Record: func(_ context.Context, _, subject string, _ error) error { audited = subject; return nil }}
+	for subject, want := range map[string]string{
+		"outbound.proxy http://u:p@ss/w@proxy:3128": "outbound.proxy http://u:***@proxy:3128",
+		"backup.destination sftp://muster@host:22":  "backup.destination sftp://muster@host:22",
+	} {
+		if err := x.Audit(t.Context(), "settings.set", subject, fault.New(fault.NotAcceptable, "test", "", "")); err != nil || audited != want {
+			t.Errorf("audited %q, want %q: %v", audited, want, err)
+		}
+	}
+}
