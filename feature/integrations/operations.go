@@ -2,6 +2,7 @@ package integrations
 
 import (
 	"context"
+	"strings"
 
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -40,7 +41,7 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	known, resumed := false, false
-	for _, answer := range f.router.AskNodes(ctx, askResume, []byte(in.System)) { // order: any
+	for _, answer := range f.router.AskNodes(ctx, askResume, []byte(strings.ToLower(in.System))) { // order: any
 		known, resumed = known || len(answer) > 0, resumed || string(answer) == "resumed"
 	}
 	switch {

@@ -4,7 +4,7 @@ import "muster/internal/phrase"
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
-	textNotifyFailed        = phrase.New("alarm.notify-failed", "alarm delivery by %s failed: %s. Retrying; diagnose with muster alarm test %s")
+	textNotifyFailed        = phrase.New("alarm.notify-failed", "alarm delivery by %s failed: %s. Diagnose with muster alarm test %s")
 	textNotifyRefused       = phrase.New("alarm.notify-failed.refused", "alarm delivery by %s skipped a message or recipient that the server refused: %s. See muster alarm history")
 	textTest                = phrase.New("alarm.test", "test alarm sent by an administrator; no action is needed")
 	textNotifySecretDeleted = phrase.New("notify.secret-deleted", "The secret was deleted.")

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/sync/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -74,6 +75,9 @@ func (f *Feature) showConfig(context.Context, *Nothing) (*Configuration, error) 
 	}
 	for _, g := range main.Groups {
 		want, whyNot := localGroup(r, g, main.Groups)
+		if _, applied := cluster.GroupByName(r, groupName(g)); applied && whyNot != "" {
+			whyNot += ", so the local group " + groupName(g) + " keeps its last state"
+		}
 		out.Groups = append(out.Groups, GroupLine{g.Name, append([]string{}, g.Servers...), g.Ha, whyNot == "" && groupEntries(r, want) == nil, whyNot})
 	}
 	if len(out.Profiles)+len(out.LDAP)+len(out.Groups) == 0 {
