@@ -38,8 +38,9 @@ type (
 )
 
 // AsTest marks an administrator's connection test. Its attempts ignore backoff and suspension, but
-// stop after one rejection. Unless the context carries a draft, results are recorded and a success
-// ends the suspension, so run only exchanges that use the credentials through the System.
+// stop after one rejection. Unless the context carries a draft, a success ends the suspension, so run
+// only exchanges that use the credentials through the System. A Temporary failure is not recorded: the
+// test may run on a node that never uses the system, where nothing would clear it.
 func AsTest(ctx context.Context) context.Context {
 	return context.WithValue(ctx, testKey{}, &test{routine: ctx.Value(routineKey{}) != nil})
 }

@@ -202,7 +202,7 @@ func (s *System) attempt(ctx context.Context, c Config, fingerprint, name string
 	if test != nil && ClassOf(err) == Rejected {
 		test.rejected.Store(s, err)
 	}
-	blameless := ClassOf(err) == Temporary && (errors.Is(ctx.Err(), context.Canceled) || ctx.Value(optionalKey{}) != nil)
+	blameless := ClassOf(err) == Temporary && (test != nil || errors.Is(ctx.Err(), context.Canceled) || ctx.Value(optionalKey{}) != nil)
 	if !blameless && !draft.In(ctx) {
 		s.record(fingerprint, name, err, anonymous)
 		if test != nil && err == nil && !anonymous {

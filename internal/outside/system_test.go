@@ -107,6 +107,18 @@ func TestPollingWithoutAttempts(t *testing.T) {
 	})
 }
 
+func TestFailedTestLeavesNoState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(Options{}, "a")
+		r.results["a"] = errDown
+		r.expect(t, AsTest(t.Context()), "a", Temporary)
+		time.Sleep(2 * time.Minute)
+		if s := r.Status(); s.State != Idle {
+			t.Errorf("status: %+v", s)
+		}
+	})
+}
+
 type sharedStore struct {
 	records sync.Map
 	down    atomic.Bool
