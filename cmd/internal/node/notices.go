@@ -18,10 +18,14 @@ const maxNotices = 16
 // What the others see for themselves (a node that is down) is not among them.
 var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmDisk, alarmReplication, alarmMessages, monitor.AlarmHalted, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, callmanager.AlarmPrefix}
 
+// jobAlarms are also reported by every node, because only the node that runs the job sees its outside system fail.
+// Notifications name them without a node.
+var jobAlarms = []string{"backup-failed", "calendar-failed", "directory-accounts", "directory-groups", "files-copies", "no-recent-success/", "notify-failed/"}
+
 // notices implements replication.Config.Notices.
 func (n *Node) notices() (out []replication.Notice) {
 	for _, a := range n.alarms.Active() {
-		if ownAlarm(a.Name) && len(out) < maxNotices {
+		if job, copied := jobAlarm(a.Name); (ownAlarm(a.Name) || job && !copied) && len(out) < maxNotices {
 			out = append(out, replication.Notice{Name: a.Name, Severity: string(a.Severity), Reason: a.Reason, Since: a.Since})
 		}
 	}
@@ -31,6 +35,12 @@ func (n *Node) notices() (out []replication.Notice) {
 // ownAlarm reports whether an alarm is one of noticed, of this node.
 func ownAlarm(name string) bool {
 	return !strings.Contains(name, noticeMark) && slices.ContainsFunc(noticed, func(p string) bool { return strings.HasPrefix(name, p) })
+}
+
+// jobAlarm reports whether an alarm is one of jobAlarms, and whether it is a copy of another node's.
+func jobAlarm(name string) (is, copied bool) {
+	is = slices.ContainsFunc(jobAlarms, func(p string) bool { return strings.HasPrefix(name, p) })
+	return is, is && strings.Contains(name, noticeMark)
 }
 
 // noticeMark stands between an alarm's name and the node whose own it is.

@@ -64,6 +64,9 @@ func merged(all []nodeAlarms) (out []state.Alarm) {
 	at := map[string]int{}
 	for _, one := range all {
 		for _, a := range one.Active {
+			if _, copied := jobAlarm(a.Name); copied {
+				continue
+			}
 			if ownAlarm(a.Name) {
 				a.Name += noticeMark + one.Node
 				a.Reason = "on " + one.Node + ": " + a.Reason

@@ -2,10 +2,12 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	nethttp "net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,6 +134,29 @@ func TestCertificatesAreJudged(t *testing.T) {
 }
 
 // TestNoticesOfOthers: what another node says of itself stands here until it says otherwise.
+func TestJobAlarmsAreShared(t *testing.T) {
+	for _, prefix := range jobAlarms {
+		declared := func(d monitor.AlarmDeclaration) bool { return strings.HasPrefix(d.Name, prefix) }
+		if !slices.ContainsFunc(monitor.DeclaredAlarms(), declared) {
+			t.Errorf("%s is not declared", prefix)
+		}
+	}
+	n := opened(t)
+	n.alarms.Raise(monitor.Alarm{Name: "calendar-failed", Severity: monitor.Warning})
+	n.alarms.Raise(monitor.Alarm{Name: "backup-failed@two", Severity: monitor.Warning})
+	if got := n.notices(); len(got) != 1 || got[0].Name != "calendar-failed" {
+		t.Errorf("passed on %+v", got)
+	}
+	var one, two nodeAlarms
+	if err := errors.Join(json.Unmarshal([]byte(`{"node":"one","active":[{"name":"calendar-failed@two"}]}`), &one),
+		json.Unmarshal([]byte(`{"node":"two","active":[{"name":"calendar-failed"}]}`), &two)); err != nil {
+		t.Fatal(err)
+	}
+	if got := merged([]nodeAlarms{one, two}); len(got) != 1 || got[0].Name != "calendar-failed" {
+		t.Errorf("notified %+v", got)
+	}
+}
+
 func TestNoticesOfOthers(t *testing.T) {
 	n := opened(t)
 	if _, err := n.propose(t.Context(), cluster.TokenEntry(cluster.HashToken([]byte("t")), time.Now().Add(time.Hour))); err != nil {
