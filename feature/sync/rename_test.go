@@ -101,6 +101,13 @@ func TestLossesAddUpWithinTheWindow(t *testing.T) {
 	if _, tooMany := tr.decide().lost(tr.rig.M, "", later); !tooMany {
 		t.Error("held losses are released when the window passes")
 	}
+
+	said, _ := state.Get(tr.rig.M, "u10@x.test")
+	said.Gone, said.Confirmed = "removed", true
+	tr.rig.Must(state.PeopleEntry([]string{"u10@x.test"}, map[string]state.Person{"u10@x.test": said}), state.StatusEntry(state.Status{}))
+	if losses, tooMany := tr.decide().lost(tr.rig.M, "", time.Time{}); tooMany || len(losses) != 4 {
+		t.Errorf("after a confirmation, %d losses are held: %v", len(losses), tooMany)
+	}
 }
 
 func TestGroupsFollowCUCM(t *testing.T) {

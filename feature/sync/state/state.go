@@ -197,15 +197,26 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 	return nil
 }
 
-// RecentlyGone counts the users of a CUCM cluster who were deprovisioned after a time without a confirmation.
+// RecentlyGone counts the users of a CUCM cluster who were disabled after a time and after the last confirmed deletion.
 func RecentlyGone(r fsm.Reader, source string, after time.Time) (n int) {
+	var unconfirmed []int64
+	start := after.UnixNano()
 	r.Scan(people, nil, nil, func(_, v []byte) bool {
 		var row syncpb.Person
-		if fsm.Decode(people, v, &row); row.Source == source && row.Gone != "" && !row.Confirmed && row.Since > after.UnixNano() {
-			n++
+		switch fsm.Decode(people, v, &row); {
+		case row.Source != source || row.Gone == "":
+		case row.Confirmed:
+			start = max(start, row.Since)
+		default:
+			unconfirmed = append(unconfirmed, row.Since)
 		}
 		return true
 	})
+	for _, since := range unconfirmed {
+		if since > start {
+			n++
+		}
+	}
 	return n
 }
 
