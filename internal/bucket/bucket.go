@@ -345,6 +345,8 @@ func (b *Bucket) failed(op string, err error) error {
 	why := cmp.Or(reasons[answer.Code], answer.Message, err.Error())
 	if answer.Code == "AccessDenied" {
 		why = "access denied: the access key needs " + actions[op]
+	} else if answer.StatusCode != 0 && strings.HasPrefix(strings.TrimSpace(why), "<") {
+		why = fmt.Sprintf("HTTP status %d with an HTML page instead of an S3 error, probably from a proxy", answer.StatusCode)
 	} else if network, ok := errors.AsType[*net.OpError](err); ok {
 		why = network.Err.Error()
 	} else if request, ok := errors.AsType[*url.Error](err); ok {

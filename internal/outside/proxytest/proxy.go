@@ -23,7 +23,7 @@ type Proxy struct {
 // New runs a proxy for destinations (HOST:PORT) until the test ends.
 func New(t testing.TB, destinations ...string) *Proxy {
 	p := &Proxy{}
-	forward := &httputil.ReverseProxy{Director: func(*http.Request) {}, Transport: &http.Transport{DisableKeepAlives: true}}
+	forward := &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: &http.Transport{DisableKeepAlives: true}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !slices.Contains(destinations, r.URL.Host) {
 			w.WriteHeader(http.StatusForbidden)
