@@ -58,6 +58,9 @@ func (a *API) migrate(w nethttp.ResponseWriter, r *nethttp.Request) {
 	for !line.Done && line.Error == nil {
 		select {
 		case err := <-ended:
+			if err != nil && r.Context().Err() != nil {
+				err = fault.New(fault.Unavailable, "user.import", "", "the import was interrupted because its API token was revoked or expired, or the node is stopping: repeat it to continue")
+			}
 			if line.Done = err == nil; err != nil {
 				line.Error = &adminapi.Error{Code: fault.CodeOf(err).String(), Text: fault.Public(err)}
 			}
