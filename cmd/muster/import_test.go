@@ -50,6 +50,8 @@ func TestUserImportRefuses(t *testing.T) {
 	}{
 		{"one field", "alice\n", "line 1: has no password", nil, fault.BadRequest},
 		{"bad quote", "c,\"d\n", "nothing was imported", nil, fault.BadRequest},
+		{"gzip", "\x1f\x8b\x08\x00", "compressed with gzip", nil, fault.BadRequest},
+		{"export as a table", "{tables,[]}.\n", "cannot come from standard input", []string{"--format", "table"}, fault.BadRequest},
 		{"few iterations", "a,b\n", "at least 4096", []string{"--iterations", "100"}, fault.NotAcceptable},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

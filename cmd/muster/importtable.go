@@ -12,6 +12,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/migrate"
 	"muster/internal/sheet"
 )
 
@@ -104,6 +105,10 @@ func (im *importer[T]) read() ([]item[T], error) {
 		}
 		defer f.Close()
 		in, name = f, im.file
+	}
+	in, err := migrate.CheckTable(name, in)
+	if err != nil {
+		return nil, err
 	}
 	t, err := sheet.Read(in, name, sheet.Options{Columns: im.columns, Wide: im.wide, Encoding: im.Encoding, NoHeading: im.NoHeading})
 	if err != nil {

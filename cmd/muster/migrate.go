@@ -17,7 +17,7 @@ func (c *userImportCmd) migrate(a *app, source *migrate.Source) error {
 		return &outcome{usageStatus, "--names and --problems apply only to CSV and Excel files"}
 	}
 	domain := c.Domain
-	im := &migrate.Import{Source: source, Call: a.operate, DryRun: c.DryRun, Domain: func() (_ string, err error) {
+	im := &migrate.Import{Source: source, Call: a.operate, DryRun: c.DryRun, Recreate: c.Recreate, Domain: func() (_ string, err error) {
 		if domain == "" {
 			if domain, err = a.onlyDomain(); fault.Is(err, fault.BadRequest) {
 				err = &outcome{usageStatus, "an Openfire export names no domain, and the cluster has several: add --domain"}
@@ -89,6 +89,11 @@ func printMigration(a *app, report migrate.Report, dryRun bool) {
 	for _, k := range report {
 		for _, r := range k.Reasons {
 			fmt.Fprintf(a.out, "%s, %d skipped: %s\n  for example %s\n", k.Kind.Title(), r.Count, printable(r.Text), printable(strings.Join(r.Examples, ", ")))
+		}
+	}
+	for _, k := range report {
+		for _, r := range k.Warnings {
+			fmt.Fprintf(a.out, "%s, warning for %d: %s\n  for example %s\n", k.Kind.Title(), r.Count, printable(r.Text), printable(strings.Join(r.Examples, ", ")))
 		}
 	}
 }

@@ -285,8 +285,13 @@ func withID(p *stanza.Packet, by jid.JID, id string) *stanza.Packet {
 	return p.With(stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes())
 }
 
-// delayed adds when the server got the message (XEP-0203).
+// delayed adds when the server got the message (XEP-0203). An imported message has that stamp already; senders cannot forge it.
 func delayed(p *stanza.Packet, m *state.Message, domain string) *stanza.Packet {
+	for _, ch := range p.Children {
+		if ch.Space == stanza.NSDelay && p.Element(ch).Attr("from") == domain {
+			return p
+		}
+	}
 	return p.With(stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", domain, "stamp", m.Time.Format(stampFormat)).Bytes())
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	message "muster/feature/message/state"
+	"muster/feature/transfer/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/auth"
@@ -19,41 +20,56 @@ import (
 )
 
 // account creates the account unless it exists. It is counted in a piece that creates it or has nothing else.
-func (im *imported) account(ctx context.Context, password string) error {
-	keys := im.el.All(nsScram, "scram-credentials")
-	secret := item{kind: migrate.Passwords, what: "credentials"}
-	if u, ok := user.Get(im.r, im.who.String()); ok {
+func (im *imported) account(ctx context.Context, in *Piece) error {
+	password, keys := in.Password, im.el.All(nsScram, "scram-credentials")
+	secret, given := item{kind: migrate.Passwords, what: "credentials"}, password != "" || len(keys) > 0
+	u, exists := user.Get(im.r, im.who.String())
+	switch departed := im.departed(im.who); {
+	case departed && exists:
+		return fault.New(fault.Conflict, "user.import", im.who.String(), whyReassigned)
+	case departed && !in.Recreate:
+		return fault.New(fault.Conflict, "user.import", im.who.String(), whyVacated)
+	case exists:
 		if im.onlyAccount() {
 			im.out.Kinds.Have(migrate.Accounts)
 		}
-		if given := password != "" || len(keys) > 0; given && u.HasPassword() {
+		if given && u.HasPassword() {
 			im.out.Kinds.Have(migrate.Passwords)
 		} else if given {
 			im.skip(secret, "the account exists without a local password, as for LDAP authentication")
 		}
-		return nil
+		if im.importedAs(im.who) {
+			return nil
+		}
+		if im.onlyAccount() || given || !im.dryRun && im.version() >= state.Since { // once per account, even if nothing is recorded
+			im.out.Kinds.Warn(migrate.Accounts, im.who.String(), warnMerged)
+		}
+		return im.recordAccount(ctx)
 	}
 	if !config.IsDomain(im.r, im.who.Domain) {
 		return fault.New(fault.BadRequest, "user.import", im.who.String(), im.who.Domain+" is not a domain of this cluster: add it with `muster domain add` and import again")
 	}
-	u := im.newUser()
+	u = im.newUser()
 	unusable := setPassword(&u, password, keys)
 	if !im.dryRun {
 		if err := im.create(ctx, u); fault.Is(err, fault.Conflict) {
-			return im.account(ctx, password) // created meanwhile
+			return im.account(ctx, in) // created meanwhile
 		} else if err != nil {
 			return err
 		}
-	} else if !im.onlyAccount() && password == "" && len(keys) == 0 {
+	} else if !im.onlyAccount() && !given {
 		return nil // a later piece of an account that the dry run has counted
 	}
 	im.out.Created = true
 	im.out.Kinds.Import(migrate.Accounts)
 	if u.HasPassword() {
 		im.out.Kinds.Import(migrate.Passwords)
-	} else if unusable != nil {
+		return nil
+	}
+	if unusable != nil {
 		im.skip(secret, unusable.Error()+": set a new password")
 	}
+	im.out.Kinds.Warn(migrate.Accounts, im.who.String(), warnNoLogin)
 	return nil
 }
 
@@ -86,6 +102,9 @@ func (im *imported) create(ctx context.Context, u user.User) error {
 		had = message.Last(im.f.r.Messages())
 	}
 	if err := im.f.r.Propose(ctx, user.CreateEntry(u)); err != nil {
+		return err
+	}
+	if err := im.recordAccount(ctx); err != nil {
 		return err
 	}
 	return im.afresh(ctx, had)

@@ -17,12 +17,12 @@ import (
 
 const nsPrivacy = "jabber:iq:privacy"
 
-// absent reports whether a JID is local but has no account. A dry run cannot tell, because it has created none.
+// absent reports whether the export's user of a local JID has no account. A dry run has created none, so it detects only reassigned JIDs.
 func (im *imported) absent(j jid.JID) bool {
-	return !im.dryRun && j.Local != "" && user.IsLocal(im.r, j) && !user.Exists(im.r, j.String())
+	return im.reassigned(j) || !im.dryRun && j.Local != "" && user.IsLocal(im.r, j) && !user.Exists(im.r, j.String())
 }
 
-const noAccount = "there is no account with that JID"
+const noAccount = "there is no account with that JID, or it is no longer the imported one"
 
 // contact imports a roster item. The import of the contact's own roster may have created it already, without name and groups.
 func (im *imported) contact(el *stanza.Element) {
@@ -69,7 +69,7 @@ func (im *imported) subscription(who jid.JID, have roster.Item, sub string, aske
 	if !ok {
 		return
 	}
-	if (to || from) && im.absent(who) {
+	if (to || from) && im.absent(who) || im.reassigned(who) {
 		im.skip(it, noAccount)
 		return
 	}

@@ -64,12 +64,16 @@ func (im *imported) version() log.ClusterVersion {
 // fresh returns an item with some content. If an earlier import had it, it is counted as present and ok is false:
 // whatever became of it since is newer than the export.
 func (im *imported) fresh(kind migrate.Kind, what string, content []byte) (it item, ok bool) {
-	it = item{kind: kind, what: what, fingerprint: max(1, xxhash.Sum64(slices.Concat([]byte(string(kind)+"\x00"+what+"\x00"), content)))}
+	it = item{kind: kind, what: what, fingerprint: fingerprint(kind, what, content)}
 	if _, known := slices.BinarySearch(im.before, it.fingerprint); known {
 		im.out.Kinds.Have(kind)
 		return it, false
 	}
 	return it, true
+}
+
+func fingerprint(kind migrate.Kind, what string, content []byte) uint64 {
+	return max(1, xxhash.Sum64(slices.Concat([]byte(string(kind)+"\x00"+what+"\x00"), content)))
 }
 
 // add queues an item. Without entries, it is present already.

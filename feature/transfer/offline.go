@@ -62,7 +62,7 @@ func (im *imported) letter(el *stanza.Element) {
 	if p.To.Bare() != im.who {
 		p.To = im.who
 	}
-	p = ownedBy(p, im.who)
+	p = stampedBy(ownedBy(p, im.who), im.who.Domain)
 	im.readInbox()
 	key := keyOf(p)
 	origin := key.origin(im.offline.seen[key])
@@ -80,6 +80,16 @@ func (im *imported) letter(el *stanza.Element) {
 	it.entries = append(it.entries, message.PutEntry(message.Put{From: p.From.Bare().String(), To: im.who.String(), XML: p.AppendTo(nil), KeepReceived: true,
 		Origin: origin, Limit: partMessages * 100, SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
 	im.letters = append(im.letters, it)
+}
+
+// stampedBy attributes an anonymous delay stamp to the server, so that delivery does not add the time of the import.
+func stampedBy(p *stanza.Packet, domain string) *stanza.Packet {
+	ch, ok := p.Child(stanza.NSDelay, "delay")
+	if !ok || p.Element(ch).Attr("from") != "" || keyOf(p).second == 0 {
+		return p
+	}
+	stamp := stanza.NewBuilder("").Leaf("delay", stanza.NSDelay, "from", domain, "stamp", p.Element(ch).Attr("stamp"))
+	return p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSDelay }).With(stamp.Bytes())
 }
 
 // readInbox lets an account's own export be imported without duplicates.

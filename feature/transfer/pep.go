@@ -72,6 +72,8 @@ func (im *imported) nodeAffiliation(node string, el *stanza.Element) {
 		im.skip(it, "explicit PEP subscriptions are not imported")
 	case err != nil:
 		im.skip(it, "invalid JID")
+	case el.Attr("affiliation") != "outcast" && im.reassigned(who.Bare()):
+		im.skip(it, noAccount)
 	case cmp.Or(pubsub.GetPerson(im.r, im.who, node, who).Affiliation, "none") != "none":
 		im.add(it)
 	default:

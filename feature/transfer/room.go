@@ -65,7 +65,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	people := im.affiliations(d.Affiliations)
 	if have, exists := rooms.Get(im.r, im.who); exists {
-		return im.compareRoom(have, people)
+		return im.compareRoom(have, people, d.Affiliations)
 	}
 	ch := rooms.Change{Room: im.who, People: people, Config: &rooms.Config{Persistent: true, Name: cut(d.Name, rooms.MaxName), Description: cut(d.Description, rooms.MaxText),
 		Lang: d.Lang, Password: d.Password, Hidden: d.Hidden, MembersOnly: d.MembersOnly, Moderated: d.Moderated, Anonymous: d.Anonymous,
@@ -93,12 +93,18 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 }
 
 // compareRoom counts an existing room as present if it is the exported one. Another room must not get its history.
-func (im *imported) compareRoom(have rooms.Room, people []rooms.Person) error {
+func (im *imported) compareRoom(have rooms.Room, people []rooms.Person, exported []migrate.Affiliation) error {
 	same := func(p rooms.Person) bool {
 		return rooms.PersonOf(im.r, im.who, jid.MustParse(p.JID)).Affiliation == p.Affiliation
 	}
 	owners := slices.DeleteFunc(slices.Clone(people), func(p rooms.Person) bool { return p.Affiliation != rooms.Owner })
 	if !slices.ContainsFunc(owners, same) && len(owners)+have.Owners > 0 {
+		if slices.ContainsFunc(exported, func(a migrate.Affiliation) bool {
+			who, err := jid.Parse(a.JID)
+			return err == nil && a.Affiliation == "owner" && im.departed(who.Bare())
+		}) {
+			return fault.New(fault.Conflict, "room.migrate", im.who.String(), "the room exists and is left unchanged: its owner in the export was deleted or renamed after an earlier import")
+		}
 		return fault.New(fault.Conflict, "room.migrate", im.who.String(), "a room with this JID and other owners exists: destroy it and import again")
 	}
 	im.out.Kinds.Have(migrate.Rooms)

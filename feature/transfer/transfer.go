@@ -99,6 +99,7 @@ type Piece struct {
 	User     string `json:"user" arg:"" account:"" help:"JID of the user."`
 	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
 	XML      string `json:"xml" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
+	Recreate bool   `json:"recreate" help:"Create the account even if it was deleted or renamed after an earlier import."`
 }
 
 // Taken says what became of a piece.
@@ -122,7 +123,7 @@ func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, err
 	if err != nil {
 		return nil, err
 	}
-	if err := im.account(ctx, in.Password); err != nil {
+	if err := im.account(ctx, in); err != nil {
 		return nil, err
 	}
 	im.collect()

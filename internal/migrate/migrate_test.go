@@ -27,7 +27,10 @@ type recorded struct {
 func record(t testing.TB, s *Source) (*recorded, error) {
 	r := &recorded{data: map[string]string{}}
 	im := &Import{Source: s, Domain: func() (string, error) { return "example.test", nil }, Call: func(_ context.Context, _ string, in, out any) error {
-		piece := in.(map[string]string)
+		var piece map[string]string
+		if text, _ := json.Marshal(in); json.Unmarshal(text, &piece) != nil {
+			t.Errorf("the request is %v", in)
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.requests++
@@ -156,6 +159,14 @@ func TestRefusals(t *testing.T) {
 		"is not an XEP-0227 export": "user,password\n",
 	} {
 		if _, err := recordFiles(t, map[string]string{"file": text}); err == nil || !strings.Contains(fault.Public(err), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestPackedUpload(t *testing.T) {
+	for want, head := range map[string]string{"gzip": "\x1f\x8b\x08", "bzip2": "BZh91AY&SY", "tar archive": strings.Repeat("x", 257) + "ustar\x0000"} {
+		if _, err := Receive(strings.NewReader(head), t.TempDir(), "export"); err == nil || !strings.Contains(fault.Public(err), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

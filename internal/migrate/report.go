@@ -67,9 +67,10 @@ type Tally struct {
 	Present  int      `json:"present"`  // existed already, or was imported before
 	Skipped  int      `json:"skipped"`
 	Reasons  []Reason `json:"reasons,omitempty"`
+	Warnings []Reason `json:"warnings,omitempty"` // about items that were not skipped
 }
 
-// Reason says why items were skipped.
+// Reason says why items were skipped or need attention.
 type Reason struct {
 	Text     string   `json:"text"`
 	Count    int      `json:"count"`
@@ -109,6 +110,16 @@ func (r *Report) Skip(k Kind, n int, example, reason string) {
 	r.Add(Tally{Kind: k, Skipped: n, Reasons: []Reason{{reason, n, []string{example}}}})
 }
 
+// Warn notes an item that needs the administrator's attention. It does not count the item.
+func (r *Report) Warn(k Kind, example, warning string) {
+	r.Add(Tally{Kind: k, Warnings: []Reason{{warning, 1, []string{example}}}})
+}
+
+// HasWarnings reports whether any kind has a warning.
+func (r Report) HasWarnings() bool {
+	return slices.ContainsFunc(r, func(t Tally) bool { return len(t.Warnings) > 0 })
+}
+
 // Add merges tallies into the report. It keeps no reference to them.
 func (r *Report) Add(tallies ...Tally) {
 	for _, more := range tallies {
@@ -119,7 +130,10 @@ func (r *Report) Add(tallies ...Tally) {
 		}
 		(*r)[i].count(more)
 		for _, reason := range more.Reasons {
-			(*r)[i].explain(reason)
+			(*r)[i].Reasons = withReason((*r)[i].Reasons, reason)
+		}
+		for _, warning := range more.Warnings {
+			(*r)[i].Warnings = withReason((*r)[i].Warnings, warning)
 		}
 	}
 }
@@ -129,20 +143,21 @@ func (t *Tally) count(more Tally) {
 	t.Read = t.Imported + t.Present + t.Skipped
 }
 
-func (t *Tally) explain(more Reason) {
+func withReason(all []Reason, more Reason) []Reason {
 	same := func(r Reason) bool { return r.Text == more.Text }
-	if len(t.Reasons) >= maxReasons && !slices.ContainsFunc(t.Reasons, same) {
+	if len(all) >= maxReasons && !slices.ContainsFunc(all, same) {
 		more.Text = "other reasons"
 	}
-	i := slices.IndexFunc(t.Reasons, same)
+	i := slices.IndexFunc(all, same)
 	if i < 0 {
-		i, t.Reasons = len(t.Reasons), append(t.Reasons, Reason{Text: more.Text})
+		i, all = len(all), append(all, Reason{Text: more.Text})
 	}
-	r := &t.Reasons[i]
+	r := &all[i]
 	r.Count += more.Count
 	for _, e := range more.Examples {
 		if len(r.Examples) < maxExamples && !slices.Contains(r.Examples, e) {
 			r.Examples = append(r.Examples, e)
 		}
 	}
+	return all
 }

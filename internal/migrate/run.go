@@ -27,6 +27,8 @@ type Import struct {
 	DryRun bool
 	Domain func() (string, error) // of the users of an export that names none
 
+	Recreate bool // accounts that were deleted or renamed after an earlier import
+
 	mu       sync.Mutex
 	report   Report
 	accounts map[string]bool // of the export, in lower case: whether the cluster accepted them
@@ -101,15 +103,18 @@ func (im *Import) skip(k Kind, n int, example, reason string) {
 // send imports a piece. Its error ends the import.
 func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 	owners, kind, operation := im.accounts, Accounts, "user.import"
-	in := map[string]string{"user": p.owner, "password": p.password, "xml": p.xml.String()}
+	in := map[string]any{"user": p.owner, "password": p.password, "xml": p.xml.String()}
 	if p.room {
 		owners, kind, operation = im.rooms, Rooms, "room.migrate"
-		in = map[string]string{"room": p.owner, "definition": p.define, "xml": p.xml.String()}
+		in = map[string]any{"room": p.owner, "definition": p.define, "xml": p.xml.String()}
 	}
 	if im.DryRun {
 		operation += "-check"
 	}
 	creates, key := stage == accountStage || p.define != "", strings.ToLower(p.owner)
+	if im.Recreate && !p.room && (creates || im.DryRun) {
+		in["recreate"] = true
+	}
 	im.mu.Lock()
 	accepted, announced := owners[key]
 	im.mu.Unlock()

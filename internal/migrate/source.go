@@ -7,6 +7,7 @@ package migrate
 
 import (
 	"archive/zip"
+	"bufio"
 	"bytes"
 	"io"
 	"io/fs"
@@ -121,6 +122,9 @@ func detect(s *Source, root string, want Format) (*Source, error) {
 		root = dirs[0]
 	}
 	if s.Format == "" {
+		if err := checkUnpacked(s.name, s.head(root)); err != nil {
+			return nil, err
+		}
 		return nil, invalid(s.name, s.name+" is not "+expected[want])
 	}
 	return s, nil
@@ -138,7 +142,7 @@ var expected = map[Format]string{
 func (s *Source) choose(files []string, want Format) {
 	var whole, parts []string
 	for _, name := range files {
-		format, part := s.sniff(name)
+		format, part := sniff(s.head(name))
 		if format == "" || want != Auto && format != want {
 			continue
 		}
@@ -162,14 +166,53 @@ func (s *Source) choose(files []string, want Format) {
 // sniffBytes is how much of a file is searched for its root element.
 const sniffBytes = 64 << 10
 
-// sniff returns a file's format; part is true for a fragment that another XEP-0227 file may include.
-func (s *Source) sniff(name string) (format Format, part bool) {
+// head returns the start of a file.
+func (s *Source) head(name string) []byte {
 	f, err := s.files.Open(name)
 	if err != nil {
-		return "", false
+		return nil
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, sniffBytes)) // an error shows when the file is read
+	return head
+}
+
+// checkUnpacked refuses a compressed file or tar archive by its start.
+func checkUnpacked(name string, head []byte) error {
+	for _, p := range []struct {
+		offset      int
+		magic, what string
+	}{
+		{0, "\x1f\x8b", "compressed with gzip"}, {4, "1AY&SY", "compressed with bzip2"}, {0, "\xfd7zXZ\x00", "compressed with xz"},
+		{0, "\x28\xb5\x2f\xfd", "compressed with zstd"}, {257, "ustar\x00", "a tar archive"}, {257, "ustar  \x00", "a tar archive"},
+	} {
+		if bytes.HasPrefix(head[min(p.offset, len(head)):], []byte(p.magic)) {
+			return invalid(name, name+" is "+p.what+" and cannot be imported: unpack it first")
+		}
+	}
+	return nil
+}
+
+// CheckTable refuses input that is about to be read as a CSV or Excel file but is packed, or is a server's export.
+// It returns a reader of the whole input.
+func CheckTable(name string, in io.Reader) (io.Reader, error) {
+	buffered := bufio.NewReaderSize(in, sniffBytes)
+	head, err := buffered.Peek(sniffBytes)
+	if err != nil && err != io.EOF {
+		return nil, unreadable(name, err)
+	}
+	if format, _ := sniff(head); format != "" {
+		return nil, invalid(name, name+" is a server's export ("+string(format)+"), not a CSV or Excel file: run `muster user import PATH` on a regular file; "+
+			"an export is read several times, so it cannot come from standard input or a pipe")
+	}
+	if err == io.EOF { // a terminal would wait for a second end of file
+		return bytes.NewReader(head), checkUnpacked(name, head)
+	}
+	return buffered, checkUnpacked(name, head)
+}
+
+// sniff returns the format of a file by its start; part is true for a fragment that another XEP-0227 file may include.
+func sniff(head []byte) (format Format, part bool) {
 	if bytes.HasPrefix(bytes.TrimLeft(head, "\ufeff \r\n"), []byte("{tables,")) {
 		return Ejabberd, false
 	}

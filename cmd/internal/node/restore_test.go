@@ -146,7 +146,7 @@ var otherTables = map[string]string{
 }
 
 // unlistedTables can be read only with Exchange, a SIP trunk or a repeated import, so only their rows are compared.
-var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners transfer.imported")
+var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners transfer.imported transfer.vacated")
 
 // growingTables gain or change rows when the restored cluster runs, so only their views are compared.
 var growingTables = strings.Fields("audit.count files.trail notify.events message.inboxes")
@@ -292,7 +292,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.fillSecrets()
 	l.fillClientData()
-	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
+	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), transfer.RecordEntry(jid.MustParse("dan@x.test"), []uint64{1}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
 	for _, call := range [][2]string{
 		{"room.create", `{"room":"` + labRoom + `","owner":"bob@x.test"}`},
 		{"role.set", `{"user":"carol@x.test","role":"reader"}`},

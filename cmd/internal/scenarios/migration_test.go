@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,21 +22,32 @@ import (
 
 // migrate imports an export of internal/migrate's test data, one request at a time.
 func (w *world) migrate(name string, dryRun bool) migrate.Report {
+	return w.migrateWith(name, dryRun, false)
+}
+
+func (w *world) migrateWith(name string, dryRun, recreate bool) migrate.Report {
 	source, err := migrate.Open("../../../internal/migrate/testdata/"+name, migrate.Auto)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	defer source.Close()
 	turn := make(chan struct{}, 1)
-	im := &migrate.Import{Source: source, DryRun: dryRun, Call: func(_ context.Context, operation string, in, out any) error {
+	im := &migrate.Import{Source: source, DryRun: dryRun, Recreate: recreate, Call: func(_ context.Context, operation string, in, out any) error {
 		turn <- struct{}{}
 		defer func() { <-turn }()
-		fields := in.(map[string]string)
-		var piece any = &transfer.Piece{User: fields["user"], Password: fields["password"], XML: fields["xml"]}
-		if fields["room"] != "" {
-			piece = &transfer.RoomPiece{Room: fields["room"], Definition: fields["definition"], XML: fields["xml"]}
+		var piece any = &transfer.Piece{}
+		if strings.HasPrefix(operation, "room.") {
+			piece = &transfer.RoomPiece{}
 		}
-		text, _ := json.Marshal(operate[transfer.Taken](w, operation, piece))
+		text, _ := json.Marshal(in)
+		if err := json.Unmarshal(text, piece); err != nil {
+			return err
+		}
+		taken, err := w.tryOperation(operation, piece)
+		if err != nil {
+			return err
+		}
+		text, _ = json.Marshal(taken)
 		return json.Unmarshal(text, out)
 	}}
 	if err := im.Run(w.t.Context()); err != nil {
@@ -94,4 +106,74 @@ func TestMigration(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestMigrationAfterAccountChanges: a repeated import follows the accounts, not their JIDs.
+func TestMigrationAfterAccountChanges(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.must(config.AddDomainEntry("example.test"))
+		if _, err := (keeper{w}).Propose(t.Context(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
+			t.Fatal(err)
+		}
+		const export, anna, ben, cleo = "ejabberd.dump", "anna.ejabberd@example.test", "ben.ejabberd@example.test", "cleo.ejabberd@example.test"
+		change := func(e *log.Entry) {
+			w.must(e)
+			w.settle()
+		}
+		rename := func(from, to string) {
+			change(user.RenamedEntry(user.Rename{From: from, To: to, Index: w.must(user.RenameEntry(from, to)).Index}))
+		}
+		names := func(all []migrate.Reason, text, example string) bool {
+			return slices.ContainsFunc(all, func(r migrate.Reason) bool {
+				return strings.Contains(r.Text, text) && r.Count == 1 && r.Examples[0] == example
+			})
+		}
+
+		change(user.CreateEntry(user.User{Name: ben, IM: true, Presence: true})) // as by a synchronization
+		for _, dryRun := range []bool{true, false} {
+			if got := w.migrate(export, dryRun).Of(migrate.Accounts); got.Imported != 2 || got.Present != 1 || !names(got.Warnings, "merged", ben) {
+				t.Errorf("dry run %v: %+v", dryRun, got)
+			}
+		}
+		if !message.HasPast(w.router.Messages(), ben) || w.migrate(export, false).HasWarnings() {
+			t.Error("an existing account must get its archive, with a warning in the first import only")
+		}
+
+		change(user.DeleteEntry(ben))
+		change(user.CreateEntry(user.User{Name: ben, IM: true, Presence: true}))
+		rename(anna, "ann@example.test")
+		for _, dryRun := range []bool{true, false} {
+			report := w.migrate(export, dryRun)
+			if got := report.Of(migrate.Accounts); report.Total().Imported != 0 || !names(got.Reasons, "another account", ben) || !names(got.Reasons, "--recreate", anna) ||
+				report.Of(migrate.Archived).Skipped == 0 ||
+				!names(report.Of(migrate.Rooms).Reasons, "left unchanged", "office.ejabberd@conference.example.test") {
+				t.Errorf("dry run %v: %+v", dryRun, report)
+			}
+		}
+		if user.Exists(w.machine, anna) {
+			t.Error("the renamed account was re-created")
+		}
+
+		rename("ann@example.test", anna)
+		if got := w.migrate(export, false).Of(migrate.Accounts); got.Present != 2 || got.Skipped != 1 {
+			t.Errorf("an account has its old JID again: %+v", got)
+		}
+
+		change(user.DeleteEntry(anna))
+		for _, dryRun := range []bool{true, false} {
+			if report := w.migrateWith(export, dryRun, true); report.Of(migrate.Accounts).Imported != 1 || report.Of(migrate.Accounts).Skipped != 1 || report.Of(migrate.VCards).Imported != 1 {
+				t.Errorf("re-creation, dry run %v: %+v", dryRun, report)
+			}
+		}
+		if _, has := roster.Own(w.machine, jid.MustParse(ben), jid.MustParse(anna)); has {
+			t.Error("the JID's new holder has a subscription of the deleted user")
+		}
+		if got := w.migrate(export, false).Of(migrate.Accounts); got.Present != 2 || !user.Exists(w.machine, cleo) {
+			t.Errorf("after the re-creation: %+v", got)
+		}
+
+		if got := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "dan@example.test"}).Kinds.Of(migrate.Accounts); !names(got.Warnings, "cannot log in", "dan@example.test") {
+			t.Errorf("an account without a password: %+v", got)
+		}
+	})
 }

@@ -31,17 +31,22 @@ const account = `<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='SCRA
 // operate runs an operation on the first node.
 func operate[Out any](w *world, name string, in any) *Out {
 	w.t.Helper()
+	out, err := w.tryOperation(name, in)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return out.(*Out)
+}
+
+func (w *world) tryOperation(name string, in any) (any, error) {
+	w.t.Helper()
 	for _, o := range modules.Operations(w.features) {
 		if o.Name == name {
-			out, err := w.router.Do(w.t.Context(), o, in)
-			if err != nil {
-				w.t.Fatal(err)
-			}
-			return out.(*Out)
+			return w.router.Do(w.t.Context(), o, in)
 		}
 	}
 	w.t.Fatalf("there is no operation %s", name)
-	return nil
+	return nil, nil
 }
 
 // whole is all of an account, as muster user export writes it.
@@ -80,6 +85,9 @@ func TestTransfer(t *testing.T) {
 		for _, p := range alice.take() {
 			if ch, ok := p.Child(stanza.NSClient, "body"); ok {
 				waited += p.Element(ch).Text()
+				if xml := string(p.AppendTo(nil)); strings.Count(xml, "<delay") != 1 || !strings.Contains(xml, "2020-01-01T00:00:00Z") {
+					t.Errorf("the offline message must have only its original stamp: %s", xml)
+				}
 			}
 		}
 		if waited != "Madam!" {
@@ -160,7 +168,7 @@ func TestTransferArchive(t *testing.T) {
 		// what a deleted account leaves goes soon, so it is not there already for one that comes after it
 		account := w.whole("alice@example.com")
 		w.must(user.DeleteEntry("alice@example.com"))
-		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account}); !took.Created || took.Messages != 4 || took.Kinds.Of(migrate.Offline).Imported != 2 {
+		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account, Recreate: true}); !took.Created || took.Messages != 4 || took.Kinds.Of(migrate.Offline).Imported != 2 {
 			t.Errorf("an account that was deleted comes back: %+v", took)
 		}
 		w.must(config.SetEntry("archive.max_age", "24h", 0))

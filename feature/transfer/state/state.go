@@ -1,10 +1,13 @@
 // Package state records fingerprints of the items that were imported into each account, so that a repeated import
-// does not restore what the user has removed or changed since.
+// does not restore what the user has removed or changed since. It also records the JIDs that such accounts have
+// vacated, so that a repeated import does not give their data to the JID's next holder.
 //
-// Callers: the transfer feature proposes and reads. Invariant: only users have a row, and it is deleted with them.
+// Callers: the transfer feature proposes and reads. Invariants: only users have fingerprints, which are deleted with
+// them; a vacated JID is stored as a hash, and permanently.
 package state
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"muster/feature/transfer/state/transferpb"
@@ -21,16 +24,19 @@ const Since = 5
 // MaxItems is how many fingerprints are stored per account (800 KB). Further items are not recorded.
 const MaxItems = 100_000
 
-var imported = fsm.NewTable("transfer.imported").Since(Since) // user → RecordRow
+var (
+	imported = fsm.NewTable("transfer.imported").Since(Since) // user → RecordRow
+	vacated  = fsm.NewTable("transfer.vacated").Since(Since)  // hash of a JID → empty
+)
 
 // Module returns the module of import records.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/transfer/state",
-		Tables:      []*fsm.Table{imported},
+		Tables:      []*fsm.Table{imported, vacated},
 		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: record},
 		UserDeleted: deleteUser,
-		UserRenamed: fsm.MoveRows(imported),
+		UserRenamed: renameUser,
 	}
 }
 
@@ -63,9 +69,29 @@ func record(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
+// Vacated reports whether an account with imported data once had this JID and was deleted or renamed.
+func Vacated(r fsm.Reader, u jid.JID) bool {
+	_, ok := r.Get(vacated, vacatedKey(u.Bare().String()))
+	return ok
+}
+
+func vacatedKey(name string) []byte {
+	sum := sha256.Sum256([]byte(name))
+	return sum[:16]
+}
+
+func renameUser(tx *fsm.Tx, from, to string) error {
+	if _, ok := tx.Get(imported, []byte(from)); ok {
+		tx.Move(imported, []byte(from), []byte(to))
+		tx.Put(vacated, vacatedKey(from), nil)
+	}
+	return nil
+}
+
 func deleteUser(tx *fsm.Tx, name string) error {
 	if _, ok := tx.Get(imported, []byte(name)); ok {
 		tx.Delete(imported, []byte(name))
+		tx.Put(vacated, vacatedKey(name), nil)
 	}
 	return nil
 }

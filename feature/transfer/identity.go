@@ -1,0 +1,46 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+
+	"muster/feature/transfer/state"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/migrate"
+)
+
+// An export names a user by JID only. The first import therefore records a fingerprint of the JID with the account,
+// which follows the account through renames and is deleted with it.
+
+// Reasons and warnings of the report.
+const (
+	whyVacated    = "the account was deleted or renamed after an earlier import: to create it again, run `muster user import --recreate`"
+	whyReassigned = "the account was deleted or renamed after an earlier import, and its JID now belongs to another account"
+	warnMerged    = "the account already existed, so the exported data is merged into it and its password is unchanged: check that it belongs to the same user"
+	warnNoLogin   = "the export has no usable password, so the user cannot log in: run `muster user passwd`, or configure LDAP authentication"
+)
+
+func accountFingerprint(j jid.JID) uint64 { return fingerprint(migrate.Accounts, j.String(), nil) }
+
+// importedAs reports whether the account that has a JID was imported under that JID.
+func (im *imported) importedAs(j jid.JID) bool {
+	_, ok := slices.BinarySearch(state.Imported(im.r, j), accountFingerprint(j))
+	return ok
+}
+
+// departed reports whether the account that was imported under a JID no longer has it.
+func (im *imported) departed(j jid.JID) bool { return state.Vacated(im.r, j) && !im.importedAs(j) }
+
+// reassigned reports whether a JID has passed from an imported account to another one.
+func (im *imported) reassigned(j jid.JID) bool {
+	return im.departed(j) && user.Exists(im.r, j.String())
+}
+
+// recordAccount records the account as the export's user of that JID. It precedes the import of any data.
+func (im *imported) recordAccount(ctx context.Context) error {
+	if im.dryRun || im.version() < state.Since {
+		return nil
+	}
+	return im.f.r.Propose(ctx, state.RecordEntry(im.who, []uint64{accountFingerprint(im.who)}))
+}
