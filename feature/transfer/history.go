@@ -54,11 +54,15 @@ func (im *imported) archived(result *stanza.Element) {
 		return
 	}
 	past.ID = result.Attr("id")
-	if key, at := keyOf(p), past.Time.Unix(); !past.Sent && (im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(p, key.content, 0, key.second, at, at+1, at-1)) {
-		if twin, ok := im.fresh(it.kind, it.what, []byte(another(past))); ok {
-			im.reached(twin) // the offline message is in the archive
+	if !past.Sent {
+		twin, ok := im.fresh(it.kind, it.what, []byte(another(past))) // the record still applies after the sender was renamed
+		if !ok {
+			return
 		}
-		return
+		if key, at := keyOf(p), past.Time.Unix(); im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(p, key.content, 0, key.second, at, at+1, at-1) {
+			im.reached(twin) // the offline message is in the archive
+			return
+		}
 	}
 	im.keep(it, past)
 }

@@ -121,7 +121,18 @@ func TestMigrationAfterAccountChanges(t *testing.T) {
 			w.settle()
 		}
 		rename := func(from, to string) {
-			change(user.RenamedEntry(user.Rename{From: from, To: to, Index: w.must(user.RenameEntry(from, to)).Index}))
+			w.must(user.RenameEntry(from, to))
+			pending, _ := user.PendingRename(w.machine, from)
+			for _, owner := range []string{from, cleo} {
+				for more := true; more; {
+					results, err := (keeper{w}).Propose(t.Context(), message.RenameEntry(pending, owner))
+					if err != nil || results[0].Err != nil {
+						t.Fatal(results, err)
+					}
+					more = message.More(results[0].Value)
+				}
+			}
+			change(user.RenamedEntry(pending))
 		}
 		names := func(all []migrate.Reason, text, example string) bool {
 			return slices.ContainsFunc(all, func(r migrate.Reason) bool {
