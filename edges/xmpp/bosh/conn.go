@@ -95,6 +95,7 @@ type Conn struct {
 	last      time.Time           // when the last request came
 	idle      bool                // that carried nothing
 	leaving   bool                // the client has ended the session
+	failing   bool                // a stream error was written; it waits for the terminating response
 	ended     bool                // the next answer is the last
 	condition string              // that it tells
 	closed    bool
@@ -287,7 +288,7 @@ func (q *Request) reply(a Answer) {
 
 // settle answers what can be answered. mu is held.
 func (c *Conn) settle() {
-	for len(c.held) > 0 {
+	for len(c.held) > 0 && !c.failing {
 		oldest, more := c.held[0], len(c.held) > 1
 		switch {
 		case len(c.out) > 0 && oldest.answer != nil:

@@ -78,3 +78,28 @@ func TestOvertaken(t *testing.T) {
 		t.Errorf("request %d is awaited", c.next)
 	}
 }
+
+// A stream error goes out with the terminating response, also if the reader asks for input before the stream is closed.
+func TestStreamErrorTerminates(t *testing.T) {
+	arrived := make(chan struct{}, 1)
+	head := Head{RID: 1, Hold: 1, Wait: MaxWait, Version: "1.11"}
+	c := New(head, "example.com", func() { arrived <- struct{}{} }, func() {})
+	defer c.Close()
+	answer := make(chan Answer)
+	go func() {
+		a, _ := c.Serve(t.Context(), head, nil)
+		answer <- a
+	}()
+	<-arrived
+	c.Next()
+	if _, err := c.Write([]byte("<stream:error/>")); err != nil {
+		t.Fatal(err)
+	}
+	c.Next()
+	if err := c.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if got := string((<-answer).Body); !strings.Contains(got, "type='terminate' condition='"+StreamError+"'") {
+		t.Errorf("got %s", got)
+	}
+}

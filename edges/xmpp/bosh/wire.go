@@ -89,7 +89,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 	c.out = append(c.out, b...)
 	c.written += uint64(len(b))
-	if len(b) > 0 && !bytes.Contains(b, []byte("<stream:error")) { // that goes with the end of the session
+	c.failing = c.failing || bytes.Contains(b, []byte("<stream:error"))
+	if len(b) > 0 {
 		c.settle()
 	}
 	return len(b), nil
