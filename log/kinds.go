@@ -160,6 +160,17 @@ const (
 	UserPurged        Kind = 242
 	NodeSite          Kind = 243
 	UserRemote        Kind = 249
+	ProfileSet        Kind = 270
+	ProfileDelete     Kind = 271
+	ProfileAssign     Kind = 272
+	JabberContacts    Kind = 273
+	JabberLogout      Kind = 274
+	PWSApplication    Kind = 280
+	PWSLogin          Kind = 281
+	PWSLogout         Kind = 282
+	PWSEndpoint       Kind = 283
+	PWSSubscription   Kind = 284
+	PWSExpire         Kind = 285
 )
 
 // KindInfo is a row of the kind table.
@@ -273,6 +284,17 @@ var kinds = []KindInfo{
 	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},
 	{NodeSite, "node.site", "fsm/cluster", Control, 5, false, false},
 	{UserRemote, "user.remote", "fsm/user", Control, 5, false, false},
+	{ProfileSet, "profile.set", "feature/jabber/state", Control, 5, false, false},
+	{ProfileDelete, "profile.delete", "feature/jabber/state", Control, 5, false, false},
+	{ProfileAssign, "profile.assign", "feature/jabber/state", Control, 5, false, false},
+	{JabberContacts, "jabber.contacts", "feature/jabber/state", Control, 5, false, false},
+	{JabberLogout, "jabber.logout", "feature/jabber/state", Control, 5, false, true},
+	{PWSApplication, "pws.application", "feature/pws/state", Control, 5, false, false},
+	{PWSLogin, "pws.login", "feature/pws/state", Control, 5, false, false},
+	{PWSLogout, "pws.logout", "feature/pws/state", Control, 5, false, false},
+	{PWSEndpoint, "pws.endpoint", "feature/pws/state", Control, 5, false, false},
+	{PWSSubscription, "pws.subscription", "feature/pws/state", Control, 5, false, false},
+	{PWSExpire, "pws.expire", "feature/pws/state", Control, 5, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -22,6 +22,7 @@ import (
 	"muster/feature/federation"
 	"muster/feature/files"
 	"muster/feature/integrations"
+	"muster/feature/jabber"
 	"muster/feature/last"
 	"muster/feature/message"
 	"muster/feature/multicast"
@@ -33,6 +34,7 @@ import (
 	"muster/feature/private"
 	"muster/feature/pubsub"
 	"muster/feature/push"
+	"muster/feature/pws"
 	"muster/feature/register"
 	"muster/feature/remote"
 	"muster/feature/reports"
@@ -75,6 +77,8 @@ func Features(release string) []router.Feature {
 		meetings,
 		endpoints.New(presences),
 		phones.New(),
+		jabber.New(),
+		pws.New(),
 		messages,
 		carbons.New(),
 		private.New(marks),

@@ -1,0 +1,76 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"muster/feature/jabber/state/jabberpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Limits of a user's personal directory.
+const (
+	MaxContacts    = 1000
+	MaxContactSize = 4 << 10 // bytes
+)
+
+// A non-presence contact and its fields; jabber.proto describes them.
+type (
+	Contact        = jabberpb.Contact
+	Field          = jabberpb.Field
+	ContactChanges = jabberpb.ChangeContacts
+)
+
+// ContactsEntry changes a user's non-presence contacts. Faults: NotFound for an unknown ID, TooLarge.
+func ContactsEntry(c *ContactChanges) *log.Entry { return log.New(log.JabberContacts, c) }
+
+// Contacts returns a user's non-presence contacts in order of ID.
+func Contacts(r fsm.Reader, name string) (all []*Contact) {
+	r.Scan(contacts, fsm.Prefix(name), nil, func(_, v []byte) bool {
+		c := &Contact{}
+		fsm.Decode(contacts, v, c)
+		all = append(all, c)
+		return true
+	})
+	return all
+}
+
+func changeContacts(tx *fsm.Tx, e *log.Entry) error {
+	var body ContactChanges
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "jabber.contacts", body.User, text) }
+	if !user.Exists(tx, body.User) {
+		return refuse(fault.NotFound, "there is no user "+body.User)
+	}
+	existing := slices.Clone(body.Delete)
+	for _, c := range body.Replace {
+		existing = append(existing, c.Id)
+	}
+	for _, id := range existing {
+		if _, ok := tx.Get(contacts, fsm.Key(body.User, id)); !ok {
+			return refuse(fault.NotFound, "there is no non-presence contact with this ID")
+		}
+	}
+	for _, id := range body.Delete {
+		tx.Delete(contacts, fsm.Key(body.User, id))
+	}
+	for _, c := range slices.Concat(body.Add, body.Replace) {
+		row := fsm.Encode(c)
+		switch {
+		case c.Id == "" || strings.Contains(c.Id, "\x00"):
+			return refuse(fault.BadRequest, "invalid contact ID")
+		case len(row) > MaxContactSize:
+			return refuse(fault.TooLarge, "a non-presence contact is limited to 4 KiB")
+		}
+		tx.Put(contacts, fsm.Key(body.User, c.Id), row)
+	}
+	if len(body.Add) > 0 && len(fsm.Keys(tx, contacts, fsm.Prefix(body.User))) > MaxContacts {
+		return refuse(fault.TooLarge, "a user can have at most 1000 non-presence contacts")
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package state
+
+import (
+	"fmt"
+
+	"muster/feature/jabber/state/jabberpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Limits of local service profiles.
+const (
+	MaxProfiles    = 1000
+	MaxProfileName = 100      // bytes
+	MaxProfileSize = 16 << 10 // bytes
+	MaxAssigned    = 5000     // users in one entry
+)
+
+// A local service profile and its servers; jabber.proto describes them.
+type (
+	Profile = jabberpb.Profile
+	Server  = jabberpb.Server
+)
+
+// ProfileEntry creates a profile, or replaces an existing one.
+func ProfileEntry(p *Profile, create bool) *log.Entry {
+	return log.New(log.ProfileSet, &jabberpb.SetProfile{Profile: p, Create: create})
+}
+
+// DeleteProfileEntry deletes a profile that is assigned to no user.
+func DeleteProfileEntry(name string) *log.Entry {
+	return log.New(log.ProfileDelete, &jabberpb.DeleteProfile{Name: fsm.Text(name)})
+}
+
+// AssignEntry assigns a profile to users, given as bare JIDs. An empty name removes their assignments.
+func AssignEntry(profile string, users ...string) *log.Entry {
+	return log.New(log.ProfileAssign, &jabberpb.Assign{Profile: fsm.Text(profile), Users: users})
+}
+
+// GetProfile returns a profile; nil if there is none.
+func GetProfile(r fsm.Reader, name string) *Profile {
+	if p := (&Profile{}); fsm.Load(r, profiles, []byte(name), p) {
+		return p
+	}
+	return nil
+}
+
+// Profiles returns all profiles in order of name.
+func Profiles(r fsm.Reader) (all []*Profile) {
+	r.Scan(profiles, nil, nil, func(_, v []byte) bool {
+		p := &Profile{}
+		fsm.Decode(profiles, v, p)
+		all = append(all, p)
+		return true
+	})
+	return all
+}
+
+// Assigned returns the name of the profile assigned to a user; "" if there is none.
+func Assigned(r fsm.Reader, name string) string {
+	profile, _ := r.Get(assignments, []byte(name))
+	return string(profile)
+}
+
+// AssignedCounts returns the number of users by profile name.
+func AssignedCounts(r fsm.Reader) map[string]int {
+	counts := map[string]int{}
+	r.Scan(assignments, nil, nil, func(_, v []byte) bool {
+		counts[string(v)]++
+		return true
+	})
+	return counts
+}
+
+// NoProfile returns the fault for an unknown profile.
+func NoProfile(name string) error {
+	return fault.New(fault.NotFound, "profile", name, "there is no local service profile "+name)
+}
+
+func setProfile(tx *fsm.Tx, e *log.Entry) error {
+	var body jabberpb.SetProfile
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	name := body.Profile.GetName()
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "profile.set", name, text) }
+	switch exists := GetProfile(tx, name) != nil; {
+	case name == "" || len(name) > MaxProfileName:
+		return refuse(fault.BadRequest, "a service profile needs a name of at most 100 bytes")
+	case len(e.Body) > MaxProfileSize:
+		return refuse(fault.TooLarge, "the service profile is larger than 16 KiB")
+	case body.Create && exists:
+		return refuse(fault.Conflict, "the service profile "+name+" already exists; change it with muster profile set")
+	case !body.Create && !exists:
+		return NoProfile(name)
+	case body.Create && len(fsm.Keys(tx, profiles, nil)) >= MaxProfiles:
+		return refuse(fault.TooLarge, "there are already 1000 local service profiles; delete one first")
+	}
+	tx.Save(profiles, []byte(name), body.Profile)
+	return nil
+}
+
+func deleteProfile(tx *fsm.Tx, e *log.Entry) error {
+	var body jabberpb.DeleteProfile
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if GetProfile(tx, body.Name) == nil {
+		return NoProfile(body.Name)
+	}
+	if n := AssignedCounts(tx)[body.Name]; n > 0 {
+		return fault.New(fault.Conflict, "profile.delete", body.Name, fmt.Sprintf("the service profile %s is still assigned (users: %d); remove the assignments with muster profile unassign", body.Name, n))
+	}
+	tx.Delete(profiles, []byte(body.Name))
+	return nil
+}
+
+func assign(tx *fsm.Tx, e *log.Entry) error {
+	var body jabberpb.Assign
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	switch {
+	case len(body.Users) > MaxAssigned:
+		return fault.New(fault.TooLarge, "profile.assign", body.Profile, "at most 5000 users can be assigned at once")
+	case body.Profile != "" && GetProfile(tx, body.Profile) == nil:
+		return NoProfile(body.Profile)
+	}
+	for _, name := range body.Users {
+		switch {
+		case !user.Exists(tx, name):
+			return fault.New(fault.NotFound, "profile.assign", name, "there is no user "+name)
+		case body.Profile == "":
+			tx.Delete(assignments, []byte(name))
+		default:
+			tx.Put(assignments, []byte(name), []byte(body.Profile))
+		}
+	}
+	return nil
+}

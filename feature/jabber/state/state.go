@@ -1,0 +1,96 @@
+// Package state stores what the Jabber login service needs: local service profiles and their assignments,
+// non-presence contacts, and the session keys that were logged out.
+//
+// Callers: the jabber feature proposes and reads. Invariants: an assignment names an existing profile and user;
+// a user's rows follow a rename and are deleted with the user; a logout is kept until its key has expired.
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"muster/feature/jabber/state/jabberpb"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Since is the cluster version that introduces this module.
+const Since log.ClusterVersion = 5
+
+const (
+	maxSessionID = 32 // bytes
+	logoutSweep  = 8  // expired rows that one logout deletes
+)
+
+var (
+	profiles    = fsm.NewTable("jabber.profiles").Since(Since)    // name → Profile
+	assignments = fsm.NewTable("jabber.assignments").Since(Since) // user → profile name
+	contacts    = fsm.NewTable("jabber.contacts").Since(Since)    // user, ID → Contact
+	logouts     = fsm.NewTable("jabber.logouts").Since(Since)     // expiry, session ID → empty
+)
+
+// Module returns the module.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:   "feature/jabber/state",
+		Tables: []*fsm.Table{profiles, assignments, contacts, logouts},
+		Handlers: map[log.Kind]fsm.Handler{
+			log.ProfileSet: setProfile, log.ProfileDelete: deleteProfile, log.ProfileAssign: assign,
+			log.JabberContacts: changeContacts, log.JabberLogout: logout,
+		},
+		UserDeleted: deleteUser,
+		UserRenamed: fsm.MoveRows(assignments, contacts),
+	}
+}
+
+func deleteUser(tx *fsm.Tx, name string) error {
+	if tx.Version() < Since {
+		return nil
+	}
+	tx.Delete(assignments, []byte(name))
+	for _, key := range fsm.Keys(tx, contacts, fsm.Prefix(name)) {
+		tx.Delete(contacts, key)
+	}
+	return nil
+}
+
+// LogoutEntry invalidates a signed session key before its expiry.
+func LogoutEntry(session []byte, expires time.Time) *log.Entry {
+	return log.New(log.JabberLogout, &jabberpb.Logout{Session: session, Expires: expires.Unix()})
+}
+
+// LoggedOut reports whether a signed session key was invalidated.
+func LoggedOut(r fsm.Reader, session []byte, expires time.Time) bool {
+	_, ok := r.Get(logouts, logoutKey(session, expires.Unix()))
+	return ok
+}
+
+func logoutKey(session []byte, expires int64) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(expires)), session...)
+}
+
+func logout(tx *fsm.Tx, e *log.Entry) error {
+	var body jabberpb.Logout
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if len(body.Session) == 0 || len(body.Session) > maxSessionID {
+		return fault.New(fault.BadRequest, "jabber.logout", "", "invalid session ID")
+	}
+	now := tx.Time().Unix()
+	var expired [][]byte
+	tx.Scan(logouts, nil, nil, func(k, _ []byte) bool {
+		if int64(binary.BigEndian.Uint64(k)) >= now {
+			return false
+		}
+		expired = append(expired, bytes.Clone(k))
+		return len(expired) < logoutSweep
+	})
+	for _, key := range expired {
+		tx.Delete(logouts, key)
+	}
+	tx.Put(logouts, logoutKey(body.Session, body.Expires), nil)
+	return nil
+}

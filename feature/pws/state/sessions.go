@@ -1,0 +1,123 @@
+package state
+
+import (
+	"bytes"
+
+	"muster/feature/pws/state/pwspb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// SessionIDSize is the size of a session's random ID, in bytes.
+const SessionIDSize = 12
+
+// LoginEntry opens a session. proof is the application's password hash, or for a user session the ID of the
+// application's session. Faults: Unauthorized if proof is outdated, NotFound for an unknown or disabled user,
+// Conflict if there is a session and force is false.
+func LoginEntry(s *Session, proof []byte, force bool) *log.Entry {
+	return log.New(log.PWSLogin, &pwspb.Login{Session: s, Proof: proof, Force: force})
+}
+
+// LogoutEntry ends a session and everything that depends on it. Fault: Unauthorized if it has already ended.
+func LogoutEntry(s *Session) *log.Entry { return log.New(log.PWSLogout, s) }
+
+// GetSession returns the session of an application for a user, or its own for user ""; nil if there is none.
+func GetSession(r fsm.Reader, application, user string) *Session {
+	if s := (&Session{}); fsm.Load(r, SessionTable, fsm.Key(user, application), s) {
+		return s
+	}
+	return nil
+}
+
+// EachSession calls fn for all sessions, the applications' own first, until it returns false.
+func EachSession(r fsm.Reader, fn func(*Session) bool) {
+	r.Scan(SessionTable, nil, nil, func(_, v []byte) bool {
+		s := &Session{}
+		fsm.Decode(SessionTable, v, s)
+		return fn(s)
+	})
+}
+
+// checkSession fails if a session ended after the request was authenticated.
+func checkSession(r fsm.Reader, s *Session) error {
+	if have := GetSession(r, s.GetApplication(), s.GetUser()); have == nil || !bytes.Equal(have.Id, s.Id) {
+		return fault.New(fault.Unauthorized, "pws.session", s.GetApplication(), "the session has ended")
+	}
+	return nil
+}
+
+func login(tx *fsm.Tx, e *log.Entry) error {
+	var body pwspb.Login
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	s := body.Session
+	refuse := func(code fault.Code, text string) error {
+		return fault.New(code, "pws.login", s.GetApplication(), text)
+	}
+	if len(s.GetId()) != SessionIDSize {
+		return refuse(fault.BadRequest, "invalid session ID")
+	}
+	if s.User == "" {
+		if app := GetApplication(tx, s.Application); app == nil || !bytes.Equal(app.PasswordHash, body.Proof) {
+			return refuse(fault.Unauthorized, "the application user's password was changed")
+		}
+	} else if err := checkSession(tx, &Session{Application: s.Application, Id: body.Proof}); err != nil {
+		return err
+	} else if u, ok := user.Get(tx, s.User); !ok || !u.Active() {
+		return refuse(fault.NotFound, "the user does not exist or is disabled")
+	}
+	if GetSession(tx, s.Application, s.User) != nil {
+		if !body.Force {
+			return refuse(fault.Conflict, "already logged in")
+		}
+		endSession(tx, s.Application, s.User)
+	}
+	tx.Save(SessionTable, fsm.Key(s.User, s.Application), &Session{Application: s.Application, User: s.User, Id: s.Id, Created: tx.Time().Unix()})
+	return nil
+}
+
+func logout(tx *fsm.Tx, e *log.Entry) error {
+	var s Session
+	if err := e.Unmarshal(&s); err != nil {
+		return err
+	}
+	if err := checkSession(tx, &s); err != nil {
+		return err
+	}
+	endSession(tx, s.Application, s.User)
+	return nil
+}
+
+func endSession(tx *fsm.Tx, application, user string) {
+	if user != "" {
+		tx.Delete(SessionTable, fsm.Key(user, application))
+		deletePrefix(tx, SubscriptionTable, fsm.Prefix(user, application))
+		return
+	}
+	for _, t := range []*fsm.Table{SessionTable, SubscriptionTable} {
+		for _, key := range fsm.Keys(tx, t, nil) {
+			if fsm.SplitKey(key)[1] == application {
+				tx.Delete(t, key)
+			}
+		}
+	}
+	for _, e := range Endpoints(tx) {
+		if e.Application == application {
+			tx.Delete(EndpointTable, endpointKey(e.Id))
+		}
+	}
+}
+
+func endUser(tx *fsm.Tx, name string) {
+	deletePrefix(tx, SessionTable, fsm.Prefix(name))
+	deletePrefix(tx, SubscriptionTable, fsm.Prefix(name))
+}
+
+func deletePrefix(tx *fsm.Tx, t *fsm.Table, prefix []byte) {
+	for _, key := range fsm.Keys(tx, t, prefix) {
+		tx.Delete(t, key)
+	}
+}

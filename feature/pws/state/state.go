@@ -1,0 +1,139 @@
+// Package state stores the application users of the Presence Web Service, with their sessions, callback
+// endpoints and subscriptions.
+//
+// Callers: the pws feature proposes and reads. Invariants: an application has at most one session of its own and one
+// for each user; user sessions and endpoints end with the application's session; a subscription ends with its user
+// session or its endpoint; a user's sessions end when the user's login is revoked; passwords are stored only as hashes.
+package state
+
+import (
+	"crypto/sha256"
+	"regexp"
+
+	"muster/feature/pws/state/pwspb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Since is the cluster version that introduces this module.
+const Since log.ClusterVersion = 5
+
+// Limits of application users.
+const (
+	MaxApplications = 100
+	MaxDescription  = 256 // bytes
+)
+
+// Tables of this module.
+var (
+	applications      = fsm.NewTable("pws.applications").Since(Since)  // name → Application
+	SessionTable      = fsm.NewTable("pws.sessions").Since(Since)      // user or "", application → Session
+	EndpointTable     = fsm.NewTable("pws.endpoints").Since(Since)     // ID → Endpoint
+	SubscriptionTable = fsm.NewTable("pws.subscriptions").Since(Since) // user, application, ID → Subscription
+)
+
+// The rows; pws.proto describes them.
+type (
+	Application  = pwspb.Application
+	Session      = pwspb.Session
+	Endpoint     = pwspb.Endpoint
+	Subscription = pwspb.Subscription
+)
+
+// Module returns the module.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:   "feature/pws/state",
+		Tables: []*fsm.Table{applications, SessionTable, EndpointTable, SubscriptionTable},
+		Handlers: map[log.Kind]fsm.Handler{
+			log.PWSApplication: setApplication, log.PWSLogin: login, log.PWSLogout: logout,
+			log.PWSEndpoint: setEndpoint, log.PWSSubscription: setSubscription, log.PWSExpire: expire,
+		},
+		UserDeleted: func(tx *fsm.Tx, name string) error {
+			endUser(tx, name)
+			return nil
+		},
+		UserRevoked: func(tx *fsm.Tx, name string, lost fsm.Rights, _ string) {
+			if lost&user.RightLogin != 0 {
+				endUser(tx, name)
+			}
+		},
+	}
+}
+
+var applicationName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+
+// ValidName reports whether an application user can have this name.
+func ValidName(name string) bool { return applicationName.MatchString(name) }
+
+// HashPassword returns the stored form of a generated password, which is too long to be guessed from its hash.
+func HashPassword(password string) []byte {
+	sum := sha256.Sum256([]byte(password))
+	return sum[:]
+}
+
+// CreateApplicationEntry creates an application user.
+func CreateApplicationEntry(name, description string, hash []byte) *log.Entry {
+	return log.New(log.PWSApplication, &pwspb.SetApplication{Name: fsm.Text(name), Description: fsm.Text(description), PasswordHash: hash, Create: true})
+}
+
+// PasswordEntry replaces an application user's password and ends its sessions.
+func PasswordEntry(name string, hash []byte) *log.Entry {
+	return log.New(log.PWSApplication, &pwspb.SetApplication{Name: fsm.Text(name), PasswordHash: hash})
+}
+
+// DeleteApplicationEntry deletes an application user and ends its sessions.
+func DeleteApplicationEntry(name string) *log.Entry { return PasswordEntry(name, nil) }
+
+// GetApplication returns an application user; nil if there is none.
+func GetApplication(r fsm.Reader, name string) *Application {
+	if a := (&Application{}); fsm.Load(r, applications, []byte(name), a) {
+		return a
+	}
+	return nil
+}
+
+// Applications returns all application users in order of name.
+func Applications(r fsm.Reader) (all []*Application) {
+	r.Scan(applications, nil, nil, func(_, v []byte) bool {
+		a := &Application{}
+		fsm.Decode(applications, v, a)
+		all = append(all, a)
+		return true
+	})
+	return all
+}
+
+func setApplication(tx *fsm.Tx, e *log.Entry) error {
+	var body pwspb.SetApplication
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "application.set", body.Name, text) }
+	app := GetApplication(tx, body.Name)
+	switch {
+	case !ValidName(body.Name):
+		return refuse(fault.BadRequest, "an application user's name has at most 64 letters, digits, dots, hyphens and underscores")
+	case len(body.Description) > MaxDescription:
+		return refuse(fault.TooLarge, "the description is longer than 256 bytes")
+	case len(body.PasswordHash) != sha256.Size && (body.Create || len(body.PasswordHash) > 0):
+		return refuse(fault.BadRequest, "invalid password hash")
+	case body.Create && app != nil:
+		return refuse(fault.Conflict, "the application user "+body.Name+" already exists")
+	case body.Create && len(fsm.Keys(tx, applications, nil)) >= MaxApplications:
+		return refuse(fault.TooLarge, "there are already 100 application users; delete one first")
+	case body.Create:
+		app = &Application{Name: body.Name, Description: body.Description, Created: tx.Time().Unix()}
+	case app == nil:
+		return refuse(fault.NotFound, "there is no application user "+body.Name)
+	}
+	endSession(tx, body.Name, "")
+	if app.PasswordHash = body.PasswordHash; len(app.PasswordHash) == 0 {
+		tx.Delete(applications, []byte(body.Name))
+	} else {
+		tx.Save(applications, []byte(body.Name), app)
+	}
+	return nil
+}
