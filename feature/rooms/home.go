@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"sync"
 	"time"
 
 	message "muster/feature/message/state"
@@ -75,7 +74,7 @@ func (f *Feature) begin(c *router.Ctx) {
 	r.held++
 	var found []guest
 	var departed departures
-	heard := map[string]uint64{}
+	heard, listed := map[string]uint64{}, map[string]bool{}
 	c.Async(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, gatherTime)
 		defer cancel()
@@ -88,9 +87,13 @@ func (f *Feature) begin(c *router.Ctx) {
 			departed.merge(part.Departed)
 			for _, had := range part.Copies {
 				heard[had.JID] = max(heard[had.JID], had.Heard)
+				listed[had.JID] = listed[had.JID] || had.Nick != ""
 			}
 		}
-		found = append(found, f.lost.in(f.r, r.jid)...)
+		for _, g := range found {
+			delete(listed, g.JID)
+		}
+		found = append(found, f.lost.in(f.r, r.jid, listed)...)
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		r.departed = departed
@@ -357,45 +360,6 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 		}
 		r.drop(c, s)
 	})
-}
-
-// lostSessions finds by room the sessions that can be resumed and whose nodes
-// are gone. Many rooms ask at the same time: the log is looked through once for them.
-type lostSessions struct {
-	mu   sync.Mutex
-	at   time.Time
-	room map[string][]guest
-}
-
-// lostFor is how long a look through the sessions on record is good.
-const lostFor = 2 * time.Second
-
-func (l *lostSessions) in(r *router.Router, room jid.JID) []guest {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.at) > lostFor {
-		l.room = map[string][]guest{}
-		up := map[uint32]uint64{}
-		for _, n := range cluster.Nodes(r.State()) {
-			if n.Up {
-				up[n.ID] = n.Incarnation
-			}
-		}
-		message.EachRecorded(r.Messages(), func(s message.Session) {
-			if up[s.Node] != 0 && up[s.Node] == s.Incarnation {
-				return // its node tells of it
-			}
-			for key, value := range s.Marks {
-				if len(key) > len(router.PlaceMark) && key[:len(router.PlaceMark)] == router.PlaceMark {
-					name := key[len(router.PlaceMark):]
-					l.room[name] = append(l.room[name], guest{Session: s.ID, Node: s.Node, JID: s.User + "/" + s.Resource, Mark: value, Away: true,
-						Claims: s.Claims, recorded: s.Time})
-				}
-			}
-		})
-		l.at = time.Now()
-	}
-	return slices.Clone(l.room[room.String()])
 }
 
 // wakeRooms has rooms begin at their new homes: their occupants may leave, or be lost, before anybody speaks.
