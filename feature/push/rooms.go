@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 	"sync"
@@ -140,18 +141,13 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	if len(all) == 0 || !readable(p) || p.Has(stanza.NSDelay, "delay") || f.r.Live().String(forRooms) == "none" {
 		return
 	}
-	m, local := saidAs(c, p)
-	if local && m.From == c.User().String() {
+	m, stored := saidAs(c, p) // not stored: the room is remote, or this node has yet to apply the message
+	if stored && m.From == c.User().String() {
 		return
 	}
 	for _, at := range to {
-		nick := nickOf(at, p.From)
-		if !local {
-			if nick = remoteNick(at, p.From); nick == "" || nick == p.From.Resource {
-				continue
-			}
-		}
-		if !f.concerns(c.State(), p, c.User(), nick) {
+		nick := cmp.Or(nickOf(at, p.From), remoteNick(at, p.From))
+		if !stored && (nick == "" || nick == p.From.Resource) || !f.concerns(c.State(), p, c.User(), nick) {
 			continue
 		}
 		for _, s := range all {

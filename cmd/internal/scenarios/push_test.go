@@ -149,3 +149,29 @@ func TestPushRefused(t *testing.T) {
 		}
 	})
 }
+
+// TestPushInRoomsWithLaggingLog: a room's message can reach the user's home before that node has applied it.
+func TestPushInRoomsWithLaggingLog(t *testing.T) {
+	pushWorld(t, 2, func(w *world, alice, bob, relay *client) {
+		w.step("home alice 1")
+		w.step("home bob 2")
+		room := roomAt(t, w, 2)
+		enter(w, room, "bob/pad", "alice/phone")
+		alice.mu.Lock()
+		alice.asleep = true
+		alice.mu.Unlock()
+		w.mu.Lock()
+		w.nodes[1].logLags = true
+		w.mu.Unlock()
+		say(w, "alice/phone", room, "alice wrote this")
+		w.settle()
+		if p := relay.notified(); p != nil {
+			t.Errorf("notification for the user's own message: %s", p.AppendTo(nil))
+		}
+		say(w, "bob/pad", room, "alice: are you there?")
+		w.settle()
+		if relay.notified() == nil {
+			t.Error("no notification for a mention")
+		}
+	})
+}
