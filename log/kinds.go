@@ -43,6 +43,7 @@ func Changes() []Change {
 		{4, "Users may allow others to publish to their PEP nodes."},
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "A migrated password gains its missing SCRAM verifier at the first PLAIN login, and a repeated import does not restore removed items."},
+		{5, "Messages can be recorded for compliance (compliance.enabled), and retention spares messages that are not exported yet."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
@@ -171,6 +172,15 @@ const (
 	PWSEndpoint       Kind = 283
 	PWSSubscription   Kind = 284
 	PWSExpire         Kind = 285
+
+	ComplianceRecord  Kind = 300
+	ComplianceCursor  Kind = 301
+	ComplianceExpire  Kind = 302
+	ComplianceDrop    Kind = 303
+	ComplianceHold    Kind = 304
+	ComplianceRule    Kind = 305
+	ComplianceMembers Kind = 306
+	ComplianceExport  Kind = 307
 )
 
 // KindInfo is a row of the kind table.
@@ -295,6 +305,14 @@ var kinds = []KindInfo{
 	{PWSEndpoint, "pws.endpoint", "feature/pws/state", Control, 5, false, false},
 	{PWSSubscription, "pws.subscription", "feature/pws/state", Control, 5, false, false},
 	{PWSExpire, "pws.expire", "feature/pws/state", Control, 5, false, true},
+	{ComplianceRecord, "compliance.record", "feature/compliance/state", Message, 5, false, true},
+	{ComplianceCursor, "compliance.cursor", "feature/compliance/state", Message, 5, false, true},
+	{ComplianceExpire, "compliance.expire", "feature/compliance/state", Message, 5, false, true},
+	{ComplianceDrop, "compliance.drop", "feature/compliance/state", Message, 5, false, true},
+	{ComplianceHold, "compliance.hold", "feature/compliance/state", Control, 5, false, false},
+	{ComplianceRule, "compliance.rule", "feature/compliance/state", Control, 5, false, false},
+	{ComplianceMembers, "compliance.members", "feature/compliance/state", Control, 5, false, false},
+	{ComplianceExport, "compliance.export", "feature/compliance/state", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -61,6 +61,7 @@ feature/archive -> feature/roster/state: users may have archived what they excha
 feature/message -> feature/roster/state: a rename reaches the archives of contacts and the servers of federated ones
 feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
+feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/archive -> feature/message/state: an archive is read from the message log
 feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history
 feature/rooms -> feature/message/state: what is said in rooms is in the message log

@@ -13,6 +13,7 @@ import (
 	"muster/feature/calls"
 	"muster/feature/carbons"
 	"muster/feature/commands"
+	"muster/feature/compliance"
 	"muster/feature/composed"
 	"muster/feature/directory"
 	"muster/feature/disco"
@@ -63,6 +64,7 @@ func Features(release string) []router.Feature {
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
+	records := compliance.New()
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
@@ -100,6 +102,7 @@ func Features(release string) []router.Feature {
 		softwareversion.New(release),
 		register.New(),
 		archive.New(),
+		records,
 		waiting,
 		audit.New(),
 		notify.New(),

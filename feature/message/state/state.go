@@ -24,6 +24,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/message/state/messagepb"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -74,6 +75,7 @@ type Put struct {
 	Follows                bool     // live stanzas of the session went to the recipient before it, by another way
 	Limit                  int      // how many messages may wait for the recipient; 0: this one does not wait
 	Refusals               [][]byte // canonical stanzas: errors for earlier messages of the session that its client may not have
+	Record                 []byte   // a compliance.Attachment; nil: the message is not recorded
 }
 
 // PutEntry keeps a message. Its result is decoded by PutResult. Faults:
@@ -81,7 +83,7 @@ type Put struct {
 // claimed since (ClaimEntry): what its client sends there has other numbers; BadRequest.
 func PutEntry(p Put) *log.Entry {
 	body := &messagepb.Put{From: p.From, To: p.To, Xml: p.XML, SenderId: p.SenderID, RecipientId: p.RecipientID,
-		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals}
+		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals, Record: p.Record}
 	if p.Origin.ID != "" {
 		body.Origin = p.Origin.hash(p.From)
 	}
@@ -254,7 +256,22 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 		file(tx, body.From, body.To, Sent, n)
 	}
 	tx.SetResult(append(numberKey(n), byte(New)))
-	return nil
+	return record(tx, &body, message(n, row))
+}
+
+// record adds a new message to the compliance record, if its entry asks for that.
+func record(tx *fsm.Tx, body *messagepb.Put, m Message) error {
+	if len(body.Record) == 0 || tx.Version() < compliance.Since {
+		return nil
+	}
+	var senderID, recipientID string
+	if body.KeepSent {
+		senderID = m.ID(m.From)
+	}
+	if body.KeepReceived {
+		recipientID = m.ID(m.To)
+	}
+	return compliance.Append(tx, body.Record, body.Xml, senderID, recipientID)
 }
 
 // before finds a message that was kept already. p is of its session.

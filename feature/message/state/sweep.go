@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/message/state/messagepb"
 	"muster/fsm"
 	"muster/log"
@@ -14,6 +15,7 @@ func trim(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
+	body.Before = min(body.Before, compliance.ExportCursor(tx).Limit())
 	var old []uint64
 	more := false
 	tx.Scan(Messages, nil, nil, func(k, _ []byte) bool {

@@ -39,6 +39,7 @@ type Put struct {
 	Follows       bool                   `protobuf:"varint,12,opt,name=follows,proto3" json:"follows,omitempty"`                               // live stanzas of the session went before it by another way
 	Limit         uint32                 `protobuf:"varint,11,opt,name=limit,proto3" json:"limit,omitempty"`                                   // how many messages may wait for the recipient; 0: this one does not wait
 	Refusals      [][]byte               `protobuf:"bytes,14,rep,name=refusals,proto3" json:"refusals,omitempty"`                              // canonical stanzas: errors for earlier messages of the session that its client may not have
+	Record        []byte                 `protobuf:"bytes,15,opt,name=record,proto3" json:"record,omitempty"`                                  // compliance record of the message, from cluster version 5; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +168,13 @@ func (x *Put) GetLimit() uint32 {
 func (x *Put) GetRefusals() [][]byte {
 	if x != nil {
 		return x.Refusals
+	}
+	return nil
+}
+
+func (x *Put) GetRecord() []byte {
+	if x != nil {
+		return x.Record
 	}
 	return nil
 }
@@ -1393,7 +1401,7 @@ var File_feature_message_state_messagepb_message_proto protoreflect.FileDescript
 
 const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\n" +
-	"-feature/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xe9\x02\n" +
+	"-feature/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\x81\x03\n" +
 	"\x03Put\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x10\n" +
@@ -1409,7 +1417,8 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	" \x01(\bR\fkeepReceived\x12\x18\n" +
 	"\afollows\x18\f \x01(\bR\afollows\x12\x14\n" +
 	"\x05limit\x18\v \x01(\rR\x05limit\x12\x1a\n" +
-	"\brefusals\x18\x0e \x03(\fR\brefusals\"\xa0\x02\n" +
+	"\brefusals\x18\x0e \x03(\fR\brefusals\x12\x16\n" +
+	"\x06record\x18\x0f \x01(\fR\x06record\"\xa0\x02\n" +
 	"\n" +
 	"MessageRow\x12\x10\n" +
 	"\x03xml\x18\x01 \x01(\fR\x03xml\x12\x12\n" +

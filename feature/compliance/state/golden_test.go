@@ -1,0 +1,28 @@
+package state_test
+
+import (
+	"testing"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/goldentest"
+)
+
+func TestGolden(t *testing.T) {
+	alice, bob := goldentest.Alice.String(), goldentest.Bob.String()
+	goldentest.Message(t, []fsm.Module{state.MessageModule()},
+		goldentest.Setup(cluster.MessageVersionEntry(5)),
+		goldentest.Record(state.RecordEntry(state.Record{Type: state.Chat, From: alice + "/phone", To: bob, XML: []byte("<message><body>hi</body></message>")}, []byte("1"))),
+		goldentest.Record(state.CursorEntry("archive", 3<<12)),
+		goldentest.Record(state.DropEntry(2<<12)),
+		goldentest.Record(state.ExpireEntry([]uint64{2 << 12})),
+	)
+	goldentest.Control(t, []fsm.Module{state.Module()},
+		goldentest.Record(state.PlaceEntry("case 1", "litigation", bob, []string{alice})),
+		goldentest.Record(state.RuleEntry(state.Rule{Scope: state.Group, Name: "g1", Title: "Traders", Period: time.Hour})),
+		goldentest.Record(state.MembersEntry("g1", []string{alice}, []string{bob})),
+		goldentest.Record(state.RequestEntry(state.Export{Criteria: []byte("{}"), Format: "csv", Requester: alice, Status: state.Pending})),
+	)
+}

@@ -1,0 +1,199 @@
+package state
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state/compliancepb"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Scopes of retention rules. The values are stored.
+const (
+	Domain = "domain"
+	Group  = "group"
+)
+
+// Rule is the retention period of a domain or a group.
+type Rule struct {
+	Scope  string
+	Name   string        // the domain, or the group's ID
+	Title  string        // the group's name
+	Period time.Duration // 0: forever
+}
+
+// RuleEntry sets a rule. Faults: BadRequest.
+func RuleEntry(r Rule) *log.Entry {
+	return log.New(log.ComplianceRule, &compliancepb.Rule{Scope: r.Scope, Name: fsm.Text(r.Name), Title: fsm.Text(r.Title), Period: int64(r.Period)})
+}
+
+// RemoveRuleEntry removes a rule. Faults: NotFound.
+func RemoveRuleEntry(scope, name string) *log.Entry {
+	return log.New(log.ComplianceRule, &compliancepb.Rule{Scope: scope, Name: fsm.Text(name), Remove: true})
+}
+
+// MembersEntry notes who joined and left a group that has a rule. The rule keeps applying to the records of a
+// former member from before leaving, also if the user or the group is deleted.
+func MembersEntry(group string, joined, left []string) *log.Entry {
+	return log.New(log.ComplianceMembers, &compliancepb.Members{Group: group, Joined: joined, Left: left})
+}
+
+// Rules returns all rules.
+func Rules(control fsm.Reader) (all []Rule) {
+	control.Scan(RuleTable, nil, nil, func(_, v []byte) bool {
+		var r compliancepb.Rule
+		fsm.Decode(RuleTable, v, &r)
+		all = append(all, Rule{r.Scope, r.Name, r.Title, time.Duration(r.Period)})
+		return true
+	})
+	return all
+}
+
+// Members returns the present and former members of a group that has a rule.
+func Members(control fsm.Reader, group string) (all []Party) {
+	prefix := fsm.Prefix(group)
+	control.Scan(members, prefix, nil, func(k, v []byte) bool {
+		all = append(all, Party{string(k[len(prefix):]), timeOf(int64(binary.BigEndian.Uint64(v)))})
+		return true
+	})
+	return all
+}
+
+func setRule(tx *fsm.Tx, e *log.Entry) error {
+	var body compliancepb.Rule
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	key := fsm.Key(body.Scope, body.Name)
+	_, exists := tx.Get(RuleTable, key)
+	switch {
+	case body.Scope != Domain && body.Scope != Group || body.Name == "" || strings.Contains(body.Name, "\x00") || body.Period < 0:
+		return fault.New(fault.BadRequest, "compliance.rule", body.Name, "a retention rule requires a domain or group and a period")
+	case !body.Remove:
+		tx.Save(RuleTable, key, &body)
+		return nil
+	case !exists:
+		return fault.New(fault.NotFound, "compliance.rule", body.Name, "there is no retention rule for this "+body.Scope)
+	}
+	tx.Delete(RuleTable, key)
+	if body.Scope == Group {
+		for _, k := range fsm.Keys(tx, members, fsm.Prefix(body.Name)) {
+			tx.Delete(members, k)
+		}
+	}
+	return nil
+}
+
+func setMembers(tx *fsm.Tx, e *log.Entry) error {
+	var body compliancepb.Members
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if _, ok := tx.Get(RuleTable, fsm.Key(Group, body.Group)); !ok {
+		return nil
+	}
+	for _, j := range body.Joined {
+		tx.Put(members, fsm.Key(body.Group, j), numberKey(0))
+	}
+	for _, j := range body.Left {
+		tx.Put(members, fsm.Key(body.Group, j), numberKey(uint64(tx.Time().UnixNano())))
+	}
+	return nil
+}
+
+// Forever is the retention period of a record that never expires.
+const Forever time.Duration = math.MaxInt64
+
+// Policy is the retention and hold decision at one moment. Load it again before each batch of deletions.
+type Policy struct {
+	Held    map[string]bool // bare JIDs under a legal hold
+	Periods []time.Duration // all that occur, shortest first; Forever is left out. Empty: nothing expires
+
+	fallback time.Duration
+	domains  map[string]time.Duration // those with a rule, and the IM domains
+	users    map[string][]membership
+}
+
+type membership struct {
+	period time.Duration
+	until  time.Time
+}
+
+// LoadPolicy reads the policy from the control log.
+func LoadPolicy(control fsm.Reader) *Policy {
+	p := &Policy{Held: Held(control), domains: map[string]time.Duration{}, users: map[string][]membership{}}
+	period := func(d time.Duration) time.Duration {
+		if d == 0 {
+			return Forever
+		}
+		p.Periods = append(p.Periods, d)
+		return d
+	}
+	p.fallback = period(Retention.Get(control, 0))
+	for _, d := range config.Domains(control) {
+		p.domains[d] = p.fallback
+	}
+	for _, r := range Rules(control) {
+		d := period(r.Period)
+		if r.Scope == Domain {
+			p.domains[r.Name] = d
+			continue
+		}
+		for _, m := range Members(control, r.Name) {
+			for _, name := range Names(control, m.JID) {
+				if name.Until.IsZero() {
+					name.Until = m.Until
+				}
+				p.users[name.JID] = append(p.users[name.JID], membership{d, name.Until})
+			}
+		}
+	}
+	slices.Sort(p.Periods)
+	p.Periods = slices.Compact(p.Periods)
+	return p
+}
+
+// Period returns how long a record of these parties (Record.Parties) and time is retained: Forever under a hold, and else
+// the longest period of any party. That of a party is the longest of its groups, or else that of its domain, or
+// else compliance.retention. A service such as conference.DOMAIN without a rule counts as DOMAIN, and a remote
+// party counts only if its domain has a rule.
+func (p *Policy) Period(parties []string, at time.Time) (longest time.Duration) {
+	for _, j := range parties {
+		if p.Held[j] {
+			return Forever
+		}
+		longest = max(longest, p.periodOf(j, at))
+	}
+	if longest == 0 {
+		return p.fallback
+	}
+	return longest
+}
+
+func (p *Policy) periodOf(j string, at time.Time) (d time.Duration) {
+	for _, m := range p.users[j] {
+		if m.until.IsZero() || at.Before(m.until) {
+			d = max(d, m.period)
+		}
+	}
+	domain := j[strings.IndexByte(j, '@')+1:]
+	if d == 0 {
+		d = p.domains[domain]
+	}
+	if _, parent, ok := strings.Cut(domain, "."); d == 0 && ok {
+		d = p.domains[parent]
+	}
+	return d
+}
+
+// Expired reports whether a record of these parties and time may be deleted now.
+func (p *Policy) Expired(parties []string, at, now time.Time) bool {
+	period := p.Period(parties, at)
+	return period != Forever && now.Sub(at) >= period
+}

@@ -1,0 +1,156 @@
+package state
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/fsm"
+)
+
+// Party is a bare JID during the time in which it belonged to a user.
+type Party struct {
+	JID   string
+	Until time.Time // exclusive; zero: still
+}
+
+// Query selects records. Zero fields restrict nothing, except Max. Matches is the definition.
+type Query struct {
+	Participant []Party   // any of these is one of Record.Parties: a user's present and former JIDs
+	With        string    // this bare JID is one of Record.Parties, too
+	Room        string    // equals Record.Room
+	Start, End  time.Time // Start is inclusive, End is not
+	Words       []string  // each is a substring of Record.SearchText; already folded
+	Types       []Type    // any of these
+
+	After   Position // the page starts behind this place, in the direction of the search
+	Reverse bool     // newest first
+	Max     int      // records on the page
+}
+
+// Page is a part of a query's result, in the order of Position or its reverse.
+type Page struct {
+	Records []Record
+	Next    Position // Query.After of the next page; zero: this is the last. A page that is not the last may be short or empty
+}
+
+// Store is an external store that has all records below the export cursor. While there is one, searches read those
+// records from it and only the rest from the node. The context of a result and an export are sequences of searches.
+type Store interface {
+	// Search returns a page. It may include records at or above the cursor. Errors are faults for administrators.
+	Search(ctx context.Context, q Query) (Page, error)
+}
+
+// Matches reports whether a record belongs to the result, on a page behind After.
+func (q *Query) Matches(r *Record) bool {
+	parties := r.Parties()
+	took := func(p Party) bool {
+		return slices.Contains(parties, p.JID) && (p.Until.IsZero() || r.Time.Before(p.Until))
+	}
+	switch {
+	case len(q.Participant) > 0 && !slices.ContainsFunc(q.Participant, took),
+		q.With != "" && !slices.Contains(parties, q.With),
+		q.Room != "" && q.Room != r.Room,
+		r.Time.Before(q.Start), !q.End.IsZero() && !r.Time.Before(q.End),
+		len(q.Types) > 0 && !slices.Contains(q.Types, r.Type),
+		!q.After.IsZero() && q.Order(r.Position(), q.After) <= 0:
+		return false
+	case len(q.Words) == 0:
+		return true
+	}
+	text := r.SearchText()
+	return !slices.ContainsFunc(q.Words, func(w string) bool { return !strings.Contains(text, w) })
+}
+
+// Order compares two positions in the direction of the search.
+func (q *Query) Order(a, b Position) int {
+	if q.Reverse {
+		return b.Compare(a)
+	}
+	return a.Compare(b)
+}
+
+// Bounds of a page.
+const (
+	MaxPageBytes = 4 << 20 // of stanzas, beyond which a page ends early
+	indexBatch   = 512     // positions that are read from an index at once
+)
+
+// Search returns a page of the records on this node. It examines about budget records at most.
+func Search(r fsm.Reader, q Query, budget int) (page Page) {
+	subjects := []string{q.Room}
+	if len(q.Participant) > 0 {
+		subjects = nil
+		for _, p := range q.Participant {
+			subjects = append(subjects, p.JID)
+		}
+	} else if q.Room == "" {
+		subjects[0] = q.With
+	}
+	for size := 0; ; {
+		var batch []Position
+		for _, s := range subjects {
+			batch = append(batch, positions(r, s, &q)...)
+		}
+		slices.SortFunc(batch, q.Order)
+		batch = slices.Compact(batch)
+		for _, at := range batch[:min(len(batch), indexBatch)] {
+			if rec, ok := Get(r, at.Number); ok && q.Matches(&rec) {
+				if len(page.Records) >= q.Max || size > MaxPageBytes {
+					page.Next = q.After
+					return page
+				}
+				page.Records, size = append(page.Records, rec), size+len(rec.XML)
+			}
+			q.After = at
+		}
+		if len(batch) < indexBatch {
+			return page
+		}
+		if budget -= indexBatch; budget <= 0 {
+			page.Next = q.After
+			return page
+		}
+	}
+}
+
+// positions returns the next indexBatch positions of a subject within the query's time range.
+func positions(r fsm.Reader, subject string, q *Query) (all []Position) {
+	prefix := fsm.Prefix(subject)
+	lo, hi := Position{Time: q.Start}, Position{Time: time.UnixMicro(1 << 62)}
+	if !q.End.IsZero() {
+		hi = Position{Time: q.End.Add(time.Microsecond - 1)}
+	}
+	switch next := (Position{q.After.Time, q.After.Number + 1}); {
+	case q.After.IsZero():
+	case q.Reverse && q.After.Compare(hi) < 0:
+		hi = q.After
+	case !q.Reverse && next.Compare(lo) > 0:
+		lo = next
+	}
+	first, end := slices.Concat(prefix, lo.key()), slices.Concat(prefix, hi.key())
+	visit := func(k, _ []byte) bool {
+		if string(k) < string(first) || string(k) >= string(end) {
+			return false
+		}
+		k = k[len(prefix):]
+		all = append(all, Position{time.UnixMicro(int64(binary.BigEndian.Uint64(k))).UTC(), binary.BigEndian.Uint64(k[8:])})
+		return len(all) < indexBatch
+	}
+	if q.Reverse {
+		r.ScanBack(index, prefix, end, visit)
+	} else {
+		r.Scan(index, prefix, first, visit)
+	}
+	return all
+}
+
+// EachOfFile calls fn for the records that link to a file or transfer it, until it returns false.
+func EachOfFile(r fsm.Reader, id string, fn func(*Record) bool) {
+	r.Scan(index, fsm.Prefix(fileSubject(id)), nil, func(k, _ []byte) bool {
+		rec, ok := Get(r, binary.BigEndian.Uint64(k[len(k)-8:]))
+		return !ok || fn(&rec)
+	})
+}
