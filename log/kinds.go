@@ -46,6 +46,7 @@ func Changes() []Change {
 		{5, "Messages can be recorded for compliance (compliance.enabled), and retention spares messages that are not exported yet."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
+		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
@@ -172,6 +173,10 @@ const (
 	PWSEndpoint       Kind = 283
 	PWSSubscription   Kind = 284
 	PWSExpire         Kind = 285
+	PrivacyPut        Kind = 290
+	PrivacyDefault    Kind = 291
+	WallPut           Kind = 292
+	WallGroup         Kind = 293
 
 	ComplianceRecord  Kind = 300
 	ComplianceCursor  Kind = 301
@@ -305,6 +310,10 @@ var kinds = []KindInfo{
 	{PWSEndpoint, "pws.endpoint", "feature/pws/state", Control, 5, false, false},
 	{PWSSubscription, "pws.subscription", "feature/pws/state", Control, 5, false, false},
 	{PWSExpire, "pws.expire", "feature/pws/state", Control, 5, false, true},
+	{PrivacyPut, "privacy.put", "feature/blocking/state", Control, 5, false, false},
+	{PrivacyDefault, "privacy.default", "feature/blocking/state", Control, 5, false, false},
+	{WallPut, "wall.put", "feature/blocking/state", Control, 5, false, false},
+	{WallGroup, "wall.group", "feature/blocking/state", Control, 5, false, false},
 	{ComplianceRecord, "compliance.record", "feature/compliance/state", Message, 5, false, true},
 	{ComplianceCursor, "compliance.cursor", "feature/compliance/state", Message, 5, false, true},
 	{ComplianceExpire, "compliance.expire", "feature/compliance/state", Message, 5, false, true},

@@ -177,6 +177,10 @@ func (a *Actor) unpublished(at *Attached) {
 
 // Deliver sends a stanza to one attached session. One that cannot take it is ended.
 func (a *Actor) Deliver(at *Attached, p *stanza.Packet) {
+	if at.Mark(TagMark) != "" && a.r.reg.screenSession != nil && !a.r.reg.screenSession(&a.self, at, p) {
+		a.r.count.screened.Add(1)
+		return
+	}
 	if at.ending && len(at.aside) < MaxMailbox {
 		at.aside = append(at.aside, p) // to give it to the session would bring it back here, again and again
 		return

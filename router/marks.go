@@ -11,6 +11,7 @@ const (
 	PlaceMark    = session.PlaceMark
 	JoinMark     = session.JoinMark
 	BacklogMark  = session.BacklogMark
+	TagMark      = session.TagMark
 	MaxMarks     = session.MaxMarks
 	MaxMarkBytes = session.MaxMarkBytes
 )

@@ -73,45 +73,48 @@ type iqKey struct {
 
 // Registry is where features register. It is complete before the router starts and never changes after that.
 type Registry struct {
-	router       *Router
-	iq           map[iqKey]IQHandler
-	absent       map[iqKey]func(*stanza.Packet) *stanza.Packet
-	identities   map[Scope][]Identity
-	features     map[Scope][]string
-	forms        map[Scope][]func() []byte
-	items        map[Scope][]func(*Ctx) []Item
-	pagers       map[Scope]Pager
-	streamXML    []func() []byte
-	atBind       map[Wish]Mark
-	sometimes    map[Scope][]conditional
-	revise       map[Scope][]func([]string) []string
-	bound        []func(user jid.JID) []byte
-	onBind       []func(*Ctx)
-	onUnbind     []func(*Ctx, bool)
-	screenOut    []func(*Ctx, *stanza.Packet) *stanza.Error
-	rewrite      []func(*Ctx, *stanza.Packet) *stanza.Packet
-	filters      []Filter
-	screenIn     []func(*Ctx, *stanza.Packet) Verdict
-	presenceOut  []func(*Ctx, *stanza.Packet) bool
-	presenceIn   []func(*Ctx, *stanza.Packet) bool
-	messageSend  []func(*Ctx, *stanza.Packet) bool
-	messageOut   []func(*Ctx, *stanza.Packet)
-	messageIn    []func(*Ctx, *stanza.Packet, []*Attached)
-	onStop       []func(context.Context)
-	screenStored []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
-	recorder     Recorder
-	keeper       Keeper
-	takeIQ       []func(*Ctx, *stanza.Packet) bool
-	onRow        []func(hot.Change)
-	watches      map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name
-	hosts        []*Host
-	jobs         []*running
-	asks         map[string]AskHandler
-	nodeAsks     map[string]NodeQuestion
-	onReload     []func()
-	onRehome     []func()
-	revocations  revocations
-	domainReply  []func(*stanza.Packet)
+	router          *Router
+	iq              map[iqKey]IQHandler
+	absent          map[iqKey]func(*stanza.Packet) *stanza.Packet
+	identities      map[Scope][]Identity
+	features        map[Scope][]string
+	forms           map[Scope][]func() []byte
+	items           map[Scope][]func(*Ctx) []Item
+	pagers          map[Scope]Pager
+	streamXML       []func() []byte
+	atBind          map[Wish]Mark
+	sometimes       map[Scope][]conditional
+	revise          map[Scope][]func([]string) []string
+	bound           []func(user jid.JID) []byte
+	onBind          []func(*Ctx)
+	onUnbind        []func(*Ctx, bool)
+	screenOut       []func(*Ctx, *stanza.Packet) *stanza.Error
+	rewrite         []func(*Ctx, *stanza.Packet) *stanza.Packet
+	filters         []Filter
+	screenSession   func(*Ctx, *Attached, *stanza.Packet) bool
+	onWalls         []func(Walls)
+	presenceFilters []Filter
+	screenIn        []func(*Ctx, *stanza.Packet) Verdict
+	presenceOut     []func(*Ctx, *stanza.Packet) bool
+	presenceIn      []func(*Ctx, *stanza.Packet) bool
+	messageSend     []func(*Ctx, *stanza.Packet) bool
+	messageOut      []func(*Ctx, *stanza.Packet)
+	messageIn       []func(*Ctx, *stanza.Packet, []*Attached)
+	onStop          []func(context.Context)
+	screenStored    []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
+	recorder        Recorder
+	keeper          Keeper
+	takeIQ          []func(*Ctx, *stanza.Packet) bool
+	onRow           []func(hot.Change)
+	watches         map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name
+	hosts           []*Host
+	jobs            []*running
+	asks            map[string]AskHandler
+	nodeAsks        map[string]NodeQuestion
+	onReload        []func()
+	onRehome        []func()
+	revocations     revocations
+	domainReply     []func(*stanza.Packet)
 }
 
 func newRegistry(r *Router) *Registry {
@@ -204,6 +207,11 @@ func (g *Registry) RewriteMessage(fn func(c *Ctx, p *stanza.Packet) *stanza.Pack
 // ScreenIn registers a screen on what others send to this user, before delivery.
 func (g *Registry) ScreenIn(fn func(c *Ctx, p *stanza.Packet) Verdict) {
 	g.screenIn = append(g.screenIn, fn)
+}
+
+// ScreenSession registers the test of whether one session accepts a stanza. Only sessions with a TagMark are tested.
+func (g *Registry) ScreenSession(accepts func(c *Ctx, at *Attached, p *stanza.Packet) bool) {
+	g.screenSession = accepts
 }
 
 // OnPresenceOut registers a handler of presence from an own session, directed

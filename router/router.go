@@ -75,6 +75,7 @@ type Router struct {
 	hot        *hot.Store
 	soft       *hot.Store
 	reg        *Registry
+	walls      atomic.Pointer[Walls]
 	links      *link.Manager
 	logger     *slog.Logger
 	executor   *operation.Executor

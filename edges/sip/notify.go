@@ -242,7 +242,7 @@ func (s *service) tell(t turn) {
 		s.forget(k, w)
 		return
 	}
-	if d.Watcher.Local != "" && d.Watcher != k.user && !s.presence.Shows(k.user, d.Watcher) {
+	if d.Watcher.Local != "" && d.Watcher != k.user && !s.presence.Authorized(k.user, d.Watcher) {
 		s.last(k, d, "rejected")
 		return
 	}

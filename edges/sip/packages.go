@@ -16,9 +16,9 @@ import (
 type eventPackage struct {
 	types string // of its documents; the first one is sent unless the watcher wants another
 	own   bool   // only the user, and trunks, may watch it
-	// body writes what watchers are shown of a user; old is for a call manager with its older documents.
+	// body writes what watchers are shown of a user with presence d; old is for a call manager with its older documents.
 	// A document that has versions has a versionMark in place of the number, which rises.
-	body func(s *service, u jid.JID, old bool) []byte
+	body func(s *service, u jid.JID, d *pidf.Document, old bool) []byte
 }
 
 // versionMark cannot stand in XML.
@@ -71,6 +71,11 @@ func (s *service) render(u jid.JID) *rendering {
 func (r *rendering) notice(d *dialog) notice {
 	event := eventName(d.Event)
 	pkg := packages[event]
+	if !pkg.own {
+		if concealed := r.s.presence.Concealed(r.user, d.viewer()); concealed != nil {
+			return newNotice(d.contentType(pkg), pkg.body(r.s, r.user, concealed, d.Old))
+		}
+	}
 	for i := range r.all {
 		if r.all[i].event == event && r.all[i].old == d.Old {
 			out := r.all[i].notice
@@ -78,12 +83,26 @@ func (r *rendering) notice(d *dialog) notice {
 			return out
 		}
 	}
-	text := pkg.body(r.s, r.user, d.Old)
-	sum := sha256.Sum256(text)
-	out := notice{kind: d.contentType(pkg), sum: fingerprint(sum[:])}
-	out.text, out.rest, out.versioned = bytes.Cut(text, []byte(versionMark))
+	out := newNotice(d.contentType(pkg), pkg.body(r.s, r.user, r.s.presence.Document(r.user), d.Old))
 	r.all = append(r.all, rendered{event, d.Old, out})
 	return out
+}
+
+func newNotice(kind string, text []byte) notice {
+	sum := sha256.Sum256(text)
+	out := notice{kind: kind, sum: fingerprint(sum[:])}
+	out.text, out.rest, out.versioned = bytes.Cut(text, []byte(versionMark))
+	return out
+}
+
+// viewer returns the JID that walls and privacy lists are applied to. A trunk asserts it in From.
+func (d *dialog) viewer() jid.JID {
+	if !d.Watcher.IsZero() {
+		return d.Watcher
+	}
+	from, _ := headerURI(d.Remote)
+	asserted, _ := jid.New(from.User, from.Host, "") // zero: a stranger
+	return asserted
 }
 
 // about returns the notice with another URI as its entity: phones match a notification to a key by the URI that they
@@ -105,18 +124,16 @@ func (n notice) about(uri string) notice {
 // size is the length of the body, without the version.
 func (n notice) size() int { return len(n.text) + len(n.rest) }
 
-func presenceOf(s *service, u jid.JID, old bool) []byte {
-	d := s.presence.Document(u)
+func presenceOf(_ *service, u jid.JID, d *pidf.Document, old bool) []byte {
 	d.Entity = uriOf(u)
 	return d.Write(old)
 }
 
 // calls writes whether a user is in a call, or called (RFC 4235): phones light a lamp by it, whatever else the user's
 // presence says. Muster knows that there is a call, not with whom.
-func calls(s *service, u jid.JID, _ bool) []byte {
+func calls(_ *service, u jid.JID, d *pidf.Document, _ bool) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<?xml version="1.0"?>`+"\n"+`<dialog-info xmlns="urn:ietf:params:xml:ns:dialog-info" version="%s" state="full" entity="%s">`, versionMark, escaped(uriOf(u)))
-	d := s.presence.Document(u)
 	says := func(activity string) bool {
 		return slices.Contains(d.Activities, activity) || slices.ContainsFunc(d.Tuples, func(t pidf.Tuple) bool { return slices.Contains(t.Activities, activity) })
 	}
@@ -131,7 +148,7 @@ func calls(s *service, u jid.JID, _ bool) []byte {
 }
 
 // watchersOf writes who watches a user's presence (RFC 3858).
-func watchersOf(s *service, u jid.JID, _ bool) []byte {
+func watchersOf(s *service, u jid.JID, _ *pidf.Document, _ bool) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<?xml version="1.0"?>`+"\n"+`<watcherinfo xmlns="urn:ietf:params:xml:ns:watcherinfo" version="%s" state="full"><watcher-list resource="%s" package="presence">`, versionMark, escaped(uriOf(u)))
 	for _, row := range s.Router.Soft().RowsOf(u, subscriptionPrefix) {

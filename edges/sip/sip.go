@@ -76,8 +76,10 @@ type Presence interface {
 	Report(ctx context.Context, u jid.JID, source string, d *pidf.Document, expires time.Duration) error
 	// Withdraw removes this node's publications whose grant is revoked.
 	Withdraw(revoked func(u jid.JID, grant string) bool)
-	// Shows reports whether a user lets another one see its presence.
-	Shows(u, watcher jid.JID) bool
+	// Authorized reports whether a watcher may hold a subscription to a user.
+	Authorized(u, watcher jid.JID) bool
+	// Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.
+	Concealed(u, watcher jid.JID) *pidf.Document
 	// Document returns a user's presence as everything together makes it.
 	Document(u jid.JID) *pidf.Document
 	// PhoneResource returns the resource for the session of the phone with the given Contact or instance ID.

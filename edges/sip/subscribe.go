@@ -49,7 +49,7 @@ func (s *service) subscribe(q *request) (*sip.Response, func()) {
 	switch {
 	case q.trusted && !ok:
 		return respond(r, sip.StatusNotFound, "Not Found"), nil
-	case !ok || !q.may(u) && (pkg.own || !s.presence.Shows(u, q.sender)): // nobody learns who exists
+	case !ok || !q.may(u) && (pkg.own || !s.presence.Authorized(u, q.sender) || s.Router.Separated(u, q.sender)): // nobody learns who exists
 		return respond(r, sip.StatusForbidden, "Forbidden"), nil
 	case s.watchers(u) >= maxWatchers || int64(s.Router.Soft().Count()) >= s.Live.Int(setSubscriptions):
 		return later(respond(r, sip.StatusServiceUnavailable, "Too Many Subscriptions")), nil

@@ -1,4 +1,4 @@
-// Package blocking keeps what a user does not want to hear of away (XEP-0191).
+// Package blocking enforces blocklists (XEP-0191), privacy lists (XEP-0016) and ethical walls.
 // cmd/musterd hands it to the router, whose actors ask it about every stanza
 // that leaves or reaches a user.
 //
@@ -10,7 +10,9 @@ package blocking
 
 import (
 	"crypto/rand"
+	"sync/atomic"
 
+	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
 	reports "muster/feature/reports/state"
 	"muster/fsm"
@@ -24,7 +26,11 @@ import (
 const mark = "blocklist"
 
 // Feature serves blocking lists.
-type Feature struct{ reg *router.Registry }
+type Feature struct {
+	r       *router.Router
+	onRules []func(*router.Ctx)
+	walled  atomic.Int64 // stanzas that walls stopped
+}
 
 var _ router.Feature = (*Feature)(nil)
 
@@ -39,72 +45,23 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.reg = reg
+	f.r = reg.Router()
 	reg.HandleIQ(router.Account, stanza.NSBlocking, "blocklist", get)
-	reg.HandleIQ(router.Account, stanza.NSBlocking, "block", change("block"))
-	reg.HandleIQ(router.Account, stanza.NSBlocking, "unblock", change("unblock"))
+	reg.HandleIQ(router.Account, stanza.NSBlocking, "block", f.change("block"))
+	reg.HandleIQ(router.Account, stanza.NSBlocking, "unblock", f.change("unblock"))
 	reg.Advertise(router.Domain, stanza.NSBlocking)
 	reg.Advertise(router.Account, stanza.NSBlocking)
 	reg.ScreenOut(f.screenOut)
 	reg.ScreenIn(f.screenIn)
-	reg.ScreenStored(screenStored)
+	reg.ScreenStored(f.screenStored)
+	reg.ScreenSession(f.accepts)
+	reg.HandleIQ(router.Account, nsPrivacy, "query", f.privacy)
+	reg.HandleIQ(router.Domain, nsPrivacy, "query", f.privacy)
+	reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, router.Domain, nsPrivacy)
+	reg.OnBind(bound)
+	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.Watch(state.Lists, f.changed)
 	return nil
-}
-
-// list is a user's list, kept with the actor: it is asked for every stanza.
-type list struct {
-	loaded  bool
-	blocked []jid.JID
-}
-
-type listKey struct{}
-
-func listOf(c *router.Ctx) *list {
-	return router.Value(c.Actor, listKey{}, func() *list { return &list{} })
-}
-
-// blocks reports whether the actor's user blocks j.
-func blocks(c *router.Ctx, j jid.JID) bool {
-	l := listOf(c)
-	if !l.loaded {
-		l.blocked, l.loaded = state.List(c.State(), c.User()), true
-	}
-	return len(l.blocked) > 0 && state.Blocked(l.blocked, j)
-}
-
-// screenOut refuses what goes to somebody blocked (XEP-0191 section 3.5). The
-// user's own account and the server are always within reach.
-func (f *Feature) screenOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
-	switch {
-	case p.To.IsZero(), p.To.Bare() == c.User(), p.To.Local == "" && f.reg.Router().IsLocalDomain(p.To.Domain):
-		return nil
-	case p.Kind == stanza.KindIQ && !p.IsRequest(), !blocks(c, p.To):
-		return nil
-	}
-	e := stanza.NewError(stanza.NotAcceptable, "you have blocked this address; unblock it first")
-	e.Type = stanza.Cancel // as XEP-0191 has it
-	e.Extra = stanza.NewBuilder("").Leaf("blocked", stanza.NSBlockErrors).Bytes()
-	return e
-}
-
-// screenIn answers a blocked sender as if the user were not there.
-func (f *Feature) screenIn(c *router.Ctx, p *stanza.Packet) router.Verdict {
-	switch {
-	case p.From.IsZero(), p.From.Bare() == c.User(), !blocks(c, p.From):
-		return router.Pass
-	case p.Kind == stanza.KindMessage, p.IsRequest():
-		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
-	}
-	return router.Drop
-}
-
-// screenStored is screenIn for a message that is to be kept, asked before the recipient's actor sees it.
-func screenStored(r fsm.Reader, recipient jid.JID, p *stanza.Packet) router.Verdict {
-	if p.From.Bare() == recipient || !state.Any(r, recipient) || !state.Blocked(state.List(r, recipient), p.From) {
-		return router.Pass
-	}
-	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
 }
 
 func get(c *router.Ctx, iq *stanza.Packet) {
@@ -130,7 +87,7 @@ func admit(c *router.Ctx, iq *stanza.Packet, typ string) *stanza.Error {
 }
 
 // change handles block, which needs an item, and unblock, where none means all.
-func change(local string) router.IQHandler {
+func (f *Feature) change(local string) router.IQHandler {
 	return func(c *router.Ctx, iq *stanza.Packet) {
 		refusal := admit(c, iq, stanza.TypeSet)
 		var jids []jid.JID
@@ -155,7 +112,7 @@ func change(local string) router.IQHandler {
 			}
 		}
 		c.Propose(func(c *router.Ctx, res fsm.Result) {
-			listOf(c).loaded = false // the answer must not be ahead of the screens
+			f.reload(c) // the answer must not be ahead of the screens
 			router.Answer(iq, nil)(c, res)
 		}, entries...)
 	}
@@ -193,8 +150,12 @@ func (f *Feature) changed(ch fsm.Change) {
 	if added {
 		local = "block"
 	}
-	f.reg.Router().Active(owner, func(c *router.Ctx) {
-		listOf(c).loaded = false
+	f.r.Active(owner, func(c *router.Ctx) {
+		reach.Forget(c)
+		if ch.Before != nil && ch.After != nil { // it was blocked already
+			return
+		}
+		pushBlocklist(c)
 		for _, at := range c.Sessions() {
 			if at.Mark(mark) == "" {
 				continue

@@ -11,6 +11,7 @@
 package composed
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/feature/blocking/reach"
 	blocking "muster/feature/blocking/state"
 	company "muster/feature/directory/state"
 	rosterstate "muster/feature/roster/state"
@@ -88,9 +90,16 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	})
 	reg.OnRehome(f.lookAtAll)
 	reg.OnStop(func(context.Context) { f.stopped.Store(true) })
-	reg.Watch(config.SettingTable, func(fsm.Change) { f.lookAtAll() })
+	reg.Watch(config.SettingTable, func(c fsm.Change) {
+		if f.lookAtAll(); bytes.Contains(c.Key, []byte(reach.AutoApprove.Name())) {
+			f.lookAtWatched()
+		}
+	})
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(blocking.PrivacyTable, f.rulesChanged)
+	reg.Watch(blocking.Lists, f.rulesChanged)
+	reg.OnWalls(func(router.Walls) { f.lookAtWatched() })
 	reg.OnRevoke(f.revoked)
 	reg.OnAsk(askPublish, f.published)
 	return nil
@@ -182,15 +191,18 @@ type record struct {
 }
 
 // Inputs returns all that is known of a user.
-func (f *Feature) Inputs(u jid.JID) []Input {
+func (f *Feature) Inputs(u jid.JID) []Input { return f.inputsOf(u, f.router.Hot().Rows(u), true) }
+
+// inputsOf returns the inputs of some sessions, and with account those that belong to no session.
+func (f *Feature) inputsOf(u jid.JID, rows []hot.Row, account bool) []Input {
 	var all []Input
-	for _, row := range f.router.Hot().Rows(u) {
+	for _, row := range rows {
 		if row.Session != 0 {
 			all = append(all, clientInput(row))
 		}
 	}
 	for _, row := range f.router.Soft().RowsOf(u, inputPrefix) {
-		if in, ok := f.readInput(row); ok {
+		if in, ok := f.readInput(row); ok && account {
 			all = append(all, Input{Kind: in.Kind, Name: in.Name, State: in.State, Note: in.Note, Since: in.Since, Rings: in.Rings})
 		}
 	}
@@ -251,8 +263,9 @@ func (f *Feature) compose(inputs []Input) Presence {
 }
 
 // Document returns a user's composed presence as SIP has it, with a tuple for each client and phone.
-func (f *Feature) Document(u jid.JID) *pidf.Document {
-	inputs := f.Inputs(u)
+func (f *Feature) Document(u jid.JID) *pidf.Document { return f.document(u, f.Inputs(u)) }
+
+func (f *Feature) document(u jid.JID, inputs []Input) *pidf.Document {
 	now := f.compose(inputs)
 	d := &pidf.Document{Entity: "sip:" + u.String(), Activities: activities[now.State], Note: now.Note}
 	if d.Note == "" && len(d.Activities) > 0 {
@@ -385,6 +398,7 @@ func (f *Feature) rosterChanged(c fsm.Change) {
 		return
 	}
 	f.tellContacts(u)
+	f.lookIfWatched(u) // privacy lists may name roster groups
 	if before != nil {
 		f.tellContacts(before.Contact) // it may see the user now, or no longer
 	} else if after != nil {
@@ -396,12 +410,6 @@ func (f *Feature) groupChanged(c fsm.Change) {
 	if group, ok := company.DecodeChange(c); ok {
 		group.Each(func(watcher jid.JID, _ []jid.JID) { f.tellContacts(watcher) })
 	}
-}
-
-// Shows reports whether a user lets another one see its presence.
-func (f *Feature) Shows(u, watcher jid.JID) bool {
-	item, _ := rosterstate.Get(f.router.State(), u, watcher)
-	return item.Sub.HasFrom() && !blocking.Blocked(blocking.List(f.router.State(), u), watcher)
 }
 
 // has reports whether a user may have presence.

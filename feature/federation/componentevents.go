@@ -87,7 +87,7 @@ func (f *Feature) rowChanged(ch hot.Change) {
 	}
 	raw := ch.Farewell
 	if ch.After != nil {
-		raw = ch.After.Presence
+		raw = ch.After.Stanza()
 	}
 	p := present(ch.User.WithResource(ch.Resource), raw, ch.After != nil)
 	f.informed.mu.Lock()
@@ -130,7 +130,7 @@ func (f *Feature) informAll(program string) {
 		rows := f.r.Hot().Rows(who)
 		taken := make(chan error, len(rows))
 		for _, row := range rows {
-			f.inform(program, present(who.WithResource(row.Resource), row.Presence, true), func(err error) { taken <- err })
+			f.inform(program, present(who.WithResource(row.Resource), row.Stanza(), true), func(err error) { taken <- err })
 		}
 		f.informed.mu.Unlock()
 		if count += len(rows); count >= informStep && len(rows) > 0 {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"muster/feature/blocking/reach"
+	blocking "muster/feature/blocking/state"
 	"muster/feature/roster/state"
 	"muster/router"
 	"muster/router/stanza"
@@ -45,14 +47,16 @@ func (f *Feature) uptime(c *router.Ctx, iq *stanza.Packet) {
 func seen(c *router.Ctx, iq *stanza.Packet) {
 	item, _ := state.Get(c.State(), c.User(), iq.From.Bare())
 	at, status, known := c.Router().Hot().LastSeen(c.User())
+	rules := reach.Of(c)
+	visible, _ := rules.Visible(c.Router(), c.Router().Hot().Rows(c.User()), iq.From)
 	switch {
 	case iq.Type != stanza.TypeGet:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "activity can only be read")))
 	case !c.Own() && !item.Sub.HasFrom():
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "subscribe to the user's presence first")))
-	case c.Router().Hot().Online(c.User()):
+	case len(visible) > 0:
 		c.Reply(iq.Result(render(0, "")))
-	case known:
+	case known && rules.Check(c.Router(), 0, iq.From, blocking.PresenceOut) == reach.None:
 		c.Reply(iq.Result(render(time.Since(at), status)))
 	default:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))

@@ -1,10 +1,13 @@
 package presence
 
 import (
-	"muster/feature/blocking/state"
+	"slices"
+
+	"muster/feature/blocking/reach"
 	rosterstate "muster/feature/roster/state"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/hot"
 	"muster/router/stanza"
 )
 
@@ -13,7 +16,7 @@ import (
 
 // tellAbroad sends a change of a resource's presence to a watcher abroad, from the node that has the watcher's place.
 func tellAbroad(r *router.Router, watcher jid.JID, n *notice) {
-	if node, ok := r.PlaceHome(watcher); !ok || node != r.Node() || state.Blocked(n.blocked, watcher) {
+	if node, ok := r.PlaceHome(watcher); !ok || node != r.Node() || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) {
 		return
 	}
 	p := n.stanza.Clone()
@@ -27,7 +30,10 @@ func (f *Feature) introduceAbroad(subject, watcher jid.JID, has bool) {
 	if node, ok := r.PlaceHome(watcher); !ok || node != r.Node() {
 		return
 	}
-	rows := r.Hot().Rows(subject)
+	rows, _ := reach.Visible(r, subject, watcher)
+	if !has {
+		rows = slices.DeleteFunc(r.Hot().Rows(subject), func(row hot.Row) bool { return f.concealed.hides(subject.WithResource(row.Resource), watcher) })
+	}
 	for i := range rows {
 		p := stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", subject.WithResource(rows[i].Resource), watcher, nil)
 		if has {

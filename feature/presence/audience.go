@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm"
@@ -22,14 +23,20 @@ type source = fsm.Reader
 
 // circle is who watches one subject.
 type circle struct {
-	watchers watcherSet // bare; without those blocked as a whole
-	blocked  []jid.JID  // the subject's blocking list, for single resources of watchers
+	watchers watcherSet  // bare; without those blocked as a whole
+	rules    reach.Rules // the subject's, for single resources of both sides
 }
 
 // bytes estimates the memory of a cached circle.
 func (c *circle) bytes() int {
 	const overhead, perBlocked = 200, 80
-	return overhead + c.watchers.bytes() + perBlocked*len(c.blocked)
+	entries := len(c.rules.Blocked)
+	if c.rules.Privacy != nil {
+		for _, l := range c.rules.Privacy.Lists {
+			entries += 2 * len(l.Items)
+		}
+	}
+	return overhead + c.watchers.bytes() + perBlocked*entries
 }
 
 // audience knows the watchers of the subjects whose presence changed lately.
@@ -166,15 +173,12 @@ func (f *Feature) SetCacheBytes(bytes int64) {
 	a.makeRoom(0)
 }
 
-// privacy returns the subject's blocklist, and whether the subject has presence at all.
-func privacy(r fsm.Reader, subject jid.JID) (blocked []jid.JID, enabled bool) {
+// privacy returns the subject's rules, and whether the subject has presence at all.
+func privacy(r fsm.Reader, subject jid.JID) (rules reach.Rules, enabled bool) {
 	if u, ok := user.Get(r, subject.String()); !ok || !u.Presence {
-		return nil, false
+		return reach.Rules{Owner: subject}, false
 	}
-	if state.Any(r, subject) {
-		blocked = state.List(r, subject)
-	}
-	return blocked, true
+	return reach.Load(r, subject), true
 }
 
 // authorized reports whether a contact in the subject's roster may see the subject's presence.
@@ -183,30 +187,30 @@ func authorized(item *rosterstate.Item, blocked []jid.JID) bool {
 }
 
 func load(r fsm.Reader, subject jid.JID) *circle {
-	blocked, enabled := privacy(r, subject)
+	rules, enabled := privacy(r, subject)
 	if !enabled {
-		return &circle{}
+		return &circle{rules: rules}
 	}
 	items := rosterstate.Items(r, subject)
 	watchers := make([]jid.JID, 0, len(items))
 	for i := range items {
-		if authorized(&items[i], blocked) {
+		if authorized(&items[i], rules.Blocked) {
 			watchers = append(watchers, items[i].Contact)
 		}
 	}
-	return &circle{watchers: newWatcherSet(subject.Domain, watchers), blocked: blocked}
+	return &circle{watchers: newWatcherSet(subject.Domain, watchers), rules: rules}
 }
 
-// shows reports whether the watcher may see the subject's presence, and returns the subject's blocklist. A login or
+// shows reports whether the watcher may see the subject's presence, and returns the subject's rules. A login or
 // takeover calls it for every contact, so a cache miss reads one roster item and never the subject's whole roster.
-func (a *audience) shows(subject, watcher jid.JID) (blocked []jid.JID, ok bool) {
+func (a *audience) shows(subject, watcher jid.JID) (_ *reach.Rules, ok bool) {
 	if c := a.lookup(subject); c != nil {
-		return c.blocked, c.watchers.contains(watcher)
+		return &c.rules, c.watchers.contains(watcher)
 	}
 	r := a.source()
-	blocked, enabled := privacy(r, subject)
+	rules, enabled := privacy(r, subject)
 	item, _ := rosterstate.Get(r, subject, watcher)
-	return blocked, enabled && authorized(&item, blocked)
+	return &rules, enabled && authorized(&item, rules.Blocked)
 }
 
 // showsEnd reports whether a subscribed watcher may learn that one of the subject's sessions ended. A disabled account

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/router/hot"
 	"muster/router/stanza"
 )
 
@@ -15,7 +16,7 @@ func tidy(p *stanza.Packet) *stanza.Packet {
 		case "show", "status", "priority":
 			return c.Space == stanza.NSClient && text(p, *c) == ""
 		}
-		return false
+		return c.Space == hot.NSTag
 	})
 }
 

@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -15,7 +16,9 @@ type notice struct {
 	session uint64         // whose row it is, or was
 	stanza  *stanza.Packet // from set, to not
 	version uint32         // of available presence
-	blocked []jid.JID      // the subject's blocking list
+	rules   *reach.Rules   // the subject's
+	active  uint64         // the row's active privacy list
+	client  bool           // the row is available and belongs to a session
 }
 
 // newNotice reads a stanza out of a row; a damaged one is replaced by a plain one.
@@ -23,7 +26,8 @@ func newNotice(user jid.JID, resource string, row *hot.Row, farewell []byte) *no
 	n := &notice{from: user.WithResource(resource)}
 	raw := farewell
 	if row != nil {
-		raw, n.version = row.Presence, version(row)
+		raw, n.version = row.Stanza(), version(row)
+		n.active, n.client = reach.ParseTag(row.Tag()).Active, row.Session != 0
 	}
 	if len(raw) > 0 {
 		if p, err := stanza.ParsePacket(raw); err == nil && p.Kind == stanza.KindPresence {
@@ -47,11 +51,17 @@ func (f *Feature) rowChanged(ch hot.Change) {
 	if ch.Before != nil {
 		n.session = ch.Before.Session
 	}
-	r.ActiveBackground(ch.User, func(c *router.Ctx) { f.tellOwn(c, n) })
+	retagged := onlyRetagged(&ch)
+	if f.noteInvisibility(&ch); !retagged {
+		r.ActiveBackground(ch.User, func(c *router.Ctx) { f.tellOwn(c, n) })
+	}
 	f.audience.tell(ch.User, func(circle *circle) {
-		n.blocked = circle.blocked
+		n.rules = &circle.rules
 		if ch.After == nil {
 			f.audience.part(ch.User, ch.Resource, circle)
+		}
+		if f.conceal(ch.User, circle, &ch, n) || retagged {
+			return
 		}
 		show := func(c *router.Ctx) { f.show(c, n) }
 		for watcher := range circle.watchers.all() {
@@ -78,12 +88,18 @@ func (f *Feature) tellOwn(c *router.Ctx, n *notice) {
 
 // show gives a change to the clients of a watcher, unless the watcher or the subject blocks the other.
 func (f *Feature) show(c *router.Ctx, n *notice) {
-	if blocks(c, n.from) {
+	if state.Blocked(reach.Of(c).Blocked, n.from) {
 		return
 	}
 	var p *stanza.Packet
 	for _, at := range c.Sessions() {
-		if !at.Available() || len(n.blocked) > 0 && state.Blocked(n.blocked, at.JID) {
+		if !at.Available() || n.deniedTo(c.Router(), at.JID) {
+			continue
+		}
+		if !accepts(c, at, n.from) {
+			if n.stanza.Type == stanza.TypeUnavailable { // it ended before the session was muted
+				hide(c, at, n.from.Bare(), n.from.Resource)
+			}
 			continue
 		}
 		if p == nil {
@@ -94,23 +110,13 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 	}
 }
 
-// blocklist is a user's own blocking list, kept with the actor.
-type blocklist struct {
-	loaded  bool
-	blocked []jid.JID
+// accepts reports whether a session's own rules and the walls let it receive a resource's presence.
+func accepts(c *router.Ctx, at *router.Attached, from jid.JID) bool {
+	return reach.Of(c).Check(c.Router(), reach.TagOf(at).Active, from, state.PresenceIn) == reach.None
 }
 
-type blocklistKey struct{}
-
-func blocklistOf(c *router.Ctx) *blocklist {
-	return router.Value(c.Actor, blocklistKey{}, func() *blocklist { return &blocklist{} })
-}
-
-// blocks reports whether the actor's user blocks j.
-func blocks(c *router.Ctx, j jid.JID) bool {
-	l := blocklistOf(c)
-	if !l.loaded {
-		l.blocked, l.loaded = state.List(c.State(), c.User()), true
-	}
-	return len(l.blocked) > 0 && state.Blocked(l.blocked, j)
+// deniedTo reports whether the subject's rules name this very resource of a watcher. Unavailable presence passes
+// privacy lists, which may have changed since the watcher saw the resource.
+func (n *notice) deniedTo(r *router.Router, client jid.JID) bool {
+	return state.Blocked(n.rules.Blocked, client) || n.client && n.rules.ListDenies(r, n.active, client, state.PresenceOut)
 }

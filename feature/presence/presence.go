@@ -5,7 +5,7 @@
 // A session's presence is a row of the hot store, which every node holds. A
 // watcher's view of a subject is decided on the watcher's home node from three
 // things: the subject's rows, the subject's roster ("from" or "both"), and both
-// sides' blocking lists. Whatever changes one of them (a row, a roster item, a
+// sides' rules (package reach). Whatever changes one of them (a row, a roster item, a
 // blocking list) makes that node tell the watcher the difference. So a grant,
 // a removal by an administrator, a block and a dead node are all the same here,
 // and none needs a message that could be lost.
@@ -16,6 +16,8 @@
 package presence
 
 import (
+	"time"
+
 	"muster/feature/blocking/state"
 	company "muster/feature/directory/state"
 	rosterstate "muster/feature/roster/state"
@@ -39,15 +41,18 @@ type Completer interface {
 
 // Feature carries presence.
 type Feature struct {
-	complete []Completer
-	reg      *router.Registry
-	audience *audience
+	complete  []Completer
+	reg       *router.Registry
+	audience  *audience
+	concealed concealments
 }
 
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(complete ...Completer) *Feature { return &Feature{complete: complete} }
+func New(complete ...Completer) *Feature {
+	return &Feature{complete: complete, concealed: concealments{began: time.Now(), all: map[jid.JID]map[string]*concealment{}}}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "presence" }
@@ -66,6 +71,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Groups, f.groupChanged)
 	reg.Watch(state.Lists, f.blockingChanged)
+	reg.Watch(state.PrivacyTable, f.privacyChanged)
+	reg.OnWalls(f.wallsChanged)
 	reg.Watch(user.Table, f.userChanged)
 	return nil
 }

@@ -108,10 +108,13 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 // clients and of its contacts, and the requests that wait for an answer
 // (RFC 6121 sections 4.2.2 and 3.1.3).
 func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
+	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return roster }))
 	f.showOwn(c)
 	f.showContacts(c, roster)
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
-		c.Deliver(c.Session, request(item, c.User()))
+		if !c.Router().Separated(c.User(), item.Contact) {
+			c.Deliver(c.Session, request(item, c.User()))
+		}
 	}
 }
 
@@ -142,8 +145,8 @@ func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 		if !item.Sub.HasTo() || !store.Online(item.Contact) {
 			continue
 		}
-		if blocked, ok := f.audience.shows(item.Contact, c.User()); ok {
-			introduce(c, c.Session, blocked, store.Rows(item.Contact))
+		if rules, ok := f.audience.shows(item.Contact, c.User()); ok {
+			introduce(c, c.Session, rules, store.Rows(item.Contact))
 		}
 	}
 }

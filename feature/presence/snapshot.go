@@ -2,7 +2,9 @@ package presence
 
 import (
 	"hash/crc32"
+	"slices"
 
+	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
 	rosterstate "muster/feature/roster/state"
 	"muster/internal/jid"
@@ -11,7 +13,7 @@ import (
 )
 
 // version identifies the presence of a row on every node. It is never 0.
-func version(row *hot.Row) uint32 { return crc32.ChecksumIEEE(row.Presence) | 1 }
+func version(row *hot.Row) uint32 { return crc32.ChecksumIEEE(row.Stanza()) | 1 }
 
 // bound sends a reattached session the snapshot of all presence that it may see. The session's node passes the
 // difference to the client (router.Actor.ShowPresence).
@@ -23,7 +25,7 @@ func (f *Feature) bound(c *router.Ctx) {
 		roster := rosterstate.Items(c.State(), c.User())
 		f.greet(c, roster)
 		if !c.Session.TracksView() {
-			for _, resource := range f.ended(c.User(), roster, state.List(c.State(), c.User())) {
+			for _, resource := range f.ended(c.User(), roster, reach.Of(c).Blocked) {
 				hide(c, c.Session, resource.Bare(), resource.Resource)
 			}
 		}
@@ -36,11 +38,11 @@ func (f *Feature) ended(user jid.JID, roster []rosterstate.Item, blocked []jid.J
 	r := f.reg.Router()
 	for _, item := range roster {
 		gone := r.Hot().Recent(item.Contact)
-		if len(gone) == 0 || !item.Sub.HasTo() || !f.audience.showsEnd(item.Contact, user) {
+		if len(gone) == 0 || !item.Sub.HasTo() || !f.audience.showsEnd(item.Contact, user) || r.Separated(item.Contact, user) {
 			continue
 		}
 		for _, g := range gone {
-			if resource := item.Contact.WithResource(g.Resource); !state.Blocked(blocked, resource) {
+			if resource := item.Contact.WithResource(g.Resource); !state.Blocked(blocked, resource) && !f.concealed.hides(resource, user) {
 				resources = append(resources, resource)
 			}
 		}
@@ -54,7 +56,7 @@ func (f *Feature) ended(user jid.JID, roster []rosterstate.Item, blocked []jid.J
 // Candidates implements session.Presence.
 func (f *Feature) Candidates(user jid.JID) []jid.JID {
 	r := f.reg.Router()
-	roster, blocked := rosterstate.Items(r.State(), user), state.List(r.State(), user)
+	roster, blocked := rosterstate.Items(r.State(), user), reach.Load(r.State(), user).Blocked
 	resources := f.ended(user, roster, blocked)
 	for _, row := range r.Hot().Heads(user) {
 		resources = append(resources, user.WithResource(row.Resource))
@@ -76,11 +78,16 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 func (f *Feature) Visible(client, resource jid.JID) bool {
 	r := f.reg.Router()
 	_, available := r.Hot().Row(resource.Bare(), resource.Resource)
-	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource, state.List(r.State(), client.Bare())))
+	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource, reach.Load(r.State(), client).Blocked))
 }
 
-// permitted reports whether subscriptions and blocklists let a watcher see a contact's resource. blocked is the watcher's blocklist.
+// permitted reports whether subscriptions, walls and the contact's lists let a watcher see a contact's resource. blocked is the watcher's blocklist.
 func (f *Feature) permitted(watcher, resource jid.JID, blocked []jid.JID) bool {
-	contactBlocks, ok := f.audience.shows(resource.Bare(), watcher.Bare())
-	return ok && !state.Blocked(contactBlocks, watcher) && !state.Blocked(blocked, resource)
+	rules, ok := f.audience.shows(resource.Bare(), watcher.Bare())
+	if !ok || state.Blocked(blocked, resource) {
+		return false
+	}
+	r := f.reg.Router()
+	rows, _ := rules.Visible(r, r.Hot().Rows(resource.Bare()), watcher)
+	return slices.ContainsFunc(rows, func(row hot.Row) bool { return row.Resource == resource.Resource })
 }

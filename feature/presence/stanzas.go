@@ -73,14 +73,14 @@ func (f *Feature) in(c *router.Ctx, p *stanza.Packet) bool {
 // may not see it hears nothing: as if the user did not exist.
 func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
 	asker := p.From
-	_, shown := f.audience.shows(c.User(), asker.Bare())
+	rules, shown := f.audience.shows(c.User(), asker.Bare())
 	if !shown && asker.Bare() != c.User() {
 		if at := sentTo(c, asker); at != nil {
 			f.answerDirected(c, at, asker)
 		}
 		return
 	}
-	rows := c.Router().Hot().Rows(c.User())
+	rows, _ := rules.Visible(c.Router(), c.Router().Hot().Rows(c.User()), asker)
 	for i := range rows {
 		if p.To.IsBare() || p.To.Resource == rows[i].Resource {
 			c.Route(current(&rows[i], asker))

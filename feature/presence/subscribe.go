@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	blockstate "muster/feature/blocking/state"
+	"muster/feature/blocking/reach"
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -37,10 +37,7 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 }
 
 func (f *Feature) entry(c *router.Ctx, bare *stanza.Packet, typ rosterstate.Type) *log.Entry {
-	return rosterstate.SubscriptionEntry(rosterstate.Request{
-		From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil),
-		Blocked: blockstate.Blocked(blockstate.List(c.State(), bare.To), bare.From),
-	})
+	return rosterstate.SubscriptionEntry(reach.Subscription(c.Router(), rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil)}))
 }
 
 // passOn sends what follows from a subscription stanza that the log has taken.
@@ -89,7 +86,7 @@ func bouncedRequest(c *router.Ctx, p *stanza.Packet) bool {
 // no such account, or too many waited for an answer.
 func (f *Feature) askAgain(c *router.Ctx, contact jid.JID) {
 	theirs, _ := rosterstate.Get(c.State(), contact, c.User())
-	if theirs.PendingIn || !user.Exists(c.State(), contact.String()) || blockstate.Blocked(blockstate.List(c.State(), contact), c.User()) {
+	if theirs.PendingIn || !user.Exists(c.State(), contact.String()) || reach.Subscription(c.Router(), rosterstate.Request{From: c.User(), To: contact}).Blocked {
 		return
 	}
 	ask := stanza.WithInner(stanza.KindPresence, stanza.TypeSubscribe, "", c.User(), contact, nil)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
 	company "muster/feature/directory/state"
 	rosterstate "muster/feature/roster/state"
@@ -19,6 +20,7 @@ import (
 // gained or lost the right to it.
 func (f *Feature) rosterChanged(ch fsm.Change) {
 	subject, before, after, _ := rosterstate.DecodeChange(ch)
+	defer f.contactsChanged(subject)
 	had := before != nil && before.Sub.HasFrom()
 	has := after != nil && after.Sub.HasFrom()
 	watcher := contactOf(before, after)
@@ -30,7 +32,7 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 		f.introduceAbroad(subject, watcher, has)
 		return
 	}
-	asked := before != nil && (before.PendingIn || before.Approved)
+	asked := before != nil && (before.PendingIn || before.Approved) || f.reg.Router().Live().Bool(reach.AutoApprove)
 	f.reg.Router().Active(watcher, func(c *router.Ctx) {
 		if has && asked {
 			f.grant(c, subject, granted)
@@ -49,6 +51,7 @@ func (f *Feature) groupChanged(ch fsm.Change) {
 	group.Each(func(person jid.JID, _ []jid.JID) { f.audience.forget(person) })
 	r := f.reg.Router()
 	group.Each(func(watcher jid.JID, contacts []jid.JID) {
+		defer f.contactsChanged(watcher)
 		r.Active(watcher, func(c *router.Ctx) {
 			for _, subject := range contacts {
 				if gained, lost := rosterstate.Gained(c.State(), &group, watcher, subject); gained || lost {
@@ -69,17 +72,26 @@ func contactOf(before, after *rosterstate.Item) jid.JID {
 // blockingChanged hides the owner's presence from whom it blocks, and after an
 // unblocking shows both sides to each other again (XEP-0191 section 3).
 func (f *Feature) blockingChanged(ch fsm.Change) {
-	owner, blocked, added, _ := state.DecodeChange(ch)
+	owner, blocked, _, _ := state.DecodeChange(ch)
+	was, added := state.UnconditionalChange(ch)
+	if was == added { // an item of a privacy list
+		return
+	}
 	f.audience.forget(owner)
+	defer f.reconsider(owner)
 	r := f.reg.Router()
 	r.Active(owner, func(c *router.Ctx) {
-		blocklistOf(c).loaded = false
+		reach.Forget(c)
 		if !added {
 			f.reviewContacts(c, blocked)
 		}
 	})
 	for _, item := range rosterstate.Items(r.State(), owner) {
-		if item.Sub.HasFrom() && matches(blocked, item.Contact) {
+		switch {
+		case !item.Sub.HasFrom() || !matches(blocked, item.Contact):
+		case r.IsRemote(item.Contact):
+			f.introduceAbroad(owner, item.Contact, !added)
+		default:
 			r.Active(item.Contact, func(c *router.Ctx) { f.review(c, owner, !added) })
 		}
 	}
@@ -124,8 +136,8 @@ func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 	store := c.Router().Hot()
 	rows := store.Rows(subject)
 	if shown {
-		if blocked, ok := f.audience.shows(subject, c.User()); ok {
-			forAvailable(c, func(at *router.Attached) { introduce(c, at, blocked, rows) })
+		if rules, ok := f.audience.shows(subject, c.User()); ok {
+			forAvailable(c, func(at *router.Attached) { introduce(c, at, rules, rows) })
 		}
 		return
 	}
@@ -149,10 +161,10 @@ func forAvailable(c *router.Ctx, fn func(at *router.Attached)) {
 }
 
 // introduce gives one client the present rows of a subject that shows itself to it.
-func introduce(c *router.Ctx, at *router.Attached, blocked []jid.JID, rows []hot.Row) {
+func introduce(c *router.Ctx, at *router.Attached, rules *reach.Rules, rows []hot.Row) {
+	rows, _ = rules.Visible(c.Router(), rows, at.JID)
 	for i := range rows {
-		from := rows[i].User.WithResource(rows[i].Resource)
-		if !blocks(c, from) && !state.Blocked(blocked, at.JID) {
+		if accepts(c, at, rows[i].User.WithResource(rows[i].Resource)) {
 			c.ShowPresence(at, current(&rows[i], at.JID), version(&rows[i]))
 		}
 	}

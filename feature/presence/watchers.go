@@ -50,8 +50,12 @@ func (s *watcherSet) at(i int) jid.JID {
 }
 
 func (s *watcherSet) contains(watcher jid.JID) bool {
-	_, found := sort.Find(len(s.ends), func(i int) int { return compareBare(watcher, s.at(i)) })
+	_, found := s.index(watcher)
 	return found
+}
+
+func (s *watcherSet) index(watcher jid.JID) (int, bool) {
+	return sort.Find(len(s.ends), func(i int) int { return compareBare(watcher, s.at(i)) })
 }
 
 func (s *watcherSet) all() iter.Seq[jid.JID] {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	blockstate "muster/feature/blocking/state"
+	"muster/feature/blocking/reach"
 	message "muster/feature/message/state"
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm"
@@ -262,8 +262,5 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 			res.Err = err
 		}
 		done(c, res.Err)
-	}, rosterstate.SubscriptionEntry(rosterstate.Request{
-		From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil),
-		Blocked: blockstate.Blocked(blockstate.List(c.State(), bare.To), bare.From),
-	}))
+	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil)})))
 }

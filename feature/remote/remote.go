@@ -112,6 +112,10 @@ func (f *Feature) domains() (all []string) {
 
 // transmit hands a stanza to its recipient's transport.
 func (f *Feature) transmit(p *stanza.Packet, done func(error)) {
+	if f.r.Separated(p.From, p.To) && !f.r.CrossesWalls(p) {
+		done(fault.New(fault.NotAcceptable, "remote.send", p.To.Domain, router.WallText))
+		return
+	}
 	name := f.r.Resolve(p.To).Transport
 	for i := range f.transports {
 		if t := &f.transports[i]; t.Name == name {

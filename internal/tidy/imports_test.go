@@ -31,6 +31,11 @@ var assembly = []string{"cmd/internal", "internal/simnet", "internal/tidy"}
 var pairs = table(`
 feature/presence -> feature/roster/state: presence follows subscriptions
 feature/presence -> feature/blocking/state: nothing reaches or leaves a blocked contact
+feature/presence -> feature/blocking/reach: walls and lists decide who sees presence
+feature/composed -> feature/blocking/reach: walls and lists decide who sees composed presence
+feature/last -> feature/blocking/reach: an invisible user shows no activity
+feature/blocking/reach -> feature/roster/state: privacy lists name roster groups and subscriptions
+feature/blocking -> feature/directory/state: walls separate LDAP groups
 feature/blocking -> feature/roster/state: blocking a watcher looks like going offline to it
 feature/last -> feature/roster/state: last activity is for subscribers
 feature/last -> feature/blocking/state: last activity is not for blocked contacts
@@ -85,7 +90,7 @@ feature/federation -> feature/remote: s2s and components are transports of the o
 feature/federation -> feature/roster/state: components receive roster changes
 feature/remote -> feature/message/state: the outbound queue is in the message log
 feature/remote -> feature/roster/state: remote users subscribe, too
-feature/remote -> feature/blocking/state: blocklists apply to their subscription requests
+feature/remote -> feature/blocking/reach: walls and lists apply to their subscription requests
 `)
 
 // table reads lines of "what: why". They are not aligned, so that a new one changes no other.

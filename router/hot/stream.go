@@ -300,7 +300,7 @@ func (s *Store) applyOne(op *operation, pos Position) {
 	}
 	change, told := s.remove(sh, have, op)
 	b.remove(&have.Row)
-	b.seen(op.row.User, op.row.Since, op.status)
+	b.seenLast(&change, op.row.User, op.row.Since, op.status)
 	if told {
 		s.tell(change)
 	}

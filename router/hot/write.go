@@ -83,7 +83,7 @@ func (s *Store) Delete(user jid.JID, resource string, session uint64, farewell [
 
 	b := s.batch()
 	b.remove(&victim.Row)
-	b.seen(user, op.row.Since, status)
+	b.seenLast(&change, user, op.row.Since, status)
 	b.commit()
 	if told {
 		s.tell(change)
@@ -147,11 +147,12 @@ func (s *Store) removeIf(sh *shard, node uint32, cond func(*slot) bool) {
 			continue
 		}
 		op := &operation{kind: opDelete, row: Row{Since: now}}
-		if change, told := s.remove(sh, sl, op); told {
+		change, told := s.remove(sh, sl, op)
+		if told {
 			changes = append(changes, change)
 		}
 		b.remove(&sl.Row)
-		b.seen(sl.User, now, "")
+		b.seenLast(&change, sl.User, now, "")
 	}
 	b.commit()
 	for _, c := range changes {

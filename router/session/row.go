@@ -49,6 +49,9 @@ func (s *Session) publish(n uint64, p *stanza.Packet) (at hot.Position) {
 }
 
 func (s *Session) putRow(p *stanza.Packet) (at hot.Position) {
+	if tag := s.Mark(TagMark); tag != "" {
+		p = p.With(hot.Tag(tag).XML())
+	}
 	s.rowLock.Lock()
 	defer s.rowLock.Unlock()
 	if s.over {
@@ -79,3 +82,6 @@ func (s *Session) dropRow(farewell *stanza.Packet) hot.Position {
 	}
 	return s.t.hot.Delete(s.user, s.full.Resource, s.id, xml, status)
 }
+
+// TagMark is the attribute that holds the hot.Tag of the session's next rows.
+const TagMark = "tag"

@@ -68,13 +68,15 @@ func Features(release string) []router.Feature {
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
+	rules, availability := blocking.New(), presence.New(pictures)
+	rules.OnRules(availability.ApplyRules)
 	all := []router.Feature{
-		blocking.New(), // first: what it refuses, nobody else sees
+		rules, // first: what it refuses, nobody else sees
 		account.New(),
 		roster.New(),
 		groups,          // before presence: it takes what is for rooms
 		multicast.New(), // as well
-		presence.New(pictures),
+		availability,
 		presences,
 		meetings,
 		endpoints.New(presences),

@@ -8,7 +8,18 @@ import (
 
 var blockers = fsm.NewMentions("blocking.mentions", user.SinceRename, Lists, func(key, _ []byte) []string { return fsm.SplitKey(key)[1:] })
 
-// renameUser moves the user's block list, and keeps the user blocked by others.
+var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func(_, value []byte) (jids []string) {
+	for _, l := range DecodePrivacy(value).Lists {
+		for _, i := range l.Items {
+			if i.Type == ByJID {
+				jids = append(jids, i.Value)
+			}
+		}
+	}
+	return jids
+})
+
+// renameUser moves the user's lists and wall group memberships, and keeps the user in the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
 	for _, key := range blockers.Rows(tx, from) {
 		parts := fsm.SplitKey(key)
@@ -18,5 +29,20 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		}
 		tx.Move(Lists, key, next)
 	}
-	return fsm.MoveRows(Lists, countTable)(tx, from, to)
+	for _, key := range listers.Rows(tx, from) {
+		row, _ := tx.Get(PrivacyTable, key)
+		p := DecodePrivacy(row)
+		for _, l := range p.Lists {
+			for n, i := range l.Items {
+				if i.Type == ByJID {
+					l.Items[n].Value = user.RenameJID(i.Value, from, to)
+				}
+			}
+		}
+		p.save(tx, string(key))
+	}
+	for _, group := range Groups(tx) {
+		tx.Move(WallMembers, fsm.Key(group, from), fsm.Key(group, to))
+	}
+	return fsm.MoveRows(Lists, countTable, PrivacyTable)(tx, from, to)
 }

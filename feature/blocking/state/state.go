@@ -1,8 +1,8 @@
-// Package state is the replicated half of the blocking feature: whom a user
-// does not want to hear of (XEP-0191).
+// Package state is the replicated half of the blocking feature: blocklists
+// (XEP-0191), privacy lists (XEP-0016) and ethical walls.
 //
-// Callers: the blocking feature proposes entries and pushes changes; the
-// router's screen asks Blocked with a list that it keeps in memory.
+// Callers: the blocking feature proposes entries and pushes changes; package
+// reach decides with what it reads here.
 //
 // Invariants: a list holds normalised addresses, each once, and the counter of
 // a list equals its rows.
@@ -27,16 +27,23 @@ const maxChange = 10_000
 
 // Tables of this module.
 var (
-	Lists      = fsm.NewTable("blocking.lists")  // user, address → empty
+	Lists      = fsm.NewTable("blocking.lists")  // user, address → empty, or fromList
 	countTable = fsm.NewTable("blocking.counts") // user → number of addresses
 )
+
+// fromList marks a block that a privacy list wrote. It applies as an item of that list, whereas one of the blocking
+// command applies under every list.
+var fromList = []byte{1}
 
 // Module returns the module of blocking lists.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/blocking/state",
-		Tables:      []*fsm.Table{Lists, countTable, blockers.Table},
-		Handlers:    map[log.Kind]fsm.Handler{log.BlockAdd: add, log.BlockRemove: remove},
+		Name:   "feature/blocking/state",
+		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, WallGroups, WallMembers},
+		Handlers: map[log.Kind]fsm.Handler{
+			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: putList, log.PrivacyDefault: setDefault,
+			log.WallPut: putWall, log.WallGroup: changeGroup,
+		},
 		UserDeleted: DeleteUser,
 		UserRenamed: renameUser,
 	}
@@ -71,7 +78,24 @@ func List(r fsm.Reader, u jid.JID) []jid.JID {
 	return out
 }
 
-// Any reports whether a user blocks anybody; it is cheaper than List.
+// Unconditional returns the part of List that the blocking command wrote.
+func Unconditional(r fsm.Reader, u jid.JID) (out []jid.JID) {
+	prefix := fsm.Prefix(u.Bare().String())
+	r.Scan(Lists, prefix, nil, func(k, v []byte) bool {
+		if len(v) == 0 {
+			out = append(out, jid.MustParse(string(k[len(prefix):])))
+		}
+		return true
+	})
+	return out
+}
+
+// UnconditionalChange reports whether a changed row of Lists was, and is, in Unconditional.
+func UnconditionalChange(c fsm.Change) (was, is bool) {
+	return c.Before != nil && len(c.Before) == 0, c.After != nil && len(c.After) == 0
+}
+
+// Any reports whether a user has a blocklist or privacy lists; it is cheaper than reading them.
 func Any(r fsm.Reader, u jid.JID) bool {
 	_, any := r.Get(countTable, []byte(u.Bare().String()))
 	return any
@@ -81,11 +105,16 @@ func Any(r fsm.Reader, u jid.JID) bool {
 // bare one, as a domain with that resource, or by its whole domain (XEP-0191 section 2).
 func Blocked(list []jid.JID, j jid.JID) bool {
 	for _, b := range list {
-		if b.Domain == j.Domain && (b.Local == "" || b.Local == j.Local) && (b.Resource == "" || b.Resource == j.Resource) {
+		if Matches(b, j) {
 			return true
 		}
 	}
 	return false
+}
+
+// Matches reports whether one entry of a blocklist or privacy list stands for a JID.
+func Matches(entry, j jid.JID) bool {
+	return entry.Domain == j.Domain && (entry.Local == "" || entry.Local == j.Local) && (entry.Resource == "" || entry.Resource == j.Resource)
 }
 
 // DecodeChange tells who blocked or unblocked whom. ok is false for a change of another table.
@@ -97,8 +126,18 @@ func DecodeChange(c fsm.Change) (u, blocked jid.JID, added, ok bool) {
 	return jid.MustParse(parts[0]), jid.MustParse(parts[1]), c.After != nil, true
 }
 
-// DeleteUser forgets a user's list; it is for user.Module.
+// DeleteUser deletes a user's lists and wall group memberships; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
+	if tx.Version() >= 5 {
+		tx.Delete(PrivacyTable, []byte(name))
+		for _, group := range Groups(tx) {
+			tx.Delete(WallMembers, fsm.Key(group, name))
+		}
+	}
+	return unblockAll(tx, name)
+}
+
+func unblockAll(tx *fsm.Tx, name string) error {
 	u, err := jid.Parse(name)
 	if err != nil {
 		return err
@@ -106,7 +145,8 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	for _, j := range List(tx, u) {
 		tx.Delete(Lists, fsm.Key(name, j.String()))
 	}
-	tx.Delete(countTable, []byte(name))
+	setCount(tx, name, 0)
+	mirror(tx, name, nil)
 	return nil
 }
 
@@ -121,15 +161,19 @@ func add(tx *fsm.Tx, e *log.Entry) error {
 	n := count(tx, body.User)
 	for _, j := range jids {
 		key := fsm.Key(body.User, j)
-		if _, have := tx.Get(Lists, key); !have {
+		value, have := tx.Get(Lists, key)
+		if !have || len(value) > 0 {
 			tx.Put(Lists, key, nil)
+		}
+		if !have {
 			n++
 		}
 	}
 	if int64(n) > MaxBlocked.Get(tx, 0) {
 		return fault.New(fault.TooLarge, "blocking.add", body.User, "the blocking list is full")
 	}
-	tx.Save(countTable, []byte(body.User), &blockingpb.CountRow{Count: n})
+	setCount(tx, body.User, n)
+	mirror(tx, body.User, jids)
 	return nil
 }
 
@@ -139,7 +183,7 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	if len(jids) == 0 {
-		return DeleteUser(tx, body.User)
+		return unblockAll(tx, body.User)
 	}
 	n := count(tx, body.User)
 	for _, j := range jids {
@@ -149,12 +193,17 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 			n--
 		}
 	}
-	if n == 0 {
-		tx.Delete(countTable, []byte(body.User))
-	} else {
-		tx.Save(countTable, []byte(body.User), &blockingpb.CountRow{Count: n})
-	}
+	setCount(tx, body.User, n)
+	mirror(tx, body.User, nil)
 	return nil
+}
+
+func setCount(tx *fsm.Tx, name string, n uint32) {
+	if _, lists := tx.Get(PrivacyTable, []byte(name)); n == 0 && !lists {
+		tx.Delete(countTable, []byte(name))
+	} else {
+		tx.Save(countTable, []byte(name), &blockingpb.CountRow{Count: n})
+	}
 }
 
 func count(r fsm.Reader, name string) uint32 {

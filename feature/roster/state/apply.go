@@ -94,7 +94,7 @@ func subscribe(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Payload) > MaxRequest {
 		return fault.New(fault.TooLarge, "roster.subscription", body.From, "the stanza is too large to be kept")
 	}
-	f := &flow{tx: tx, payload: body.Payload}
+	f := &flow{tx: tx, payload: body.Payload, approve: body.Approve && tx.Version() >= 5}
 	if err := f.request(from, to, Type(body.Type), body.Blocked); err != nil {
 		return err
 	}
@@ -106,6 +106,7 @@ func subscribe(tx *fsm.Tx, e *log.Entry) error {
 type flow struct {
 	tx      *fsm.Tx
 	payload []byte // the client's stanza
+	approve bool   // the request counts as pre-approved
 	out     Outcome
 }
 
@@ -165,7 +166,15 @@ func (f *flow) pass(s Stanza) { f.out.Stanzas = append(f.out.Stanzas, s) }
 func (f *flow) step(owner, contact jid.JID, d Direction, t Type) (Action, error) {
 	b := openBook(f.tx, owner)
 	old, exists := Own(f.tx, owner, contact)
-	state, act := Next(old.State(), d, t)
+	before := old.State()
+	approve := f.approve && d == In && t == Subscribe && !before.Sub.HasFrom()
+	if approve {
+		before.PendingIn, before.Approved = false, true
+	}
+	state, act := Next(before, d, t)
+	if approve {
+		state.Approved = old.Approved
+	}
 	if state == old.State() {
 		return act, nil
 	}

@@ -119,6 +119,505 @@ func (x *CountRow) GetCount() uint32 {
 	return 0
 }
 
+// An item of a privacy list (XEP-0016).
+type Item struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Order         uint32                 `protobuf:"varint,1,opt,name=order,proto3" json:"order,omitempty"`
+	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // jid, group, subscription; empty: matches everyone
+	Value         string                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Deny          bool                   `protobuf:"varint,4,opt,name=deny,proto3" json:"deny,omitempty"`
+	Traffic       uint32                 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"` // bit set of state.Traffic; 0: all stanzas
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Item) Reset() {
+	*x = Item{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Item) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Item) ProtoMessage() {}
+
+func (x *Item) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Item.ProtoReflect.Descriptor instead.
+func (*Item) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Item) GetOrder() uint32 {
+	if x != nil {
+		return x.Order
+	}
+	return 0
+}
+
+func (x *Item) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Item) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *Item) GetDeny() bool {
+	if x != nil {
+		return x.Deny
+	}
+	return false
+}
+
+func (x *Item) GetTraffic() uint32 {
+	if x != nil {
+		return x.Traffic
+	}
+	return 0
+}
+
+type List struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // not set in an entry
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Items         []*Item                `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *List) Reset() {
+	*x = List{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *List) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*List) ProtoMessage() {}
+
+func (x *List) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use List.ProtoReflect.Descriptor instead.
+func (*List) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *List) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *List) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *List) GetItems() []*Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+// All privacy lists of one user.
+type PrivacyRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	DefaultId     uint64                 `protobuf:"varint,2,opt,name=default_id,json=defaultId,proto3" json:"default_id,omitempty"`
+	Lists         []*List                `protobuf:"bytes,3,rep,name=lists,proto3" json:"lists,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrivacyRow) Reset() {
+	*x = PrivacyRow{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrivacyRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrivacyRow) ProtoMessage() {}
+
+func (x *PrivacyRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrivacyRow.ProtoReflect.Descriptor instead.
+func (*PrivacyRow) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PrivacyRow) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *PrivacyRow) GetDefaultId() uint64 {
+	if x != nil {
+		return x.DefaultId
+	}
+	return 0
+}
+
+func (x *PrivacyRow) GetLists() []*List {
+	if x != nil {
+		return x.Lists
+	}
+	return nil
+}
+
+type PutList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	List          *List                  `protobuf:"bytes,2,opt,name=list,proto3" json:"list,omitempty"` // without items: delete it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutList) Reset() {
+	*x = PutList{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutList) ProtoMessage() {}
+
+func (x *PutList) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutList.ProtoReflect.Descriptor instead.
+func (*PutList) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PutList) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *PutList) GetList() *List {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
+
+type SetDefault struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDefault) Reset() {
+	*x = SetDefault{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDefault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDefault) ProtoMessage() {}
+
+func (x *SetDefault) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDefault.ProtoReflect.Descriptor instead.
+func (*SetDefault) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SetDefault) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetDefault) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// One party of an ethical wall's side.
+type Party struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // group, ldap, domain
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // of an LDAP group
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Party) Reset() {
+	*x = Party{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Party) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Party) ProtoMessage() {}
+
+func (x *Party) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Party.ProtoReflect.Descriptor instead.
+func (*Party) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Party) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Party) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Party) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type Wall struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	SideA         []*Party               `protobuf:"bytes,2,rep,name=side_a,json=sideA,proto3" json:"side_a,omitempty"` // both sides empty in an entry: delete it
+	SideB         []*Party               `protobuf:"bytes,3,rep,name=side_b,json=sideB,proto3" json:"side_b,omitempty"`
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wall) Reset() {
+	*x = Wall{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wall) ProtoMessage() {}
+
+func (x *Wall) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wall.ProtoReflect.Descriptor instead.
+func (*Wall) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Wall) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Wall) GetSideA() []*Party {
+	if x != nil {
+		return x.SideA
+	}
+	return nil
+}
+
+func (x *Wall) GetSideB() []*Party {
+	if x != nil {
+		return x.SideB
+	}
+	return nil
+}
+
+func (x *Wall) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type GroupChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
+	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	Delete        bool                   `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupChange) Reset() {
+	*x = GroupChange{}
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupChange) ProtoMessage() {}
+
+func (x *GroupChange) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_blocking_state_blockingpb_blocking_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
+func (*GroupChange) Descriptor() ([]byte, []int) {
+	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GroupChange) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupChange) GetAdd() []string {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *GroupChange) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *GroupChange) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
 var File_feature_blocking_state_blockingpb_blocking_proto protoreflect.FileDescriptor
 
 const file_feature_blocking_state_blockingpb_blocking_proto_rawDesc = "" +
@@ -128,7 +627,44 @@ const file_feature_blocking_state_blockingpb_blocking_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04jids\x18\x02 \x03(\tR\x04jids\" \n" +
 	"\bCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\rR\x05countB*Z(muster/feature/blocking/state/blockingpbb\x06proto3"
+	"\x05count\x18\x01 \x01(\rR\x05count\"t\n" +
+	"\x04Item\x12\x14\n" +
+	"\x05order\x18\x01 \x01(\rR\x05order\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\x12\x12\n" +
+	"\x04deny\x18\x04 \x01(\bR\x04deny\x12\x18\n" +
+	"\atraffic\x18\x05 \x01(\rR\atraffic\"_\n" +
+	"\x04List\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
+	"\x05items\x18\x03 \x03(\v2\x1d.muster.feature.blocking.ItemR\x05items\"|\n" +
+	"\n" +
+	"PrivacyRow\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
+	"\n" +
+	"default_id\x18\x02 \x01(\x04R\tdefaultId\x123\n" +
+	"\x05lists\x18\x03 \x03(\v2\x1d.muster.feature.blocking.ListR\x05lists\"P\n" +
+	"\aPutList\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x121\n" +
+	"\x04list\x18\x02 \x01(\v2\x1d.muster.feature.blocking.ListR\x04list\"4\n" +
+	"\n" +
+	"SetDefault\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"?\n" +
+	"\x05Party\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"\xa0\x01\n" +
+	"\x04Wall\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
+	"\x06side_a\x18\x02 \x03(\v2\x1e.muster.feature.blocking.PartyR\x05sideA\x125\n" +
+	"\x06side_b\x18\x03 \x03(\v2\x1e.muster.feature.blocking.PartyR\x05sideB\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"e\n" +
+	"\vGroupChange\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
+	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x16\n" +
+	"\x06delete\x18\x04 \x01(\bR\x06deleteB*Z(muster/feature/blocking/state/blockingpbb\x06proto3"
 
 var (
 	file_feature_blocking_state_blockingpb_blocking_proto_rawDescOnce sync.Once
@@ -142,17 +678,30 @@ func file_feature_blocking_state_blockingpb_blocking_proto_rawDescGZIP() []byte 
 	return file_feature_blocking_state_blockingpb_blocking_proto_rawDescData
 }
 
-var file_feature_blocking_state_blockingpb_blocking_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_feature_blocking_state_blockingpb_blocking_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_feature_blocking_state_blockingpb_blocking_proto_goTypes = []any{
-	(*Change)(nil),   // 0: muster.feature.blocking.Change
-	(*CountRow)(nil), // 1: muster.feature.blocking.CountRow
+	(*Change)(nil),      // 0: muster.feature.blocking.Change
+	(*CountRow)(nil),    // 1: muster.feature.blocking.CountRow
+	(*Item)(nil),        // 2: muster.feature.blocking.Item
+	(*List)(nil),        // 3: muster.feature.blocking.List
+	(*PrivacyRow)(nil),  // 4: muster.feature.blocking.PrivacyRow
+	(*PutList)(nil),     // 5: muster.feature.blocking.PutList
+	(*SetDefault)(nil),  // 6: muster.feature.blocking.SetDefault
+	(*Party)(nil),       // 7: muster.feature.blocking.Party
+	(*Wall)(nil),        // 8: muster.feature.blocking.Wall
+	(*GroupChange)(nil), // 9: muster.feature.blocking.GroupChange
 }
 var file_feature_blocking_state_blockingpb_blocking_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	2, // 0: muster.feature.blocking.List.items:type_name -> muster.feature.blocking.Item
+	3, // 1: muster.feature.blocking.PrivacyRow.lists:type_name -> muster.feature.blocking.List
+	3, // 2: muster.feature.blocking.PutList.list:type_name -> muster.feature.blocking.List
+	7, // 3: muster.feature.blocking.Wall.side_a:type_name -> muster.feature.blocking.Party
+	7, // 4: muster.feature.blocking.Wall.side_b:type_name -> muster.feature.blocking.Party
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_feature_blocking_state_blockingpb_blocking_proto_init() }
@@ -166,7 +715,7 @@ func file_feature_blocking_state_blockingpb_blocking_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_blocking_state_blockingpb_blocking_proto_rawDesc), len(file_feature_blocking_state_blockingpb_blocking_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

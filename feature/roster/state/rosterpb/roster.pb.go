@@ -150,6 +150,7 @@ type Subscription struct {
 	Type          uint32                 `protobuf:"varint,3,opt,name=type,proto3" json:"type,omitempty"`       // 1 subscribe, 2 subscribed, 3 unsubscribe, 4 unsubscribed
 	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`  // the complete stanza, kept for later delivery
 	Blocked       bool                   `protobuf:"varint,5,opt,name=blocked,proto3" json:"blocked,omitempty"` // the recipient's blocking list refuses the sender
+	Approve       bool                   `protobuf:"varint,6,opt,name=approve,proto3" json:"approve,omitempty"` // the server approves a request in the recipient's name; since cluster version 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +216,13 @@ func (x *Subscription) GetPayload() []byte {
 func (x *Subscription) GetBlocked() bool {
 	if x != nil {
 		return x.Blocked
+	}
+	return false
+}
+
+func (x *Subscription) GetApprove() bool {
+	if x != nil {
+		return x.Approve
 	}
 	return false
 }
@@ -619,13 +627,14 @@ const file_feature_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\"6\n" +
 	"\x06Remove\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
-	"\acontact\x18\x02 \x01(\tR\acontact\"z\n" +
+	"\acontact\x18\x02 \x01(\tR\acontact\"\x94\x01\n" +
 	"\fSubscription\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\rR\x04type\x12\x18\n" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12\x18\n" +
-	"\ablocked\x18\x05 \x01(\bR\ablocked\"\xc2\x01\n" +
+	"\ablocked\x18\x05 \x01(\bR\ablocked\x12\x18\n" +
+	"\aapprove\x18\x06 \x01(\bR\aapprove\"\xc2\x01\n" +
 	"\aOutcome\x127\n" +
 	"\astanzas\x18\x01 \x03(\v2\x1d.muster.feature.roster.StanzaR\astanzas\x124\n" +
 	"\x06gained\x18\x02 \x03(\v2\x1c.muster.feature.roster.WatchR\x06gained\x120\n" +

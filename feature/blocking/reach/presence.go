@@ -1,0 +1,100 @@
+package reach
+
+import (
+	"slices"
+
+	"muster/feature/blocking/state"
+	roster "muster/feature/roster/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/hot"
+)
+
+// AutoApprove is the setting that replaces the approval of subscriptions among the cluster's users.
+var AutoApprove = config.Bool("presence.auto_approve", false, config.Cluster,
+	"Approve presence subscriptions between users of this cluster automatically, over XMPP and SIP. Blocking, privacy lists and ethical walls still apply.")
+
+// Subscription completes a subscription stanza's request with what the recipient's rules and the settings say.
+func Subscription(r *router.Router, q roster.Request) roster.Request {
+	rules := Load(r.State(), q.To)
+	q.Blocked = rules.Inbound(r, "", q.From, state.Other) != None
+	q.Approve = !q.Blocked && q.Type == roster.Subscribe && approves(r, q.To, q.From)
+	return q
+}
+
+func approves(r *router.Router, subject, watcher jid.JID) bool {
+	return r.Live().Bool(AutoApprove) && r.IsUser(watcher.Bare()) && r.IsUser(subject.Bare())
+}
+
+// Authorized reports whether a watcher may hold a subscription to a user: it is approved, by the user or
+// automatically, and not blocked. Walls and privacy lists suspend such a subscription without ending it.
+func Authorized(r *router.Router, subject, watcher jid.JID) bool {
+	if item, _ := roster.Get(r.State(), subject, watcher); !item.Sub.HasFrom() && !approves(r, subject, watcher) {
+		return false
+	}
+	return !state.Any(r.State(), subject) || !state.Blocked(state.Unconditional(r.State(), subject), watcher)
+}
+
+// MaySee reports whether a watcher may see all of a user's presence now. It covers the account's presence right,
+// subscriptions, automatic approval, blocking, privacy lists, invisibility and ethical walls. On false, show the user
+// as offline: an error would reveal invisibility.
+func MaySee(r *router.Router, subject, watcher jid.JID) bool {
+	if subject.Bare() == watcher.Bare() {
+		return true
+	}
+	if account, ok := user.Get(r.State(), subject.Bare().String()); !ok || !account.Presence || !Authorized(r, subject, watcher) {
+		return false
+	}
+	_, account := Visible(r, subject, watcher)
+	return account
+}
+
+// Visible returns those of a user's presence rows that walls and lists let a watcher see, and whether they let it see
+// the account's own presence: phones, calendar and overrides. It does not check the subscription. A zero watcher is a stranger.
+func Visible(r *router.Router, subject, watcher jid.JID) (rows []hot.Row, account bool) {
+	rules := Load(r.State(), subject)
+	return rules.Visible(r, r.Hot().Rows(subject.Bare()), watcher)
+}
+
+// Visible is the function of that name for given rules and rows, which must be all of the owner's.
+func (u *Rules) Visible(r *router.Router, all []hot.Row, watcher jid.JID) (rows []hot.Row, account bool) {
+	if watcher.Bare() == u.Owner {
+		return all, true
+	}
+	if r.Separated(u.Owner, watcher) || state.Blocked(u.Blocked, watcher) {
+		return nil, false
+	}
+	if u.Privacy == nil && !slices.ContainsFunc(all, func(row hot.Row) bool { return row.Tag() != "" }) {
+		return all, true
+	}
+	account = !u.hidesAccount(r, all, watcher)
+	for i := range all {
+		if row := &all[i]; row.Session == 0 && account || row.Session != 0 && !u.Behind(row) && !u.Hides(r, all, row, watcher) {
+			rows = append(rows, *row)
+		}
+	}
+	return rows, account
+}
+
+// Hides reports whether the privacy lists hide one of the owner's rows from a watcher.
+func (u *Rules) Hides(r *router.Router, all []hot.Row, row *hot.Row, watcher jid.JID) bool {
+	if row.Session == 0 {
+		return u.hidesAccount(r, all, watcher)
+	}
+	return u.ListDenies(r, ParseTag(row.Tag()).Active, watcher, state.PresenceOut)
+}
+
+// hidesAccount decides for presence that belongs to no session. One invisible session hides it: it would give the user away.
+func (u *Rules) hidesAccount(r *router.Router, all []hot.Row, watcher jid.JID) bool {
+	sessions := false
+	for i := range all {
+		if row := &all[i]; row.Session != 0 {
+			if sessions = true; u.Behind(row) && ParseTag(row.Tag()).Conceals || u.Hides(r, all, row, watcher) {
+				return true
+			}
+		}
+	}
+	return !sessions && u.ListDenies(r, 0, watcher, state.PresenceOut)
+}

@@ -1,0 +1,51 @@
+package composed
+
+import (
+	"muster/feature/blocking/reach"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/pidf"
+)
+
+// Composed presence as one watcher may see it, under walls, privacy lists and invisibility.
+
+// Shows reports whether a watcher may see all of a user's presence now: see reach.MaySee.
+func (f *Feature) Shows(u, watcher jid.JID) bool { return reach.MaySee(f.router, u, watcher) }
+
+// Authorized reports whether a watcher may hold a subscription to a user: see reach.Authorized.
+func (f *Feature) Authorized(u, watcher jid.JID) bool { return reach.Authorized(f.router, u, watcher) }
+
+// Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.
+// A zero watcher is a stranger.
+func (f *Feature) Concealed(u, watcher jid.JID) *pidf.Document {
+	rows, account := reach.Visible(f.router, u, watcher)
+	if account {
+		return nil
+	}
+	return f.document(u, f.inputsOf(u, rows, false))
+}
+
+func (f *Feature) rulesChanged(c fsm.Change) {
+	if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+		f.lookIfWatched(u)
+	}
+}
+
+func (f *Feature) lookIfWatched(u jid.JID) {
+	if f.router.Soft().Online(u) || f.isWanted(u) {
+		f.look(u)
+	}
+}
+
+// lookAtWatched follows a change that may affect any pair of users.
+func (f *Feature) lookAtWatched() {
+	go f.router.Guard("composed", func() {
+		user.Scan(f.router.State(), "", "", func(one user.User) bool {
+			if u, err := jid.Parse(one.Name); err == nil {
+				f.lookIfWatched(u)
+			}
+			return !f.stopped.Load()
+		})
+	})
+}

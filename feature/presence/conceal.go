@@ -1,0 +1,201 @@
+package presence
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/feature/blocking/reach"
+	"muster/feature/blocking/state"
+	"muster/fsm"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/hot"
+	"muster/router/stanza"
+)
+
+// Outbound presence of users whose privacy lists deny presence-out (XEP-0016 section 2.11, XEP-0126). Each node
+// remembers from whom a resource is hidden. After any change of rows, lists or roster it decides again and sends the
+// difference, so a watcher never learns of a session that it could not see.
+
+// concealment records from which watchers one resource is hidden.
+type concealment struct {
+	watchers *watcherSet // nil: hidden from all
+	hidden   []bool      // by index in watchers; nil: from none
+	withheld bool        // its presence arrived before the lists that govern it, and was sent to nobody
+	ended    time.Time   // zero while the resource is available
+}
+
+// status reports whether the resource is hidden from a watcher, and whether that watcher was subscribed at the time.
+func (c *concealment) status(watcher jid.JID) (hidden, known bool) {
+	if c.watchers == nil {
+		return true, true
+	}
+	i, ok := c.watchers.index(watcher)
+	return ok && c.hidden != nil && c.hidden[i], ok
+}
+
+type concealments struct {
+	mu      sync.Mutex // held while the difference is posted, which keeps it in order
+	all     map[jid.JID]map[string]*concealment
+	began   time.Time // older rows may have been loaded without a change
+	cleaned time.Time
+}
+
+// hides reports whether a resource is hidden from a watcher, or was when it ended.
+func (cs *concealments) hides(resource, watcher jid.JID) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c := cs.all[resource.Bare()][resource.Resource]
+	if c == nil {
+		return false
+	}
+	hidden, known := c.status(watcher)
+	return hidden || !known
+}
+
+func (cs *concealments) clean(now time.Time) {
+	if now.Sub(cs.cleaned) < hot.RecentFor {
+		return
+	}
+	cs.cleaned = now
+	maps.DeleteFunc(cs.all, func(_ jid.JID, resources map[string]*concealment) bool {
+		maps.DeleteFunc(resources, func(_ string, c *concealment) bool { return !c.ended.IsZero() && now.Sub(c.ended) > hot.RecentFor })
+		return len(resources) == 0
+	})
+}
+
+// onlyRetagged reports whether a row changed in nothing that clients see.
+func onlyRetagged(ch *hot.Change) bool {
+	return ch.Before != nil && ch.After != nil && ch.Before.Session == ch.After.Session &&
+		ch.Before.Tag() != ch.After.Tag() && bytes.Equal(ch.Before.Stanza(), ch.After.Stanza())
+}
+
+// conceal sends a subject's watchers what has changed for each of them. ch is the change of a row, or nil. It returns
+// false, and sends nothing, if no list hides the subject from anyone.
+func (f *Feature) conceal(subject jid.JID, circle *circle, ch *hot.Change, n *notice) bool {
+	rules := &circle.rules
+	if rules.Privacy == nil && (ch == nil || ch.Before.Tag() == "" && ch.After.Tag() == "") {
+		return false
+	}
+	cs, r := &f.concealed, f.reg.Router()
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	rows := r.Hot().Rows(subject)
+	hides := func(row hot.Row) bool {
+		tag := reach.ParseTag(row.Tag())
+		return tag.Conceals || rules.Behind(&row) || reach.Denies(rules.InForce(tag.Active), state.PresenceOut)
+	}
+	if cs.all[subject] == nil {
+		if !slices.ContainsFunc(rows, hides) && (ch == nil || ch.Before == nil || !hides(*ch.Before)) {
+			return false
+		}
+		cs.all[subject] = map[string]*concealment{}
+	}
+	resources := cs.all[subject]
+	for i := range rows {
+		row := &rows[i]
+		before, changed, recorded := row, false, resources[row.Resource]
+		if ch != nil && ch.Resource == row.Resource {
+			before, changed = ch.Before, !onlyRetagged(ch)
+		} else if (recorded == nil || !recorded.ended.IsZero()) && reach.ParseTag(row.Tag()).Conceals && !row.Since.Before(cs.began) {
+			continue // its own change comes next, with what was there before
+		}
+		resources[row.Resource] = f.concealRow(circle, rows, row, earlier(circle, recorded, before), changed)
+	}
+	if ch != nil && ch.After == nil {
+		was := earlier(circle, resources[ch.Resource], ch.Before)
+		was.ended, resources[ch.Resource] = time.Now(), was
+		for watcher := range circle.watchers.all() {
+			if hidden, _ := was.status(watcher); !hidden || !r.IsRemote(watcher) { // a local session drops what its client does not see
+				f.notify(watcher, n)
+			}
+		}
+	}
+	cs.clean(time.Now())
+	return true
+}
+
+// earlier returns what the watchers know of a row. Without a record, as after a restart, a row that may be hidden counts as hidden from all.
+func earlier(circle *circle, recorded *concealment, before *hot.Row) *concealment {
+	switch {
+	case before == nil:
+	case recorded != nil && recorded.ended.IsZero():
+		return recorded
+	case !reach.ParseTag(before.Tag()).Conceals:
+		return &concealment{watchers: &circle.watchers}
+	}
+	return &concealment{}
+}
+
+func (f *Feature) concealRow(circle *circle, rows []hot.Row, row *hot.Row, was *concealment, changed bool) *concealment {
+	changed = changed || was.withheld
+	if circle.rules.Behind(row) {
+		was.withheld = changed
+		return was
+	}
+	available, unavailable := newNotice(row.User, row.Resource, row, nil), newNotice(row.User, row.Resource, nil, nil)
+	available.rules, unavailable.rules = &circle.rules, &circle.rules
+	now, r := &concealment{watchers: &circle.watchers}, f.reg.Router()
+	for i := range circle.watchers.ends {
+		watcher := circle.watchers.at(i)
+		hide := circle.rules.Hides(r, rows, row, watcher)
+		if hide && now.hidden == nil {
+			now.hidden = make([]bool, len(circle.watchers.ends))
+		}
+		if hide {
+			now.hidden[i] = true
+		}
+		switch hidden, known := was.status(watcher); { // the subscription itself shows the row to a new watcher
+		case !hide && (changed || hidden):
+			f.notify(watcher, available)
+		case hide && known && !hidden:
+			f.notify(watcher, unavailable)
+		}
+	}
+	return now
+}
+
+// reconsider follows a change of the lists or the roster of a subject.
+func (f *Feature) reconsider(subject jid.JID) {
+	if f.reg.Router().Hot().Online(subject) {
+		f.audience.tell(subject, func(circle *circle) { f.conceal(subject, circle, nil, nil) })
+	}
+}
+
+func (f *Feature) privacyChanged(ch fsm.Change) {
+	if subject, err := jid.Parse(string(ch.Key)); err == nil {
+		f.audience.forget(subject)
+		f.reconsider(subject)
+	}
+}
+
+// contactsChanged applies group and subscription items to a changed roster.
+func (f *Feature) contactsChanged(owner jid.JID) {
+	if r := f.reg.Router(); r.Hot().Online(owner) && state.Any(r.State(), owner) {
+		f.reconsider(owner)
+		r.Active(owner, f.ApplyRules)
+	}
+}
+
+// noteInvisibility makes going invisible the user's last activity (XEP-0012), as logging out would.
+func (f *Feature) noteInvisibility(ch *hot.Change) {
+	if ch.After.Tag().IsUnseen() && ch.Before != nil && !ch.Before.Tag().IsUnseen() {
+		f.reg.Router().Hot().SetLastSeen(ch.User, time.Now(), "")
+	}
+}
+
+func unavailable(from, to jid.JID) *stanza.Packet {
+	return stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", from, to, nil)
+}
+
+// notify sends a notice to one watcher, if that is active on this node.
+func (f *Feature) notify(watcher jid.JID, n *notice) {
+	if r := f.reg.Router(); r.IsRemote(watcher) {
+		tellAbroad(r, watcher, n)
+	} else {
+		r.ActiveBackground(watcher, func(c *router.Ctx) { f.show(c, n) })
+	}
+}

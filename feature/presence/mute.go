@@ -1,0 +1,123 @@
+package presence
+
+import (
+	"muster/feature/blocking/reach"
+	"muster/feature/blocking/state"
+	rosterstate "muster/feature/roster/state"
+	"muster/fsm/cluster"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/hot"
+	"muster/router/stanza"
+)
+
+// Inbound presence that a privacy list (XEP-0016 section 2.10) or an ethical wall stops. Each session remembers these
+// contacts, and gets the difference when lists, roster or walls change. The subscriptions themselves stay.
+
+// muted is a set of contacts whose presence a session does not receive.
+type muted map[jid.JID]bool
+
+type mutedKey struct{}
+
+// mutedNow returns a session's muted contacts. roster is called only if there can be any.
+func mutedNow(c *router.Ctx, at *router.Attached, roster func() []rosterstate.Item) (all muted) {
+	r, rules, active := c.Router(), reach.Of(c), reach.TagOf(at).Active
+	if walls := r.Walls(); (walls == nil || !walls.Covers(c.User())) && !reach.Denies(rules.InForce(active), state.PresenceIn) {
+		return nil
+	}
+	all = muted{}
+	for _, item := range roster() {
+		if cause := rules.Check(r, active, item.Contact, state.PresenceIn); item.Sub.HasTo() && (cause == reach.Wall || cause == reach.List) {
+			all[item.Contact] = true
+		}
+	}
+	return all
+}
+
+func setMuted(at *router.Attached, now muted) (before muted) {
+	if before, _ = at.Data(mutedKey{}).(muted); before != nil || now != nil {
+		at.SetData(mutedKey{}, now)
+	}
+	return before
+}
+
+// ApplyRules updates the actor's sessions after a change of lists, roster or walls.
+func (f *Feature) ApplyRules(c *router.Ctx) {
+	for _, at := range c.Sessions() {
+		f.withdrawDirected(c, at)
+		if !at.Available() {
+			continue
+		}
+		now := mutedNow(c, at, func() []rosterstate.Item { return rosterstate.Items(c.State(), c.User()) })
+		before := setMuted(at, now)
+		for contact := range now {
+			if !before[contact] {
+				f.mute(c, at, contact)
+			}
+		}
+		for contact := range before {
+			if !now[contact] {
+				f.unmute(c, at, contact)
+			}
+		}
+	}
+}
+
+func (f *Feature) mute(c *router.Ctx, at *router.Attached, contact jid.JID) {
+	if c.Router().IsRemote(contact) { // its resources are not tracked, and a bare JID stands for all of them
+		c.Deliver(at, unavailable(contact, c.User()))
+		return
+	}
+	for _, row := range c.Router().Hot().Heads(contact) {
+		hide(c, at, contact, row.Resource)
+	}
+}
+
+func (f *Feature) unmute(c *router.Ctx, at *router.Attached, contact jid.JID) {
+	if item, _ := rosterstate.Get(c.State(), c.User(), contact); !item.Sub.HasTo() {
+		return
+	}
+	if c.Router().IsRemote(contact) {
+		c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", c.User(), contact, nil))
+	} else if rules, ok := f.audience.shows(contact, c.User()); ok {
+		introduce(c, at, rules, c.Router().Hot().Rows(contact))
+	}
+}
+
+// withdrawDirected sends unavailable to the recipients of directed presence that may no longer have it.
+func (f *Feature) withdrawDirected(c *router.Ctx, at *router.Attached) {
+	at.Marks(directedMark, func(key, _ string) {
+		to, err := jid.Parse(key[len(directedMark):])
+		if err == nil && reach.Of(c).Check(c.Router(), reach.TagOf(at).Active, to, state.PresenceOut) != reach.None {
+			_ = c.SetMark(at, key, "") // removing a mark cannot fail
+			at.SetData(directedKey{}, nil)
+			if !at.Available() || !f.watches(c, to) { // else it hears that as a watcher
+				c.Route(unavailable(at.JID, to))
+			}
+		}
+	})
+}
+
+// wallsChanged hides and shows presence across the walls that came and went.
+func (f *Feature) wallsChanged(before router.Walls) {
+	r := f.reg.Router()
+	now, affected := r.Walls(), map[jid.JID]bool{}
+	for _, n := range cluster.Nodes(r.State()) {
+		r.Hot().Each(n.ID, func(row hot.Row) bool {
+			if before != nil && before.Covers(row.User) || now != nil && now.Covers(row.User) {
+				affected[row.User] = true
+			}
+			return true
+		})
+	}
+	for subject := range affected {
+		r.ActiveBackground(subject, f.ApplyRules)
+		f.audience.tell(subject, func(circle *circle) {
+			for watcher := range circle.watchers.all() {
+				if was, is := before != nil && before.Separates(subject, watcher), r.Separated(subject, watcher); was != is && r.IsRemote(watcher) {
+					f.introduceAbroad(subject, watcher, was)
+				}
+			}
+		})
+	}
+}
