@@ -15,6 +15,8 @@ type Line struct {
 	NumberID    string
 	Number      string
 	Presence    bool // it tells of the person's presence
+	Primary     bool // the primary extension
+	NoCTI       bool // CTI control of the number is not allowed
 }
 
 // What lines are asked for by: those of some people, or on some devices, or with some numbers. Else it is all of them.
@@ -35,7 +37,7 @@ var joins = []struct {
 		map[string]string{ByPerson: "u.fkenduser", ByDevice: "d.pkid", ByNumber: "n.pkid"}, true},
 	{"u.fkenduser as person, d.pkid as deviceid, d.name as device, d.description as description",
 		"enduserdevicemap u, device d", "u.fkdevice = d.pkid", map[string]string{ByPerson: "u.fkenduser", ByDevice: "d.pkid"}, false},
-	{"u.fkenduser as person, n.pkid as numberid, n.dnorpattern as number",
+	{"u.fkenduser as person, n.pkid as numberid, n.dnorpattern as number, u.tkdnusage as dnusage, n.allowcticontrolflag as cti",
 		"endusernumplanmap u, numplan n", "u.fknumplan = n.pkid", map[string]string{ByPerson: "u.fkenduser", ByNumber: "n.pkid"}, false},
 }
 
@@ -46,6 +48,8 @@ type lineRow struct {
 	Description string `xml:"description"`
 	NumberID    string `xml:"numberid"`
 	Number      string `xml:"number"`
+	Usage       string `xml:"dnusage"` // 1: primary extension
+	CTI         string `xml:"cti"`
 }
 
 // named is how many UUIDs are in one query.
@@ -98,7 +102,8 @@ func (c *Client) lines(ctx context.Context, by, ids string, fn func([]Line) erro
 			page := make([]Line, len(answer.Rows))
 			for i, r := range answer.Rows {
 				page[i] = Line{Person: bare(r.Person), DeviceID: bare(r.DeviceID), Device: strings.TrimSpace(r.Device), Description: strings.TrimSpace(r.Description),
-					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Presence: j.presence}
+					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Presence: j.presence,
+					Primary: strings.TrimSpace(r.Usage) == "1", NoCTI: r.CTI != "" && !truth(r.CTI)}
 			}
 			if err := fn(page); err != nil {
 				return err
@@ -147,7 +152,7 @@ func (c *Client) LinesOf(ctx context.Context, uuid string) ([]Line, error) {
 		}
 	}
 	if n := strings.TrimSpace(answer.Extension); n != "" {
-		all = append(all, Line{Person: bare(uuid), Number: n})
+		all = append(all, Line{Person: bare(uuid), Number: n, Primary: true})
 	}
 	return all, nil
 }

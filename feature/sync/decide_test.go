@@ -294,7 +294,7 @@ func TestLinesOfSeveralCallManagers(t *testing.T) {
 	c := census{people: tr.people, read: map[string]bool{"": true, "berlin": true}, lines: map[string]map[string][]Line{"": {},
 		"berlin": {"alice": {{Device: "SEP01", Number: "2001", Presence: true}, {Device: "SEP01"}, {Number: "2001"}, {Device: "SEP02"}}}}}
 	changed := changedLines(tr.rig.M, "x.test", c, pl.chosen)
-	if len(changed) != 1 || fmt.Sprint(changed[0].Lines) != "[{SEP01  2001 true berlin} {SEP02   false berlin}]" {
+	if len(changed) != 1 || fmt.Sprint(changed[0].Lines) != "[{SEP01  2001 true berlin false false} {SEP02   false berlin false false}]" {
 		t.Fatalf("alice's lines are %+v", changed)
 	}
 	tr.rig.Must(state.LinesEntry(changed))
@@ -332,5 +332,12 @@ func TestNodesOfPeople(t *testing.T) {
 	}
 	if got := compare(tr.rig.M, "", at, []string{"n2"}, false, true); len(got.missing) != 1 || got.missing[0] != "n1" {
 		t.Errorf("the call manager knows no n1: %+v", got)
+	}
+}
+
+func TestPrimaryLineKeepsItsCTIFlag(t *testing.T) {
+	got := kept("", []Line{{Device: "SEP01", Number: "2001", Presence: true}, {Device: "SEP01", Number: "2002", Presence: true}, {Number: "2001", Primary: true, NoCTI: true}})
+	if len(got) != 2 || !got[0].Primary || !got[0].NoCTI || got[1].Primary || got[1].NoCTI {
+		t.Errorf("lines: %+v", got)
 	}
 }

@@ -21,6 +21,8 @@ type Line struct {
 	NumberID    string
 	Number      string
 	Presence    bool // it tells of the person's presence
+	Primary     bool // the primary extension
+	NoCTI       bool // CTI control of the number is not allowed
 }
 
 // What lines are asked for by: those of some people, or on some devices, or with some numbers.
@@ -158,14 +160,20 @@ func (f *follower) changeLines(ctx context.Context, src Source, b *book, people,
 // kept is what the cluster keeps of a person's lines: each number once on each device, and nothing by itself that stands there with the other.
 func kept(source string, all []Line) (out []state.Line) {
 	devices, numbers := map[string]bool{}, map[string]bool{}
+	var primary Line
 	for _, l := range all {
+		if l.Primary {
+			primary = l
+		}
 		if l.Presence {
 			devices[l.Device], numbers[l.Number] = true, true
 		}
 	}
 	for _, l := range all {
 		if l.Presence || l.Number == "" && !devices[l.Device] || l.Device == "" && !numbers[l.Number] {
-			out = append(out, state.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: source})
+			isPrimary := l.Number != "" && l.Number == primary.Number
+			out = append(out, state.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: source,
+				Primary: isPrimary, NoCTI: isPrimary && primary.NoCTI})
 		}
 	}
 	return out

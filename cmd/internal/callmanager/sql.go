@@ -207,7 +207,7 @@ func (p *Person) columns(ph *phone) map[string]map[string]string {
 		"enduser": {"pkid": p.uuid, "userid": p.userid, "firstname": p.first, "lastname": p.last, "displayname": p.first + " " + p.last, "mailid": p.mail, "department": p.department,
 			"telephonenumber": p.phone, "status": map[bool]string{true: "1", false: "0"}[p.active], "islocaluser": flag[p.home], "enablecups": flag[p.im]},
 		"device":                     {"pkid": ph.id, "name": ph.name, "description": ph.description, "tkmodel": "503"},
-		"numplan":                    {"pkid": ph.numberID, "dnorpattern": ph.number},
+		"numplan":                    {"pkid": ph.numberID, "dnorpattern": ph.number, "allowcticontrolflag": "t"},
 		"devicenumplanmap":           {"pkid": ph.id, "label": p.first, "display": ph.description, "numplanindex": "1", "fkdevice": ph.id, "fknumplan": ph.numberID},
 		"devicenumplanmapendusermap": {"fkenduser": p.uuid, "fkdevicenumplanmap": ph.id},
 		"enduserdevicemap":           {"fkenduser": p.uuid, "fkdevice": ph.id},

@@ -28,6 +28,8 @@ type Line struct {
 	Number      string // "" for a device without a line of the user's
 	Presence    bool   // the call manager says that it tells of the user's presence
 	Source      string // call manager; "": that of the settings
+	Primary     bool   // the user's primary extension
+	NoCTI       bool   // CUCM does not allow CTI control of the primary extension
 }
 
 // Holder is a user with all lines.
@@ -42,7 +44,7 @@ func LinesEntry(holders []Holder) *log.Entry {
 	for _, h := range holders {
 		row := &syncpb.Holder{Address: h.Address}
 		for _, l := range h.Lines {
-			row.Lines = append(row.Lines, &syncpb.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: l.Source})
+			row.Lines = append(row.Lines, &syncpb.Line{Device: fsm.Text(l.Device), Description: fsm.Text(l.Description), Number: fsm.Text(l.Number), Presence: l.Presence, Source: l.Source, Primary: l.Primary, NoCti: l.NoCTI})
 		}
 		body.Holders = append(body.Holders, row)
 	}
@@ -62,7 +64,7 @@ func decodeLines(b []byte) (all []Line) {
 	var row syncpb.Holder
 	fsm.Decode(lines, b, &row)
 	for _, l := range row.Lines {
-		all = append(all, Line{l.Device, l.Description, l.Number, l.Presence, l.Source})
+		all = append(all, Line{l.Device, l.Description, l.Number, l.Presence, l.Source, l.Primary, l.NoCti})
 	}
 	return all
 }

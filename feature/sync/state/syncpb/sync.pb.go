@@ -623,11 +623,13 @@ func (x *Holder) GetLines() []*Line {
 
 type Line struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`           // its name; empty: a number without a device
-	Description   string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"` // of the device
-	Number        string                 `protobuf:"bytes,3,opt,name=number,proto3" json:"number,omitempty"`           // empty: a device without a line of the user's
-	Presence      bool                   `protobuf:"varint,4,opt,name=presence,proto3" json:"presence,omitempty"`      // the call manager says that it tells of the user's presence
-	Source        string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`           // call manager; empty: that of the settings
+	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`             // its name; empty: a number without a device
+	Description   string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`   // of the device
+	Number        string                 `protobuf:"bytes,3,opt,name=number,proto3" json:"number,omitempty"`             // empty: a device without a line of the user's
+	Presence      bool                   `protobuf:"varint,4,opt,name=presence,proto3" json:"presence,omitempty"`        // the call manager says that it tells of the user's presence
+	Source        string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`             // call manager; empty: that of the settings
+	Primary       bool                   `protobuf:"varint,6,opt,name=primary,proto3" json:"primary,omitempty"`          // the user's primary extension
+	NoCti         bool                   `protobuf:"varint,7,opt,name=no_cti,json=noCti,proto3" json:"no_cti,omitempty"` // CUCM does not allow CTI control of the primary extension
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +697,20 @@ func (x *Line) GetSource() string {
 		return x.Source
 	}
 	return ""
+}
+
+func (x *Line) GetPrimary() bool {
+	if x != nil {
+		return x.Primary
+	}
+	return false
+}
+
+func (x *Line) GetNoCti() bool {
+	if x != nil {
+		return x.NoCti
+	}
+	return false
 }
 
 // Manager is a further call manager.
@@ -1317,13 +1333,15 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\aholders\x18\x01 \x03(\v2\x1b.muster.feature.sync.HolderR\aholders\"S\n" +
 	"\x06Holder\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12/\n" +
-	"\x05lines\x18\x02 \x03(\v2\x19.muster.feature.sync.LineR\x05lines\"\x8c\x01\n" +
+	"\x05lines\x18\x02 \x03(\v2\x19.muster.feature.sync.LineR\x05lines\"\xbd\x01\n" +
 	"\x04Line\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\tR\x06number\x12\x1a\n" +
 	"\bpresence\x18\x04 \x01(\bR\bpresence\x12\x16\n" +
-	"\x06source\x18\x05 \x01(\tR\x06source\"m\n" +
+	"\x06source\x18\x05 \x01(\tR\x06source\x12\x18\n" +
+	"\aprimary\x18\x06 \x01(\bR\aprimary\x12\x15\n" +
+	"\x06no_cti\x18\a \x01(\bR\x05noCti\"m\n" +
 	"\aManager\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aservers\x18\x02 \x01(\tR\aservers\x12\x12\n" +
