@@ -13,6 +13,7 @@ import (
 
 	files "muster/feature/files/state"
 	pubsub "muster/feature/pubsub/state"
+	pws "muster/feature/pws/state"
 	reports "muster/feature/reports/state"
 	"muster/internal/backupfile"
 	"muster/internal/jid"
@@ -99,6 +100,12 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	withReport := write(func() *log.Entry {
 		return reports.PutEntry(reports.Report{Reporter: jid.MustParse(alice), Reported: jid.MustParse(bob), Reason: "urn:xmpp:reporting:spam", Text: "sells pills"})
 	})
+	crm, sales := object{"application": "crm"}, object{"profile": "Sales", "cti": []string{"cucm1.x.test"}}
+	ofSales, salesAlice, onlyAlice := object{"profile": "Sales"}, object{"profile": "Sales", "users": []string{alice}}, object{"users": []string{alice}}
+	withSales, unassigned := first("profile.create", sales), first("profile.unassign", onlyAlice)
+	crmLoggedIn := both(both(first("application.delete", crm), write(func() *log.Entry { return pws.CreateApplicationEntry("crm", "", pws.HashPassword(testSecret)) })), write(func() *log.Entry {
+		return pws.LoginEntry(&pws.Session{Application: "crm", Id: make([]byte, pws.SessionIDSize)}, pws.HashPassword(testSecret), true)
+	}))
 	saveReport := func() string { return r.must("report.make", object{"kind": "overview", "keep": true})["id"].(string) }
 	canCheck := both(first("backup.passphrase", passphrase), func(*accessCase) {
 		r.await("the last check to end", has("backup.list", nil, fmt.Sprintf("%q", backupfile.Running), false))
@@ -124,6 +131,18 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"alarm.list":   {{cli: "alarm list", web: "GET alarms"}},
 		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
 		"alarm.test":   {{prepare: func(*accessCase) { r.set("notify.webhook", webhook.URL); alarmed.Store(false) }, effect: alarmed.Load}},
+
+		"application.create":   {{in: crm, prepare: first("application.delete", crm)}},
+		"application.delete":   {{in: crm, prepare: first("application.create", crm)}},
+		"application.logout":   {{in: crm, prepare: crmLoggedIn}},
+		"application.password": {{in: crm, prepare: first("application.create", crm)}},
+		"jabber.user":          {{in: ofAlice}},
+		"profile.assign":       {{in: salesAlice, prepare: both(withSales, unassigned)}},
+		"profile.create":       {{in: sales, prepare: both(unassigned, first("profile.delete", ofSales))}},
+		"profile.delete":       {{in: ofSales, prepare: both(withSales, unassigned)}},
+		"profile.set":          {{in: sales, prepare: both(withSales, first("profile.set", object{"profile": "Sales", "cti": []string{"none"}}))}},
+		"profile.show":         {{in: ofSales, prepare: withSales, shows: "Sales"}},
+		"profile.unassign":     {{in: onlyAlice, prepare: both(withSales, first("profile.assign", salesAlice))}},
 
 		"assign.mode":      {{in: object{"mode": "balanced"}, cli: "assign mode balanced", web: "POST groups/mode?mode=balanced", prepare: first("assign.mode", object{"mode": "manual"})}},
 		"assign.rebalance": {{cli: "assign rebalance", web: "POST rebalance", noop: true, unstable: "cluster.info"}},

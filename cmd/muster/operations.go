@@ -43,6 +43,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 
 // groupHelp describes the command groups that consist only of declared operations.
 var groupHelp = map[string]string{
+	"application": "Manage the application users of the Presence Web Service.",
 	"audit":       "Read the audit log.",
 	"calendar":    "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",
 	"calls":       "Manage the TURN secret for audio and video calls.",
@@ -52,6 +53,9 @@ var groupHelp = map[string]string{
 	"federation":  "Show and test XMPP federation (s2s).",
 	"file":        "Manage uploaded files and file storage.",
 	"integration": "Show the status of outside systems, and manage the outbound proxy.",
+	"jabber":      "Check what Cisco Jabber receives at login.",
+	"profile":     "Manage local service profiles for Cisco Jabber.",
+	"pws":         "Show the sessions, subscriptions and endpoints of the Presence Web Service.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
 	"presence":    "Show, explain and override composed presence.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",

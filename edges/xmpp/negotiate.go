@@ -187,7 +187,7 @@ func (st *stream) sessionFeatures(b []byte) []byte {
 func (st *stream) loginFeatures(b []byte) []byte {
 	p := st.peer()
 	b = append(b, `<mechanisms xmlns='`+stanza.NSSASL+`'>`...)
-	b = append(appendMechanisms(b, st.mechanisms(p)), "</mechanisms>"...)
+	b = append(st.appendJabberLogin(appendMechanisms(b, st.mechanisms(p))), "</mechanisms>"...)
 	b = st.authenticationFeature(b, p)
 	if len(p.Kinds) > 0 {
 		b = append(b, `<sasl-channel-binding xmlns='`+stanza.NSSASLCB+`'>`...)

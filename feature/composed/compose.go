@@ -146,6 +146,9 @@ func compose(inputs []Input, order, endpoints string) Presence {
 func (in *Input) String() string {
 	switch in.Kind {
 	case Override:
+		if in.Name != "" {
+			return "the override of " + in.Name
+		}
 		return "an administrator"
 	case Calendar:
 		return "the calendar"

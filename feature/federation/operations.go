@@ -251,7 +251,11 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 			domains = append(domains, domain)
 		}
 	}
-	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()))}
+	var more []srvService
+	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
+		more = []srvService{{"_cuplogin", "https"}}
+	}
+	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()), more...)}
 	uploads, _, _ := config.Effective(f.r.State(), "files.enabled", 0)
 	uploadURL, _, _ := config.Effective(f.r.State(), "files.address", 0)
 	for _, domain := range domains {
@@ -265,14 +269,17 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 	return out, nil
 }
 
+// srvService is the name of an SRV record, with the listener that it points to.
+type srvService struct{ name, listener string }
+
 // records returns the lines for the zones of domains; clients: whether a domain has people. A node that is known by a number
 // gets a name below the first domain, since a service record needs one.
-func records(domains []string, clients func(domain string) bool, nodes []cluster.Node) []Record {
-	services := []struct{ name, listener string }{{"_xmpp-client", "client"}, {"_xmpps-client", "client-tls"}, {"_xmpp-server", "server"}, {"_xmpps-server", "server-tls"}}
+func records(domains []string, clients func(domain string) bool, nodes []cluster.Node, more ...srvService) []Record {
+	services := []srvService{{"_xmpp-client", "client"}, {"_xmpps-client", "client-tls"}, {"_xmpp-server", "server"}, {"_xmpps-server", "server-tls"}}
 	out, names := []Record{}, []Record{}
 	for _, domain := range domains {
-		for _, s := range services {
-			if strings.HasSuffix(s.name, "-client") && !clients(domain) {
+		for _, s := range slices.Concat(services, more) {
+			if !strings.HasSuffix(s.name, "-server") && !clients(domain) {
 				continue
 			}
 			for _, n := range nodes {

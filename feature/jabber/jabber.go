@@ -1,14 +1,37 @@
-// Package jabber registers the replicated state of its service. cmd/internal/modules lists it.
+// Package jabber serves what Cisco Jabber asks the EPAS SOAP service for after its login: configuration from the user's
+// service profile, roster contacts and non-presence contacts. It also manages local service profiles.
+//
+// Callers: the web services edge, which authenticates every request. Invariants: roster changes pass through the same
+// filters as those of an XMPP client; no service account password is handed to clients.
 package jabber
 
 import (
+	"context"
+	"time"
+
 	"muster/feature/jabber/state"
 	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/phrase"
+	"muster/internal/soap"
+	"muster/monitor"
 	"muster/router"
 )
 
+var setDefaultProfile = config.String("jabber.default_profile", "", nil, config.Cluster,
+	"Local service profile for users who have neither a local assignment nor a profile from CUCM. Empty: such users get no UC services.")
+
+var alarmProfileMissing = monitor.DeclareAlarm("jabber-profile-missing", monitor.Warning,
+	"`jabber.default_profile` names a service profile that does not exist, so users without another profile get no UC services.",
+	"Create the profile with `muster profile create`, or correct the setting.")
+
+var textProfileMissing = phrase.New("alarm.jabber-profile-missing",
+	"the default service profile %s does not exist, so users without another profile get no UC services; create it or correct jabber.default_profile")
+
 // Feature implements router.Feature.
-type Feature struct{}
+type Feature struct{ router *router.Router }
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
@@ -20,4 +43,48 @@ func (*Feature) Name() string { return "jabber" }
 func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
-func (*Feature) Setup(*router.Registry) error { return nil }
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
+	reg.OnAsk(askSpend, f.spend)
+	return nil
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	r := f.router.State()
+	if name := setDefaultProfile.Get(r, 0); name != "" && state.GetProfile(r, name) == nil {
+		return []monitor.Alarm{{Name: alarmProfileMissing, Severity: monitor.Warning, Reason: textProfileMissing.Text(name)}}
+	}
+	return nil
+}
+
+// Answer returns the children of the response to a user's EPAS request. remote is the client's network address.
+// Faults: NotSupported for an unknown request, BadRequest for a malformed one, others if it failed.
+func (f *Feature) Answer(ctx context.Context, u jid.JID, remote string, req *soap.Element) ([]*soap.Element, error) {
+	switch req.Name {
+	case "get-all-config":
+		return f.allConfig(u, req), nil
+	case "add-contact", "modify-contact", "delete-contact":
+		return []*soap.Element{soap.New("success")}, f.changeRoster(ctx, u, remote, req)
+	case "add-non-presence-aware-contact", "modify-non-presence-aware-contact", "delete-non-presence-aware-contact":
+		return f.changeDirectory(ctx, u, req)
+	}
+	for _, s := range sections {
+		if req.Name == "get-"+s.name {
+			return s.content(f, u), nil
+		}
+	}
+	return nil, fault.New(fault.NotSupported, "jabber.request", u.String(), "unknown operation")
+}
+
+// Logout invalidates a signed session key on all nodes.
+func (f *Feature) Logout(ctx context.Context, session []byte, expires time.Time) error {
+	return f.router.Propose(ctx, state.LogoutEntry(session, expires))
+}
+
+// LoggedOut reports whether a signed session key was invalidated.
+func (f *Feature) LoggedOut(session []byte, expires time.Time) bool {
+	return state.LoggedOut(f.router.State(), session, expires)
+}
+
+func badRequest(text string) error { return fault.New(fault.BadRequest, "jabber.request", "", text) }

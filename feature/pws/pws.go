@@ -1,17 +1,43 @@
-// Package pws registers the replicated state of its service. cmd/internal/modules lists it.
+// Package pws implements the Presence Web Service: application users, their sessions, presence queries and
+// publications, and subscriptions with HTTP callbacks.
+//
+// Callers: the web services edge, which authenticates every request. Invariants: an application sees of a contact only what
+// its logged-in user may see; sessions, endpoints and subscriptions are in the control log, so every node serves them;
+// callbacks go only to allowed networks and carry no presence. Errors for applications are *pwsapi.Error.
 package pws
 
 import (
+	"context"
+	"time"
+
+	"muster/feature/composed"
 	"muster/feature/pws/state"
 	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/pwsapi"
+	"muster/log"
 	"muster/router"
 )
 
+var setLifetime = config.Duration("pws.session_lifetime", 30*24*time.Hour, time.Hour, 366*24*time.Hour, config.Cluster,
+	"Lifetime of an application's session, counted from its login. Its user sessions, endpoints and subscriptions end with it.")
+
 // Feature implements router.Feature.
-type Feature struct{}
+type Feature struct {
+	router    *router.Router
+	presence  *composed.Feature
+	notifier  *notifier
+	callbacks *callbacks
+}
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New(presence *composed.Feature) *Feature {
+	f := &Feature{presence: presence}
+	f.notifier, f.callbacks = newNotifier(f), &callbacks{f: f, endpoints: map[uint32]*destination{}}
+	return f
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "pws" }
@@ -20,4 +46,46 @@ func (*Feature) Name() string { return "pws" }
 func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
-func (*Feature) Setup(*router.Registry) error { return nil }
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
+	n := f.notifier
+	f.presence.Watch(n.contactChanged, n.watched)
+	f.presence.WatchContacts(n.contactChanged)
+	reg.Watch(config.SettingTable, func(fsm.Change) { n.reload() })
+	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key)) })
+	reg.Watch(state.SessionTable, f.sessionChanged)
+	reg.OnRevoke(f.revoked)
+	reg.OnReload(n.reload)
+	reg.OnRehome(n.reload)
+	reg.OnAsk(askRead, n.read)
+	reg.OnAskNode(askFailures, f.callbacks.localFailures)
+	reg.Once(router.Job{Name: "pws-expiry", Run: f.expire})
+	return nil
+}
+
+// Notify sends the callbacks of the users whose home this node is, while enabled reports true, until ctx ends.
+func (f *Feature) Notify(ctx context.Context, enabled func() bool) { f.notifier.run(ctx, enabled) }
+
+// propose commits an entry and translates the handler's faults.
+func (f *Feature) propose(ctx context.Context, e *log.Entry, codes map[fault.Code]pwsapi.Code) (uint32, error) {
+	results, err := f.router.Proposer().Propose(ctx, e)
+	if err != nil {
+		return 0, err
+	}
+	err = results[0].Err
+	if code, ok := codes[fault.CodeOf(err)]; ok {
+		err = code.Err(fault.Public(err))
+	} else if fault.Is(err, fault.Unauthorized) {
+		err = pwsapi.BadSessionKey.Err(fault.Public(err))
+	}
+	return state.ResultID(results[0].Value), err
+}
+
+func userName(u jid.JID) string {
+	if u.IsZero() {
+		return ""
+	}
+	return u.String()
+}
+
+func expired(unix int64) bool { return unix <= time.Now().Unix() }

@@ -55,7 +55,8 @@ type Service struct {
 	rejected  recent // likewise for failures
 	partial   partialAccounts
 	unlimited netlist.Matcher
-	completes chan struct{} // semaphore: one verifier upgrade at a time
+	oneTime   sasl.OneTimePasswords // nil: none are issued
+	completes chan struct{}         // semaphore: one verifier upgrade at a time
 
 	alarmed sync.Mutex
 	alarms  map[string]bool // raised; guarded by alarmed
@@ -76,7 +77,7 @@ func New(o Options) *Service {
 	}
 	s.sasl = sasl.NewAuthenticator(sasl.Options{
 		Directory: o.Accounts, Elsewhere: o.Elsewhere, Guard: s.Guard(Password), FakeKey: o.Key, Iterations: o.Iterations,
-		Workers: runtime.GOMAXPROCS(0), Complete: s.completePassword,
+		Workers: runtime.GOMAXPROCS(0), Complete: s.completePassword, OneTime: s,
 	})
 	return s
 }

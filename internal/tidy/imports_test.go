@@ -19,7 +19,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -43,6 +43,10 @@ feature/composed -> feature/roster/state: phones of contacts may watch
 feature/composed -> feature/blocking/state: phones of blocked contacts may not
 feature/composed -> feature/sync/state: a line's presence is that of who has it
 feature/composed -> feature/directory/state: people of a shared group are contacts
+feature/jabber -> feature/sync/state: service profiles and primary lines come from CUCM
+feature/jabber -> feature/phones/state: a line may be set locally
+feature/jabber -> feature/roster/state: the SOAP service lists and changes the roster
+feature/pws -> feature/composed: applications read and set the composed presence
 feature/phones -> feature/sync/state: lines that the call manager reports
 feature/disco -> feature/roster/state: an account answers its subscribers
 feature/disco -> feature/blocking/state: an account does not answer blocked contacts

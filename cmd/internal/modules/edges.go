@@ -5,6 +5,7 @@ import (
 	"muster/edges/bytestreams"
 	"muster/edges/calendar"
 	"muster/edges/http/files"
+	"muster/edges/http/webservices"
 	"muster/edges/server"
 	"muster/edges/sip"
 )
@@ -19,5 +20,6 @@ func Edges() []edges.Edge {
 		bytestreams.Edge(),
 		server.ComponentEdge(),
 		calendar.Edge(),
+		webservices.Edge(),
 	}
 }

@@ -82,7 +82,7 @@ func Features(release string) []router.Feature {
 		endpoints.New(presences),
 		phones.New(),
 		jabber.New(),
-		pws.New(),
+		pws.New(presences),
 		messages,
 		carbons.New(),
 		private.New(marks),

@@ -110,6 +110,9 @@ var restoredViews = map[string]restoredView{
 	"rooms":            {"rooms.rooms rooms.counts rooms.affiliations rooms.users rooms.nicks", viaOperation("room.show", `{"room":"`+labRoom+`"}`), "bob@x.test"},
 	"node room names":  {"", (*lab).nodeRoomService, "conference"},
 	"file list":        {"files.owned files.usages", only(`"(id|name|size|bytes|owner)": ?[^,]*`, viaOperation("file.list", `{"user":"lea@x.test"}`)), "contract.txt"},
+	"service profiles": {"jabber.profiles jabber.assignments", viaOperation("jabber.user", `{"user":"lea@x.test"}`), "cucm1.x.test"},
+	"Jabber contacts":  {"jabber.contacts jabber.logouts", func(l *lab) string { return l.epas(l.jabberKey("lea", ""), "<get-non-presence-aware-contacts/>") }, "Taxi"},
+	"PWS":              {"pws.applications pws.sessions pws.endpoints pws.subscriptions", viaOperation("pws.subscriptions", "{}"), "lea@x.test"},
 	"file log":         {"files.trail", only(`contract.txt`, viaOperation("file.log", "{}")), "contract.txt"},
 	"roles":            {"roles.roles", viaOperation("role.list", "{}"), "carol@x.test"},
 	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
@@ -166,6 +169,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test d
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
+	edges/http/webservices/keys.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
 	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go
@@ -298,6 +302,8 @@ func (l *lab) fill() map[string]func() bool {
 		{"role.set", `{"user":"carol@x.test","role":"reader"}`},
 		{"report.make", `{"kind":"overview","keep":true}`},
 		{"calendar.person", `{"user":"carol@x.test","calendar":"on","mailbox":"c.jones@corp.test"}`},
+		{"profile.create", `{"profile":"Sales","cti":["cucm1.x.test"]}`},
+		{"profile.assign", `{"profile":"Sales","users":["lea@x.test"]}`},
 		{"phone.line", `{"user":"lea@x.test","number":"8001"}`},
 	} {
 		l.admin("POST", "/operations/"+call[0], call[1])
@@ -309,13 +315,17 @@ func (l *lab) fill() map[string]func() bool {
 
 	probes := map[string]func() bool{}
 	for _, kind := range grantKinds {
-		if slices.Contains([]string{"FAST token", "console session", "API token", "API token created with a token"}, kind.name) {
+		if slices.Contains([]string{"FAST token", "Jabber session key", "PWS subscription", "console session", "API token", "API token created with a token"}, kind.name) {
 			probes[kind.name] = kind.obtain(l)
 		}
 	}
 	for name, content := range map[string]string{"contract.txt": "signed", "empty.txt": "", "large.bin": strings.Repeat("0123456789", 20_000)} {
 		probes["the download URL of "+name] = l.serves(l.upload(name, content), content)
 	}
+	key := l.jabberKey("lea", `force="true"`)
+	l.epas(key, "<add-non-presence-aware-contact><contact><display-name>Taxi</display-name></contact></add-non-presence-aware-contact>")
+	l.epas(key, "<logout/>")
+	probes["the Jabber logout"] = func() bool { return strings.Contains(l.epas(key, "<get-user-config/>"), "not valid") }
 	ended := l.cookie()
 	l.https("POST", "/console/logout", "", "Cookie", ended)
 	probes["the logout"] = func() bool { return !l.gets("/console/users", "Cookie", ended)() }

@@ -56,6 +56,8 @@ var grantKinds = []grantKind{
 			`<put url=['"]https://[^/]+(.*?)['"]`)
 		return func() bool { return l.https("PUT", path, "x").StatusCode < 300 }
 	}},
+	{"Jabber session key", "login", (*lab).jabberSession},
+	{"PWS subscription", "login", (*lab).pwsSubscription},
 	{"console session", "role", func(l *lab) func() bool { return l.gets("/console/users", "Cookie", l.cookie()) }},
 	{"console event stream", "role", func(l *lab) func() bool { return l.follows("/console/live", "Cookie", l.cookie()) }},
 	{"API token", "token", func(l *lab) func() bool { return l.gets("/api/domains", "Authorization", l.token("plain")) }},

@@ -88,6 +88,23 @@ var integrations = []integration{
 		forms: []string{"features/sip", "do/sip."},
 	},
 	{
+		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
+		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.default_profile", "jabber.min_versions"}}},
+		status:   "profile.list",
+		tasks:    []string{"profile.create", "jabber.user", "jabber.check", "federation.dns"},
+		forms:    []string{"features/jabber", "do/jabber."},
+	},
+	{
+		name: "pws", area: "pws", switches: []string{"pws.enabled"}, alarms: []string{"pws-"},
+		sections: []section{
+			{"pwsaccess", []string{"pws.enabled", "pws.request_rate"}},
+			{"callbacks", []string{"pws.callback_networks", "pws.callback_authorities"}},
+		},
+		status: "pws.status",
+		tasks:  []string{"application.list", "pws.sessions", "pws.subscriptions"},
+		forms:  []string{"features/pws", "do/pws."},
+	},
+	{
 		name: "calendars", area: "calendar", switches: []string{"calendar.kind"}, alarms: []string{"calendar"},
 		sections: []section{
 			{"connection", []string{"calendar.kind", "calendar.servers", "calendar.certificate", "calendar.user", "secret.calendar", "calendar.mailbox"}},

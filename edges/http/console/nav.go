@@ -31,6 +31,7 @@ var navigation = []navSection{
 		{"import.title", "import", "user.create", nil},
 		{"importrosters.title", "rosters/import", "roster.import", nil},
 		{"feature.user", "migration", "user.import", []string{"features/user", "do/user."}},
+		{"feature.profile", "features/profile", "profile.list", []string{"do/profile."}},
 		{"feature.pubsub", "features/pubsub", "pubsub.list", []string{"do/pubsub."}},
 	}},
 	{"messaging", "chat", []navEntry{
@@ -49,6 +50,7 @@ var navigation = []navSection{
 	{"security", "key", []navEntry{
 		{"nav.certificates", "certificates", "certs.list", nil},
 		{"feature.token", "tokens", "token.list", []string{"features/token", "do/token."}},
+		{"feature.application", "features/application", "application.list", []string{"do/application."}},
 		{"nav.logins", "logins", "login.list", nil},
 		{"nav.audit", "audit", "audit.list", []string{"do/audit."}},
 	}},

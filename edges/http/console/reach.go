@@ -45,6 +45,9 @@ func (q *request) networkFindings(p *picture) []finding {
 	}
 	for _, domain := range config.Domains(q.c.o.State) {
 		looks = append(looks, func() finding { return q.nameFinding(ctx, p, domain) })
+		if q.jabberEnabled() && !isTrial(domain) {
+			looks = append(looks, func() finding { return q.jabberNameFinding(ctx, domain) })
+		}
 	}
 	all := make([]finding, len(looks))
 	var done sync.WaitGroup

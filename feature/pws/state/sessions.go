@@ -75,7 +75,7 @@ func login(tx *fsm.Tx, e *log.Entry) error {
 		}
 		endSession(tx, s.Application, s.User)
 	}
-	tx.Save(SessionTable, fsm.Key(s.User, s.Application), &Session{Application: s.Application, User: s.User, Id: s.Id, Created: tx.Time().Unix()})
+	tx.Save(SessionTable, fsm.Key(s.User, s.Application), &Session{Application: s.Application, User: s.User, Id: s.Id, Created: tx.Time().Unix(), Index: tx.Index()})
 	return nil
 }
 

@@ -9,11 +9,12 @@ import (
 
 // mechanism is one SASL mechanism. To add one, add a row to mechanisms and write its handlers.
 type mechanism struct {
-	name    string
-	binding string     // required channel binding type; "": none
-	fast    bool       // uses a FAST token (XEP-0484): advertised separately and exempt from lockout
-	hash    scram.Hash // selects the password verifier
-	steps   []handler  // one for each client message
+	name     string
+	binding  string     // required channel binding type; "": none
+	fast     bool       // uses a FAST token (XEP-0484): advertised separately and exempt from lockout
+	optional bool       // advertised by the caller, if it is enabled
+	hash     scram.Hash // selects the password verifier
+	steps    []handler  // one for each client message
 }
 
 // handler processes one client message. The last one ends with Exchange.proved or a failure.
@@ -39,6 +40,7 @@ var mechanisms = []mechanism{
 	{name: "HT-SHA-256-EXPR", binding: "tls-exporter", fast: true, steps: tokenSteps},
 	{name: "HT-SHA-256-ENDP", binding: "tls-server-end-point", fast: true, steps: tokenSteps},
 	{name: "HT-SHA-256-NONE", fast: true, steps: tokenSteps},
+	{name: OneTimeMechanism, optional: true, steps: oneTimeSteps},
 }
 
 func mechanismNamed(name string) (mechanism, bool) {
@@ -59,7 +61,7 @@ func TokenMechanisms(p Peer) []string { return offered(p, true) }
 func offered(p Peer, fast bool) []string {
 	names := make([]string, 0, len(mechanisms))
 	for _, m := range mechanisms {
-		if m.fast == fast && p.binds(m.binding) {
+		if m.fast == fast && !m.optional && p.binds(m.binding) {
 			names = append(names, m.name)
 		}
 	}

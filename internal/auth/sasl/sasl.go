@@ -109,6 +109,7 @@ type Options struct {
 	FakeKey    []byte                // of the cluster: salts of users that do not exist derive from it
 	Iterations func(user string) int // of the password that a user who does not exist seems to have
 	Workers    int                   // passwords that are hashed at once; 0 means one
+	OneTime    OneTimePasswords      // nil: no OneTimeMechanism
 	Tokens     Tokens                // nil: no mechanism that uses a token
 
 	// Complete hears of verifiers that an earlier release or another server made, with what they lacked, once their password is known. nil: nobody does.

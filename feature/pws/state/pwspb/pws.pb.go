@@ -168,6 +168,7 @@ type Session struct {
 	Id               []byte                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	Created          int64                  `protobuf:"varint,4,opt,name=created,proto3" json:"created,omitempty"`
 	LastSubscription uint32                 `protobuf:"varint,5,opt,name=last_subscription,json=lastSubscription,proto3" json:"last_subscription,omitempty"` // only in an application's own session
+	Index            uint64                 `protobuf:"varint,6,opt,name=index,proto3" json:"index,omitempty"`                                               // of the login in the log
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -233,6 +234,13 @@ func (x *Session) GetCreated() int64 {
 func (x *Session) GetLastSubscription() uint32 {
 	if x != nil {
 		return x.LastSubscription
+	}
+	return 0
+}
+
+func (x *Session) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
 	}
 	return 0
 }
@@ -660,13 +668,14 @@ const file_feature_pws_state_pwspb_pws_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12#\n" +
 	"\rpassword_hash\x18\x03 \x01(\fR\fpasswordHash\x12\x16\n" +
-	"\x06create\x18\x04 \x01(\bR\x06create\"\x96\x01\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\"\xac\x01\n" +
 	"\aSession\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\fR\x02id\x12\x18\n" +
 	"\acreated\x18\x04 \x01(\x03R\acreated\x12+\n" +
-	"\x11last_subscription\x18\x05 \x01(\rR\x10lastSubscription\"j\n" +
+	"\x11last_subscription\x18\x05 \x01(\rR\x10lastSubscription\x12\x14\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"j\n" +
 	"\x05Login\x125\n" +
 	"\asession\x18\x01 \x01(\v2\x1b.muster.feature.pws.SessionR\asession\x12\x14\n" +
 	"\x05proof\x18\x02 \x01(\fR\x05proof\x12\x14\n" +

@@ -1,0 +1,178 @@
+package webservices
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/auth"
+	"muster/internal/auth/history"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/pwsapi"
+)
+
+var setMinVersions = config.String("jabber.min_versions", "", checkMinVersions, config.Cluster,
+	"Minimum client version by client type, such as CUPC=12.8,*=11. The type * applies to all other types. Empty: every version may log in.").List(config.Commas)
+
+func checkMinVersions(text string) error {
+	for rule := range strings.SplitSeq(text, ",") {
+		typ, version, _ := strings.Cut(strings.TrimSpace(rule), "=")
+		if text != "" && (typ == "" || version == "" || strings.Trim(version, "0123456789.") != "" || slices.Contains(strings.Split(version, "."), "")) {
+			return errors.New("must be client types with minimum versions, such as CUPC=12.8,*=11")
+		}
+	}
+	return nil
+}
+
+// minVersion returns the minimum version for a client type; "" if there is none.
+func minVersion(rules, clientType string) (minimum string) {
+	for rule := range strings.SplitSeq(rules, ",") {
+		switch typ, version, _ := strings.Cut(strings.TrimSpace(rule), "="); {
+		case strings.EqualFold(typ, clientType):
+			return version
+		case typ == "*":
+			minimum = version
+		}
+	}
+	return minimum
+}
+
+// olderThan compares versions by their numbers: 12.10(1) is 12.10.1, and missing numbers are 0.
+func olderThan(version, minimum string) bool {
+	numbers := func(text string) (all [6]int) {
+		for i, field := range strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' }) {
+			if i < len(all) {
+				all[i], _ = strconv.Atoi(field) // too large: the largest int
+			}
+		}
+		return all
+	}
+	have, need := numbers(version), numbers(minimum)
+	return slices.Compare(have[:], need[:]) < 0
+}
+
+func remoteIP(r *http.Request) netip.Addr {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address is never locked out
+	return from.Addr()
+}
+
+func visit(r *http.Request, name, client, mechanism string) history.Visit {
+	v := history.Visit{At: time.Now(), User: name, Client: client, Mechanism: mechanism}
+	if ip := remoteIP(r); ip.IsValid() {
+		v.Address = auth.CountedAddress(ip).String()
+	}
+	return v
+}
+
+// resolve returns the JID for a login name: a JID of an IM domain, or a user ID, which may contain characters that a JID
+// escapes. A user ID belongs to the first domain that has such a user. The zero JID means that no user can have the name.
+func (s *service) resolve(name string) (first jid.JID) {
+	name = strings.TrimSpace(name)
+	domains := config.Domains(s.State)
+	if at := strings.LastIndexByte(name, '@'); at >= 0 {
+		if d, err := jid.New("", name[at+1:], ""); err == nil && slices.Contains(domains, d.Domain) {
+			name, domains = name[:at], []string{d.Domain}
+		}
+	}
+	for _, domain := range domains {
+		u, err := jid.New(name, domain, "")
+		if err != nil {
+			u, err = jid.New(jid.Escape(name), domain, "")
+		}
+		if err != nil || u.Local == "" {
+			break
+		}
+		if user.Exists(s.State, u.String()) {
+			return u
+		}
+		first = cmp.Or(first, u)
+	}
+	return first
+}
+
+// checkUser verifies a user's password, local or LDAP, and returns the account as it was when the password was checked.
+func (s *service) checkUser(r *http.Request, u jid.JID, password, client string) (user.User, error) {
+	for range 3 {
+		index := s.State.Index()
+		if _, err := s.Auth.CheckPassword(r.Context(), u.Domain, u.Local, password, remoteIP(r), client); err != nil {
+			return user.User{}, err
+		}
+		if account, ok := user.Get(s.State, u.String()); ok && account.Revision <= index {
+			return account, nil
+		}
+	}
+	return user.User{}, fault.New(fault.Unavailable, "jabber.login", u.String(), "the account is being changed: try again")
+}
+
+// applicationPrefix marks application users in lockouts and in the login history.
+const applicationPrefix = "application:"
+
+// loginApplication applies lockout to an application's password and opens its session.
+func (s *service) loginApplication(r *http.Request, name, password, client string, force bool) (pwsapi.Session, error) {
+	name = strings.ToLower(strings.ToValidUTF8(name[:min(len(name), 65)], ""))
+	err := s.Auth.Admit(auth.Attempt{Credential: auth.ApplicationPassword, Account: applicationPrefix + name, From: remoteIP(r),
+		Client: client, Mechanism: "password", Secret: password, Err: s.pws.CheckApplication(name, password)})
+	switch {
+	case fault.Is(err, fault.Overloaded):
+		return pwsapi.Session{}, pwsapi.RateLimited.Err(fault.Public(err))
+	case err != nil:
+		return pwsapi.Session{}, pwsapi.BadPassword.Err("wrong application user name or password")
+	}
+	return s.pws.LoginApplication(r.Context(), name, password, force)
+}
+
+// loginOnBehalf opens a user's session with an application's session key.
+func (s *service) loginOnBehalf(r *http.Request, key, name string, force bool) (pwsapi.Session, error) {
+	app, err := s.admit(key)
+	u := s.resolve(name)
+	switch {
+	case err != nil:
+		return pwsapi.Session{}, err
+	case !app.User.IsZero():
+		return pwsapi.Session{}, pwsapi.OnlyApplications.Err("only an application user can log in other users")
+	case u.IsZero() || !user.Exists(s.State, u.String()):
+		return pwsapi.Session{}, pwsapi.BadUser.Err("the user does not exist or is disabled")
+	}
+	session, err := s.pws.LoginUser(r.Context(), app.Session, u, force)
+	if err == nil {
+		s.Auth.RecordLogin(visit(r, u.String(), applicationPrefix+app.Application, "on-behalf"))
+	}
+	return session, err
+}
+
+// nodesFor returns the primary and backup node of a user. For an application they are this node and another one that is up.
+// Either may be the zero Node.
+func (s *service) nodesFor(u jid.JID) (primary, backup cluster.Node) {
+	if home, ok := s.Router.HomeOf(u); ok && !u.IsZero() {
+		primary, _ = cluster.NodeByID(s.State, home.Node)
+		backup, _ = cluster.NodeByID(s.State, home.Backup)
+		return primary, backup
+	}
+	primary, _ = cluster.NodeByID(s.State, s.ID)
+	for _, n := range cluster.Nodes(s.State) {
+		if n.ID != s.ID && n.Up && !n.Witness && (backup.ID == 0 || n.Group == primary.Group) {
+			backup = n
+		}
+	}
+	return primary, backup
+}
+
+// hostPort returns where a node's first configured listener of those named is reached.
+func hostPort(n cluster.Node, listeners ...string) (host, port string) {
+	for _, l := range listeners {
+		if host, port, err := net.SplitHostPort(n.Addrs[l]); err == nil {
+			return host, port
+		}
+	}
+	return "", ""
+}

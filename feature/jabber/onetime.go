@@ -1,0 +1,58 @@
+package jabber
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/hot"
+)
+
+// A one-time password is signed, so issuing it writes nothing. The user's home node decides which use is the first and
+// records it in the soft state, which every node holds, so that the backup node knows it after a failover.
+const (
+	askSpend    = "jabber.spend"
+	spentPrefix = "otp/"
+	maxSpent    = 100 // unexpired used passwords of one user
+)
+
+type spending struct {
+	ID      string    `json:"id"`
+	Expires time.Time `json:"expires"`
+	Attempt string    `json:"attempt"` // tells a repeated RPC from a second use
+}
+
+// Spend marks a verified one-time password as used. Faults: Unauthorized if it already was, Overloaded, and those of Router.Ask.
+func (f *Feature) Spend(ctx context.Context, u jid.JID, id []byte, expires time.Time) error {
+	body, err := json.Marshal(spending{hex.EncodeToString(id), expires, rand.Text()})
+	if err == nil {
+		_, err = f.router.Ask(ctx, u, askSpend, body)
+	}
+	return err
+}
+
+// clockSkew is how long a used password is remembered beyond its expiry, for nodes whose clocks are behind.
+const clockSkew = 30 * time.Second
+
+func (f *Feature) spend(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	var s spending
+	err := json.Unmarshal(body, &s)
+	store, u := f.router.Soft(), c.User()
+	switch row, used := store.Row(u, spentPrefix+s.ID); {
+	case err != nil, used && string(row.Presence) == s.Attempt:
+	case used:
+		err = fault.New(fault.Unauthorized, askSpend, u.String(), "the one-time password was already used")
+	case time.Now().After(s.Expires.Add(clockSkew / 2)):
+		err = fault.New(fault.Unauthorized, askSpend, u.String(), "the one-time password has expired")
+	case len(store.RowsOf(u, spentPrefix)) >= maxSpent:
+		err = fault.New(fault.Overloaded, askSpend, u.String(), "too many logins of this account: try again in a minute")
+	default:
+		_, err = store.Put(hot.Row{User: u, Resource: spentPrefix + s.ID, Since: s.Expires.Add(clockSkew), Lingers: true, Presence: []byte(s.Attempt)})
+	}
+	reply(nil, err)
+}

@@ -1,0 +1,304 @@
+package jabber
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"muster/feature/jabber/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("profile.list", operation.Reader, "List the local service profiles. For those from CUCM, see muster sync config.", f.listProfiles),
+		operation.New("profile.show", operation.Reader, "Show the servers of a local service profile.", f.showProfile),
+		operation.Change("profile.create", operation.Administrator, "Create a local service profile for Cisco Jabber.", f.createProfile),
+		operation.Change("profile.set", operation.Administrator, "Change a local service profile. Omitted fields stay unchanged; the value none clears a field.", f.setProfile),
+		operation.Change("profile.delete", operation.Administrator, "Delete a local service profile that is not in use.", f.deleteProfile),
+		operation.Change("profile.assign", operation.Administrator, "Assign a local service profile to users. It takes precedence over their profile in CUCM.", f.assign),
+		operation.Change("profile.unassign", operation.Administrator, "Remove users' local service profile assignments.", f.unassign),
+		operation.New("jabber.user", operation.HelpDesk, "Show the service profile and primary line that Cisco Jabber receives for a user.", f.showUser),
+		operation.New("jabber.check", operation.HelpDesk, "List users who cannot control a desk phone: no CTI server in the service profile, or no CTI-enabled primary line.", f.check),
+	}
+}
+
+// Nothing is the input of operations without fields.
+type Nothing struct{}
+
+// ProfileName names a local service profile.
+type ProfileName struct {
+	Profile string `json:"profile" arg:"" help:"Name of the service profile."`
+}
+
+// ProfileFields is the input of profile.create and profile.set.
+type ProfileFields struct {
+	Profile        string   `json:"profile" arg:"" help:"Name of the service profile."`
+	Description    string   `json:"description" help:"Description of the service profile."`
+	CTI            []string `json:"cti" help:"CTI servers for desk phone control, primary first: up to three of [tls://]HOST[:PORT]."`
+	Softphone      []string `json:"softphone" help:"CCMCIP servers from which softphones get their devices, primary first: up to three of HOST[:PORT]."`
+	Voicemail      []string `json:"voicemail" help:"Voicemail servers, primary first: up to three of [http://]HOST[:PORT]."`
+	VoicemailPilot string   `json:"voicemail_pilot" help:"Number that users dial to reach voicemail."`
+	Conferencing   []string `json:"conferencing" help:"Conferencing servers, primary first: up to three of [http://]HOST[:PORT]."`
+	Directory      []string `json:"directory" help:"LDAP servers for contact search, primary first: up to three of [ldaps://]HOST[:PORT]."`
+	SearchBases    string   `json:"search_bases" help:"LDAP search bases: up to three DNs, separated by semicolons."`
+}
+
+// none clears a field in profile.set.
+const none = "none"
+
+func (in *ProfileFields) applyTo(p *state.Profile) error {
+	text := func(old, given string) string {
+		if given == none {
+			return ""
+		}
+		return cmp.Or(fsm.Text(strings.TrimSpace(given)), old)
+	}
+	p.Description, p.VoicemailPilot = text(p.Description, in.Description), text(p.VoicemailPilot, in.VoicemailPilot)
+	bases := text(strings.Join(p.SearchBases, ";"), in.SearchBases)
+	p.SearchBases = nil
+	for base := range strings.SplitSeq(bases, ";") {
+		if base = strings.TrimSpace(base); base != "" {
+			p.SearchBases = append(p.SearchBases, base)
+		}
+	}
+	if len(p.SearchBases) > maxSearchBases {
+		return fault.New(fault.TooLarge, "profile.set", p.Name, "a service profile has at most three search bases")
+	}
+	var servers []*state.Server
+	for i, given := range [][]string{in.CTI, in.Softphone, in.Voicemail, in.Conferencing, in.Directory} {
+		t := serviceTypes[i]
+		switch {
+		case len(given) > maxServers:
+			return fault.New(fault.TooLarge, "profile.set", p.Name, "a service profile has at most three "+t.name+" servers")
+		case len(given) == 0:
+			servers = append(servers, serversOf(p, t.name)...)
+		case !slices.Equal(given, []string{none}):
+			for _, address := range given {
+				s, err := parseServer(t, strings.TrimSpace(address))
+				if err != nil {
+					return err
+				}
+				servers = append(servers, s)
+			}
+		}
+	}
+	p.Servers = servers
+	return nil
+}
+
+// Profile is a service profile.
+type Profile struct {
+	Profile        string   `json:"profile"`
+	Description    string   `json:"description"`
+	VoicemailPilot string   `json:"voicemail_pilot"`
+	SearchBases    string   `json:"search_bases"`
+	Servers        []Server `json:"uc_services"`
+}
+
+// Server is a UC service. Those of one type are in order of priority.
+type Server struct {
+	Type     string `json:"type"`
+	Host     string `json:"host"`
+	Port     int    `json:"port"`
+	Protocol string `json:"protocol"`
+}
+
+func describe(p *state.Profile) *Profile {
+	out := &Profile{p.GetName(), p.GetDescription(), p.GetVoicemailPilot(), strings.Join(p.GetSearchBases(), "; "), []Server{}}
+	for _, s := range p.GetServers() {
+		out.Servers = append(out.Servers, Server{s.Type, s.Host, int(s.Port), s.Protocol})
+	}
+	return out
+}
+
+func (f *Feature) createProfile(ctx context.Context, in *ProfileFields) (*Profile, error) {
+	return f.writeProfile(ctx, &state.Profile{Name: fsm.Text(strings.TrimSpace(in.Profile))}, in, true)
+}
+
+func (f *Feature) setProfile(ctx context.Context, in *ProfileFields) (*Profile, error) {
+	p := state.GetProfile(f.router.State(), in.Profile)
+	if p == nil {
+		return nil, state.NoProfile(in.Profile)
+	}
+	return f.writeProfile(ctx, p, in, false)
+}
+
+func (f *Feature) writeProfile(ctx context.Context, p *state.Profile, in *ProfileFields, create bool) (*Profile, error) {
+	if err := in.applyTo(p); err != nil {
+		return nil, err
+	}
+	return describe(p), f.router.Propose(ctx, state.ProfileEntry(p, create))
+}
+
+func (f *Feature) showProfile(_ context.Context, in *ProfileName) (*Profile, error) {
+	p := state.GetProfile(f.router.State(), in.Profile)
+	if p == nil {
+		return nil, state.NoProfile(in.Profile)
+	}
+	return describe(p), nil
+}
+
+func (f *Feature) deleteProfile(ctx context.Context, in *ProfileName) (*ProfileName, error) {
+	if in.Profile == setDefaultProfile.Get(f.router.State(), 0) {
+		return nil, fault.New(fault.Conflict, "profile.delete", in.Profile, in.Profile+" is the default service profile; change jabber.default_profile first")
+	}
+	return in, f.router.Propose(ctx, state.DeleteProfileEntry(in.Profile))
+}
+
+// ProfileList is the result of profile.list.
+type ProfileList struct {
+	Profiles []ProfileLine `json:"profiles"`
+}
+
+// ProfileLine is a local service profile in a list.
+type ProfileLine struct {
+	Profile     string `json:"profile"`
+	Default     bool   `json:"is_default"`
+	Users       int    `json:"users"` // to whom it is assigned
+	Description string `json:"description"`
+}
+
+func (f *Feature) listProfiles(context.Context, *Nothing) (*ProfileList, error) {
+	r := f.router.State()
+	out, counts, standard := &ProfileList{[]ProfileLine{}}, state.AssignedCounts(r), setDefaultProfile.Get(r, 0)
+	for _, p := range state.Profiles(r) {
+		out.Profiles = append(out.Profiles, ProfileLine{p.Name, p.Name == standard, counts[p.Name], p.Description})
+	}
+	return out, nil
+}
+
+// Assignment is the input of profile.assign.
+type Assignment struct {
+	Profile string   `json:"profile" arg:"" help:"Name of the service profile."`
+	Users   []string `json:"users" arg:"" help:"JIDs of the users."`
+}
+
+// Users is the input of profile.unassign.
+type Users struct {
+	Users []string `json:"users" arg:"" help:"JIDs of the users."`
+}
+
+func (f *Feature) assign(ctx context.Context, in *Assignment) (*Assignment, error) {
+	if in.Profile == "" {
+		return nil, state.NoProfile(in.Profile)
+	}
+	return in, f.writeAssignments(ctx, in.Profile, in.Users)
+}
+
+func (f *Feature) unassign(ctx context.Context, in *Users) (*Users, error) {
+	return in, f.writeAssignments(ctx, "", in.Users)
+}
+
+func (f *Feature) writeAssignments(ctx context.Context, profile string, users []string) error {
+	names := make([]string, len(users))
+	for i, text := range users {
+		u, err := f.user(text)
+		if err != nil {
+			return err
+		}
+		names[i] = u.String()
+	}
+	for part := range slices.Chunk(names, state.MaxAssigned) {
+		if err := f.router.Propose(ctx, state.AssignEntry(profile, part...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// user resolves a JID, or a name without a domain if the cluster has only one.
+func (f *Feature) user(text string) (jid.JID, error) {
+	if domains := f.router.IMDomains(); len(domains) == 1 && !strings.Contains(text, "@") {
+		text += "@" + domains[0]
+	}
+	u, err := jid.Parse(text)
+	if err == nil && !user.Exists(f.router.State(), u.Bare().String()) {
+		err = fault.New(fault.NotFound, "profile", text, "there is no user "+text)
+	}
+	return u.Bare(), err
+}
+
+// OfUser is the input of jabber.user.
+type OfUser struct {
+	User string `json:"user" arg:"" account:"" help:"JID of the user."`
+}
+
+// UserServices is the result of jabber.user.
+type UserServices struct {
+	Profile     string   `json:"profile"`
+	Source      string   `json:"source"` // assigned, cucm, cucm-default or default
+	PrimaryLine string   `json:"primary_line"`
+	Problem     string   `json:"problem"` // why desk phone control cannot work
+	Servers     []Server `json:"uc_services"`
+}
+
+func (f *Feature) showUser(_ context.Context, in *OfUser) (*UserServices, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+	r := f.router.State()
+	p, source := profileOf(r, u.String())
+	if p == nil {
+		source = ""
+	}
+	line, _ := primaryLine(r, u)
+	return &UserServices{p.GetName(), source, line, ctiProblem(r, u, p), describe(p).Servers}, nil
+}
+
+// ctiProblem says why a user cannot control a desk phone; "" if the configuration allows it.
+func ctiProblem(r fsm.Reader, u jid.JID, p *state.Profile) string {
+	switch line, cti := primaryLine(r, u); {
+	case p == nil:
+		return "no service profile"
+	case len(serversOf(p, typeCTI)) == 0:
+		return "no CTI server in the service profile"
+	case line == "":
+		return "no primary line"
+	case !cti:
+		return "CTI control of the primary line is not allowed"
+	}
+	return ""
+}
+
+// maxListed bounds the users in the result of jabber.check.
+const maxListed = 1000
+
+// CTIProblems is the result of jabber.check.
+type CTIProblems struct {
+	Count int          `json:"count"`
+	Users []CTIProblem `json:"users"`
+	More  bool         `json:"more"`
+}
+
+// CTIProblem is a user who cannot control a desk phone.
+type CTIProblem struct {
+	User    string `json:"user"`
+	Profile string `json:"profile"`
+	Problem string `json:"problem"`
+}
+
+// check leaves out users without any profile: they use chat only.
+func (f *Feature) check(ctx context.Context, _ *Nothing) (*CTIProblems, error) {
+	r, out := f.router.State(), &CTIProblems{Users: []CTIProblem{}}
+	user.Scan(r, "", "", func(account user.User) bool {
+		u, err := jid.Parse(account.Name)
+		if p, _ := profileOf(r, account.Name); err == nil && p != nil && account.Active() {
+			if problem := ctiProblem(r, u, p); problem != "" {
+				if out.Count++; out.Count <= maxListed {
+					out.Users = append(out.Users, CTIProblem{account.Name, p.Name, problem})
+				}
+			}
+		}
+		return ctx.Err() == nil
+	})
+	out.More = out.Count > maxListed
+	return out, ctx.Err()
+}

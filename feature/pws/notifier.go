@@ -1,0 +1,229 @@
+package pws
+
+import (
+	"context"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/feature/pws/state"
+	"muster/fsm"
+	"muster/internal/jid"
+	"muster/router"
+)
+
+const (
+	askRead = "pws.read"
+	// homeInterval is how often the notifier looks for users whose home node changed without a node failing, as in a fallback.
+	homeInterval = 2 * time.Second
+)
+
+// notifier decides when to call back. The home node of a subscription's user serves it, from memory: a node that takes it over
+// treats all its contacts as changed, so a failover repeats a notification but never loses one.
+type notifier struct {
+	f    *Feature
+	wake chan struct{}
+
+	mu            sync.Mutex
+	users         map[string]jid.JID // of all subscriptions of the cluster, by key
+	watches       map[string]*watch  // those that this node serves
+	byContact     map[jid.JID]map[*watch]bool
+	dirtyKeys     map[string]bool
+	dirtyContacts map[jid.JID]bool
+	dirtyAll      bool
+	running       bool
+}
+
+// watch is a subscription that this node serves. Its fields are guarded by notifier.mu.
+type watch struct {
+	key     string
+	user    jid.JID
+	seen    map[jid.JID]uint64 // fingerprints by contact; 0: not yet evaluated
+	changed map[jid.JID]bool   // since the last read
+	cancel  context.CancelFunc // ends the callback; not nil from a change until the next read
+}
+
+func newNotifier(f *Feature) *notifier {
+	return &notifier{f: f, wake: make(chan struct{}, 1), users: map[string]jid.JID{}, watches: map[string]*watch{},
+		byContact: map[jid.JID]map[*watch]bool{}, dirtyKeys: map[string]bool{}, dirtyContacts: map[jid.JID]bool{}}
+}
+
+// note records work for run. It never waits for more than the lock.
+func (n *notifier) note(mark func() bool) {
+	n.mu.Lock()
+	due := n.running && mark()
+	n.mu.Unlock()
+	if due {
+		select {
+		case n.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (n *notifier) watched(contact jid.JID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.byContact[contact] != nil
+}
+
+func (n *notifier) contactChanged(contact jid.JID) {
+	n.note(func() bool {
+		if n.byContact[contact] != nil {
+			n.dirtyContacts[contact] = true
+		}
+		return n.dirtyContacts[contact]
+	})
+}
+
+func (n *notifier) subscriptionChanged(key string) {
+	n.note(func() bool { n.dirtyKeys[key] = true; return true })
+}
+
+func (n *notifier) reload() { n.note(func() bool { n.dirtyAll = true; return true }) }
+
+func (n *notifier) run(ctx context.Context, enabled func() bool) {
+	n.mu.Lock()
+	n.running, n.dirtyAll = true, true
+	n.mu.Unlock()
+	tick := time.NewTicker(homeInterval)
+	defer tick.Stop()
+	serves := func(u jid.JID) bool {
+		home, ok := n.f.router.HomeOf(u)
+		isolated, _ := n.f.router.Isolated()
+		return ok && home.Node == n.f.router.Node() && !isolated && enabled()
+	}
+	for ctx.Err() == nil {
+		n.f.router.Guard("pws notifier", func() { n.step(ctx, serves) })
+		select {
+		case <-ctx.Done():
+		case <-n.wake:
+		case <-tick.C:
+			n.checkHomes(serves)
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.running = false
+	for key := range n.watches {
+		n.setContacts(key, jid.JID{}, nil)
+	}
+}
+
+func (n *notifier) checkHomes(serves func(jid.JID) bool) {
+	for key, u := range n.users { // only this goroutine writes users and watches
+		if serves(u) != (n.watches[key] != nil) {
+			n.subscriptionChanged(key)
+		}
+	}
+}
+
+func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
+	n.mu.Lock()
+	keys, contacts, all := n.dirtyKeys, n.dirtyContacts, n.dirtyAll
+	n.dirtyKeys, n.dirtyContacts, n.dirtyAll = map[string]bool{}, map[jid.JID]bool{}, false
+	n.mu.Unlock()
+	if all {
+		for key := range n.users {
+			keys[key] = true
+		}
+		for _, key := range fsm.Keys(n.f.router.State(), state.SubscriptionTable, nil) {
+			keys[string(key)] = true
+		}
+	}
+	for key := range keys {
+		n.load(ctx, key, serves)
+	}
+	for contact := range contacts {
+		for _, w := range slices.Collect(maps.Keys(n.byContact[contact])) {
+			n.evaluate(ctx, w, contact)
+		}
+	}
+}
+
+// load starts, updates or stops serving a subscription.
+func (n *notifier) load(ctx context.Context, key string, serves func(jid.JID) bool) {
+	row := state.GetSubscription(n.f.router.State(), key)
+	u, err := jid.Parse(row.GetUser())
+	var contacts []jid.JID
+	if err != nil {
+		delete(n.users, key)
+	} else if n.users[key] = u; serves(u) {
+		contacts = contactsOf(row)
+	}
+	n.mu.Lock()
+	w := n.setContacts(key, u, contacts)
+	n.mu.Unlock()
+	n.evaluate(ctx, w, contacts...)
+}
+
+// setContacts keeps watches and byContact in step. Without contacts it deletes the watch. The caller holds mu.
+func (n *notifier) setContacts(key string, u jid.JID, contacts []jid.JID) *watch {
+	w := n.watches[key]
+	if w == nil {
+		w = &watch{key: key, user: u, changed: map[jid.JID]bool{}}
+	}
+	seen := make(map[jid.JID]uint64, len(contacts))
+	for _, c := range contacts {
+		if seen[c] = w.seen[c]; n.byContact[c] == nil {
+			n.byContact[c] = map[*watch]bool{}
+		}
+		n.byContact[c][w] = true
+	}
+	for c := range w.seen {
+		if _, stays := seen[c]; !stays {
+			delete(w.changed, c)
+			if delete(n.byContact[c], w); len(n.byContact[c]) == 0 {
+				delete(n.byContact, c)
+			}
+		}
+	}
+	if w.seen, n.watches[key] = seen, w; len(contacts) == 0 {
+		delete(n.watches, key)
+		w.stopCallback()
+	}
+	return w
+}
+
+func (w *watch) stopCallback() {
+	if w.cancel != nil {
+		w.cancel()
+		w.cancel = nil
+	}
+}
+
+// evaluate calls back if what the user may see of the contacts has changed and no notification is waiting to be read.
+func (n *notifier) evaluate(ctx context.Context, w *watch, contacts ...jid.JID) {
+	prints := make([]uint64, len(contacts))
+	for i, contact := range contacts {
+		prints[i] = fingerprint(n.f.Presence(w.user, contact))
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i, contact := range contacts {
+		if w.seen[contact] != prints[i] {
+			w.seen[contact], w.changed[contact] = prints[i], true
+		}
+	}
+	if len(w.changed) > 0 && w.cancel == nil {
+		ctx, w.cancel = context.WithCancel(ctx)
+		go n.f.router.Guard("pws callback", func() { n.f.callbacks.deliver(ctx, w.key) })
+	}
+}
+
+// read answers with a hash and the fingerprint of each changed contact, and allows the next callback.
+func (n *notifier) read(_ *router.Ctx, key []byte, reply func([]byte, error)) {
+	var answer []byte
+	n.mu.Lock()
+	if w := n.watches[string(key)]; w != nil {
+		for contact := range w.changed {
+			answer = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(answer, contactHash(contact)), w.seen[contact])
+		}
+		clear(w.changed)
+		w.stopCallback()
+	}
+	n.mu.Unlock()
+	reply(answer, nil)
+}

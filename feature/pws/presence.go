@@ -1,0 +1,123 @@
+package pws
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"time"
+
+	"muster/feature/composed"
+	"muster/feature/pws/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/pidf"
+	"muster/internal/pwsapi"
+	"muster/router"
+)
+
+var basicOf = map[composed.State]string{
+	composed.Available: pwsapi.Available, composed.DoNotDisturb: pwsapi.DND, composed.Away: pwsapi.Away, composed.Offline: pwsapi.Unavailable,
+	composed.OnThePhone: pwsapi.Busy, composed.InAMeeting: pwsapi.Busy, composed.Busy: pwsapi.Busy,
+}
+
+// stateOf stores BUSY and VACATION as AWAY, as Cisco IM and Presence does.
+var stateOf = map[string]composed.State{
+	pwsapi.Available: composed.Available, pwsapi.DND: composed.DoNotDisturb, pwsapi.Unavailable: composed.Offline,
+	pwsapi.Away: composed.Away, pwsapi.Busy: composed.Away, pwsapi.Vacation: composed.Away,
+}
+
+// Presence returns a contact's presence as a user may see it, by the rules for SIP watchers. A contact who has not
+// authorized the user looks like one who does not exist; one who is invisible looks offline.
+func (f *Feature) Presence(watcher, contact jid.JID) pwsapi.Presence {
+	if account, _ := user.Get(f.router.State(), contact.String()); !account.Presence || contact != watcher && (!f.presence.Authorized(contact, watcher) || f.router.Separated(contact, watcher)) {
+		return pwsapi.Presence{Contact: contact, Basic: pwsapi.Unknown, Rich: &pidf.Document{Entity: "sip:" + contact.String(), Activities: []string{"unknown"}}}
+	}
+	d := f.presence.Concealed(contact, watcher)
+	if d == nil {
+		d = f.presence.Document(contact)
+	}
+	return pwsapi.Presence{Contact: contact, Basic: basicOf[composed.StateShown(d)], Rich: d}
+}
+
+// fingerprint is equal on all nodes for equal presence. It ignores timestamps.
+func fingerprint(p pwsapi.Presence) uint64 {
+	h := fnv.New64a()
+	fmt.Fprint(h, p.Basic, p.Rich.Activities, p.Rich.Note)
+	for _, t := range p.Rich.Tuples {
+		fmt.Fprint(h, t.ID, t.Open, t.Activities)
+	}
+	return h.Sum64()
+}
+
+// sourceName names a session's publication among the user's presence sources.
+func sourceName(application string) string { return "pws:" + cmp.Or(application, "(user)") }
+
+// SetPresence publishes presence for a session's user. It replaces the previous publication of the same application.
+func (f *Feature) SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Publication) error {
+	now, known := stateOf[p.Basic]
+	note := ""
+	if p.Rich != nil {
+		now, note = composed.Summarize(p.Rich)
+	}
+	account, _ := user.Get(f.router.State(), s.User.String())
+	switch {
+	case p.Rich == nil && !known:
+		return pwsapi.BadPresence.Err("the presence must be AVAILABLE, BUSY, DND, AWAY, VACATION or UNAVAILABLE")
+	case now == composed.Available && p.Override:
+		return pwsapi.AvailableOverride.Err("AVAILABLE cannot be set with override")
+	case now == composed.DoNotDisturb && !p.Override:
+		return pwsapi.DNDWithoutOverride.Err("DND can be set only with override")
+	case !account.Presence:
+		return pwsapi.BadUser.Err("presence is disabled for this user")
+	}
+	publish, name := f.presence.Say, sourceName(s.Application)
+	if p.Override {
+		publish = f.presence.Override
+	}
+	if now == composed.Offline {
+		return f.presence.Unsay(ctx, s.User, name)
+	}
+	if err := publish(ctx, s.User, name, string(now), note, time.Now().Add(p.Lifetime)); err != nil {
+		return err
+	}
+	if s.Application != "" && state.GetSession(f.router.State(), s.Application, s.User.String()) == nil { // it ended meanwhile
+		return f.presence.Unsay(ctx, s.User, name)
+	}
+	return nil
+}
+
+// sessionChanged withdraws the publication of a user session that has ended, for whatever reason.
+func (f *Feature) sessionChanged(c fsm.Change) {
+	key := fsm.SplitKey(c.Key)
+	if u, err := jid.Parse(key[0]); err == nil && c.After == nil {
+		f.withdraw(u, key[1])
+	}
+}
+
+// revoked withdraws what users published with a session key of their own.
+func (f *Feature) revoked(e router.Revocation) {
+	for u, lost := range e.Accounts {
+		if lost.Rights&user.RightLogin != 0 {
+			f.withdraw(u, "")
+		}
+	}
+}
+
+const withdrawTimeout = 30 * time.Second
+
+// withdraw acts on the user's home and backup node, in case one of them is failing.
+func (f *Feature) withdraw(u jid.JID, application string) {
+	home, _ := f.router.HomeOf(u)
+	if self := f.router.Node(); home.Node != self && home.Backup != self || !f.presence.Said(u, sourceName(application)) {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
+		defer cancel()
+		if application == "" || state.GetSession(f.router.State(), application, u.String()) == nil {
+			_ = f.presence.Unsay(ctx, u, sourceName(application)) // else it ends with its expiry
+		}
+	}()
+}
