@@ -29,6 +29,21 @@ func (c *loginCommand) Run(ctx context.Context) error {
 	return c.run(ctx, load.Login{Count: c.Count, Rate: c.Rate, Roster: c.Roster, Presence: c.Presence})
 }
 
+type jabberCommand struct {
+	targetFlags
+	Count int     `help:"Logins to make." default:"1000"`
+	Rate  float64 `help:"Open loop: logins per second; 0 keeps all workers busy."`
+}
+
+// Run is called by the command line parser.
+func (c *jabberCommand) Run(ctx context.Context) error {
+	if c.Cluster == "" {
+		return fault.New(fault.BadRequest, "musterbench.jabber", "", "this scenario needs the HTTPS and XMPP addresses: give --cluster FILE")
+	}
+	c.Transport = "starttls"
+	return c.run(ctx, load.Login{Count: c.Count, Rate: c.Rate, Roster: true, Presence: true, Jabber: true})
+}
+
 type idleCommand struct {
 	targetFlags
 	Sessions int           `help:"Sessions to hold, each of another account." default:"1000"`

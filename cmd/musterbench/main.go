@@ -31,6 +31,7 @@ type cli struct {
 	Version kong.VersionFlag `help:"Show the release."`
 
 	Login     loginCommand     `cmd:"" help:"Log in and out many times, each with a full TLS handshake."`
+	Jabber    jabberCommand    `cmd:"" help:"Log in as Cisco Jabber does: SOAP login, configuration, one-time password, then STARTTLS, roster and presence. Requires jabber.enabled."`
 	Idle      idleCommand      `cmd:"" help:"Hold many sessions and report the server's memory for each."`
 	Herd      herdCommand      `cmd:"" help:"Open sessions on one node, break their connections, and let all clients come back at the others."`
 	Chat      chatCommand      `cmd:"" help:"Let pairs of users write to each other."`

@@ -36,6 +36,9 @@ var salted sync.Map
 
 // sasl runs one SASL exchange (RFC 6120 section 6, RFC 5802).
 func (c *Conn) sasl(user target.User, mechanism string, features []byte) error {
+	if mechanism == oneTimeMechanism {
+		return c.oneTime(user)
+	}
 	newHash, known := mechanisms[mechanism]
 	if !known {
 		return fault.New(fault.BadRequest, "client.sasl", mechanism, "the mechanism must be SCRAM-SHA-1, SCRAM-SHA-256 or PLAIN")

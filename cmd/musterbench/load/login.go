@@ -30,6 +30,7 @@ type Login struct {
 	Rate     float64       // open loop: logins per second; 0: closed loop with the Env's workers
 	Roster   bool          // fetch the contact list
 	Presence bool          // become available
+	Jabber   bool          // begin with the SOAP requests of Cisco Jabber
 	Hold     bool          // keep the sessions: later logins see earlier contacts, and memory is measured
 	Settle   time.Duration // with Hold: rest before memory is read
 }
@@ -51,6 +52,9 @@ func (l Login) Run(ctx context.Context, e *Env) (Result, error) {
 	r := Result{Scenario: "login", Unit: "logins", Sessions: l.Count}
 	if l.Count < 1 || l.Count > maxLogins {
 		return r, fault.New(fault.BadRequest, "load.login", "count", fmt.Sprintf("the number of logins must be 1 to %d", maxLogins))
+	}
+	if l.Jabber {
+		r.Scenario = "jabber"
 	}
 	if l.Hold {
 		r.Scenario = "idle"
@@ -172,8 +176,7 @@ func (run *logins) count(err error) {
 
 // one logs user i in; latency counts from at to the moment when a client could show its window.
 func (run *logins) one(ctx context.Context, i int, at time.Time) error {
-	users := run.env.Target.Users
-	conn, err := client.Login(ctx, run.env.options(i, nil), users[i%len(users)])
+	conn, err := run.connect(ctx, i)
 	if err != nil {
 		return err
 	}
@@ -191,6 +194,14 @@ func (run *logins) one(ctx context.Context, i int, at time.Time) error {
 		conn.Logout(logoutTimeout)
 	}
 	return nil
+}
+
+func (run *logins) connect(ctx context.Context, i int) (*client.Conn, error) {
+	t, o := run.env.Target, run.env.options(i, nil)
+	if run.Jabber {
+		return client.JabberLogin(ctx, o, t.Nodes[i%len(t.Nodes)].HTTPS, t.Users[i%len(t.Users)])
+	}
+	return client.Login(ctx, o, t.Users[i%len(t.Users)])
 }
 
 var rosterGet = []byte(`<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>`)
