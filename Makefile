@@ -78,6 +78,9 @@ interop: build ## Foreign clients on a cluster of three, with nodes killed (inst
 browser-test: build ## The web console in a headless Chromium, visited as a newcomer would (installs it with apt and npm)
 	testdata/browser/run.sh
 
+keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; needs Java and Maven
+	SSO=keycloak testdata/browser/run.sh
+
 pictures: build ## The pictures of the operator guide, from a demo cluster
 	testdata/browser/run.sh docs/operator/console
 

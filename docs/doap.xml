@@ -14,6 +14,7 @@
     <implements rdf:resource="https://www.rfc-editor.org/rfc/rfc7395"/>
     <implements rdf:resource="https://www.rfc-editor.org/rfc/rfc7590"/>
     <implements rdf:resource="https://www.rfc-editor.org/rfc/rfc7622"/>
+    <implements rdf:resource="https://www.rfc-editor.org/rfc/rfc7628"/>
     <implements rdf:resource="https://www.rfc-editor.org/rfc/rfc9266"/>
     <implements>
       <xmpp:SupportedXep>

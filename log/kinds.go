@@ -48,6 +48,7 @@ func Changes() []Change {
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},
 		{5, "Nodes can have a site, and a witness can join the cluster."},
+		{5, "Single sign-on can be configured. Disabling or renaming a user, or changing the password, also revokes its sessions and tokens."},
 		{5, "When both nodes of a redundancy group are down, the remaining nodes serve its users (ha.cross_group_failover)."},
 		{5, "Removing a role permanently revokes the user's console sessions and API tokens."},
 		{5, "The last 100 setting changes are stored with their full values, so that the console can revert long ones."},
@@ -162,6 +163,9 @@ const (
 	UserPurged        Kind = 242
 	NodeSite          Kind = 243
 	UserRemote        Kind = 249
+	SSOConfigure      Kind = 260
+	SSOLogin          Kind = 261
+	SSOEnd            Kind = 262
 	ProfileSet        Kind = 270
 	ProfileDelete     Kind = 271
 	ProfileAssign     Kind = 272
@@ -299,6 +303,9 @@ var kinds = []KindInfo{
 	{UserPurged, "user.purged", "fsm/user", Control, 5, false, true},
 	{NodeSite, "node.site", "fsm/cluster", Control, 5, false, false},
 	{UserRemote, "user.remote", "fsm/user", Control, 5, false, false},
+	{SSOConfigure, "sso.configure", "feature/sso/state", Control, 5, false, false},
+	{SSOLogin, "sso.login", "feature/sso/state", Control, 5, false, false},
+	{SSOEnd, "sso.end", "feature/sso/state", Control, 5, false, true},
 	{ProfileSet, "profile.set", "feature/jabber/state", Control, 5, false, false},
 	{ProfileDelete, "profile.delete", "feature/jabber/state", Control, 5, false, false},
 	{ProfileAssign, "profile.assign", "feature/jabber/state", Control, 5, false, false},

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -49,6 +51,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	has := func(name string, in object, text string, want bool) func() bool {
 		return func() bool { out, _ := r.try(name, in); return strings.Contains(string(out), text) == want }
 	}
+	idp := object{"metadata": r.idpMetadata("urn:test:idp")}
+	idpFile := r.file("idp.xml", r.idpMetadata("urn:test:idp"))
 	cucm := httptest.NewServer(http.NotFoundHandler())
 	r.t.Cleanup(cucm.Close)
 	var alarmed atomic.Bool
@@ -168,6 +172,15 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"calendar.password": {{in: password}},
 		"calendar.person":   {{in: object{"user": alice, "calendar": "off"}, prepare: first("calendar.person", object{"user": alice, "calendar": "on"})}},
 		"calls.secret":      {{in: object{"secret": testSecret}}},
+
+		"sso.check":      {{shows: "SAML signing certificate", prepare: first("sso.import", idp)}},
+		"sso.disable":    {{web: "POST sso/disable", noop: true}},
+		"sso.enable":     {{web: "POST sso/enable", prepare: first("sso.import", idp), fails: "no test login has passed"}},
+		"sso.import":     {{in: idp, cli: "sso import --file " + idpFile, web: "UPLOAD sso/import?metadata=" + idpFile, prepare: first("sso.import", object{"metadata": r.idpMetadata("urn:test:other")})}},
+		"sso.metadata":   {{web: "POST sso/metadata", noop: true, shows: "SPSSODescriptor"}},
+		"sso.recovery":   {{in: object{"state": "on"}, prepare: first("sso.recovery", object{"state": "off"})}},
+		"sso.remove":     {{prepare: first("sso.import", idp)}},
+		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login"}},
 
 		"integration.proxy-password": {{in: password}},
 		"integration.resume":         {{in: object{"system": "proxy"}, shows: "not suspended", noop: true}},
@@ -338,4 +351,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"user.show":       {{in: ofAlice, cli: "user show " + alice, web: "GET users/" + alice, shows: alice}},
 		"user.summary":    {{xmpp: "get-user-roster?accountjids=" + alice, shows: bob}},
 	}
+}
+
+// idpMetadata describes a SAML IdP that signs with the node's certificate.
+func (r *accessRig) idpMetadata(entityID string) string {
+	text, err := os.ReadFile(r.config.Cert)
+	r.check(err)
+	cert, _ := pem.Decode(text)
+	return `<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="` + entityID + `"><IDPSSODescriptor><KeyDescriptor><KeyInfo><X509Data><X509Certificate>` +
+		base64.StdEncoding.EncodeToString(cert.Bytes) + `</X509Certificate></X509Data></KeyInfo></KeyDescriptor>` +
+		`<SingleSignOnService Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Redirect" Location="https://idp.x.test/login"/></IDPSSODescriptor></EntityDescriptor>`
 }

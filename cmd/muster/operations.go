@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/text"
 )
 
 // addOperations gives each declared operation a command: "room.create" is
@@ -62,6 +65,7 @@ var groupHelp = map[string]string{
 	"role":        "Manage administrative roles.",
 	"push":        "Show the push services of mobile clients.",
 	"sip":         "Show and test SIP trunks and presence gateways.",
+	"sso":         "Manage single sign-on (SAML, OpenID Connect).",
 	"token":       "Manage REST API tokens.",
 }
 
@@ -133,6 +137,9 @@ func flagsOf(o operation.Operation) reflect.Type {
 			help += " (" + strings.Join(f.Values, ", ") + ")"
 		}
 		tag := fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help)
+		if fileHelp := in.Field(i).Tag.Get("file"); fileHelp != "" { // the command line names a file, and sends its content
+			tag = fmt.Sprintf(`name:"file" help:%q`, fileHelp)
+		}
 		if f.Secret {
 			if tag = `kong:"-"`; f.Optional {
 				tag = fmt.Sprintf(`name:%q help:%q`, strings.ReplaceAll(f.Name, "_", "-"), help+" Prompted for, or read from the first line of standard input.")
@@ -172,7 +179,13 @@ func selectedOperation(cmd *kong.Context, all []operation.Operation) (operation.
 func (a *app) do(o operation.Operation, flags reflect.Value) error {
 	in := reflect.New(o.Input())
 	for i, f := range o.Fields() {
-		if !f.Secret {
+		if o.Input().Field(i).Tag.Get("file") != "" && !flags.Field(i).IsZero() {
+			content, err := readTextFile(flags.Field(i).String())
+			if err != nil {
+				return &fault.Error{Code: fault.BadRequest, Op: o.Name, Text: "cannot read the file: " + err.Error(), Err: err}
+			}
+			in.Elem().Field(i).SetString(content)
+		} else if !f.Secret {
 			in.Elem().Field(i).Set(flags.Field(i))
 		} else if !f.Optional || flags.Field(i).Bool() {
 			secret, err := a.readSecret(strings.ReplaceAll(f.Name, "_", " "))
@@ -196,6 +209,15 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 		return err
 	}
 	return failed(out.Elem())
+}
+
+func readTextFile(path string) (string, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	content, _, err := text.Decode(raw, "")
+	return content, err
 }
 
 // failed is the exit status of a trial that did not work.

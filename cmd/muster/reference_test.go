@@ -216,6 +216,7 @@ func portsPage(t *testing.T, p *page) {
 		{"LDAP", "636, or 389 with StartTLS", "directory.servers"},
 		{"CUCM (AXL)", "8443", "callmanager.servers"},
 		{"Presence gateways (SIP)", "5060, or 5061 with TLS", "sip.gateways"},
+		{"OpenID Connect provider; SAML metadata URL", "443", "sso.oidc_issuer"},
 		{"Exchange or Microsoft 365", "443", "calendar.servers"},
 		{"Remote XMPP servers and push services", "5269, or as in DNS SRV", "federation.policy"},
 		{"Alarm webhook", "443", "notify.webhook"},

@@ -80,6 +80,7 @@ func (st *stream) beginAuthentication(item *xmltok.Item) {
 		return
 	}
 	p := st.peer()
+	p.Client = q.client
 	if st.run.srv.tokens.offered() && q.token {
 		p.Agent = q.agent
 	}

@@ -44,7 +44,7 @@ func (st *stream) handleLogin(item *xmltok.Item) {
 	}
 }
 
-// mechanisms returns the password mechanisms to offer on this stream.
+// mechanisms returns the mechanisms to offer on this stream.
 func (st *stream) mechanisms(p sasl.Peer) []string {
 	return st.run.srv.o.Auth.Mechanisms(p, st.neg.from.Bare())
 }
@@ -129,6 +129,7 @@ func (st *stream) enter(a sasl.Account) {
 	st.run.srv.counters.logins.Add(1)
 	st.user = a.User
 	st.noteGrant(a.Created, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
+	st.grant.sso = a.Session
 	st.neg.exchange, st.neg.request = nil, nil
 	st.admitted()
 	if !st.unlimited && !a.Admin {

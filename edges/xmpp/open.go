@@ -16,6 +16,7 @@ func Open(n *edges.Node, o Options) (*Server, error) {
 	s, err := New(o)
 	if err == nil {
 		n.Router.Registry().OnRevoke(s.revoked)
+		n.Auth.OnLogout(s.loggedOut)
 	}
 	return s, err
 }

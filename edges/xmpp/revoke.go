@@ -19,6 +19,7 @@ type grant struct {
 	created  int64  // of the account, in Unix nanoseconds
 	epoch    uint64 // the account's login epoch
 	password uint64 // see passwordMark
+	sso      string // the single sign-on session; "": none
 }
 
 // passwordMark tells the passwords of an account apart.
@@ -32,7 +33,7 @@ func passwordMark(storedKey []byte) uint64 {
 // noteGrant records the account and password that the stream's user just authenticated against.
 func (st *stream) noteGrant(created time.Time, storedKey []byte) {
 	u, _ := user.Get(st.run.srv.o.State, st.user.String())
-	st.grant = &grant{created.UnixNano(), u.Epochs.Login, passwordMark(storedKey)}
+	st.grant = &grant{created.UnixNano(), u.Epochs.Login, passwordMark(storedKey), ""}
 }
 
 // revoked handles the revocation event.
@@ -49,6 +50,17 @@ func (s *Server) revoked(e router.Revocation) {
 	}
 }
 
+// loggedOut ends the sessions of those users whose single sign-on session has ended.
+func (s *Server) loggedOut(affected func(user string) bool) {
+	for _, one := range s.sessionsWhere(func(account jid.JID) bool { return affected(account.String()) }) {
+		if g := one.grant.Load(); g != nil && g.sso != "" {
+			if u, ok := user.Get(s.o.State, one.user.String()); ok {
+				one.endIfRevoked(u)
+			}
+		}
+	}
+}
+
 // recheckGrant ends a new session whose login was revoked between authentication and binding.
 func (s *session) recheckGrant() {
 	if u, ok := user.Get(s.run.srv.o.State, s.user.String()); ok && (!u.Active() || *s.grant.Load() != grantOf(u)) {
@@ -57,7 +69,7 @@ func (s *session) recheckGrant() {
 }
 
 func grantOf(u user.User) grant {
-	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.PasswordKey())}
+	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.PasswordKey()), ""}
 }
 
 func (s *session) endIfRevoked(u user.User) {
@@ -73,6 +85,9 @@ func (s *session) endIfRevoked(u user.User) {
 		cause = user.CauseDeleted
 	case !u.Active():
 		cause = user.CauseDisabled
+	case had.sso != "" && !s.run.srv.o.Auth.SessionValid(u.Name, had.sso):
+		s.terminate("the single sign-on session has ended")
+		return
 	case had.password != now.password && resource != "" && resource == u.Kept.Resource: // it set the password
 		s.grant.Store(&now)
 		return
@@ -85,12 +100,14 @@ func (s *session) endIfRevoked(u user.User) {
 }
 
 // revoke ends the session through the router, which first answers a client that deleted its own account (XEP-0077 section 3.2).
-func (s *session) revoke(cause user.Cause) {
+func (s *session) revoke(cause user.Cause) { s.terminate(cause.String()) }
+
+func (s *session) terminate(reason string) {
 	s.mu.Lock()
 	end := s.End
 	if s.bound != nil {
 		end = s.bound.Terminate
 	}
 	s.mu.Unlock()
-	end(stanza.StreamNotAuthorized, cause.String())
+	end(stanza.StreamNotAuthorized, reason)
 }

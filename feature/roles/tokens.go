@@ -67,6 +67,9 @@ func (f *Feature) createToken(ctx context.Context, in *NewToken) (*MadeToken, er
 	if in.Days <= 0 {
 		in.Days = tokenDays
 	}
+	if by := operation.CallerOf(ctx); by.Surface == "web" && f.Role(by.Name) != operation.Administrator {
+		return nil, fault.New(fault.Forbidden, "token.create", by.Name, "a role from the identity provider ends with its session and cannot own an API token: create the token as a local administrator or with muster token create")
+	}
 	owner, err := f.ownerFor(operation.CallerOf(ctx).Name)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,8 @@ import (
 
 var (
 	// endedByRename are the tables whose rows a rename deletes: credentials, and notifications that were already sent.
-	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions"}
+	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions",
+		"sso.sessions", "sso.subjects", "sso.expiries"}
 	// removalTables tell clients that the old JID is gone.
 	removalTables = []string{"roster.removed"}
 )

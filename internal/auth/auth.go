@@ -36,6 +36,7 @@ type Options struct {
 	Elsewhere  sasl.Elsewhere        // checks LDAP passwords; nil: all passwords are local
 	Iterations func(user string) int // SCRAM iterations shown for an unknown user; nil: those of the next user in State
 	History    History               // nil: logins are not recorded
+	SSO        Bearers               // nil: no single sign-on
 	Alarms     *monitor.Alarms       // nil: no lockout alarms
 
 	// Followed reports whether the LDAP entries of a domain's users are polled. Only then do they get FAST tokens. nil: never.
@@ -58,6 +59,8 @@ type Service struct {
 	oneTime   sasl.OneTimePasswords // nil: none are issued
 	completes chan struct{}         // semaphore: one verifier upgrade at a time
 
+	onLogout func(affected func(user string) bool) // see OnLogout
+
 	alarmed sync.Mutex
 	alarms  map[string]bool // raised; guarded by alarmed
 }
@@ -77,7 +80,7 @@ func New(o Options) *Service {
 	}
 	s.sasl = sasl.NewAuthenticator(sasl.Options{
 		Directory: o.Accounts, Elsewhere: o.Elsewhere, Guard: s.Guard(Password), FakeKey: o.Key, Iterations: o.Iterations,
-		Workers: runtime.GOMAXPROCS(0), Complete: s.completePassword, OneTime: s,
+		Workers: runtime.GOMAXPROCS(0), Complete: s.completePassword, OneTime: s, Bearer: s.checkBearer,
 	})
 	return s
 }
@@ -105,6 +108,7 @@ func (s *Service) Run(ctx context.Context) {
 
 // Changes notes migrated passwords, and deletes the login history and lockouts of deleted users.
 func (s *Service) Changes(changes []fsm.Change) {
+	s.noteLogouts(changes)
 	for _, c := range changes {
 		if c.Table != user.Table {
 			continue

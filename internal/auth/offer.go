@@ -10,13 +10,22 @@ import (
 	"muster/internal/scram"
 )
 
-// Mechanisms returns the password mechanisms to offer to a peer. from is the bare JID that it claims, if any.
+// Mechanisms returns the mechanisms to offer to a peer. from is the bare JID that it claims, if any.
+func (s *Service) Mechanisms(p sasl.Peer, from jid.JID) []string {
+	names := s.passwordMechanisms(p, from)
+	if s.BearersOffered() {
+		names = append(names, sasl.OAuthBearer)
+	}
+	return names
+}
+
+// passwordMechanisms returns those of them that verify a password.
 //
 // Most clients take the strongest mechanism and do not try another one. Where people have their passwords in a directory,
 // which can only check one that is sent, everybody is therefore offered PLAIN alone. Some clients remember that they once
 // had a stronger one, and then refuse this as an attack: who has a password here, and comes from an address from which
 // they have logged in before, is offered all. Elsewhere the list would tell strangers who has one.
-func (s *Service) Mechanisms(p sasl.Peer, from jid.JID) []string {
+func (s *Service) passwordMechanisms(p sasl.Peer, from jid.JID) []string {
 	if s.o.Elsewhere == nil || !s.o.Elsewhere.Serves(p.Domain) {
 		return s.verifiable(p, from)
 	}

@@ -31,7 +31,7 @@ func (s *Service) RecordLogin(v history.Visit) {
 
 // RecordFailure counts and logs a failed SASL exchange and adds it to the history.
 func (s *Service) RecordFailure(v history.Visit, step sasl.Step) {
-	if step.Failure != sasl.Aborted {
+	if step.Failure != sasl.Aborted && !step.Recorded {
 		s.counters[Password].failed.Add(1)
 		s.logFailure(v, step)
 	}

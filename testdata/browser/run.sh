@@ -3,6 +3,7 @@
 #
 #   testdata/browser/run.sh             visits every page as a newcomer would, and stops a node meanwhile
 #   OTHERS=yes testdata/browser/run.sh  tries another web client, converse.js, instead, and kills its node
+#   SSO=only testdata/browser/run.sh    tests only single sign-on, with SimpleSAMLphp; SSO=keycloak: with Keycloak (needs Java and Maven)
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
 #   testdata/browser/run.sh --install   only installs what the tests need
 #
@@ -37,8 +38,9 @@ install_probe() {
 	python3 -m venv "$PROBE" || fail "python3 and its venv are needed (Debian: apt-get install python3-venv)"
 	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
 }
+IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 if [ "${1:-}" = --install ]; then
-	packages profanity tmux slapd
+	packages profanity tmux slapd "${IDP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -85,6 +87,23 @@ if [ -n "${OTHERS:-}" ]; then
 	node "$HERE/converse.mjs"
 	exit
 fi
+if [ "${SSO:-}" = keycloak ]; then
+	VERSION=26.7.3
+	export KEYCLOAK_HOME=$ROOT/.cache/keycloak-$VERSION PYTHON=$ROOT/.cache/slixmpp/bin/python
+	if [ ! -d "$KEYCLOAK_HOME" ]; then
+		mvn --quiet dependency:copy "-Dartifact=org.keycloak:keycloak-quarkus-dist:$VERSION:tar.gz" "-DoutputDirectory=$WORK" || fail "Keycloak cannot be fetched"
+		tar xzf "$WORK"/keycloak-*.tar.gz -C "$ROOT/.cache"
+	fi
+	[ -x "$PYTHON" ] || python3 -m venv "$ROOT/.cache/slixmpp"
+	"$PYTHON" -m pip install --quiet --disable-pip-version-check "$(grep '^slixmpp' "$HERE/../interop/requirements.txt")" || fail "slixmpp cannot be installed"
+	node "$HERE/keycloak.mjs"
+	exit
+fi
+packages "${IDP_PACKAGES[@]}"
+if [ "${SSO:-}" = only ]; then
+	node "$HERE/sso.mjs"
+	exit
+fi
 node "$HERE/newcomer.mjs"
 node "$HERE/chat.mjs"
 packages profanity tmux # what somebody at a terminal talks with
@@ -93,6 +112,7 @@ packages slapd
 node "$HERE/integrations.mjs"
 node "$HERE/chat-basics.mjs"
 node "$HERE/migration.mjs"
+node "$HERE/sso.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe

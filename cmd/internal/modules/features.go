@@ -43,6 +43,7 @@ import (
 	"muster/feature/rooms"
 	"muster/feature/roster"
 	"muster/feature/search"
+	"muster/feature/sso"
 	callmanager "muster/feature/sync"
 	"muster/feature/transfer"
 	"muster/feature/vcard"
@@ -113,6 +114,7 @@ func Features(release string) []router.Feature {
 		directory.New(),
 		callmanager.New().UsePresence(presences),
 		staff,
+		sso.New(staff.Role),
 		federated,
 		queue, // last of those with addresses: what no other has may be another server's
 	}

@@ -151,6 +151,10 @@ func (d *desk) CheckPassword(_ context.Context, domain, name, pass string, _ net
 	return who, nil
 }
 
+func (*desk) AdmitSSO(_ jid.JID, _ netip.Addr, _, _ string, err error) error { return err }
+
+func (*desk) RecordSSO(jid.JID, netip.Addr, string, string) {}
+
 // Role implements People.
 func (d *desk) Role(name string) operation.Role {
 	if u, _ := user.Get(d.world.Rig.M, name); u.Admin {

@@ -27,7 +27,11 @@ func (n *Node) openAuth() error {
 		return err
 	}
 	n.logins = history.New(n.presence)
-	n.auth = auth.New(auth.Options{State: n.machine, Live: n.live, Key: parts.Key, Logger: n.logger,
+	bearers, err := n.openSSO()
+	if err != nil {
+		return err
+	}
+	n.auth = auth.New(auth.Options{SSO: bearers, State: n.machine, Live: n.live, Key: parts.Key, Logger: n.logger,
 		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Alarms: n.alarms, Propose: parts.Propose})
 	return nil
 }

@@ -92,6 +92,7 @@ const (
 var restoredViews = map[string]restoredView{
 	"users":           {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
 	"renamed user":    {"roster.mentions blocking.mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"single sign-on":  {"sso.config sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":   {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":         {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
 	"settings":        {"config.settings config.history", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
@@ -135,6 +136,7 @@ var otherTables = map[string]string{
 	"push.services":    "the push notification",
 	"token.clients":    "the FAST token",
 	"token.users":      "the FAST token",
+	"sso.cutoffs":      "written only by a revocation, which TestSSO covers",
 	"roles.ended":      "the console session that was logged out",
 	"restore.info":     "written by the restore; TestTrialRestore",
 	"restore.deferred": "written after the restore; TestTrialRestore",
@@ -157,8 +159,8 @@ var growingTables = strings.Fields("audit.count files.trail notify.events messag
 // restoredSecrets has, for each stored secret, the operation that sets it.
 var restoredSecrets = map[string]string{
 	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret",
-	"outbound.proxy": "integration.proxy-password",
-	"ldap.bind":      "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
+	"outbound.proxy": "integration.proxy-password", "sso.key": "",
+	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
 	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", pki.SecretFakeSalt: "",
 }
@@ -175,7 +177,7 @@ var keyUsers = strings.Fields(`
 	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/server/component.go edges/server/dialback.go edges/sip/auth.go edges/xmpp/authenticate.go edges/xmpp/tokens.go
 	feature/backups/destination.go feature/backups/operations.go feature/calendar/operations.go feature/calls/calls.go feature/directory/directory.go
-	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sync/operations.go`)
+	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sso/operations.go feature/sso/sp.go feature/sync/operations.go`)
 
 // TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
 func TestRestoreGivesBackTheService(t *testing.T) {
@@ -336,6 +338,8 @@ func (l *lab) fill() map[string]func() bool {
 	}
 	probes["the CUCM password"] = func() bool { return strings.Contains(l.admin("POST", "/operations/sync.status", "{}"), "up to date") }
 	probes["the SFTP client key"] = l.acceptsClientKey()
+	idp := l.newIdP().enable()
+	probes["the SAML session's chat token"] = l.bearerWorks(idp.logIn("chat", "lea", "").chatToken())
 	probes["the dialback key"] = l.confirmsDialback()
 	probes["the component secret and push registration"] = l.pushes()
 	return probes

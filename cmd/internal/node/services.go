@@ -11,6 +11,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/edges/proxy"
 	"muster/edges/xmpp"
+	"muster/feature/sso"
 	"muster/internal/fault"
 	"muster/log"
 	"muster/monitor"
@@ -82,6 +83,9 @@ func (n *Node) routerHealth() monitor.Health {
 func (n *Node) serve() error {
 	n.registerOperations()
 	n.background.Go(func() { n.auth.Run(n.ctx) })
+	for _, f := range partsAs[*sso.Feature](n) {
+		n.background.Go(func() { f.Run(n.ctx) })
+	}
 	if address := n.o.Config.HTTPSListen; address != "" {
 		ln, err := n.listen(address)
 		if err != nil {

@@ -35,6 +35,7 @@ var (
 type Options struct {
 	State   fsm.Reader
 	Release string
+	SSO     func() bool // reports whether SAML single sign-on is enabled; nil: never
 }
 
 // Chat serves the page and its files.
@@ -61,6 +62,7 @@ type page struct {
 	Socket  string // where the setting web.address has clients connect; "" for the nodes
 	Store   string // the host of the setting files.address; "" if there is none
 	Preview bool
+	SSO     bool
 	Heading string
 	Notice  []string
 }
@@ -69,7 +71,7 @@ func (c *Chat) page(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	nodes := c.nodes()
 	socket, _, _ := config.Effective(c.o.State, "web.address", 0)
 	p := page{Files: Root + version, Release: c.o.Release, Domains: strings.Join(config.Domains(c.o.State), " "),
-		Nodes: strings.Join(nodes, " "), Socket: socket, Preview: setPreview.Get(c.o.State, 0)}
+		Nodes: strings.Join(nodes, " "), Socket: socket, Preview: setPreview.Get(c.o.State, 0), SSO: c.o.SSO != nil && c.o.SSO()}
 	if address, _, _ := config.Effective(c.o.State, "files.address", 0); address != "" {
 		if u, err := url.Parse(address); err == nil {
 			p.Store = u.Hostname()

@@ -33,6 +33,10 @@ const Root = "/console/"
 type People interface {
 	// CheckPassword tells whose name and password these are. Its error's text is for whoever logs in.
 	CheckPassword(ctx context.Context, domain, name, password string, from netip.Addr, client string) (jid.JID, error)
+	// AdmitSSO applies lockout to a single sign-on whose verification ended with err, and records a refusal.
+	AdmitSSO(who jid.JID, from netip.Addr, client, mechanism string, err error) error
+	// RecordSSO adds a successful single sign-on to the login history.
+	RecordSSO(who jid.JID, from netip.Addr, client, mechanism string)
 	// Role returns what a user is; "" for somebody who administers nothing.
 	Role(user string) operation.Role
 	// EndSession ends a session on all nodes. It would have ended by itself at until.
@@ -48,6 +52,7 @@ type Options struct {
 	Key      []byte // a secret that the console has on every node of the cluster
 	State    fsm.Reader
 	People   People
+	SAML     SAML // nil: no single sign-on
 	Executor *operation.Executor
 	Reports  Reports
 	Backups  Backups
@@ -97,6 +102,7 @@ func (c *Console) Routes() []edges.Route {
 		{Pattern: "POST " + Root + "login", Handler: c.open(login)},
 		{Pattern: Root, Handler: c.guarded(route{operation: anyRole, do: notFound})},
 	}
+	routes = append(routes, c.ssoRoutes()...)
 	for _, r := range all {
 		routes = append(routes, edges.Route{Pattern: r.pattern, Handler: c.guarded(r), Large: r.pattern == handBackup || r.pattern == uploadMigration})
 	}
@@ -121,17 +127,21 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // open serves a page that needs no log-in.
 func (c *Console) open(do func(*request) error) nethttp.Handler {
+	return c.crossSite(func(q *request) error {
+		if err := c.cross.Check(q.Request); err != nil {
+			return &fault.Error{Code: fault.Forbidden, Op: "console.serve", Subject: q.URL.Path, Text: q.texts.say("error.foreign"), Err: err}
+		}
+		return do(q)
+	})
+}
+
+// crossSite is open for a handler that other sites may post to.
+func (c *Console) crossSite(do func(*request) error) nethttp.Handler {
 	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("Referrer-Policy", "same-origin")
 		q := &request{Request: r, w: w, c: c, texts: language(r), zone: zone(r)}
-		err := c.cross.Check(r)
-		if err != nil {
-			err = &fault.Error{Code: fault.Forbidden, Op: "console.serve", Subject: r.URL.Path, Text: q.texts.say("error.foreign"), Err: err}
-		} else {
-			err = do(q)
-		}
-		if err != nil {
+		if err := do(q); err != nil {
 			q.failed(err)
 		}
 	})

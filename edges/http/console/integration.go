@@ -34,6 +34,7 @@ type integrationPage struct {
 	TestInput  string
 	Tested     *operationView
 	Tasks      []operationView
+	SSO        *ssoStatus // only on that integration's page
 
 	in integration
 }
@@ -67,6 +68,9 @@ type nodeValue struct{ Node, Name, Title string }
 // configured reports whether an integration is in use. One without switches always is.
 func (q *request) configured(in integration) bool {
 	if in.name == "cucm" && q.hasSecretWithPrefix(secrets["secret.cucm"].stored+".") { // further CUCM clusters have no settings
+		return true
+	}
+	if in.name == "sso" && q.ssoStatus().IdP != "" {
 		return true
 	}
 	nodes := append([]cluster.Node{{}}, cluster.Nodes(q.c.o.State)...)
@@ -185,6 +189,9 @@ func showIntegration(q *request) error {
 // showIntegration adds the status to a form and shows the page.
 func (q *request) showIntegration(page *integrationPage) error {
 	page.Configured = q.configured(page.in)
+	if page.Name == "sso" {
+		page.SSO = new(q.ssoStatus())
+	}
 	if p := q.c.watch.now(q.Context(), askTime); p != nil {
 		page.Alarms = page.in.alarmsOf(p.Status.Alarms)
 	}

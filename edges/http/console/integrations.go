@@ -65,6 +65,20 @@ var integrations = []integration{
 		forms: []string{"features/directory", "do/directory."},
 	},
 	{
+		name: "sso", area: "sso", switches: []string{"sso.oidc_issuer"}, alarms: []string{"sso-"},
+		sections: []section{
+			{"saml", []string{"sso.urls", "sso.user_attribute"}},
+			{"rolemapping", []string{"sso.role_attribute", "sso.administrator_groups", "sso.help_desk_groups", "sso.compliance_groups", "sso.auditor_groups", "sso.reader_groups"}},
+			{"oidc", []string{"sso.oidc_issuer", "sso.oidc_audience", "sso.oidc_user_claim"}},
+			{"users", []string{"sso.domain", "sso.upn_suffixes"}},
+			{"tls", []string{"sso.authorities"}},
+		},
+		system: "sso",
+		status: "sso.status", test: "sso.check", check: "sso.check",
+		tasks: []string{"sso.recovery", "sso.remove"},
+		forms: []string{"features/sso", "do/sso."},
+	},
+	{
 		name: "cucm", area: "callmanager", switches: []string{"callmanager.servers"}, alarms: []string{"sync-"},
 		sections: []section{
 			{"connection", []string{"callmanager.servers", "callmanager.certificate", "callmanager.user", "secret.cucm"}},

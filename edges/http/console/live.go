@@ -23,7 +23,7 @@ func follow(q *request) error {
 		return err
 	}
 	return http.Follow(q.w, q.Request, liveEvery, func(ctx context.Context) ([]http.Event, error) {
-		if s, ok := q.c.read(had.Value); !ok || q.c.o.People.Role(s.User) != q.role {
+		if s, ok := q.c.read(had.Value); !ok || q.c.role(s) != q.role {
 			return nil, fault.New(fault.Unauthorized, "console.live", q.who.User, q.texts.say("error.session"))
 		}
 		p := q.c.watch.now(ctx, askTime)

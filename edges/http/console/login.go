@@ -10,6 +10,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/auth"
 	"muster/internal/fault"
 )
 
@@ -30,6 +31,8 @@ type loginPage struct {
 	Cluster, Domain, Name, Next string
 	Notice                      []string // paragraphs
 	Ask                         bool
+	SSO                         bool // the page offers single sign-on in place of the password form
+	Recovery                    bool
 }
 
 func showLogin(q *request) error {
@@ -39,6 +42,8 @@ func showLogin(q *request) error {
 	}
 	info, _ := cluster.Get(q.c.o.State)
 	page := loginPage{Cluster: info.Name, Domain: q.domain(), Name: q.PostFormValue("name"), Next: next, Ask: noticeRead.Get(q.c.o.State, 0)}
+	page.Recovery = q.URL.Path == recoveryPath
+	page.SSO = q.c.ssoEnabled() && !page.Recovery
 	if text := strings.TrimSpace(noticeText.Get(q.c.o.State, 0)); text != "" {
 		page.Notice = strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	}
@@ -67,6 +72,17 @@ func inside(next string) string {
 	return next
 }
 
+// from returns the browser's IP address. The zero address counts for nobody.
+func (q *request) from() netip.Addr {
+	from, _ := netip.ParseAddrPort(q.RemoteAddr)
+	return from.Addr()
+}
+
+// noticeUnread reports whether the login banner must be acknowledged and was not.
+func (q *request) noticeUnread() bool {
+	return noticeRead.Get(q.c.o.State, 0) && strings.TrimSpace(noticeText.Get(q.c.o.State, 0)) != "" && q.FormValue("read") == ""
+}
+
 func login(q *request) error {
 	again := func(err error) error {
 		q.problem = err
@@ -76,22 +92,29 @@ func login(q *request) error {
 	if at := strings.LastIndexByte(name, '@'); at >= 0 && config.IsDomain(q.c.o.State, name[at+1:]) {
 		domain = name[at+1:]
 	}
-	ask := noticeRead.Get(q.c.o.State, 0) && strings.TrimSpace(noticeText.Get(q.c.o.State, 0)) != ""
+	recovery := q.URL.Path == recoveryPath
 	switch {
+	case q.c.ssoEnabled() && !recovery:
+		return again(fault.New(fault.Forbidden, "console.login", name, q.texts.say("login.ssoonly")))
 	case name == "" || q.PostFormValue("password") == "":
 		return again(fault.New(fault.BadRequest, "console.login", name, q.texts.say("login.both")))
-	case ask && q.PostFormValue("read") == "":
+	case q.noticeUnread():
 		return again(fault.New(fault.BadRequest, "console.login", name, q.texts.say("login.unread")))
 	}
-	from, _ := netip.ParseAddrPort(q.RemoteAddr) // the zero address counts for nobody
-	who, err := q.c.o.People.CheckPassword(q.Context(), domain, name, q.PostFormValue("password"), from.Addr(), clientName)
+	client := clientName
+	if recovery {
+		client += " (recovery URL)"
+	}
+	who, err := q.c.o.People.CheckPassword(q.Context(), domain, name, q.PostFormValue("password"), q.from(), client)
 	switch {
 	case fault.Is(err, fault.Unauthorized):
 		return again(fault.New(fault.Unauthorized, "console.login", name, q.texts.say("login.wrong")))
 	case err != nil:
 		return again(err)
 	}
-	if err := q.startSession(who); err != nil {
+	s := newSession(who.String(), q.c.now())
+	s.Recovery = recovery
+	if err := q.startSession(s); err != nil {
 		return again(err)
 	}
 	return q.leave(inside(q.PostFormValue("next")))
@@ -105,5 +128,10 @@ func logout(q *request) error {
 		q.c.o.Logger.Warn("console_session_not_ended", "user", q.who.User, "error", err)
 	}
 	q.cookie(cookie, "", -1)
+	if q.who.SSO != "" {
+		if to := q.ssoLogout(q.who.User, q.who.SSO, auth.ForConsole); to != "" {
+			return q.handOff(to)
+		}
+	}
 	return q.leave(Root + "login")
 }

@@ -139,7 +139,7 @@ func (q *request) receiveExport() (*migration, error) {
 
 // runMigration starts a run in the background, unless one is in progress or the file is gone.
 func (q *request) runMigration(m *migration, dryRun bool) {
-	c, by := q.c, operation.CallerOf(q.Context())
+	c, by, who := q.c, operation.CallerOf(q.Context()), q.who
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.running || m.closed {
@@ -150,7 +150,7 @@ func (q *request) runMigration(m *migration, dryRun bool) {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
 			now := by
-			now.Role = c.o.People.Role(by.Name) // the import ends with the role
+			now.Role = c.role(who) // the import ends with the role
 			return c.o.Executor.Call(operation.As(ctx, now), name, in, out)
 		}}
 	m.run, m.broken = run, ""

@@ -14,7 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 // A session is a cookie that every node can check, since all have its key. Its signature covers the account's
@@ -37,6 +37,9 @@ type session struct {
 	ID    []byte `json:"i"`
 	Begun int64  `json:"b"` // seconds since the Unix epoch
 	Seen  int64  `json:"s"` // likewise: the last request of a person
+
+	SSO      string `json:"o,omitempty"` // the single sign-on session that it depends on
+	Recovery bool   `json:"r,omitempty"` // it began at the recovery URL, and ends when that is switched off
 }
 
 func (s session) until() time.Time { return time.Unix(s.Begun, 0).Add(sessionLife) }
@@ -49,12 +52,23 @@ func newSession(name string, now time.Time) session {
 
 // startSession gives the browser a session for a user who has authenticated by any method.
 // The error is a fault with code Forbidden if the user has no administrative role.
-func (q *request) startSession(who jid.JID) error {
-	if q.c.o.People.Role(who.String()) == "" {
-		return fault.New(fault.Forbidden, "console.login", who.String(), q.texts.say("login.norole"))
+func (q *request) startSession(s session) error {
+	if q.c.role(s) == "" {
+		return fault.New(fault.Forbidden, "console.login", s.User, q.texts.say("login.norole"))
 	}
-	q.keep(newSession(who.String(), q.c.now()))
+	q.keep(s)
 	return nil
+}
+
+// role returns what a session may do now; "" if nothing.
+func (c *Console) role(s session) operation.Role {
+	switch {
+	case s.SSO != "":
+		return c.o.SAML.SessionRole(s.User, s.SSO)
+	case s.Recovery && c.ssoEnabled() && !c.o.SAML.Recovery():
+		return ""
+	}
+	return c.o.People.Role(s.User)
 }
 
 // sign returns the session as a cookie's value; "" if there is no such account.
@@ -106,7 +120,7 @@ func (q *request) enter() bool {
 	if !ok {
 		return false
 	}
-	if q.role = q.c.o.People.Role(s.User); q.role == "" {
+	if q.role = q.c.role(s); q.role == "" {
 		return false
 	}
 	if now := q.c.now(); !q.live() && now.Sub(time.Unix(s.Seen, 0)) > renewAfter {

@@ -100,11 +100,11 @@ func (s *service) resolve(name string) (first jid.JID) {
 	return first
 }
 
-// checkUser verifies a user's password, local or LDAP, and returns the account as it was when the password was checked.
+// checkUser verifies a user's password (local or LDAP) or OpenID Connect token, and returns the account as it was when that was checked.
 func (s *service) checkUser(r *http.Request, u jid.JID, password, client string) (user.User, error) {
 	for range 3 {
 		index := s.State.Index()
-		if _, err := s.Auth.CheckPassword(r.Context(), u.Domain, u.Local, password, remoteIP(r), client); err != nil {
+		if err := s.Auth.CheckPasswordOrToken(r.Context(), u, password, remoteIP(r), client); err != nil {
 			return user.User{}, err
 		}
 		if account, ok := user.Get(s.State, u.String()); ok && account.Revision <= index {

@@ -37,6 +37,7 @@ var mechanisms = []mechanism{
 	{name: "SCRAM-SHA-256", hash: scram.SHA256, steps: scramSteps},
 	{name: "SCRAM-SHA-1", hash: scram.SHA1, steps: scramSteps},
 	{name: "PLAIN", hash: scram.SHA256, steps: plainSteps},
+	{name: OAuthBearer, optional: true, steps: bearerSteps},
 	{name: "HT-SHA-256-EXPR", binding: "tls-exporter", fast: true, steps: tokenSteps},
 	{name: "HT-SHA-256-ENDP", binding: "tls-server-end-point", fast: true, steps: tokenSteps},
 	{name: "HT-SHA-256-NONE", fast: true, steps: tokenSteps},

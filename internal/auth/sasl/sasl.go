@@ -52,6 +52,8 @@ type Step struct {
 	// For the log and for administrators; the client is told none of it.
 	Name   string // who the client said it was: a bare address, or the name as sent where it is none; "" before it said so
 	Reason string // why it was refused; "" where Text says that
+
+	Recorded bool // the failure is already counted and in the history
 }
 
 // Account is what a login needs of a user.
@@ -63,6 +65,9 @@ type Account struct {
 	Followed     bool      // an LDAP user whose entry is polled for revocations
 	Disabled     bool
 	Admin        bool // may administer the cluster
+
+	Bearer  bool   // it logged in with a bearer token, which no FAST token may outlive
+	Session string // the single sign-on session behind that token; "": none
 }
 
 // Lacks reports whether the account has a local password without a verifier for h, as after a migration.
@@ -111,6 +116,7 @@ type Options struct {
 	Workers    int                   // passwords that are hashed at once; 0 means one
 	OneTime    OneTimePasswords      // nil: no OneTimeMechanism
 	Tokens     Tokens                // nil: no mechanism that uses a token
+	Bearer     BearerCheck           // nil: no OAUTHBEARER
 
 	// Complete hears of verifiers that an earlier release or another server made, with what they lacked, once their password is known. nil: nobody does.
 	Complete func(a Account, sha256, sha1 scram.Verifier)
@@ -141,6 +147,7 @@ type Peer struct {
 	Binding func(kind string) ([]byte, bool) // channel-binding data (RFC 5929, RFC 9266)
 	Kinds   []string                         // channel-binding types that Binding has; empty: no -PLUS mechanism
 	Agent   token.Agent                      // the client's installation, whose tokens count; zero: none do
+	Client  string                           // as it calls itself, for the history
 	Wait    func()                           // called before the exchange waits for another server; may be nil
 }
 
@@ -156,6 +163,7 @@ type Exchange struct {
 	name      string // the guard's name for the account
 	secret    uint64 // of a wrong password, for the guard
 	step      int
+	refusal   Step // that follows an OAUTHBEARER error challenge
 }
 
 // New starts an attempt.

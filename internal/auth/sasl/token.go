@@ -28,7 +28,7 @@ type Tokens interface {
 }
 
 // MayUseTokens reports whether this server would learn of a new password or a closed account, and so could revoke a token.
-func (a Account) MayUseTokens() bool { return a.HasPassword() || a.Followed }
+func (a Account) MayUseTokens() bool { return !a.Bearer && (a.HasPassword() || a.Followed) }
 
 // maxAuthcid is the longest name in a login by token, in bytes.
 const maxAuthcid = 1023

@@ -12,6 +12,7 @@ import { forgetPage, keepPage, pop } from './offline.js';
 import * as owner from './owner.js';
 import { Session, portraitSide } from './session.js';
 import * as sheets from './sheets.js';
+import { ssoLogOut, ssoSession } from './sso.js';
 import { forget, kept, loggedOut, theme } from './store.js';
 import { choose, chosenKey, showTalk } from './talk.js';
 import { firstShown } from './talks.js';
@@ -55,7 +56,7 @@ function door(reason = '') {
   $('#door').hidden = false;
   $('#why').textContent = domains.length > 1 ? tr`Use your full chat address (JID), such as anna@${domains[0]}.` : tr`Use your username and password for ${domains[0] ?? location.hostname}.`;
   say(reason);
-  $($('#name').value ? '#pass' : '#name').focus();
+  ($('#name').value ? $('#pass') : $('#sso') ?? $('#name')).focus();
 }
 
 function say(text) {
@@ -106,6 +107,7 @@ async function begin(jid, how) {
     },
   });
   ui.session = s;
+  ui.sso = !!how.bearer;
   if (s.stay) keepPage();
   composer ??= new Composer(ui);
   leap ??= new Leap(ui);
@@ -127,6 +129,7 @@ async function logOut() {
   for (const field of document.querySelectorAll('input, textarea')) field.value = '';
   for (const shown of ['.announcements', '.barred', '.list-body', '.me', '#talk > header', '.words', '.hello', '.band', '.typing', '.with', '.picker', '.card-side', '#sheet', '#sought', '#found']) fill($(shown), []);
   composer.files.clear();
+  if (ui.sso) await ssoLogOut().catch(() => say(tr`The single sign-on session could not be ended. Close the browser to log out.`));
 }
 
 // ---- conversations
@@ -567,5 +570,7 @@ setInterval(() => { if (ui.session && (ui.session.away || ui.session.talks.waiti
 
 speak(tongue());
 const login = kept.get();
-if (login) begin(login.jid, { stay: true, login }).catch((error) => door(told(error))); else door();
+if (login) begin(login.jid, { stay: true, login }).catch((error) => door(told(error)));
+else if ($('#sso')) ssoSession().then((s) => (s ? begin(s.jid, { bearer: s.token, stay: false }) : door())).catch((error) => door(told(error)));
+else door();
 

@@ -42,6 +42,9 @@ export function scram(mechanism, user, password) {
 /** The password itself, for those whose password only the company's directory can check. The connection has TLS. */
 export const plain = (user, password) => ({ first: () => join('\0', user, '\0', password), verify: async () => true });
 
+/** The bearer token of a single sign-on session (RFC 7628). A challenge is an error, which the client acknowledges. */
+export const bearerToken = (token) => ({ first: () => join('n,,\x01auth=Bearer ', token, '\x01\x01'), answer: () => join('\x01') });
+
 export const tokenMechanism = 'HT-SHA-256-NONE';
 export function hashedToken(user, token) {
   const secret = utf8.encode(token);

@@ -35,13 +35,13 @@ export class Session {
     this.services = { rooms: `conference.${this.domain}` };
   }
 
-  /** Logs in with a password, or with the token that this device has. */
-  static async enter(jid, { password, stay, login }, nodes, on) {
+  /** Logs in with a password, a single sign-on session's bearer token, or the token that this device has. */
+  static async enter(jid, { password, bearer, stay, login }, nodes, on) {
     const store = new Store(jid, stay);
     const agent = login?.agent ?? store.get('agent') ?? crypto.randomUUID();
     store.set('agent', agent);
     const s = new Session(jid, { stay, agent, token: login?.token, place: await place(agent) }, nodes, on);
-    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, agent, tag: s.place ? `chat-${s.place + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
+    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent, tag: s.place ? `chat-${s.place + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
       online: (fresh, moved) => s.#online(fresh, moved),
       offline: () => { s.away = Date.now(); s.changed(); },
       retry: (at) => { s.next = at; s.changed(); },

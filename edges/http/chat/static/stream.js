@@ -2,7 +2,7 @@
 
 import { tr } from './texts.js';
 import { child, children, ns, parse, textOf, xml } from './xml.js';
-import { fromBase64, hashedToken, plain, scram, toBase64, tokenMechanism } from './scram.js';
+import { bearerToken, fromBase64, hashedToken, plain, scram, toBase64, tokenMechanism } from './scram.js';
 
 const connectTime = 6000; // for a node to answer
 const silence = 25_000; // after which a node is asked whether it is there
@@ -27,7 +27,7 @@ export function refusal(el) {
 }
 
 /**
- * who: {local, domain, password?, token?, agent, tag}. on: functions that are told
+ * who: {local, domain, password?, bearer?, token?, agent, tag}. on: functions that are told
  * of online(fresh, moved), offline(), retry(at), ended(reason), token(text), stanza(el), acked(id).
  */
 export class Stream {
@@ -85,7 +85,7 @@ export class Stream {
 
   /** Logs in anew with another password, since the token of before is void. The session goes on. */
   renew(password) {
-    this.who.password = password;
+    Object.assign(this.who, { password, bearer: undefined });
     this.#lost(this.socket);
   }
 
@@ -206,10 +206,11 @@ export class Stream {
     const offer = child(features, 'authentication', ns.sasl2);
     const names = children(offer, 'mechanism').map((m) => m.textContent);
     const tokens = children(child(child(offer, 'inline'), 'fast', ns.fast), 'mechanism').map((m) => m.textContent);
-    const { local, password, agent, tag } = this.who;
+    const { local, password, bearer, agent, tag } = this.who;
     const token = password === undefined && this.who.token();
     let mechanism, exchange;
-    if (token && tokens.includes(tokenMechanism)) [mechanism, exchange] = [tokenMechanism, hashedToken(local, token)];
+    if (bearer && names.includes('OAUTHBEARER')) [mechanism, exchange] = ['OAUTHBEARER', bearerToken(bearer)];
+    else if (token && tokens.includes(tokenMechanism)) [mechanism, exchange] = [tokenMechanism, hashedToken(local, token)];
     else if (password === undefined) throw new Refused('credentials-expired', tr`Please log in again.`);
     else if ((mechanism = ['SCRAM-SHA-256', 'SCRAM-SHA-1'].find((m) => names.includes(m)))) exchange = scram(mechanism, local, password);
     else if (names.includes('PLAIN')) [mechanism, exchange] = ['PLAIN', plain(local, password)];
@@ -218,16 +219,16 @@ export class Stream {
       <user-agent id='${agent}'><software>Muster chat</software><device>${device()}</device></user-agent>
       ${!this.parting && this.previous && xml`<resume xmlns='${ns.sm}' previd='${this.previous}' h='${this.handled}'/>`}
       ${!this.parting && xml`<bind xmlns='${ns.bind}'><tag>${tag}</tag><enable xmlns='${ns.carbons}'/><enable xmlns='${ns.sm}' resume='true'/></bind>`}
-      ${mechanism === tokenMechanism ? xml`<fast xmlns='${ns.fast}'${this.parting && xml` invalidate='true'`}/>` : tokens.includes(tokenMechanism) && xml`<request-token xmlns='${ns.fast}' mechanism='${tokenMechanism}'/>`}</authenticate>`));
+      ${mechanism === tokenMechanism ? xml`<fast xmlns='${ns.fast}'${this.parting && xml` invalidate='true'`}/>` : !bearer && tokens.includes(tokenMechanism) && xml`<request-token xmlns='${ns.fast}' mechanism='${tokenMechanism}'/>`}</authenticate>`));
     const outcome = async (el) => {
       if (el.localName === 'challenge') {
         socket.send(String(xml`<response xmlns='${ns.sasl2}'>${toBase64(await exchange.answer(fromBase64(el.textContent)))}</response>`));
         return outcome;
       }
-      if (el.localName === 'failure') return this.#refused(el, mechanism === tokenMechanism);
+      if (el.localName === 'failure') return this.#refused(el, password === undefined);
       if (el.localName !== 'success') throw new Error(el.firstElementChild?.localName ?? el.localName);
       const data = textOf(el, 'additional-data');
-      if (mechanism !== 'PLAIN' && !(data && (await exchange.verify(fromBase64(data))))) throw new Refused('not-authorized', tr`The server’s identity could not be verified. Contact your administrator.`);
+      if (!['PLAIN', 'OAUTHBEARER'].includes(mechanism) && !(data && (await exchange.verify(fromBase64(data))))) throw new Refused('not-authorized', tr`The server’s identity could not be verified. Contact your administrator.`);
       return this.#welcome(el);
     };
     return outcome;

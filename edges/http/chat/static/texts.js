@@ -10,6 +10,8 @@ const texts = [
   ['Muster chat', 'Muster 聊天'],
   ['Log in to chat', '登录聊天'],
   ['Log in', '登录'],
+  ['Log in with single sign-on', '使用单点登录'],
+  ['The single sign-on session could not be ended. Close the browser to log out.', '无法结束单点登录会话。请关闭浏览器以退出登录。'],
   ['Password', '密码'],
   ['Stay logged in on this device', '在此设备上保持登录'],
   ['Skip to the conversation', '跳到对话'],

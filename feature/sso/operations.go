@@ -1,0 +1,240 @@
+package sso
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/sso/state"
+	"muster/feature/sso/state/ssopb"
+	"muster/fsm/cluster"
+	"muster/internal/auth"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/internal/operation"
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("sso.status", operation.Reader, "Show the single sign-on configuration and the IdP's signing certificates.", f.status),
+		operation.New("sso.check", operation.Reader, "Check the SAML IdP's metadata and certificates, and the OpenID Connect provider's keys.", f.check),
+		operation.Change("sso.metadata", operation.Administrator, "Export the cluster's SAML SP metadata for the IdP. The first call creates the SP's key.", f.metadata),
+		operation.Change("sso.import", operation.Administrator, "Import the SAML IdP's metadata from a file or a URL.", f.importMetadata),
+		operation.Sensitive("sso.test-login", operation.Administrator, "Create a URL for a SAML test login, which must pass before single sign-on can be enabled.", f.testLogin),
+		operation.Change("sso.enable", operation.Administrator, "Enable SAML single sign-on. The web console then accepts passwords only at the recovery URL.", f.enable),
+		operation.Change("sso.disable", operation.Administrator, "Disable SAML single sign-on and end its sessions.", f.disable),
+		operation.Change("sso.recovery", operation.Administrator, "Switch the recovery URL on or off. It lets administrators log in to the web console with a password.", f.recovery),
+		operation.Change("sso.remove", operation.Administrator, "Delete the SAML IdP's metadata and the SP's key. Single sign-on must be disabled.", f.remove),
+	}
+}
+
+// Nothing is the input of an operation that needs none.
+type Nothing struct{}
+
+// Done is the result of a change.
+type Done struct {
+	Text string `json:"text"`
+}
+
+// Status is the result of sso.status.
+type Status struct {
+	Enabled      bool          `json:"saml_enabled"`
+	Tested       bool          `json:"test_passed"`
+	Recovery     bool          `json:"recovery_enabled"`
+	EntityID     string        `json:"sp_entity_id,omitempty"`
+	ACS          []string      `json:"acs_urls,omitempty"`
+	IdP          string        `json:"idp_entity_id,omitempty"`
+	MetadataURL  string        `json:"metadata_url,omitempty"`
+	Issuer       string        `json:"oidc_issuer,omitempty"`
+	Certificates []Certificate `json:"signing_certificates,omitempty"`
+}
+
+// Certificate is a signing certificate of the IdP.
+type Certificate struct {
+	Subject     string    `json:"subject"`
+	Expires     time.Time `json:"expires"`
+	Fingerprint string    `json:"fingerprint"` // SHA-256
+}
+
+func (f *Feature) status(context.Context, *Nothing) (*Status, error) {
+	c := state.Config(f.router.State())
+	out := &Status{Enabled: c.Enabled != 0, Tested: slices.Equal(c.Tested, f.fingerprint(c.Provider)), Recovery: c.Recovery,
+		IdP: c.Provider.GetEntityId(), MetadataURL: c.Provider.GetMetadataUrl(), Issuer: f.router.Live().String(setIssuer)}
+	if id, err := f.loadIdentity(); err == nil {
+		out.EntityID = f.entityID(id)
+		for _, host := range f.hosts() {
+			out.ACS = append(out.ACS, endpointURL(host, auth.SAMLACSPath))
+		}
+	}
+	for _, cert := range certificatesOf(c.Provider) {
+		sum := sha256.Sum256(cert.Raw)
+		out.Certificates = append(out.Certificates, Certificate{cert.Subject.String(), cert.NotAfter, hex.EncodeToString(sum[:])})
+	}
+	return out, nil
+}
+
+// Checked is the result of sso.check.
+type Checked struct {
+	Text   string `json:"text,omitempty"`
+	Failed bool   `json:"failed"`
+	Steps  []Step `json:"steps"`
+}
+
+// Step is one check.
+type Step struct {
+	Step   string `json:"step"`
+	OK     bool   `json:"ok"`
+	Result string `json:"result"`
+}
+
+func (f *Feature) check(ctx context.Context, _ *Nothing) (*Checked, error) {
+	out := &Checked{Steps: []Step{}}
+	step := func(name string, ok bool, result string) {
+		out.Steps, out.Failed = append(out.Steps, Step{name, ok, result}), out.Failed || !ok
+	}
+	live, idp := f.router.Live().With(draft.Settings(ctx)), state.Config(f.router.State()).Provider
+	if idp != nil {
+		last := lastExpiry(idp)
+		step("SAML signing certificate", last.After(time.Now()), "valid until "+last.UTC().Format(time.DateOnly))
+		if live.String(setRoleAttribute) == "" && slices.ContainsFunc(roleGroups, func(r roleMapping) bool { return live.String(r.groups) != "" }) {
+			step("SAML role mapping", false, "groups are mapped to roles, but sso.role_attribute is empty")
+		}
+	}
+	if address := idp.GetMetadataUrl(); address != "" {
+		switch p, err := f.fetchMetadata(ctx, address, live.String(setAuthorities)); {
+		case err != nil:
+			step("SAML metadata URL", false, fault.Public(err))
+		default:
+			step("SAML metadata URL", p.EntityId == idp.EntityId, "entity ID "+p.EntityId)
+		}
+	}
+	if issuer := live.String(setIssuer); issuer != "" {
+		if keys, err := f.fetchKeys(ctx, issuer, live.String(setAuthorities)); err != nil {
+			step("OpenID Connect signing keys", false, err.Error())
+		} else {
+			step("OpenID Connect signing keys", true, fmt.Sprintf("%d published", len(keys)))
+		}
+		if strings.TrimSpace(live.String(setAudience)) == "" {
+			step("OpenID Connect audience", false, "sso.oidc_audience is empty, so every token is refused")
+		}
+	}
+	if len(out.Steps) == 0 {
+		out.Text, out.Failed = "Neither a SAML IdP nor an OpenID Connect provider is configured.", true
+	}
+	return out, nil
+}
+
+func (f *Feature) metadata(ctx context.Context, _ *Nothing) (*Done, error) {
+	if err := f.ensureIdentity(ctx); err != nil {
+		return nil, err
+	}
+	document, err := f.Metadata()
+	return &Done{string(document)}, err
+}
+
+// Import is the input of sso.import.
+type Import struct {
+	Metadata string `json:"metadata" file:"File with the IdP's metadata (XML)." help:"The IdP's metadata (XML)."`
+	URL      string `json:"url" help:"URL of the IdP's metadata. It is downloaded again every hour."`
+	Keep     bool   `json:"keep_certificates" help:"Also keep the unexpired signing certificates of the previous file, for a rollover."`
+}
+
+// AuditSubject implements operation.Described.
+func (in *Import) AuditSubject() string {
+	if in.URL != "" {
+		return in.URL
+	}
+	return fmt.Sprintf("file with SHA-256 %x", sha256.Sum256([]byte(in.Metadata)))
+}
+
+func (f *Feature) importMetadata(ctx context.Context, in *Import) (*Status, error) {
+	var (
+		p   *ssopb.Provider
+		err error
+	)
+	switch address := strings.TrimSpace(in.URL); {
+	case (in.Metadata == "") == (address == ""):
+		err = fault.New(fault.BadRequest, "sso.import", "", "give either a metadata file or a metadata URL")
+	case address == "":
+		p, err = parseMetadata([]byte(in.Metadata))
+	case in.Keep:
+		err = fault.New(fault.BadRequest, "sso.import", "", "previous certificates can be kept only with a file: a URL's certificates are replaced at every refresh")
+	case checkURL(address) != nil:
+		err = fault.New(fault.BadRequest, "sso.import", "", "the metadata URL must be an https URL without credentials")
+	default:
+		p, err = f.fetchMetadata(ctx, address, f.router.Live().String(setAuthorities))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if previous := state.Config(f.router.State()).Provider; in.Keep && previous.GetEntityId() == p.EntityId {
+		for _, c := range certificatesOf(previous) {
+			if c.NotAfter.After(time.Now()) && len(p.Certificates) < maxCertificates {
+				p.Certificates = addCertificate(p.Certificates, c.Raw)
+			}
+		}
+	}
+	if err := f.ensureIdentity(ctx); err != nil {
+		return nil, err
+	}
+	if err := f.router.Propose(ctx, state.ConfigureEntry(&ssopb.Configure{Provider: p})); err != nil {
+		return nil, err
+	}
+	return f.status(ctx, nil)
+}
+
+// TestLogin is the result of sso.test-login.
+type TestLogin struct {
+	Text string `json:"text"`
+	URL  string `json:"url"`
+}
+
+func (f *Feature) testLogin(ctx context.Context, _ *Nothing) (*TestLogin, error) {
+	host := f.reachableHost()
+	switch {
+	case state.Config(f.router.State()).Provider == nil:
+		return nil, fault.New(fault.NotAllowed, "sso.test-login", "", "no IdP is configured: import its metadata first")
+	case host == "":
+		return nil, fault.New(fault.NotAllowed, "sso.test-login", "", "no node has an HTTPS address: set https.listen or sso.urls")
+	}
+	return &TestLogin{"Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator.", "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
+}
+
+func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done string) (*Done, error) {
+	return &Done{done}, f.router.Propose(ctx, state.ConfigureEntry(change))
+}
+
+func (f *Feature) enable(ctx context.Context, _ *Nothing) (*Done, error) {
+	return f.configure(ctx, &ssopb.Configure{Enabled: new(true), Tested: f.fingerprint(state.Config(f.router.State()).Provider)},
+		"Single sign-on is enabled. If the IdP fails, run muster sso recovery on.")
+}
+
+func (f *Feature) disable(ctx context.Context, _ *Nothing) (*Done, error) {
+	return f.configure(ctx, &ssopb.Configure{Enabled: new(false)}, "Single sign-on is disabled.")
+}
+
+// Recovery is the input of sso.recovery.
+type Recovery struct {
+	State string `json:"state" arg:"" enum:"on,off" help:"Whether the recovery URL accepts passwords."`
+}
+
+func (f *Feature) recovery(ctx context.Context, in *Recovery) (*Done, error) {
+	done := "The recovery URL is off."
+	if in.State == "on" {
+		done = "The recovery URL is on: " + endpointURL(f.reachableHost(), "/console/recovery")
+	}
+	return f.configure(ctx, &ssopb.Configure{Recovery: new(in.State == "on")}, done)
+}
+
+func (f *Feature) remove(ctx context.Context, _ *Nothing) (*Done, error) {
+	done, err := f.configure(ctx, &ssopb.Configure{Remove: true}, "The SAML configuration is deleted.")
+	if err != nil {
+		return nil, err
+	}
+	return done, f.router.Propose(ctx, cluster.SecretEntry(keySecret, nil))
+}

@@ -1,0 +1,169 @@
+package sso
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/base64"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/crewjam/saml"
+
+	"muster/feature/sso/state"
+	"muster/feature/sso/state/ssopb"
+	"muster/fsm"
+	"muster/internal/auth"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+// expiryInterval is how often expired sessions are deleted, which also closes their XMPP streams.
+const expiryInterval = 30 * time.Second
+
+// chatTokenPrefix tells the web chat's tokens from JWTs.
+const chatTokenPrefix = "muster-sso."
+
+// chatToken is the signed content of the web chat's bearer token.
+type chatToken struct {
+	User    string `json:"u"`
+	Session string `json:"s"`
+}
+
+// SessionValid implements auth.Bearers.
+func (f *Feature) SessionValid(user, session string) bool {
+	return state.Session(f.router.State(), user, session, time.Now()) != nil
+}
+
+// EndedBy implements auth.Bearers.
+func (*Feature) EndedBy(c fsm.Change) (string, bool) { return state.EndedBy(c) }
+
+// SessionRole returns the role of a session's user under the current mapping; "" if the session is not valid.
+func (f *Feature) SessionRole(user, session string) operation.Role {
+	s := state.Session(f.router.State(), user, session, time.Now())
+	if s == nil {
+		return ""
+	}
+	return f.effectiveRole(user, s.Groups)
+}
+
+// ChatIdentity returns the user and session of the web chat's token.
+func (f *Feature) ChatIdentity(token string) (auth.Identity, error) {
+	var t chatToken
+	if !f.open(signedChat, strings.TrimPrefix(token, chatTokenPrefix), &t) {
+		return auth.Identity{}, fault.New(fault.Unauthorized, "sso.token", "", "the token's signature is invalid")
+	}
+	who, err := jid.Parse(t.User)
+	if err == nil && !f.SessionValid(t.User, t.Session) {
+		err = fault.New(fault.Gone, "sso.token", t.User, "the single sign-on session has ended: log in again")
+	}
+	return auth.Identity{User: who, Session: t.Session}, err
+}
+
+// sessionsAtIdP returns the sessions of a NameID that match.
+func (f *Feature) sessionsAtIdP(nameID string, match func(*ssopb.Session) bool) []*ssopb.End_Key {
+	r, now := f.router.State(), time.Now()
+	return slices.DeleteFunc(state.SessionsOfSubject(r, nameID), func(k *ssopb.End_Key) bool {
+		s := state.Session(r, k.User, k.Id, now)
+		return s == nil || !match(s)
+	})
+}
+
+func (f *Feature) endSessions(ctx context.Context, keys []*ssopb.End_Key) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	err := f.router.Propose(ctx, state.EndEntry(keys...))
+	if err == nil {
+		f.logouts.Add(int64(len(keys)))
+	}
+	return err
+}
+
+// Logout ends a session and the others from the same login at the IdP. It returns the URL that ends the session
+// at the IdP, if it has single logout, even next to an error. relayState comes back with the IdP's response.
+func (f *Feature) Logout(ctx context.Context, user, session, relayState string) (string, error) {
+	s := state.Session(f.router.State(), user, session, time.Now())
+	if s == nil {
+		return "", nil
+	}
+	ended := f.endSessions(ctx, f.sessionsAtIdP(s.NameId, func(other *ssopb.Session) bool {
+		return other.Id == s.Id || s.SessionIndex != "" && other.SessionIndex == s.SessionIndex
+	}))
+	idp := state.Config(f.router.State()).Provider
+	if idp.GetLogoutUrl() == "" {
+		return "", ended
+	}
+	sp, err := f.serviceProvider("", idp)
+	if err != nil {
+		return "", err
+	}
+	request, err := sp.MakeLogoutRequest(idp.LogoutUrl, s.NameId, saml.WithSessionIndex(s.SessionIndex))
+	if err != nil {
+		return "", err
+	}
+	request.NameID = &saml.NameID{Value: s.NameId, Format: s.NameFormat, NameQualifier: s.NameQualifier, SPNameQualifier: s.SpNameQualifier}
+	to, err := sp.RedirectLogoutRequestURL(request, relayState)
+	if err != nil {
+		return "", err
+	}
+	return to.String(), ended
+}
+
+// LogoutByIdP ends the sessions that the IdP's LogoutRequest names, and returns the URL with the response; "" if the
+// IdP takes none. A replayed request ends nothing, since it applies only to logins from before it was issued.
+func (f *Feature) LogoutByIdP(r *http.Request) (string, error) {
+	idp := state.Config(f.router.State()).Provider
+	if idp == nil {
+		return "", fault.New(fault.NotFound, "sso.logout", "", "single sign-on is disabled")
+	}
+	encoded := r.URL.Query().Get("SAMLRequest")
+	deflated := encoded != ""
+	if !deflated {
+		encoded = r.PostFormValue("SAMLRequest")
+	}
+	document, err := base64.StdEncoding.DecodeString(encoded)
+	if err == nil && deflated {
+		document, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(document)), maxMessage+1))
+	}
+	if err != nil {
+		return "", fault.New(fault.BadRequest, "sso.logout", "", "malformed SAML logout request")
+	}
+	o, err := inspect(document, maxMessage)
+	if err != nil {
+		return "", err
+	}
+	sp, err := f.serviceProvider(f.addressedHost(o.destination, auth.SAMLLogoutPath, r.Host), idp)
+	if err != nil {
+		return "", err
+	}
+	request, err := sp.ValidateLogoutRequest(r)
+	if err != nil {
+		return "", f.explain(err)
+	}
+	indexes := request.AllSessionIndexes()
+	if err := f.endSessions(r.Context(), f.sessionsAtIdP(request.NameID.Value, func(s *ssopb.Session) bool {
+		return s.Issued <= request.IssueInstant.Unix() && (len(indexes) == 0 || s.SessionIndex == "" || slices.ContainsFunc(indexes, func(i saml.SessionIndex) bool { return i.Value == s.SessionIndex }))
+	})); err != nil || idp.LogoutResponseUrl == "" {
+		return "", err
+	}
+	to, err := sp.MakeRedirectLogoutResponse(request.ID, r.FormValue("RelayState"))
+	if err != nil {
+		return "", err
+	}
+	return to.String(), nil
+}
+
+func (f *Feature) deleteExpired(ctx context.Context) {
+	every(ctx, expiryInterval, func() {
+		for range state.SweepsDue(f.router.State(), time.Now()) {
+			if f.router.Propose(ctx, state.EndEntry()) != nil {
+				return // the next round continues
+			}
+		}
+	})
+}

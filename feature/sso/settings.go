@@ -1,0 +1,95 @@
+package sso
+
+import (
+	"crypto/x509"
+	"errors"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"muster/feature/sso/state"
+	"muster/fsm/config"
+	"muster/internal/operation"
+)
+
+var (
+	setURLs = config.String("sso.urls", "", checkBaseURLs, config.Cluster,
+		"Further base URLs at which browsers reach the cluster, such as a load balancer's: https://chat.example.com. Each gets a SAML ACS URL. Empty: only the nodes' HTTPS addresses.").List(config.Spaces)
+	setEntityID = config.String("sso.entity_id", "", nil, config.Cluster,
+		"SAML entity ID of the cluster, which assertions must have as their audience. Empty: a generated URN.")
+	setUserAttribute = config.String("sso.user_attribute", "uid", nil, config.Cluster,
+		"SAML attribute (Name or FriendlyName) that holds the user name or JID. NameID or empty: the subject's NameID.")
+	setRoleAttribute = config.String("sso.role_attribute", "", nil, config.Cluster,
+		"SAML attribute that lists the user's groups, from which the console role is mapped. Empty: only roles assigned in Muster apply.")
+	setDomain = config.String("sso.domain", "", nil, config.Cluster,
+		"IM domain of user names that a SAML assertion or an OpenID Connect token gives without a domain. Empty: the only IM domain.")
+	setSuffixes = config.String("sso.upn_suffixes", "", nil, config.Cluster,
+		"UPN or email suffixes that are replaced by sso.domain, such as corp.example.com. Empty: a suffix must be an IM domain.").List(config.Spaces)
+	setLifetime = config.Duration("sso.session_lifetime", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
+		"Maximum lifetime of a session after a SAML login. The IdP can shorten it, and a console session lasts at most 12 hours.")
+	setAuthorities = config.String("sso.authorities", "", checkAuthorities, config.Cluster,
+		"CA certificates (PEM) for verifying the IdP's metadata URL and the OpenID Connect provider. Empty: use the system trust store.").Long()
+
+	setIssuer = config.String(state.IssuerSetting, "", checkOptionalURL, config.Cluster,
+		"Issuer URL of the OpenID Connect provider whose tokens XMPP clients may present with SASL OAUTHBEARER. Empty: no provider's tokens are accepted.")
+	setAudience = config.String("sso.oidc_audience", "", nil, config.Cluster,
+		"Audiences (client IDs), one of which an OpenID Connect token must have in its aud claim. Empty: no token is accepted.").List(config.Spaces)
+	setUserClaim = config.String("sso.oidc_user_claim", "preferred_username", nil, config.Cluster,
+		"Claim of an OpenID Connect token that holds the user name or JID. Users must not be able to change it at the provider.")
+	setScope = config.String("sso.oidc_scope", "openid profile", nil, config.Cluster,
+		"OAuth scope that the OAUTHBEARER error challenge tells clients to request. Empty: none is named.")
+)
+
+type roleMapping struct {
+	role   operation.Role
+	groups *config.StringSetting
+}
+
+// roleGroups maps groups to roles. The first role that matches applies.
+var roleGroups = []roleMapping{
+	{operation.Administrator, groupsOf("administrator")},
+	{operation.HelpDesk, groupsOf("help_desk")},
+	{operation.Compliance, groupsOf("compliance")},
+	{operation.Auditor, groupsOf("auditor")},
+	{operation.Reader, groupsOf("reader")},
+}
+
+func groupsOf(role string) *config.StringSetting {
+	return config.String("sso."+role+"_groups", "", nil, config.Cluster,
+		"Values of sso.role_attribute that grant the "+strings.ReplaceAll(role, "_", " ")+" role, case-sensitive and separated by semicolons. Empty: none.")
+}
+
+func checkBaseURLs(list string) error {
+	for text := range strings.FieldsSeq(list) {
+		if u, err := url.Parse(text); err != nil || u.Scheme != "https" || u.Hostname() == "" || strings.TrimSuffix(text, "/") != "https://"+u.Host {
+			return errors.New("must be https URLs without a path, such as https://chat.example.com")
+		}
+	}
+	return nil
+}
+
+// checkURL accepts https, and http on loopback, where nothing crosses a network.
+func checkURL(text string) error {
+	if u, err := url.Parse(text); err == nil && u.Hostname() != "" && u.User == nil {
+		ip, _ := netip.ParseAddr(u.Hostname()) // the zero address is no loopback
+		if u.Scheme == "https" || u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost") {
+			return nil
+		}
+	}
+	return errors.New("must be an https URL without credentials")
+}
+
+func checkOptionalURL(text string) error {
+	if text == "" {
+		return nil
+	}
+	return checkURL(text)
+}
+
+func checkAuthorities(text string) error {
+	if text != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)) {
+		return errors.New("must be certificates in PEM format")
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+// Package state stores the SAML identity provider (IdP), the replay cache and the single sign-on sessions.
+//
+// Callers: the sso feature proposes and reads. Invariants: SAML is enabled only with an IdP that passed a test login;
+// an assertion starts at most one session; each user has a bounded number of rows; sessions end with the user's
+// right to log in.
+package state
+
+import (
+	"bytes"
+
+	"muster/feature/sso/state/ssopb"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Since is the cluster version that introduces single sign-on.
+const Since log.ClusterVersion = 5
+
+// IssuerSetting names the setting that turns OpenID Connect on.
+const IssuerSetting = "sso.oidc_issuer"
+
+var (
+	configs  = fsm.NewTable("sso.config").Since(Since)   // configKey → ConfigRow
+	sessions = fsm.NewTable("sso.sessions").Since(Since) // user, NUL, ID → Session
+	subjects = fsm.NewTable("sso.subjects").Since(Since) // hash of the NameID, key in sessions → nothing
+	replays  = fsm.NewTable("sso.replays").Since(Since)  // hash of the user, hash of the assertion ID → expiry
+	expiries = fsm.NewTable("sso.expiries").Since(Since) // expiry, row type, key in sessions, replays or cutoffs → nothing
+	cutoffs  = fsm.NewTable("sso.cutoffs").Since(Since)  // user, or NUL and the hash of a deleted one → time of the last revocation
+
+	configKey = []byte("saml")
+)
+
+// Module returns the module of single sign-on.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/sso/state",
+		Tables:      []*fsm.Table{configs, sessions, subjects, replays, expiries, cutoffs},
+		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: configure, log.SSOLogin: login, log.SSOEnd: end},
+		UserDeleted: userDeleted,
+		UserRenamed: userRenamed,
+		UserRevoked: userRevoked,
+	}
+}
+
+// Config returns the SAML configuration.
+func Config(r fsm.Reader) *ssopb.ConfigRow {
+	var row ssopb.ConfigRow
+	fsm.Load(r, configs, configKey, &row)
+	return &row
+}
+
+// ConfigureEntry changes the SAML configuration.
+func ConfigureEntry(change *ssopb.Configure) *log.Entry { return log.New(log.SSOConfigure, change) }
+
+// inUse reports whether SAML or OpenID Connect is configured.
+func inUse(r fsm.Reader) bool {
+	issuer, _, _ := config.Effective(r, IssuerSetting, 0)
+	return issuer != "" || Config(r).Provider != nil
+}
+
+func configure(tx *fsm.Tx, e *log.Entry) error {
+	var body ssopb.Configure
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row := Config(tx)
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.configure", "", text) }
+	if body.Provider != nil || body.Remove {
+		other := body.Provider.GetEntityId() != row.Provider.GetEntityId()
+		switch {
+		case body.Refresh && (other || body.Provider.GetMetadataUrl() != row.Provider.GetMetadataUrl()):
+			return refuse(fault.Stale, "the IdP metadata was replaced during the refresh")
+		case other && row.Enabled != 0:
+			return refuse(fault.NotAllowed, "the IdP cannot be replaced or removed while single sign-on is enabled: run muster sso disable first")
+		case other:
+			row.Tested = nil
+		}
+		row.Provider = body.Provider
+	}
+	switch {
+	case body.Enabled == nil:
+		if body.Tested != nil {
+			row.Tested = body.Tested
+		}
+	case !*body.Enabled:
+		row.Enabled = 0
+	case row.Enabled != 0:
+	case row.Provider == nil:
+		return refuse(fault.NotAllowed, "no IdP is configured: import its metadata first")
+	case len(row.Tested) == 0 || !bytes.Equal(row.Tested, body.Tested):
+		return refuse(fault.NotAllowed, "no test login has passed with the current configuration: run muster sso test-login first")
+	default:
+		row.Enabled = tx.Index()
+	}
+	if body.Recovery != nil {
+		row.Recovery = *body.Recovery
+	}
+	tx.Save(configs, configKey, row)
+	return nil
+}

@@ -1,0 +1,143 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"strings"
+	"time"
+
+	"muster/fsm"
+	"muster/internal/auth/history"
+	"muster/internal/auth/sasl"
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+// SSOAccount is the account under which assertions and tokens that name no user are counted and listed.
+const SSOAccount = "sso"
+
+// Identity is whom an assertion or a token names. Next to an error it is an unverified claim, and may be zero.
+type Identity struct {
+	User    jid.JID // bare
+	Session string  // the single sign-on session; "": the token is an OpenID Connect provider's
+}
+
+// Bearers verifies bearer tokens: an OpenID Connect provider's, and those that the web chat gets after a SAML login.
+type Bearers interface {
+	// Offered reports whether any token can be valid.
+	Offered() bool
+	// Discovery says where clients get a token.
+	Discovery() sasl.Discovery
+	// VerifyToken returns the active user of a token. wait, if not nil, is called before a request to the provider.
+	// Its faults are those of sasl.BearerCheck.
+	VerifyToken(ctx context.Context, token string, wait func()) (Identity, error)
+	// SessionValid reports whether a single sign-on session has neither ended nor expired.
+	SessionValid(user, session string) bool
+	// EndedBy reports whether a change may have ended sessions, and whose; "" stands for all users.
+	EndedBy(c fsm.Change) (user string, ok bool)
+}
+
+// BearersOffered reports whether bearer tokens are accepted.
+func (s *Service) BearersOffered() bool { return s.o.SSO != nil && s.o.SSO.Offered() }
+
+// CheckPasswordOrToken is CheckPassword for a login that takes an OpenID Connect provider's token in place of the
+// password. A secret is taken for a token if it has the form of a JWT and tokens are accepted.
+func (s *Service) CheckPasswordOrToken(ctx context.Context, as jid.JID, secret string, from netip.Addr, client string) error {
+	if !strings.HasPrefix(secret, "eyJ") || strings.Count(secret, ".") != 2 || !s.BearersOffered() {
+		_, err := s.CheckPassword(ctx, as.Domain, as.Local, secret, from, client)
+		return err
+	}
+	who, err := s.o.SSO.VerifyToken(ctx, secret, nil)
+	if err == nil && who.User != as {
+		err = fault.New(fault.Unauthorized, "auth.token", as.String(), "the token is another user's")
+	}
+	if err := s.AdmitSSO(as, from, client, sasl.OAuthBearer, err); err != nil {
+		return err
+	}
+	s.RecordSSO(as, from, client, sasl.OAuthBearer)
+	return nil
+}
+
+// AdmitSSO applies lockout to a single sign-on attempt whose verification ended with err, and records a refusal.
+// It returns err, or a fault with code Overloaded during a lockout. As in Admit, an IP address from which the account
+// has logged in is exempt. Only faults with code Unauthorized count as guesses.
+func (s *Service) AdmitSSO(who jid.JID, from netip.Addr, client, mechanism string, err error) error {
+	return s.admitSSO(ssoVisit(who, peerName(from), client, mechanism), err)
+}
+
+// RecordSSO adds a successful single sign-on to the history.
+func (s *Service) RecordSSO(who jid.JID, from netip.Addr, client, mechanism string) {
+	s.RecordLogin(ssoVisit(who, peerName(from), client, mechanism))
+}
+
+func ssoVisit(who jid.JID, address, client, mechanism string) history.Visit {
+	return history.Visit{At: time.Now(), User: cmp.Or(who.String(), SSOAccount), Address: address, Client: client, Mechanism: mechanism}
+}
+
+func (s *Service) admitSSO(v history.Visit, err error) error {
+	guard := s.Guard(SingleSignOn)
+	if !s.knows(v.User, v.Address) {
+		if locked := guard.Check(v.User, v.Address); locked != nil {
+			err = cmp.Or(err, locked)
+		} else if fault.Is(err, fault.Unauthorized) {
+			guard.Failed(v.User, v.Address, 0)
+		}
+	}
+	if err == nil {
+		guard.Succeeded(v.User, v.Address)
+		return nil
+	}
+	s.counters[SingleSignOn].failed.Add(1)
+	s.logFailure(v, sasl.Step{Failure: sasl.NotAuthorized, Reason: fault.Public(err)})
+	return err
+}
+
+// checkBearer implements sasl.BearerCheck.
+func (s *Service) checkBearer(ctx context.Context, token string, p sasl.Peer) (sasl.Account, sasl.Discovery, error) {
+	if !s.BearersOffered() {
+		return sasl.Account{}, sasl.Discovery{}, fault.New(fault.NotSupported, "auth.token", "", "single sign-on is not configured")
+	}
+	discovery := s.o.SSO.Discovery()
+	if token == "" {
+		return sasl.Account{}, discovery, fault.New(fault.Unauthorized, "auth.token", "", "a bearer token is required")
+	}
+	who, err := s.o.SSO.VerifyToken(ctx, token, p.Wait)
+	account, exists := s.o.Accounts.Account(who.User)
+	switch {
+	case err != nil:
+	case who.User.Domain != p.Domain:
+		err = fault.New(fault.Unauthorized, "auth.token", who.User.String(), "the token is for a user of "+who.User.Domain+", not of "+p.Domain)
+	case !exists || account.Disabled:
+		err = fault.New(fault.Forbidden, "auth.token", who.User.String(), "the account was disabled or deleted during the login")
+	}
+	account.Bearer, account.Session = true, who.Session
+	return account, discovery, s.admitSSO(ssoVisit(who.User, p.Address, p.Client, sasl.OAuthBearer), err)
+}
+
+// SessionValid reports whether a single sign-on session has neither ended nor expired.
+func (s *Service) SessionValid(user, session string) bool {
+	return s.o.SSO != nil && s.o.SSO.SessionValid(user, session)
+}
+
+// OnLogout registers the function that is called, in a goroutine of its own, after single sign-on sessions may have ended.
+// It must be called before the first Changes.
+func (s *Service) OnLogout(fn func(affected func(user string) bool)) { s.onLogout = fn }
+
+func (s *Service) noteLogouts(changes []fsm.Change) {
+	if s.o.SSO == nil || s.onLogout == nil {
+		return
+	}
+	var users map[string]bool
+	for _, c := range changes {
+		if name, ok := s.o.SSO.EndedBy(c); ok {
+			if users == nil {
+				users = map[string]bool{}
+			}
+			users[name] = true
+		}
+	}
+	if users != nil {
+		go s.onLogout(func(user string) bool { return users[""] || users[user] })
+	}
+}
