@@ -223,6 +223,7 @@ func portsPage(t *testing.T, p *page) {
 		{"SMTP", "as in the URL", "notify.mail_server"},
 		{"Syslog", "6514 (TLS), 601 (TCP) or 514 (UDP)", "notify.syslog"},
 		{"SNMP traps", "162 (UDP)", "notify.snmp"},
+		{"Presence Web Service callbacks", "as in the URL", "pws.callback_networks"},
 	} {
 		if fault.Is(config.ValidateSetting(r[2], ""), fault.NotFound) {
 			t.Errorf("there is no setting %s", r[2])

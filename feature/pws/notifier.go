@@ -30,7 +30,7 @@ type notifier struct {
 	users         map[string]jid.JID // of all subscriptions of the cluster, by key
 	watches       map[string]*watch  // those that this node serves
 	byContact     map[jid.JID]map[*watch]bool
-	dirtyKeys     map[string]bool
+	dirtyKeys     map[string]bool // true: it was deleted, so a row with that key is a new subscription
 	dirtyContacts map[jid.JID]bool
 	dirtyAll      bool
 	running       bool
@@ -78,8 +78,8 @@ func (n *notifier) contactChanged(contact jid.JID) {
 	})
 }
 
-func (n *notifier) subscriptionChanged(key string) {
-	n.note(func() bool { n.dirtyKeys[key] = true; return true })
+func (n *notifier) subscriptionChanged(key string, deleted bool) {
+	n.note(func() bool { n.dirtyKeys[key] = n.dirtyKeys[key] || deleted; return true })
 }
 
 func (n *notifier) reload() { n.note(func() bool { n.dirtyAll = true; return true }) }
@@ -115,7 +115,7 @@ func (n *notifier) run(ctx context.Context, enabled func() bool) {
 func (n *notifier) checkHomes(serves func(jid.JID) bool) {
 	for key, u := range n.users { // only this goroutine writes users and watches
 		if serves(u) != (n.watches[key] != nil) {
-			n.subscriptionChanged(key)
+			n.subscriptionChanged(key, false)
 		}
 	}
 }
@@ -124,6 +124,11 @@ func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 	n.mu.Lock()
 	keys, contacts, all := n.dirtyKeys, n.dirtyContacts, n.dirtyAll
 	n.dirtyKeys, n.dirtyContacts, n.dirtyAll = map[string]bool{}, map[jid.JID]bool{}, false
+	for key, deleted := range keys {
+		if deleted {
+			n.setContacts(key, jid.JID{}, nil)
+		}
+	}
 	n.mu.Unlock()
 	if all {
 		for key := range n.users {

@@ -52,7 +52,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.presence.Watch(n.contactChanged, n.watched)
 	f.presence.WatchContacts(n.contactChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { n.reload() })
-	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key)) })
+	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key), c.After == nil) })
 	reg.Watch(state.SessionTable, f.sessionChanged)
 	reg.OnRevoke(f.revoked)
 	reg.OnReload(n.reload)

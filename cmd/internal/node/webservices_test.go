@@ -158,6 +158,7 @@ func TestJabberLogin(t *testing.T) {
 	if check := l.admin("POST", "/operations/jabber.check", "{}"); !strings.Contains(check, "bob@x.test") || strings.Contains(check, "lea@") {
 		t.Errorf("only bob lacks a primary line: %s", check)
 	}
+	l.contains("console", l.text("GET", "/console/integrations/jabber", "", "Cookie", l.cookie()), "Minimum client versions", "Lab")
 	l.contains("Troubleshooter", l.text("GET", "/console/checks", "", "Cookie", l.cookie()), "Users lack a CTI-enabled primary line", "bob@x.test")
 
 	oneTime := func() string { return submatch(`<password>(.*?)<`, l.epas(key, "<get-onetime-password/>")) }
@@ -194,7 +195,7 @@ func TestJabberLogin(t *testing.T) {
 	for i := range 5 {
 		l.epas("", epasLogin("rob", fmt.Sprint("guess", i), ""))
 	}
-	l.contains("lockout", l.epas("", epasLogin("rob", labPassword, "")), "too many failed logins")
+	l.contains("lockout", l.epas("", epasLogin("rob", labPassword, "")), "503 ", "too many failed logins")
 }
 
 func (l *lab) testJabberContacts(key string) {
@@ -262,6 +263,10 @@ func TestPresenceWebService(t *testing.T) {
 	expect("blocking", "UNKNOWN")
 	l.commit(blocking.RemoveEntry(bobJID, []jid.JID{labUser}))
 	expect("unblocking", "BUSY")
+	l.commit(blocking.PutListEntry(bobJID, "hidden", []blocking.Item{{Order: 1, Deny: true}}), blocking.DefaultEntry(bobJID, "hidden"))
+	expect("a privacy list that denies everything", "UNAVAILABLE")
+	l.commit(blocking.DefaultEntry(bobJID, ""))
+	expect("its end", "BUSY")
 
 	for _, c := range []struct{ request, key, body, expiry, override, want string }{
 		{"GET /users/lea/presence/basic", "", "", "", "", "401 100"},
@@ -314,6 +319,17 @@ func TestPresenceWebService(t *testing.T) {
 	l.testCallbackLimits(app, lea, url, calls)
 	l.admin("POST", "/operations/application.password", `{"application":"crm"}`)
 	l.contains("after a new password", l.rest("GET", "/users/lea/presence/basic", lea, ""), "<code>101<")
+	guess := func(i int) string {
+		return l.rest("POST", "/users/ghost/sessions", "", fmt.Sprint("<session><password>", i, "</password></session>"))
+	}
+	for i := range 5 {
+		l.contains("unknown application", guess(i), "<code>111<")
+	}
+	l.contains("lockout", guess(5), "too many failed logins")
+	cookie := l.cookie()
+	for page, want := range map[string]string{"integrations/pws": "http://127.0.0.1:", "features/application": "crm", "do/pws.sessions": "lea@x.test", "do/pws.subscriptions": "other"} {
+		l.contains(page, l.text("GET", "/console/"+page, "", "Cookie", cookie), "200 ", want)
+	}
 	l.set("pws.request_rate", "1")
 	l.await("no rate limit", func() bool { return strings.Contains(l.rest("DELETE", "/endpoints/9", other, ""), "<code>212<") })
 }

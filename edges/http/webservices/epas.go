@@ -138,7 +138,7 @@ func (s *service) loginEPAS(r *http.Request, req *soap.Element) ([]*soap.Element
 		} else {
 			s.count.refusedLogins.Add(1)
 		}
-		if code := fault.CodeOf(err); code.Retryable() && code != fault.Overloaded { // lockout is Overloaded
+		if fault.CodeOf(err).Retryable() { // a failure would make the client ask for another password
 			return nil, err
 		}
 		return failure(s.asError(err).Text), nil
