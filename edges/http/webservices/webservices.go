@@ -175,7 +175,7 @@ var errStopped = fault.New(fault.Unavailable, "webservices", "", "this node is n
 
 // readBody parses a request's XML body. It returns nil for an empty one.
 func readBody(r *http.Request) (*soap.Element, error) {
-	if r.ContentLength > soap.MaxSize {
+	if r.ContentLength > server.MaxBody {
 		return nil, soap.ErrTooLarge
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, soap.MaxSize+1))
@@ -183,6 +183,7 @@ func readBody(r *http.Request) (*soap.Element, error) {
 	case err != nil:
 		return nil, fault.New(fault.BadRequest, "webservices", "", "the request body is incomplete")
 	case len(body) > soap.MaxSize:
+		_, _ = io.CopyN(io.Discard, r.Body, server.MaxBody) // else a client that is still sending gets a reset instead of the error
 		return nil, soap.ErrTooLarge
 	case len(bytes.TrimSpace(body)) == 0:
 		return nil, nil
