@@ -131,6 +131,7 @@ func (l *lab) contains(what, got string, want ...string) {
 }
 
 func TestJabberLogin(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, "cucm")
 	l.contains("disabled", l.epas("", epasLogin("lea", labPassword, "")), "404 ", "jabber.enabled")
 	l.contains("disabled", l.stream().exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token=1", ""), "<failure.*</failure>"), "invalid-mechanism")
@@ -159,6 +160,7 @@ func TestJabberLogin(t *testing.T) {
 		t.Errorf("only bob lacks a primary line: %s", check)
 	}
 	l.contains("console", l.text("GET", "/console/integrations/jabber", "", "Cookie", l.cookie()), "Minimum client versions", "Lab")
+	l.set("federation.policy", "off") // else the page waits for the simulated partner
 	l.contains("Troubleshooter", l.text("GET", "/console/checks", "", "Cookie", l.cookie()), "Users lack a CTI-enabled primary line", "bob@x.test")
 
 	oneTime := func() string { return submatch(`<password>(.*?)<`, l.epas(key, "<get-onetime-password/>")) }
@@ -167,6 +169,11 @@ func TestJabberLogin(t *testing.T) {
 		l.contains("one-time login of "+c[0], l.oneTimeLogin(c[0], c[1]), c[2])
 	}
 	l.contains("history", fmt.Sprint(l.logins.Of("lea@x.test")), "already used", "EPAS SOAP")
+
+	withFAST := sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token="+oneTime(), "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>")
+	if got := l.stream().exchange(withFAST, "<success.*</success>|<failure"); got == "<failure" || strings.Contains(got, "<token") {
+		t.Errorf("want a login without a FAST token: %s", got)
+	}
 
 	l.testJabberContacts(key)
 	l.set("jabber.min_versions", "cupc=12.8, *=2")
@@ -221,6 +228,7 @@ func (l *lab) testJabberContacts(key string) {
 }
 
 func TestPresenceWebService(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, "local")
 	l.enable("pws.enabled")
 	l.enable("jabber.enabled")

@@ -50,6 +50,7 @@ func (e *Exchange) checkOneTime(ctx context.Context, msg []byte) Step {
 	}
 	switch err := passwords.Redeem(ctx, user, password); {
 	case err == nil:
+		e.account.Bearer = true // the SOAP login may have used a bearer token
 		return e.proved("", nil)
 	case fault.Is(err, fault.Unauthorized):
 		e.secret = e.a.plain.mark(e.name, e.account.SHA256, password)
