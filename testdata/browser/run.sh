@@ -95,7 +95,7 @@ if [ "${SSO:-}" = keycloak ]; then
 		tar xzf "$WORK"/keycloak-*.tar.gz -C "$ROOT/.cache"
 	fi
 	[ -x "$PYTHON" ] || python3 -m venv "$ROOT/.cache/slixmpp"
-	"$PYTHON" -m pip install --quiet --disable-pip-version-check "$(grep '^slixmpp' "$HERE/../interop/requirements.txt")" || fail "slixmpp cannot be installed"
+	"$PYTHON" -m pip install --quiet --disable-pip-version-check "$(grep '^slixmpp==' "$HERE/../interop/requirements.txt")" || fail "slixmpp cannot be installed"
 	node "$HERE/keycloak.mjs"
 	exit
 fi

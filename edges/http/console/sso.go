@@ -128,6 +128,10 @@ func serveSPMetadata(q *request) error {
 	if err != nil {
 		return err
 	}
+	return q.sendMetadata(document)
+}
+
+func (q *request) sendMetadata(document []byte) error {
 	q.w.Header().Set("Content-Type", "application/samlmetadata+xml")
 	_, _ = q.w.Write(document) // the client went away
 	return nil

@@ -29,11 +29,12 @@ func showSSOSetup(q *request) error {
 }
 
 func downloadSPMetadata(q *request) error {
-	if err := q.call("sso.metadata", nil, nil); err != nil {
+	var metadata struct{ Text string }
+	if err := q.call("sso.metadata", nil, &metadata); err != nil {
 		return q.again(showSSOSetup, err)
 	}
 	q.w.Header().Set("Content-Disposition", `attachment; filename="muster-sp-metadata.xml"`)
-	return serveSPMetadata(q)
+	return q.sendMetadata([]byte(metadata.Text))
 }
 
 func importIdPMetadata(q *request) error {
