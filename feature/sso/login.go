@@ -2,7 +2,6 @@ package sso
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -293,7 +292,7 @@ func newSession(a *saml.Assertion, groups []string, lifetime time.Duration) (*ss
 	case len(id.Value)+len(id.Format)+len(id.NameQualifier)+len(id.SPNameQualifier)+len(authn.SessionIndex) > maxSubject:
 		return nil, fault.New(fault.TooLarge, "sso.login", "", "the assertion's NameID or SessionIndex is too long")
 	}
-	return &ssopb.Session{Id: rand.Text(), Expires: expires.Unix(), Issued: a.IssueInstant.Unix(), Groups: groups, SessionIndex: authn.SessionIndex,
+	return &ssopb.Session{Id: newSessionID(), Expires: expires.Unix(), Issued: a.IssueInstant.Unix(), Groups: groups, SessionIndex: authn.SessionIndex,
 		NameId: id.Value, NameFormat: id.Format, NameQualifier: id.NameQualifier, SpNameQualifier: id.SPNameQualifier}, nil
 }
 

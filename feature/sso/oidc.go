@@ -41,6 +41,9 @@ func (f *Feature) Discovery() sasl.Discovery {
 // VerifyToken implements auth.Bearers.
 func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (who auth.Identity, err error) {
 	if strings.HasPrefix(token, chatTokenPrefix) {
+		if wait != nil {
+			wait()
+		}
 		return f.ChatIdentity(token)
 	}
 	refuse := func(text string) (auth.Identity, error) {

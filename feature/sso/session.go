@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"compress/flate"
 	"context"
+	"crypto/rand"
 	"encoding/base64"
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +36,30 @@ type chatToken struct {
 	Session string `json:"s"`
 }
 
+// A browser can reach another node before that has applied the login.
+const (
+	youngSession = 10 * time.Second // for which a missing session is looked for again
+	catchUpTime  = 2 * time.Second
+)
+
+// newSessionID returns the time in Unix seconds, a hyphen and a random part.
+func newSessionID() string { return strconv.FormatInt(time.Now().Unix(), 10) + "-" + rand.Text() }
+
+// findSession returns a valid session or nil. The ID must come from a signed credential, since a miss may wait for the log.
+func (f *Feature) findSession(user, id string) *ssopb.Session {
+	s := state.Session(f.router.State(), user, id, time.Now())
+	seconds, _, _ := strings.Cut(id, "-")
+	begun, _ := strconv.ParseInt(seconds, 10, 64)
+	if barrier := f.router.Executor().Barrier; s == nil && barrier != nil && time.Since(time.Unix(begun, 0)) < youngSession {
+		ctx, cancel := context.WithTimeout(context.Background(), catchUpTime)
+		defer cancel()
+		if barrier(ctx) == nil {
+			s = state.Session(f.router.State(), user, id, time.Now())
+		}
+	}
+	return s
+}
+
 // SessionValid implements auth.Bearers.
 func (f *Feature) SessionValid(user, session string) bool {
 	return state.Session(f.router.State(), user, session, time.Now()) != nil
@@ -44,7 +70,7 @@ func (*Feature) EndedBy(c fsm.Change) (string, bool) { return state.EndedBy(c) }
 
 // SessionRole returns the role of a session's user under the current mapping; "" if the session is not valid.
 func (f *Feature) SessionRole(user, session string) operation.Role {
-	s := state.Session(f.router.State(), user, session, time.Now())
+	s := f.findSession(user, session)
 	if s == nil {
 		return ""
 	}
@@ -58,7 +84,7 @@ func (f *Feature) ChatIdentity(token string) (auth.Identity, error) {
 		return auth.Identity{}, fault.New(fault.Unauthorized, "sso.token", "", "the token's signature is invalid")
 	}
 	who, err := jid.Parse(t.User)
-	if err == nil && !f.SessionValid(t.User, t.Session) {
+	if err == nil && f.findSession(t.User, t.Session) == nil {
 		err = fault.New(fault.Gone, "sso.token", t.User, "the single sign-on session has ended: log in again")
 	}
 	return auth.Identity{User: who, Session: t.Session}, err
