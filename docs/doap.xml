@@ -39,6 +39,13 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0016.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.7</xmpp:version>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0030.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>2.5.0</xmpp:version>
@@ -159,6 +166,13 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.11.2</xmpp:version>
         <xmpp:note xml:lang="en">one stream per session</xmpp:note>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0126.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1</xmpp:version>
       </xmpp:SupportedXep>
     </implements>
     <implements>

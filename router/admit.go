@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -46,10 +47,21 @@ func (r *Router) Filtering() bool {
 	return false
 }
 
+// FilterPresence adds a filter for the presence that clients, phones, components and remote servers send.
+func (g *Registry) FilterPresence(f Filter) { g.presenceFilters = append(g.presenceFilters, f) }
+
+// FilteringPresence is Filtering for presence.
+func (r *Router) FilteringPresence() bool {
+	return slices.ContainsFunc(r.reg.presenceFilters, Filter.Active)
+}
+
 // Admit passes a message through the filters and calls done in the actor, with the message to send or the error for its
 // sender. As with Async, the session's input waits, and done is not called if the home moves.
 func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection *stanza.Error)) {
 	filters := c.r.reg.filters
+	if s.Message.Kind == stanza.KindPresence {
+		filters = c.r.reg.presenceFilters
+	}
 	c.Async(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, AdmissionTimeout)
 		defer cancel()
@@ -84,7 +96,7 @@ func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection 
 	})
 }
 
-// admitOwn submits a message of an own session, and sends it if it is admitted.
+// admitOwn submits a message or presence of an own session, and sends it if it is admitted.
 func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
 	at, copied := c.Session, a.copies
 	key := fmt.Sprintf("%x.%d.%x", at.ID, at.claims, at.current)
@@ -98,6 +110,10 @@ func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
 		}
 		defer func(was bool) { a.copies = was }(a.copies)
 		a.copies = copied
-		a.dispatchMessage(c, admitted)
+		if p.Kind == stanza.KindMessage {
+			a.dispatchMessage(c, admitted)
+		} else if !at.gone {
+			a.sendPresence(c, admitted)
+		}
 	})
 }

@@ -110,6 +110,10 @@ func (a *Actor) send(c *Ctx, p *stanza.Packet) {
 	case stanza.KindMessage:
 		a.sendMessage(c, p)
 	case stanza.KindPresence:
+		if a.r.FilteringPresence() {
+			a.admitOwn(c, p)
+			return
+		}
 		a.sendPresence(c, p)
 	case stanza.KindIQ:
 		a.sendIQ(c, p)

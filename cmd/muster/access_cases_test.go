@@ -110,6 +110,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	crmLoggedIn := both(both(first("application.delete", crm), write(func() *log.Entry { return pws.CreateApplicationEntry("crm", "", pws.HashPassword(testSecret)) })), write(func() *log.Entry {
 		return pws.LoginEntry(&pws.Session{Application: "crm", Id: make([]byte, pws.SessionIDSize)}, pws.HashPassword(testSecret), true)
 	}))
+	wall, wallMember := object{"name": "deal", "side_a": []string{"domain:a.test"}, "side_b": []string{"domain:b.test"}}, object{"group": "research", "users": []string{bob}}
+	withWall, withWallMember := first("wall.set", wall), first("wall.add-members", wallMember)
 	saveReport := func() string { return r.must("report.make", object{"kind": "overview", "keep": true})["id"].(string) }
 	canCheck := both(first("backup.passphrase", passphrase), func(*accessCase) {
 		r.await("the last check to end", has("backup.list", nil, fmt.Sprintf("%q", backupfile.Running), false))
@@ -350,6 +352,15 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"user.select":     {{xmpp: "get-online-users-list", shows: alice}},
 		"user.show":       {{in: ofAlice, cli: "user show " + alice, web: "GET users/" + alice, shows: alice}},
 		"user.summary":    {{xmpp: "get-user-roster?accountjids=" + alice, shows: bob}},
+
+		"wall.add-members":    {{in: wallMember, prepare: first("wall.remove-members", wallMember)}},
+		"wall.check":          {{in: object{"from": "x@a.test", "to": "y@b.test"}, prepare: withWall, shows: "deal"}},
+		"wall.delete":         {{in: object{"name": "deal"}, prepare: withWall}},
+		"wall.delete-group":   {{in: object{"group": "research"}, prepare: withWallMember}},
+		"wall.list":           {{prepare: withWall, shows: "domain:a.test"}},
+		"wall.members":        {{in: object{"group": "research"}, prepare: withWallMember, shows: bob}},
+		"wall.remove-members": {{in: wallMember, prepare: withWallMember}},
+		"wall.set":            {{in: wall, prepare: first("wall.delete", object{"name": "deal"})}},
 	}
 }
 

@@ -135,6 +135,9 @@ func serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
 		c.Reply(iq.ErrorReply(badRequest("specify an occupant JID, such as " + c.User().String() + "/nickname")))
 		return
 	}
+	if !c.Own() {
+		req.Match = WithinWalls(c.Router(), iq.From, req.Match)
+	}
 	var page message.Page
 	index, room := router.Value(c.Actor, retractionsKey{}, func() *retractions { return &retractions{owner: req.Owner} }), !c.Own()
 	read(c, iq, func(ctx context.Context, r fsm.Reader) (err error) {

@@ -27,9 +27,10 @@ const mark = "blocklist"
 
 // Feature serves blocking lists.
 type Feature struct {
-	r       *router.Router
-	onRules []func(*router.Ctx)
-	walled  atomic.Int64 // stanzas that walls stopped
+	r        *router.Router
+	onRules  []func(*router.Ctx)
+	compiled compiler
+	walled   atomic.Int64 // stanzas that walls stopped
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -59,6 +60,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Domain, nsPrivacy, "query", f.privacy)
 	reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, router.Domain, nsPrivacy)
 	reg.OnBind(bound)
+	f.watchWalls(reg)
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.Watch(state.Lists, f.changed)
 	return nil

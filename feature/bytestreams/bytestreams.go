@@ -21,6 +21,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/jid"
 	"muster/internal/metric"
 	"muster/router"
 	"muster/router/stanza"
@@ -129,10 +130,17 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(b.Bytes()))
 	case query.Attr("sid") == "" || query.Find(namespace, "activate") == nil:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "specify the stream ID and the target JID")))
+	case f.walled(iq.From, query.Find(namespace, "activate").Text()):
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, router.WallText)))
 	default:
 		name := streamName(query.Attr("sid"), iq.From.String(), query.Find(namespace, "activate").Text())
 		go f.askAll(iq, name)
 	}
+}
+
+func (f *Feature) walled(initiator jid.JID, target string) bool {
+	j, err := jid.Parse(target)
+	return err == nil && f.r.Separated(initiator, j)
 }
 
 // streamName is by what both clients name their stream when they connect (XEP-0065 section 5.3.2).

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -19,6 +20,7 @@ import (
 type lane struct {
 	unsent      []carriage // the first is being sent
 	unconfirmed []carriage
+	node        uint32 // where the component was connected last; 0: unknown. Only the sending goroutine uses it
 }
 
 type carriage struct {
@@ -82,7 +84,7 @@ func (l *lane) failBehind(failed []carriage) {
 
 // sendLane sends a lane's stanzas in order, until it is empty.
 func (f *Feature) sendLane(domain string, l *lane) {
-	k, node := &f.components, f.r.Node()
+	k, node := &f.components, cmp.Or(l.node, f.r.Node())
 	for more := true; more; {
 		k.mu.Lock()
 		batch := slices.Clone(l.unsent[:1])
@@ -115,7 +117,7 @@ func (f *Feature) sendLane(domain string, l *lane) {
 			}
 		}
 		k.mu.Lock()
-		l.unsent = l.unsent[len(batch):]
+		l.unsent, l.node = l.unsent[len(batch):], node
 		switch {
 		case next.receipt.Number != 0:
 			if l.unconfirmed = append(l.unconfirmed, *next); len(l.unconfirmed) == 1 {

@@ -316,7 +316,7 @@ func (f *Feature) Answered(ctx context.Context, p *stanza.Packet) bool {
 func (f *Feature) answered(body []byte) []byte {
 	if p, err := stanza.DecodeBinary(body); err == nil {
 		all, _ := parseDelegations(f.r.Live().String(delegations))
-		if slices.ContainsFunc(all, func(d delegation) bool { return d.program == p.From.Domain }) {
+		if f.answers.expects(p.ID) || slices.ContainsFunc(all, func(d delegation) bool { return d.program == p.From.Domain }) {
 			f.answer(p.ID, p)
 		}
 	}

@@ -74,7 +74,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askUndeliverable, f.onUndeliverable)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
-	reg.Advertise(router.Domain, stanza.NSOffline)
+	reg.AdvertiseWhile(func() bool { return f.r.Live().Bool(offlineEnabled) }, router.Domain, stanza.NSOffline)
 	reg.Advertise(router.Account, stanza.NSStanzaID)
 	return nil
 }
@@ -82,7 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // Entry implements router.Keeper.
 func (f *Feature) Entry(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	how := lasting(p)
-	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) {
+	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) || f.suppressed(c, p.To) {
 		return nil
 	}
 	return f.entry(c, p, how == archived && !furtherCopy(c, p))

@@ -141,7 +141,7 @@ func (n *news) as(s *state.Subscription) *stanza.Packet {
 // tell gives a notification to the clients of a watcher that want it.
 func tell(c *router.Ctx, w watcher, n *news) {
 	from := n.plain.From
-	if blocks(c.State(), c.User(), from) {
+	if blocks(c.State(), c.User(), from) || c.Router().Separated(c.User(), from) {
 		return
 	}
 	told, whole := false, w.subscription(c.User())
@@ -360,7 +360,7 @@ func greetFrom(c *router.Ctx, at *router.Attached, contacts []jid.JID, nodes []s
 // sendLast sends a client the last items of some nodes of one user, if it may have them.
 func sendLast(c *router.Ctx, at *router.Attached, owner jid.JID, nodes []string, since time.Time) {
 	r := c.State()
-	if owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner)) {
+	if owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner) || c.Router().Separated(c.User(), owner)) {
 		return
 	}
 	for _, n := range state.List(r, owner) {

@@ -140,7 +140,7 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 	if !alone && (p.Kind != stanza.KindMessage || !f.r.IsLocal(p.To)) {
 		return false
 	}
-	if p.Kind == stanza.KindMessage && !at.admitted && f.r.Filtering() {
+	if !at.admitted && (p.Kind == stanza.KindMessage && f.r.Filtering() || p.Kind == stanza.KindPresence && f.r.FilteringPresence()) {
 		if alone {
 			f.submit(c, a)
 		}

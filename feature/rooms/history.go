@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"muster/feature/archive"
 	message "muster/feature/message/state"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -36,13 +38,13 @@ func rankOf(m *message.Message) historyRank {
 }
 
 // readHistory returns the messages for a joining client, oldest first.
-func (r *room) readHistory(c *router.Ctx, w wanted) (list []message.Message) {
+func (r *room) readHistory(c *router.Ctx, reader jid.JID, w wanted) (list []message.Message) {
 	for _, rank := range []historyRank{content, annotation} {
 		if len(list) == w.messages {
 			break
 		}
 		page, err := message.Read(c.Messages(), message.Query{Owner: r.jid.String(), Start: w.since, Last: true, Max: w.messages - len(list),
-			MaxBytes: max(w.bytes, 0), Match: func(m *message.Message) bool { return rankOf(m) == rank }})
+			MaxBytes: max(w.bytes, 0), Match: archive.WithinWalls(r.f.r, reader, func(m *message.Message) bool { return rankOf(m) == rank })})
 		if err != nil {
 			break
 		}

@@ -170,6 +170,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Affiliations, f.personChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.OnRevoke(f.revoked)
+	reg.OnWalls(f.wallsChanged)
 	reg.Once(router.Job{Name: "rooms", Run: f.tidy})
 	return nil
 }

@@ -245,7 +245,7 @@ func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet
 	if w.messages == 0 || w.bytes == 0 {
 		return nil
 	}
-	list := archive.WithoutModerated(c.Messages(), r.jid.String(), r.readHistory(c, w))
+	list := archive.WithoutModerated(c.Messages(), r.jid.String(), r.readHistory(c, p.From, w))
 	for size := 0; w.bytes > 0 && len(list) > 0; {
 		if size = weight(list); size <= w.bytes {
 			break

@@ -17,8 +17,10 @@ type found struct {
 	text map[person.Field]string // what is known of the person
 }
 
-// find returns a domain's people who match all terms, in order of address: those with an account, and those of the directory.
-func (f *Feature) find(ctx context.Context, domain string, t terms) []found {
+// find returns the people of the asker's domain who match all terms and are not behind an ethical wall,
+// in order of address: those with an account, and those of the directory.
+func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
+	domain, hidden := asker.Domain, func(j jid.JID) bool { return f.r.Separated(asker, j) }
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	cards := make(chan []person.Card, 1)
@@ -34,20 +36,20 @@ func (f *Feature) find(ctx context.Context, domain string, t terms) []found {
 	} else {
 		cards <- nil
 	}
-	all := local(f.r.State(), domain, t)
+	all := local(f.r.State(), domain, t, hidden)
 	select {
 	case others := <-cards:
-		all = merge(f.r.State(), all, others)
+		all = merge(f.r.State(), all, slices.DeleteFunc(others, func(c person.Card) bool { return hidden(c.Who) }))
 	case <-ctx.Done():
 	}
 	return all[:min(len(all), maxFound)]
 }
 
 // local looks among the accounts.
-func local(r fsm.Reader, domain string, t terms) (all []found) {
+func local(r fsm.Reader, domain string, t terms, hidden func(jid.JID) bool) (all []found) {
 	user.Scan(r, "", "", func(u user.User) bool {
 		j, err := jid.Parse(u.Name)
-		if err == nil && u.IM && j.Domain == domain && t.match(j, &u) {
+		if err == nil && u.IM && j.Domain == domain && t.match(j, &u) && !hidden(j) {
 			all = append(all, account(&u))
 		}
 		return len(all) < maxFound

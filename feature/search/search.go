@@ -108,7 +108,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	}
 	r := c.Router()
 	c.Async(func(ctx context.Context) error { // there may be many thousands
-		all := f.find(ctx, iq.From.Domain, wanted)
+		all := f.find(ctx, iq.From, wanted)
 		shown, index := part.of(all)
 		r.RoutePacket(iq.Result(render(shown, asForm, part.set(shown, index, len(all))))) // also if the search has another home by now
 		return nil

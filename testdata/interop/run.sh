@@ -125,6 +125,7 @@ fi
 if [ "${CALENDAR:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/calendar_server.py" "$CLUSTER" || status=1
 fi
+"$VENV/bin/python" "$HERE/policy.py" "$CLUSTER" || status=1
 "$VENV/bin/python" "$HERE/component.py" "$CLUSTER" || status=1
 if [ "${SMACK:-yes}" != no ]; then
 	"$HERE/smack/run.sh" "$CLUSTER" || status=1

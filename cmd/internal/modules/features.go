@@ -31,6 +31,7 @@ import (
 	"muster/feature/offline"
 	"muster/feature/phones"
 	"muster/feature/ping"
+	"muster/feature/policy"
 	"muster/feature/presence"
 	"muster/feature/private"
 	"muster/feature/pubsub"
@@ -72,7 +73,8 @@ func Features(release string) []router.Feature {
 	rules, availability := blocking.New(), presence.New(pictures)
 	rules.OnRules(availability.ApplyRules)
 	all := []router.Feature{
-		rules, // first: what it refuses, nobody else sees
+		rules,                 // first: what it refuses, nobody else sees
+		policy.New(federated), // the first admission filter: the later ones see a message as it is delivered
 		account.New(),
 		roster.New(),
 		groups,          // before presence: it takes what is for rooms

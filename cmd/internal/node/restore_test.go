@@ -22,6 +22,7 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
+	blocking "muster/feature/blocking/state"
 	directory "muster/feature/directory/state"
 	message "muster/feature/message/state"
 	notify "muster/feature/notify/state"
@@ -91,13 +92,15 @@ const (
 
 var restoredViews = map[string]restoredView{
 	"users":           {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
-	"renamed user":    {"roster.mentions blocking.mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"renamed user":    {"roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
 	"single sign-on":  {"sso.config sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":   {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":         {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
 	"settings":        {"config.settings config.history", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
 	"roster":          {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
 	"blocking":        {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
+	"privacy lists":   {"blocking.privacy", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:privacy'><list name='invisible'/></query>"), "presence-out"},
+	"ethical walls":   {"blocking.walls blocking.wall-groups blocking.wall-members", viaOperation("wall.list", "{}"), "bank.test"},
 	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
 	"vCard":           {"vcard.cards", viaIQ("lea", "type='get'", "<vCard xmlns='vcard-temp'/>"), "Lele"},
 	"PEP":             {"pubsub.nodes pubsub.items pubsub.order pubsub.accounts pubsub.contributed pubsub.retracted", viaIQ("lea", "type='get'", pubsubGet), "guest note"},
@@ -298,10 +301,13 @@ func (l *lab) fill() map[string]func() bool {
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.fillSecrets()
 	l.fillClientData()
+	l.commit(blocking.PutListEntry(labUser, "invisible", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}))
 	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), transfer.RecordEntry(jid.MustParse("dan@x.test"), []uint64{1}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
 	for _, call := range [][2]string{
 		{"room.create", `{"room":"` + labRoom + `","owner":"bob@x.test"}`},
 		{"role.set", `{"user":"carol@x.test","role":"reader"}`},
+		{"wall.add-members", `{"group":"research","users":["carol@x.test"]}`},
+		{"wall.set", `{"name":"deal","side_a":["group:research"],"side_b":["domain:bank.test"]}`},
 		{"report.make", `{"kind":"overview","keep":true}`},
 		{"calendar.person", `{"user":"carol@x.test","calendar":"on","mailbox":"c.jones@corp.test"}`},
 		{"profile.create", `{"profile":"Sales","cti":["cucm1.x.test"]}`},

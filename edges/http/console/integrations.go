@@ -152,6 +152,17 @@ var integrations = []integration{
 		forms: []string{"features/component", "do/component."},
 	},
 	{
+		name: "policy", area: "policy", switches: []string{"policy.servers"}, alarms: []string{"policy-"},
+		system: "compliance-server",
+		sections: []section{
+			{"connection", []string{"policy.servers", "policy.timeout", "policy.on_failure"}},
+			{"profile", []string{"policy.decide", "policy.notify"}},
+		},
+		test: "policy.test", check: "policy.test",
+		tasks: []string{"component.list"},
+		forms: []string{"features/policy", "do/policy."},
+	},
+	{
 		name: "files", area: "files", switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
 		system: "files-s3",
 		sections: []section{

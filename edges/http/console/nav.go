@@ -39,6 +39,7 @@ var navigation = []navSection{
 		{"do.pubsub.service-list", "do/pubsub.service-list", "pubsub.service-list", []string{"do/pubsub.service-show", "do/pubsub.service-affiliation", "do/pubsub.service-delete"}},
 		{"feature.file", "features/file", "file.list", []string{"do/file.list", "do/file.show", "do/file.delete", "do/file.release"}},
 		{"do.file.log", "do/file.log", "file.log", nil},
+		{"feature.wall", "features/wall", "wall.list", []string{"do/wall."}},
 		{"feature.report", "features/report", "report.list", []string{"do/report.list", "do/report.close"}},
 	}},
 	{"presence", "phone", []navEntry{

@@ -1,0 +1,75 @@
+package blocking
+
+import (
+	"cmp"
+	"context"
+
+	"muster/feature/blocking/reach"
+	"muster/feature/blocking/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/phrase"
+)
+
+// Pair is the input of wall.check.
+type Pair struct {
+	From string `json:"from" arg:"" help:"JID of the sender or watcher."`
+	To   string `json:"to" arg:"" help:"JID of the recipient."`
+}
+
+// Reachability is the output of wall.check.
+type Reachability struct {
+	Checks []Finding `json:"checks"`
+}
+
+// Finding is the result for one kind of traffic.
+type Finding struct {
+	Traffic string `json:"traffic"` // messages, subscription or presence
+	Allowed bool   `json:"allowed"`
+	Reason  string `json:"reason"`
+}
+
+var (
+	textByWall       = phrase.New("wall.by-wall", "the ethical wall %s separates them")
+	textByBlock      = phrase.New("wall.by-block", "%s blocks %s")
+	textByList       = phrase.New("wall.by-list", "a privacy list of %s denies it")
+	textUnsubscribed = phrase.New("wall.unsubscribed", "%s has not approved a subscription")
+)
+
+// check explains what the filters would decide now. Federation policy and remote servers are not asked.
+func (f *Feature) check(_ context.Context, in *Pair) (*Reachability, error) {
+	var ends [2]jid.JID
+	for i, text := range []string{in.From, in.To} {
+		j, err := jid.Parse(text)
+		if err != nil || j.Local != "" && f.r.IsLocal(j) && !f.r.IsUser(j.Bare()) {
+			return nil, fault.New(fault.NotFound, "wall.check", text, "there is no user "+text)
+		}
+		ends[i] = j
+	}
+	from, to := ends[0], ends[1]
+	why := func(owner, other jid.JID, t state.Traffic) string {
+		rules := reach.Load(f.r.State(), owner)
+		switch cause, w := rules.Inbound(f.r, owner.Resource, other, t), f.walls(); {
+		case w != nil && w.Separates(owner, other):
+			return textByWall.Text(w.between(owner, other).Name)
+		case cause == reach.Block:
+			return textByBlock.Text(owner.Bare().String(), other.String())
+		case cause == reach.List:
+			return textByList.Text(owner.Bare().String())
+		}
+		return ""
+	}
+	presence := cmp.Or(why(to, from, state.PresenceOut), why(from, to, state.PresenceIn))
+	if presence == "" && f.r.IsLocal(to) && !reach.Authorized(f.r, to, from) {
+		presence = textUnsubscribed.Text(to.Bare().String())
+	}
+	out := &Reachability{}
+	for _, c := range [][2]string{
+		{"messages", cmp.Or(why(from, to, state.Other), why(to, from, state.Message))},
+		{"subscription", cmp.Or(why(from, to, state.Other), why(to, from, state.Other))},
+		{"presence", presence},
+	} {
+		out.Checks = append(out.Checks, Finding{c[0], c[1] == "", c[1]})
+	}
+	return out, nil
+}

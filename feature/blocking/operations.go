@@ -1,0 +1,221 @@
+package blocking
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"muster/feature/blocking/state"
+	directory "muster/feature/directory/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/log"
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
+		operation.Change("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
+		operation.Change("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall),
+		operation.New("wall.members", operation.Compliance, "List the members of a wall group.", f.listMembers),
+		operation.Change("wall.add-members", operation.Compliance, "Add users to a wall group, and create the group if it is new.", f.addMembers),
+		operation.Change("wall.remove-members", operation.Compliance, "Remove users from a wall group.", f.removeMembers),
+		operation.Change("wall.delete-group", operation.Compliance, "Delete a wall group that no wall uses.", f.deleteGroup),
+		operation.Sensitive("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check),
+		operation.New("wall.status", operation.Reader, "Check that the LDAP groups of all ethical walls are synchronized.", f.wallStatus),
+	}
+}
+
+// Nothing is the input of an operation without fields.
+type Nothing struct{}
+
+// WallInput is the input of wall.set.
+type WallInput struct {
+	Name   string   `json:"name" arg:"" help:"Name of the wall."`
+	SideA  []string `json:"side_a" help:"Parties on one side: group:NAME (a wall group), ldap:NAME or domain:NAME."`
+	SideB  []string `json:"side_b" help:"Parties on the other side, in the same form."`
+	Reason string   `json:"reason" help:"Why the wall exists. Users do not see it."`
+}
+
+// WallInfo describes a wall.
+type WallInfo struct {
+	Name   string   `json:"name"`
+	SideA  []string `json:"side_a"`
+	SideB  []string `json:"side_b"`
+	Reason string   `json:"reason"`
+}
+
+// GroupInfo describes a wall group.
+type GroupInfo struct {
+	Group   string `json:"group"`
+	Members int    `json:"members"`
+}
+
+// WallList is the output of wall.list.
+type WallList struct {
+	Walls  []WallInfo  `json:"walls"`
+	Groups []GroupInfo `json:"groups"`
+}
+
+// WallName is the input and output of wall.delete.
+type WallName struct {
+	Name string `json:"name" arg:"" help:"Name of the wall."`
+}
+
+// GroupName names a wall group.
+type GroupName struct {
+	Group string `json:"group" arg:"" help:"Name of the wall group."`
+}
+
+// Membership is a change of a wall group, and the output of wall.members.
+type Membership struct {
+	Group string   `json:"group" arg:"" help:"Name of the wall group."`
+	Users []string `json:"users" arg:"" help:"JIDs of local or federated users."`
+}
+
+func (f *Feature) describe(w state.Wall) WallInfo {
+	var sides [2][]string
+	for i, parties := range w.Sides {
+		for _, p := range parties {
+			if g, ok := directory.Get(f.r.State(), p.ID); ok {
+				p.Name = g.Name
+			}
+			sides[i] = append(sides[i], p.String())
+		}
+	}
+	return WallInfo{w.Name, sides[0], sides[1], w.Reason}
+}
+
+func (f *Feature) groupInfo(group string) *GroupInfo {
+	return &GroupInfo{group, len(state.Members(f.r.State(), group))}
+}
+
+func (f *Feature) listWalls(context.Context, *Nothing) (*WallList, error) {
+	out := &WallList{Walls: []WallInfo{}, Groups: []GroupInfo{}}
+	for _, w := range state.AllWalls(f.r.State()) {
+		out.Walls = append(out.Walls, f.describe(w))
+	}
+	for _, group := range state.Groups(f.r.State()) {
+		out.Groups = append(out.Groups, *f.groupInfo(group))
+	}
+	return out, nil
+}
+
+// propose writes a change of the walls, and puts it in force on this node before the operation returns.
+func (f *Feature) propose(ctx context.Context, e *log.Entry) error {
+	err := f.r.Propose(ctx, e)
+	if err == nil {
+		f.refreshWalls(f.r.State().Index())
+	}
+	return err
+}
+
+// parties resolves one entry of a side. Several LDAP groups may have the same name; it stands for all of them.
+func (f *Feature) parties(text string) (all []state.Party, err error) {
+	kind, name, _ := strings.Cut(text, ":")
+	switch kind, name = strings.ToLower(strings.TrimSpace(kind)), strings.TrimSpace(name); kind {
+	case state.LocalGroup:
+		return []state.Party{{Kind: kind, Name: name}}, nil
+	case state.Domain:
+		if j, err := jid.Parse(name); err == nil && j.IsDomain() && !strings.Contains(name, "*") {
+			return []state.Party{{Kind: kind, Name: j.Domain}}, nil
+		}
+	case state.LDAPGroup:
+		directory.Scan(f.r.State(), func(g directory.Group) bool {
+			if strings.EqualFold(g.Name, name) {
+				all = append(all, state.Party{Kind: kind, Name: g.Name, ID: g.ID})
+			}
+			return true
+		})
+		if all == nil {
+			return nil, fault.New(fault.NotFound, "wall.set", name, "the LDAP group "+name+" is not synchronized; see muster directory groups")
+		}
+		return all, nil
+	}
+	return nil, fault.New(fault.BadRequest, "wall.set", text, text+" is not group:NAME, ldap:NAME or domain:NAME")
+}
+
+func (f *Feature) setWall(ctx context.Context, in *WallInput) (*WallInfo, error) {
+	w := state.Wall{Name: strings.TrimSpace(in.Name), Reason: in.Reason}
+	for i, side := range [][]string{in.SideA, in.SideB} {
+		for _, text := range side {
+			parties, err := f.parties(text)
+			if err != nil {
+				return nil, err
+			}
+			w.Sides[i] = append(w.Sides[i], parties...)
+		}
+		if len(side) == 0 {
+			return nil, fault.New(fault.BadRequest, "wall.set", in.Name, "each side needs at least one group or domain")
+		}
+	}
+	info := f.describe(w)
+	return &info, f.propose(ctx, state.WallEntry(w))
+}
+
+func (f *Feature) deleteWall(ctx context.Context, in *WallName) (*WallName, error) {
+	return in, f.propose(ctx, state.WallEntry(state.Wall{Name: strings.TrimSpace(in.Name)}))
+}
+
+func (f *Feature) listMembers(_ context.Context, in *GroupName) (*Membership, error) {
+	if !slices.Contains(state.Groups(f.r.State()), in.Group) {
+		return nil, fault.New(fault.NotFound, "wall.members", in.Group, "there is no such wall group")
+	}
+	return &Membership{in.Group, append([]string{}, state.Members(f.r.State(), in.Group)...)}, nil
+}
+
+func (f *Feature) changeMembers(ctx context.Context, in *Membership, add bool) (*GroupInfo, error) {
+	var users []jid.JID
+	for _, text := range in.Users {
+		j, err := jid.Parse(strings.TrimSpace(text))
+		if err != nil || j.Local == "" {
+			return nil, fault.New(fault.BadRequest, "wall.group", text, text+" is not a user's JID, such as alice@example.com")
+		}
+		users = append(users, j.Bare())
+	}
+	group := strings.TrimSpace(in.Group)
+	e := state.GroupEntry(group, nil, users)
+	if add {
+		e = state.GroupEntry(group, users, nil)
+	}
+	err := f.propose(ctx, e)
+	return f.groupInfo(group), err
+}
+
+func (f *Feature) addMembers(ctx context.Context, in *Membership) (*GroupInfo, error) {
+	return f.changeMembers(ctx, in, true)
+}
+
+func (f *Feature) removeMembers(ctx context.Context, in *Membership) (*GroupInfo, error) {
+	return f.changeMembers(ctx, in, false)
+}
+
+func (f *Feature) deleteGroup(ctx context.Context, in *GroupName) (*GroupName, error) {
+	return in, f.propose(ctx, state.DeleteGroupEntry(in.Group))
+}
+
+// WallStatus is the output of wall.status.
+type WallStatus struct {
+	Text   string `json:"text"`
+	Failed bool   `json:"failed"`
+	Walls  int    `json:"walls"`
+}
+
+var (
+	textWallsComplete   = phrase.New("wall.complete", "Ethical walls in force: %d.")
+	textWallsIncomplete = phrase.New("wall.incomplete", "LDAP groups in ethical walls that are not synchronized: %d. The alarm wall-incomplete names them.")
+)
+
+func (f *Feature) wallStatus(context.Context, *Nothing) (*WallStatus, error) {
+	w := f.walls()
+	switch {
+	case w == nil:
+		return &WallStatus{Text: textWallsComplete.Text(0)}, nil
+	case len(w.missing) > 0:
+		return &WallStatus{textWallsIncomplete.Text(len(w.missing)), true, len(w.all)}, nil
+	}
+	return &WallStatus{Text: textWallsComplete.Text(len(w.all)), Walls: len(w.all)}, nil
+}

@@ -1,0 +1,125 @@
+package policy
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/internal/draft"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/internal/outside"
+	"muster/internal/phrase"
+	"muster/monitor"
+	"muster/router/stanza"
+)
+
+var (
+	alarmServer = monitor.DeclareAlarm("policy-server", monitor.Warning,
+		"A compliance server in `policy.servers` is disconnected or does not answer. If none answers, `policy.on_failure` applies and the alarm is critical.",
+		"Diagnose with `muster policy test`, and restart or reconnect the compliance server.")
+
+	textSome   = phrase.New("alarm.policy-server", "compliance server unavailable: %s. The others take its events; diagnose with muster policy test")
+	textClosed = phrase.New("alarm.policy-server.closed", "no compliance server answers: %s. Events in policy.decide are rejected; diagnose with muster policy test")
+	textOpen   = phrase.New("alarm.policy-server.open", "no compliance server answers: %s. Events pass unchecked; diagnose with muster policy test")
+	textTested = phrase.New("policy.tested", "Compliance servers that answer: %d of %d.")
+)
+
+// probeInterval is the time between two test events to each server, which keep the alarm current without traffic.
+const probeInterval = 10 * time.Second
+
+// Nothing is the input of policy.test.
+type Nothing struct{}
+
+// Report is the output of policy.test.
+type Report struct {
+	Text    string   `json:"text"`
+	Failed  bool     `json:"failed"`
+	Servers []Server `json:"servers"`
+}
+
+// Server is one server's result.
+type Server struct {
+	Domain string `json:"domain"`
+	OK     bool   `json:"ok"`
+	Result string `json:"result"`
+}
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("policy.test", operation.Reader, "Send a test event to each compliance server and show its response time.", f.test),
+	}
+}
+
+func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
+	out := &Report{Servers: f.probe(ctx, serversOf(f.r.Live().With(draft.Settings(ctx))))}
+	working := 0
+	for _, s := range out.Servers {
+		if s.OK {
+			working++
+		}
+	}
+	out.Text, out.Failed = textTested.Text(working, len(out.Servers)), working < len(out.Servers)
+	return out, nil
+}
+
+func (f *Feature) probe(ctx context.Context, domains []string) []Server {
+	results, payload := make([]Server, len(domains)), stanza.NewBuilder("").Leaf("event", namespace, "type", "test").Bytes()
+	var wg sync.WaitGroup
+	for i, domain := range domains {
+		wg.Go(func() {
+			began := time.Now()
+			err := f.system.Try(ctx, domain, func(ctx context.Context, domain string) error {
+				answer, err := f.components.Request(ctx, domain, payload)
+				if err == nil {
+					_, err = parseDecision(answer, &stanza.Packet{})
+				}
+				return outside.Temporary.Mark(err)
+			})
+			if results[i] = (Server{domain, true, "answered in " + time.Since(began).Round(100*time.Microsecond).String()}); err != nil {
+				results[i] = Server{domain, false, describe(err)}
+			}
+		})
+	}
+	wg.Wait()
+	return results
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	domains := serversOf(f.r.Live())
+	if len(domains) == 0 {
+		return nil
+	}
+	if now, last := time.Now().Unix(), f.probed.Load(); now-last >= int64(probeInterval/time.Second) && f.probed.CompareAndSwap(last, now) {
+		go f.r.Guard("policy", func() { f.probe(context.Background(), domains) })
+	}
+	var failing []string
+	for _, s := range f.system.Status().Servers {
+		if s.Error != "" {
+			failing = append(failing, s.Name+" ("+s.Error+")")
+		}
+	}
+	alarm, list := monitor.Alarm{Name: alarmServer, Severity: monitor.Critical}, strings.Join(failing, ", ")
+	switch {
+	case len(failing) == 0:
+		return nil
+	case len(failing) < len(domains):
+		alarm.Severity, alarm.Reason = monitor.Warning, textSome.Text(list)
+	case f.failsOpen():
+		alarm.Reason = textOpen.Text(list)
+	default:
+		alarm.Reason = textClosed.Text(list)
+	}
+	return []monitor.Alarm{alarm}
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() (all []metric.Sample) {
+	for i, name := range outcomeNames {
+		all = append(all, metric.Counter("muster_policy_events_total", "Events for compliance servers, by outcome.", float64(f.counts[i].Load()), metric.Label{Name: "outcome", Value: name}))
+	}
+	return all
+}
