@@ -26,6 +26,7 @@ from directory import Admin
 from lxml import etree
 from zeep.transports import Transport
 
+ROOT = Path(__file__).resolve().parents[2]
 LIMIT = 60  # seconds for any one step
 PASSWORD = "jabber-interop-password"
 ADA, BEN = "jabber.ada", "jabber.ben"
@@ -242,7 +243,7 @@ class Scenario:
 
 
 async def main(arguments: argparse.Namespace) -> int:
-    checks, s = Checks(), Scenario(Cluster(arguments.cluster, Path(__file__).resolve().parents[2]))
+    checks, s = Checks(), Scenario(Cluster(arguments.cluster, ROOT))
     s.prepare()
     try:
         for name, step in (
