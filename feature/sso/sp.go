@@ -172,6 +172,5 @@ func (f *Feature) Metadata() ([]byte, error) {
 		role.AssertionConsumerServices = append(role.AssertionConsumerServices, saml.IndexedEndpoint{Binding: saml.HTTPPostBinding, Location: endpointURL(host, auth.SAMLACSPath), Index: i})
 		role.SingleLogoutServices = append(role.SingleLogoutServices, saml.Endpoint{Binding: saml.HTTPRedirectBinding, Location: endpointURL(host, auth.SAMLLogoutPath)})
 	}
-	document, err := xml.MarshalIndent(entity, "", "  ")
-	return append([]byte(xml.Header), document...), err
+	return xml.MarshalIndent(entity, "", "  ") // no XML declaration: it is invalid after the blank line that the CLI prints first
 }

@@ -22,7 +22,7 @@ async function token(realm, client, username, password) {
 }
 async function post(path, body) {
   const answer = await fetch(`${base}/admin/realms${path}`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body),
-    headers: { Authorization: "Bearer " + await token("master", "admin-cli", "root", "root"), "Content-Type": "application/json" } });
+    headers: { Authorization: "Bearer " + await token("master", "admin-cli", "root", "root"), "Content-Type": typeof body === "string" ? "text/plain" : "application/json" } });
   const text = await answer.text();
   assert(answer.ok, `${path}: ${text}`);
   return text && JSON.parse(text);
