@@ -353,7 +353,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"user.show":       {{in: ofAlice, cli: "user show " + alice, web: "GET users/" + alice, shows: alice}},
 		"user.summary":    {{xmpp: "get-user-roster?accountjids=" + alice, shows: bob}},
 
-		"wall.add-members":    {{in: wallMember, prepare: first("wall.remove-members", wallMember)}},
+		"wall.add-members":    {{in: wallMember, prepare: both(withWallMember, first("wall.remove-members", wallMember))}},
 		"wall.check":          {{in: object{"from": "x@a.test", "to": "y@b.test"}, prepare: withWall, shows: "deal"}},
 		"wall.delete":         {{in: object{"name": "deal"}, prepare: withWall}},
 		"wall.delete-group":   {{in: object{"group": "research"}, prepare: withWallMember}},

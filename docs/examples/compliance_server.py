@@ -46,7 +46,7 @@ def on_event(stanza: StanzaBase) -> None:
     for inner in event:
         print(event.get("type"), inner.get("from"), inner.get("to", "-"), flush=True)
     if isinstance(stanza, Iq):
-        answer = stanza.reply()
+        answer = stanza.reply()  # type: ignore[no-untyped-call]
         answer.xml.extend(decide(inner) for inner in event)  # a test event is empty, and so is its answer
         answer.send()
 
@@ -54,7 +54,7 @@ def on_event(stanza: StanzaBase) -> None:
 async def serve(domain: str, address: str) -> None:
     """Serves until the connection ends. Run it under a supervisor that restarts it."""
     host, _, port = address.rpartition(":")
-    component = ComponentXMPP(domain, os.environ["COMPONENT_SECRET"], host, int(port))
+    component = ComponentXMPP(domain, os.environ["COMPONENT_SECRET"], host, int(port))  # type: ignore[no-untyped-call]
     for kind in ("iq", "message"):
         component.register_handler(Callback(kind, MatchXPath(f"{{{component.default_ns}}}{kind}/{NS}event"), on_event))
     component.add_event_handler("session_start", lambda _: print("connected", flush=True))

@@ -34,6 +34,7 @@ func ParseTag(t hot.Tag) Tag {
 	return Tag{revision, active, len(numbers) < len(t)}
 }
 
+// String returns the form that ParseTag reads.
 func (t Tag) String() string {
 	suffix := ""
 	switch {

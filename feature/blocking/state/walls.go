@@ -42,6 +42,7 @@ type Party struct {
 	ID         string // of an LDAP group, which may be renamed
 }
 
+// String returns the party as administrators write it.
 func (p Party) String() string { return p.Kind + ":" + p.Name }
 
 // Wall separates everyone on one side from everyone on the other.
