@@ -56,9 +56,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.ScreenIn(f.screenIn)
 	reg.ScreenStored(f.screenStored)
 	reg.ScreenSession(f.accepts)
-	reg.HandleIQ(router.Account, nsPrivacy, "query", f.privacy)
-	reg.HandleIQ(router.Domain, nsPrivacy, "query", f.privacy)
-	reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, router.Domain, nsPrivacy)
+	for _, scope := range []router.Scope{router.Account, router.Domain} {
+		reg.HandleIQ(scope, nsPrivacy, "query", f.privacy)
+		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, nsPrivacy)
+	}
 	reg.OnBind(bound)
 	f.watchWalls(reg)
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
