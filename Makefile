@@ -69,6 +69,9 @@ lint: ## gofmt, vet and staticcheck; eslint, ruff, mypy and shellcheck on new fi
 bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
 
+bench-compliance: ## Search and export a compliance record of 1,000,000 messages in the embedded store
+	$(GO) test -vet=off -run '^$$' -bench Record -benchtime 1x -timeout 30m ./feature/compliance
+
 bench-peers: build ## Compare with ejabberd and Prosody, which are installed as packages
 	testdata/peers/run.sh
 

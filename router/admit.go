@@ -3,7 +3,6 @@ package router
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -98,11 +97,7 @@ func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection 
 
 // admitOwn submits a message or presence of an own session, and sends it if it is admitted.
 func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
-	at, copied := c.Session, a.copies
-	key := fmt.Sprintf("%x.%d.%x", at.ID, at.claims, at.current)
-	if copied {
-		key += "." + p.To.String()
-	}
+	key, copied := c.submissionKey(p), a.copies
 	c.Admit(Submission{p, key}, func(c *Ctx, admitted *stanza.Packet, rejection *stanza.Error) {
 		if rejection != nil {
 			a.Reply(p.ErrorReply(rejection))
@@ -112,7 +107,7 @@ func (a *Actor) admitOwn(c *Ctx, p *stanza.Packet) {
 		a.copies = copied
 		if p.Kind == stanza.KindMessage {
 			a.dispatchMessage(c, admitted)
-		} else if !at.gone {
+		} else if !c.Session.gone {
 			a.sendPresence(c, admitted)
 		}
 	})

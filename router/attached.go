@@ -44,6 +44,7 @@ type Attached struct {
 	current    uint64           // number of the input that is being handled; 0: none
 	input      *stanza.Packet   // that input
 	behind     int              // messages before it that go into the log with it
+	alone      bool             // nothing may follow it in the same record
 	early      bool             // it was taken up too early: it is no message that goes into the log
 	done       uint64           // number of the last input that is finished
 	credited   uint64           // told to the session

@@ -156,8 +156,7 @@ func (a *Actor) dispatchMessage(c *Ctx, p *stanza.Packet) {
 		c.Session.early = true
 		return
 	}
-	a.Route(p)
-	a.sent(c, p)
+	a.sendTransient(c, p)
 }
 
 // sent tells the features of a message that is on its way.
@@ -353,7 +352,7 @@ func (a *Actor) inOneRecord(at *Attached) int {
 func (a *Actor) handleTogether(at *Attached, n int) {
 	run := append([]event(nil), at.pending[:n]...)
 	at.pending = at.pending[n:]
-	defer func() { at.behind = 0 }()
+	defer func() { at.behind, at.alone = 0, false }()
 	a.Together(func() {
 		for i := range run {
 			at.behind = at.held
@@ -363,7 +362,7 @@ func (a *Actor) handleTogether(at *Attached, n int) {
 				at.pending = append(run[i:], at.pending...)
 				return
 			}
-			if at.held > at.behind+1 { // a feature has more to do with it
+			if at.held > at.behind+1 || at.alone { // a feature has more to do with it
 				at.pending = append(run[i+1:], at.pending...)
 				return
 			}

@@ -8,6 +8,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/hot"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -97,24 +98,26 @@ type Registry struct {
 	screenIn        []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut     []func(*Ctx, *stanza.Packet) bool
 	presenceIn      []func(*Ctx, *stanza.Packet) bool
-	messageSend     []func(*Ctx, *stanza.Packet) bool
-	messageOut      []func(*Ctx, *stanza.Packet)
-	messageIn       []func(*Ctx, *stanza.Packet, []*Attached)
-	onStop          []func(context.Context)
-	screenStored    []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
-	recorder        Recorder
-	keeper          Keeper
-	takeIQ          []func(*Ctx, *stanza.Packet) bool
-	onRow           []func(hot.Change)
-	watches         map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name
-	hosts           []*Host
-	jobs            []*running
-	asks            map[string]AskHandler
-	nodeAsks        map[string]NodeQuestion
-	onReload        []func()
-	onRehome        []func()
-	revocations     revocations
-	domainReply     []func(*stanza.Packet)
+	recordTransient func(*Ctx, *stanza.Packet) *log.Entry
+
+	messageSend  []func(*Ctx, *stanza.Packet) bool
+	messageOut   []func(*Ctx, *stanza.Packet)
+	messageIn    []func(*Ctx, *stanza.Packet, []*Attached)
+	onStop       []func(context.Context)
+	screenStored []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
+	recorder     Recorder
+	keeper       Keeper
+	takeIQ       []func(*Ctx, *stanza.Packet) bool
+	onRow        []func(hot.Change)
+	watches      map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name
+	hosts        []*Host
+	jobs         []*running
+	asks         map[string]AskHandler
+	nodeAsks     map[string]NodeQuestion
+	onReload     []func()
+	onRehome     []func()
+	revocations  revocations
+	domainReply  []func(*stanza.Packet)
 }
 
 func newRegistry(r *Router) *Registry {

@@ -131,6 +131,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	r.await("the join", has("room.attendance", ofLobby, "Ally", true))
 	r.await("the message", has("message.trace", object{"body": ofAlice}, bob, true))
 	saved := saveReport()
+	r.set("compliance.enabled", "true")
+	r.send(online, "<message type='headline' to='"+bob+"'><body>on the record</body></message>")
+	recorded, hold, release := object{"text": "record"}, object{"name": "case", "jids": []string{"dora@x.test"}}, object{"name": "case", "reason": "settled"}
+	r.await("the record", has("compliance.search", recorded, "on the record", true))
+	recordID := r.must("compliance.search", recorded)["records"].([]any)[0].(object)["id"].(string)
+	r.set("compliance.enabled", "false")
+	r.must("compliance.export", object{"format": "csv", "text": "record"})
+	rule := object{"scope": "domain", "name": "x.test", "period": "7y"}
 
 	return map[string][]accessCase{
 		"alarm.forget": {{in: object{"of": "mail"}, prepare: first("alarm.secret", object{"of": "mail", "secret": testSecret})}},
@@ -205,6 +213,20 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"cluster.version":    {{cli: "cluster version raise", web: "POST version", fails: "the newest that this release supports"}},
 		"cluster.versions":   {{cli: "cluster version", shows: "n1"}},
 		"component.list":     {{shows: "tickets.x.test"}},
+
+		"compliance.approve":  {{in: object{"id": 999}, web: "POST compliance/exports/999/approve", fails: "no export with this ID"}},
+		"compliance.audit":    {{web: "GET compliance/audit", shows: "compliance.approve"}},
+		"compliance.context":  {{in: object{"id": recordID}, web: "GET compliance/records/" + recordID, shows: "on the record"}},
+		"compliance.download": {{in: object{"id": "1"}, cli: "compliance download 1 -", web: "POST compliance/exports/1/download", shows: "SHA256SUMS", unstable: "compliance.exports"}},
+		"compliance.export":   {{in: object{"format": "eml", "text": "record"}, web: "POST compliance/exports?format=eml&text=record"}},
+		"compliance.exports":  {{web: "GET compliance/exports", shows: "text=record"}},
+		"compliance.hold":     {{in: hold, web: "POST compliance/holds?name=case&jids=dora@x.test", prepare: first("compliance.release", release), effect: has("compliance.holds", nil, "dora", true)}},
+		"compliance.holds":    {{web: "GET compliance/holds", prepare: first("compliance.hold", hold), shows: "dora@x.test"}},
+		"compliance.reject":   {{in: object{"id": 999}, web: "POST compliance/exports/999/reject", fails: "no export with this ID"}},
+		"compliance.release":  {{in: release, web: "POST compliance/holds/release?hold=case&why=settled", prepare: first("compliance.hold", hold), effect: has("compliance.holds", nil, "dora", false)}},
+		"compliance.retain":   {{in: rule, web: "POST compliance/retention?scope=domain&name=x.test&period=7y", prepare: first("compliance.retain", object{"scope": "domain", "name": "x.test", "period": "default"})}},
+		"compliance.rules":    {{web: "GET compliance/retention", prepare: first("compliance.retain", rule), shows: "2557d"}},
+		"compliance.search":   {{in: recorded, web: "GET compliance?text=record", shows: "on the record"}},
 
 		"directory.accept":   {{in: ofAlice, fails: "was not replaced"}},
 		"directory.poll":     {{fails: "requires cluster version 5"}},

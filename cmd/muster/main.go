@@ -51,6 +51,7 @@ type cli struct {
 	Roster      rosterCmd      `cmd:"" help:"List and import rosters."`
 	Room        roomCmd        `cmd:"" help:"Manage MUC rooms."`
 	Report      reportCmd      `cmd:"" help:"Generate and compare system reports, and review abuse reports."`
+	Compliance  complianceCmd  `cmd:"" help:"Search and export the compliance record, and manage legal holds and retention."`
 	Sync        syncCmd        `cmd:"" help:"Manage user synchronization with Unified CM (CUCM)."`
 	Domain      domainCmd      `cmd:"" help:"Manage IM domains."`
 	Settings    settingsCmd    `cmd:"" help:"Manage replicated settings."`

@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"errors"
+	"io"
 	nethttp "net/http"
 	"reflect"
 	"strconv"
@@ -16,10 +17,19 @@ import (
 // MaxPage is the largest page of users or sessions that may be asked for.
 const MaxPage = 10_000
 
+// Streamed is the input of a feature's operation that produces a file.
+type Streamed interface{ SetOutput(io.Writer) }
+
 // decode fills the input of a built-in operation from a request, as the tags of its fields declare.
 func decode(r *nethttp.Request, in any, to *Download) (err error) {
+	if s, ok := in.(Streamed); ok {
+		s.SetOutput(to)
+	}
 	v := reflect.ValueOf(in).Elem()
 	for i := 0; i < v.NumField() && err == nil; i++ {
+		if !v.Type().Field(i).IsExported() {
+			continue
+		}
 		tag, field := v.Type().Field(i).Tag, v.Field(i).Addr().Interface()
 		if name, ok := tag.Lookup("path"); ok {
 			v.Field(i).SetString(r.PathValue(name))

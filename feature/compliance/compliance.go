@@ -1,27 +1,61 @@
-// Package compliance records every message, applies retention and legal holds to the records, and lets compliance
-// officers search and export them. The package comment of feature/compliance/state has the contract of the record.
+// Package compliance applies retention and legal holds to the compliance record, and lets compliance officers search
+// and export it. Package capture writes the record, and the package comment of state has its contract.
+//
+// Invariants: nothing under a hold expires; every search, context view and export is audited with its criteria.
 package compliance
 
 import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/feature/compliance/capture"
 	"muster/feature/compliance/state"
+	directory "muster/feature/directory/state"
 	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/operation"
 	"muster/router"
 )
+
+// Files opens uploaded files for an export.
+type Files interface {
+	Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error)
+}
 
 // Feature is the compliance record.
 type Feature struct {
 	r        *router.Router
+	recorder capture.Recorder
 	external func() state.Store
+	files    Files
+	wake     chan struct{} // signals a change of holds, rules or groups
+	running  sync.Map      // export ID → *progress of a download from this node
+
+	offSince      atomic.Pointer[time.Time]
+	securingSince atomic.Int64 // Unix seconds
+
+	recorded, expired, searches, exported atomic.Int64
 }
 
 // New returns the feature.
-func New() *Feature { return &Feature{external: func() state.Store { return nil }} }
+func New() *Feature {
+	return &Feature{external: func() state.Store { return nil }, wake: make(chan struct{}, 1)}
+}
 
 // UseStore plugs in an external store. store is called for each search, and returns nil while none is configured.
 func (f *Feature) UseStore(store func() state.Store) *Feature {
 	f.external = store
 	return f
 }
+
+// UseFiles lets exports include uploaded files.
+func (f *Feature) UseFiles(files Files) { f.files = files }
+
+// Recorder returns what the features through which messages pass record them with.
+func (f *Feature) Recorder() *capture.Recorder { return &f.recorder }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "compliance" }
@@ -35,5 +69,50 @@ func (*Feature) MessageState() fsm.Module { return state.MessageModule() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
+	f.recorder.Setup(reg)
+	if f.r.MessageLog() == nil {
+		return nil
+	}
+	reg.RecordTransient(f.recorder.Transient)
+	reg.Watch(state.Records, func(c fsm.Change) {
+		if c.Before == nil {
+			f.recorded.Add(1)
+		}
+	})
+	for _, t := range []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups} {
+		reg.Watch(t, func(fsm.Change) {
+			select {
+			case f.wake <- struct{}{}:
+			default:
+			}
+		})
+	}
+	f.noteSwitch()
+	reg.OnReload(f.noteSwitch)
+	reg.Watch(config.SettingTable, func(fsm.Change) { f.noteSwitch() })
+	reg.Once(router.Job{Name: "compliance", Run: f.maintain})
 	return nil
+}
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	const officer = operation.Compliance
+	download := operation.Custom("compliance.download", officer, "Download an export as a ZIP archive with a checksum manifest.", f.download)
+	download.Sensitive, download.Route, download.MediaType = true, "GET /compliance/exports/{id}", "application/octet-stream"
+	return []operation.Operation{
+		operation.New("compliance.status", operation.Reader, "Show whether messages are recorded, and the state of legal holds and exports.", f.status),
+		operation.Sensitive("compliance.search", officer, "Search the compliance record, newest first.", f.search),
+		operation.Sensitive("compliance.context", officer, "Show a record with the conversation around it.", f.context),
+		operation.New("compliance.holds", officer, "List legal holds.", f.listHolds),
+		operation.Change("compliance.hold", officer, "Place a legal hold on users or MUC rooms, or add them to an existing hold.", f.placeHold),
+		operation.Change("compliance.release", officer, "Release a legal hold. Its records and files then expire normally.", f.releaseHold),
+		operation.New("compliance.rules", officer, "List the retention rules of the compliance record.", f.listRules),
+		operation.Change("compliance.retain", officer, "Set the retention period of a domain's or group's compliance records.", f.retain),
+		operation.New("compliance.exports", officer, "List export requests.", f.listExports),
+		operation.Change("compliance.export", officer, "Request an export of compliance records as EML, CSV or JSON.", f.requestExport),
+		operation.Change("compliance.approve", officer, "Approve another officer's export request.", f.approve),
+		operation.Change("compliance.reject", officer, "Reject or withdraw an export request.", f.reject),
+		download,
+		operation.New("compliance.audit", officer, "List the audit entries of compliance searches, exports, holds and settings.", f.listAudit),
+	}
 }

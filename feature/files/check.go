@@ -207,9 +207,10 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 // overdue asks about files whose node may have died over them, and drops those that were refused long ago.
 func (f *Feature) overdue(ctx context.Context) {
 	var old []string
+	onHold := f.onHold()
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		switch age := time.Since(file.Time); {
-		case file.Verdict == state.Refused && age > refusedTime && len(old) < state.MaxFiles:
+		case file.Verdict == state.Refused && age > refusedTime && len(old) < state.MaxFiles && !onHold(file):
 			old = append(old, file.ID)
 		case file.Verdict == state.Awaited && age > leftAlone+f.r.Live().Duration(checkTime):
 			file.Time = time.Now()

@@ -29,6 +29,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"muster/feature/compliance/capture"
 	"muster/feature/files/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -118,11 +119,12 @@ type Feature struct {
 	parts  map[string]*part // the files themselves
 	rests  map[string]*rest // what is left of files that were arriving at other nodes
 
-	count   counters
-	trail   chronicle
-	hub     *outside.Hub
-	bucket  bucketState
-	outside outsideState
+	count    counters
+	trail    chronicle
+	recorder *capture.Recorder
+	hub      *outside.Hub
+	bucket   bucketState
+	outside  outsideState
 }
 
 var _ router.Feature = (*Feature)(nil)

@@ -81,8 +81,9 @@ func (f *Feature) tend(ctx context.Context) {
 func (f *Feature) expire(ctx context.Context) {
 	before, copying := time.Now().Add(-f.r.Live().Duration(expiry)), f.r.Live().String(state.CopyTo) != ""
 	var old []string
+	onHold := f.onHold()
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		if file.Time.Before(before) && !(copying && state.WaitsForCopy(f.r.State(), file.ID)) {
+		if (file.Orphan || file.Time.Before(before) && !(copying && state.WaitsForCopy(f.r.State(), file.ID))) && !onHold(file) {
 			old = append(old, file.ID)
 		}
 		return ctx.Err() == nil

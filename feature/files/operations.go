@@ -175,7 +175,11 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 		return nil, fault.New(fault.BadRequest, "file.delete", "", "specify file IDs or URLs, or an owner with --user")
 	}
 	all := make([]string, 0, len(ids))
+	onHold := f.onHold()
 	for id := range ids {
+		if file, ok := state.Get(f.r.State(), id); ok && onHold(file) {
+			return nil, fault.New(fault.Conflict, "file.delete", fileid.Public(id), "file "+fileid.Public(id)+" is under a legal hold, so nothing was deleted; a compliance officer must release the hold first")
+		}
 		all = append(all, id)
 	}
 	for some := range slices.Chunk(all, state.MaxFiles) {

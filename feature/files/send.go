@@ -26,9 +26,13 @@ func (f *Feature) Find(ctx context.Context, id string) (*blob.Content, error) {
 	if !ok && f.ours(id) {
 		file, ok = f.awaitRow(ctx, id)
 	}
-	if !ok {
+	if !ok || file.Orphan {
 		return nil, fault.New(fault.NotFound, "file.get", id, "file not found; it may have expired or been deleted")
 	}
+	return f.open(ctx, file)
+}
+
+func (f *Feature) open(ctx context.Context, file state.File) (*blob.Content, error) {
 	if err := f.judged(ctx, file); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -48,11 +49,14 @@ type chronicle struct {
 // fetch is a file and who fetches it: players and download managers ask for parts.
 type fetch struct{ id, from string }
 
-// Stored notes that a client's file has arrived, from a network address.
-func (f *Feature) Stored(id, from string) {
-	if file, ok := state.Get(f.r.State(), id); ok {
-		f.note(state.Event{What: state.Stored, File: id, Name: file.Name, Size: file.Size, Owner: file.Owner, Who: file.Owner, From: host(from)})
+// Stored notes that a client's file has arrived, from a network address. It fails if the upload cannot be recorded.
+func (f *Feature) Stored(ctx context.Context, id, from string) error {
+	file, ok := state.Get(f.r.State(), id)
+	if !ok {
+		return nil
 	}
+	f.note(state.Event{What: state.Stored, File: id, Name: file.Name, Size: file.Size, Owner: file.Owner, Who: file.Owner, From: host(from)})
+	return f.recordUpload(context.WithoutCancel(ctx), file, host(from))
 }
 
 // Fetched notes that somebody gets a file, or a part of it.
@@ -112,7 +116,7 @@ func (f *Feature) sent(c *router.Ctx, p *stanza.Packet) {
 }
 
 func (f *Feature) note(e state.Event) {
-	if f.r.Live().Duration(remembered) == 0 || !state.Usable(f.r.State()) {
+	if f.r.Live().Duration(remembered) == 0 && !(e.What == state.Fetched && f.recorder.Active()) || !state.Usable(f.r.State()) {
 		return
 	}
 	e.Time, e.Mark = time.Now(), rand.Uint32()
@@ -120,7 +124,9 @@ func (f *Feature) note(e state.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.waiting) >= maxWaiting {
-		c.lost++
+		if c.lost++; e.What == state.Fetched && f.covered(e.Owner) {
+			f.recorder.Lose(&compliance.Record{Type: compliance.Download, From: e.Owner}, fault.New(fault.Overloaded, "file.trail", "", "too many transfers await the log"))
+		}
 		return
 	}
 	if c.waiting = append(c.waiting, e); !c.writing {
@@ -149,7 +155,10 @@ func (f *Feature) write(limit time.Duration) {
 	f.name(batch)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	err := f.r.Propose(ctx, state.TrailEntry(batch...))
+	err := f.recordDownloads(ctx, batch)
+	if err == nil && f.r.Live().Duration(remembered) > 0 {
+		err = f.r.Propose(ctx, state.TrailEntry(batch...))
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil || !fault.CodeOf(err).Retryable() {

@@ -12,7 +12,7 @@ func (f *Feature) KeepFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 	if to := p.To.Bare(); p.Kind != stanza.KindMessage || !f.r.IsUser(to) || !f.r.ScreenStored(to, p).Passes() {
 		return false
 	}
-	e := f.Entry(&router.Ctx{Actor: c.Actor}, p)
+	e := f.entryIfKept(&router.Ctx{Actor: c.Actor}, p, true)
 	if e == nil {
 		return false
 	}

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/compliance/capture"
 	"muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -41,6 +42,7 @@ type Feature struct {
 	taken   *collector
 	passing passing
 	journal Journal
+	records *capture.Recorder
 }
 
 var (
@@ -55,6 +57,9 @@ func New(archive Archiving) *Feature {
 	}
 	return &Feature{archive: archive}
 }
+
+// UseRecorder has messages recorded for compliance. Call it before Setup.
+func (f *Feature) UseRecorder(r *capture.Recorder) { f.records = r }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "message" }
@@ -81,16 +86,24 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Entry implements router.Keeper.
 func (f *Feature) Entry(c *router.Ctx, p *stanza.Packet) *log.Entry {
+	return f.entryIfKept(c, p, c.Own())
+}
+
+// entryIfKept is Entry. enters: the message enters the cluster here, so it has no compliance record yet.
+func (f *Feature) entryIfKept(c *router.Ctx, p *stanza.Packet, enters bool) *log.Entry {
 	how := lasting(p)
 	if how == live || p.Number != 0 || c.Own() && !f.keepsFor(p) || f.suppressed(c, p.To) {
 		return nil
 	}
-	return f.entry(c, p, how == archived && !furtherCopy(c, p))
+	return f.entry(c, p, how == archived && !furtherCopy(c, p), enters)
 }
 
 // Together implements router.Keeper. Each message allows one less to wait than the one before it, so that all behind one
 // that is refused are refused. They are few enough for that to refuse nothing, unless others fill the inbox in the same moment.
 func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
+	if f.r.Resolve(to).Class == router.ServiceJID {
+		return 1 // the service writes them, and must receive them in order
+	}
 	room := int(MaxWaiting.Get(c.State(), 0)) - len(state.Inbox(c.Messages(), to.String()))
 	return (room + 1) / 2
 }
@@ -116,7 +129,7 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 }
 
 // entry is the log entry for a message.
-func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive bool) *log.Entry {
+func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *log.Entry {
 	from, to := p.From.Bare(), p.To.Bare()
 	var ids [16]byte
 	_, _ = rand.Read(ids[:]) // never fails
@@ -127,6 +140,9 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive bool) *log.Entr
 	}
 	if archive {
 		put.KeepSent, put.KeepReceived = f.archives(c, from, p.To), f.archives(c, to, p.From)
+	}
+	if enters {
+		put.Record = f.records.Attachment(c, p)
 	}
 	if c.Session != nil {
 		put.Limit = max(put.Limit-c.Session.Behind(), 1)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -137,7 +138,7 @@ func (t *Retention) Run(ctx context.Context) {
 			t.forget(false)
 			t.usage, t.credit, t.trimmed = 0, 0, time.Time{}
 		}
-		if err := t.round(ctx); err != nil && ctx.Err() == nil {
+		if err := t.round(ctx); err != nil && err != errSecuring && ctx.Err() == nil {
 			t.Logger.Warn("retention_interrupted", "error", err)
 		}
 	}
@@ -157,7 +158,7 @@ func (t *Retention) round(ctx context.Context) error {
 	if err := t.moveRenamed(ctx); err != nil {
 		return err
 	}
-	if err := t.purge(ctx); err != nil {
+	if err := t.purge(ctx); err != nil && err != errSecuring {
 		return err
 	}
 	if time.Since(t.trimmed) < trimEvery {
@@ -291,6 +292,9 @@ func (t *Retention) trimAge(ctx context.Context) error {
 // trimSize removes what is too much. The disk gets free only later, when the
 // store compacts: what was trimmed is credited until then.
 func (t *Retention) trimSize(ctx context.Context) error {
+	if compliance.Securing(t.Control) {
+		return errSecuring // before anything is credited
+	}
 	limit, usage := uint64(t.Live.Int(MaxBytes)), t.DiskUsage()
 	if usage < t.usage {
 		t.credit -= min(t.credit, t.usage-usage)
@@ -334,7 +338,7 @@ func (t *Retention) trimPast(ctx context.Context, why string, older time.Time) e
 	if first, _, ok := state.PastEnds(t.Messages); !ok || !first.Before(older) {
 		return nil
 	}
-	err := t.steps(ctx, func() *log.Entry { return state.TrimPastEntry(older) })
+	err := t.remove(ctx, func() *log.Entry { return state.TrimPastEntry(older) })
 	t.Logger.Info("imported_messages_trimmed", "reason", why, "older_than", older, "complete", err == nil)
 	return err
 }
@@ -345,16 +349,32 @@ func (t *Retention) trim(ctx context.Context, why string, before uint64) error {
 	if !ok || oldest.Number >= before {
 		return nil
 	}
-	err := t.steps(ctx, func() *log.Entry { return state.TrimEntry(before) })
+	err := t.remove(ctx, func() *log.Entry { return state.TrimEntry(before) })
 	t.Logger.Info("messages_trimmed", "reason", why, "before", before, "complete", err == nil)
 	return err
+}
+
+var errSecuring error = fault.New(fault.Unavailable, "message.retention", "", "a legal hold is still copying history")
+
+// remove is steps for entries that delete messages. It waits for legal holds to copy what they cover.
+func (t *Retention) remove(ctx context.Context, entry func() *log.Entry) error {
+	return t.steps(ctx, func() *log.Entry {
+		if compliance.Securing(t.Control) {
+			return nil
+		}
+		return entry()
+	})
 }
 
 // steps writes entries until one says that there is no more to do.
 func (t *Retention) steps(ctx context.Context, entry func() *log.Entry) error {
 	for t.Leads() {
+		e := entry()
+		if e == nil {
+			return errSecuring
+		}
 		try, cancel := context.WithTimeout(ctx, stepTry)
-		results, err := t.Keeper.Propose(try, entry())
+		results, err := t.Keeper.Propose(try, e)
 		cancel()
 		switch {
 		case err != nil:

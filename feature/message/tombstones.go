@@ -47,11 +47,11 @@ func (t *Retention) purgeOwner(ctx context.Context, owner string, noted uint64, 
 	if !since.IsZero() {
 		before = min(before, state.FirstSince(t.Messages, since))
 	}
-	if err := t.steps(ctx, func() *log.Entry { return state.PurgeEntry(owner, before) }); err != nil {
+	if err := t.remove(ctx, func() *log.Entry { return state.PurgeEntry(owner, before) }); err != nil {
 		return err
 	}
 	if state.HasPast(t.Messages, owner) {
-		if err := t.steps(ctx, func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
+		if err := t.remove(ctx, func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
 			return err
 		}
 	}

@@ -14,14 +14,15 @@ import (
 func (f *Feature) submit(c *router.Ctx, a *sender) {
 	first := a.arriving[0]
 	a.busy++
-	c.Admit(router.Submission{Message: first.p, Key: admissionKey(first.p)}, func(c *router.Ctx, p *stanza.Packet, rejection *stanza.Error) {
+	key := admissionKey(first.p)
+	c.Admit(router.Submission{Message: first.p, Key: key}, func(c *router.Ctx, p *stanza.Packet, rejection *stanza.Error) {
 		if rejection != nil {
 			a.arriving = a.arriving[1:]
 			c.Reply(first.p.ErrorReply(rejection))
 			f.settled(c, a, first, nil)
 			return
 		}
-		a.arriving[0].p, a.arriving[0].admitted = p, true
+		a.arriving[0].p, a.arriving[0].admitted, a.arriving[0].key = p, true, key
 		if a.busy--; a.busy == 0 {
 			f.next(c)
 		}

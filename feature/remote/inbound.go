@@ -77,7 +77,8 @@ type arrival struct {
 	place int  // in it
 	again bool // it may have come before
 
-	admitted bool // it has passed the message filters
+	admitted bool   // it has passed the message filters
+	key      string // under which it did
 }
 
 // delivery is what came with one question.
@@ -154,6 +155,7 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		f.settled(c, a, at, nil)
 		return true
 	}
+	c.Admitted(at.key)
 	for _, keep := range f.keeps {
 		if keep(c, p, func(c *router.Ctx, number uint64, err error) {
 			a.last = max(a.last, number)
@@ -171,7 +173,24 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		f.subscription(c, p, typ, func(c *router.Ctx, err error) { f.settled(c, a, at, err) })
 		return true
 	}
-	switch {
+	e := f.transientRecord(c, at)
+	if e == nil {
+		f.pass(c, a, at)
+		return true
+	}
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			f.settled(c, a, at, res.Err)
+			return
+		}
+		f.pass(c, a, at)
+	}, e)
+	return false // a stored message in the same record would overtake it
+}
+
+// pass routes a transient stanza.
+func (f *Feature) pass(c *router.Ctx, a *sender, at arrival) {
+	switch p := at.p; {
 	case slices.ContainsFunc(f.observers, func(taken func(*router.Ctx, *stanza.Packet) bool) bool { return taken(c, p) }):
 	case p.Kind == stanza.KindIQ && p.IsRequest() && p.To.IsDomain() && f.r.IsLocal(p.To):
 		c.AnswerDomain(p)
@@ -179,7 +198,6 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		c.RouteBehind(p, a.last)
 	}
 	f.settled(c, a, at, nil)
-	return true
 }
 
 // settled notes what became of a stanza. One that may succeed in a moment has to come again, with all behind it.

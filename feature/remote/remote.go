@@ -13,6 +13,7 @@ import (
 	"context"
 	"time"
 
+	"muster/feature/compliance/capture"
 	message "muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -31,6 +32,8 @@ type Keep func(c *router.Ctx, p *stanza.Packet, done func(c *router.Ctx, number 
 
 // Feature is the queue.
 type Feature struct {
+	recorder *capture.Recorder
+
 	r          *router.Router
 	keeps      []Keep
 	observers  []func(c *router.Ctx, p *stanza.Packet) bool

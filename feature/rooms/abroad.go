@@ -22,11 +22,13 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 		about = askPresence
 	case p.MessageType() == stanza.TypeGroupchat && p.To.Resource == "":
 		about = askSay
+	case f.recordsPrivate(p):
+		about = askPrivate
 	}
 	if about == "" {
 		return false
 	}
-	c.Ask(p.To.Bare(), about, (&question{packet: p}).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
+	c.Ask(p.To.Bare(), about, f.keyed(c, &question{packet: p}).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
 	return true
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -24,6 +25,11 @@ const nsAttendance = "urn:muster:attendance"
 
 // attend keeps that somebody came or went.
 func (r *room) attend(c *router.Ctx, o *occupant, what string) {
+	if what == "entered" {
+		r.recordPresence(c, o, compliance.Join)
+	} else {
+		r.recordPresence(c, o, compliance.Leave)
+	}
 	vanishes := len(r.occupants) == 0 && !(r.row && r.config.Persistent) // with its archive
 	if vanishes || r.ending || !r.f.r.Live().Bool(archiveJoins) {
 		return
@@ -31,7 +37,7 @@ func (r *room) attend(c *router.Ctx, o *occupant, what string) {
 	// The address stands beside the message: who reads the archive of an anonymous room does not see it.
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", r.jid.WithResource(o.nick), r.jid,
 		stanza.NewBuilder("").Leaf(what, nsAttendance).Bytes())
-	r.record(c, p, o.user, message.Origin{ID: rand.Text(), To: r.jid.String()}, func(error) {}) // else it is missing: nobody is kept out for that
+	r.record(c, p, o.user, message.Origin{ID: rand.Text(), To: r.jid.String()}, nil, func(error) {}) // else it is missing: nobody is kept out for that
 }
 
 // Attendance is who came to a room and left it.

@@ -94,7 +94,17 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 
 // purge deletes the room's messages below a number.
 func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err error)) {
-	r.sweep(c, before, false, done)
+	if !r.f.recorder.Securing() {
+		r.sweep(c, before, false, done)
+		return
+	}
+	c.Async(func(ctx context.Context) error { return r.f.recorder.PreserveArchive(ctx, r.jid.String()) }, func(c *router.Ctx, err error) {
+		if err != nil {
+			done(c, err)
+			return
+		}
+		r.sweep(c, before, false, done)
+	})
 }
 
 // sweep deletes the messages that were sent here, and then the imported ones.

@@ -69,7 +69,7 @@ func (f *Feature) receive(c *router.Ctx, p *stanza.Packet) {
 		case p.Kind == stanza.KindIQ:
 			r.request(c, p)
 		case p.To.Resource != "":
-			r.toOccupant(c, p)
+			r.toOccupant(c, &question{packet: p}, nil)
 		case p.MessageType() == stanza.TypeGroupchat:
 			r.takeMessage(c, &question{packet: p}, func(err error) {
 				if err != nil {
@@ -368,9 +368,10 @@ func (r *room) moderate(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	if r.isSubject(&target) {
 		pending++
 		empty := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "", iq.From, r.jid, stanza.NewBuilder("").TextElement("subject", "", "").Bytes())
-		r.record(c, r.said(at.who, empty), iq.From.Bare(), message.Origin{ID: rand.Text(), To: r.jid.String()}, done)
+		empty = r.said(at.who, empty)
+		r.record(c, empty, iq.From.Bare(), message.Origin{ID: rand.Text(), To: r.jid.String()}, r.attachment(empty, iq.From, ""), done)
 	}
-	r.record(c, out, iq.From.Bare(), message.Origin{ID: id, To: r.jid.String(), Content: []byte("moderated")}, done)
+	r.record(c, out, iq.From.Bare(), message.Origin{ID: id, To: r.jid.String(), Content: []byte("moderated")}, r.attachment(out, iq.From, ""), done)
 }
 
 // isSubject reports whether an archived message holds the room's current subject.

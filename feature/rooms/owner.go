@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/rooms/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -311,6 +312,7 @@ func (r *room) end(c *router.Ctx, e event) {
 			r.remove(c, s)
 		}
 		r.gone(c, o, was, e, false)
+		r.recordPresence(c, o, compliance.Leave)
 	}
 	for session, was := range r.dropped {
 		r.revoke(c, session, was.version, e)

@@ -22,8 +22,10 @@ const (
 	pmNobody
 )
 
-// toOccupant passes on a private message (XEP-0045 section 7.5).
-func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
+// toOccupant passes on a private message (XEP-0045 section 7.5). done is called when it is sent or refused;
+// nil: it did not come as askPrivate, and needs no compliance record here.
+func (r *room) toOccupant(c *router.Ctx, q *question, done func(error)) {
+	p := q.packet
 	s, o := r.seats[p.From], r.nicks[p.To.Resource]
 	switch {
 	case p.MessageType() == stanza.TypeGroupchat:
@@ -42,13 +44,23 @@ func (r *room) toOccupant(c *router.Ctx, p *stanza.Packet) {
 		out.From = r.jid.WithResource(s.who.nick)
 		seats := slices.DeleteFunc(slices.Clone(o.seats), func(s *seat) bool { return s.away })
 		if len(seats) == 0 { // it is stored as an offline message
-			seats = o.seats[:1]
+			seats = []*seat{o.seats[0]}
 		}
-		for _, to := range seats {
-			r.expectAnswer(relay{to.jid, s.who.nick, p.ID}, p.From)
-			c.Route(addressed(out, to.jid))
+		deliver := func(c *router.Ctx) {
+			for _, to := range seats {
+				r.expectAnswer(relay{to.jid, out.From.Resource, p.ID}, p.From)
+				c.Route(addressed(out, to.jid))
+			}
+			r.archiveSent(c, p)
 		}
-		r.archiveSent(c, p)
+		if done != nil {
+			r.recordThen(c, q, out, o.address(), deliver, done)
+			return
+		}
+		deliver(c)
+	}
+	if done != nil {
+		done(nil)
 	}
 }
 

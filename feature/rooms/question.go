@@ -6,6 +6,7 @@ import (
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/stanza"
+	"muster/router/wire"
 )
 
 // question is a client's stanza with what the room has to know of the session.
@@ -16,6 +17,7 @@ type question struct {
 	mark           string // of the session for this room; "": it is not in
 	ended          bool   // the session has ended
 	repeated       bool   // an earlier home of its user may have put it, and got the answer
+	key            string // of its admission, for the compliance record
 	packet         *stanza.Packet
 }
 
@@ -24,6 +26,8 @@ const (
 	plainQuestion = iota
 	endedQuestion
 	repeatedQuestion
+
+	keyedQuestion = 4 // added to one of those if a key precedes the stanza; from cluster version 5
 )
 
 func (q *question) encode() []byte {
@@ -37,9 +41,15 @@ func (q *question) encode() []byte {
 	case q.repeated:
 		kind = repeatedQuestion
 	}
+	if q.key != "" {
+		kind |= keyedQuestion
+	}
 	b = binary.AppendUvarint(b, kind)
 	b = binary.AppendUvarint(b, q.claims)
 	b = append(binary.AppendUvarint(b, uint64(len(q.mark))), q.mark...)
+	if q.key != "" {
+		b = wire.AppendText(b, q.key)
+	}
 	return stanza.AppendBinary(b, q.packet)
 }
 
@@ -57,9 +67,13 @@ func decodeQuestion(b []byte) (*question, error) {
 		return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
 	}
 	q.session, q.input, q.node, q.claims, q.mark = n[0], n[1], uint32(n[2]), n[4], string(b[:n[5]])
+	rest := wire.Reader{B: b[n[5]:]}
+	if n[3]&keyedQuestion != 0 {
+		q.key, n[3] = string(rest.Bytes()), n[3]&^keyedQuestion
+	}
 	q.ended, q.repeated = n[3] == endedQuestion, n[3] == repeatedQuestion
 	var err error
-	q.packet, err = stanza.DecodeBinary(b[n[5]:])
+	q.packet, err = stanza.DecodeBinary(rest.B)
 	return &q, err
 }
 
@@ -67,6 +81,14 @@ func decodeQuestion(b []byte) (*question, error) {
 func questionOf(c *router.Ctx, p *stanza.Packet) *question {
 	return &question{session: c.Session.ID, input: c.Session.Input(), node: c.Session.Node, claims: c.Session.Claims(),
 		mark: c.Session.Mark(markKey(p.To)), repeated: c.Session.Repeated(), packet: p}
+}
+
+// keyed adds the admission key of c's message to a question, if the message may be recorded.
+func (f *Feature) keyed(c *router.Ctx, q *question) *question {
+	if q.packet.Kind == stanza.KindMessage && f.recorder.Active() {
+		q.key = c.AdmissionKey(q.packet)
+	}
+	return q
 }
 
 func (q *question) version() version { return version{q.claims, q.input} }

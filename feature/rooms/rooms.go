@@ -21,6 +21,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"muster/feature/compliance/capture"
 	"muster/feature/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -78,6 +79,8 @@ type Components interface {
 
 // Feature serves rooms.
 type Feature struct {
+	recorder *capture.Recorder
+
 	reg        *router.Registry
 	r          *router.Router
 	components Components
@@ -148,6 +151,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnUnbind(f.unbound)
 	reg.OnAsk(askPresence, f.asked(f.takePresence))
 	reg.OnAsk(askSay, f.asked(f.takeMessage))
+	reg.OnAsk(askPrivate, f.asked(f.takePrivate))
 	reg.OnAsk(askBack, f.asked(f.takeBack))
 	reg.OnAsk(askReport, f.takeReports)
 	reg.OnAskNode(askVerify, f.takeVerification)

@@ -361,10 +361,13 @@ func takeSelfPresence(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *s
 
 // messageOut takes what a client says to a room. It counts as handled when the room has it in the log.
 func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
-	if p.MessageType() != stanza.TypeGroupchat || !f.isRoom(p.To) {
+	if (p.MessageType() != stanza.TypeGroupchat || !f.isRoom(p.To)) && !f.recordsPrivate(p) {
 		return false
 	}
-	f.say(c, p, questionOf(c, p), 0)
+	f.say(c, p, f.keyed(c, questionOf(c, p)), 0)
+	if p.MessageType() != stanza.TypeGroupchat {
+		c.Sent(p) // for carbons, as if it were routed
+	}
 	return true
 }
 
@@ -372,7 +375,11 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 const sayTries = 6
 
 func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
-	c.Ask(p.To.Bare(), askSay, q.encode(), func(c *router.Ctx, _ []byte, err error) {
+	about := askSay
+	if p.MessageType() != stanza.TypeGroupchat {
+		about = askPrivate
+	}
+	c.Ask(p.To.Bare(), about, q.encode(), func(c *router.Ctx, _ []byte, err error) {
 		switch {
 		case err == nil:
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():

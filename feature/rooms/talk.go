@@ -86,11 +86,10 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 	}
 	out := r.said(s.who, p)
 	if !lasts(out) {
-		r.spread(c, r.everybody(), out)
-		done(nil)
+		r.recordThen(c, q, out, jid.JID{}, func(c *router.Ctx) { r.spread(c, r.everybody(), out) }, done)
 		return
 	}
-	r.record(c, out, p.From.Bare(), origin(r.jid, q), done)
+	r.record(c, out, p.From.Bare(), origin(r.jid, q), r.attachment(out, p.From, q.key), done)
 }
 
 func (r *room) maySay(o *occupant, p *stanza.Packet) *stanza.Error {
@@ -139,10 +138,10 @@ func archiveIDs() (sender, recipient uint64) {
 }
 
 // record has a message written to the log. stored hands it out.
-func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin message.Origin, done func(error)) {
+func (r *room) record(c *router.Ctx, p *stanza.Packet, from jid.JID, origin message.Origin, attachment []byte, done func(error)) {
 	senderID, recipientID := archiveIDs()
 	entry := message.PutEntry(message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin,
-		SenderID: senderID, RecipientID: recipientID, KeepReceived: true})
+		SenderID: senderID, RecipientID: recipientID, KeepReceived: true, Record: attachment})
 	r.recording++
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
 		r.recording--

@@ -7,8 +7,10 @@ import (
 	"encoding/hex"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	feature "muster/feature/message"
 	message "muster/feature/message/state"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
@@ -182,6 +184,9 @@ func (im *imported) afresh(ctx context.Context, last uint64) error {
 		return nil
 	}
 	owner := im.who.String()
+	if compliance.Securing(im.f.r.State()) {
+		return fault.New(fault.Unavailable, "user.import", owner, "a legal hold is still copying history; repeat the import when muster compliance holds shows it as secured")
+	}
 	steps := []func() *log.Entry{func() *log.Entry { return message.PurgeEntry(owner, last+1) }}
 	if message.HasPast(im.f.r.Messages(), owner) {
 		steps = append(steps, func() *log.Entry { return message.PurgePastEntry(owner, last+1, time.Time{}) })

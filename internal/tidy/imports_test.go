@@ -71,6 +71,19 @@ feature/message -> feature/roster/state: a rename reaches the archives of contac
 feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
+feature/message -> feature/compliance/capture: messages are recorded where they enter
+feature/remote -> feature/compliance/capture: messages are recorded where they enter
+feature/remote -> feature/compliance/state: a retransmitted message is not recorded again
+feature/rooms -> feature/compliance/capture: rooms record their messages, joins and leaves
+feature/rooms -> feature/compliance/state: rooms record their messages, joins and leaves
+feature/files -> feature/compliance/capture: file transfers are recorded
+feature/files -> feature/compliance/state: legal holds cover files
+feature/transfer -> feature/compliance/state: nothing is purged before a legal hold has copied it
+feature/compliance/capture -> feature/message/state: a legal hold copies history from the archive
+feature/compliance -> feature/message/state: a legal hold copies history from the archive
+feature/compliance -> feature/directory/state: retention by group
+feature/compliance -> feature/roles/state: a token acts for its owner
+feature/compliance -> feature/rooms/state: a hold on an unknown room may be a typing error
 feature/archive -> feature/message/state: an archive is read from the message log
 feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history
 feature/rooms -> feature/message/state: what is said in rooms is in the message log

@@ -113,6 +113,7 @@ node "$HERE/integrations.mjs"
 node "$HERE/chat-basics.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/sso.mjs"
+node "$HERE/compliance.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe

@@ -14,6 +14,7 @@ import (
 	"muster/feature/carbons"
 	"muster/feature/commands"
 	"muster/feature/compliance"
+	"muster/feature/compliance/capture"
 	"muster/feature/composed"
 	"muster/feature/directory"
 	"muster/feature/disco"
@@ -67,6 +68,11 @@ func Features(release string) []router.Feature {
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
 	records := compliance.New()
+	uploads := files.New()
+	records.UseFiles(uploads)
+	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads} {
+		f.UseRecorder(records.Recorder())
+	}
 	groups.UseAvatars(pictures)
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
@@ -96,7 +102,7 @@ func Features(release string) []router.Feature {
 		calls.New(),
 		reports.New(),
 		people,
-		files.New(),
+		uploads,
 		bytestreams.New(),
 		transfer.New(marks, pictures, groups),
 		pictures,

@@ -131,6 +131,11 @@ var restoredViews = map[string]restoredView{
 	"component secret": {"", only(`"secret": ?"\w+"`, viaOperation("component.list", "{}")), "secret"},
 	"SNMPv3 engine":    {"", only(`engine 0x\w+`, viaOperation("alarm.test", `{"channel":"snmp"}`)), "engine 0x"},
 	"SCRAM decoy salt": {"", only(`,s=[^,]*`, (*lab).scramChallenge), ",s="},
+
+	"compliance record":  {"compliance.records compliance.index compliance.once", only(`"body": ?"while[^"]*"`, viaOperation("compliance.search", `{"participant":"lea@x.test","text":"away"}`)), "while you were away"},
+	"legal holds":        {"compliance.holds compliance.renames", only(`"(jids": ?\[[^\]]*|secured": ?true)`, viaOperation("compliance.holds", "{}")), "true"},
+	"retention rules":    {"compliance.rules compliance.members", viaOperation("compliance.rules", "{}"), "Sales"},
+	"compliance exports": {"compliance.exports", viaOperation("compliance.exports", "{}"), "participant=lea"},
 }
 
 // otherTables are the tables that no view reads, with what covers them or why a restore does not carry them.
@@ -145,6 +150,8 @@ var otherTables = map[string]string{
 	"restore.deferred": "written after the restore; TestTrialRestore",
 	"cluster.secrets":  "restoredSecrets",
 	"user.remote":      "no operation writes it yet",
+
+	"compliance.cursor": "progress of the export to an external store, which continues",
 
 	"integrations.suspensions": "ends within outbound.credentials_pause",
 
@@ -299,6 +306,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.set("directory.servers", "ldaps://"+l.listenClosed())
 	l.set("directory.groups", "(cn=*)")
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
+	l.set("compliance.enabled", "true")
 	l.fillSecrets()
 	l.fillClientData()
 	l.commit(blocking.PutListEntry(labUser, "invisible", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}))
@@ -308,6 +316,9 @@ func (l *lab) fill() map[string]func() bool {
 		{"role.set", `{"user":"carol@x.test","role":"reader"}`},
 		{"wall.add-members", `{"group":"research","users":["carol@x.test"]}`},
 		{"wall.set", `{"name":"deal","side_a":["group:research"],"side_b":["domain:bank.test"]}`},
+		{"compliance.hold", `{"name":"case","jids":["dana@x.test"]}`},
+		{"compliance.retain", `{"scope":"group","name":"Sales","period":"7y"}`},
+		{"compliance.export", `{"format":"csv","participant":"lea@x.test"}`},
 		{"report.make", `{"kind":"overview","keep":true}`},
 		{"calendar.person", `{"user":"carol@x.test","calendar":"on","mailbox":"c.jones@corp.test"}`},
 		{"profile.create", `{"profile":"Sales","cti":["cucm1.x.test"]}`},

@@ -47,6 +47,13 @@ var navigation = []navSection{
 		{"feature.phone", "features/phone", "phone.password", []string{"do/phone."}},
 		{"feature.endpoint", "features/endpoint", "endpoint.set", []string{"do/endpoint."}},
 	}},
+	{"compliance", "seal", []navEntry{
+		{"compliance.search", "compliance", "compliance.search", []string{"features/compliance", "do/compliance."}},
+		{"do.compliance.holds", "compliance/holds", "compliance.holds", nil},
+		{"do.compliance.exports", "compliance/exports", "compliance.exports", nil},
+		{"do.compliance.rules", "compliance/retention", "compliance.rules", nil},
+		{"do.compliance.audit", "compliance/audit", "compliance.audit", nil},
+	}},
 	{"integrations", "part", integrationEntries()},
 	{"security", "key", []navEntry{
 		{"nav.certificates", "certificates", "certs.list", nil},

@@ -43,7 +43,7 @@ type Files interface {
 	// Find opens a file.
 	Find(ctx context.Context, id string) (*blob.Content, error)
 	// Stored and Fetched note what a client did, from a network address.
-	Stored(id, from string)
+	Stored(ctx context.Context, id, from string) error
 	Fetched(id, from string)
 	// Begin lets files come and go, End stops that.
 	Begin() error
@@ -191,7 +191,10 @@ func (s *service) goOn(w http.ResponseWriter, r *http.Request, id, name, slot st
 		s.refuse(w, r, err)
 		return
 	}
-	s.files.Stored(id, r.RemoteAddr)
+	if err := s.files.Stored(r.Context(), id, r.RemoteAddr); err != nil {
+		s.refuse(w, r, err)
+		return
+	}
 	w.Header().Set(wholeHead, "?1")
 	w.WriteHeader(http.StatusCreated)
 }
@@ -211,7 +214,10 @@ func (s *service) put(w http.ResponseWriter, r *http.Request, id, name string) {
 		s.refuse(w, r, err)
 		return
 	}
-	s.files.Stored(id, r.RemoteAddr)
+	if err := s.files.Stored(r.Context(), id, r.RemoteAddr); err != nil {
+		s.refuse(w, r, err)
+		return
+	}
 	w.WriteHeader(http.StatusCreated)
 }
 

@@ -26,16 +26,16 @@ type Hold struct {
 	JIDs         []string // bare, sorted; a renamed user's former and new JIDs are added
 	By           string
 	Time         time.Time
-	Revision     uint64 // log index at which it last gained a JID
+	Revision     uint64 // log index of its last change
 	Secured      bool   // the history of its JIDs has been copied from the message archive
 }
 
-// PlaceEntry creates a hold, or adds JIDs to the hold with that name. Faults: BadRequest, TooLarge.
+// PlaceEntry creates a hold, or adds JIDs to the hold with that name. Either way it has to be secured. Faults: BadRequest, TooLarge.
 func PlaceEntry(name, reason, by string, jids []string) *log.Entry {
 	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Hold: &compliancepb.Hold{Name: fsm.Text(name), Reason: fsm.Text(reason), By: fsm.Text(by), Jids: jids}})
 }
 
-// SecureEntry marks a hold as secured, unless it has gained a JID since that revision.
+// SecureEntry marks a hold as secured, unless it has changed since that revision.
 func SecureEntry(name string, revision uint64) *log.Entry {
 	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Action: compliancepb.HoldChange_SECURE, Hold: &compliancepb.Hold{Name: name, Revision: revision}})
 }
@@ -119,7 +119,6 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	if in.Reason != "" {
 		row.Reason = in.Reason
 	}
-	before := len(row.Jids)
 	for _, j := range in.Jids {
 		for _, p := range Names(tx, j) {
 			row.Jids = append(row.Jids, p.JID)
@@ -130,9 +129,7 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	if row.Jids = slices.Compact(row.Jids); len(row.Jids) > MaxHoldJIDs {
 		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
 	}
-	if len(row.Jids) > before {
-		row.Revision, row.Secured = tx.Index(), false
-	}
+	row.Revision, row.Secured = tx.Index(), false
 	tx.Save(HoldTable, []byte(row.Name), row)
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state/filespb"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -88,6 +89,7 @@ type File struct {
 	Time    time.Time // when it was added
 	Verdict Verdict
 	Reason  string // of a refusal
+	Orphan  bool   // its owner was deleted: it is not served, and stays only while a legal hold covers it
 }
 
 // Verdict is what the check of files says of one.
@@ -130,7 +132,7 @@ func Get(r fsm.Reader, id string) (File, bool) {
 
 func fileOf(id string, row *filespb.Row) File {
 	return File{ID: id, Owner: row.Owner, Name: row.Name, Type: row.Type, Size: row.Size, Digest: row.Digest, Copy: row.Copy, Holders: row.Holders, Object: row.Object, Time: time.Unix(0, row.Time),
-		Verdict: row.Verdict, Reason: row.Reason}
+		Verdict: row.Verdict, Reason: row.Reason, Orphan: row.Orphan}
 }
 
 // Each calls fn for all files in order of id, from one on, until it returns false.
@@ -231,7 +233,11 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 
 // count notes that files came or went.
 func count(tx *fsm.Tx, owner string, number, bytes int64) {
-	for _, key := range []string{owner, ""} {
+	countFor(tx, number, bytes, owner, "")
+}
+
+func countFor(tx *fsm.Tx, number, bytes int64, keys ...string) {
+	for _, key := range keys {
 		u := usageOf(tx, key)
 		u.Files, u.Bytes = u.Files+number, u.Bytes+bytes
 		if u.Files == 0 {
@@ -248,7 +254,9 @@ func drop(tx *fsm.Tx, id string) {
 		tx.Delete(files, []byte(id))
 		tx.Delete(owned, fsm.Key(f.Owner, id))
 		tx.Delete(owned, fsm.Key(nobody, id))
-		count(tx, f.Owner, -1, -f.Size)
+		if countFor(tx, -1, -f.Size, ""); !f.Orphan {
+			countFor(tx, -1, -f.Size, f.Owner)
+		}
 	}
 }
 
@@ -260,8 +268,11 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Ids) > MaxFiles {
 		return fault.New(fault.TooLarge, "file.remove", "", "too many files at once")
 	}
+	held := compliance.Held(tx)
 	for _, id := range body.Ids {
-		drop(tx, id)
+		if f, _ := Get(tx, id); !held[f.Owner] {
+			drop(tx, id)
+		}
 	}
 	return nil
 }
@@ -285,9 +296,20 @@ func hold(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
+// forget deletes a user's files. Whether a legal hold covers one depends on the message log, so with holds they become orphans.
 func forget(tx *fsm.Tx, name string) error {
-	for _, id := range idsOf(tx, name) {
-		drop(tx, id)
+	ids := idsOf(tx, name)
+	holds := len(ids) > 0 && len(fsm.Keys(tx, compliance.HoldTable, nil)) > 0
+	for _, id := range ids {
+		var row filespb.Row
+		if !holds || !fsm.Load(tx, files, []byte(id), &row) {
+			drop(tx, id)
+			continue
+		}
+		row.Orphan = true
+		tx.Save(files, []byte(id), &row)
+		tx.Delete(owned, fsm.Key(name, id))
+		countFor(tx, -1, -row.Size, name)
 	}
 	return nil
 }

@@ -261,8 +261,11 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 
 // record adds a new message to the compliance record, if its entry asks for that.
 func record(tx *fsm.Tx, body *messagepb.Put, m Message) error {
-	if len(body.Record) == 0 || tx.Version() < compliance.Since {
+	if len(body.Record) == 0 {
 		return nil
+	}
+	if tx.Version() < compliance.Since { // for a moment after the control log's version is raised
+		return fault.New(fault.Unavailable, "message.put", body.To, "the message cannot be recorded for compliance yet; try again")
 	}
 	var senderID, recipientID string
 	if body.KeepSent {

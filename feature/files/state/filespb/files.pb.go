@@ -287,8 +287,9 @@ type Row struct {
 	Holders       []uint32               `protobuf:"varint,7,rep,packed,name=holders,proto3" json:"holders,omitempty"`
 	Time          int64                  `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // Unix nanoseconds
 	Verdict       Verdict                `protobuf:"varint,9,opt,name=verdict,proto3,enum=muster.feature.files.Verdict" json:"verdict,omitempty"`
-	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // of a refusal
-	Object        string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"` // in the bucket
+	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`  // of a refusal
+	Object        string                 `protobuf:"bytes,11,opt,name=object,proto3" json:"object,omitempty"`  // in the bucket
+	Orphan        bool                   `protobuf:"varint,12,opt,name=orphan,proto3" json:"orphan,omitempty"` // its owner was deleted while there were legal holds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +399,13 @@ func (x *Row) GetObject() string {
 		return x.Object
 	}
 	return ""
+}
+
+func (x *Row) GetOrphan() bool {
+	if x != nil {
+		return x.Orphan
+	}
+	return false
 }
 
 // Copied says that the outside file server has copies.
@@ -836,7 +844,7 @@ const file_feature_files_state_filespb_files_proto_rawDesc = "" +
 	"\x05files\x18\x01 \x03(\v2\x1f.muster.feature.files.Hold.FileR\x05files\x1a0\n" +
 	"\x04File\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\aholders\x18\x02 \x03(\rR\aholders\"\x9a\x02\n" +
+	"\aholders\x18\x02 \x03(\rR\aholders\"\xb2\x02\n" +
 	"\x03Row\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -849,7 +857,8 @@ const file_feature_files_state_filespb_files_proto_rawDesc = "" +
 	"\averdict\x18\t \x01(\x0e2\x1d.muster.feature.files.VerdictR\averdict\x12\x16\n" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12\x16\n" +
-	"\x06object\x18\v \x01(\tR\x06object\"\x1a\n" +
+	"\x06object\x18\v \x01(\tR\x06object\x12\x16\n" +
+	"\x06orphan\x18\f \x01(\bR\x06orphan\"\x1a\n" +
 	"\x06Copied\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"h\n" +
 	"\x05Judge\x12\x0e\n" +

@@ -1,0 +1,49 @@
+package compliance
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"muster/fsm/audit"
+)
+
+const auditPage = 100
+
+// AuditQuery is the input of compliance.audit.
+type AuditQuery struct {
+	Before int `json:"before" help:"Value of next from the previous page."`
+}
+
+// AuditList is the compliance entries of the audit log, newest first.
+type AuditList struct {
+	Entries []AuditLine `json:"entries"`
+	Next    uint64      `json:"next,omitempty"`
+	More    bool        `json:"more,omitempty"`
+}
+
+// AuditLine is one of them.
+type AuditLine struct {
+	Time      time.Time `json:"time"`
+	By        string    `json:"by"`
+	Operation string    `json:"operation"`
+	Subject   string    `json:"subject"`
+	Error     string    `json:"error"`
+}
+
+// listAudit shows compliance officers, who cannot read the whole audit log, what was done with the record.
+func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, error) {
+	out, last := &AuditList{Entries: []AuditLine{}}, uint64(0)
+	audit.Back(f.r.State(), uint64(max(in.Before, 0)), func(n audit.Note) bool {
+		if !strings.HasPrefix(n.Operation, "compliance.") && !(strings.HasPrefix(n.Operation, "settings.") && strings.HasPrefix(n.Subject, "compliance.")) {
+			return true
+		}
+		if out.More = len(out.Entries) == auditPage; out.More {
+			out.Next = last
+			return false
+		}
+		out.Entries, last = append(out.Entries, AuditLine{n.Time, n.Actor, n.Operation, n.Subject, n.Text}), n.Number
+		return true
+	})
+	return out, nil
+}

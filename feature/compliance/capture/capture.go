@@ -1,0 +1,104 @@
+// Package capture decides what the compliance record takes in, and builds the records.
+//
+// Callers: the features through which messages and files pass. A message is recorded where it enters the cluster, after
+// the admission filters, or by its MUC room; wherever it is forwarded later, it is not recorded again.
+// A nil Recorder records nothing.
+package capture
+
+import (
+	"sync/atomic"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// Recorder knows whose messages are recorded.
+type Recorder struct {
+	r        *router.Router
+	held     atomic.Pointer[map[string]bool]
+	lost     atomic.Int64
+	lastLost atomic.Pointer[time.Time]
+}
+
+// Setup makes the recorder follow the legal holds.
+func (rec *Recorder) Setup(reg *router.Registry) {
+	rec.r = reg.Router()
+	load := func() {
+		held := state.Held(rec.r.State())
+		rec.held.Store(&held)
+	}
+	load()
+	reg.Watch(state.HoldTable, func(fsm.Change) { load() })
+	reg.OnReload(load)
+}
+
+// Active reports whether anybody's messages are recorded.
+func (rec *Recorder) Active() bool {
+	return rec != nil && (rec.r.Live().Bool(state.Enabled) || len(*rec.held.Load()) > 0)
+}
+
+// Covers reports whether an event between these parties is recorded.
+func (rec *Recorder) Covers(parties ...jid.JID) bool {
+	if rec == nil {
+		return false
+	}
+	if rec.r.Live().Bool(state.Enabled) {
+		return true
+	}
+	held := *rec.held.Load()
+	for i := 0; i < len(parties) && len(held) > 0; i++ {
+		if held[parties[i].Bare().String()] {
+			return true
+		}
+	}
+	return false
+}
+
+// Attachment returns the record of a message that enters the cluster and is stored, for the entry that stores it; nil: none.
+func (rec *Recorder) Attachment(c *router.Ctx, p *stanza.Packet) []byte {
+	if !rec.Covers(p.From, p.To) {
+		return nil
+	}
+	return state.Attachment(rec.describe(c, p))
+}
+
+// Transient returns the entry that records a message that enters the cluster and is not stored; nil: none.
+func (rec *Recorder) Transient(c *router.Ctx, p *stanza.Packet) *log.Entry {
+	if !rec.Covers(p.From, p.To) || !HasContent(p) {
+		return nil
+	}
+	var session, input uint64
+	if c.Session != nil {
+		session, input = c.Session.ID, c.Session.Input()
+	}
+	return Entry(rec.describe(c, p), p, session, input)
+}
+
+func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {
+	r := Describe(p)
+	if r.Key = c.AdmissionKey(p); r.Room == "" && p.To.Local != "" && p.Has(stanza.NSMUCUser, "x") && rec.r.Resolve(p.To).Class == router.ServiceJID {
+		r.Room = p.To.Bare().String()
+	}
+	return r
+}
+
+// Lose counts an event that took place although it could not be recorded.
+func (rec *Recorder) Lose(r *state.Record, err error) {
+	now := time.Now()
+	rec.lost.Add(1)
+	rec.lastLost.Store(&now)
+	rec.r.Logger().Error("compliance_record_lost", "type", r.Type, "from", r.Sender(), "to", r.Recipient(), "error", err)
+}
+
+// Lost returns how many events this node could not record, and when it last happened.
+func (rec *Recorder) Lost() (count int64, last time.Time) {
+	if at := rec.lastLost.Load(); at != nil {
+		last = *at
+	}
+	return rec.lost.Load(), last
+}

@@ -1,0 +1,227 @@
+package compliance
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+)
+
+var needsApproval = config.Bool("compliance.export_approval", false, config.Cluster,
+	"Require a second compliance officer or administrator to approve each export of compliance records.")
+
+// exportLife is how long an export can be downloaded after its request or approval.
+const exportLife = 7 * day
+
+const noSuchExport = "there is no export with this ID; list them with muster compliance exports"
+
+// Statuses that are derived and not stored.
+const (
+	running = "running"
+	expired = "expired"
+)
+
+var (
+	textReady    = phrase.New("compliance.ready", "Export %d can be downloaded for 7 days.")
+	textPending  = phrase.New("compliance.pending", "Export %d awaits the approval of a second compliance officer.")
+	textRejected = phrase.New("compliance.rejected", "Export %d is rejected and cannot be downloaded.")
+)
+
+// NewExport is the input of compliance.export.
+type NewExport struct {
+	Format      string   `json:"format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
+	Participant string   `json:"participant" help:"JID of a sender or recipient, also of a deleted or federated user. Former JIDs of a renamed user are included."`
+	With        string   `json:"with" help:"JID of the other party."`
+	Room        string   `json:"room" help:"JID of a MUC room."`
+	Since       string   `json:"since" help:"First day, such as 2026-03-01, or a time in RFC 3339 form. UTC unless it has an offset."`
+	Until       string   `json:"until" help:"Last day, or the time before which the range ends."`
+	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, upload, download or all (default: all except receipt)."`
+	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to."`
+	Reason      string   `json:"reason" help:"Reason for the export, shown to the approver."`
+}
+
+// Requested is the result of compliance.export.
+type Requested struct {
+	Text   string `json:"text"`
+	ID     uint64 `json:"id"`
+	Status string `json:"status"`
+}
+
+func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested, error) {
+	c := criteria{in.Participant, in.With, in.Room, in.Since, in.Until, in.Text, in.Types, in.Files}
+	if _, err := c.query(f.r.State()); err != nil {
+		return nil, err
+	}
+	x, text := state.Export{Format: in.Format, Reason: in.Reason, Status: state.Ready}, textReady
+	x.Criteria, _ = json.Marshal(c) // texts
+	if x.Requester, _ = f.actor(ctx); needsApproval.Get(f.r.State(), 0) {
+		x.Status, text = state.Pending, textPending
+	}
+	results, err := f.r.Proposer().Propose(ctx, state.RequestEntry(x))
+	if err == nil {
+		err = results[0].Err
+	}
+	if err != nil {
+		return nil, err
+	}
+	id := state.RequestID(results[0].Value)
+	return &Requested{text.Text(id), id, x.Status}, nil
+}
+
+func criteriaOf(x *state.Export) (c criteria) {
+	_ = json.Unmarshal(x.Criteria, &c) // requestExport wrote it
+	return c
+}
+
+// Decision is the input of compliance.approve and compliance.reject.
+type Decision struct {
+	ID int `json:"id" arg:"" help:"ID of the export request."`
+}
+
+// Decided is their result.
+type Decided struct {
+	Text     string `json:"text"`
+	Criteria string `json:"criteria"`
+}
+
+// AuditOutcome implements operation.Batch.
+func (d *Decided) AuditOutcome() (string, error) { return " " + d.Criteria, nil }
+
+func (f *Feature) approve(ctx context.Context, in *Decision) (*Decided, error) {
+	_, byToken := f.actor(ctx)
+	if _, exists := state.ExportByID(f.r.State(), uint64(in.ID)); exists && byToken { // nothing shows who holds a token
+		return nil, fault.New(fault.NotAllowed, "compliance.approve", "", "an API token cannot approve an export; approve it in the web console or with the CLI")
+	}
+	return f.decide(ctx, uint64(in.ID), state.Ready, textReady.Text(in.ID))
+}
+
+func (f *Feature) reject(ctx context.Context, in *Decision) (*Decided, error) {
+	return f.decide(ctx, uint64(in.ID), state.Rejected, textRejected.Text(in.ID))
+}
+
+func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*Decided, error) {
+	by, _ := f.actor(ctx)
+	if _, exists := state.ExportByID(f.r.State(), id); !exists {
+		return nil, fault.New(fault.NotFound, "compliance.export", "", noSuchExport)
+	}
+	if err := f.r.Propose(ctx, state.DecideEntry(id, status, by)); err != nil {
+		return nil, err
+	}
+	x, _ := state.ExportByID(f.r.State(), id)
+	return &Decided{text, criteriaOf(&x).String()}, nil
+}
+
+// statusOf returns an export's status now.
+func statusOf(x *state.Export) string {
+	if x.Status != state.Pending && x.Status != state.Rejected && time.Since(cmp.Or(x.Decided, x.Time)) > exportLife {
+		return expired
+	}
+	return x.Status
+}
+
+// ExportList is the result of compliance.exports.
+type ExportList struct {
+	Exports []ExportLine `json:"exports"`
+}
+
+// ExportLine is an export request.
+type ExportLine struct {
+	ID        uint64    `json:"id"`
+	Status    string    `json:"status"`
+	Records   int64     `json:"records"` // so far, while it is running on this node
+	Percent   int64     `json:"percent"` // of its time range
+	Format    string    `json:"format"`
+	Criteria  string    `json:"criteria"`
+	Reason    string    `json:"reason"`
+	Requester string    `json:"requester"`
+	Created   time.Time `json:"created"`
+	Approver  string    `json:"approver"` // or who rejected it
+	Checksum  string    `json:"checksum"` // SHA-256 of SHA256SUMS in the last download
+}
+
+func (f *Feature) listExports(context.Context, *None) (*ExportList, error) {
+	out := &ExportList{Exports: []ExportLine{}}
+	for _, x := range state.Exports(f.r.State()) {
+		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum}
+		if p, ok := f.running.Load(x.ID); ok {
+			l.Status, l.Records, l.Percent = running, p.(*progress).records.Load(), p.(*progress).percent.Load()
+		} else if x.Checksum != "" {
+			l.Percent = 100
+		}
+		out.Exports = append(out.Exports, l)
+	}
+	return out, nil
+}
+
+type progress struct{ records, percent atomic.Int64 }
+
+// Download is the input of compliance.download.
+type Download struct {
+	ID string `json:"id" path:"id"`
+
+	to      io.Writer
+	subject string
+}
+
+// SetOutput says where the archive is written. Interfaces call it before the operation.
+func (d *Download) SetOutput(w io.Writer) { d.to = w }
+
+// AuditSubject implements operation.Described.
+func (d *Download) AuditSubject() string { return d.ID + d.subject }
+
+// downloadable returns an export that may be downloaded now.
+func (f *Feature) downloadable(text string) (state.Export, error) {
+	id, _ := strconv.ParseUint(text, 10, 64) // 0 is none
+	x, ok := state.ExportByID(f.r.State(), id)
+	refuse := func(code fault.Code, why string) error { return fault.New(code, "compliance.download", text, why) }
+	switch status := statusOf(&x); {
+	case !ok:
+		return x, refuse(fault.NotFound, noSuchExport)
+	case status == state.Pending:
+		return x, refuse(fault.Conflict, "this export awaits the approval of a second compliance officer")
+	case status == state.Rejected || status == expired:
+		return x, refuse(fault.Conflict, "this export is "+status+"; request a new one")
+	}
+	return x, nil
+}
+
+func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
+	x, err := f.downloadable(in.ID)
+	if err != nil {
+		return nil, err
+	}
+	c := criteriaOf(&x)
+	in.subject = " " + x.Format + " " + c.String()
+	q, err := c.query(f.r.State())
+	if err != nil {
+		return nil, err
+	}
+	if q.End.IsZero() || q.End.After(x.Time) { // an approval does not cover later messages
+		q.End = x.Time
+	}
+	e := &exporter{source: f.source(), request: x, query: q, by: operation.CallerOf(ctx).Name, progress: &progress{},
+		permitted: func() error { _, err := f.downloadable(in.ID); return err }}
+	if c.Files {
+		e.files = f.files
+	}
+	f.running.Store(x.ID, e.progress)
+	defer f.running.CompareAndDelete(x.ID, e.progress)
+	checksum, err := e.write(ctx, in.to, func(checksum string) error {
+		return f.r.Propose(ctx, state.ExportedEntry(x.ID, e.progress.records.Load(), checksum))
+	})
+	in.subject = fmt.Sprintf("%s (%d records)", in.subject, e.progress.records.Load())
+	f.exported.Add(e.progress.records.Load())
+	f.r.Logger().Info("compliance_exported", "export", x.ID, "records", e.progress.records.Load(), "checksum", checksum, "error", err)
+	return &None{}, err
+}

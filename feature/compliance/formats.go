@@ -1,0 +1,190 @@
+package compliance
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/csv"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net/mail"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"golang.org/x/net/idna"
+
+	"muster/feature/compliance/state"
+	"muster/internal/fileid"
+)
+
+// format writes records into a bundle.
+type format struct {
+	write func(*state.Record) error
+	end   func() error
+}
+
+var formats = map[string]func(*bundle) (format, error){"csv": csvFormat, "json": jsonFormat, "eml": emlFormat}
+
+const stampFormat = "2006-01-02T15:04:05.000000Z"
+
+// exportedRecord is a record as all formats have it.
+type exportedRecord struct {
+	ID       string   `json:"id"`
+	Time     string   `json:"time"`
+	Type     string   `json:"type"`
+	From     string   `json:"from"` // real JIDs
+	To       string   `json:"to"`
+	Room     string   `json:"room,omitempty"`
+	Nickname string   `json:"nickname,omitempty"`
+	Text     string   `json:"text"`
+	Files    []string `json:"files,omitempty"` // public IDs
+	Size     int64    `json:"file_size,omitempty"`
+	SHA256   string   `json:"file_sha256,omitempty"`
+	IP       string   `json:"ip,omitempty"`
+	Stanza   string   `json:"stanza,omitempty"`
+}
+
+func exported(r *state.Record) exportedRecord {
+	x := exportedRecord{ID: idOf(r.Position()), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: cmp.Or(r.RealTo, r.To),
+		Room: r.Room, Text: r.Text(), Stanza: string(r.XML)}
+	if bare, nickname, _ := strings.Cut(r.From, "/"); bare == r.Room {
+		x.Nickname = nickname
+	}
+	for _, key := range r.Files {
+		x.Files = append(x.Files, fileid.Public(key))
+	}
+	if t := r.Transfer; t != nil {
+		x.Size, x.SHA256, x.IP = t.Size, hex.EncodeToString(t.Digest), t.IP
+	}
+	return x
+}
+
+func jsonFormat(b *bundle) (format, error) {
+	w, err := b.add("records.json")
+	if err != nil {
+		return format{}, err
+	}
+	enc, separator := json.NewEncoder(w), ""
+	enc.SetEscapeHTML(false)
+	_, err = io.WriteString(w, "[\n")
+	return format{
+		write: func(r *state.Record) error {
+			if _, err := io.WriteString(w, separator); err != nil {
+				return err
+			}
+			separator = ","
+			return enc.Encode(exported(r))
+		},
+		end: func() error { _, err := io.WriteString(w, "]\n"); return err },
+	}, err
+}
+
+func csvFormat(b *bundle) (format, error) {
+	w, err := b.add("records.csv")
+	if err != nil {
+		return format{}, err
+	}
+	// The byte order mark makes Excel read UTF-8.
+	_, err = io.WriteString(w, "\uFEFFid,time,type,from,to,room,nickname,text,files,file_size,file_sha256,ip,stanza\n")
+	out := csv.NewWriter(w)
+	return format{
+		write: func(r *state.Record) error {
+			x, size := exported(r), ""
+			if r.Transfer != nil {
+				size = strconv.FormatInt(x.Size, 10)
+			}
+			row := []string{x.ID, x.Time, x.Type, x.From, x.To, x.Room, x.Nickname, x.Text, strings.Join(x.Files, " "), size, x.SHA256, x.IP, x.Stanza}
+			for i := range row {
+				row[i] = inert(row[i])
+			}
+			return out.Write(row)
+		},
+		end: func() error { out.Flush(); return out.Error() },
+	}, err
+}
+
+// inert puts an apostrophe before a cell that a spreadsheet would evaluate, and before one that starts with an apostrophe,
+// so that removing the first one restores the text.
+func inert(cell string) string {
+	if rest := strings.TrimLeftFunc(cell, unicode.IsSpace); rest != "" && strings.ContainsRune("=+-@＝＋－＠'", []rune(rest[:min(len(rest), 4)])[0]) {
+		return "'" + cell
+	}
+	return cell
+}
+
+// emlFormat writes each record as an RFC 5322 message with the stanza attached.
+func emlFormat(b *bundle) (format, error) {
+	var buf bytes.Buffer
+	return format{
+		write: func(r *state.Record) error {
+			w, err := b.add("messages/" + r.Time.Format("20060102-150405") + "-" + idOf(r.Position()) + ".eml")
+			if err != nil {
+				return err
+			}
+			buf.Reset()
+			writeEML(&buf, r)
+			_, err = w.Write(buf.Bytes())
+			return err
+		},
+		end: func() error { return nil },
+	}, nil
+}
+
+// boundary cannot occur in base64.
+const boundary = "=_muster_"
+
+func writeEML(w *bytes.Buffer, r *state.Record) {
+	x := exported(r)
+	raw := func(name, value string) {
+		if value != "" {
+			w.WriteString(name + ": " + value + "\r\n")
+		}
+	}
+	text := func(name, value string) {
+		raw(name, strings.ReplaceAll(mime.BEncoding.Encode("utf-8", value), "?= =?", "?=\r\n =?"))
+	}
+	raw("From", mailbox(r.Sender(), x.Nickname))
+	raw("To", mailbox(r.Recipient(), ""))
+	raw("Date", r.Time.Format(time.RFC1123Z))
+	text("Subject", fmt.Sprintf("[%s] %s", x.Type, cmp.Or(x.Room, strings.Join(r.Parties(), ", "))))
+	raw("Message-ID", "<"+x.ID+"@compliance.invalid>")
+	for _, h := range [][2]string{{"Type", x.Type}, {"Time", x.Time}, {"From", x.From}, {"To", x.To}, {"Room", x.Room}, {"File-SHA256", x.SHA256}, {"IP", x.IP}} {
+		text("X-Muster-"+h[0], h[1])
+	}
+	raw("X-Muster-Files", strings.Join(x.Files, "\r\n "))
+	raw("MIME-Version", "1.0")
+	raw("Content-Type", `multipart/mixed; boundary="`+boundary+`"`)
+	writePart(w, "Content-Type: text/plain; charset=utf-8", []byte(x.Text))
+	if len(r.XML) > 0 { // as text, so that no mail client renders markup in it
+		writePart(w, "Content-Type: text/plain; charset=utf-8\r\nContent-Disposition: attachment; filename=stanza.txt", r.XML)
+	}
+	w.WriteString("\r\n--" + boundary + "--\r\n")
+}
+
+func writePart(w *bytes.Buffer, headers string, content []byte) {
+	const lineBytes = 57 // 76 characters
+	w.WriteString("\r\n--" + boundary + "\r\n" + headers + "\r\nContent-Transfer-Encoding: base64\r\n\r\n")
+	for ; len(content) > 0; content = content[min(len(content), lineBytes):] {
+		w.Write(append(base64.StdEncoding.AppendEncode(w.AvailableBuffer(), content[:min(len(content), lineBytes)]), '\r', '\n'))
+	}
+}
+
+// mailbox renders a bare JID as a mail address. A domain JID gets the local part "service".
+func mailbox(bare, name string) string {
+	if bare == "" {
+		return ""
+	}
+	local, domain, ok := strings.Cut(bare, "@")
+	if !ok {
+		local, domain = "service", bare
+	}
+	if ascii, err := idna.ToASCII(domain); err == nil {
+		domain = ascii
+	}
+	return strings.ReplaceAll((&mail.Address{Name: name, Address: local + "@" + domain}).String(), "?= =?", "?=\r\n =?")
+}

@@ -1,0 +1,182 @@
+package compliance
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"muster/feature/compliance/state"
+	directory "muster/feature/directory/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+)
+
+const (
+	maintainEvery = time.Minute
+	holdSettles   = 3 * time.Second        // until all nodes record a new hold's messages themselves
+	expiryPause   = 100 * time.Millisecond // between entries, so that messages are not delayed
+	expiryBudget  = 20_000                 // records examined between two looks at the policy
+	clockTrust    = 7 * 24 * time.Hour     // a clock further ahead of the newest message than this does not count
+)
+
+// maintain secures holds and expires records on one node. One goroutine does both, so nothing expires under a secured hold.
+func (f *Feature) maintain(ctx context.Context) {
+	tick := time.NewTicker(maintainEvery)
+	defer tick.Stop()
+	var x expiry
+	for {
+		err := f.followGroups(ctx)
+		if err == nil {
+			err = f.secureHolds(ctx)
+		}
+		if err == nil {
+			err = f.expire(ctx, &x)
+		}
+		if err != nil && ctx.Err() == nil {
+			f.r.Logger().Warn("compliance_maintenance_interrupted", "error", err)
+			return // the job is started again shortly
+		}
+		select {
+		case <-tick.C:
+		case <-f.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// secureHolds copies the history of new holds from the message archive, in one pass for all of them.
+func (f *Feature) secureHolds(ctx context.Context) error {
+	holds := slices.DeleteFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Secured })
+	if len(holds) == 0 {
+		return nil
+	}
+	held, settled := map[string]bool{}, time.Now().Add(holdSettles)
+	for _, h := range holds {
+		for _, j := range h.JIDs {
+			held[j] = true
+		}
+	}
+	at, err := f.recorder.Preserve(ctx, held, message.Place{})
+	if err == nil {
+		err = pause(ctx, time.Until(settled))
+	}
+	if err == nil {
+		_, err = f.recorder.Preserve(ctx, held, at)
+	}
+	for i := 0; err == nil && i < len(holds); i++ {
+		err = f.r.Propose(ctx, state.SecureEntry(holds[i].Name, holds[i].Revision))
+	}
+	return err
+}
+
+// followGroups notes who joined and left the groups that have a retention rule.
+func (f *Feature) followGroups(ctx context.Context) error {
+	for _, rule := range state.Rules(f.r.State()) {
+		if rule.Scope != state.Group {
+			continue
+		}
+		group, _ := directory.Get(f.r.State(), rule.Name)
+		var left []string
+		joined := slices.Clone(group.Members)
+		for _, m := range state.Members(f.r.State(), rule.Name) {
+			if at, is := slices.BinarySearch(joined, m.JID); m.Until.IsZero() && is {
+				joined = slices.Delete(joined, at, at+1)
+			} else if m.Until.IsZero() {
+				left = append(left, m.JID)
+			}
+		}
+		if len(joined)+len(left) > 0 {
+			if err := f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// expiry is how far the records have been examined. While the policy stays the same, a record can expire only when its
+// age reaches one of the policy's periods, so it is examined once for each and not in every round.
+type expiry struct {
+	policy *state.Policy
+	done   map[time.Duration]state.Position
+}
+
+func (f *Feature) expire(ctx context.Context, x *expiry) error {
+	for {
+		if state.Securing(f.r.State()) {
+			return nil // comes first; its entry has signaled f.wake
+		}
+		if err := f.followGroups(ctx); err != nil {
+			return err
+		}
+		policy := state.LoadPolicy(f.r.State())
+		if !reflect.DeepEqual(policy, x.policy) {
+			x.policy, x.done = policy, map[time.Duration]state.Position{}
+		}
+		numbers, more := x.next(f.r.Messages(), time.Now())
+		if len(numbers) > 0 {
+			if err := f.recorder.Write(ctx, state.ExpireEntry(numbers)); err != nil {
+				return err
+			}
+			f.expired.Add(int64(len(numbers)))
+		}
+		if !more {
+			return nil
+		}
+		if err := pause(ctx, expiryPause); err != nil {
+			return err
+		}
+	}
+}
+
+// next returns the next records to remove, and whether there may be more.
+func (x *expiry) next(messages fsm.Reader, now time.Time) (numbers []uint64, more bool) {
+	if len(x.policy.Periods) == 0 {
+		return nil, false
+	}
+	newest := state.Search(messages, state.Query{Reverse: true, Max: 1}, 1).Records
+	if len(newest) == 0 {
+		return nil, false
+	}
+	trusted := newest[0].Time
+	if m, ok := message.Newest(messages); ok && m.Time.After(trusted) { // recording may be off
+		trusted = m.Time
+	}
+	if most := trusted.Add(clockTrust); now.After(most) {
+		now = most
+	}
+	limit, examined := state.ExportCursor(messages).Limit(), 0
+periods:
+	for _, period := range x.policy.Periods {
+		for {
+			page := state.Search(messages, state.Query{After: x.done[period], End: now.Add(-period), Max: state.MaxRemoved}, state.MaxRemoved)
+			for i := range page.Records {
+				if examined++; len(numbers) == state.MaxRemoved || examined > expiryBudget {
+					return numbers, true
+				}
+				r := &page.Records[i]
+				if x.policy.Expired(r.Parties(), r.Time, now) && !slices.Contains(numbers, r.Number) {
+					if r.Number >= limit {
+						continue periods // until it is exported
+					}
+					numbers = append(numbers, r.Number)
+				}
+				x.done[period] = r.Position()
+			}
+			if page.Next.IsZero() {
+				break
+			}
+		}
+	}
+	return numbers, false
+}

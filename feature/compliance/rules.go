@@ -1,0 +1,125 @@
+package compliance
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state"
+	directory "muster/feature/directory/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/phrase"
+)
+
+const (
+	day     = 24 * time.Hour
+	maxDays = 100 * 366
+	forever = "forever"
+)
+
+var (
+	textRuleSet     = phrase.New("compliance.rule-set", "Retention period of %s: %s.")
+	textRuleRemoved = phrase.New("compliance.rule-removed", "The retention rule of %s is removed.")
+)
+
+// NewRule is the input of compliance.retain.
+type NewRule struct {
+	Scope  string `json:"scope" arg:"" enum:"domain,group" help:"Kind of rule."`
+	Name   string `json:"name" arg:"" help:"The domain, or the name of the LDAP group."`
+	Period string `json:"period" arg:"" help:"Days such as 90d, years such as 7y, forever, or default to remove the rule."`
+}
+
+func (f *Feature) retain(ctx context.Context, in *NewRule) (*Done, error) {
+	rule, err := f.ruleFor(in.Scope, strings.TrimSpace(in.Name))
+	if err != nil {
+		return nil, err
+	}
+	period := strings.ToLower(strings.TrimSpace(in.Period))
+	if period == "default" {
+		return &Done{textRuleRemoved.Text(rule.Title)}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
+	}
+	if rule.Period, err = parsePeriod(period); err != nil {
+		return nil, err
+	}
+	return &Done{textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}, f.r.Propose(ctx, state.RuleEntry(rule))
+}
+
+// ruleFor finds a domain, or a group by name or ID. The rule of a deleted group can still be changed.
+func (f *Feature) ruleFor(scope, name string) (state.Rule, error) {
+	if scope == state.Domain {
+		j, err := jid.Parse(name)
+		if err != nil || !j.IsDomain() {
+			return state.Rule{}, invalid("name", strconv.Quote(name)+" is not a domain")
+		}
+		return state.Rule{Scope: scope, Name: j.Domain, Title: j.Domain}, nil
+	}
+	var found []state.Rule
+	directory.Scan(f.r.State(), func(g directory.Group) bool {
+		if g.ID == name || strings.EqualFold(g.Name, name) {
+			found = append(found, state.Rule{Scope: scope, Name: g.ID, Title: g.Name})
+		}
+		return true
+	})
+	for _, r := range state.Rules(f.r.State()) {
+		if len(found) == 0 && r.Scope == scope && (r.Name == name || strings.EqualFold(r.Title, name)) {
+			found = append(found, r)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return state.Rule{}, fault.New(fault.NotFound, "compliance.retain", name, "there is no group "+name+"; list the groups with muster directory groups")
+	case 1:
+		return found[0], nil
+	}
+	return state.Rule{}, fault.New(fault.Conflict, "compliance.retain", name, "several groups have this name; give an ID instead, such as "+found[0].Name)
+}
+
+// parsePeriod reads days or years. Years include every leap day that they can contain.
+func parsePeriod(text string) (time.Duration, error) {
+	if text == forever {
+		return 0, nil
+	}
+	number, years := strings.CutSuffix(text, "y")
+	number, inDays := strings.CutSuffix(number, "d")
+	days, err := strconv.ParseUint(number, 10, 16)
+	if years {
+		days = days*365 + (days+3)/4
+	}
+	if err != nil || years == inDays || days == 0 || days > maxDays {
+		return 0, invalid("period", "must be days such as 90d, up to 100 years such as 7y, forever or default")
+	}
+	return time.Duration(days) * day, nil
+}
+
+func formatPeriod(d time.Duration) string {
+	switch {
+	case d == 0:
+		return forever
+	case d%day == 0:
+		return strconv.FormatInt(int64(d/day), 10) + "d"
+	}
+	return d.String()
+}
+
+// RuleList is the result of compliance.rules.
+type RuleList struct {
+	Default string     `json:"default"`
+	Rules   []RuleLine `json:"rules"`
+}
+
+// RuleLine is a retention rule.
+type RuleLine struct {
+	Scope  string `json:"scope"`
+	Name   string `json:"name"`
+	Period string `json:"period"`
+}
+
+func (f *Feature) listRules(context.Context, *None) (*RuleList, error) {
+	out := &RuleList{Default: formatPeriod(f.r.Live().Duration(state.Retention)), Rules: []RuleLine{}}
+	for _, r := range state.Rules(f.r.State()) {
+		out.Rules = append(out.Rules, RuleLine{r.Scope, r.Title, formatPeriod(r.Period)})
+	}
+	return out, nil
+}

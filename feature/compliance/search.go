@@ -1,0 +1,193 @@
+package compliance
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+)
+
+// Bounds of a search.
+const (
+	defaultLimit  = 50
+	maxLimit      = 1000
+	defaultAround = 10
+	maxAround     = 100
+	searchTime    = 5 * time.Second // then a search returns what it has, and where to continue
+)
+
+var (
+	textNoRecords = phrase.New("compliance.no-records", "No records match.")
+	textOff       = phrase.New("compliance.off", "Recording is off (compliance.enabled): only users and rooms under a legal hold are recorded.")
+	textCutShort  = phrase.New("compliance.cut-short", "The search has reached %s and stopped at its time limit. Continue with the next page, or add a participant, room or time range.")
+	textStoreDown = phrase.New("compliance.store-down", "Incomplete: the external database failed (%s). Only records on the nodes are shown.")
+	textNoStore   = phrase.New("compliance.no-store", "Incomplete: older records were moved to an external database that is no longer configured.")
+)
+
+// Search is the input of compliance.search.
+type Search struct {
+	Participant string   `json:"participant" help:"JID of a sender or recipient, also of a deleted or federated user. Former JIDs of a renamed user are included."`
+	With        string   `json:"with" help:"JID of the other party."`
+	Room        string   `json:"room" help:"JID of a MUC room."`
+	Since       string   `json:"since" help:"First day, such as 2026-03-01, or a time in RFC 3339 form. UTC unless it has an offset."`
+	Until       string   `json:"until" help:"Last day, or the time before which the range ends."`
+	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, upload, download or all (default: all except receipt)."`
+	Limit       int      `json:"limit" help:"Maximum number of records, up to 1000 (default: 50)."`
+	After       string   `json:"after" help:"Value of next from the previous page."`
+}
+
+// Line is a record as searches show it.
+type Line struct {
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"`
+	Type string    `json:"type"`
+	From string    `json:"from"` // real JIDs
+	To   string    `json:"to"`
+	Room string    `json:"room"` // with the sender's nickname as resource
+	Body string    `json:"body"`
+}
+
+func lineOf(r *state.Record) Line {
+	l := Line{idOf(r.Position()), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), cmp.Or(r.RealTo, r.To), r.Room, r.Text()}
+	if r.Room != "" && state.Bare(r.From) == r.Room {
+		l.Room = r.From
+	}
+	if l.To == r.Room {
+		l.To = ""
+	}
+	return l
+}
+
+func linesOf(records []state.Record) []Line {
+	all := make([]Line, len(records))
+	for i := range records {
+		all[i] = lineOf(&records[i])
+	}
+	return all
+}
+
+// Found is a page of a search.
+type Found struct {
+	Text    string `json:"text"`
+	Records []Line `json:"records"`
+	Next    string `json:"next,omitempty"`
+	More    bool   `json:"more,omitempty"`
+}
+
+// AuditOutcome implements operation.Batch.
+func (f *Found) AuditOutcome() (string, error) {
+	return fmt.Sprintf(" (%d found)", len(f.Records)), nil
+}
+
+func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
+	q, err := criteria{in.Participant, in.With, in.Room, in.Since, in.Until, in.Text, in.Types, false}.query(f.r.State())
+	if err == nil && in.After != "" {
+		q.After, err = parseID("after", in.After)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if in.Limit < 0 || in.Limit > maxLimit {
+		return nil, invalid("limit", "must be from 1 to 1000")
+	}
+	q.Max, q.Reverse = cmp.Or(in.Limit, defaultLimit), true
+	f.searches.Add(1)
+	page, warning, err := f.read(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	out := &Found{Text: warning, Records: linesOf(page.Records), More: !page.Next.IsZero()}
+	if out.More {
+		out.Next = idOf(page.Next)
+	}
+	switch {
+	case warning != "" || len(out.Records) > 0:
+	case !f.r.Live().Bool(state.Enabled):
+		out.Text = textOff.Text()
+	default:
+		out.Text = textNoRecords.Text()
+	}
+	return out, nil
+}
+
+// read returns a page within searchTime, and a warning if it is incomplete. Without the external store it uses the node's records.
+func (f *Feature) read(ctx context.Context, q state.Query) (page state.Page, warning string, err error) {
+	s, end, late := f.source(), time.Now().Add(searchTime), false
+	enough := func() bool { late = time.Now().After(end); return late }
+	page, err = s.page(ctx, q, enough)
+	switch {
+	case err != nil && s.external != nil && ctx.Err() == nil:
+		warning, s.external = textStoreDown.Text(fault.Public(err)), nil
+		page, err = s.page(ctx, q, enough)
+	case s.partial():
+		warning = textNoStore.Text()
+	case late:
+		warning = textCutShort.Text(page.Next.Time.Format(time.RFC3339))
+	}
+	return page, warning, err
+}
+
+// Around is the input of compliance.context.
+type Around struct {
+	ID    string `json:"id" arg:"" help:"ID of a record from a search result."`
+	Count int    `json:"count" help:"Number of records before and after it, up to 100 (default: 10)."`
+}
+
+// Conversation is a record in its context, oldest first.
+type Conversation struct {
+	Text    string `json:"text"`
+	Stanza  string `json:"stanza"`
+	Records []Line `json:"records"`
+
+	parties []string
+}
+
+// AuditOutcome implements operation.Batch.
+func (c *Conversation) AuditOutcome() (string, error) { return fmt.Sprint(" ", c.parties), nil }
+
+func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error) {
+	at, err := parseID("id", in.ID)
+	if err != nil {
+		return nil, err
+	}
+	if in.Count < 0 || in.Count > maxAround {
+		return nil, invalid("count", "must be from 1 to 100")
+	}
+	page, warning, err := f.read(ctx, state.Query{After: state.Position{Time: at.Time, Number: at.Number - 1}, Start: at.Time, End: at.Time.Add(time.Microsecond), Max: 1})
+	if err != nil {
+		return nil, err
+	}
+	if len(page.Records) == 0 || page.Records[0].Number != at.Number {
+		return nil, fault.New(fault.NotFound, "compliance.context", in.ID, cmp.Or(warning, "there is no record with this ID; it may have expired"))
+	}
+	r := page.Records[0]
+	q := conversationOf(&r)
+	q.After, q.Max = at, cmp.Or(in.Count, defaultAround)
+	later, _, err := f.read(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	q.Reverse = true
+	earlier, _, err := f.read(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	slices.Reverse(earlier.Records)
+	return &Conversation{warning, string(r.XML), linesOf(slices.Concat(earlier.Records, page.Records, later.Records)), r.Parties()}, nil
+}
+
+// conversationOf selects the records of the same room, or between the same two parties.
+func conversationOf(r *state.Record) state.Query {
+	q := state.Query{Room: r.Room}
+	q.Types, _ = parseTypes(nil)
+	if r.Room == "" || r.RealTo != "" {
+		q.Participant, q.With = []state.Party{{JID: r.Sender()}}, r.Recipient()
+	}
+	return q
+}

@@ -1,0 +1,102 @@
+package compliance
+
+import (
+	"context"
+	"slices"
+
+	"muster/feature/compliance/state"
+	"muster/fsm"
+)
+
+// scanBudget is the number of records on the node that one step of a search examines.
+const scanBudget = 20_000
+
+// source is the whole record: the node's part, and that of the external store if there is one.
+type source struct {
+	messages fsm.Reader
+	external state.Store // nil: none
+}
+
+func (f *Feature) source() source { return source{f.r.Messages(), f.external()} }
+
+// partial reports whether records have moved to an external store that this source does not read.
+func (s source) partial() bool {
+	return s.external == nil && state.ExportCursor(s.messages).Dropped > 0
+}
+
+// step returns the next page, which may be short.
+func (s source) step(ctx context.Context, q state.Query) (state.Page, error) {
+	if err := ctx.Err(); err != nil {
+		return state.Page{}, err
+	}
+	if s.external == nil {
+		return state.Search(s.messages, q, scanBudget), nil
+	}
+	local, err := s.unexported(q) // first: meanwhile records move to the store, not back
+	if err != nil {
+		return state.Page{}, err
+	}
+	remote, err := s.external.Search(ctx, q)
+	if err != nil {
+		return state.Page{}, err
+	}
+	return merge(&q, local, remote), nil
+}
+
+// unexported returns a page that has at least the records at or above the export cursor.
+func (s source) unexported(q state.Query) (page state.Page, err error) {
+	view, release, err := fsm.Consistent(s.messages)
+	if err != nil {
+		return page, err
+	}
+	defer release()
+	examined, size := 0, 0
+	state.Each(view, state.ExportCursor(view).Next, func(r *state.Record) bool {
+		if examined++; q.Matches(r) {
+			page.Records, size = append(page.Records, *r), size+len(r.XML)
+		}
+		return examined < scanBudget && size < state.MaxPageBytes
+	})
+	if examined >= scanBudget || size >= state.MaxPageBytes { // the exporter is far behind
+		return state.Search(view, q, scanBudget), nil
+	}
+	return page, nil
+}
+
+// merge joins pages up to the place that all have reached.
+func merge(q *state.Query, pages ...state.Page) (out state.Page) {
+	for _, p := range pages {
+		if !p.Next.IsZero() && (out.Next.IsZero() || q.Order(p.Next, out.Next) < 0) {
+			out.Next = p.Next
+		}
+		out.Records = append(out.Records, p.Records...)
+	}
+	slices.SortStableFunc(out.Records, func(a, b state.Record) int { return q.Order(a.Position(), b.Position()) })
+	numbers, archived := map[uint64]bool{}, map[uint64]bool{}
+	out.Records = slices.DeleteFunc(out.Records, func(r state.Record) bool {
+		repeated := numbers[r.Number] || archived[r.Archive]
+		numbers[r.Number], archived[r.Archive] = true, r.Archive != 0
+		return repeated || !out.Next.IsZero() && q.Order(r.Position(), out.Next) > 0
+	})
+	if len(out.Records) > q.Max {
+		out.Records, out.Next = out.Records[:q.Max], out.Records[q.Max-1].Position()
+	}
+	return out
+}
+
+// page returns q.Max records, or fewer at the end of the result or when enough reports true.
+func (s source) page(ctx context.Context, q state.Query, enough func() bool) (out state.Page, err error) {
+	for size := 0; ; {
+		part, err := s.step(ctx, q)
+		if err != nil {
+			return out, err
+		}
+		for i := range part.Records {
+			size += len(part.Records[i].XML)
+		}
+		out.Records, out.Next = append(out.Records, part.Records...), part.Next
+		if q.Max, q.After = q.Max-len(part.Records), part.Next; q.Max <= 0 || part.Next.IsZero() || size > state.MaxPageBytes || enough() {
+			return out, nil
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package compliance
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm/config"
+	"muster/internal/metric"
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+const (
+	alarmLasts = 24 * time.Hour // after recording was switched off, or a record was lost
+	holdLate   = time.Hour      // after which an unsecured hold raises an alarm
+)
+
+var (
+	alarmOff = monitor.DeclareAlarm("compliance-off", monitor.Warning,
+		"The compliance record was switched off within the last 24 hours.",
+		"If that was not intended, set `compliance.enabled` to true. The audit log shows who changed it.")
+	alarmLost = monitor.DeclareAlarm("compliance-lost", monitor.Critical,
+		"A MUC room join or leave, or a file download, could not be recorded within the last 24 hours.",
+		"Restore the quorum of the message log. The node's log lists each event as `compliance_record_lost`.")
+	alarmHold = monitor.DeclareAlarm("compliance-hold", monitor.Warning,
+		"A legal hold has been copying history for more than an hour. Meanwhile no messages or files are deleted.",
+		"Wait if the message archive is large. Otherwise look for `compliance_maintenance_interrupted` in the nodes' logs.")
+
+	textAlarmOff  = phrase.New("alarm.compliance-off", "the compliance record was switched off at %s, so messages are no longer recorded; set compliance.enabled to true if that was not intended")
+	textAlarmLost = phrase.New("alarm.compliance-lost", "room joins, leaves or file downloads are missing from the compliance record (%d); see compliance_record_lost in this node's log")
+	textAlarmHold = phrase.New("alarm.compliance-hold", "a legal hold has been copying history for more than an hour, and retention is paused; look for compliance_maintenance_interrupted in the nodes' logs")
+)
+
+// Status is the result of compliance.status. It names no user and no hold.
+type Status struct {
+	Enabled        bool      `json:"enabled"`
+	Retention      string    `json:"retention"`
+	ExportApproval bool      `json:"export_approval"`
+	Oldest         time.Time `json:"oldest_record,omitzero"` // on this node
+	Newest         time.Time `json:"newest_record,omitzero"`
+	Holds          int       `json:"holds"`
+	Securing       int       `json:"holds_securing"`
+	Pending        int       `json:"exports_pending"`
+}
+
+func (f *Feature) status(context.Context, *None) (*Status, error) {
+	live := f.r.Live()
+	s := &Status{Enabled: live.Bool(state.Enabled), Retention: formatPeriod(live.Duration(state.Retention)), ExportApproval: live.Bool(needsApproval)}
+	for i, end := range []*time.Time{&s.Oldest, &s.Newest} {
+		for _, r := range state.Search(f.r.Messages(), state.Query{Reverse: i == 1, Max: 1}, 1).Records {
+			*end = r.Time
+		}
+	}
+	for _, h := range state.Holds(f.r.State()) {
+		if s.Holds++; !h.Secured {
+			s.Securing++
+		}
+	}
+	for _, x := range state.Exports(f.r.State()) {
+		if x.Status == state.Pending {
+			s.Pending++
+		}
+	}
+	return s, nil
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	if at := f.switchedOff(); time.Since(at) < alarmLasts {
+		all = append(all, monitor.Alarm{Name: alarmOff, Severity: monitor.Warning, Reason: textAlarmOff.Text(at.UTC().Format(time.RFC3339))})
+	}
+	if count, last := f.recorder.Lost(); time.Since(last) < alarmLasts {
+		all = append(all, monitor.Alarm{Name: alarmLost, Severity: monitor.Critical, Reason: textAlarmLost.Text(count)})
+	}
+	if !f.recorder.Securing() {
+		f.securingSince.Store(0)
+	} else if f.securingSince.CompareAndSwap(0, time.Now().Unix()); time.Since(time.Unix(f.securingSince.Load(), 0)) > holdLate {
+		all = append(all, monitor.Alarm{Name: alarmHold, Severity: monitor.Warning, Reason: textAlarmHold.Text()})
+	}
+	return all
+}
+
+// switchedOff returns when recording ended; the zero time if it is on, or the settings history does not tell.
+func (f *Feature) switchedOff() time.Time {
+	if at := f.offSince.Load(); at != nil && !f.r.Live().Bool(state.Enabled) {
+		return *at
+	}
+	return time.Time{}
+}
+
+// noteSwitch reads from the settings history when recording was last switched off.
+func (f *Feature) noteSwitch() {
+	history := config.History(f.r.State())
+	if i := slices.IndexFunc(history, func(c config.Change) bool {
+		return c.Name == "compliance.enabled" && c.Before != nil && *c.Before == "true"
+	}); i >= 0 {
+		f.offSince.Store(&history[i].Time)
+	}
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	lost, _ := f.recorder.Lost()
+	return []metric.Sample{
+		metric.Gauge("muster_compliance_enabled", "Whether all messages are recorded for compliance.", metric.Flag(f.r.Live().Bool(state.Enabled))),
+		metric.Gauge("muster_compliance_holds", "Legal holds in effect.", float64(len(state.Holds(f.r.State())))),
+		metric.Counter("muster_compliance_records_total", "Compliance records of the whole cluster that this node has stored since it started.", float64(f.recorded.Load())),
+		metric.Counter("muster_compliance_lost_total", "Room joins, leaves and file downloads that this node could not record.", float64(lost)),
+		metric.Counter("muster_compliance_expired_total", "Compliance records that this node's retention job has deleted.", float64(f.expired.Load())),
+		metric.Counter("muster_compliance_searches_total", "Compliance searches on this node.", float64(f.searches.Load())),
+		metric.Counter("muster_compliance_exported_total", "Compliance records downloaded in exports from this node.", float64(f.exported.Load())),
+	}
+}

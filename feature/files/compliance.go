@@ -1,0 +1,85 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"muster/feature/compliance/capture"
+	compliance "muster/feature/compliance/state"
+	"muster/feature/files/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// UseRecorder has uploads and downloads recorded for compliance. Call it before Setup.
+func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
+
+// covered reports whether the transfers of these users are recorded.
+func (f *Feature) covered(users ...string) bool {
+	var all []jid.JID
+	for _, u := range users {
+		j, _ := jid.Parse(u) // "" is nobody
+		all = append(all, j)
+	}
+	return f.recorder.Covers(all...)
+}
+
+// recordUpload records a file before its client is told that it has arrived.
+func (f *Feature) recordUpload(ctx context.Context, file state.File, ip string) error {
+	if !f.covered(file.Owner) {
+		return nil
+	}
+	return f.recorder.Write(ctx, compliance.RecordEntry(compliance.Record{Type: compliance.Upload, From: file.Owner, Files: []string{file.ID},
+		Transfer: &compliance.Transfer{Name: file.Name, Size: file.Size, Digest: file.Digest, IP: ip}}, []byte("upload "+file.ID)))
+}
+
+// recordDownloads records the downloads among the events. It can be repeated.
+func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) error {
+	var entries []*log.Entry
+	for _, e := range events {
+		if e.What != state.Fetched || !f.covered(e.Owner, e.Who) {
+			continue
+		}
+		file, _ := state.Get(f.r.State(), e.File)
+		entries = append(entries, compliance.RecordEntry(compliance.Record{Type: compliance.Download, From: e.Owner, To: e.Who, Files: []string{e.File},
+			Transfer: &compliance.Transfer{Name: e.Name, Size: e.Size, Digest: file.Digest, IP: e.From}}, fmt.Appendf(nil, "download %d %d", e.Time.UnixNano(), e.Mark)))
+	}
+	if len(entries) == 0 {
+		return nil
+	}
+	return f.recorder.Write(ctx, entries...)
+}
+
+// onHold returns the test of whether a legal hold covers a file: its owner is under one, or any party of a message that
+// links to it. While a hold's history is being copied, the latter is not known yet, and every file is covered.
+func (f *Feature) onHold() func(state.File) bool {
+	held, securing := compliance.Held(f.r.State()), compliance.Securing(f.r.State())
+	return func(file state.File) (covered bool) {
+		if covered = securing || held[file.Owner]; covered || len(held) == 0 {
+			return covered
+		}
+		compliance.EachOfFile(f.r.Messages(), file.ID, func(r *compliance.Record) bool {
+			for _, party := range r.Parties() {
+				covered = covered || held[party]
+			}
+			return !covered
+		})
+		return covered
+	}
+}
+
+// Evidence opens a file for a compliance export, also one of a deleted user. Faults: those of Find.
+func (f *Feature) Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error) {
+	file, ok := state.Get(f.r.State(), id)
+	if !ok {
+		return "", nil, fault.New(fault.NotFound, "file.get", id, "the file has expired or was deleted")
+	}
+	opened, err := f.open(ctx, file)
+	if err != nil {
+		return "", nil, err
+	}
+	opened.Stream()
+	return file.Name, opened, nil
+}

@@ -1,0 +1,103 @@
+package rooms
+
+import (
+	"crypto/rand"
+	"time"
+
+	"muster/feature/compliance/capture"
+	compliance "muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// The room writes the compliance records of its messages, because only it knows the occupants' real JIDs.
+
+// askPrivate is a private message that must be recorded before it counts as handled.
+const askPrivate = "rooms.private"
+
+// Retries of the record of a join or leave, which has taken place already.
+const (
+	recordTries = 30
+	recordPause = 2 * time.Second
+)
+
+// UseRecorder has messages, joins and leaves recorded for compliance. Call it before Setup.
+func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
+
+// recordsPrivate reports whether a message to an occupant goes to the room as askPrivate.
+func (f *Feature) recordsPrivate(p *stanza.Packet) bool {
+	return p.Kind == stanza.KindMessage && p.To.Resource != "" && p.Type != stanza.TypeError && p.Type != stanza.TypeGroupchat &&
+		f.recorder.Active() && f.isRoom(p.To) && capture.HasContent(p)
+}
+
+func (f *Feature) takePrivate(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
+	r.toOccupant(c, q, func(err error) { reply(nil, err) })
+}
+
+// describe returns the record of a message that the room sends for an author.
+func (r *room) describe(out *stanza.Packet, author jid.JID, key string) compliance.Record {
+	rec := capture.Describe(out)
+	rec.Room, rec.RealFrom, rec.Key = r.jid.String(), author.String(), key
+	return rec
+}
+
+// attachment returns the record of a stored message for the entry that stores it; nil: none.
+func (r *room) attachment(out *stanza.Packet, author jid.JID, key string) []byte {
+	if !r.f.recorder.Covers(r.jid, author) {
+		return nil
+	}
+	return compliance.Attachment(r.describe(out, author, key))
+}
+
+// recordThen records a message that is not stored, if that is required, and then delivers it. to is the real JID of
+// a private message's recipient, or zero.
+func (r *room) recordThen(c *router.Ctx, q *question, out *stanza.Packet, to jid.JID, deliver func(*router.Ctx), done func(error)) {
+	if !r.f.recorder.Covers(r.jid, q.packet.From, to) || !capture.HasContent(out) {
+		deliver(c)
+		done(nil)
+		return
+	}
+	rec := r.describe(out, q.packet.From, q.key)
+	if !to.IsZero() {
+		rec.RealTo = to.String()
+	}
+	r.recording++
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		r.recording--
+		defer r.written(c)
+		if res.Err == nil {
+			deliver(c)
+		}
+		done(res.Err)
+	}, capture.Entry(rec, out, q.session, q.input))
+}
+
+// recordPresence records that an occupant joined or left.
+func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type) {
+	if !r.f.recorder.Covers(r.jid, o.user) {
+		return
+	}
+	typ := ""
+	if what == compliance.Leave {
+		typ = stanza.TypeUnavailable
+	}
+	p := stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), r.jid, r.x(o, o.address(), event{none: typ != ""}))
+	rec := compliance.Record{Type: what, From: p.From.String(), To: r.jid.String(), Room: r.jid.String(), RealFrom: o.address().String(), XML: p.AppendTo(nil)}
+	r.insist(c, &rec, compliance.RecordEntry(rec, []byte(rand.Text())), 1)
+}
+
+func (r *room) insist(c *router.Ctx, rec *compliance.Record, e *log.Entry, try int) {
+	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+		switch {
+		case res.Err == nil:
+		case try < recordTries && (fault.CodeOf(res.Err).Retryable() || fault.Is(res.Err, fault.Overloaded)):
+			c.After(recordPause, func(c *router.Ctx) { r.insist(c, rec, e, try+1) })
+		default:
+			r.f.recorder.Lose(rec, res.Err)
+		}
+	}, e)
+}
