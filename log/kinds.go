@@ -44,6 +44,7 @@ func Changes() []Change {
 		{5, "Disabling a user or changing the password permanently revokes the SIP password, push registrations, console sessions and API tokens."},
 		{5, "A migrated password gains its missing SCRAM verifier at the first PLAIN login, and a repeated import does not restore removed items."},
 		{5, "Messages can be recorded for compliance (compliance.enabled), and retention spares messages that are not exported yet."},
+		{5, "Messages can be exported to PostgreSQL and then removed from the nodes (postgresql.servers)."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},
@@ -190,6 +191,7 @@ const (
 	ComplianceRule    Kind = 305
 	ComplianceMembers Kind = 306
 	ComplianceExport  Kind = 307
+	MessageMove       Kind = 315
 )
 
 // KindInfo is a row of the kind table.
@@ -329,6 +331,7 @@ var kinds = []KindInfo{
 	{ComplianceRule, "compliance.rule", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceMembers, "compliance.members", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceExport, "compliance.export", "feature/compliance/state", Control, 5, false, false},
+	{MessageMove, "message.move", "feature/message/state", Message, 5, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

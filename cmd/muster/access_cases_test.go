@@ -192,6 +192,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sso.remove":     {{prepare: first("sso.import", idp)}},
 		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login"}},
 
+		"postgresql.password":    {{in: password}},
+		"postgresql.accept-loss": {{fails: "No external database"}},
+
 		"integration.proxy-password": {{in: password}},
 		"integration.resume":         {{in: object{"system": "proxy"}, shows: "not suspended", noop: true}},
 

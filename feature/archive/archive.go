@@ -41,7 +41,9 @@ const (
 )
 
 // Feature serves archives.
-type Feature struct{}
+type Feature struct {
+	external External // nil: none
+}
 
 var _ router.Feature = (*Feature)(nil)
 
@@ -55,11 +57,11 @@ func (*Feature) Name() string { return "archive" }
 func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
-func (*Feature) Setup(reg *router.Registry) error {
+func (f *Feature) Setup(reg *router.Registry) error {
 	if reg.Router().Messages() == nil {
 		return nil // no message log: nothing is archived
 	}
-	for name, h := range map[string]router.IQHandler{"query": query, "metadata": metadata, "prefs": prefs} {
+	for name, h := range map[string]router.IQHandler{"query": f.query, "metadata": f.metadata, "prefs": prefs} {
 		reg.HandleIQ(router.Account, stanza.NSMAM, name, ownOnly(h))
 	}
 	for _, scope := range []router.Scope{router.Domain, router.Account} { // some clients look at one only
@@ -67,6 +69,9 @@ func (*Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Advertise(router.Account, stanza.NSRSM)
 	reg.TellBound(func(user jid.JID) []byte {
+		if f.external != nil && f.external.Continues(reg.Router().Messages(), user.String()) {
+			return nil // a login must not wait for the external archive
+		}
 		first, last, ok := message.Ends(reg.Router().Messages(), user.String())
 		return ends(user.String(), first, last, ok)
 	})
@@ -98,25 +103,25 @@ type Authors func(m *message.Message) bool
 
 // Serve answers a request for the archive of a place, in its actor: a room's. The
 // caller has seen to it that the sender may read it. False: it is no such request.
-func Serve(c *router.Ctx, iq *stanza.Packet, authors Authors) bool {
+func (f *Feature) Serve(c *router.Ctx, iq *stanza.Packet, authors Authors) bool {
 	payload, _ := iq.Payload()
 	switch {
 	case payload.Space != stanza.NSMAM || !iq.IsRequest():
 		return false
 	case payload.Local == "query":
-		serveQuery(c, iq, authors)
+		f.serveQuery(c, iq, authors)
 	case payload.Local == "metadata":
-		metadata(c, iq)
+		f.metadata(c, iq)
 	default:
 		return false
 	}
 	return true
 }
 
-func query(c *router.Ctx, iq *stanza.Packet) { serveQuery(c, iq, nil) }
+func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) { f.serveQuery(c, iq, nil) }
 
 // serveQuery answers a query. authors is nil for a user's archive.
-func serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
+func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	if iq.Type == stanza.TypeGet {
@@ -140,7 +145,7 @@ func serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
 	}
 	var page message.Page
 	index, room := router.Value(c.Actor, retractionsKey{}, func() *retractions { return &retractions{owner: req.Owner} }), !c.Own()
-	read(c, iq, func(ctx context.Context, r fsm.Reader) (err error) {
+	f.read(c, iq, func(ctx context.Context, r fsm.Reader) (err error) {
 		page, err = index.read(ctx, r, req, room)
 		for i := 0; room && i < len(page.Messages); i++ {
 			m := &page.Messages[i]
@@ -159,7 +164,7 @@ func serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
 	})
 }
 
-func metadata(c *router.Ctx, iq *stanza.Packet) {
+func (f *Feature) metadata(c *router.Ctx, iq *stanza.Packet) {
 	if iq.Type != stanza.TypeGet {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "metadata can only be read")))
 		return
@@ -169,7 +174,7 @@ func metadata(c *router.Ctx, iq *stanza.Packet) {
 		ok          bool
 	)
 	owner := c.User().String()
-	read(c, iq, func(_ context.Context, r fsm.Reader) error {
+	f.read(c, iq, func(_ context.Context, r fsm.Reader) error {
 		first, last, ok = message.Ends(r, owner)
 		return nil
 	}, func(c *router.Ctx) {
@@ -189,8 +194,8 @@ func ends(owner string, first, last message.Message, ok bool) []byte {
 
 // read runs work on one view of the message log, outside the actor: the disk
 // may be slow. done runs if it succeeded; if not, the request is refused.
-func read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.Context, r fsm.Reader) error, done func(c *router.Ctx)) {
-	messages := c.Messages()
+func (f *Feature) read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.Context, r fsm.Reader) error, done func(c *router.Ctx)) {
+	messages, owner := c.Messages(), c.User().String()
 	c.Async(func(ctx context.Context) (err error) {
 		r, release, err := fsm.Consistent(messages)
 		if err != nil {
@@ -201,6 +206,9 @@ func read(c *router.Ctx, iq *stanza.Packet, work func(ctx context.Context, r fsm
 				err = late
 			}
 		}()
+		if f.external != nil {
+			return f.external.ReadArchive(ctx, r, owner, work)
+		}
 		return work(ctx, r)
 	}, func(c *router.Ctx, err error) {
 		if err != nil {

@@ -37,6 +37,7 @@ type retractions struct {
 	byRef  map[reference][]retraction
 
 	rewritten uint64 // message.Rewritten when byRef was started: references contain JIDs
+	extended  bool   // byRef was started with access to the external archive
 }
 
 type retractionsKey struct{}
@@ -58,17 +59,19 @@ func WithoutModerated(r fsm.Reader, room string, list []message.Message) []messa
 // cover indexes all messages from a number on. If ctx ends first, the next call continues.
 func (x *retractions) cover(ctx context.Context, r fsm.Reader, from uint64) error {
 	end := message.Last(r) + 1
-	if rewritten := message.Rewritten(r); x.hi == 0 || rewritten != x.rewritten {
-		x.lo, x.hi, x.byRef, x.rewritten = end, end, nil, rewritten
+	if rewritten := message.Rewritten(r); x.hi == 0 || rewritten != x.rewritten || message.IsExtended(r) != x.extended {
+		x.lo, x.hi, x.byRef, x.rewritten, x.extended = end, end, nil, rewritten, message.IsExtended(r)
 	}
-	message.Each(r, x.owner, x.hi, end, false, func(m *message.Message) bool {
-		x.add(r, m)
-		x.hi = m.Number + 1
+	message.EachRetraction(r, x.owner, x.hi, end, false, func(m *message.Message) bool {
+		if x.add(r, m); ctx.Err() == nil { // else the lookup of its target may have failed
+			x.hi = m.Number + 1
+		}
 		return ctx.Err() == nil
 	})
-	message.Each(r, x.owner, from, x.lo, true, func(m *message.Message) bool {
-		x.add(r, m)
-		x.lo = m.Number
+	message.EachRetraction(r, x.owner, from, x.lo, true, func(m *message.Message) bool {
+		if x.add(r, m); ctx.Err() == nil {
+			x.lo = m.Number
+		}
 		return ctx.Err() == nil
 	})
 	if err := ctx.Err(); err != nil {

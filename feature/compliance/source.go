@@ -1,6 +1,7 @@
 package compliance
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -72,10 +73,15 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 		out.Records = append(out.Records, p.Records...)
 	}
 	slices.SortStableFunc(out.Records, func(a, b state.Record) int { return q.Order(a.Position(), b.Position()) })
-	numbers, archived := map[uint64]bool{}, map[uint64]bool{}
+	type message struct { // a restored cluster gives out numbers again, so they need the time
+		micros int64
+		number uint64
+	}
+	seen := map[message]bool{}
 	out.Records = slices.DeleteFunc(out.Records, func(r state.Record) bool {
-		repeated := numbers[r.Number] || archived[r.Archive]
-		numbers[r.Number], archived[r.Archive] = true, r.Archive != 0
+		id := message{r.Time.UnixMicro(), cmp.Or(r.Archive, r.Number)}
+		repeated := seen[id]
+		seen[id] = true
 		return repeated || !out.Next.IsZero() && q.Order(r.Position(), out.Next) > 0
 	})
 	if len(out.Records) > q.Max {

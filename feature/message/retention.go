@@ -316,7 +316,13 @@ func (t *Retention) trimSize(ctx context.Context) error {
 		much -= bytes
 	}
 	before, bytes := state.Weigh(t.Messages, maxWeighed, much)
-	t.credit += bytes
+	cursor := compliance.ExportCursor(t.Messages)
+	if before <= cursor.Limit() { // else they stay until they are exported
+		t.credit += bytes
+	}
+	if cursor.Target != "" { // the archives continue in the external store
+		return t.remove(ctx, func() *log.Entry { return state.MoveEntry(before, 0) })
+	}
 	return t.trim(ctx, "size", before)
 }
 

@@ -79,8 +79,8 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 		run(c, nil)
 		return
 	}
-	_, last, left := message.Ends(c.Messages(), r.jid.String())
-	if !left {
+	_, last, _ := message.Ends(c.Messages(), r.jid.String())
+	if !message.MayHaveMessages(c.Messages(), r.jid.String()) {
 		run(c, nil)
 		return
 	}
@@ -109,7 +109,7 @@ func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err 
 
 // sweep deletes the messages that were sent here, and then the imported ones.
 func (r *room) sweep(c *router.Ctx, before uint64, imported bool, done func(c *router.Ctx, err error)) {
-	if _, _, left := message.Ends(c.Messages(), r.jid.String()); !left {
+	if !message.MayHaveMessages(c.Messages(), r.jid.String()) {
 		done(c, nil)
 		return
 	}
@@ -135,7 +135,7 @@ const cleanTime = 30 * time.Second
 
 // create writes a new room for an administrator. Only the room's actor knows whether messages under that name are leftovers.
 func (f *Feature) create(ctx context.Context, ch state.Change) error {
-	if _, _, left := message.Ends(f.r.Messages(), ch.Room.String()); left {
+	if message.MayHaveMessages(f.r.Messages(), ch.Room.String()) {
 		wait, cancel := context.WithTimeout(ctx, cleanTime)
 		defer cancel()
 		if _, err := f.r.Ask(wait, ch.Room, askClean, nil); err != nil && !fault.Is(err, fault.NotSupported) { // a node of an older release

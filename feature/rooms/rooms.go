@@ -21,6 +21,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"muster/feature/archive"
 	"muster/feature/compliance/capture"
 	"muster/feature/rooms/state"
 	"muster/fsm"
@@ -85,6 +86,7 @@ type Feature struct {
 	r          *router.Router
 	components Components
 	avatars    Avatars
+	archive    *archive.Feature
 	serves     func(domain string) bool // whether a domain holds rooms
 	domains    func() []string          // where clients look for rooms
 	lost       lostSessions
@@ -116,8 +118,11 @@ var _ router.Feature = (*Feature)(nil)
 // New returns the feature.
 func New() *Feature {
 	return &Feature{joined: map[jid.JID][]jid.JID{}, open: map[jid.JID]int{}, brief: map[jid.JID]struct{}{}, copies: map[string]map[string]copied{},
-		departed: map[string]departures{}}
+		departed: map[string]departures{}, archive: archive.New()}
 }
+
+// UseArchive sets the feature that answers MAM queries. Call it before Setup.
+func (f *Feature) UseArchive(a *archive.Feature) { f.archive = a }
 
 // UseComponents lets rooms tell external components from federated domains. Call it before Setup.
 func (f *Feature) UseComponents(components Components) { f.components = components }

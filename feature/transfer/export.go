@@ -1,6 +1,8 @@
 package transfer
 
 import (
+	"cmp"
+	"context"
 	"encoding/base64"
 	"strconv"
 	"strings"
@@ -33,7 +35,7 @@ const (
 )
 
 // part renders what follows after: first the account and its lists, then what its clients published, then its messages.
-func (f *Feature) part(who jid.JID, u *user.User, after string) (*Part, error) {
+func (f *Feature) part(ctx context.Context, who jid.JID, u *user.User, after string) (*Part, error) {
 	kind, place, _ := strings.Cut(after, ":")
 	b := stanza.NewBuilder(nsData)
 	next := ""
@@ -49,7 +51,7 @@ func (f *Feature) part(who jid.JID, u *user.User, after string) (*Part, error) {
 		next = f.writeItems(b, who, from)
 	case "archive":
 		var err error
-		if next, err = f.writeArchive(b, who, place); err != nil {
+		if next, err = f.writeArchive(ctx, b, who, place); err != nil {
 			return nil, err
 		}
 	default:
@@ -166,10 +168,27 @@ func (f *Feature) writeItems(b *stanza.Builder, who jid.JID, from int) (next str
 
 const stampFormat = "2006-01-02T15:04:05.000000Z"
 
+// readArchive returns a page of an archive, including the messages that have moved to the external archive.
+func (f *Feature) readArchive(ctx context.Context, q message.Query) (page message.Page, err error) {
+	if f.external == nil {
+		return message.Read(f.r.Messages(), q)
+	}
+	view, release, err := fsm.Consistent(f.r.Messages())
+	if err != nil {
+		return page, err
+	}
+	defer func() { err = cmp.Or(err, release()) }()
+	err = f.external.ReadArchive(ctx, view, q.Owner, func(_ context.Context, r fsm.Reader) (err error) {
+		page, err = message.Read(r, q)
+		return err
+	})
+	return page, err
+}
+
 // writeArchive renders messages after one, and behind the last of them those that wait for the user.
-func (f *Feature) writeArchive(b *stanza.Builder, who jid.JID, after string) (next string, err error) {
+func (f *Feature) writeArchive(ctx context.Context, b *stanza.Builder, who jid.JID, after string) (next string, err error) {
 	r, owner := f.r.Messages(), who.String()
-	page, err := message.Read(r, message.Query{Owner: owner, Start: user.MessagesSince(f.r.State(), owner), After: after, Max: partMessages, MaxBytes: partBytes})
+	page, err := f.readArchive(ctx, message.Query{Owner: owner, Start: user.MessagesSince(f.r.State(), owner), After: after, Max: partMessages, MaxBytes: partBytes})
 	if err != nil {
 		return "", err
 	}

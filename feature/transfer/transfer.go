@@ -9,6 +9,7 @@ import (
 	"context"
 	"strings"
 
+	"muster/feature/archive"
 	message "muster/feature/message/state"
 	"muster/feature/private"
 	"muster/feature/transfer/state"
@@ -28,6 +29,7 @@ type Feature struct {
 	marks    private.Shared
 	pictures vcard.Pictures
 	rooms    Rooms
+	external archive.External // nil: none
 }
 
 var (
@@ -38,6 +40,12 @@ var (
 // New returns the feature. Bookmarks and pictures of older clients are imported as those of newer ones.
 func New(marks private.Shared, pictures vcard.Pictures, rooms Rooms) *Feature {
 	return &Feature{marks: marks, pictures: pictures, rooms: rooms}
+}
+
+// UseExternal makes exports include the messages that have moved to x.
+func (f *Feature) UseExternal(x archive.External) *Feature {
+	f.external = x
+	return f
 }
 
 // Name implements router.Feature.
@@ -86,12 +94,12 @@ type Part struct {
 	Next string `json:"next"` // "" for the last part
 }
 
-func (f *Feature) export(_ context.Context, in *Place) (*Part, error) {
+func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 	u, ok := user.Get(f.r.State(), in.User)
 	if !ok {
 		return nil, fault.New(fault.NotFound, "user.export", in.User, "there is no user "+in.User)
 	}
-	return f.part(jid.MustParse(u.Name), &u, in.After)
+	return f.part(ctx, jid.MustParse(u.Name), &u, in.After)
 }
 
 // Piece is a part of an account that comes from elsewhere.

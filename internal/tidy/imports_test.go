@@ -85,6 +85,12 @@ feature/compliance -> feature/directory/state: retention by group
 feature/compliance -> feature/roles/state: a token acts for its owner
 feature/compliance -> feature/rooms/state: a hold on an unknown room may be a typing error
 feature/archive -> feature/message/state: an archive is read from the message log
+feature/postgres -> feature/compliance/capture: blocking mode stores what the record would
+feature/postgres -> feature/compliance/state: records are exported, searched and expired in PostgreSQL
+feature/postgres -> feature/message: archive.max_age applies in PostgreSQL
+feature/postgres -> feature/message/state: archives continue in PostgreSQL
+feature/postgres -> feature/rooms/state: persistent rooms are shown in SQL views
+feature/transfer -> feature/archive: an export includes the external archive
 feature/rooms -> feature/archive: rooms serve their archives and apply moderation to history
 feature/rooms -> feature/message/state: what is said in rooms is in the message log
 feature/offline -> feature/message/state: what waits is in the message log

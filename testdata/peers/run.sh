@@ -5,6 +5,7 @@
 #   ROUNDS=3 SESSIONS=2000 SECS=6 SERVERS="relay muster muster-three ejabberd ejabberd-archive prosody" testdata/peers/run.sh
 #
 # muster-three is a cluster of three nodes, whose clients are spread over them; it only chats.
+# muster-postgres also exports its archive to PostgreSQL, and muster-compliance its compliance record; they only chat.
 # ejabberd-archive keeps all messages in PostgreSQL; it chats, in rooms and from browsers, too.
 # The scenarios websocket, websocket-live, bosh and bosh-live are chat and chat-live from browsers.
 #
@@ -18,7 +19,7 @@ ROUNDS=${ROUNDS:-3}
 SESSIONS=${SESSIONS:-2000}         # accounts, and idle sessions
 OCCUPANTS=${OCCUPANTS:-25}         # of each room; a quarter of the accounts is in one
 SECS=${SECS:-6}                    # of each timed run
-SERVERS=${SERVERS:-relay muster muster-three ejabberd ejabberd-archive prosody}
+SERVERS=${SERVERS:-relay muster muster-three muster-postgres ejabberd ejabberd-archive prosody}
 SCENARIOS=${SCENARIOS:-idle login chat chat-live chat-open presence muc pep}
 OUT=${OUT:-}                       # keep the results (JSON) here
 BENCH=${BENCH:-$BIN/musterbench}
@@ -62,6 +63,7 @@ install_peers() {
 	for name in $SERVERS; do
 		case $name in
 		ejabberd | prosody) wanted+=("$name") ;;
+		muster-postgres | muster-compliance) wanted+=(postgresql) ;;
 		ejabberd-archive) wanted+=(ejabberd erlang-p1-pgsql postgresql) ;;
 		esac
 	done
@@ -87,6 +89,8 @@ measure() {
 			;;
 		esac
 		case $name-$scenario in
+		muster-postgres-chat* | muster-compliance-chat*) ;;
+		muster-postgres-* | muster-compliance-*) continue ;;
 		muster-three-chat* | ejabberd-archive-chat* | ejabberd-archive-muc | ejabberd-archive-bosh* | ejabberd-archive-websocket*) ;;
 		muster-three-* | ejabberd-archive-* | relay-muc | relay-pep) continue ;;
 		esac
@@ -105,6 +109,7 @@ measure() {
 		*) fail "unknown scenario $scenario" ;;
 		esac
 		"$BENCH" "${args[@]}" "${target[@]}" >"$out" 2>"$WORK/bench.log" || fail "$scenario against $name: $(tail -2 "$WORK/bench.log")"
+		[ -z "$AFTER" ] || "$AFTER"
 	done
 }
 
@@ -129,7 +134,7 @@ for round in $(seq "$ROUNDS"); do
 		echo "round $round of $ROUNDS: $name" >&2
 		dir="$WORK/$name-$round"
 		mkdir -p "$dir"
-		STOP='' CLUSTER='' MEASURED='' WEB=''
+		STOP='' CLUSTER='' MEASURED='' WEB='' AFTER=''
 		"start_${name/-/_}" "$dir"
 		measure "$round" "$name"
 		for pid in ${STOP:-$PID}; do

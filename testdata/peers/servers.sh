@@ -3,7 +3,8 @@
 #
 # start_NAME DIR leaves the server running and sets PID, ADDRESS and TRANSPORT, or
 # CLUSTER in place of the last two; WEB where it speaks WebSocket and BOSH, if it does;
-# MEASURED where not PID alone is measured, and STOP where not PID alone is to be stopped.
+# MEASURED where not PID alone is measured, and STOP where not PID alone is to be stopped;
+# AFTER where a command must succeed after each scenario.
 
 # The longest that a server may take until it accepts connections, in seconds.
 START_LIMIT=${START_LIMIT:-300}
@@ -131,6 +132,33 @@ start_muster() { serve_muster "$1" 1; }
 start_muster_three() {
 	serve_muster "$1" 3
 	CLUSTER="$1/run/cluster.json"
+}
+
+start_muster_postgres() { serve_muster_postgres "$1" false; }
+
+start_muster_compliance() { serve_muster_postgres "$1" true; }
+
+# serve_muster_postgres DIR RECORDING: PostgreSQL has Debian's defaults and no TLS, as for ejabberd.
+serve_muster_postgres() {
+	local dir=$1 database setting
+	"$HERE/../postgres.sh" "$dir/pg" 15227 >"$dir/out.log" 2>&1 &
+	PID=$! database=$!
+	await "$dir" PostgreSQL pg_isready -q -h 127.0.0.1 -p 15227 -U muster
+	mkdir "$dir/muster"
+	serve_muster "$dir/muster" 1
+	DATA=$dir/muster/run/node1/data
+	echo muster | "$BIN/muster" --data "$DATA" postgresql password >"$dir/setup.log" 2>&1 || fail "muster postgresql password: $(cat "$dir/setup.log")"
+	for setting in "compliance.enabled=$2" postgresql.tls=disable postgresql.servers=127.0.0.1:15227; do
+		"$BIN/muster" --data "$DATA" settings set "${setting%%=*}" "${setting#*=}" >"$dir/setup.log" 2>&1 || fail "muster settings set: $(cat "$dir/setup.log")"
+	done
+	MEASURED=$PID,$database STOP="$STOP $database" AFTER=export_kept_up
+}
+
+# export_kept_up: a run is invalid if the export left its work for later.
+export_kept_up() {
+	"$BIN/muster" --data "$DATA" postgresql status --json |
+		python3 -c 'import json, sys; s = json.load(sys.stdin); sys.exit(bool(s["problem"]) or not s["server"] or s["lag_seconds"] > 1)' ||
+		fail "the export did not keep up: $("$BIN/muster" --data "$DATA" postgresql status)"
 }
 
 # serve_muster DIR NODES

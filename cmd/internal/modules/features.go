@@ -33,6 +33,7 @@ import (
 	"muster/feature/phones"
 	"muster/feature/ping"
 	"muster/feature/policy"
+	"muster/feature/postgres"
 	"muster/feature/presence"
 	"muster/feature/private"
 	"muster/feature/pubsub"
@@ -67,7 +68,9 @@ func Features(release string) []router.Feature {
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
-	records := compliance.New()
+	database := postgres.New()
+	records, history := compliance.New().UseStore(database.Store), archive.New().UseExternal(database)
+	groups.UseArchive(history)
 	uploads := files.New()
 	records.UseFiles(uploads)
 	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads} {
@@ -104,7 +107,7 @@ func Features(release string) []router.Feature {
 		people,
 		uploads,
 		bytestreams.New(),
-		transfer.New(marks, pictures, groups),
+		transfer.New(marks, pictures, groups).UseExternal(database),
 		pictures,
 		cards,
 		last.New(),
@@ -112,7 +115,7 @@ func Features(release string) []router.Feature {
 		entitytime.New(),
 		softwareversion.New(release),
 		register.New(),
-		archive.New(),
+		history,
 		records,
 		waiting,
 		audit.New(),
@@ -124,7 +127,8 @@ func Features(release string) []router.Feature {
 		staff,
 		sso.New(staff.Role),
 		federated,
-		queue, // last of those with addresses: what no other has may be another server's
+		queue,    // last of those with addresses: what no other has may be another server's
+		database, // after all other message filters: blocking mode stores what they admit
 	}
 	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
 	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do

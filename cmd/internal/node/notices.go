@@ -16,11 +16,12 @@ const maxNotices = 16
 
 // noticed are the alarms of a node's own that every node tells of, by the beginning of their names.
 // What the others see for themselves (a node that is down) is not among them.
-var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmDisk, alarmReplication, alarmMessages, monitor.AlarmHalted, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, callmanager.AlarmPrefix}
+var noticed = []string{alarmCertificate, alarmNodeCertificate, alarmDisk, alarmReplication, alarmMessages, monitor.AlarmHalted, monitor.AlarmStopped, auth.AlarmHeld, auth.AlarmGuessed, callmanager.AlarmPrefix, "postgresql-blocking"}
 
 // jobAlarms are also reported by every node, because only the node that runs the job sees its outside system fail.
 // Notifications name them without a node.
-var jobAlarms = []string{"backup-failed", "calendar-failed", "directory-accounts", "directory-groups", "files-copies", "no-recent-success/", "notify-failed/"}
+var jobAlarms = []string{"backup-failed", "calendar-failed", "directory-accounts", "directory-groups", "files-copies", "no-recent-success/", "notify-failed/",
+	"postgresql-data-missing", "postgresql-failed", "postgresql-lag"}
 
 // notices implements replication.Config.Notices.
 func (n *Node) notices() (out []replication.Notice) {

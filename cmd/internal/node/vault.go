@@ -8,6 +8,7 @@ import (
 	"muster/feature/calendar"
 	"muster/feature/calls"
 	"muster/feature/notify"
+	"muster/feature/postgres"
 	"muster/feature/reports"
 	"muster/fsm/cluster"
 	"muster/internal/report"
@@ -31,6 +32,8 @@ func (n *Node) openVault() {
 			f.Use(vault{n})
 		case *notify.Feature:
 			f.Use(&teller{vault{n}, n.leading()})
+		case *postgres.Feature:
+			f.UseVault(vault{n})
 		case *reports.Feature:
 			f.Use(n.shelf())
 		}

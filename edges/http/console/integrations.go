@@ -41,6 +41,7 @@ var secrets = map[string]secret{
 	"secret.cucm":         {"callmanager.password", "sync.password", "password", "", ""},
 	"secret.calendar":     {"calendar.password", "calendar.password", "password", "", ""},
 	"secret.proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", ""},
+	"secret.postgresql":   {"postgresql.password", "postgresql.password", "password", "", ""},
 	"secret.turn":         {"calls.turn", "calls.secret", "secret", "", ""},
 	"secret.bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget"},
 	"secret.copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget"},
@@ -181,6 +182,18 @@ var integrations = []integration{
 		test:     "file.test", savedOnly: true,
 		tasks: []string{"file.key"},
 		forms: []string{"do/file.key"},
+	},
+	{
+		name: "postgresql", area: "postgresql", switches: []string{"postgresql.servers"}, alarms: []string{"postgresql-"},
+		system: "postgresql",
+		sections: []section{
+			{"connection", []string{"postgresql.servers", "postgresql.database", "postgresql.user", "secret.postgresql"}},
+			{"tls", []string{"postgresql.tls", "postgresql.authorities"}},
+			{"archiving", []string{"postgresql.blocking", "postgresql.local_retention", "postgresql.max_lag"}},
+		},
+		status: "postgresql.status", test: "postgresql.test", check: "postgresql.test",
+		tasks: []string{"postgresql.accept-loss"},
+		forms: []string{"features/postgresql", "do/postgresql."},
 	},
 	{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},

@@ -97,6 +97,9 @@ type source struct {
 	q      *Query
 	mixed  bool      // the archive has messages from another server
 	listed []Message // those of IDs, in order; nil without IDs
+
+	retractions bool // moved messages that are no retractions may be left out
+	external    bool // moved messages were read
 }
 
 // filtered returns the span that the query's filter leaves, apart from With and Match.
@@ -185,12 +188,7 @@ func (s *source) walk(part span, back bool, fn func(m *Message) bool) {
 		s.walkListed(part, back, fn)
 		return
 	}
-	own := func(fn func(m *Message) bool) {
-		s.scan(part, back, func(n uint64) bool {
-			m, ok := ByNumber(s.r, n)
-			return !ok || fn(&m)
-		})
-	}
+	own := func(fn func(m *Message) bool) { s.walkNumbered(part, back, fn) }
 	if !s.mixed {
 		own(fn)
 		return
@@ -347,5 +345,9 @@ func (s *source) count(part span) (n int, ok bool) {
 	if s.mixed && n <= maxCount {
 		s.scanPast(part, false, func(place) bool { n++; return n <= maxCount })
 	}
-	return n, n <= maxCount
+	if n > maxCount {
+		return n, false
+	}
+	moved, ok := s.countMoved(part, maxCount+1-n)
+	return n + moved, ok && n+moved <= maxCount
 }

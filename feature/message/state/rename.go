@@ -91,6 +91,9 @@ func rename(tx *fsm.Tx, e *log.Entry) error {
 		last.Index = tx.Index()
 	}
 	tx.Save(renames, renamesKey, &last)
+	if body.Owner == body.From && !w.full() {
+		journal(tx, &messagepb.EditRow{Owner: body.From, RenamedTo: body.To})
+	}
 	tx.SetResult(moreResult(w.full()))
 	return nil
 }

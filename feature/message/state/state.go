@@ -56,9 +56,9 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageTaken: taken, log.SessionForget: forget,
-			log.MessageTrim: trim, log.MessagePurge: purge, log.MessageRename: rename,
+			log.MessageTrim: trim, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
 			log.SessionPut: putSession, log.SessionClaim: claim},
 	}
 }

@@ -83,6 +83,9 @@ func purge(tx *fsm.Tx, e *log.Entry) error {
 	for _, n := range refs {
 		leave(tx, body.Owner, n)
 	}
+	if !more {
+		journal(tx, &messagepb.EditRow{Owner: body.Owner, Before: body.Before})
+	}
 	tx.SetResult(moreResult(more))
 	return nil
 }

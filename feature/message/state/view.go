@@ -56,6 +56,11 @@ func (m *Message) ID(owner string) string {
 
 // ByID returns the message that has that id in owner's archive; false if there is none.
 func ByID(r fsm.Reader, owner, id string) (Message, bool) {
+	if n := NumberOf(id); n != 0 {
+		if m, found, _ := movedByNumber(r, n); found && m.ID(owner) == id {
+			return m, true
+		}
+	}
 	var row messagepb.MessageRow
 	if n := NumberOf(id); n != 0 && fsm.Load(r, Messages, numberKey(n), &row) && (row.From == owner && row.KeepSent || row.To == owner && row.KeepReceived) {
 		if m := message(n, &row); m.ID(owner) == id {
@@ -76,6 +81,9 @@ func NumberOf(id string) uint64 {
 
 // ByNumber returns a message.
 func ByNumber(r fsm.Reader, n uint64) (Message, bool) {
+	if m, found, moved := movedByNumber(r, n); moved {
+		return m, found
+	}
 	var row messagepb.MessageRow
 	if !fsm.Load(r, Messages, numberKey(n), &row) {
 		return Message{}, false
@@ -181,7 +189,11 @@ func Weigh(r fsm.Reader, most int, enough uint64) (before, bytes uint64) {
 // FirstSince returns the number of the first message at or after a time, found
 // by halving: times never fall. If there is none it is above all numbers.
 func FirstSince(r fsm.Reader, t time.Time) uint64 {
-	lo, hi := uint64(0), Last(r)+1
+	lo, final := movedSince(r, t)
+	if final {
+		return lo
+	}
+	hi := Last(r) + 1
 	for lo < hi {
 		mid := lo + (hi-lo)/2
 		n, at, ok := next(r, mid)

@@ -1397,6 +1397,179 @@ func (x *RenameRow) GetIndex() uint64 {
 	return 0
 }
 
+// Move is the body of message.move.
+type Move struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"`                              // number of the first message to stay
+	EditsBefore   uint64                 `protobuf:"varint,2,opt,name=edits_before,json=editsBefore,proto3" json:"edits_before,omitempty"` // number of the first edit to stay
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Move) Reset() {
+	*x = Move{}
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Move) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Move) ProtoMessage() {}
+
+func (x *Move) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Move.ProtoReflect.Descriptor instead.
+func (*Move) Descriptor() ([]byte, []int) {
+	return file_feature_message_state_messagepb_message_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Move) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *Move) GetEditsBefore() uint64 {
+	if x != nil {
+		return x.EditsBefore
+	}
+	return 0
+}
+
+type BoundaryRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // of the first message on the nodes
+	Time          int64                  `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`    // of the last moved message, Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BoundaryRow) Reset() {
+	*x = BoundaryRow{}
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BoundaryRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BoundaryRow) ProtoMessage() {}
+
+func (x *BoundaryRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BoundaryRow.ProtoReflect.Descriptor instead.
+func (*BoundaryRow) Descriptor() ([]byte, []int) {
+	return file_feature_message_state_messagepb_message_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *BoundaryRow) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *BoundaryRow) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+type EditRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Before        uint64                 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`                       // of a purge
+	RenamedTo     string                 `protobuf:"bytes,3,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // empty: a purge
+	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`                          // Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditRow) Reset() {
+	*x = EditRow{}
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditRow) ProtoMessage() {}
+
+func (x *EditRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_message_state_messagepb_message_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditRow.ProtoReflect.Descriptor instead.
+func (*EditRow) Descriptor() ([]byte, []int) {
+	return file_feature_message_state_messagepb_message_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *EditRow) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *EditRow) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *EditRow) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
+	}
+	return ""
+}
+
+func (x *EditRow) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 var File_feature_message_state_messagepb_message_proto protoreflect.FileDescriptor
 
 const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
@@ -1514,7 +1687,19 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\x04time\x18\x04 \x01(\x10R\x04time\"5\n" +
 	"\tRenameRow\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05indexB(Z&muster/feature/message/state/messagepbb\x06proto3"
+	"\x05index\x18\x02 \x01(\x04R\x05index\"A\n" +
+	"\x04Move\x12\x16\n" +
+	"\x06before\x18\x01 \x01(\x04R\x06before\x12!\n" +
+	"\fedits_before\x18\x02 \x01(\x04R\veditsBefore\"9\n" +
+	"\vBoundaryRow\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\"j\n" +
+	"\aEditRow\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\x03 \x01(\tR\trenamedTo\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04timeB(Z&muster/feature/message/state/messagepbb\x06proto3"
 
 var (
 	file_feature_message_state_messagepb_message_proto_rawDescOnce sync.Once
@@ -1528,26 +1713,29 @@ func file_feature_message_state_messagepb_message_proto_rawDescGZIP() []byte {
 	return file_feature_message_state_messagepb_message_proto_rawDescData
 }
 
-var file_feature_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_feature_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_feature_message_state_messagepb_message_proto_goTypes = []any{
-	(*Put)(nil),        // 0: muster.feature.message.Put
-	(*MessageRow)(nil), // 1: muster.feature.message.MessageRow
-	(*Taken)(nil),      // 2: muster.feature.message.Taken
-	(*Progress)(nil),   // 3: muster.feature.message.Progress
-	(*Session)(nil),    // 4: muster.feature.message.Session
-	(*Refusals)(nil),   // 5: muster.feature.message.Refusals
-	(*Mark)(nil),       // 6: muster.feature.message.Mark
-	(*Claim)(nil),      // 7: muster.feature.message.Claim
-	(*Inbox)(nil),      // 8: muster.feature.message.Inbox
-	(*InboxRow)(nil),   // 9: muster.feature.message.InboxRow
-	(*Forget)(nil),     // 10: muster.feature.message.Forget
-	(*Trim)(nil),       // 11: muster.feature.message.Trim
-	(*Purge)(nil),      // 12: muster.feature.message.Purge
-	(*Past)(nil),       // 13: muster.feature.message.Past
-	(*PastRow)(nil),    // 14: muster.feature.message.PastRow
-	(*PastRemove)(nil), // 15: muster.feature.message.PastRemove
-	(*Rename)(nil),     // 16: muster.feature.message.Rename
-	(*RenameRow)(nil),  // 17: muster.feature.message.RenameRow
+	(*Put)(nil),         // 0: muster.feature.message.Put
+	(*MessageRow)(nil),  // 1: muster.feature.message.MessageRow
+	(*Taken)(nil),       // 2: muster.feature.message.Taken
+	(*Progress)(nil),    // 3: muster.feature.message.Progress
+	(*Session)(nil),     // 4: muster.feature.message.Session
+	(*Refusals)(nil),    // 5: muster.feature.message.Refusals
+	(*Mark)(nil),        // 6: muster.feature.message.Mark
+	(*Claim)(nil),       // 7: muster.feature.message.Claim
+	(*Inbox)(nil),       // 8: muster.feature.message.Inbox
+	(*InboxRow)(nil),    // 9: muster.feature.message.InboxRow
+	(*Forget)(nil),      // 10: muster.feature.message.Forget
+	(*Trim)(nil),        // 11: muster.feature.message.Trim
+	(*Purge)(nil),       // 12: muster.feature.message.Purge
+	(*Past)(nil),        // 13: muster.feature.message.Past
+	(*PastRow)(nil),     // 14: muster.feature.message.PastRow
+	(*PastRemove)(nil),  // 15: muster.feature.message.PastRemove
+	(*Rename)(nil),      // 16: muster.feature.message.Rename
+	(*RenameRow)(nil),   // 17: muster.feature.message.RenameRow
+	(*Move)(nil),        // 18: muster.feature.message.Move
+	(*BoundaryRow)(nil), // 19: muster.feature.message.BoundaryRow
+	(*EditRow)(nil),     // 20: muster.feature.message.EditRow
 }
 var file_feature_message_state_messagepb_message_proto_depIdxs = []int32{
 	8, // 0: muster.feature.message.Taken.inboxes:type_name -> muster.feature.message.Inbox
@@ -1571,7 +1759,7 @@ func file_feature_message_state_messagepb_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_message_state_messagepb_message_proto_rawDesc), len(file_feature_message_state_messagepb_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

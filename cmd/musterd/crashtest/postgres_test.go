@@ -1,0 +1,212 @@
+//go:build crash && linux
+
+package crashtest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"muster/feature/postgres"
+	"muster/feature/postgres/postgrestest"
+	"muster/internal/freeport"
+)
+
+const exportTime = 2 * time.Minute // limit for anything that the export does
+
+// databaseStage is a cluster under load that archives to PostgreSQL.
+type databaseStage struct {
+	*stage
+	db   *postgrestest.Server
+	chat *chat
+}
+
+// TestPostgreSQL kills PostgreSQL and the exporting node under load, in both modes.
+func TestPostgreSQL(t *testing.T) {
+	s := &databaseStage{stage: newStage(t, newCluster(t, "one", "two", "three"), 6), db: postgrestest.Start(t, freeport.Address(t)), chat: newChat()}
+	for _, p := range s.people {
+		p.chat = s.chat
+	}
+	s.enter()
+	admin := s.nodes[0]
+	s.underLoad(func() { s.awaitDeliveries(50) }) // history to backfill
+	admin.set("compliance.enabled", "true")
+	admin.must(http.MethodPost, "/operations/postgresql.password", postgres.Secret{Password: postgrestest.Name}, nil)
+	admin.set("postgresql.authorities", s.db.Certificate())
+	admin.set("postgresql.servers", freeport.Address(t)+" "+s.db.Address)
+	s.checkRows()
+
+	rounds := 5
+	if testing.Short() {
+		rounds = 1
+	}
+	for _, blocking := range []bool{false, true} {
+		admin.set("postgresql.blocking", fmt.Sprint(blocking))
+		s.underLoad(func() {
+			for range rounds {
+				s.awaitDeliveries(100)
+				s.killBoth(blocking)
+			}
+			s.awaitDeliveries(100)
+		})
+		s.checkRows()
+	}
+	s.checkPaging()
+	s.checkHungDatabase()
+}
+
+func (s *databaseStage) underLoad(work func()) {
+	ctx, stop := context.WithCancel(s.t.Context())
+	var load sync.WaitGroup
+	load.Go(func() { s.chat.run(ctx, s.people, 30*time.Millisecond) })
+	defer load.Wait()
+	defer stop()
+	work()
+}
+
+// count returns the number of messages that meet a condition.
+func (s *databaseStage) count(meets func(*letter) bool) (n int) {
+	s.chat.mu.Lock()
+	defer s.chat.mu.Unlock()
+	for _, l := range s.chat.letters {
+		if meets(l) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *databaseStage) await(what string, check func() bool) {
+	s.t.Helper()
+	if !eventually(exportTime, 50*time.Millisecond, check) {
+		s.t.Fatalf("timeout waiting for %s; status: %+v", what, s.status())
+	}
+}
+
+func (s *databaseStage) awaitDeliveries(n int) {
+	s.t.Helper()
+	from := time.Now()
+	s.await("deliveries", func() bool {
+		return s.count(func(l *letter) bool { return l.sent.After(from) && len(l.delivered) > 0 }) >= n
+	})
+}
+
+func (s *databaseStage) status() (status postgres.Status) {
+	for _, n := range s.nodes {
+		if n.running() && n.call(10*time.Second, http.MethodPost, "/operations/postgresql.status", struct{}{}, &status) == nil {
+			break
+		}
+	}
+	return status
+}
+
+func (s *databaseStage) killBoth(blocking bool) {
+	var exporter int
+	s.await("an exporting node", func() bool {
+		name := s.status().Node
+		exporter = slices.IndexFunc(s.nodes, func(n *node) bool { return n.name == name })
+		return exporter >= 0
+	})
+	s.db.Kill()
+	down := time.Now()
+	if !blocking {
+		s.awaitDeliveries(50)
+	} else {
+		s.await("rejections", func() bool {
+			return s.count(func(l *letter) bool { return l.sent.After(down) && len(l.bounced) > 0 }) >= 50
+		})
+		if n := s.count(func(l *letter) bool { return l.sent.After(down) && len(l.delivered) > 0 }); n > 0 {
+			s.t.Errorf("blocking mode delivered %d messages while PostgreSQL was down", n)
+		}
+	}
+	s.db.Restart()
+	s.awaitDeliveries(50)
+	s.nodes[exporter].kill()
+	s.awaitDeliveries(20)
+	s.nodes[exporter].start()
+	s.nodes[exporter].awaitReady(readyTime)
+}
+
+// checkRows waits until each delivered message has a row, and fails if any message has two.
+func (s *databaseStage) checkRows() {
+	s.t.Helper()
+	conn, rows, delivered := s.db.Connect(s.t, postgrestest.Name), map[string]int{}, 0
+	s.await("a row for each delivered message", func() bool {
+		var (
+			id string
+			n  int
+		)
+		found, _ := conn.Query(s.t.Context(), `SELECT message_id, count(*) FROM muster.all_messages WHERE number IS NOT NULL GROUP BY 1`)
+		if _, err := pgx.ForEachRow(found, []any{&id, &n}, func() error { rows[id] = n; return nil }); err != nil {
+			return false // the schema is not there yet
+		}
+		s.chat.mu.Lock()
+		defer s.chat.mu.Unlock()
+		delivered = 0
+		for id, l := range s.chat.letters {
+			if len(l.delivered) > 0 && rows[id] == 0 {
+				return false
+			}
+			delivered += min(1, len(l.delivered))
+		}
+		return true
+	})
+	var twice int
+	err := conn.QueryRow(s.t.Context(), `SELECT count(*) - count(DISTINCT message_id) FROM muster.all_messages`).Scan(&twice)
+	if err != nil || twice > 0 {
+		s.t.Fatalf("%d messages have a second row, %v", twice, err)
+	}
+	s.t.Logf("%d delivered messages have one row each", delivered)
+}
+
+var resultID = regexp.MustCompile(`<first[^>]*>([^<]+)</first><last>([^<]+)</last>`)
+
+// checkPaging compares a MAM query before and after the messages have left the nodes.
+func (s *databaseStage) checkPaging() {
+	p := s.people[0]
+	s.await("all clients", func() bool { return !slices.ContainsFunc(s.people, func(p *person) bool { return !p.online() }) })
+	firstPage := func() (ends []byte) {
+		s.await("a MAM result", func() bool {
+			answer, _ := p.iq("set", `<query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>20</max></set></query>`)
+			m := resultID.FindSubmatch(answer)
+			if m != nil {
+				ends = bytes.Join(m[1:3], []byte(" "))
+			}
+			return m != nil
+		})
+		return ends
+	}
+	before, now := firstPage(), time.Now()
+	s.nodes[0].set("postgresql.local_retention", "1s")
+	s.await("the messages to move", func() bool { return now.Sub(s.status().MovedBefore) < 10*time.Second })
+	if after := firstPage(); !bytes.Equal(before, after) {
+		s.t.Errorf("the first page was %s and is now %s", before, after)
+	}
+}
+
+// checkHungDatabase checks that a server that never answers causes errors, in time.
+func (s *databaseStage) checkHungDatabase() {
+	from, to := s.people[0], s.people[1]
+	s.db.Freeze()
+	hung := time.Now()
+	s.chat.write(from, to)
+	s.await("a rejection", func() bool {
+		return s.count(func(l *letter) bool { return l.sent.After(hung) && len(l.bounced) > 0 }) == 1
+	})
+	if late := s.count(func(l *letter) bool { return l.sent.After(hung) && l.bounced[0].Sub(l.sent) > 5*time.Second }); late > 0 {
+		s.t.Error("blocking mode took more than 5 s to reject a message")
+	}
+	s.db.Kill()
+	answer, err := from.iq("set", `<query xmlns='urn:xmpp:mam:2'/>`)
+	if err != nil || refusal(answer) != "resource-constraint" {
+		s.t.Errorf("MAM without PostgreSQL: %s, %v", answer, err)
+	}
+}

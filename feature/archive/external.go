@@ -1,0 +1,22 @@
+package archive
+
+import (
+	"context"
+
+	"muster/fsm"
+)
+
+// External is the archive that old messages move to.
+type External interface {
+	// ReadArchive runs work with a reader for which the owner's archive continues there, or with r itself if it does not.
+	// If the external archive fails, work's context ends and the result is a retryable fault. r must be consistent.
+	ReadArchive(ctx context.Context, r fsm.Reader, owner string, work func(ctx context.Context, r fsm.Reader) error) error
+	// Continues reports whether an owner's archive may continue there. It does no I/O.
+	Continues(r fsm.Reader, owner string) bool
+}
+
+// UseExternal makes archives continue in x. Call it before Setup.
+func (f *Feature) UseExternal(x External) *Feature {
+	f.external = x
+	return f
+}

@@ -1,0 +1,282 @@
+package state
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/feature/message/state/messagepb"
+	"muster/fsm"
+	"muster/log"
+)
+
+// With an external archive, old messages move off the nodes. Archives then continue there below a boundary, and
+// the purges and renames that it must repeat are journaled.
+
+var (
+	boundary    = fsm.NewTable("message.boundary").Since(5) // one BoundaryRow, from the first MoveEntry on
+	edits       = fsm.NewTable("message.edits").Since(5)    // number → EditRow
+	boundaryKey = []byte("moved")
+)
+
+// Boundary separates the messages that only the external archive has from those on the nodes.
+type Boundary struct {
+	Number uint64    // of the first message on the nodes; 0: none was moved
+	Time   time.Time // of the last moved message
+}
+
+// Moved returns the boundary; false if the cluster has never had an external archive.
+func Moved(r fsm.Reader) (Boundary, bool) {
+	var row messagepb.BoundaryRow
+	ok := fsm.Load(r, boundary, boundaryKey, &row)
+	return Boundary{row.Number, time.Unix(0, row.Time).UTC()}, ok
+}
+
+// MayHaveMessages reports whether an owner may have archived messages, on the nodes or moved.
+func MayHaveMessages(r fsm.Reader, owner string) bool {
+	moved, _ := Moved(r)
+	_, _, local := Ends(r, owner)
+	return local || moved.Number > 0
+}
+
+// MoveEntry removes the exported messages below a number from the archives on the nodes, MaxSweep at a time, and advances
+// the boundary. Offline messages stay queued. It also deletes the edits below editsBefore. More decodes the result.
+func MoveEntry(before, editsBefore uint64) *log.Entry {
+	return log.New(log.MessageMove, &messagepb.Move{Before: before, EditsBefore: editsBefore})
+}
+
+func move(tx *fsm.Tx, e *log.Entry) error {
+	var body messagepb.Move
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	var at messagepb.BoundaryRow
+	fsm.Load(tx, boundary, boundaryKey, &at)
+	old, more := numbersBelow(tx, Messages, at.Number, min(body.Before, compliance.ExportCursor(tx).Next))
+	for _, n := range old {
+		var row messagepb.MessageRow
+		fsm.Load(tx, Messages, numberKey(n), &row)
+		if at.Number, at.Time = n+1, row.Time; row.KeepSent || row.KeepReceived {
+			unarchive(tx, n, &row)
+		}
+	}
+	tx.Save(boundary, boundaryKey, &at)
+	applied, moreEdits := numbersBelow(tx, edits, 0, body.EditsBefore)
+	for _, n := range applied {
+		tx.Delete(edits, numberKey(n))
+	}
+	tx.SetResult(moreResult(more || moreEdits))
+	return nil
+}
+
+// numbersBelow returns up to MaxSweep keys of a table in [from, before).
+func numbersBelow(r fsm.Reader, t *fsm.Table, from, before uint64) (numbers []uint64, more bool) {
+	r.Scan(t, nil, numberKey(from), func(k, _ []byte) bool {
+		n := numberOf(k)
+		if more = n < before && len(numbers) == MaxSweep; n < before && !more {
+			numbers = append(numbers, n)
+		}
+		return n < before && !more
+	})
+	return numbers, more
+}
+
+// unarchive takes a message out of both archives. Its row stays while it is in the offline queue.
+func unarchive(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
+	if row.KeepSent {
+		unfile(tx, row.From, row.To, n)
+	}
+	if row.KeepReceived {
+		unfile(tx, row.To, row.From, n)
+	}
+	in := inboxOf(tx, row.To)
+	if !slices.Contains(in.numbers, n) {
+		discard(tx, n, row)
+		return
+	}
+	row.KeepSent, row.KeepReceived = false, false
+	tx.Save(Messages, numberKey(n), row)
+	in.only = append(in.only, n)
+	slices.Sort(in.only)
+	in.save(tx, row.To)
+}
+
+// Edit is a completed purge or rename of an archive.
+type Edit struct {
+	Number    uint64 // of its entry
+	Time      time.Time
+	Owner     string
+	Before    uint64 // of a purge: the first message that stays
+	RenamedTo string // "": it is a purge
+}
+
+func journal(tx *fsm.Tx, row *messagepb.EditRow) {
+	if _, on := tx.Get(boundary, boundaryKey); on {
+		row.Time = tx.Time().UnixNano()
+		tx.Save(edits, numberKey(tx.Number()), row)
+	}
+}
+
+// EachEdit calls fn for the edits from a number on, in order, until fn returns false.
+func EachEdit(r fsm.Reader, from uint64, fn func(Edit) bool) {
+	r.Scan(edits, nil, numberKey(from), func(k, v []byte) bool {
+		var row messagepb.EditRow
+		fsm.Decode(edits, v, &row)
+		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo})
+	})
+}
+
+// Archival is a message with its place in the two archives, as the external archive stores it.
+type Archival struct {
+	Message
+	SenderID, RecipientID string // in the archives of From and To; "": not in that archive
+}
+
+// Restore returns the message, for which Message.ID gives these IDs.
+func (a *Archival) Restore() Message {
+	random := func(id string) uint64 {
+		b, err := base64.RawURLEncoding.DecodeString(id)
+		if err != nil || len(b) != 16 {
+			return 0
+		}
+		return binary.BigEndian.Uint64(b[8:])
+	}
+	m := a.Message
+	m.senderID, m.recipientID = random(a.SenderID), random(cmp.Or(a.RecipientID, a.SenderID))
+	return m
+}
+
+// EachArchival calls fn for the archived messages from a number on, in order, until fn returns false.
+func EachArchival(r fsm.Reader, from uint64, fn func(*Archival) bool) {
+	r.Scan(Messages, nil, numberKey(from), func(k, v []byte) bool {
+		var row messagepb.MessageRow
+		fsm.Decode(Messages, v, &row)
+		a := &Archival{Message: message(numberOf(k), &row)}
+		if row.KeepSent {
+			a.SenderID = a.ID(a.From)
+		}
+		if row.KeepReceived {
+			a.RecipientID = a.ID(a.To)
+		}
+		return !row.KeepSent && !row.KeepReceived || fn(a)
+	})
+}
+
+// Selection is a part of one owner's moved messages.
+type Selection struct {
+	With        string // bare JID; "": any
+	Lo, Hi      uint64 // numbers in [Lo, Hi)
+	Reverse     bool
+	Retractions bool // other messages may be left out
+}
+
+// Older reads one owner's moved messages. After a failure it returns nothing, and whoever provided it reports the failure.
+type Older interface {
+	// Walk calls fn for the selected messages until it returns false. fn may call Older's methods.
+	Walk(s Selection, fn func(*Message) bool)
+	// Count counts the selected messages, up to most.
+	Count(s Selection, most int) int
+	// FirstSince returns the number of the first moved message of any owner at or after a time; false if there is none.
+	FirstSince(t time.Time) (uint64, bool)
+}
+
+type extended struct {
+	fsm.Reader
+	moved Boundary
+	older Older
+}
+
+// Extend returns a reader with which Read, Ends, Each, ByID and ByNumber continue in older, for its owner only.
+// r must be consistent.
+func Extend(r fsm.Reader, older Older) fsm.Reader {
+	moved, _ := Moved(r)
+	return &extended{r, moved, older}
+}
+
+// IsExtended reports whether r comes from Extend.
+func IsExtended(r fsm.Reader) bool {
+	_, ok := r.(*extended)
+	return ok
+}
+
+// movedPart returns the part of a span that is below the boundary; false if there is none.
+func (s *source) movedPart(part span, back bool) (Older, Selection, bool) {
+	x, ok := s.r.(*extended)
+	if !ok || part.lo >= min(part.hi, x.moved.Number) {
+		return nil, Selection{}, false
+	}
+	return x.older, Selection{s.q.With, part.lo, min(part.hi, x.moved.Number), back, s.retractions}, true
+}
+
+// walkNumbered calls fn for the messages of a span that have a number, on both sides of the boundary.
+func (s *source) walkNumbered(part span, back bool, fn func(m *Message) bool) {
+	older, moved, crosses := s.movedPart(part, back)
+	going := true
+	walkMoved := func() {
+		if crosses && going {
+			s.external = true
+			older.Walk(moved, func(m *Message) bool { going = fn(m); return going })
+		}
+	}
+	if !back {
+		walkMoved()
+	}
+	if going {
+		s.scan(part, back, func(n uint64) bool {
+			m, ok := ByNumber(s.r, n)
+			going = !ok || fn(&m)
+			return going
+		})
+	}
+	if back {
+		walkMoved()
+	}
+}
+
+// countMoved counts the moved messages of a span. A page of recent messages comes without a count instead,
+// so that it does not depend on the external archive.
+func (s *source) countMoved(part span, most int) (n int, ok bool) {
+	older, moved, crosses := s.movedPart(part, false)
+	switch {
+	case !crosses:
+		return 0, true
+	case !s.external && s.q.Max > 0:
+		return 0, false
+	}
+	return older.Count(moved, most), true
+}
+
+// movedByNumber looks a message up if it is below the boundary of an extended reader.
+func movedByNumber(r fsm.Reader, n uint64) (m Message, found, moved bool) {
+	x, ok := r.(*extended)
+	if !ok || n >= x.moved.Number {
+		return m, false, false
+	}
+	x.older.Walk(Selection{Lo: n, Hi: n + 1}, func(one *Message) bool { m, found = *one, true; return false })
+	return m, found, true
+}
+
+// movedSince returns a lower bound for FirstSince, and whether that is the answer.
+func movedSince(r fsm.Reader, t time.Time) (n uint64, final bool) {
+	moved, _ := Moved(r)
+	x, ok := r.(*extended)
+	switch {
+	case t.After(moved.Time):
+		return moved.Number, false
+	case !ok:
+		return 0, false
+	}
+	if n, ok := x.older.FirstSince(t); ok {
+		return n, true
+	}
+	return moved.Number, true
+}
+
+// EachRetraction is Each for a caller that needs only retractions (XEP-0424). fn may get other messages too.
+func EachRetraction(r fsm.Reader, owner string, lo, hi uint64, reverse bool, fn func(m *Message) bool) {
+	s := source{r: r, q: &Query{Owner: owner}, retractions: true}
+	s.walk(span{lo: lo, hi: hi}, reverse, fn)
+}

@@ -1,0 +1,58 @@
+package postgres
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+)
+
+// Conditions on a row's owners in MAM. Each half has an index.
+const (
+	fromIsOwner = `(archive_from = $1 OR archive_from IS NULL AND sender = $1)`
+	toIsOwner   = `(archive_to = $1 OR archive_to IS NULL AND recipient = $1)`
+)
+
+// applyEdits repeats purges and renames. They change MAM only: compliance records are immutable.
+func applyEdits(ctx context.Context, tx pgx.Tx, control fsm.Reader, edits []message.Edit) error {
+	if len(edits) == 0 {
+		return nil
+	}
+	var batch pgx.Batch
+	held := heldJIDs(control)
+	for _, e := range edits {
+		if e.RenamedTo != "" { // a room's archive keeps the author's JID of the time
+			batch.Queue(`UPDATE muster.messages SET archive_from = nullif($2, sender) WHERE `+fromIsOwner+`
+				AND (in_sender_archive OR in_recipient_archive AND room IS NULL)`, e.Owner, e.RenamedTo)
+			batch.Queue(`UPDATE muster.messages SET archive_to = nullif($2, recipient) WHERE `+toIsOwner+`
+				AND (in_sender_archive OR in_recipient_archive)`, e.Owner, e.RenamedTo)
+			continue
+		}
+		before := min(e.Before, e.Number)
+		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false WHERE `+fromIsOwner+` AND in_sender_archive AND number < $2`, e.Owner, before)
+		batch.Queue(`UPDATE muster.messages SET in_recipient_archive = false WHERE `+toIsOwner+` AND in_recipient_archive AND number < $2`, e.Owner, before)
+		queueUnreferenced(&batch, `(`+fromIsOwner+` OR `+toIsOwner+`)`, held, e.Owner)
+	}
+	return tx.SendBatch(ctx, &batch).Close()
+}
+
+func heldJIDs(control fsm.Reader) []string {
+	return slices.Collect(maps.Keys(compliance.Held(control)))
+}
+
+// queueUnreferenced deletes the rows that meet a condition and are neither records nor in an archive. Under a legal hold they
+// become records instead.
+func queueUnreferenced(batch *pgx.Batch, condition string, held []string, args ...any) {
+	condition += ` AND NOT (recorded OR in_sender_archive OR in_recipient_archive)`
+	if len(held) > 0 {
+		a := arguments(slices.Clone(args))
+		batch.Queue(`UPDATE muster.messages SET recorded = true, preserved = true WHERE `+condition+
+			` AND ARRAY[sender, recipient, room, archive_from, archive_to] && (`+a.add(held)+`::text[] COLLATE "C")`, a...)
+	}
+	batch.Queue(`DELETE FROM muster.messages WHERE `+condition, args...)
+}

@@ -1,0 +1,261 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/fsm/restore"
+	"muster/log"
+)
+
+const (
+	target = "postgresql" // of the replicated cursor
+
+	exportEvery  = 500 * time.Millisecond // messages gather this long into one transaction
+	checkEvery   = 5 * time.Second        // an idle exporter still notices a database that was restored
+	writeTimeout = 15 * time.Minute       // a rename or purge can update millions of rows; TCP keepalive finds a dead server earlier
+	proposeLimit = 10 * time.Second
+)
+
+// exporter copies the message log to PostgreSQL and maintains the database. One node runs it. During a partition two may:
+// they take turns at the lock on muster.export, and each continues where the row says.
+type exporter struct {
+	*Feature
+	inserter inserter
+
+	drained    uint64    // index of the message log up to which nothing is left to export
+	checked    time.Time // of the last transaction
+	maintained time.Time // when maintenance last had nothing left to do
+	roomsIndex uint64    // of the control log when the rooms were last copied
+}
+
+func (f *Feature) newExporter() *exporter {
+	return &exporter{Feature: f, inserter: inserter{rejected: func(r *row, reason error) {
+		f.counts.rawOnly.Add(1)
+		f.logger.Warn("postgresql_text_rejected", "number", r.Number, "error", describe(reason))
+	}}}
+}
+
+// export is the job.
+func (f *Feature) export(ctx context.Context) {
+	e := f.newExporter()
+	f.job.begin()
+	defer f.job.end()
+	for {
+		more, err := e.round(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if f.job.note(err) && err != nil {
+			f.logger.Warn("postgresql_export_failed", "error", err)
+		}
+		if more && err == nil {
+			continue
+		}
+		select {
+		case <-time.After(exportEvery):
+		case <-ctx.Done():
+		}
+		if err != nil && f.client.system.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+// round does a bounded part of each task. more says that the next round should follow at once.
+func (e *exporter) round(ctx context.Context) (more bool, err error) {
+	if err := e.announce(ctx); err != nil || !e.configured() {
+		*e = *e.newExporter()
+		return false, err
+	}
+	if restore.Pending(e.control) {
+		return false, errUnconfirmed
+	}
+	if index := e.messages.Index(); index != e.drained || time.Since(e.checked) >= checkEvery {
+		if more, err = e.exportBatch(ctx); err != nil {
+			e.checked = time.Time{}
+			return false, err
+		}
+		if e.checked = time.Now(); !more {
+			e.drained = index
+		}
+	}
+	moreToMove, err := e.offload(ctx)
+	if err != nil || more || time.Since(e.maintained) < checkEvery {
+		return more || moreToMove, err
+	}
+	if more, err = e.maintain(ctx); !more {
+		e.maintained = time.Now()
+	}
+	return more || moreToMove, err
+}
+
+var errUnconfirmed = unusable(textUnconfirmed.Text())
+
+// announce tells retention whether there is an exporter to wait for, even before the database has been reached.
+func (e *exporter) announce(ctx context.Context) error {
+	switch current := compliance.ExportCursor(e.messages).Target; {
+	case e.configured() && current != target:
+		return e.propose(ctx, compliance.CursorEntry(target, 0), message.MoveEntry(0, 0))
+	case !e.configured() && current == target:
+		return e.propose(ctx, compliance.CursorEntry("", 0))
+	}
+	return nil
+}
+
+func (e *exporter) propose(ctx context.Context, entries ...*log.Entry) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeLimit)
+	defer cancel()
+	results, err := e.log.Propose(ctx, entries...)
+	for _, r := range results {
+		err = errors.Join(err, r.Err)
+	}
+	return err
+}
+
+// write runs work in a transaction that holds the lock on this cluster's muster.export, and saves the progress.
+// It sets up a database that is empty, and takes over that of the cluster's predecessor.
+func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	self := identityOf(e.control)
+	return e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
+		attempt := func() error {
+			return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+				p, err := readProgress(ctx, tx, true)
+				if err != nil {
+					return err
+				}
+				if err := p.checkWriter(self); err != nil {
+					return err
+				}
+				if p.version < len(migrations) {
+					return errUninitialized
+				}
+				if err := e.reconcile(ctx, tx, p, self); err != nil {
+					return err
+				}
+				if err := work(ctx, tx, p); err != nil {
+					return err
+				}
+				return p.save(ctx, tx)
+			})
+		}
+		if err := attempt(); !errors.Is(err, errUninitialized) {
+			return err
+		}
+		if err := initialize(ctx, conn, self); err != nil {
+			return err
+		}
+		e.roomsIndex = 0
+		return attempt()
+	})
+}
+
+func initialize(ctx context.Context, conn *pgx.Conn, self identity) error {
+	err := migrate(ctx, conn, func(tx pgx.Tx) error {
+		p, err := readProgress(ctx, tx, false)
+		if err != nil {
+			return err
+		}
+		return p.checkWriter(self)
+	})
+	if err != nil {
+		return err
+	}
+	return createProgress(ctx, conn, self)
+}
+
+// reconcile corrects the progress if the database was emptied, or the cluster has gone back in time.
+func (e *exporter) reconcile(ctx context.Context, tx pgx.Tx, p *progress, self identity) error {
+	if p.emptied {
+		p.emptied, p.lostBelow, p.policy, e.roomsIndex = false, 0, "", 0
+		if err := tx.QueryRow(ctx, `SELECT least($1, `+afterLastRow+`)`, p.next).Scan(&p.next); err != nil {
+			return err
+		}
+	}
+	cursor := compliance.ExportCursor(e.messages)
+	if p.owner.id == self.id && !reusesNumbers(e.messages, max(cursor.Next, removedBelow(e.messages)), p) {
+		return nil
+	}
+	p.owner, e.roomsIndex = self, 0
+	return e.fork(ctx, tx, p, max(cursor.Next, removedBelow(e.messages)))
+}
+
+// exportBatch exports the next batch and moves the replicated cursor.
+func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
+	var (
+		b      batch
+		cursor compliance.Cursor
+		lost   bool
+	)
+	err = e.write(ctx, func(ctx context.Context, tx pgx.Tx, p *progress) error {
+		view, release, err := fsm.Consistent(e.messages)
+		if err != nil {
+			return err
+		}
+		cursor, b = compliance.ExportCursor(view), batch{next: p.next}
+		if lost = p.checkComplete(removedBelow(view)) != nil; !lost && p.next >= cursor.Next {
+			b = readBatch(view, p.next, p.nextEdit)
+		}
+		if p.next > message.Last(view)+1 { // this node is behind the one that exported last
+			b = batch{next: cursor.Next}
+			return release()
+		}
+		if err := release(); err != nil {
+			return err
+		}
+		return e.store(ctx, tx, p, &b)
+	})
+	if err != nil {
+		return false, err
+	}
+	e.counts.exported.Add(uint64(len(b.rows)))
+	switch {
+	case b.next < cursor.Next:
+		e.logger.Warn("postgresql_behind_cursor", "database", b.next, "cursor", cursor.Next)
+		b.more, err = true, e.propose(ctx, compliance.CursorEntry("", 0), compliance.CursorEntry(target, b.next))
+	case b.next > cursor.Next:
+		err = e.propose(ctx, compliance.CursorEntry(target, b.next))
+	}
+	if lost {
+		return false, errLoss
+	}
+	return b.more, err
+}
+
+func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) error {
+	if err := applyEdits(ctx, tx, e.control, b.edits); err != nil {
+		return err
+	}
+	if len(b.edits) > 0 {
+		p.nextEdit = b.edits[len(b.edits)-1].Number + 1
+	}
+	if p.next = b.next; len(b.rows) == 0 {
+		return nil
+	}
+	var keys []string
+	for i := range b.rows {
+		if r := &b.rows[i]; r.Key != "" {
+			keys = append(keys, r.Key)
+		}
+		if at := b.rows[i].Time; at.After(p.latest) {
+			p.latest = at
+		}
+	}
+	if b.rows[0].Number < p.twinsBelow {
+		if err := deleteTwins(ctx, tx, b.rows); err != nil {
+			return err
+		}
+	}
+	if err := e.inserter.insert(ctx, tx, b.rows); err != nil {
+		return err
+	}
+	return settle(ctx, tx, keys)
+}

@@ -1,0 +1,148 @@
+package postgres
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/internal/metric"
+	"muster/monitor"
+)
+
+var (
+	alarmFailed = monitor.DeclareAlarm("postgresql-failed", monitor.Warning,
+		"The export to PostgreSQL fails. Messages stay on the nodes and are exported later.",
+		"Diagnose with `muster postgresql test`.")
+	alarmLag = monitor.DeclareAlarm("postgresql-lag", monitor.Warning,
+		"The oldest unexported message is older than `postgresql.max_lag`. Unexported messages do not expire, so the nodes' disks can fill up.",
+		"Follow the progress with `muster postgresql status`. The alarm is expected during a backfill.")
+	alarmLoss = monitor.DeclareAlarm("postgresql-data-missing", monitor.Critical,
+		"PostgreSQL lacks messages that the nodes no longer store, because it was restored, emptied or replaced. The export, searches and queries for old history are stopped.",
+		"Restore a newer backup of the database. If there is none, run `muster postgresql accept-loss`.")
+	alarmBlocking = monitor.DeclareAlarm("postgresql-blocking", monitor.Critical,
+		"Blocking mode rejects messages on this node because PostgreSQL does not commit them.",
+		"Diagnose with `muster postgresql test`. To deliver messages meanwhile, set `postgresql.blocking` to false.")
+)
+
+const (
+	failedAfter  = 30 * time.Second // a restart or failover of PostgreSQL raises no alarm
+	blockedShown = 5 * time.Minute  // after the last rejected message, if none follows
+)
+
+type counts struct{ exported, rawOnly, refused, failedReads atomic.Uint64 }
+
+// health is the outcome of an activity's latest attempts.
+type health struct {
+	mu sync.Mutex
+	outcome
+}
+
+type outcome struct {
+	running     bool // of the job: it is on this node
+	err         error
+	since, last time.Time // of the consecutive failures
+}
+
+func (h *health) begin() { h.reset(true) }
+func (h *health) end()   { h.reset(false) }
+
+func (h *health) reset(running bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.outcome = outcome{running: running}
+}
+
+// note records an attempt, and reports whether its outcome differs from the previous one.
+func (h *health) note(err error) (changed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err == nil {
+		changed, h.err = h.err != nil, nil
+		return changed
+	}
+	if h.last = time.Now(); h.err == nil {
+		h.since = h.last
+	}
+	changed, h.err = h.err == nil || h.err.Error() != err.Error(), err
+	return changed
+}
+
+func (h *health) get() outcome {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.outcome
+}
+
+// firstFrom returns the number and time of the first record or archived message from a number on.
+func firstFrom(messages fsm.Reader, from uint64) (number uint64, at time.Time) {
+	message.EachArchival(messages, from, func(a *message.Archival) bool {
+		number, at = a.Number, a.Time
+		return false
+	})
+	compliance.Each(messages, from, func(r *compliance.Record) bool {
+		if r.Preserved && (number == 0 || r.Number < number) { // its time says nothing about the export
+			return true
+		}
+		if number == 0 || r.Number < number {
+			number, at = r.Number, r.Time
+		}
+		return false
+	})
+	return number, at
+}
+
+// oldestUnexported returns the time of the first message from a cursor on; false if there is none.
+func oldestUnexported(messages fsm.Reader, next uint64) (time.Time, bool) {
+	number, at := firstFrom(messages, next)
+	return at, number != 0
+}
+
+// lag returns the age of the oldest unexported message.
+func (f *Feature) lag() time.Duration {
+	if at, ok := oldestUnexported(f.messages, compliance.ExportCursor(f.messages).Next); ok {
+		return max(0, time.Since(at))
+	}
+	return 0
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	if !f.configured() {
+		return nil
+	}
+	if b := f.blocked.get(); b.err != nil && f.live.Bool(setBlocking) && time.Since(b.last) < blockedShown {
+		all = append(all, monitor.Alarm{Name: alarmBlocking, Severity: monitor.Critical, Since: b.since, Reason: reasonBlocking.Text(describe(b.err))})
+	}
+	job := f.job.get()
+	switch {
+	case !job.running:
+		return all
+	case errors.Is(job.err, errLoss):
+		all = append(all, monitor.Alarm{Name: alarmLoss, Severity: monitor.Critical, Since: job.since, Reason: textLoss.Text()})
+	case job.err != nil && (time.Since(job.since) >= failedAfter || isUnusable(job.err)):
+		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.since, Reason: reasonFailed.Text(job.err.Error())})
+	}
+	if lag, limit := f.lag(), f.live.Duration(setMaxLag); lag > limit {
+		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text(limit.String())})
+	}
+	return all
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	var lag time.Duration
+	if f.configured() {
+		lag = f.lag()
+	}
+	return []metric.Sample{
+		metric.Gauge("muster_postgresql_lag_seconds", "Age of the oldest message that is not exported to PostgreSQL; 0 if there is none.", lag.Seconds()),
+		metric.Counter("muster_postgresql_exported_total", "Messages that this node has exported to PostgreSQL.", float64(f.counts.exported.Load())),
+		metric.Counter("muster_postgresql_text_rejected_total", "Messages whose text PostgreSQL rejected, and which it stores as raw bytes only.", float64(f.counts.rawOnly.Load())),
+		metric.Counter("muster_postgresql_blocked_total", "Messages that blocking mode rejected because PostgreSQL did not commit them.", float64(f.counts.refused.Load())),
+		metric.Counter("muster_postgresql_archive_errors_total", "MAM queries that failed because PostgreSQL could not serve them.", float64(f.counts.failedReads.Load())),
+	}
+}

@@ -1,0 +1,144 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm/cluster"
+	"muster/fsm/restore"
+	"muster/internal/fault"
+	"muster/internal/operation"
+)
+
+const (
+	askStatus  = "postgresql.status"
+	askTimeout = 3 * time.Second
+	inStep     = 10 * time.Second // lag up to which the export counts as up to date
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("postgresql.status", operation.Reader, "Show the progress and lag of the export to PostgreSQL.", f.status),
+		operation.New("postgresql.test", operation.HelpDesk, "Test the connection to each PostgreSQL server and show each step's result and duration.", f.test),
+		operation.Change("postgresql.password", operation.Administrator, "Set the password of the PostgreSQL role.", f.setPassword),
+		operation.Change("postgresql.accept-loss", operation.Administrator, "Resume the export to a database that lacks messages which the nodes no longer store.", f.acceptLoss),
+	}
+}
+
+// Nothing is the input of operations that need none.
+type Nothing struct{}
+
+// Done is the result of a change.
+type Done struct {
+	Text string `json:"text"`
+}
+
+// Status is the state of the export.
+type Status struct {
+	Text        string    `json:"text"`
+	Node        string    `json:"node"` // that exports
+	Server      string    `json:"server"`
+	Blocking    bool      `json:"blocking"`
+	LagSeconds  int64     `json:"lag_seconds"`
+	Percent     int       `json:"percent_exported"`     // of the messages on the nodes, estimated
+	MovedBefore time.Time `json:"moved_until,omitzero"` // older messages are only in PostgreSQL
+	Problem     string    `json:"problem"`
+}
+
+// jobStatus is what only the exporting node knows.
+type jobStatus struct{ Server, Problem string }
+
+func (f *Feature) answerStatus([]byte) []byte {
+	job := f.job.get()
+	if !job.running {
+		return nil
+	}
+	s := jobStatus{Server: f.client.lastServer()}
+	if job.err != nil {
+		s.Problem = job.err.Error()
+	}
+	body, _ := json.Marshal(s) // strings
+	return body
+}
+
+func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+	if !f.configured() {
+		return &Status{Text: textOff.Text()}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	lag := f.lag()
+	out := &Status{Blocking: f.live.Bool(setBlocking), LagSeconds: int64(lag.Seconds()), Percent: 100}
+	for id, answer := range f.router.AskNodes(ctx, askStatus, nil) { // order: one node answers
+		var job jobStatus
+		if json.Unmarshal(answer, &job) == nil {
+			node, _ := cluster.NodeByID(f.control, id)
+			out.Node, out.Server, out.Problem = node.Name, job.Server, job.Problem
+		}
+	}
+	if moved, _ := message.Moved(f.messages); moved.Number > 0 {
+		out.MovedBefore = moved.Time.Truncate(time.Second)
+	}
+	next, at := firstFrom(f.messages, compliance.ExportCursor(f.messages).Next)
+	if first, _ := firstFrom(f.messages, 0); next != 0 && first <= next && lag > inStep {
+		out.Percent = int(100 * float64(next-first) / float64(message.Last(f.messages)+1-first))
+	}
+	switch {
+	case out.Node == "":
+		out.Text = textNoNode.Text()
+	case out.Problem != "":
+		out.Text = textFailing.Text()
+	case lag > inStep:
+		out.Text = textCatchingUp.Text(out.Percent, at.UTC().Format(time.DateTime))
+	default:
+		out.Text = textUpToDate.Text()
+	}
+	return out, nil
+}
+
+// Secret is a new password.
+type Secret struct {
+	Password string `json:"password" secret:"" required:"" help:"Password of postgresql.user."`
+}
+
+func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
+	if f.vault == nil {
+		return nil, fault.New(fault.Unavailable, "postgresql.password", "", "secrets cannot be stored on this node")
+	}
+	if err := f.router.KeepSecret(ctx, f.vault, secretName, in.Password); err != nil {
+		return nil, err
+	}
+	f.client.system.Resume() // the same password, for a role that was repaired
+	return &Done{textPasswordSet.Text()}, nil
+}
+
+func (f *Feature) acceptLoss(ctx context.Context, _ *Nothing) (*Done, error) {
+	const op = "postgresql.accept-loss"
+	switch {
+	case !f.configured():
+		return nil, fault.New(fault.Conflict, op, "", textOff.Text())
+	case restore.Pending(f.control):
+		return nil, fault.New(fault.Conflict, op, "", textUnconfirmed.Text())
+	}
+	var lost bool
+	err := f.newExporter().write(ctx, func(_ context.Context, _ pgx.Tx, p *progress) error {
+		below := removedBelow(f.messages)
+		if lost = p.checkComplete(below) != nil; lost {
+			p.lostBelow = below
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, unavailable(op, err.Error(), err)
+	case !lost:
+		return &Done{textNoLoss.Text()}, nil
+	}
+	return &Done{textLossAccepted.Text()}, nil
+}

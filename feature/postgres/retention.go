@@ -1,0 +1,179 @@
+package postgres
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"muster/feature/message"
+	messagestate "muster/feature/message/state"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm"
+)
+
+// Bounds of one step of maintenance, during which the export waits.
+const (
+	sweepRows  = 5000
+	secureJIDs = 20
+
+	clockTrust = 7 * 24 * time.Hour // as on the nodes: a clock further ahead of the newest message deletes nothing more
+)
+
+// maintain does one step of each task that follows the export. more says that one has work left.
+func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
+	roomsIndex := e.control.Index()
+	err = e.write(ctx, func(ctx context.Context, tx pgx.Tx, p *progress) (err error) {
+		if more = false; p.checkComplete(compliance.ExportCursor(e.messages).Next) != nil {
+			return nil // the next export deals with that
+		}
+		if more, err = e.secureHolds(ctx, tx, p); err != nil || more {
+			return err
+		}
+		if roomsIndex != e.roomsIndex {
+			if more, err = copyRooms(ctx, tx, e.control); err != nil || more {
+				return err
+			}
+		}
+		more, err = e.expire(ctx, tx, p)
+		return err
+	})
+	if err != nil || more {
+		return more, err
+	}
+	e.roomsIndex = roomsIndex
+	return false, e.expirePending(ctx)
+}
+
+// secureHolds makes records of the moved history of newly held JIDs. The nodes do the same for the history that they have.
+func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress) (more bool, err error) {
+	held := heldJIDs(e.control)
+	released, err := tx.Exec(ctx, `DELETE FROM muster.held WHERE jid NOT IN (SELECT unnest($1::text[]))`, held)
+	if err != nil {
+		return false, err
+	}
+	rows, _ := tx.Query(ctx, `INSERT INTO muster.held (SELECT unnest($1::text[]) EXCEPT SELECT jid FROM muster.held LIMIT $2) RETURNING jid`, held, secureJIDs)
+	added, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return false, err
+	}
+	if released.RowsAffected() > 0 {
+		p.policy = ""
+	}
+	moved, _ := messagestate.Moved(e.messages)
+	var batch pgx.Batch
+	for _, j := range added {
+		batch.Queue(`UPDATE muster.messages SET recorded = true, preserved = true WHERE NOT recorded AND (number < $2 OR superseded)
+			AND (sender = $1 OR recipient = $1 OR archive_from = $1 OR archive_to = $1)`, j, moved.Number)
+	}
+	return len(added) == secureJIDs, tx.SendBatch(ctx, &batch).Close()
+}
+
+// expire applies archive.max_age and the compliance retention periods. For each period it visits a row once, when the row
+// reaches that age. After a change of the policy it starts over, but only once it has caught up, so that it always gets there.
+func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress) (more bool, err error) {
+	now, policy := time.Now(), compliance.LoadPolicy(e.control)
+	if most := p.latest.Add(clockTrust); now.After(most) {
+		now = most
+	}
+	s := sweep{tx: tx, policy: policy, held: slices.Collect(maps.Keys(policy.Held)), now: now}
+	if s.exported, _ = oldestUnexported(e.messages, p.next); s.exported.IsZero() {
+		s.exported = p.latest
+	}
+	if age := e.live.Duration(message.MaxAge); age > 0 {
+		if err := s.step(ctx, "archive", age); err != nil {
+			return false, err
+		}
+	}
+	for _, period := range policy.Periods {
+		if err := s.step(ctx, period.String(), period); err != nil {
+			return false, err
+		}
+	}
+	if s.more {
+		return true, nil
+	}
+	if hash := policyHash(e.control, policy); hash != p.policy {
+		p.policy = hash
+		tag, err := tx.Exec(ctx, `DELETE FROM muster.swept`)
+		return tag.RowsAffected() > 0, err
+	}
+	if !s.visited {
+		return false, nil
+	}
+	return false, dropEmptyPartitions(ctx, tx, now)
+}
+
+// policyHash changes whenever a record may expire earlier than before, except for a released hold.
+func policyHash(control fsm.Reader, policy *compliance.Policy) string {
+	h := sha256.New()
+	fmt.Fprint(h, policy.Periods, compliance.Retention.Get(control, 0))
+	for _, r := range compliance.Rules(control) {
+		fmt.Fprint(h, r, compliance.Members(control, r.Name))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil)[:16])
+}
+
+// sweep is one step of expire.
+type sweep struct {
+	tx       pgx.Tx
+	policy   *compliance.Policy
+	held     []string
+	now      time.Time
+	exported time.Time // older messages are all in the database
+
+	visited, more bool
+}
+
+// step visits the next rows that have reached an age.
+func (s *sweep) step(ctx context.Context, rule string, age time.Duration) error {
+	from := compliance.Position{Time: time.Unix(0, 0)}
+	err := s.tx.QueryRow(ctx, `SELECT sent_at, number FROM muster.swept WHERE rule = $1`, rule).Scan(&from.Time, &from.Number)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return err
+	}
+	until := s.now.Add(-age)
+	if until.After(s.exported) {
+		until = s.exported
+	}
+	var (
+		last    compliance.Position
+		parties [3]string
+		numbers []uint64 // of expired records
+		times   []time.Time
+	)
+	rows, _ := s.tx.Query(ctx, `SELECT sent_at, number, sender, recipient, coalesce(room, '') FROM muster.messages
+		WHERE sent_at BETWEEN $1 AND $3 AND (sent_at, number) > ($1, $2) ORDER BY sent_at, number LIMIT $4`,
+		pgx.QueryExecModeCacheDescribe, from.Time, from.Number, until, sweepRows)
+	tag, err := pgx.ForEachRow(rows, []any{&last.Time, &last.Number, &parties[0], &parties[1], &parties[2]}, func() error {
+		if s.policy.Expired(slices.DeleteFunc(slices.Clone(parties[:]), func(j string) bool { return j == "" }), last.Time, s.now) {
+			numbers, times = append(numbers, last.Number), append(times, last.Time)
+		}
+		return nil
+	})
+	if err != nil || tag.RowsAffected() == 0 {
+		return err
+	}
+	s.visited, s.more = true, s.more || tag.RowsAffected() == sweepRows
+	const visited = `sent_at BETWEEN $1 AND $2`
+	var batch pgx.Batch
+	if rule == "archive" {
+		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false, in_recipient_archive = false
+			WHERE `+visited+` AND (in_sender_archive OR in_recipient_archive)`, from.Time, last.Time)
+	} else {
+		batch.Queue(`UPDATE muster.messages m SET recorded = false FROM unnest($3::bigint[], $4::timestamptz[]) x(number, at)
+			WHERE `+visited+` AND m.sent_at = x.at AND m.number = x.number AND recorded`, from.Time, last.Time, numbers, times)
+	}
+	queueUnreferenced(&batch, visited, s.held, from.Time, last.Time)
+	batch.Queue(`DELETE FROM muster.text_blocks b WHERE starts_at <= $2 AND last_at >= $1
+		AND starts_at >= (SELECT coalesce(max(starts_at), '-infinity') FROM muster.text_blocks WHERE starts_at <= $1)
+		AND NOT EXISTS (SELECT FROM muster.messages WHERE sent_at BETWEEN b.starts_at AND b.last_at OFFSET 0)`, from.Time, last.Time)
+	batch.Queue(`INSERT INTO muster.swept VALUES ($1, $2, $3) ON CONFLICT (rule) DO UPDATE SET sent_at = $2, number = $3`, rule, last.Time, last.Number)
+	return s.tx.SendBatch(ctx, &batch).Close()
+}

@@ -1,0 +1,278 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+)
+
+// Bounds of a page of a search.
+const (
+	searchTimeout = 30 * time.Second
+	searchBudget  = 2 * time.Second // after which a text search returns what it has
+	firstBlocks   = 2               // that the first statement reads; enough for a common word
+	maxBlocks     = 512             // that one statement reads
+	scannedBlocks = 20_000          // whose filters one statement tests
+)
+
+// The ends of the time axis.
+var (
+	beginning = time.Unix(0, 0)
+	end       = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+)
+
+// arguments collects the parameters of a statement.
+type arguments []any
+
+// add returns the placeholder for a value.
+func (a *arguments) add(value any) string {
+	*a = append(*a, value)
+	return "$" + strconv.Itoa(len(*a))
+}
+
+func direction(reverse bool) string {
+	if reverse {
+		return " DESC"
+	}
+	return ""
+}
+
+// inOrder returns the clause that sorts rows by position, up to a limit.
+func inOrder(reverse bool, limit int) string {
+	return fmt.Sprintf(" ORDER BY sent_at%[1]s, number%[1]s LIMIT %d", direction(reverse), limit)
+}
+
+// Store returns the store in which compliance searches continue; nil without an external database.
+func (f *Feature) Store() compliance.Store {
+	if !f.configured() {
+		return nil
+	}
+	return f
+}
+
+// Search implements compliance.Store.
+func (f *Feature) Search(ctx context.Context, q compliance.Query) (page compliance.Page, err error) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	exported := compliance.ExportCursor(f.messages).Next
+	err = f.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		if _, err := f.checkReadable(ctx, conn, max(exported, removedBelow(f.messages))); err != nil {
+			return err
+		}
+		page, err = search(ctx, conn, q)
+		return err
+	})
+	if err != nil {
+		return page, unavailable("compliance.search", textSearchFailed.Text(err.Error()), err)
+	}
+	return page, nil
+}
+
+// window is a stretch of time, including both ends.
+type window struct{ first, last time.Time }
+
+// windowOf returns the times at which the query can still find records.
+func windowOf(q *compliance.Query) window {
+	w := window{beginning, end}
+	if q.Start.After(w.first) {
+		w.first = q.Start
+	}
+	if !q.End.IsZero() && q.End.Before(w.last) {
+		w.last = q.End
+	}
+	switch at := q.After.Time; {
+	case q.After.IsZero():
+	case q.Reverse && at.Before(w.last):
+		w.last = at
+	case !q.Reverse && at.After(w.first):
+		w.first = at
+	}
+	return w
+}
+
+func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compliance.Page, err error) {
+	q.Max = max(q.Max, 1)
+	if len(q.Words) == 0 {
+		_, err := searchWindows(ctx, conn, &q, []window{windowOf(&q)}, &page)
+		return page, err
+	}
+	for began, blocks := time.Now(), firstBlocks; ; blocks = min(4*blocks, maxBlocks) {
+		windows, reached, err := candidates(ctx, conn, &q, blocks)
+		if err != nil {
+			return page, err
+		}
+		if full, err := searchWindows(ctx, conn, &q, windows, &page); err != nil || full || reached.IsZero() {
+			return page, err
+		}
+		if q.After = reached; time.Since(began) > searchBudget {
+			page.Next = reached
+			return page, nil
+		}
+	}
+}
+
+// candidates returns the next blocks that may contain the query's words, and the position behind the last block that it
+// tested. That is zero if no block is left.
+func candidates(ctx context.Context, conn *pgx.Conn, q *compliance.Query, limit int) (windows []window, reached compliance.Position, err error) {
+	all := windowOf(q)
+	switch { // behind a whole block
+	case q.After.IsZero():
+	case q.Reverse && q.After.Number == 0 && all.last.Equal(q.After.Time):
+		all.last = all.last.Add(-time.Microsecond)
+	case !q.Reverse && q.After.Number == math.MaxInt64 && all.first.Equal(q.After.Time):
+		all.first = all.first.Add(time.Microsecond)
+	}
+	rows, _ := conn.Query(ctx, fmt.Sprintf(`SELECT starts_at, last_at, hit, n FROM (
+			SELECT *, row_number() OVER () AS n FROM (
+				SELECT starts_at, last_at, %s AS hit FROM muster.text_blocks WHERE starts_at <= $2 AND last_at >= $1
+				AND starts_at >= (SELECT coalesce(max(starts_at), '-infinity') FROM muster.text_blocks WHERE starts_at <= $1)
+				ORDER BY starts_at%s LIMIT $3) tested) numbered
+		WHERE hit OR n = $3 LIMIT $4`, filterCondition(q.Words), direction(q.Reverse)), all.first, all.last, scannedBlocks, limit)
+	var (
+		w   window
+		hit bool
+		n   int
+	)
+	_, err = pgx.ForEachRow(rows, []any{&w.first, &w.last, &hit, &n}, func() error {
+		if hit {
+			windows = append(windows, w)
+		}
+		return nil
+	})
+	switch {
+	case len(windows) < limit && n < scannedBlocks:
+	case q.Reverse:
+		reached = compliance.Position{Time: w.first}
+	default:
+		reached = compliance.Position{Time: w.last, Number: math.MaxInt64}
+	}
+	return windows, reached, err
+}
+
+const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_jid, room, real_from, real_to, sender_id, recipient_id, stanza, files`
+
+// searchWindows adds the records within windows to a page, and reports whether that is full.
+func searchWindows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
+	if len(windows) == 0 {
+		return false, nil
+	}
+	var args arguments
+	order := inOrder(q.Reverse, q.Max+1-len(page.Records))
+	condition, source := searchCondition(q, &args), ""
+	if len(q.Words) > 0 {
+		firsts, lasts := make([]time.Time, len(windows)), make([]time.Time, len(windows))
+		for i, w := range windows {
+			firsts[i], lasts[i] = w.first, w.last
+		}
+		source = fmt.Sprintf("unnest(%s::timestamptz[], %s::timestamptz[]) w(first, last), LATERAL ", args.add(firsts), args.add(lasts))
+		condition += " AND sent_at BETWEEN w.first AND w.last"
+	}
+	var branches []string
+	for _, by := range indexesFor(q, &args) {
+		branches = append(branches, "(SELECT "+recordColumns+" FROM muster.messages WHERE "+by+" AND "+condition+order+")")
+	}
+	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
+		coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files
+		FROM `+source+"("+strings.Join(branches, " UNION ALL ")+") m"+order, args...)
+	defer rows.Close()
+	size := 0
+	for i := range page.Records {
+		size += len(page.Records[i].XML)
+	}
+	for rows.Next() {
+		if n := len(page.Records); n >= q.Max || size > compliance.MaxPageBytes {
+			page.Next = page.Records[n-1].Position()
+			return true, nil
+		}
+		var (
+			r     compliance.Record
+			links *files
+		)
+		err := rows.Scan(&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links)
+		if err != nil {
+			return false, err
+		}
+		if r.Time = r.Time.UTC(); links != nil {
+			links.restore(&r)
+		}
+		page.Records, size = append(page.Records, r), size+len(r.XML)
+	}
+	return false, rows.Err()
+}
+
+// indexesFor returns conditions that each select from one index in order. Together they cover the result.
+func indexesFor(q *compliance.Query, args *arguments) (all []string) {
+	var subjects []string
+	for _, p := range q.Participant {
+		subjects = append(subjects, p.JID)
+	}
+	switch {
+	case len(subjects) > 0:
+	case q.With != "":
+		subjects = []string{q.With}
+	case q.Room != "":
+		subjects = []string{q.Room}
+	default:
+		return []string{"true"}
+	}
+	for _, s := range subjects {
+		j := args.add(storable(s))
+		all = append(all, "sender = "+j, "recipient = "+j, "room = "+j+" AND room <> sender AND room <> recipient")
+	}
+	return all
+}
+
+// searchCondition is compliance.Query.Matches in SQL.
+func searchCondition(q *compliance.Query, args *arguments) string {
+	w := windowOf(q)
+	parts := []string{"recorded", "sent_at BETWEEN " + args.add(ceilMicro(w.first)) + " AND " + args.add(w.last)}
+	isParty := func(j string) string { return args.add(storable(j)) + "::text IN (sender, recipient, room)" }
+	if len(q.Participant) > 0 {
+		var alternatives []string
+		for _, p := range q.Participant {
+			if took := isParty(p.JID); p.Until.IsZero() {
+				alternatives = append(alternatives, took)
+			} else {
+				alternatives = append(alternatives, took+" AND sent_at < "+args.add(ceilMicro(p.Until)))
+			}
+		}
+		parts = append(parts, "("+strings.Join(alternatives, " OR ")+") IS TRUE")
+	}
+	if q.With != "" {
+		parts = append(parts, isParty(q.With))
+	}
+	if q.Room != "" {
+		parts = append(parts, "room = "+args.add(storable(q.Room)))
+	}
+	if !q.End.IsZero() {
+		parts = append(parts, "sent_at < "+args.add(ceilMicro(q.End)))
+	}
+	if len(q.Types) > 0 {
+		types := make([]string, len(q.Types))
+		for i, t := range q.Types {
+			types[i] = string(t)
+		}
+		parts = append(parts, "type = ANY("+args.add(types)+")")
+	}
+	if !q.After.IsZero() {
+		behind := ">"
+		if q.Reverse {
+			behind = "<"
+		}
+		parts = append(parts, fmt.Sprintf("(sent_at, number) %s (%s, %s)", behind, args.add(q.After.Time), args.add(min(q.After.Number, math.MaxInt64))))
+	}
+	for _, word := range q.Words {
+		parts = append(parts, "position("+args.add([]byte(word))+"::bytea IN coalesce(folded, convert_to(lower(body), 'UTF8'))) > 0")
+	}
+	return strings.Join(parts, " AND ")
+}
+
+// ceilMicro rounds up to PostgreSQL's precision.
+func ceilMicro(t time.Time) time.Time { return t.Add(time.Microsecond - 1).Truncate(time.Microsecond) }
