@@ -13,7 +13,7 @@ fail() {
 	exit 1
 }
 
-# shellcheck source=packages.sh
+# shellcheck source=/dev/null
 . "$(dirname "$0")/packages.sh"
 packages postgresql openssl
 [ "${1:-}" != --install ] || exit 0
