@@ -83,6 +83,7 @@ type Table struct {
 	confirmed confirmed
 	handovers handovers
 	watched   watched
+	lastKey   atomic.Pointer[resourceKey]
 }
 
 // NewTable returns an empty table for the node with ID self. ctx ends when the router stops.

@@ -27,6 +27,16 @@ type Presence interface {
 // resourceKey is an interned full JID: the sessions that see a resource share one copy.
 type resourceKey = unique.Handle[jid.JID]
 
+// keyOf interns a JID. A fan-out asks for the same one once per watcher, so the last result is cached.
+func (t *Table) keyOf(resource jid.JID) resourceKey {
+	if last := t.lastKey.Load(); last != nil && last.Value() == resource {
+		return *last
+	}
+	key := unique.Make(resource)
+	t.lastKey.Store(&key)
+	return key
+}
+
 // view is the resources that a client sees as available. It is guarded by the session's out.
 type view struct {
 	seen    map[resourceKey]seen
@@ -40,7 +50,7 @@ type seen struct {
 
 // show passes a contact's presence to the client unless it repeats what the client knows.
 func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
-	p, key := it.Packet, unique.Make(it.Packet.From)
+	p, key := it.Packet, s.t.keyOf(it.Packet.From)
 	s.out.Lock()
 	defer s.out.Unlock()
 	old, known := s.view.seen[key]
