@@ -194,7 +194,7 @@ func (f *Feature) write(u jid.JID, c change) error {
 	row, ok := store.Row(u, resource)
 	have, _ := f.readInput(row)
 	switch {
-	case !f.has(u):
+	case !f.has(u) && !(ok && c.Remove): // what was published before presence was disabled can still be withdrawn
 		return fault.New(fault.Forbidden, "presence.publish", u.String(), u.String()+" has no presence here")
 	case ok && have.Tag == c.Input.Tag && c.Input.Tag != "": // asked twice
 		return nil

@@ -2,6 +2,7 @@ package composed
 
 import (
 	"muster/feature/blocking/reach"
+	blocking "muster/feature/blocking/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -15,6 +16,12 @@ func (f *Feature) Shows(u, watcher jid.JID) bool { return reach.MaySee(f.router,
 
 // Authorized reports whether a watcher may hold a subscription to a user: see reach.Authorized.
 func (f *Feature) Authorized(u, watcher jid.JID) bool { return reach.Authorized(f.router, u, watcher) }
+
+// Ignores reports whether a watcher's own blocklist or default privacy list keeps out a user's presence, or a wall does.
+func (f *Feature) Ignores(watcher, u jid.JID) bool {
+	rules := reach.Load(f.router.State(), watcher)
+	return rules.Check(f.router, 0, u, blocking.PresenceIn) != reach.None
+}
 
 // Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.
 // A zero watcher is a stranger.

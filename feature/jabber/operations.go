@@ -118,12 +118,25 @@ func describe(p *state.Profile) *Profile {
 	return out
 }
 
+// profileName returns the stored spelling of a profile's name, which commands accept in any letter case.
+func (f *Feature) profileName(given string) string {
+	r, name := f.router.State(), fsm.Text(strings.TrimSpace(given))
+	if state.GetProfile(r, name) == nil {
+		for _, p := range state.Profiles(r) {
+			if strings.EqualFold(p.Name, name) {
+				return p.Name
+			}
+		}
+	}
+	return name
+}
+
 func (f *Feature) createProfile(ctx context.Context, in *ProfileFields) (*Profile, error) {
-	return f.writeProfile(ctx, &state.Profile{Name: fsm.Text(strings.TrimSpace(in.Profile))}, in, true)
+	return f.writeProfile(ctx, &state.Profile{Name: f.profileName(in.Profile)}, in, true)
 }
 
 func (f *Feature) setProfile(ctx context.Context, in *ProfileFields) (*Profile, error) {
-	p := state.GetProfile(f.router.State(), in.Profile)
+	p := state.GetProfile(f.router.State(), f.profileName(in.Profile))
 	if p == nil {
 		return nil, state.NoProfile(in.Profile)
 	}
@@ -138,7 +151,7 @@ func (f *Feature) writeProfile(ctx context.Context, p *state.Profile, in *Profil
 }
 
 func (f *Feature) showProfile(_ context.Context, in *ProfileName) (*Profile, error) {
-	p := state.GetProfile(f.router.State(), in.Profile)
+	p := state.GetProfile(f.router.State(), f.profileName(in.Profile))
 	if p == nil {
 		return nil, state.NoProfile(in.Profile)
 	}
@@ -146,7 +159,7 @@ func (f *Feature) showProfile(_ context.Context, in *ProfileName) (*Profile, err
 }
 
 func (f *Feature) deleteProfile(ctx context.Context, in *ProfileName) (*ProfileName, error) {
-	if in.Profile == setDefaultProfile.Get(f.router.State(), 0) {
+	if in.Profile = f.profileName(in.Profile); in.Profile == setDefaultProfile.Get(f.router.State(), 0) {
 		return nil, fault.New(fault.Conflict, "profile.delete", in.Profile, in.Profile+" is the default service profile; change jabber.default_profile first")
 	}
 	return in, f.router.Propose(ctx, state.DeleteProfileEntry(in.Profile))
@@ -186,7 +199,7 @@ type Users struct {
 }
 
 func (f *Feature) assign(ctx context.Context, in *Assignment) (*Assignment, error) {
-	if in.Profile == "" {
+	if in.Profile = f.profileName(in.Profile); in.Profile == "" {
 		return nil, state.NoProfile(in.Profile)
 	}
 	return in, f.writeAssignments(ctx, in.Profile, in.Users)

@@ -201,7 +201,9 @@ func (c *callbacks) call(ctx context.Context, endpoint string, subscription uint
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(pem)) // without any, verification fails
 	}
 	res, err := transport.RoundTrip(req)
-	if err != nil {
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		return fmt.Errorf("no response within %d seconds", seconds(callbackTimeout))
+	} else if err != nil {
 		return err
 	}
 	res.Body.Close()

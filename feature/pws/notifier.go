@@ -32,6 +32,7 @@ type notifier struct {
 	byContact     map[jid.JID]map[*watch]bool
 	dirtyKeys     map[string]bool // true: it was deleted, so a row with that key is a new subscription
 	dirtyContacts map[jid.JID]bool
+	dirtyUsers    map[jid.JID]bool // whose own blocklist or privacy lists changed
 	dirtyAll      bool
 	running       bool
 }
@@ -47,7 +48,7 @@ type watch struct {
 
 func newNotifier(f *Feature) *notifier {
 	return &notifier{f: f, wake: make(chan struct{}, 1), users: map[string]jid.JID{}, watches: map[string]*watch{},
-		byContact: map[jid.JID]map[*watch]bool{}, dirtyKeys: map[string]bool{}, dirtyContacts: map[jid.JID]bool{}}
+		byContact: map[jid.JID]map[*watch]bool{}, dirtyKeys: map[string]bool{}, dirtyContacts: map[jid.JID]bool{}, dirtyUsers: map[jid.JID]bool{}}
 }
 
 // note records work for run. It never waits for more than the lock.
@@ -76,6 +77,12 @@ func (n *notifier) contactChanged(contact jid.JID) {
 		}
 		return n.dirtyContacts[contact]
 	})
+}
+
+func (n *notifier) rulesChanged(c fsm.Change) {
+	if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+		n.note(func() bool { n.dirtyUsers[u] = true; return true })
+	}
 }
 
 func (n *notifier) subscriptionChanged(key string, deleted bool) {
@@ -122,8 +129,8 @@ func (n *notifier) checkHomes(serves func(jid.JID) bool) {
 
 func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 	n.mu.Lock()
-	keys, contacts, all := n.dirtyKeys, n.dirtyContacts, n.dirtyAll
-	n.dirtyKeys, n.dirtyContacts, n.dirtyAll = map[string]bool{}, map[jid.JID]bool{}, false
+	keys, contacts, users, all := n.dirtyKeys, n.dirtyContacts, n.dirtyUsers, n.dirtyAll
+	n.dirtyKeys, n.dirtyContacts, n.dirtyUsers, n.dirtyAll = map[string]bool{}, map[jid.JID]bool{}, map[jid.JID]bool{}, false
 	for key, deleted := range keys {
 		if deleted {
 			n.setContacts(key, jid.JID{}, nil)
@@ -136,6 +143,13 @@ func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 		}
 		for _, key := range fsm.Keys(n.f.router.State(), state.SubscriptionTable, nil) {
 			keys[string(key)] = true
+		}
+	}
+	if len(users) > 0 {
+		for key, w := range n.watches {
+			if users[w.user] {
+				keys[key] = true
+			}
 		}
 	}
 	for key := range keys {

@@ -28,10 +28,10 @@ var stateOf = map[string]composed.State{
 	pwsapi.Away: composed.Away, pwsapi.Busy: composed.Away, pwsapi.Vacation: composed.Away,
 }
 
-// Presence returns a contact's presence as a user may see it, by the rules for SIP watchers. A contact who has not
-// authorized the user looks like one who does not exist; one who is invisible looks offline.
+// Presence returns a contact's presence as a user may see it, by the rules for XMPP watchers. A contact who has not
+// authorized the user, or whom the user ignores, looks like one who does not exist; one who is invisible looks offline.
 func (f *Feature) Presence(watcher, contact jid.JID) pwsapi.Presence {
-	if account, _ := user.Get(f.router.State(), contact.String()); !account.Presence || contact != watcher && (!f.presence.Authorized(contact, watcher) || f.router.Separated(contact, watcher)) {
+	if account, _ := user.Get(f.router.State(), contact.String()); !account.Presence || contact != watcher && (!f.presence.Authorized(contact, watcher) || f.presence.Ignores(watcher, contact)) {
 		return pwsapi.Presence{Contact: contact, Basic: pwsapi.Unknown, Rich: &pidf.Document{Entity: "sip:" + contact.String(), Activities: []string{"unknown"}}}
 	}
 	d := f.presence.Concealed(contact, watcher)
@@ -79,13 +79,22 @@ func (f *Feature) SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Pu
 	if now == composed.Offline {
 		return f.presence.Unsay(ctx, s.User, name)
 	}
-	if err := publish(ctx, s.User, name, string(now), note, time.Now().Add(p.Lifetime)); err != nil {
+	until := time.Now().Add(p.Lifetime)
+	if s.Application == "" && s.Expires.Before(until) {
+		until = s.Expires
+	}
+	if err := publish(ctx, s.User, name, string(now), note, until); err != nil {
 		return err
 	}
 	if s.Application != "" && state.GetSession(f.router.State(), s.Application, s.User.String()) == nil { // it ended meanwhile
 		return f.presence.Unsay(ctx, s.User, name)
 	}
 	return nil
+}
+
+// WithdrawOwn withdraws what a user published with any session key from the EPAS SOAP service.
+func (f *Feature) WithdrawOwn(ctx context.Context, u jid.JID) error {
+	return f.presence.Unsay(ctx, u, sourceName(""))
 }
 
 // sessionChanged withdraws the publication of a user session that has ended, for whatever reason.

@@ -10,10 +10,12 @@ import (
 	"context"
 	"time"
 
+	blocking "muster/feature/blocking/state"
 	"muster/feature/composed"
 	"muster/feature/pws/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/pwsapi"
@@ -54,6 +56,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(config.SettingTable, func(fsm.Change) { n.reload() })
 	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key), c.After == nil) })
 	reg.Watch(state.SessionTable, f.sessionChanged)
+	reg.Watch(user.Table, func(c fsm.Change) {
+		if u, err := jid.Parse(string(c.Key)); err == nil {
+			n.contactChanged(u)
+		}
+	})
+	reg.Watch(blocking.PrivacyTable, n.rulesChanged)
+	reg.Watch(blocking.Lists, n.rulesChanged)
 	reg.OnRevoke(f.revoked)
 	reg.OnReload(n.reload)
 	reg.OnRehome(n.reload)

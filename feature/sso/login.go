@@ -129,14 +129,14 @@ func (f *Feature) Finish(ctx context.Context, r auth.SAMLResponse) (login auth.S
 	if len(names) != 1 {
 		return login, fault.New(fault.Forbidden, "sso.login", "", fmt.Sprintf("the assertion has %d values for the user attribute %s, not one: check sso.user_attribute", len(names), live.String(setUserAttribute)))
 	}
-	if login.User, err = f.mapUser(names[0]); err != nil {
+	if login.User, err = f.mapUser(live.String(setUserAttribute), names[0]); err != nil {
 		return login, err
 	}
 	switch name := login.User.String(); {
 	case state.Consumed(f.router.State(), name, assertion.ID):
-		return login, fault.New(fault.Unauthorized, "sso.login", name, "the assertion was already used (replay)")
+		return login, fault.New(fault.Unauthorized, "sso.login", name, textReplay.Text())
 	case !started:
-		return login, fault.New(fault.Unauthorized, "sso.login", name, "the login was not started in this browser, or cookies are blocked: log in again")
+		return login, fault.New(fault.Unauthorized, "sso.login", name, textNotStarted.Text())
 	case p.expired():
 		return login, fault.New(fault.Gone, "sso.login", name, "the login request has expired: log in again")
 	}
@@ -189,7 +189,7 @@ func (f *Feature) verify(r auth.SAMLResponse, request string, login *auth.SAMLLo
 	if name := f.router.Live().String(setUserAttribute); !isNameID(name) {
 		claimed = o.attributes[name]
 	}
-	login.User, _ = f.mapUser(claimed) // zero if it names nobody
+	login.User, _ = f.mapUser("", claimed) // zero if it names nobody
 	switch {
 	case o.comments: // signatures do not cover them
 		return refuse("the response was altered: it contains an XML comment")

@@ -13,9 +13,12 @@ import (
 	"muster/internal/operation"
 )
 
+// maxQuotedName bounds the user name in a refusal, in bytes.
+const maxQuotedName = 100
+
 // mapUser returns the JID that an attribute or claim names. A foreign suffix is never dropped:
 // a guest alice@partner.example must not become the local alice.
-func (f *Feature) mapUser(name string) (jid.JID, error) {
+func (f *Feature) mapUser(attribute, name string) (jid.JID, error) {
 	refuse := func(text string) (jid.JID, error) {
 		return jid.JID{}, fault.New(fault.Forbidden, "sso.user", name, text)
 	}
@@ -33,7 +36,7 @@ func (f *Feature) mapUser(name string) (jid.JID, error) {
 	who, err := jid.New(local, domain, "")
 	switch {
 	case err != nil || who.Local == "":
-		return refuse("the user name is not valid in a JID")
+		return refuse(textInvalidName.Text(name[:min(len(name), maxQuotedName)], attribute))
 	case !config.IsDomain(f.router.State(), who.Domain):
 		return refuse(who.Domain + " is not an IM domain: check sso.domain and sso.upn_suffixes")
 	}
@@ -46,11 +49,11 @@ func (f *Feature) activeUser(who jid.JID, issued time.Time) (user.User, error) {
 	u, ok := user.Get(f.router.State(), who.String())
 	switch {
 	case !ok:
-		return u, fault.New(fault.Forbidden, "sso.user", who.String(), "there is no user "+who.String())
+		return u, fault.New(fault.Forbidden, "sso.user", who.String(), textNoUser.Text(who.String()))
 	case !u.Active():
-		return u, fault.New(fault.Forbidden, "sso.user", u.Name, "this account is disabled: ask your administrator")
+		return u, fault.New(fault.Forbidden, "sso.user", u.Name, textDisabled.Text())
 	case issued.Unix() < u.Created.Unix() || issued.Before(state.Cutoff(f.router.State(), u.Name)):
-		return u, fault.New(fault.Gone, "sso.user", u.Name, "the login predates the account or a revocation of its access: log in again")
+		return u, fault.New(fault.Gone, "sso.user", u.Name, textPredates.Text())
 	}
 	return u, nil
 }

@@ -57,7 +57,7 @@ func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (w
 	}
 	name, _ := claims[claim].(string)
 	var unmapped error
-	who.User, unmapped = f.mapUser(name)
+	who.User, unmapped = f.mapUser(claim, name)
 	if issuer == "" || claims["iss"] != issuer { // before the signature, so that foreign tokens cause no request
 		return refuse("the token has the wrong issuer: it must equal sso.oidc_issuer")
 	}

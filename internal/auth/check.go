@@ -31,6 +31,9 @@ func (s *Service) CheckPassword(ctx context.Context, domain, name, password stri
 		s.RecordLogin(v)
 		return step.Account.User, nil
 	}
+	if step.Failure == sasl.MalformedRequest { // the user sent no SASL message
+		step.Text = "the user name or password is empty or invalid"
+	}
 	s.RecordFailure(v, step)
 	select {
 	case <-time.After(min(step.Delay, maxTarpit)):

@@ -46,6 +46,7 @@ feature/composed -> feature/directory/state: people of a shared group are contac
 feature/jabber -> feature/sync/state: service profiles and primary lines come from CUCM
 feature/jabber -> feature/phones/state: a line may be set locally
 feature/jabber -> feature/roster/state: the SOAP service lists and changes the roster
+feature/pws -> feature/blocking/state: a subscription is evaluated again when its user changes a blocklist or privacy list
 feature/pws -> feature/composed: applications read and set the composed presence
 feature/phones -> feature/sync/state: lines that the call manager reports
 feature/disco -> feature/roster/state: an account answers its subscribers

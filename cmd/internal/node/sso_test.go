@@ -66,6 +66,7 @@ func testSAMLRefusals(t *testing.T, p *labIdP) {
 		{"does not answer this login request", func(r *labResponse) { r.request, r.relayState = "", "" }},
 		{"not started in this browser", func(r *labResponse) { *r = *p.browser().start("/sso/login", "lea") }},
 		{"there is no user", func(r *labResponse) { r.user = "nobody" }},
+		{`"a<b" from uid is empty or not valid`, func(r *labResponse) { r.user = "a&lt;b" }},
 		{"not an IM domain", func(r *labResponse) { r.user = "lea@peer.test" }},
 		{"no administrative role", func(r *labResponse) { r.user = "eve" }},
 		{"malformed XML", replace("</Assertion>", "")},

@@ -153,13 +153,14 @@ func TestJabberLogin(t *testing.T) {
 	})
 	l.admin("POST", "/operations/profile.create", `{"profile":"Lab","cti":["tls://CTI.x.test"],"voicemail_pilot":"<5000>","search_bases":"ou=a,dc=x; ou=b,dc=x"}`)
 	l.admin("POST", "/operations/profile.set", `{"profile":"Lab","directory":["ldaps://[::1]"]}`)
-	l.admin("POST", "/operations/profile.assign", `{"profile":"Lab","users":["lea","bob@x.test"]}`)
+	l.admin("POST", "/operations/profile.assign", `{"profile":"LAB","users":["lea","bob@x.test"]}`)
 	l.contains("local profile", l.epas(key, "<get-system-config/>"), `"CallControl.Primary.Address">cti.x.test<`, `"CallControl.Primary.Port">2749<`,
 		`>&lt;5000&gt;<`, `"Directory.SearchContext2">ou=b,dc=x<`, `"Directory.Primary.Port">636<`)
 	if check := l.admin("POST", "/operations/jabber.check", "{}"); !strings.Contains(check, "bob@x.test") || strings.Contains(check, "lea@") {
 		t.Errorf("only bob lacks a primary line: %s", check)
 	}
 	l.contains("console", l.text("GET", "/console/integrations/jabber", "", "Cookie", l.cookie()), "Minimum client versions", "Lab")
+	l.contains("user page", l.text("GET", "/console/users/lea@x.test", "", "Cookie", l.cookie()), ">Lab</a>", "Primary line ")
 	l.set("federation.policy", "off") // else the page waits for the simulated partner
 	l.contains("Troubleshooter", l.text("GET", "/console/checks", "", "Cookie", l.cookie()), "Users lack a CTI-enabled primary line", "bob@x.test")
 
@@ -181,6 +182,7 @@ func TestJabberLogin(t *testing.T) {
 		{"", epasLogin("lea", "wrong", `client-version="2"`), "<failure><reason>wrong user name or password"},
 		{"", epasLogin("lea", labPassword, `client-type="CUPC" client-version="12.7.9"`), "minimal version requirement"},
 		{"", epasLogin("lea", labPassword, `client-type="CUPC" client-version="12.10"`), "<success>"},
+		{"", epasLogin("lea", "", `client-version="2"`), "password is empty"},
 		{"", "<login", "Invalid request"},
 		{key, "<unknown/>", "Invalid request"},
 		{key, "<a>" + strings.Repeat("x", 520<<10) + "</a>", "larger than 512 KiB"},
@@ -197,7 +199,9 @@ func TestJabberLogin(t *testing.T) {
 	l.setPassword("another password")
 	l.contains("after a password change", l.oneTimeLogin("lea", password), "not-authorized")
 	key = l.jabberKey("bob", "")
+	stream := l.sessionOf("bob", "desk")
 	l.commit(user.RenameEntry("bob@x.test", "rob@x.test"))
+	l.contains("stream error", stream.exchange("", "<stream:error.*</stream:error>"), "renamed to rob@x.test")
 	l.contains("after a rename", l.epas(key, "<get-all-config/>"), "session key is not valid")
 	for i := range 5 {
 		l.epas("", epasLogin("rob", fmt.Sprint("guess", i), ""))
@@ -275,6 +279,10 @@ func TestPresenceWebService(t *testing.T) {
 	expect("a privacy list that denies everything", "UNAVAILABLE")
 	l.commit(blocking.DefaultEntry(bobJID, ""))
 	expect("its end", "BUSY")
+	l.commit(blocking.PutListEntry(labUser, "quiet", []blocking.Item{{Order: 1, Deny: true}}), blocking.DefaultEntry(labUser, "quiet"))
+	expect("the watcher's own privacy list", "UNKNOWN")
+	l.commit(blocking.DefaultEntry(labUser, ""))
+	expect("its end", "BUSY")
 
 	for _, c := range []struct{ request, key, body, expiry, override, want string }{
 		{"GET /users/lea/presence/basic", "", "", "", "", "401 100"},
@@ -321,6 +329,28 @@ func TestPresenceWebService(t *testing.T) {
 	l.contains("on behalf through EPAS", l.epas("", "<login><username>lea</username><app-session-id>"+app+"</app-session-id></login>"), lea)
 	l.rest("DELETE", "/users/bob/session", bob, "")
 	expect("the logout", "UNAVAILABLE")
+
+	setDND := func(name, key string) {
+		l.contains("DND of "+name, l.rest("PUT", "/users/"+name+"/presence/basic", key, "<presence>DND</presence>", "Presence-Expiry", "3600", "Presence-Override", "true"), "200 ")
+	}
+	l.set("presence.auto_approve", "true")
+	l.commit(user.CreateEntry(user.User{Name: "nobody@x.test", IM: true, Presence: true}))
+	expect("a new contact", `"nobody@x.test"><basicPresence>UNAVAILABLE`)
+	setDND("nobody", l.pwsLogin("nobody", app, ""))
+	expect("its presence", "DND")
+	on, off := true, false
+	l.commit(user.UpdateEntry("nobody@x.test", user.Update{IM: &off, Presence: &off}))
+	expect("disabling it", `"nobody@x.test"><basicPresence>UNKNOWN`)
+	l.await("presence outlives the revocation", func() bool {
+		return !strings.Contains(l.admin("POST", "/operations/presence.explain", `{"user":"nobody@x.test"}`), "pws:crm")
+	})
+	l.commit(user.UpdateEntry("nobody@x.test", user.Update{IM: &on, Presence: &on}))
+	expect("enabling it", `"nobody@x.test"><basicPresence>UNAVAILABLE`)
+
+	own := l.jabberKey("lea", `force="true"`)
+	setDND("lea", own)
+	l.epas(own, "<logout/>")
+	l.contains("after the EPAS logout", l.rest("GET", "/users/lea/presence/basic", lea, ""), "UNAVAILABLE")
 	if calls.Load() != notified {
 		t.Errorf("%d callbacks for %d reads", calls.Load(), notified)
 	}

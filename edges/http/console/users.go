@@ -156,6 +156,12 @@ type userPage struct {
 	Mine     bool // the reader may change this account
 	Last     bool // it is the last administrator
 	Roles    []string
+	Jabber   *jabberUser // nil: the Jabber login is off, or the reader may not see it
+}
+
+type jabberUser struct {
+	Profile     string `json:"profile"`
+	PrimaryLine string `json:"primary_line"`
 }
 
 // openSession is a session with what it shows, if it shows something.
@@ -212,6 +218,9 @@ func showUser(q *request) error {
 	}
 	page.Contacts = list.Contacts
 	_ = q.call("presence.explain", map[string]any{"user": u.JID}, &page.One) // without it the page says the rest
+	if q.jabberEnabled() && q.mayRun("jabber.user") {
+		_ = q.call("jabber.user", map[string]any{"user": u.JID}, &page.Jabber) // the page works without it
+	}
 	page.Limits = []limit{{"sessions", "session.max_per_user", len(page.Open), q.setting("session.max_per_user")}}
 	if most := q.setting("roster.max_contacts"); most > 0 {
 		page.Limits = append(page.Limits, limit{"contacts", "roster.max_contacts", len(page.Contacts), most})

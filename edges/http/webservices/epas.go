@@ -1,6 +1,7 @@
 package webservices
 
 import (
+	"context"
 	_ "embed"
 	"errors"
 	"net/http"
@@ -117,7 +118,7 @@ func (s *service) answerEPAS(r *http.Request, env soap.Envelope) ([]*soap.Elemen
 	case err != nil:
 		return nil, err
 	case req.Name == "logout" && c.Application == "":
-		return success(), s.jabber.Logout(r.Context(), c.ID, c.Expires)
+		return success(), s.logoutUser(r.Context(), c)
 	case req.Name == "logout":
 		return success(), s.pws.LogoutSession(r.Context(), c.Session)
 	case c.User.IsZero():
@@ -128,6 +129,15 @@ func (s *service) answerEPAS(r *http.Request, env soap.Envelope) ([]*soap.Elemen
 		return failure("a session opened by an application cannot get a one-time password"), nil
 	}
 	return success(soap.Text("password", s.oneTimePassword(c))), nil
+}
+
+// logoutUser ends the session key of a direct login, and the presence that the user set through the Presence Web Service.
+func (s *service) logoutUser(ctx context.Context, c caller) error {
+	err := s.jabber.Logout(ctx, c.ID, c.Expires)
+	if err == nil && s.Live.Bool(setPWS) {
+		_ = s.pws.WithdrawOwn(ctx, c.User) // else it ends with its expiry
+	}
+	return err
 }
 
 func (s *service) loginEPAS(r *http.Request, req *soap.Element) ([]*soap.Element, error) {

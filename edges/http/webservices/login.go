@@ -155,16 +155,23 @@ func (s *service) loginOnBehalf(r *http.Request, key, name string, force bool) (
 func (s *service) nodesFor(u jid.JID) (primary, backup cluster.Node) {
 	if home, ok := s.Router.HomeOf(u); ok && !u.IsZero() {
 		primary, _ = cluster.NodeByID(s.State, home.Node)
-		backup, _ = cluster.NodeByID(s.State, home.Backup)
-		return primary, backup
+		if backup, ok = cluster.NodeByID(s.State, home.Backup); !ok || backup.Up {
+			return primary, backup
+		}
+	} else {
+		primary, _ = cluster.NodeByID(s.State, s.ID)
 	}
-	primary, _ = cluster.NodeByID(s.State, s.ID)
-	for _, n := range cluster.Nodes(s.State) {
-		if n.ID != s.ID && n.Up && !n.Witness && (backup.ID == 0 || n.Group == primary.Group) {
+	return primary, standIn(cluster.Nodes(s.State), primary, backup)
+}
+
+// standIn returns another node that is up, preferably of the primary's redundancy group; backup if there is none.
+func standIn(nodes []cluster.Node, primary, backup cluster.Node) cluster.Node {
+	for _, n := range nodes {
+		if n.ID != primary.ID && n.Up && !n.Witness && (!backup.Up || n.Group == primary.Group) {
 			backup = n
 		}
 	}
-	return primary, backup
+	return backup
 }
 
 // hostPort returns where a node's first configured listener of those named is reached.

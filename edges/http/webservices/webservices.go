@@ -69,6 +69,7 @@ type presenceService interface {
 
 	Presence(watcher, contact jid.JID) pwsapi.Presence
 	SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Publication) error
+	WithdrawOwn(ctx context.Context, u jid.JID) error
 	SetEndpoint(ctx context.Context, s pwsapi.Session, id uint32, url string, lifetime time.Duration) (uint32, error)
 	Subscribe(ctx context.Context, s pwsapi.Session, q pwsapi.Subscription) (uint32, error)
 	Unsubscribe(ctx context.Context, s pwsapi.Session, id uint32, contacts []jid.JID) error
