@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/fault"
 	"muster/internal/plural"
 )
 
@@ -88,6 +89,9 @@ type loginUnlockCmd struct {
 // Run lifts locks on all nodes.
 func (c *loginUnlockCmd) Run(a *app) (err error) {
 	subject := c.Subject
+	if strings.HasPrefix(subject, "application:") {
+		return fault.New(fault.BadRequest, "login.unlock", subject, "an application user is unlocked by its IP address, which muster login list shows")
+	}
 	if _, err := netip.ParseAddr(subject); err != nil {
 		if subject, err = a.address(subject); err != nil {
 			return err

@@ -62,6 +62,7 @@ func TestWhyCanSheNotLogIn(t *testing.T) {
 		}
 	}
 	s.fails(fault.NotFound, "no user", "login", "unlock", "nobody")
+	s.fails(fault.BadRequest, "by its IP address", "login", "unlock", "application:crm")
 	s.must("user", "disable", "alice")
 	contains(t, s.must("user", "show", "alice"), "not possible: the account is disabled; enable it with muster user enable alice@example.test")
 }

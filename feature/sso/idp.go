@@ -129,6 +129,12 @@ func addCertificate(all [][]byte, der []byte) [][]byte {
 	return append(all, der)
 }
 
+func hasNewCertificate(published, stored *ssopb.Provider) bool {
+	return slices.ContainsFunc(published.Certificates, func(der []byte) bool {
+		return !slices.ContainsFunc(stored.Certificates, func(have []byte) bool { return bytes.Equal(have, der) })
+	})
+}
+
 func certificatesOf(p *ssopb.Provider) (all []*x509.Certificate) {
 	for _, der := range p.GetCertificates() {
 		if c, err := x509.ParseCertificate(der); err == nil { // it was parsed at the import

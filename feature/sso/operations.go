@@ -109,6 +109,8 @@ func (f *Feature) check(ctx context.Context, _ *Nothing) (*Checked, error) {
 		switch p, err := f.fetchMetadata(ctx, address, live.String(setAuthorities)); {
 		case err != nil:
 			step("SAML metadata URL", false, fault.Public(err))
+		case p.EntityId == idp.EntityId && hasNewCertificate(p, idp):
+			step("SAML metadata URL", false, "the IdP publishes a new signing certificate; logins signed with it fail until the hourly refresh: run muster sso import --url "+address)
 		default:
 			step("SAML metadata URL", p.EntityId == idp.EntityId, "entity ID "+p.EntityId)
 		}

@@ -273,13 +273,19 @@ func testSAMLRollover(t *testing.T, p *labIdP) {
 		return b.opens("/console/")
 	}
 	alarmed := func() bool { return len(partsAs[*sso.Feature](l.Node)[0].Alarms()) > 0 }
+	reported := func() bool {
+		return strings.Contains(l.admin("POST", "/operations/sso.check", "{}"), "new signing certificate")
+	}
+	before := reported()
+	if p.key.Store(next); before || !reported() {
+		t.Error("the check must report a published certificate only if it is not stored")
+	}
 	if l.do("sso.import", &sso.Import{Metadata: p.metadata(next), Keep: true}); !accepted(old) || !accepted(next) || alarmed() {
 		t.Error("both certificates must work during a rollover")
 	}
 	if l.do("sso.import", &sso.Import{Metadata: p.metadata(next)}); accepted(old) || !accepted(next) || !alarmed() {
 		t.Error("only the new certificate must work, and its expiry must raise the alarm")
 	}
-	p.key.Store(next)
 }
 
 func testSSORevocation(t *testing.T, p *labIdP) {
