@@ -23,6 +23,17 @@ func (f *Feature) Withdraw(revoked func(u jid.JID, grant string) bool) {
 	})
 }
 
+// UnsayAll removes what was said under the names with a prefix, for the users whose home this node is.
+func (f *Feature) UnsayAll(prefix string) {
+	f.eachInput(func(head hot.Row) {
+		if home, _ := f.router.HomeOf(head.User); home.Node == f.router.Node() && strings.HasPrefix(head.Resource, inputPrefix+endpointPrefix+prefix) {
+			if row, ok := f.router.Soft().Row(head.User, head.Resource); ok {
+				f.remove(row)
+			}
+		}
+	})
+}
+
 // revoked removes all that was published about deleted users, so that a new account with the name does not show it.
 func (f *Feature) revoked(e router.Revocation) {
 	for account, lost := range e.Accounts { // order: independent

@@ -1,6 +1,7 @@
 package pws
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"muster/feature/composed"
 	"muster/feature/pws/state"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/pidf"
@@ -51,8 +53,10 @@ func fingerprint(p pwsapi.Presence) uint64 {
 	return h.Sum64()
 }
 
+const sourcePrefix = "pws:"
+
 // sourceName names a session's publication among the user's presence sources.
-func sourceName(application string) string { return "pws:" + cmp.Or(application, "(user)") }
+func sourceName(application string) string { return sourcePrefix + cmp.Or(application, "(user)") }
 
 // SetPresence publishes presence for a session's user. It replaces the previous publication of the same application.
 func (f *Feature) SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Publication) error {
@@ -102,6 +106,17 @@ func (f *Feature) sessionChanged(c fsm.Change) {
 	key := fsm.SplitKey(c.Key)
 	if u, err := jid.Parse(key[0]); err == nil && c.After == nil {
 		f.withdraw(u, key[1])
+	}
+}
+
+// settingChanged withdraws all publications when the service is disabled, because their applications no longer can.
+func (f *Feature) settingChanged(c fsm.Change) {
+	const enabled = "pws.enabled" // declared by the web services edge
+	if !bytes.Contains(c.Key, []byte(enabled)) {
+		return
+	}
+	if value, _, _ := config.Effective(f.router.State(), enabled, 0); value != "true" {
+		go f.router.Guard("pws disabled", func() { f.presence.UnsayAll(sourcePrefix) })
 	}
 }
 

@@ -54,6 +54,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.presence.Watch(n.contactChanged, n.watched)
 	f.presence.WatchContacts(n.contactChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { n.reload() })
+	reg.Watch(config.SettingTable, f.settingChanged)
 	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key), c.After == nil) })
 	reg.Watch(state.SessionTable, f.sessionChanged)
 	reg.Watch(user.Table, func(c fsm.Change) {

@@ -368,6 +368,12 @@ func TestPresenceWebService(t *testing.T) {
 	for page, want := range map[string]string{"integrations/pws": "http://127.0.0.1:", "features/application": "crm", "do/pws.sessions": "lea@x.test", "do/pws.subscriptions": "other"} {
 		l.contains(page, l.text("GET", "/console/"+page, "", "Cookie", cookie), "200 ", want)
 	}
+	setDND("lea", l.pwsLogin("lea", other, ""))
+	l.set("pws.enabled", "false")
+	l.await("presence outlives the service", func() bool {
+		return !strings.Contains(l.admin("POST", "/operations/presence.explain", `{"user":"lea@x.test"}`), "pws:other")
+	})
+	l.enable("pws.enabled")
 	l.set("pws.request_rate", "1")
 	l.await("no rate limit", func() bool { return strings.Contains(l.rest("DELETE", "/endpoints/9", other, ""), "<code>212<") })
 }
