@@ -3,9 +3,11 @@ package blocking
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"muster/feature/blocking/reach"
 	"muster/feature/blocking/state"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/phrase"
@@ -36,13 +38,33 @@ var (
 	textUnsubscribed = phrase.New("wall.unsubscribed", "%s has not approved a subscription")
 )
 
+// party parses a JID, or the name of a user who exists in exactly one IM domain.
+func (f *Feature) party(text string) (jid.JID, error) {
+	var users []jid.JID
+	for _, domain := range config.Domains(f.r.State()) {
+		if j, err := jid.Parse(text + "@" + domain); err == nil && f.r.IsUser(j.Bare()) {
+			users = append(users, j)
+		}
+	}
+	j, err := jid.Parse(text)
+	switch {
+	case len(users) == 1:
+		return users[0], nil
+	case len(users) > 1:
+		return j, fault.New(fault.BadRequest, "wall.check", text, text+" is a user in several domains; enter the JID")
+	case err != nil, j.Local != "" && f.r.IsLocal(j) && !f.r.IsUser(j.Bare()), j.Local == "" && !f.r.IsLocal(j) && !strings.Contains(j.Domain, "."):
+		return j, fault.New(fault.NotFound, "wall.check", text, "there is no user "+text)
+	}
+	return j, nil
+}
+
 // check explains what the filters would decide now. Federation policy and remote servers are not asked.
 func (f *Feature) check(_ context.Context, in *Pair) (*Reachability, error) {
 	var ends [2]jid.JID
 	for i, text := range []string{in.From, in.To} {
-		j, err := jid.Parse(text)
-		if err != nil || j.Local != "" && f.r.IsLocal(j) && !f.r.IsUser(j.Bare()) {
-			return nil, fault.New(fault.NotFound, "wall.check", text, "there is no user "+text)
+		j, err := f.party(strings.TrimSpace(text))
+		if err != nil {
+			return nil, err
 		}
 		ends[i] = j
 	}

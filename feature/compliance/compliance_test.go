@@ -70,6 +70,13 @@ func verified(t *testing.T, archive []byte) *zip.Reader {
 	return z
 }
 
+func TestUnknownDownloaderIsShown(t *testing.T) {
+	r := &state.Record{Type: state.Download, From: alice}
+	if line, x := lineOf(r), exported(r); line.To != "unknown" || x.To != "unknown" {
+		t.Errorf("search %+v, export %+v", line, x)
+	}
+}
+
 func TestExportKeepsTextAsText(t *testing.T) {
 	texts := []string{"=1+1", " @SUM(A1)", "'quoted", "第一行\n\"二\", <b>\nBcc: x@y\n\n--" + boundary + "--"}
 	s := source{messages: newRecord(t, texts...).M}

@@ -50,7 +50,7 @@ type exportedRecord struct {
 }
 
 func exported(r *state.Record) exportedRecord {
-	x := exportedRecord{ID: idOf(r.Position()), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: cmp.Or(r.RealTo, r.To),
+	x := exportedRecord{ID: idOf(r.Position()), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r),
 		Room: r.Room, Text: r.Text(), Stanza: string(r.XML)}
 	if bare, nickname, _ := strings.Cut(r.From, "/"); bare == r.Room {
 		x.Nickname = nickname

@@ -53,8 +53,16 @@ type Line struct {
 	Body string    `json:"body"`
 }
 
+// recipientOf returns the recipient as it is shown. A download goes from the file's owner to the downloader, who may be unknown.
+func recipientOf(r *state.Record) string {
+	if r.Type == state.Download && r.To == "" {
+		return "unknown"
+	}
+	return cmp.Or(r.RealTo, r.To)
+}
+
 func lineOf(r *state.Record) Line {
-	l := Line{idOf(r.Position()), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), cmp.Or(r.RealTo, r.To), r.Room, r.Text()}
+	l := Line{idOf(r.Position()), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), recipientOf(r), r.Room, r.Text()}
 	if r.Room != "" && state.Bare(r.From) == r.Room {
 		l.Room = r.From
 	}

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"time"
 
@@ -22,17 +23,25 @@ const (
 	queueRows     = 20_000  // that wait for a commit: more than one for each user
 	commitTimeout = router.AdmissionTimeout - 500*time.Millisecond
 
+	slowFailure = time.Second // a commit that takes longer to fail stalls the gate
+	probePause  = 500 * time.Millisecond
+
 	// pendingGrace is how long an admitted message may take to reach the message log.
 	pendingGrace = time.Minute
 )
 
 // gate is the admission filter of blocking mode. Messages that arrive during a commit share the next one.
+//
+// After a failed commit it probes the database until one succeeds. While commits are slow to fail, messages are
+// rejected at once: a sender's messages are admitted one by one, so their timeouts would add up.
 type gate struct {
 	f *Feature
 
 	mu         sync.Mutex
 	queue      []*waiter
 	committing bool
+	probing    bool
+	stalled    error // the slow failure
 }
 
 type waiter struct {
@@ -70,6 +79,9 @@ func (g *gate) Admit(ctx context.Context, s router.Submission) (*stanza.Packet, 
 func (g *gate) enqueue(w *waiter) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.stalled != nil {
+		return g.stalled
+	}
 	if len(g.queue) >= queueRows {
 		return fault.New(fault.Overloaded, "message.admit", "", "too many messages wait for PostgreSQL")
 	}
@@ -96,16 +108,69 @@ func (g *gate) nextGroup() (group []*waiter) {
 
 func (g *gate) commitAll() {
 	for group := g.nextGroup(); len(group) > 0; group = g.nextGroup() {
-		ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
-		var err error = errUnconfirmed
-		if !restore.Pending(g.f.control) {
-			err = g.f.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error { return g.commit(ctx, conn, group) })
-		}
-		cancel()
+		err := g.attempt(func(ctx context.Context, conn *pgx.Conn) error { return g.commit(ctx, conn, group) })
 		for _, w := range group {
 			w.done <- err
 		}
 	}
+}
+
+// attempt runs a commit, and stalls or reopens the gate.
+func (g *gate) attempt(commit func(context.Context, *pgx.Conn) error) error {
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
+	defer cancel()
+	var err error = errUnconfirmed
+	if !restore.Pending(g.f.control) {
+		err = g.f.client.do(ctx, writeLane, commit)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stalled = nil; err != nil && time.Since(start) > slowFailure {
+		for _, w := range g.queue {
+			w.done <- err
+		}
+		g.stalled, g.queue = err, nil
+	}
+	if err != nil && !g.probing {
+		g.probing = true
+		go g.probeUntilCommitted()
+	}
+	return err
+}
+
+// probeUntilCommitted also keeps the alarm current on a node through which nobody sends.
+func (g *gate) probeUntilCommitted() {
+	for failing := true; g.keepProbing(failing); {
+		err := g.attempt(g.probe)
+		if failing = err != nil && !rejectsData(err); !failing {
+			err = nil
+		}
+		if g.f.blocked.note(err); failing {
+			time.Sleep(probePause)
+		}
+	}
+}
+
+func (g *gate) keepProbing(failing bool) bool {
+	wanted := !g.f.stopped.Load() && g.Active()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.probing = wanted && (failing || g.stalled != nil); !g.probing {
+		g.stalled = nil
+	}
+	return g.probing
+}
+
+// probe inserts and deletes a row in one transaction, which waits for the same locks, disks and standbys as a message.
+func (g *gate) probe(ctx context.Context, conn *pgx.Conn) error {
+	w := &waiter{row: row{Record: compliance.Record{Type: compliance.Chat, Key: "probe." + rand.Text(), Time: time.Now(), XML: []byte("<message/>")}, rawOnly: true}}
+	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if err := g.commit(ctx, conn, []*waiter{w}); err != nil {
+			return err
+		}
+		return settle(ctx, tx, []string{w.row.Key})
+	})
 }
 
 // commit inserts the group's rows with one statement. A repeated key is the same message.

@@ -52,6 +52,7 @@ func TestDatabase(t *testing.T) {
 		{"restored cluster", testRestoredCluster},
 		{"rolled back cluster", testRollback},
 		{"blocking mode", testBlocking},
+		{"hold on private messages", testHoldOnPrivateMessages},
 		{"refusals", testRefusals},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, newRig(t, server)) })
@@ -499,6 +500,39 @@ func testBlocking(t *testing.T, r *rig) {
 	r.drain()
 	r.wantSQL(`SELECT count(*) FROM muster.pending`, "0")
 	r.wantSQL(`SELECT count(*) FROM muster.jm`, "100")
+
+	r.set("postgresql.blocking", "true")
+	defer r.stopped.Store(true)
+	r.exec(`BEGIN; LOCK muster.pending`)
+	first, second := r.admitTo(g, "hung1", puts[0].XML), r.admitTo(g, "hung2", puts[1].XML)
+	if first == nil || second == nil || errors.Unwrap(first) != errors.Unwrap(second) || len(r.Alarms()) != 1 {
+		t.Errorf("the second message must fail by the first one's timeout, with an alarm: %v, %v, %v", first, second, r.Alarms())
+	}
+	r.exec(`COMMIT`)
+	for limit := time.Now().Add(time.Minute); len(r.Alarms()) > 0; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(limit) {
+			t.Fatalf("without a further message, the alarm stays: %v", r.Alarms())
+		}
+	}
+	if err := r.admitTo(g, "recovered", puts[2].XML); err != nil {
+		t.Error(err)
+	}
+	r.wantSQL(`SELECT key FROM muster.pending WHERE key NOT LIKE 'hung%'`, "recovered")
+}
+
+func testHoldOnPrivateMessages(t *testing.T, r *rig) {
+	for _, body := range []string{"unrecorded", "recorded"} {
+		xml := fmt.Appendf(nil, `<message from="%s/desk" to="%s/b" type="chat"><body>%s</body><x xmlns="%s"/></message>`, alice, lobby, body, stanza.NSMUCUser)
+		if body == "recorded" {
+			r.apply(compliance.RecordEntry(compliance.Record{Type: compliance.Private, From: lobby + "/a", To: lobby + "/b", Room: lobby, RealFrom: alice, RealTo: bob, XML: xml}, nil))
+		}
+		r.put(message.Put{From: alice, To: lobby, XML: xml, SenderID: rand.Uint64(), RecipientID: rand.Uint64(), KeepSent: true})
+	}
+	r.moveAll()
+	r.change(compliance.PlaceEntry("case", "", carol, []string{alice}))
+	r.drain()
+	r.wantFound(compliance.Query{}, "unrecorded recorded")
+	r.wantRows("unrecorded recorded")
 }
 
 func testRefusals(t *testing.T, r *rig) {

@@ -11,6 +11,7 @@ package postgres
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 
@@ -44,6 +45,7 @@ type Feature struct {
 
 	job, blocked health
 	counts       counts
+	stopped      atomic.Bool
 }
 
 var (
@@ -77,7 +79,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Once(router.Job{Name: "postgresql-export", Run: f.export})
 	reg.FilterMessages(&gate{f: f})
 	reg.OnAskNode(askStatus, f.answerStatus)
-	reg.OnStop(func(context.Context) { f.client.close() })
+	reg.OnStop(func(context.Context) {
+		f.stopped.Store(true)
+		f.client.close()
+	})
 	return nil
 }
 

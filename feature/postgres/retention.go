@@ -69,8 +69,12 @@ func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress) (mor
 	moved, _ := messagestate.Moved(e.messages)
 	var batch pgx.Batch
 	for _, j := range added {
-		batch.Queue(`UPDATE muster.messages SET recorded = true, preserved = true WHERE NOT recorded AND (number < $2 OR superseded)
-			AND (sender = $1 OR recipient = $1 OR archive_from = $1 OR archive_to = $1)`, j, moved.Number)
+		// A private room message has a record apart from its archived copies.
+		batch.Queue(`UPDATE muster.messages m SET recorded = true, preserved = true WHERE NOT recorded AND (number < $2 OR superseded)
+			AND (sender = $1 OR recipient = $1 OR archive_from = $1 OR archive_to = $1)
+			AND (type <> 'private' OR NOT EXISTS (SELECT FROM muster.messages r
+				WHERE r.sent_at BETWEEN m.sent_at - interval '10 s' AND m.sent_at + interval '10 s' AND r.recorded AND r.archive = 0 AND NOT r.preserved
+				AND r.room = m.room AND m.sender IN (r.sender, r.room) AND m.recipient IN (r.recipient, r.room) AND r.body IS NOT DISTINCT FROM m.body))`, j, moved.Number)
 	}
 	return len(added) == secureJIDs, tx.SendBatch(ctx, &batch).Close()
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"muster/feature/blocking/state"
+	"muster/feature/compliance/capture"
 	company "muster/feature/directory/state"
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm"
@@ -41,6 +42,8 @@ type Completer interface {
 
 // Feature carries presence.
 type Feature struct {
+	recorder *capture.Recorder
+
 	complete  []Completer
 	reg       *router.Registry
 	audience  *audience

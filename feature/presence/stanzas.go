@@ -42,7 +42,7 @@ func (f *Feature) dispatch(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 		if !ok || p.To.IsZero() {
 			return stanza.NewError(stanza.BadRequest, "unknown presence type, or missing recipient")
 		}
-		return f.subscription(c, p, typ)
+		return f.recordSubscription(c, p, typ)
 	}
 	return nil
 }

@@ -170,8 +170,20 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		return false
 	}
 	if typ, ok := rosterstate.ParseType(p.Type); ok && p.Kind == stanza.KindPresence {
-		f.subscription(c, p, typ, func(c *router.Ctx, err error) { f.settled(c, a, at, err) })
-		return true
+		done := func(c *router.Ctx, err error) { f.settled(c, a, at, err) }
+		e := f.recorder.Subscription(c, p)
+		if e == nil {
+			f.subscription(c, p, typ, done)
+			return true
+		}
+		c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
+			if res.Err != nil {
+				done(c, res.Err)
+				return
+			}
+			f.subscription(c, p, typ, done)
+		}, e)
+		return false
 	}
 	e := f.transientRecord(c, at)
 	if e == nil {

@@ -24,11 +24,11 @@ var archiveJoins = config.Bool("rooms.archive_joins", false, config.Cluster,
 const nsAttendance = "urn:muster:attendance"
 
 // attend keeps that somebody came or went.
-func (r *room) attend(c *router.Ctx, o *occupant, what string) {
+func (r *room) attend(c *router.Ctx, o *occupant, what string, e event) {
 	if what == "entered" {
-		r.recordPresence(c, o, compliance.Join)
+		r.recordPresence(c, o, compliance.Join, e)
 	} else {
-		r.recordPresence(c, o, compliance.Leave)
+		r.recordPresence(c, o, compliance.Leave, e)
 	}
 	vanishes := len(r.occupants) == 0 && !(r.row && r.config.Persistent) // with its archive
 	if vanishes || r.ending || !r.f.r.Live().Bool(archiveJoins) {

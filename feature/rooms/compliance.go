@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"cmp"
 	"crypto/rand"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 
 // The room writes the compliance records of its messages, because only it knows the occupants' real JIDs.
 
-// askPrivate is a private message that must be recorded before it counts as handled.
+// askPrivate is a private message, invitation or decline that must be recorded before it counts as handled.
 const askPrivate = "rooms.private"
 
 // Retries of the record of a join or leave, which has taken place already.
@@ -28,14 +29,59 @@ const (
 // UseRecorder has messages, joins and leaves recorded for compliance. Call it before Setup.
 func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
-// recordsPrivate reports whether a message to an occupant goes to the room as askPrivate.
+// recordsPrivate reports whether a message for single recipients goes to the room as askPrivate.
 func (f *Feature) recordsPrivate(p *stanza.Packet) bool {
-	return p.Kind == stanza.KindMessage && p.To.Resource != "" && p.Type != stanza.TypeError && p.Type != stanza.TypeGroupchat &&
-		f.recorder.Active() && f.isRoom(p.To) && capture.HasContent(p)
+	return p.Kind == stanza.KindMessage && p.Type != stanza.TypeError && p.Type != stanza.TypeGroupchat &&
+		f.recorder.Active() && f.isRoom(p.To) && (p.To.Resource != "" || isMediated(p)) && capture.HasContent(p)
+}
+
+// isMediated reports whether a message is a mediated invitation or a decline.
+func isMediated(p *stanza.Packet) bool {
+	ch, ok := p.Child(stanza.NSMUCUser, "x")
+	if !ok {
+		return false
+	}
+	x := p.Element(ch)
+	return x.Find(stanza.NSMUCUser, "invite") != nil || x.Find(stanza.NSMUCUser, "decline") != nil
+}
+
+// mediated is an invitation or decline that the room has accepted.
+type mediated struct {
+	element *stanza.Element // as the sender wrote it: the room's version has the password
+	to      jid.JID
+	send    func(*router.Ctx)
+}
+
+// mediate records each with its recipient, and sends it. done nil: they need no record here.
+func (r *room) mediate(c *router.Ctx, q *question, all []mediated, done func(error)) {
+	if done == nil {
+		for _, m := range all {
+			m.send(c)
+		}
+		return
+	}
+	left, failed := len(all), error(nil)
+	if left == 0 {
+		done(nil)
+	}
+	for _, m := range all {
+		x := stanza.Element{Space: stanza.NSMUCUser, Local: "x", Children: []stanza.Node{{Elem: m.element}}}
+		p := stanza.WithInner(stanza.KindMessage, q.packet.Type, q.packet.ID, q.packet.From, r.jid, x.Append(nil))
+		r.recordThen(c, q, p, m.to, m.send, func(err error) {
+			if left, failed = left-1, cmp.Or(failed, err); left == 0 {
+				done(failed)
+			}
+		})
+	}
 }
 
 func (f *Feature) takePrivate(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	r.toOccupant(c, q, func(err error) { reply(nil, err) })
+	done := func(err error) { reply(nil, err) }
+	if q.packet.To.Resource == "" {
+		r.mediate(c, q, r.toRoom(c, q.packet), done)
+		return
+	}
+	r.toOccupant(c, q, done)
 }
 
 // describe returns the record of a message that the room sends for an author.
@@ -76,8 +122,8 @@ func (r *room) recordThen(c *router.Ctx, q *question, out *stanza.Packet, to jid
 	}, capture.Entry(rec, out, q.session, q.input))
 }
 
-// recordPresence records that an occupant joined or left.
-func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type) {
+// recordPresence records that an occupant joined or left, with the reason of a removal.
+func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type, e event) {
 	if !r.f.recorder.Covers(r.jid, o.user) {
 		return
 	}
@@ -85,7 +131,8 @@ func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type) 
 	if what == compliance.Leave {
 		typ = stanza.TypeUnavailable
 	}
-	p := stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), r.jid, r.x(o, o.address(), event{none: typ != ""}))
+	e.none = typ != ""
+	p := stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), r.jid, r.x(o, o.address(), e))
 	rec := compliance.Record{Type: what, From: p.From.String(), To: r.jid.String(), Room: r.jid.String(), RealFrom: o.address().String(), XML: p.AppendTo(nil)}
 	r.insist(c, &rec, compliance.RecordEntry(rec, []byte(rand.Text())), 1)
 }

@@ -77,7 +77,7 @@ func (f *Feature) receive(c *router.Ctx, p *stanza.Packet) {
 				}
 			})
 		default:
-			r.toRoom(c, p)
+			r.mediate(c, nil, r.toRoom(c, p), nil)
 		}
 	})
 }

@@ -312,7 +312,7 @@ func (r *room) end(c *router.Ctx, e event) {
 			r.remove(c, s)
 		}
 		r.gone(c, o, was, e, false)
-		r.recordPresence(c, o, compliance.Leave)
+		r.recordPresence(c, o, compliance.Leave, e)
 	}
 	for session, was := range r.dropped {
 		r.revoke(c, session, was.version, e)

@@ -204,7 +204,7 @@ func (r *room) leave(c *router.Ctx, s *seat, e event) {
 	last := r.remove(c, s)
 	r.gone(c, o, []*seat{s}, e, last)
 	if last {
-		r.attend(c, o, "left")
+		r.attend(c, o, "left", e)
 	}
 	if last {
 		r.emptied(c)
@@ -228,7 +228,7 @@ func (r *room) expel(c *router.Ctx, o *occupant, e event) {
 		r.remove(c, s)
 	}
 	r.gone(c, o, was, e, true)
-	r.attend(c, o, "left")
+	r.attend(c, o, "left", e)
 	r.emptied(c)
 }
 
@@ -315,7 +315,7 @@ func (r *room) enter(c *router.Ctx, q *question) {
 	r.f.figures.entered.Add(1)
 	if len(o.seats) == 1 {
 		r.show(c, o, event{}, s)
-		r.attend(c, o, "entered")
+		r.attend(c, o, "entered", event{})
 	}
 	r.welcome(c, s, p, e)
 	if !r.row && !r.locked {

@@ -81,37 +81,34 @@ func (r *room) archiveSent(c *router.Ctx, p *stanza.Packet) {
 }
 
 // toRoom handles a message to the room that is not for everybody to read:
-// invitations, answers to them, requests for voice.
-func (r *room) toRoom(c *router.Ctx, p *stanza.Packet) {
+// invitations, answers to them, requests for voice. It returns the invitations or the decline to send.
+func (r *room) toRoom(c *router.Ctx, p *stanza.Packet) (all []mediated) {
 	if ch, ok := p.Child(stanza.NSMUCUser, "x"); ok {
 		x := p.Element(ch)
 		if d := x.Find(stanza.NSMUCUser, "decline"); d != nil {
-			r.decline(c, p, d)
-			return
+			return r.decline(c, p, d)
 		}
-		var all []func()
 		for _, inv := range x.All(stanza.NSMUCUser, "invite") {
 			invite, refusal := r.invite(c, p, inv)
 			if refusal != nil { // nobody is invited then
 				r.refuse(c, p, refusal)
-				return
+				return nil
 			}
-			all = append(all, invite)
+			to, _ := jid.Parse(inv.Attr("to")) // invite has checked it
+			all = append(all, mediated{inv, to, invite})
 		}
-		for _, invite := range all {
-			invite()
-		}
-		return
+		return all
 	}
 	if ch, ok := p.Child(stanza.NSData, "x"); ok {
 		r.voice(c, p, p.Element(ch))
-		return
+		return nil
 	}
 	r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a message to all occupants must be of type groupchat"))
+	return nil
 }
 
 // invite checks an invitation, and returns what passes it on (XEP-0045 section 7.8.2).
-func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (func(), *stanza.Error) {
+func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (func(*router.Ctx), *stanza.Error) {
 	s := r.seats[p.From]
 	to, err := jid.Parse(inv.Attr("to"))
 	switch {
@@ -153,15 +150,15 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	info, _ := cluster.Get(c.State())
 	switch {
 	case state.PersonOf(c.State(), r.jid, to).Affiliation != state.None || to.Bare() == p.From.Bare():
-		return func() { send(c) }, nil
+		return send, nil
 	case r.config.MembersOnly:
 		ch.People = []state.Person{{JID: to.Bare().String(), Affiliation: state.Member}}
 	case r.f.isRemote(to) && (!r.f.isRemote(p.From) || s.who.is >= state.Member) && info.Version >= state.AccessSince: // a federated guest cannot extend access
 		ch.Invite = to.Bare().String()
 	default:
-		return func() { send(c) }, nil
+		return send, nil
 	}
-	return func() {
+	return func(c *router.Ctx) {
 		r.change(c, ch, func(c *router.Ctx, err error) {
 			if err != nil {
 				r.refuse(c, p, stanza.FromFault(err))
@@ -183,11 +180,11 @@ func (r *room) noteInvitation(invitee string, inviter jid.JID) {
 }
 
 // decline tells who invited somebody that they will not come.
-func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) {
+func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) []mediated {
 	to, err := jid.Parse(d.Attr("to"))
 	if err != nil {
 		r.refuse(c, p, stanza.NewError(stanza.JIDMalformed, "the decline has no recipient"))
-		return
+		return nil
 	}
 	var seats []*seat
 	if to.Bare() == r.jid {
@@ -204,13 +201,13 @@ func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) {
 		}
 	}
 	if len(seats) == 0 {
-		return
+		return nil
 	}
 	// No error is returned: it would reveal who is in the room, or who blocks the sender.
 	invitee, inviter := r.occupantID(c, p.From), seats[0].who.user
 	i := slices.Index(r.invitations[invitee], inviter)
 	if i < 0 || !r.access(c, p.From).may(toStay) || !c.Router().ScreenStored(inviter, p).Passes() {
-		return
+		return nil
 	}
 	r.invitations[invitee] = slices.Delete(r.invitations[invitee], i, i+1)
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Open("decline", "", "from", p.From.Bare().String())
@@ -218,9 +215,11 @@ func (r *room) decline(c *router.Ctx, p *stanza.Packet, d *stanza.Element) {
 		b.TextElement("reason", "", reason)
 	}
 	out := stanza.WithInner(stanza.KindMessage, "", p.ID, r.jid, jid.JID{}, b.Bytes())
-	for _, s := range seats { // who has left the room hears nothing: nobody can use it to send messages to others
-		r.send(c, s, out)
-	}
+	return []mediated{{d, inviter, func(c *router.Ctx) {
+		for _, s := range seats { // who has left the room hears nothing: nobody can use it to send messages to others
+			r.send(c, s, out)
+		}
+	}}}
 }
 
 // voice handles a visitor's request to speak, and a moderator's answer (XEP-0045 sections 7.13 and 8.6).

@@ -73,6 +73,7 @@ feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/message -> feature/compliance/capture: messages are recorded where they enter
+feature/presence -> feature/compliance/capture: the text of a subscription request is recorded
 feature/remote -> feature/compliance/capture: messages are recorded where they enter
 feature/remote -> feature/compliance/state: a retransmitted message is not recorded again
 feature/rooms -> feature/compliance/capture: rooms record their messages, joins and leaves

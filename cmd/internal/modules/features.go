@@ -80,6 +80,7 @@ func Features(release string) []router.Feature {
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
 	rules, availability := blocking.New(), presence.New(pictures)
+	availability.UseRecorder(records.Recorder())
 	rules.OnRules(availability.ApplyRules)
 	all := []router.Feature{
 		rules,                 // first: what it refuses, nobody else sees

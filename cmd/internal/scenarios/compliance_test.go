@@ -120,7 +120,12 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 			{"type='groupchat' to='ROOM'>" + body, "groupchat alice>room"},
 			{"type='groupchat' to='ROOM'>" + body + noStoreHint, "groupchat alice>room"},
 			{"type='chat' to='ROOM/bob'>" + body, "private alice>bob"},
-			{"to='ROOM'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='bob@example.com'><reason>darn it</reason></invite></x>", "private alice>room"},
+			{"to='ROOM'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='bob@example.com'><reason>darn it</reason></invite></x>", "private alice>bob"},
+			{"to='bob@example.com'><x xmlns='jabber:x:conference' jid='ROOM' reason='**** it'/>", "chat alice>bob"},
+			{"type='groupchat' to='bob@example.com/x'>" + body, "chat alice>bob"},
+			{"type='error' to='bob@example.com/x'><error type='cancel'><text xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'>**** it</text></error>", "chat alice>bob"},
+			{"type='chat' to='bob@example.com'><thread>**** it</thread>", "chat alice>bob"},
+			{"type='chat' to='bob@example.com'><active xmlns='http://jabber.org/protocol/chatstates'>**** it</active>", "chat alice>bob"},
 		} {
 			bob.take()
 			w.wantRecorded(func() {
@@ -132,8 +137,23 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 		}
 		w.wantRecorded(func() {
 			chatTo(alice, "bob@example.com", "secret") // rejected by the filter
-			alice.send("<message type='chat' to='bob@example.com'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>")
+			alice.send("<message type='chat' to='bob@example.com'><composing xmlns='http://jabber.org/protocol/chatstates'/><thread>t-1</thread></message>")
 		})
+		w.addUser("carol", false)
+		carol := w.login("carol/x")
+		carol.send("<presence/>")
+		carol.take()
+		const mediated = "<message to='%s'><x xmlns='http://jabber.org/protocol/muc#user'>%s</x></message>"
+		w.wantRecorded(func() {
+			alice.send(fmt.Sprintf(mediated, room, "<invite to='bob@example.com'><reason>one</reason></invite><invite to='carol@example.com'><reason>two</reason></invite>"))
+			carol.send(fmt.Sprintf(mediated, room, "<decline to='alice@example.com'><reason>busy</reason></decline>"))
+			alice.send("<presence type='subscribe' to='bob@example.com'/>")
+			alice.send("<presence type='subscribe' to='carol@example.com'><status>add me</status></presence>")
+			w.fromPartner("<presence type='subscribe' from='pat@partner.example' to='carol@example.com'><status>me too</status></presence>")
+		}, "private alice>bob one", "private alice>carol two", "private carol>alice busy", "chat alice>carol add me", "chat pat>carol me too")
+		if got := carol.take(); len(got) != 3 {
+			t.Errorf("want an invitation and two subscription requests: %v", got)
+		}
 
 		other := w.login("alice/y")
 		other.send("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>")
@@ -168,7 +188,8 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 			alice.send("<iq type='set' id='m' to='" + room.String() + "'><moderate xmlns='urn:xmpp:message-moderate:1' id='" + said.ID(room.String()) +
 				"'><retract xmlns='urn:xmpp:message-retract:1'/><reason>rude</reason></moderate></iq>")
 			bob.send("<presence type='unavailable'/>")
-		}, "moderation alice>room rude", "leave bob>room")
+			alice.send("<iq type='set' id='k' to='" + room.String() + "'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='pat' role='none'><reason>out</reason></item></query></iq>")
+		}, "moderation alice>room rude", "leave bob>room", "leave pat>room out")
 		if r, ok := record.Get(w.messages, said.Number); !ok || r.Archive != said.Number || r.RecipientID != said.ID(room.String()) || r.RealFrom != "pat@partner.example/x" || r.Key == "" {
 			t.Errorf("the moderated message is not recorded by the entry that stored it: %+v", r)
 		}

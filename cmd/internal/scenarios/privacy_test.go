@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/feature/blocking"
 	"muster/feature/blocking/reach"
 	"muster/feature/federation"
 	"muster/fsm/config"
@@ -59,6 +60,9 @@ func TestSIPWatcherUnderPolicy(t *testing.T) {
 	o.do("wall.set", []string{"name=deal", "side_a=group:research", "side_b=domain:example.com"})
 	sees("closed")
 	subscribe("403")
+	if got := o.do("wall.check", []string{"from=alice", "to=bob"}).(*blocking.Reachability); got.Checks[0].Allowed {
+		t.Errorf("wall.check with user names: %+v", got)
+	}
 	o.do("wall.delete", []string{"name=deal"})
 	sees("open")
 }

@@ -6,6 +6,7 @@
 package capture
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -72,15 +73,33 @@ func (rec *Recorder) Transient(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	if !rec.Covers(p.From, p.To) || !HasContent(p) {
 		return nil
 	}
+	return inputEntry(c, rec.describe(c, p), p)
+}
+
+// Subscription returns the entry that records a subscription stanza with a status text, which clients display
+// like a message; nil: none.
+func (rec *Recorder) Subscription(c *router.Ctx, p *stanza.Packet) *log.Entry {
+	if !rec.Covers(p.From, p.To) || !slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Local == "status" && hasText(p.Element(ch)) }) {
+		return nil
+	}
+	return inputEntry(c, state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String()}, p)
+}
+
+func inputEntry(c *router.Ctx, r state.Record, p *stanza.Packet) *log.Entry {
 	var session, input uint64
 	if c.Session != nil {
 		session, input = c.Session.ID, c.Session.Input()
 	}
-	return Entry(rec.describe(c, p), p, session, input)
+	return Entry(r, p, session, input)
 }
 
 func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {
 	r := Describe(p)
+	if r.Room != "" && rec.r.IsUser(roomOf(p)) { // a one-to-one message of type groupchat
+		if r.Room = ""; r.Type == state.Groupchat {
+			r.Type = state.Chat
+		}
+	}
 	if r.Key = c.AdmissionKey(p); r.Room == "" && p.To.Local != "" && p.Has(stanza.NSMUCUser, "x") && rec.r.Resolve(p.To).Class == router.ServiceJID {
 		r.Room = p.To.Bare().String()
 	}

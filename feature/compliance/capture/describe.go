@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/compliance/state"
 	"muster/internal/fileid"
+	"muster/internal/jid"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -20,36 +21,50 @@ const (
 
 	filePath = "/files/" // precedes the key in the URL of an uploaded file
 	maxFiles = 100       // links of one message that are indexed
+
+	maxThreadID = 64 // bytes
 )
 
-// signaling holds the namespaces of elements that carry nothing a user wrote to the recipient.
+// signaling holds the namespaces of elements that are not meant to carry anything a user wrote.
 var signaling = map[string]bool{
 	stanza.NSChatStates: true, stanza.NSHints: true, stanza.NSStanzaID: true, stanza.NSOccupantID: true,
 	stanza.NSDelay: true, stanza.NSDelayLegacy: true, stanza.NSPubSubEvent: true,
 }
 
-// HasContent reports whether a message is more than a chat state, a PEP notification or a bare error.
+// HasContent reports whether a message is more than a chat state, a PEP notification or an error without text.
 func HasContent(p *stanza.Packet) bool {
 	return slices.ContainsFunc(p.Children, func(c stanza.Child) bool {
-		switch c.Space {
-		case stanza.NSClient:
-			return c.Local != "thread" && c.Local != "error"
-		case stanza.NSMUCUser:
-			return len(p.Element(c).Elements()) > 0
-		}
-		return !signaling[c.Space]
+		return !isSignaling(p, c) || c.Local == "thread" && len(p.Children) == 1
 	})
+}
+
+// isSignaling reports whether a child of a message carries no text of a user.
+func isSignaling(p *stanza.Packet, c stanza.Child) bool {
+	switch {
+	case c.Space == stanza.NSPubSubEvent:
+		return p.From.IsBare() // clients send no notifications
+	case c.Space == stanza.NSMUCUser:
+		x := p.Element(c)
+		return len(x.Elements()) == 0 && !hasText(x)
+	case c.Space == stanza.NSClient && c.Local == "thread":
+		thread := p.Element(c)
+		id := thread.Text()
+		return len(thread.Elements()) == 0 && len(id) <= maxThreadID && !strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' })
+	case c.Space == stanza.NSClient && c.Local == "error", signaling[c.Space]:
+		return !hasText(p.Element(c))
+	}
+	return false
+}
+
+func hasText(e *stanza.Element) bool {
+	return strings.TrimSpace(e.Text()) != "" || slices.ContainsFunc(e.Elements(), hasText)
 }
 
 // Describe returns the record of a message as far as the stanza tells, without the stanza itself.
 func Describe(p *stanza.Packet) state.Record {
 	r := state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String(), Files: linkedFiles(p.Inner)}
 	if p.MessageType() == stanza.TypeGroupchat {
-		room := p.To // unless a remote room delivers it to an occupant
-		if !p.To.IsBare() {
-			room = p.From
-		}
-		r.Type, r.Room = state.Groupchat, room.Bare().String()
+		r.Type, r.Room = state.Groupchat, roomOf(p).String()
 	} else if p.Has(stanza.NSMUCUser, "x") {
 		r.Type = state.Private
 	}
@@ -67,13 +82,24 @@ func Describe(p *stanza.Packet) state.Record {
 	return r
 }
 
+// roomOf returns the room of a groupchat message: its recipient, unless a remote room delivers it to an occupant.
+func roomOf(p *stanza.Packet) jid.JID {
+	if p.To.IsBare() {
+		return p.To
+	}
+	return p.From.Bare()
+}
+
 // isReceipt reports whether a message is only a receipt or marker. Searches leave those out, so text must not pass for one.
 func isReceipt(p *stanza.Packet) bool {
 	if !p.Has(stanza.NSReceipts, "received") && !p.Has(stanza.NSMarkers, "") {
 		return false
 	}
 	return !slices.ContainsFunc(p.Children, func(c stanza.Child) bool {
-		return !signaling[c.Space] && c.Space != stanza.NSReceipts && c.Space != stanza.NSMarkers && c.Space != stanza.NSMUCUser && c.Local != "thread"
+		if c.Space == stanza.NSReceipts || c.Space == stanza.NSMarkers {
+			return hasText(p.Element(c))
+		}
+		return !isSignaling(p, c)
 	})
 }
 

@@ -3,6 +3,8 @@ package state
 import (
 	"bytes"
 	"html"
+	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/cases"
@@ -24,9 +26,31 @@ func (r *Record) SearchText() string {
 	if r.Transfer != nil {
 		return Fold(r.Transfer.Name)
 	}
+	return Fold(r.allText())
+}
+
+// allText returns the text of all elements and the reason of a direct invitation, a line each.
+func (r *Record) allText() string {
 	var lines []string
 	eachText(r.XML, func(_ []byte, _ int, text string) { lines = append(lines, text) })
-	return Fold(strings.Join(lines, "\n"))
+	if reason := invitationReason(r.XML); reason != "" && !slices.Contains(lines, reason) {
+		lines = append(lines, reason)
+	}
+	return strings.Join(lines, "\n")
+}
+
+var reasonAttribute = regexp.MustCompile(`<x xmlns=["']jabber:x:conference["'](?: [^ =]+=(?:"[^"]*"|'[^']*'))*? reason=("[^"]*"|'[^']*')`)
+
+// invitationReason returns the reason of a direct invitation (XEP-0249), which is an attribute.
+func invitationReason(xml []byte) string {
+	if !bytes.Contains(xml, []byte("jabber:x:conference")) {
+		return ""
+	}
+	match := reasonAttribute.FindSubmatch(xml)
+	if match == nil {
+		return ""
+	}
+	return html.UnescapeString(string(match[1][1 : len(match[1])-1]))
 }
 
 // Body returns the message's bodies, a line each: a message may have one for each language.
@@ -43,12 +67,10 @@ func (r *Record) Text() string {
 	if r.Transfer != nil {
 		return r.Transfer.Name
 	}
-	var lines []string
 	if body := r.Body(); body != "" {
 		return strings.TrimPrefix(r.Subject()+"\n"+body, "\n")
 	}
-	eachText(r.XML, func(_ []byte, _ int, text string) { lines = append(lines, text) })
-	return strings.Join(lines, "\n")
+	return r.allText()
 }
 
 func (r *Record) childText(name string) string {
