@@ -56,7 +56,14 @@ func (m *memory) Find(_ context.Context, id string) (*blob.Content, error) {
 	return c, nil
 }
 
-func (m *memory) Stored(id, _ string)  { m.noted = append(m.noted, "stored "+id) }
+func (m *memory) Stored(_ context.Context, id, _ string) error {
+	if id == "unrecorded" {
+		return fault.New(fault.NoQuorum, "", "", "the upload cannot be recorded")
+	}
+	m.noted = append(m.noted, "stored "+id)
+	return nil
+}
+
 func (m *memory) Fetched(id, _ string) { m.noted = append(m.noted, "fetched "+id) }
 
 func (m *memory) Arrived(id, slot string) (int64, bool, error) {
@@ -102,6 +109,13 @@ func text(t *testing.T, r *http.Response) string {
 
 func newService() *service {
 	return &service{n: &edges.Node{Logger: slog.New(slog.DiscardHandler)}, files: &memory{files: map[string]*blob.Content{}, bodies: map[string][]byte{}}}
+}
+
+// TestUnrecordedUploadFails: an upload is not confirmed unless its compliance record is written.
+func TestUnrecordedUploadFails(t *testing.T) {
+	if r := ask(t, newService(), "PUT", "/files/unrecorded/x.png?slot=image/png", "0123456789"); r.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("status %d", r.StatusCode)
+	}
 }
 
 // TestTransfer: a file comes back as it was, whole, in part, and not again if it is known.
