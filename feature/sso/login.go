@@ -293,7 +293,8 @@ func newSession(a *saml.Assertion, groups []string, lifetime time.Duration) (*ss
 		return nil, fault.New(fault.TooLarge, "sso.login", "", "the assertion's NameID or SessionIndex is too long")
 	}
 	return &ssopb.Session{Id: newSessionID(), Expires: expires.Unix(), Issued: a.IssueInstant.Unix(), Groups: groups, SessionIndex: authn.SessionIndex,
-		NameId: id.Value, NameFormat: id.Format, NameQualifier: id.NameQualifier, SpNameQualifier: id.SPNameQualifier}, nil
+		Authenticated: max(authn.AuthnInstant.Unix(), 0),
+		NameId:        id.Value, NameFormat: id.Format, NameQualifier: id.NameQualifier, SpNameQualifier: id.SPNameQualifier}, nil
 }
 
 // passTest records a test login. It must yield an administrator, or enabling would lock all of them out.

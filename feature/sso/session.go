@@ -90,13 +90,30 @@ func (f *Feature) ChatIdentity(token string) (auth.Identity, error) {
 	return auth.Identity{User: who, Session: t.Session}, err
 }
 
-// sessionsAtIdP returns the sessions of a NameID that match.
-func (f *Feature) sessionsAtIdP(nameID string, match func(*ssopb.Session) bool) []*ssopb.End_Key {
-	r, now := f.router.State(), time.Now()
-	return slices.DeleteFunc(state.SessionsOfSubject(r, nameID), func(k *ssopb.End_Key) bool {
+// authnTolerance is how many seconds the AuthnInstants of one login may differ: some IdPs date the first assertion separately.
+const authnTolerance = 10
+
+// sameLogin reports whether two sessions of a user come from one login at the IdP. Neither the NameID nor the SessionIndex
+// tells, because an IdP may issue new ones with every assertion.
+func sameLogin(a, b *ssopb.Session) bool {
+	return a.Id == b.Id || a.Authenticated != 0 && max(a.Authenticated-b.Authenticated, b.Authenticated-a.Authenticated) <= authnTolerance
+}
+
+// sessionsAtIdP returns the sessions of a NameID that match, and the others from the same logins at the IdP.
+func (f *Feature) sessionsAtIdP(nameID string, match func(*ssopb.Session) bool) (keys []*ssopb.End_Key) {
+	r, now, seen := f.router.State(), time.Now(), map[string]bool{}
+	for _, k := range state.SessionsOfSubject(r, nameID) {
 		s := state.Session(r, k.User, k.Id, now)
-		return s == nil || !match(s)
-	})
+		if s == nil || !match(s) {
+			continue
+		}
+		for _, other := range state.Sessions(r, k.User) {
+			if sameLogin(s, other) && !seen[other.Id] {
+				seen[other.Id], keys = true, append(keys, &ssopb.End_Key{User: k.User, Id: other.Id})
+			}
+		}
+	}
+	return keys
 }
 
 func (f *Feature) endSessions(ctx context.Context, keys []*ssopb.End_Key) error {

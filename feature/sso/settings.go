@@ -62,7 +62,7 @@ func groupsOf(role string) *config.StringSetting {
 
 func checkBaseURLs(list string) error {
 	for text := range strings.FieldsSeq(list) {
-		if u, err := url.Parse(text); err != nil || u.Scheme != "https" || u.Hostname() == "" || strings.TrimSuffix(text, "/") != "https://"+u.Host {
+		if u, err := url.Parse(text); err != nil || u.Scheme != "https" || u.Hostname() == "" || !strings.EqualFold(strings.TrimSuffix(text, "/"), "https://"+u.Host) {
 			return errors.New("must be https URLs without a path, such as https://chat.example.com")
 		}
 	}

@@ -106,7 +106,7 @@ func (f *Feature) hosts() (all []string) {
 		}
 	}
 	for base := range strings.FieldsSeq(f.router.Live().String(setURLs)) {
-		add(strings.TrimSuffix(strings.TrimPrefix(base, "https://"), "/"))
+		add(strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(base), "https://"), "/"))
 	}
 	for _, n := range cluster.Nodes(f.router.State()) {
 		if !n.Witness {

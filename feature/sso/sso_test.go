@@ -32,6 +32,12 @@ func TestInspectRefuses(t *testing.T) {
 	}
 }
 
+func TestBaseURLsIgnoreCase(t *testing.T) {
+	if checkBaseURLs("HTTPS://CHAT.example.com:8443/") != nil || checkBaseURLs("HTTPS://chat.example.com/path") == nil {
+		t.Error("letter case must not matter, and a path must be refused")
+	}
+}
+
 func FuzzParsers(f *testing.F) {
 	f.Add(`<Response Destination="d"><StatusCode Value="a:b"/><Assertion><NameID>a<!---->b</NameID><Attribute Name="uid"><AttributeValue>v</AttributeValue></Attribute></Assertion></Response>`)
 	f.Add(`<?xml version="1.0" encoding="utf-16"?><EntitiesDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata"><EntityDescriptor entityID="e"><IDPSSODescriptor><KeyDescriptor><KeyInfo><X509Data>` +

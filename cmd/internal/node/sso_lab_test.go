@@ -200,6 +200,7 @@ func (b *labBrowser) opens(path string) bool {
 type labResponse struct {
 	request, relayState, user, group, audience, acs, id string
 	issued                                              time.Time
+	loginAge                                            time.Duration       // of the session at the IdP
 	key                                                 *labKey             // nil: unsigned
 	alter                                               func(string) string // the signed assertion
 }
@@ -222,9 +223,9 @@ func (b *labBrowser) finish(r *labResponse) (*nethttp.Response, string) {
 	now, until := r.issued.UTC().Format(time.RFC3339), r.issued.Add(5*time.Minute).UTC().Format(time.RFC3339)
 	assertion := fmt.Sprintf(`<Assertion xmlns="urn:oasis:names:tc:SAML:2.0:assertion" Version="2.0" ID=%q IssueInstant=%q><Issuer>urn:test:idp</Issuer>
 <Subject><NameID>id-%s</NameID><SubjectConfirmation Method="urn:oasis:names:tc:SAML:2.0:cm:bearer"><SubjectConfirmationData InResponseTo=%q Recipient=%q NotOnOrAfter=%q/></SubjectConfirmation></Subject>
-<Conditions NotBefore=%[2]q NotOnOrAfter=%[6]q><AudienceRestriction><Audience>%[7]s</Audience></AudienceRestriction></Conditions><AuthnStatement AuthnInstant=%[2]q SessionIndex=%[1]q/>
+<Conditions NotBefore=%[2]q NotOnOrAfter=%[6]q><AudienceRestriction><Audience>%[7]s</Audience></AudienceRestriction></Conditions><AuthnStatement AuthnInstant=%[9]q SessionIndex=%[1]q/>
 <AttributeStatement><Attribute Name="uid"><AttributeValue>%[3]s</AttributeValue></Attribute><Attribute Name="groups"><AttributeValue>%[8]s</AttributeValue></Attribute></AttributeStatement></Assertion>`,
-		r.id, now, r.user, r.request, r.acs, until, r.audience, r.group)
+		r.id, now, r.user, r.request, r.acs, until, r.audience, r.group, r.issued.Add(-r.loginAge).UTC().Format(time.RFC3339))
 	if r.key != nil {
 		assertion = b.sign(assertion, r.key)
 	}

@@ -179,6 +179,39 @@ func testSAMLLogout(t *testing.T, p *labIdP) {
 	if res := post(p.sign(request, p.key.Load())); b.opens("/console/") || !other.opens("/console/") || !strings.Contains(res.Header.Get("Location"), "/logout?SAMLResponse=") {
 		t.Errorf("the IdP's logout: %s", res.Status)
 	}
+
+	// Every assertion has another SessionIndex. A browser has separate cookies for each node.
+	logIn := func(b *labBrowser, application string, loginAge time.Duration) (*labBrowser, *labResponse) {
+		r := b.start("/sso/login?for="+application, "lea")
+		r.loginAge = loginAge
+		if res, _ := b.finish(r); res.StatusCode/100 != 3 {
+			t.Fatalf("login to the %s: %s", application, res.Status)
+		}
+		return b, r
+	}
+	elsewhere, _ := logIn(p.browser(), "console", 5*time.Hour)
+	console, first := logIn(p.browser(), "console", time.Hour)
+	sameLogin := func() time.Duration { return time.Since(first.issued) + time.Hour }
+	chat, _ = logIn(p.browser(), "chat", sameLogin())
+	if chat.send("POST", "/sso/chat/logout", nil); console.opens("/console/") {
+		t.Error("the console outlives the web chat's logout on another node")
+	}
+	console, _ = logIn(p.browser(), "console", sameLogin())
+	_, last := logIn(p.browser(), "chat", sameLogin())
+	request = fmt.Sprintf(`<p:LogoutRequest %s ID="_m" Destination="https://%s/sso/slo" IssueInstant=%q><Issuer>urn:test:idp</Issuer><NameID>id-lea</NameID><p:SessionIndex>%s</p:SessionIndex></p:LogoutRequest>`,
+		samlNamespaces, l.HTTPS(), time.Now().UTC().Format(time.RFC3339), last.id)
+	if post(p.sign(request, p.key.Load())); console.opens("/console/") {
+		t.Error("the console outlives the IdP's logout of the later assertion")
+	}
+	both, _ := logIn(p.browser(), "chat", 2*time.Hour)
+	token = both.chatToken()
+	logIn(both, "console", 0)
+	if both.send("POST", "/console/logout", nil); l.bearerWorks(token)() {
+		t.Error("the web chat outlives the console's logout in the same browser")
+	}
+	if !elsewhere.opens("/console/") {
+		t.Error("a logout ends the session of another login")
+	}
 }
 
 func testRecovery(t *testing.T, p *labIdP) {

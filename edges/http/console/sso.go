@@ -253,12 +253,30 @@ func finishSSO(q *request) error {
 	return q.leave(inside(login.Next))
 }
 
-// ssoLogout ends a single sign-on session, and returns the URL of the IdP's logout; "" if there is none.
+// browserSessions returns the single sign-on sessions of a user that this browser holds, for the console and the web chat.
+func (q *request) browserSessions(user string) (all []string) {
+	if s, ok := q.c.read(q.cookieValue(cookie)); ok && s.User == user && s.SSO != "" {
+		all = append(all, s.SSO)
+	}
+	if who, err := q.c.o.SAML.ChatIdentity(q.cookieValue(chatCookie)); err == nil && who.User.String() == user {
+		all = append(all, who.Session)
+	}
+	return all
+}
+
+// ssoLogout ends a single sign-on session and the user's other one in this browser, and returns the URL of the IdP's logout; "" if there is none.
 // A cluster that takes no changes lets the session end by its cookie alone.
 func (q *request) ssoLogout(user, session, application string) string {
 	ctx, cancel := context.WithTimeout(q.Context(), endTime)
 	defer cancel()
+	held := q.browserSessions(user)
 	to, err := q.c.o.SAML.Logout(ctx, user, session, application)
+	for _, other := range held {
+		if other != session {
+			_, otherErr := q.c.o.SAML.Logout(ctx, user, other, application)
+			err = errors.Join(err, otherErr)
+		}
+	}
 	if err != nil {
 		q.c.o.Logger.Warn("sso_session_not_ended", "user", user, "error", err)
 	}

@@ -348,8 +348,9 @@ type Session struct {
 	NameQualifier   string                 `protobuf:"bytes,6,opt,name=name_qualifier,json=nameQualifier,proto3" json:"name_qualifier,omitempty"`
 	SpNameQualifier string                 `protobuf:"bytes,7,opt,name=sp_name_qualifier,json=spNameQualifier,proto3" json:"sp_name_qualifier,omitempty"`
 	SessionIndex    string                 `protobuf:"bytes,8,opt,name=session_index,json=sessionIndex,proto3" json:"session_index,omitempty"`
-	Groups          []string               `protobuf:"bytes,9,rep,name=groups,proto3" json:"groups,omitempty"`     // values of the role attribute that are mapped to a role
-	Enabled         uint64                 `protobuf:"varint,10,opt,name=enabled,proto3" json:"enabled,omitempty"` // ConfigRow.enabled at login; only in rows
+	Groups          []string               `protobuf:"bytes,9,rep,name=groups,proto3" json:"groups,omitempty"`                 // values of the role attribute that are mapped to a role
+	Enabled         uint64                 `protobuf:"varint,10,opt,name=enabled,proto3" json:"enabled,omitempty"`             // ConfigRow.enabled at login; only in rows
+	Authenticated   int64                  `protobuf:"varint,11,opt,name=authenticated,proto3" json:"authenticated,omitempty"` // AuthnInstant, in Unix seconds; 0: unknown
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -450,6 +451,13 @@ func (x *Session) GetGroups() []string {
 func (x *Session) GetEnabled() uint64 {
 	if x != nil {
 		return x.Enabled
+	}
+	return 0
+}
+
+func (x *Session) GetAuthenticated() int64 {
+	if x != nil {
+		return x.Authenticated
 	}
 	return 0
 }
@@ -584,7 +592,7 @@ const file_feature_sso_state_ssopb_sso_proto_rawDesc = "" +
 	"\fuser_created\x18\x02 \x01(\x03R\vuserCreated\x12\x1c\n" +
 	"\tassertion\x18\x03 \x01(\fR\tassertion\x12!\n" +
 	"\freplay_until\x18\x04 \x01(\x03R\vreplayUntil\x125\n" +
-	"\asession\x18\x05 \x01(\v2\x1b.muster.feature.sso.SessionR\asession\"\xaf\x02\n" +
+	"\asession\x18\x05 \x01(\v2\x1b.muster.feature.sso.SessionR\asession\"\xd5\x02\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12\x16\n" +
@@ -597,7 +605,8 @@ const file_feature_sso_state_ssopb_sso_proto_rawDesc = "" +
 	"\rsession_index\x18\b \x01(\tR\fsessionIndex\x12\x16\n" +
 	"\x06groups\x18\t \x03(\tR\x06groups\x12\x18\n" +
 	"\aenabled\x18\n" +
-	" \x01(\x04R\aenabled\"i\n" +
+	" \x01(\x04R\aenabled\x12$\n" +
+	"\rauthenticated\x18\v \x01(\x03R\rauthenticated\"i\n" +
 	"\x03End\x127\n" +
 	"\bsessions\x18\x01 \x03(\v2\x1b.muster.feature.sso.End.KeyR\bsessions\x1a)\n" +
 	"\x03Key\x12\x12\n" +
