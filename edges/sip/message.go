@@ -88,7 +88,11 @@ func (s *service) message(q *request) (*sip.Response, func()) {
 	p := written(r, to, what)
 	p.From = c.session.JID()
 	if !s.Router.ScreenStored(to, p).Passes() { // it would be handled, and its error come later
-		return respond(r, outcomes[stanza.ServiceUnavailable].code, outcomes[stanza.ServiceUnavailable].reason), nil
+		out := outcomes[stanza.ServiceUnavailable]
+		if s.Router.Separated(p.From, to) {
+			out = outcomes[stanza.PolicyViolation]
+		}
+		return respond(r, out.code, out.reason), nil
 	}
 	cond, err := c.submit(ctx, p)
 	if err != nil {

@@ -74,6 +74,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil
 	}
 	reg.RecordTransient(f.recorder.Transient)
+	reg.ScreenOut(f.recorder.ObserveOffer)
 	reg.Watch(state.Records, func(c fsm.Change) {
 		if c.Before == nil {
 			f.recorded.Add(1)

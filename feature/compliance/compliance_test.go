@@ -157,6 +157,9 @@ func TestSearchContinuesInExternalStore(t *testing.T) {
 		t.Fatalf("%d records on the node; exported ones must be dropped and others must not expire", len(left))
 	}
 	s := source{local.M, replica{newRecord(t, texts[:7]...)}} // ahead of the cursor
+	if oldest, newest := s.span(t.Context()); !oldest.Equal(all[0].Time) || !newest.Equal(all[8].Time) {
+		t.Errorf("the record spans %v to %v, want %v to %v", oldest, newest, all[0].Time, all[8].Time)
+	}
 	for _, reverse := range []bool{false, true} {
 		var got []string
 		for q := (state.Query{With: bob, Reverse: reverse, Max: 4}); ; {

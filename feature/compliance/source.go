@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"muster/feature/compliance/state"
 	"muster/fsm"
@@ -23,6 +24,20 @@ func (f *Feature) source() source { return source{f.r.Messages(), f.external()} 
 // partial reports whether records have moved to an external store that this source does not read.
 func (s source) partial() bool {
 	return s.external == nil && state.ExportCursor(s.messages).Dropped > 0
+}
+
+// span returns the times of the oldest and the newest record; zero if there is none, or the external store does not answer quickly.
+func (s source) span(ctx context.Context) (oldest, newest time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for i, end := range []*time.Time{&oldest, &newest} {
+		page, err := s.page(ctx, state.Query{Reverse: i == 1, Max: 1}, func() bool { return false })
+		if err != nil || len(page.Records) == 0 {
+			return time.Time{}, time.Time{}
+		}
+		*end = page.Records[0].Time
+	}
+	return oldest, newest
 }
 
 // step returns the next page, which may be short.

@@ -38,21 +38,17 @@ type Status struct {
 	Enabled        bool      `json:"enabled"`
 	Retention      string    `json:"retention"`
 	ExportApproval bool      `json:"export_approval"`
-	Oldest         time.Time `json:"oldest_record,omitzero"` // on this node
+	Oldest         time.Time `json:"oldest_record,omitzero"`
 	Newest         time.Time `json:"newest_record,omitzero"`
 	Holds          int       `json:"holds"`
 	Securing       int       `json:"holds_securing"`
 	Pending        int       `json:"exports_pending"`
 }
 
-func (f *Feature) status(context.Context, *None) (*Status, error) {
+func (f *Feature) status(ctx context.Context, _ *None) (*Status, error) {
 	live := f.r.Live()
 	s := &Status{Enabled: live.Bool(state.Enabled), Retention: formatPeriod(live.Duration(state.Retention)), ExportApproval: live.Bool(needsApproval)}
-	for i, end := range []*time.Time{&s.Oldest, &s.Newest} {
-		for _, r := range state.Search(f.r.Messages(), state.Query{Reverse: i == 1, Max: 1}, 1).Records {
-			*end = r.Time
-		}
-	}
+	s.Oldest, s.Newest = f.source().span(ctx)
 	for _, h := range state.Holds(f.r.State()) {
 		if s.Holds++; !h.Secured {
 			s.Securing++

@@ -15,10 +15,10 @@ import (
 // UseRecorder has inbound messages recorded for compliance. Call it before Setup.
 func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
-// transientRecord returns the entry that records an inbound message that is not stored; nil if none is needed.
+// transientRecord returns the entry that records an inbound message that is not stored, or a file offer; nil if none is needed.
 func (f *Feature) transientRecord(c *router.Ctx, at arrival) *log.Entry {
 	if at.p.Kind != stanza.KindMessage {
-		return nil
+		return f.recorder.Offer(c, at.p)
 	}
 	e := f.recorder.Transient(c, at.p)
 	if e == nil || !at.again || at.p.ID == "" {

@@ -52,7 +52,11 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 			return
 		}
 	}
+	reasons := r.reasonRecords(iq, items)
 	finish := func(c *router.Ctx) {
+		for _, rec := range reasons {
+			r.recordAfter(c, rec)
+		}
 		for _, do := range roles {
 			do(c)
 		}
@@ -160,6 +164,9 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}
 	p = state.Person{JID: who.Bare().String(), Affiliation: is, Reason: item.Find(stanza.NSMUCAdmin, "reason").Text()}
+	if r.f.r.Separated(from, who) {
+		p.Reason = ""
+	}
 	if is >= state.Member && item.Attr("jid") != "" {
 		p.Nick = item.Attr("nick")
 	}
@@ -243,6 +250,9 @@ func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliatio
 	}
 	if !shown && was != p.Affiliation && max(was, p.Affiliation) >= state.Member {
 		r.announceAffiliation(c, p)
+	}
+	if max(was, p.Affiliation) == state.Owner {
+		r.enforceWalls(c)
 	}
 }
 

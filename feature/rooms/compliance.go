@@ -134,6 +134,28 @@ func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type, 
 	e.none = typ != ""
 	p := stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), r.jid, r.x(o, o.address(), e))
 	rec := compliance.Record{Type: what, From: p.From.String(), To: r.jid.String(), Room: r.jid.String(), RealFrom: o.address().String(), XML: p.AppendTo(nil)}
+	r.recordAfter(c, rec)
+}
+
+// reasonRecords returns a record for each change of a role or affiliation that gives a reason, from the moderator to the user.
+func (r *room) reasonRecords(iq *stanza.Packet, items []*stanza.Element) (all []compliance.Record) {
+	for _, item := range items {
+		to, _ := jid.Parse(item.Attr("jid"))
+		if o := r.nicks[item.Attr("nick")]; o != nil && (to.IsZero() || item.Attr("affiliation") == "") {
+			to = o.user
+		}
+		if item.Find(stanza.NSMUCAdmin, "reason").Text() == "" || !r.f.recorder.Covers(r.jid, iq.From, to) || r.f.r.Separated(iq.From, to) {
+			continue
+		}
+		query := stanza.Element{Space: stanza.NSMUCAdmin, Local: "query", Children: []stanza.Node{{Elem: item}}}
+		p := stanza.WithInner(stanza.KindIQ, iq.Type, iq.ID, iq.From, r.jid, query.Append(nil))
+		all = append(all, compliance.Record{Type: compliance.Private, From: iq.From.String(), To: r.jid.String(), Room: r.jid.String(), RealTo: to.String(), XML: p.AppendTo(nil)})
+	}
+	return all
+}
+
+// recordAfter records an event that has taken place.
+func (r *room) recordAfter(c *router.Ctx, rec compliance.Record) {
 	r.insist(c, &rec, compliance.RecordEntry(rec, []byte(rand.Text())), 1)
 }
 

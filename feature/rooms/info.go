@@ -87,6 +87,10 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 	if !iq.IsRequest() {
 		return
 	}
+	if iq.Type == stanza.TypeSet && !iq.Has(stanza.NSMAM, "") && r.keptOut(c, iq.From) { // occupants would read its reasons, names and descriptions
+		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, router.WallText))
+		return
+	}
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	switch payload.Space {

@@ -32,13 +32,21 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	})
 }
 
-// wallsChanged removes the occupants that may no longer stay, in the order in which they joined.
+// keptOut is walled for a user whose affiliation is not known yet.
+func (r *room) keptOut(c *router.Ctx, who jid.JID) bool {
+	walls := c.Router().Walls()
+	return walls != nil && walls.Covers(who) && r.walled(c, who, r.personal(c, who.Bare()))
+}
+
 func (f *Feature) wallsChanged(router.Walls) {
-	f.eachOpen(func(c *router.Ctx, r *room) {
-		for _, o := range slices.Clone(r.occupants) {
-			if walls := f.r.Walls(); walls != nil && walls.Covers(o.user) && r.walled(c, o.user, r.personal(c, o.user)) {
-				r.expel(c, o, event{codes: []int{lostRight}, reason: router.WallText})
-			}
+	f.eachOpen(func(c *router.Ctx, r *room) { r.enforceWalls(c) })
+}
+
+// enforceWalls removes the occupants that may no longer stay, in the order in which they joined.
+func (r *room) enforceWalls(c *router.Ctx) {
+	for _, o := range slices.Clone(r.occupants) {
+		if r.keptOut(c, o.user) {
+			r.expel(c, o, event{codes: []int{lostRight}, reason: router.WallText})
 		}
-	})
+	}
 }

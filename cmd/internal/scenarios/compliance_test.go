@@ -154,6 +154,16 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 		if got := carol.take(); len(got) != 3 {
 			t.Errorf("want an invitation and two subscription requests: %v", got)
 		}
+		const offer = "<iq type='set' id='f' from='%s' to='carol@example.com/x'><jingle xmlns='urn:xmpp:jingle:1' action='session-initiate' sid='1'><content creator='initiator' name='c'>" +
+			"<description xmlns='urn:xmpp:jingle:apps:%s'><file><name>deal.pdf</name></file></description></content></jingle></iq>"
+		w.wantRecorded(func() {
+			alice.send(fmt.Sprintf(offer, "alice@example.com/x", "rtp:1"))
+			alice.send(fmt.Sprintf(offer, "alice@example.com/x", "file-transfer:5"))
+			w.fromPartner(fmt.Sprintf(offer, "pat@partner.example/x", "file-transfer:5"))
+		}, "chat alice>carol deal.pdf", "chat pat>carol deal.pdf")
+		if got := carol.take(); len(got) != 3 {
+			t.Errorf("want a call and two file offers: %v", got)
+		}
 
 		other := w.login("alice/y")
 		other.send("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>")
@@ -189,7 +199,7 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 				"'><retract xmlns='urn:xmpp:message-retract:1'/><reason>rude</reason></moderate></iq>")
 			bob.send("<presence type='unavailable'/>")
 			alice.send("<iq type='set' id='k' to='" + room.String() + "'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='pat' role='none'><reason>out</reason></item></query></iq>")
-		}, "moderation alice>room rude", "leave bob>room", "leave pat>room out")
+		}, "moderation alice>room rude", "leave bob>room", "private alice>pat out", "leave pat>room out")
 		if r, ok := record.Get(w.messages, said.Number); !ok || r.Archive != said.Number || r.RecipientID != said.ID(room.String()) || r.RealFrom != "pat@partner.example/x" || r.Key == "" {
 			t.Errorf("the moderated message is not recorded by the entry that stored it: %+v", r)
 		}

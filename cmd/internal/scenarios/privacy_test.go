@@ -60,11 +60,51 @@ func TestSIPWatcherUnderPolicy(t *testing.T) {
 	o.do("wall.set", []string{"name=deal", "side_a=group:research", "side_b=domain:example.com"})
 	sees("closed")
 	subscribe("403")
+	if got := o.phone(1).login("MESSAGE sip:bob@example.com", password, []string{"To: <sip:bob@example.com>", "Content-Type: text/plain"}, "psst").status(); got != "403 Against The Rules" {
+		t.Errorf("MESSAGE across the wall: %s", got)
+	}
 	if got := o.do("wall.check", []string{"from=alice", "to=bob"}).(*blocking.Reachability); got.Checks[0].Allowed {
 		t.Errorf("wall.check with user names: %+v", got)
 	}
 	o.do("wall.delete", []string{"name=deal"})
 	sees("open")
+}
+
+// TestWallCoversRoomAdministration: no reason or description of an absent admin or owner reaches the other side.
+func TestWallCoversRoomAdministration(t *testing.T) {
+	withPartner(t, func(w *world, _ *partner) {
+		w.addUser("bob", false)
+		w.addUser("carol", false)
+		room := roomAt(t, w, 3)
+		alice, bob, carol := w.login("alice/x"), w.login("bob/x"), w.login("carol/x")
+		w.do("wall.add-members", []string{"group=a", "users=bob@example.com"})
+		w.do("wall.add-members", []string{"group=b", "users=carol@example.com"})
+		w.do("wall.set", []string{"name=deal", "side_a=group:a", "side_b=group:b"})
+		enter(w, room, "alice/x", "bob/x")
+		affiliate := func(by *client, name, as, reason string) {
+			by.send("<iq type='set' id='a' to='" + room.String() + "'><query xmlns='http://jabber.org/protocol/muc#admin'><item jid='" +
+				name + "@example.com' affiliation='" + as + "'><reason>" + reason + "</reason></item></query></iq>")
+			w.settle()
+		}
+		got := func(c *client) (all string) {
+			for _, p := range c.take() {
+				all += string(p.AppendTo(nil))
+			}
+			return all
+		}
+		affiliate(alice, "carol", "admin", "")
+		bob.take()
+		for _, name := range []string{"bob", "dave"} {
+			affiliate(carol, name, "member", "buy now")
+			if answer, seen := got(carol), got(bob); !strings.Contains(answer, router.WallText) || seen != "" {
+				t.Errorf("the admin got %q, the occupant %q", answer, seen)
+			}
+		}
+		affiliate(alice, "carol", "owner", "")
+		if seen := got(bob); !strings.Contains(seen, router.WallText) {
+			t.Errorf("the occupant stays under an owner from the other side: %q", seen)
+		}
+	})
 }
 
 // TestRemoteWatcherUnderPolicy: a remote JID learns nothing of an invisible session, and nothing crosses a wall.
