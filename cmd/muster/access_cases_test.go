@@ -33,7 +33,7 @@ type accessCase struct {
 	effect   func() bool       // holds after a change that is not in the control log
 	noop     bool              // a change that has no observable effect on this node
 	fails    string            // the error on a single node without outside systems
-	unstable string            // a table that the leader changes in the background afterwards
+	unstable string            // a table that the leader changes in the background afterwards, or whose change depends on the clock
 	repeats  bool              // a page or command runs the operation more than once
 }
 
@@ -366,7 +366,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"user.create": {{in: newCarol, cli: "user create --stdin " + carol, web: "POST users/new?name=" + carol + "&password=" + testSecret,
 			xmpp: "add-user?accountjid=" + carol + "&password=" + testSecret + "&password-verify=" + testSecret, prepare: noCarol}},
 		"user.create-check": {{in: newCarol, cli: "user import --dry-run " + usersCSV, web: "UPLOAD import?file=" + usersCSV, prepare: noCarol}},
-		"user.delete":       {{in: ofCarol, cli: "user delete --yes " + carol, web: "POST users/" + carol + "/delete?confirm=carol", xmpp: "delete-user?accountjids=" + carol, prepare: freshCarol}},
+		"user.delete":       {{in: ofCarol, cli: "user delete --yes " + carol, web: "POST users/" + carol + "/delete?confirm=carol", xmpp: "delete-user?accountjids=" + carol, prepare: freshCarol, unstable: "sso.expiries"}},
 		"user.export":       {{in: ofAlice, cli: "user export --prefix alice -", shows: "scram-credentials", repeats: true}},
 		"user.import": {{in: object{"user": carol, "password": testSecret, "recreate": true}, prepare: noCarol,
 			cli: "user import --recreate --format xep0227 " + r.file("carol.xml", "<server-data xmlns='urn:xmpp:pie:0'><host jid='x.test'><user name='carol' password='"+testSecret+"'/></host></server-data>")}},

@@ -169,12 +169,8 @@ func TestSlowClientsHoldNoTurn(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if m := f.srv.Figures(); m.Sessions != 10 {
-		t.Errorf("metrics %+v", m)
-	}
-	if r := f.srv.running(); r.turns.busyNow() != 0 {
-		t.Errorf("%d turns are taken", r.turns.busyNow())
-	}
+	// A client gets its bind result before the server counts the session and releases the turn.
+	f.until("ten sessions hold no turn", func() bool { return f.srv.Figures().Sessions == 10 && f.srv.running().turns.busyNow() == 0 })
 }
 
 // TestBindingHoldsNoTurn: a login that waits for the cluster keeps nobody out, whatever it waits for.

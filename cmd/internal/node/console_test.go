@@ -276,6 +276,9 @@ var (
 		operation.HelpDesk: {"GET users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence"},
 		operation.Auditor: {"GET audit"},
+		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
+			"GET compliance/retention", "POST compliance/retention", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",
+			"POST compliance/exports/{id}/reject", "POST compliance/exports/{id}/download", "GET compliance/audit"},
 	}
 )
 

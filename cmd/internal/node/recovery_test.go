@@ -122,9 +122,13 @@ func TestSiteRecovery(t *testing.T) {
 	t.Parallel()
 	all := machines(t, 5)
 	old, a, b := all[:3], all[3], all[4]
-	if _, err := a.recoverer.Plan(t.Context()); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "no recovery is needed") {
-		t.Fatalf("with a quorum: %v", err)
-	}
+	eventually(t, "with a quorum, a plan is not refused as unnecessary", func() bool { // the survey can miss a slow node
+		_, err := a.recoverer.Plan(t.Context())
+		if !fault.Is(err, fault.Conflict) {
+			t.Fatalf("with a quorum: %v", err)
+		}
+		return strings.Contains(err.Error(), "no recovery is needed")
+	})
 	_, _ = a.Messages().Close(), b.Group().Close()
 	old[0].must(config.AddDomainEntry("late.test"))
 	var mark replication.Report

@@ -85,6 +85,11 @@ func only(pattern string, read func(*lab) string) func(*lab) string {
 	return func(l *lab) string { return strings.Join(regexp.MustCompile(pattern).FindAllString(read(l), -1), " ") }
 }
 
+// firstMatch is only for a log that may gain entries between the first reading and the backup.
+func firstMatch(pattern string, read func(*lab) string) func(*lab) string {
+	return func(l *lab) string { return regexp.MustCompile(pattern).FindString(read(l)) }
+}
+
 const (
 	labRoom   = "team@conference.x.test"
 	pubsubGet = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:test:notes'/></pubsub>"
@@ -117,7 +122,7 @@ var restoredViews = map[string]restoredView{
 	"service profiles": {"jabber.profiles jabber.assignments", viaOperation("jabber.user", `{"user":"lea@x.test"}`), "cucm1.x.test"},
 	"Jabber contacts":  {"jabber.contacts jabber.logouts", func(l *lab) string { return l.epas(l.jabberKey("lea", ""), "<get-non-presence-aware-contacts/>") }, "Taxi"},
 	"PWS":              {"pws.applications pws.sessions pws.endpoints pws.subscriptions", viaOperation("pws.subscriptions", "{}"), "lea@x.test"},
-	"file log":         {"files.trail", only(`contract.txt`, viaOperation("file.log", "{}")), "contract.txt"},
+	"file log":         {"files.trail", firstMatch(`contract.txt`, viaOperation("file.log", "{}")), "contract.txt"},
 	"roles":            {"roles.roles", viaOperation("role.list", "{}"), "carol@x.test"},
 	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
 	"abuse reports":    {"reports.reports", viaOperation("report.list", "{}"), "spam@peer.test"},
@@ -125,7 +130,7 @@ var restoredViews = map[string]restoredView{
 	"LDAP groups":      {"directory.groups directory.people directory.head", only(`(?s)"groups".*`, viaOperation("directory.groups", "{}")), "Sales"},
 	"SIP password":     {"", viaOperation("phone.password", `{"user":"lea@x.test"}`), "password"},
 	"CUCM":             {"sync.people sync.lines sync.reach sync.managers", only(`berlin|"enabled": ?\d+`, viaOperation("sync.status", "{}")), "berlin"},
-	"alarm history":    {"notify.events", only(`test-alarm`, viaOperation("alarm.history", "{}")), "test-alarm"},
+	"alarm history":    {"notify.events", firstMatch(`test-alarm`, viaOperation("alarm.history", "{}")), "test-alarm"},
 	"audit log":        {"audit.notes audit.count", only(`room\.\w+`, viaOperation("audit.list", `{"text":"room."}`)), "room.create"},
 	"SFTP client key":  {"", viaOperation("file.key", "{}"), "ssh-ed25519"},
 	"component secret": {"", only(`"secret": ?"\w+"`, viaOperation("component.list", "{}")), "secret"},
