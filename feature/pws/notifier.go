@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/pws/state"
 	"muster/fsm"
+	"muster/fsm/restore"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -97,12 +98,14 @@ func (n *notifier) run(ctx context.Context, enabled func() bool) {
 	n.mu.Unlock()
 	tick := time.NewTicker(homeInterval)
 	defer tick.Stop()
+	var trial bool // an unconfirmed restore: the original cluster may still call the same endpoints
 	serves := func(u jid.JID) bool {
 		home, ok := n.f.router.HomeOf(u)
 		isolated, _ := n.f.router.Isolated()
-		return ok && home.Node == n.f.router.Node() && !isolated && enabled()
+		return ok && home.Node == n.f.router.Node() && !isolated && !trial && enabled()
 	}
 	for ctx.Err() == nil {
+		trial = restore.Pending(n.f.router.State())
 		n.f.router.Guard("pws notifier", func() { n.step(ctx, serves) })
 		select {
 		case <-ctx.Done():

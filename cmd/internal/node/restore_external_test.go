@@ -82,6 +82,12 @@ func TestTrialRestore(t *testing.T) {
 		{"callmanager.user", "muster"}, {"callmanager.certificate", string(cm.Certificate)}, {"callmanager.servers", cm.Address}, {"callmanager.write_assignment", "true"}} {
 		l.set(s[0], s[1])
 	}
+	l.enable("pws.enabled")
+	l.set("pws.callback_networks", "127.0.0.1")
+	endpoint, callbacks := l.callbackServer()
+	app := l.application("crm")
+	l.watch(app, endpoint, "lea", l.pwsLogin("lea", app, ""), "bob@x.test")
+	l.await("the original does not call back", func() bool { return callbacks.Load() > 0 })
 	path := l.upload("contract.txt", "signed")
 	l.await("the original does not copy or write back", func() bool { return len(namesIn(t, copies)) == 1 && cm.Assigned("user00001") == "n1" })
 	file := l.download(adminapi.BackupRequest{Passphrase: labPassphrase, Files: true})
@@ -91,6 +97,7 @@ func TestTrialRestore(t *testing.T) {
 
 	conf := l.elsewhere()
 	conf.Name = "n2"
+	called := callbacks.Load()
 	if u := l.restore(conf, backup.Input{Path: file}).UploadReport; u.External != 1 || u.Listed != 0 || !l.serves(path, "signed")() {
 		t.Fatalf("the file in the bucket is not served: %+v", u)
 	}
@@ -109,9 +116,13 @@ func TestTrialRestore(t *testing.T) {
 	if _, there := s3.Objects()[original]; !there || len(namesIn(t, copies)) != 1 || cm.Assigned("user00001") != "n1" || !slices.Equal(slices.Collect(maps.Keys(namesIn(t, stored))), []string{old}) {
 		t.Fatalf("the trial changed something: object %v, copies %v, CUCM %s, backups %v", there, namesIn(t, copies), cm.Assigned("user00001"), namesIn(t, stored))
 	}
+	if callbacks.Load() != called {
+		t.Error("the trial called the application back")
+	}
 
 	l.admin("POST", "/operations/backup.confirm-restore", "{}")
 	l.wake()
+	l.await("callbacks do not resume", func() bool { return callbacks.Load() > called })
 	l.await("the deferred deletion does not run", func() bool { return s3.Objects()[original] == nil && restore.CountDeferred(l.State()) == 0 })
 	l.await("copies do not resume", func() bool { return len(namesIn(t, copies)) == 2 })
 	l.await("write-back does not resume", func() bool { return cm.Assigned("user00001") == "n2" })
