@@ -50,7 +50,10 @@ func (c *complianceDownloadCmd) Run(a *app) error {
 		_ = os.Remove(c.File)
 		return err
 	}
-	x := c.look(a.ctx, a)
+	x, warning := c.look(a.ctx, a)
+	if warning != "" {
+		fmt.Fprintln(a.errs, warning)
+	}
 	fmt.Fprintf(a.out, "Wrote %s with %d records. SHA-256 of its SHA256SUMS: %s\n", c.File, x.Records, x.Checksum)
 	return nil
 }
@@ -79,20 +82,20 @@ func (c *complianceDownloadCmd) report(ctx context.Context, a *app) {
 		case <-ctx.Done():
 			return
 		}
-		if x := c.look(ctx, a); x.Status == "running" {
+		if x, _ := c.look(ctx, a); x.Status == "running" {
 			fmt.Fprintf(a.errs, "%d records, %d%% of the time range\n", x.Records, x.Percent)
 		}
 	}
 }
 
-// look returns the export's line; the zero one if the node does not answer.
-func (c *complianceDownloadCmd) look(ctx context.Context, a *app) compliance.ExportLine {
+// look returns the export's line, the zero one if the node does not answer, and why downloads are incomplete.
+func (c *complianceDownloadCmd) look(ctx context.Context, a *app) (line compliance.ExportLine, warning string) {
 	var list compliance.ExportList
 	_ = a.node.Call(ctx, http.MethodPost, "/operations/compliance.exports", compliance.None{}, &list) // only for display
 	for _, x := range list.Exports {
 		if x.ID == c.ID {
-			return x
+			return x, list.Text
 		}
 	}
-	return compliance.ExportLine{}
+	return line, list.Text
 }

@@ -132,6 +132,7 @@ func statusOf(x *state.Export) string {
 
 // ExportList is the result of compliance.exports.
 type ExportList struct {
+	Text    string       `json:"text,omitempty"` // why downloads are incomplete
 	Exports []ExportLine `json:"exports"`
 }
 
@@ -152,6 +153,9 @@ type ExportLine struct {
 
 func (f *Feature) listExports(context.Context, *None) (*ExportList, error) {
 	out := &ExportList{Exports: []ExportLine{}}
+	if f.source().partial() {
+		out.Text = textNoStore.Text()
+	}
 	for _, x := range state.Exports(f.r.State()) {
 		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum}
 		if p, ok := f.running.Load(x.ID); ok {

@@ -518,6 +518,11 @@ func testBlocking(t *testing.T, r *rig) {
 		t.Error(err)
 	}
 	r.wantSQL(`SELECT key FROM muster.pending WHERE key NOT LIKE 'hung%'`, "recovered")
+
+	r.set("postgresql.servers", "")
+	if got := r.Alarms(); len(got) != 1 || got[0].Name != alarmFailed {
+		t.Errorf("blocking mode without a server: %v", got)
+	}
 }
 
 func testHoldOnPrivateMessages(t *testing.T, r *rig) {

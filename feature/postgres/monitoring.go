@@ -112,7 +112,10 @@ func (f *Feature) lag() time.Duration {
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() (all []monitor.Alarm) {
 	if !f.configured() {
-		return nil
+		if f.messages != nil && f.live.Bool(setBlocking) {
+			all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Reason: reasonNoServer.Text()})
+		}
+		return all
 	}
 	if b := f.blocked.get(); b.err != nil && f.live.Bool(setBlocking) && time.Since(b.last) < blockedShown {
 		all = append(all, monitor.Alarm{Name: alarmBlocking, Severity: monitor.Critical, Since: b.since, Reason: reasonBlocking.Text(describe(b.err))})

@@ -23,6 +23,7 @@ var (
 	reasonFailed   = phrase.New("alarm.postgresql-failed.reason", "the export to PostgreSQL fails: %s. Messages stay on the nodes; diagnose with muster postgresql test")
 	reasonLag      = phrase.New("alarm.postgresql-lag.reason", "the export to PostgreSQL is more than %s behind, and unexported messages do not expire; see muster postgresql status")
 	reasonBlocking = phrase.New("alarm.postgresql-blocking.reason", "messages are rejected because PostgreSQL does not commit them: %s. Diagnose with muster postgresql test, or turn postgresql.blocking off")
+	reasonNoServer = phrase.New("alarm.postgresql-failed.no-server", "postgresql.blocking is on, but postgresql.servers is empty, so messages are delivered without a row; set postgresql.servers, or turn postgresql.blocking off")
 
 	textOff          = phrase.New("postgresql.off", "No external database is configured. Set postgresql.servers.")
 	textNoNode       = phrase.New("postgresql.no-node", "No node is exporting at the moment. Check the cluster's quorum.")
