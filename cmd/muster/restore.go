@@ -41,7 +41,8 @@ func (c *restoreCmd) Run(a *app) error {
 			"Next:\n"+
 			"  1. Start musterd --config %s, then add the other nodes with muster node token.\n"+
 			"  2. If this cluster replaces the original, run muster backup confirm-restore. Until then it deletes and\n"+
-			"     overwrites nothing in S3, SFTP or CUCM, and writes no scheduled backups. Do not confirm a trial restore.\n", clock(r.Created), a.config)
+			"     overwrites nothing in S3, SFTP, CUCM or PostgreSQL, and writes no scheduled backups. With postgresql.blocking,\n"+
+			"     it rejects all messages. Do not confirm a trial restore.\n", clock(r.Created), a.config)
 		return nil
 	})
 }

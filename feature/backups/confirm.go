@@ -25,7 +25,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *Nothing) (*Done, error)
 	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
 		return nil, err
 	}
-	text := "This cluster now replaces the original. Deletions in S3, SFTP file copies, CUCM write-back and scheduled backups resume."
+	text := "This cluster now replaces the original. Deletions in S3, SFTP file copies, CUCM write-back, the export to PostgreSQL and scheduled backups resume."
 	if deferred > 0 {
 		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
 	}
