@@ -86,6 +86,7 @@ feature/compliance -> feature/message/state: a legal hold copies history from th
 feature/compliance -> feature/directory/state: retention by group
 feature/compliance -> feature/roles/state: a token acts for its owner
 feature/compliance -> feature/rooms/state: a hold on an unknown room may be a typing error
+feature/archive -> feature/compliance/state: walls cover the room messages of renamed authors
 feature/archive -> feature/message/state: an archive is read from the message log
 feature/postgres -> feature/compliance/capture: blocking mode stores what the record would
 feature/postgres -> feature/compliance/state: records are exported, searched and expired in PostgreSQL

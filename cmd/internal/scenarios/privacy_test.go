@@ -13,6 +13,7 @@ import (
 	"muster/feature/blocking/reach"
 	"muster/feature/federation"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -70,7 +71,8 @@ func TestSIPWatcherUnderPolicy(t *testing.T) {
 	sees("open")
 }
 
-// TestWallCoversRoomAdministration: no reason or description of an absent admin or owner reaches the other side.
+// TestWallCoversRoomAdministration: no reason or description of an absent admin or owner reaches the other side,
+// nor the history of a renamed author.
 func TestWallCoversRoomAdministration(t *testing.T) {
 	withPartner(t, func(w *world, _ *partner) {
 		w.addUser("bob", false)
@@ -103,6 +105,23 @@ func TestWallCoversRoomAdministration(t *testing.T) {
 		affiliate(alice, "carol", "owner", "")
 		if seen := got(bob); !strings.Contains(seen, router.WallText) {
 			t.Errorf("the occupant stays under an owner from the other side: %q", seen)
+		}
+
+		affiliate(alice, "carol", "none", "")
+		enter(w, room, "carol/x")
+		say(w, "carol/x", room, "by carol")
+		say(w, "alice/x", room, "by alice")
+		for _, rename := range [][2]string{{"carol", "carla"}, {"carla", "cora"}} {
+			w.must(user.RenameEntry(rename[0]+"@example.com", rename[1]+"@example.com"))
+			if pending, ok := user.PendingRename(w.machine, rename[0]+"@example.com"); ok {
+				w.must(user.RenamedEntry(pending))
+			}
+			w.settle()
+		}
+		bob.send("<presence to='" + room.String() + "/bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+		w.settle()
+		if seen := got(bob); !strings.Contains(seen, "by alice") || strings.Contains(seen, "by carol") {
+			t.Errorf("the history after its author was renamed: %q", seen)
 		}
 	})
 }

@@ -150,6 +150,31 @@ func Names(control fsm.Reader, j string) []Party {
 	return all
 }
 
+// PresentName returns the JID that the user has now who had j at a time.
+func PresentName(control fsm.Reader, j string, at time.Time) string {
+	for {
+		var next Party // the first rename of j after that time
+		var candidates []string
+		control.Scan(formerNames, fsm.Prefix("", j), nil, func(k, _ []byte) bool {
+			candidates = append(candidates, fsm.SplitKey(k)[2])
+			return true
+		})
+		for _, to := range candidates {
+			control.Scan(formerNames, fsm.Prefix(to), nil, func(k, old []byte) bool {
+				renamed := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:])))
+				if string(old) == j && renamed.After(at) && (next.JID == "" || renamed.Before(next.Until)) {
+					next = Party{to, renamed}
+				}
+				return true
+			})
+		}
+		if next.JID == "" {
+			return j
+		}
+		j, at = next.JID, next.Until
+	}
+}
+
 // laterNames returns the JIDs to which the holders of a JID were renamed. The message archive has their history under those.
 func laterNames(tx *fsm.Tx, j string) []string {
 	all := []string{j}
