@@ -84,7 +84,7 @@ func (r *Router) Reload() {
 	}})
 }
 
-// OnReload registers fn to run after a snapshot replaced the control log's state. Watchers see none of its changes,
+// OnReload registers fn to run at Start, and after a snapshot replaced the control log's state. Watchers see none of those changes,
 // so whatever they cache must be dropped.
 func (g *Registry) OnReload(fn func()) { g.onReload = append(g.onReload, fn) }
 

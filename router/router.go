@@ -180,6 +180,9 @@ func (r *Router) Start() error {
 	r.homes.ForgetAll()
 	r.homes.ReloadDomains()
 	r.homes.ReloadNodes()
+	for _, fn := range r.reg.onReload { // no watcher has seen what was applied or restored since Setup
+		r.guard("reload", fn)
+	}
 	r.hot.Begin(inc)
 	r.soft.Begin(inc)
 	r.hot.Retain(func(node uint32, incarnation uint64) bool {
