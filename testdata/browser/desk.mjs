@@ -32,10 +32,11 @@ export async function browse(complain, args = []) {
 
 /** Holds a page to what all of them promise. */
 export async function inspectPage(page, path, problems) {
-  for (const theme of ["light", "dark"]) {
+  await page.evaluate(axe);
+  // A theme changes only colors, so the second one needs only those rules.
+  for (const [theme, rules] of [["light", {}], ["dark", { runOnly: ["color-contrast", "link-in-text-block"] }]]) {
     await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
-    await page.evaluate(axe);
-    const { violations } = await page.evaluate(() => axe.run(document, { resultTypes: ["violations"] }));
+    const { violations } = await page.evaluate((options) => axe.run(document, { resultTypes: ["violations"], ...options }), rules);
     for (const v of violations.filter((v) => ["serious", "critical"].includes(v.impact)))
       problems.push(`${path} (${theme}): ${v.help}: ${v.nodes.map((n) => n.target).slice(0, 3).join(", ")}`);
   }

@@ -143,7 +143,9 @@ func TestJabberLogin(t *testing.T) {
 	l.contains("DNS", l.admin("POST", "/operations/federation.dns", "{}"), "_cuplogin._tcp.x.test.")
 
 	key := l.jabberKey("LEA@X.test", "")
-	if l.jabberKey("lea", `force="false"`) != key && l.jabberKey("lea", "") != l.jabberKey("lea", "") || l.jabberKey("lea", `force="true"`) == key {
+	again := l.jabberKey("lea", `force="false"`)
+	shared := again == key || l.jabberKey("lea", "") == again // the shared key may just have rotated
+	if !shared || l.jabberKey("lea", `force="true"`) == key {
 		t.Error("only force=true must give a new key")
 	}
 	l.contains("CUCM's profile", l.epas(key, "<get-all-config><system-config/></get-all-config>"), `"Presence.Domain">x.test<`,
