@@ -5,6 +5,7 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -13,15 +14,17 @@ import (
 const clockSkew = 10 * time.Second
 
 // WithinWalls narrows a match of room messages to those whose authors no ethical wall separates from a reader. match may be nil.
-// A room's archive keeps the JID that a renamed author had at the time.
+// A room's archive keeps the JID that a renamed author had at the time. A deleted author's side is unknown, so those messages are hidden.
 func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) bool) func(*message.Message) bool {
 	walls := r.Walls()
 	if walls == nil || !walls.Covers(reader) {
 		return match
 	}
 	return func(m *message.Message) bool {
-		for _, name := range [...]string{m.From, compliance.PresentName(r.State(), m.From, m.Time.Add(-clockSkew))} {
-			if author, err := jid.Parse(name); err == nil && walls.Separates(reader, author) {
+		present := compliance.PresentName(r.State(), m.From, m.Time.Add(-clockSkew))
+		for _, name := range [...]string{m.From, present} {
+			author, err := jid.Parse(name)
+			if err == nil && (walls.Separates(reader, author) || author.Local != "" && r.IsLocal(author) && !user.Exists(r.State(), present)) {
 				return false
 			}
 		}

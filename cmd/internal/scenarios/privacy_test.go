@@ -123,6 +123,14 @@ func TestWallCoversRoomAdministration(t *testing.T) {
 		if seen := got(bob); !strings.Contains(seen, "by alice") || strings.Contains(seen, "by carol") {
 			t.Errorf("the history after its author was renamed: %q", seen)
 		}
+
+		w.must(user.DeleteEntry("cora@example.com"))
+		part(bob, room, "bob")
+		knock(bob, room)
+		w.settle()
+		if seen := got(bob); !strings.Contains(seen, "by alice") || strings.Contains(seen, "by carol") {
+			t.Errorf("the history after its author was deleted: %q", seen)
+		}
 	})
 }
 
