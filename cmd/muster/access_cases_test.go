@@ -190,7 +190,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sso.metadata":   {{web: "POST sso/metadata", noop: true, shows: "SPSSODescriptor"}},
 		"sso.recovery":   {{in: object{"state": "on"}, prepare: first("sso.recovery", object{"state": "off"})}},
 		"sso.remove":     {{prepare: first("sso.import", idp)}},
-		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login"}},
+		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login", noop: true}},
 
 		"postgresql.password":    {{in: password}},
 		"postgresql.accept-loss": {{fails: "No external database"}},
