@@ -200,6 +200,8 @@ try {
     await press(".talks a", other);
     await reads("Is the echo room free?", other);
     await page.waitForFunction(() => !document.querySelector(".unread"), { polling: 100 });
+    await other.evaluate(() => { location.hash = ""; }); // else it reads the messages that later steps expect to be unread
+    await other.waitForFunction(() => !document.querySelector(".talks [aria-current]"), { polling: 100 });
     await page.bringToFront();
   });
   await step("who stays logged in needs no password again", async () => {
