@@ -213,7 +213,7 @@ func TestComplianceRecordPrecedesDeliveryInOrder(t *testing.T) {
 		alice, bob := w.loginAt(2, "alice/x"), w.login("bob/x")
 		bob.send("<presence/>")
 		bob.take()
-		w.commit = time.Second
+		w.commit.Store(int64(time.Second))
 		var want []string
 		for i, hint := range []string{noStoreHint, noStoreHint, "", "", noStoreHint, ""} {
 			want = append(want, fmt.Sprint(i))
@@ -227,7 +227,7 @@ func TestComplianceRecordPrecedesDeliveryInOrder(t *testing.T) {
 		for _, p := range bob.take() {
 			got = append(got, (&record.Record{XML: p.AppendTo(nil)}).Body())
 		}
-		if w.commit = 0; !slices.Equal(got, want) || len(w.recorded(0)) != len(want) {
+		if w.commit.Store(0); !slices.Equal(got, want) || len(w.recorded(0)) != len(want) {
 			t.Errorf("delivered %q, recorded %q", got, w.recorded(0))
 		}
 	})
@@ -261,11 +261,11 @@ func TestLegalHoldAndRetention(t *testing.T) {
 		chatTo(carol, "bob@example.com", "not held")
 		enter(w, room, "alice/x")
 		say(w, "alice/x", room, "in a temporary room")
-		w.commit = time.Second // the room is destroyed before the history is copied
+		w.commit.Store(int64(time.Second)) // the room is destroyed before the history is copied
 		w.mustOfficer("hold", map[string]any{"name": "case", "jids": []string{"Alice"}}, nil)
 		alice.send("<presence type='unavailable'/>")
 		time.Sleep(10 * time.Second)
-		w.commit = 0
+		w.commit.Store(0)
 		if _, _, left := message.Ends(w.messages, room.String()); left || record.Securing(w.machine) {
 			t.Fatal("the room's archive is not purged, or the hold not secured")
 		}

@@ -56,7 +56,7 @@ func TestCancelIsAnsweredBeforeTheEnd(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newCluster(t, nodes)
 				defer w.close()
-				w.commit = 10 * time.Millisecond // a round trip and a write: longer than a frame's way
+				w.commit.Store(int64(10 * time.Millisecond)) // a round trip and a write: longer than a frame's way
 				w.must(config.SetEntry("register.enabled", "true", 0))
 				w.addUser("bob", false)
 				bob := w.login("bob/phone")

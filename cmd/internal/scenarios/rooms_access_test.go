@@ -308,7 +308,7 @@ func TestRecreatedRoomIsEmpty(t *testing.T) {
 	}
 	withRoom(t, "with writes in flight", "", func(m *mucRig) {
 		m.join("carol", "")
-		m.commit = time.Second
+		m.commit.Store(int64(time.Second))
 		m.client("carol/pc").send("<message type='groupchat' to='" + m.room.String() + "'><body>figures</body></message>")
 		m.client("alice/pc").send("<iq type='set' id='d' to='" + m.room.String() + "'><query xmlns='" + nsMUC + "#owner'><destroy/></query></iq>")
 		got := m.join("bob", "")
@@ -316,7 +316,7 @@ func TestRecreatedRoomIsEmpty(t *testing.T) {
 		got += m.received("bob") + m.iq("bob", "set", mamQuery)
 		m.has(got, `code="201"`, "<fin")
 		m.lacks(got, "figures", "unavailable")
-		m.commit = 0
+		m.commit.Store(0)
 		time.Sleep(2 * time.Second) // no slow write may outlive the cluster
 	})
 }

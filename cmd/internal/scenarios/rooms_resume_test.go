@@ -146,7 +146,7 @@ func talkAndMove(t *testing.T, rng *rand.Rand) {
 	defer w.close()
 	w.settle()
 	w.net.SetDelay(func(_, _ string) (base, jitter time.Duration) { return 0, 5 * time.Millisecond })
-	w.commit = time.Duration(rng.IntN(3)) * time.Millisecond
+	w.commit.Store(int64(time.Duration(rng.IntN(3)) * time.Millisecond))
 	room := roomAt(t, w, 1+rng.Uint32N(3))
 	var all []*device
 	for i := range 5 {

@@ -186,9 +186,9 @@ func TestResumptionFollowsAHomeThatMovesDuringTheClaim(t *testing.T) {
 		w.settle()
 		w.step("kill 2")
 		alice.sendChat("bob@example.com", "queued")
-		w.commit = 100 * time.Millisecond
+		w.commit.Store(int64(100 * time.Millisecond))
 		go w.must(cluster.AssignEntry([]string{"bob@example.com"}, 3))
-		time.Sleep(w.commit / 2)
+		time.Sleep(time.Duration(w.commit.Load()) / 2)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		bob := &client{w: w}

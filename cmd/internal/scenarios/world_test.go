@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,9 +40,9 @@ type world struct {
 	net   *simnet.Net
 	nodes map[uint32]*node
 
-	real    bool          // time is: there is nothing to settle, and tests wait for what they want
-	commit  time.Duration // that an entry takes to be committed
-	mu      sync.Mutex    // of the log
+	real    bool         // time is: there is nothing to settle, and tests wait for what they want
+	commit  atomic.Int64 // nanoseconds that an entry takes to be committed
+	mu      sync.Mutex   // of the log
 	records [][]byte
 	kept    [][]byte // of the message log
 	clients map[string]*client
@@ -209,7 +210,7 @@ func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(w.commit)
+	time.Sleep(time.Duration(w.commit.Load()))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.records = append(w.records, record)
@@ -245,7 +246,7 @@ func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(w.commit)
+	time.Sleep(time.Duration(w.commit.Load()))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.kept = append(w.kept, record)

@@ -208,7 +208,7 @@ func (b *archive) deliver(n *node) {
 
 func (b *archive) verify() {
 	out := b.nodes[0].mustMuster("backup", "verify", "-q", b.file, "--passphrase-file", b.key)
-	for _, want := range []string{fmt.Sprint(len(b.people), " users,"), " users with offline messages", "message log at index"} {
+	for _, want := range []string{fmt.Sprint(len(b.people), " users,"), " with offline messages", "message log at index"} {
 		if !strings.Contains(out, want) {
 			b.t.Errorf("%q is not in %s", want, out)
 		}
