@@ -232,7 +232,7 @@ func TestCalendarQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.close()
-		w.calendars.dislike = "user017@" + domain
+		w.calendars.change(func() { w.calendars.dislike = "user017@" + domain })
 		w.addUser("nobody", false)
 		w.meetTogether(250)
 		time.Sleep(time.Minute)
@@ -274,7 +274,7 @@ func TestCalendarNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.close()
-		w.calendars.tells = 3
+		w.calendars.change(func() { w.calendars.tells = 3 })
 		w.must(config.SetEntry("calendar.interval", "30m", 0))
 		w.must(config.SetEntry("calendar.spread", "0s", 0))
 		w.must(config.SetEntry("calendar.streams", "2", 0))
@@ -317,7 +317,7 @@ func TestCalendarPassword(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.close()
-		w.calendars.locked = true
+		w.calendars.change(func() { w.calendars.locked = true })
 		w.meetTogether(1)
 		time.Sleep(20 * time.Minute)
 		w.calendars.change(func() {
@@ -340,7 +340,7 @@ func TestCalendarPermissionMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.close()
-		w.calendars.denied = true
+		w.calendars.change(func() { w.calendars.denied = true })
 		w.meetTogether(101)
 		time.Sleep(time.Minute)
 		if s := w.calendarStatus(); !strings.Contains(s.Problem, "every mailbox was refused") {
