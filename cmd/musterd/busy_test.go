@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/xml"
 	"fmt"
 	"net/http"
 	"strings"
@@ -114,10 +113,7 @@ func (p *person) keepAsking(name string, done chan struct{}) {
 		default:
 		}
 		text := strings.NewReplacer("ID", fmt.Sprint(i), "NAME", name).Replace(askedOften[i%len(askedOften)])
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		err := p.session.Send(ctx, xml.NewDecoder(strings.NewReader(text)))
-		cancel()
-		if err != nil {
+		if _, err := p.client.SendOrg(text); err != nil {
 			return
 		}
 	}

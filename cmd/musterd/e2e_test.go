@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"encoding/xml"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,11 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"mellium.im/sasl"
-	"mellium.im/xmlstream"
-	"mellium.im/xmpp"
-	mjid "mellium.im/xmpp/jid"
-	"mellium.im/xmpp/stanza"
+	"github.com/xmppo/go-xmpp"
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node"
@@ -176,17 +171,12 @@ func (r *rig) users(names ...string) {
 // person is a foreign client.
 type person struct {
 	t        *testing.T
-	session  *xmpp.Session
-	messages chan chatMessage
-	presence chan stanza.Presence
+	client   *xmpp.Client
+	messages chan xmpp.Chat
+	presence chan xmpp.Presence
 }
 
-type chatMessage struct {
-	stanza.Message
-	Body string `xml:"body"`
-}
-
-// login connects a client of another library by STARTTLS or direct TLS.
+// login connects a client of another library by STARTTLS or direct TLS. It sends initial presence.
 func (r *rig) login(i int, name string, direct bool) *person {
 	r.t.Helper()
 	p, err := r.tryLogin(i, name, direct)
@@ -197,77 +187,52 @@ func (r *rig) login(i int, name string, direct bool) *person {
 }
 
 func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
-	defer cancel()
-	conf := &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12, NextProtos: []string{"xmpp-client"}}
-	var conn net.Conn
-	var err error
-	features := []xmpp.StreamFeature{xmpp.SASL("", "pw-"+name, sasl.ScramSha256Plus, sasl.ScramSha256), xmpp.BindResource()}
-	var state xmpp.SessionState
+	o := xmpp.Options{Host: r.confs[i].ClientListen, User: name + "@" + domain, Password: "pw-" + name, NoTLS: true, StartTLS: true,
+		TLSConfig: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}, DialTimeout: time.Minute}
 	if direct {
-		conn, err = (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", r.confs[i].ClientTLSListen)
-		state = xmpp.Secure
-	} else {
-		conf.NextProtos = nil
-		conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", r.confs[i].ClientListen)
-		features = append([]xmpp.StreamFeature{xmpp.StartTLS(conf)}, features...)
+		o.Host, o.NoTLS, o.StartTLS, o.TLSConfig.NextProtos = r.confs[i].ClientTLSListen, false, false, []string{"xmpp-client"}
 	}
+	client, err := o.NewClient()
 	if err != nil {
 		return nil, err
 	}
-	me := mjid.MustParse(name + "@" + domain)
-	session, err := xmpp.NewSession(ctx, me.Domain(), me, conn, state, xmpp.NewNegotiator(func(*xmpp.Session, *xmpp.StreamConfig) xmpp.StreamConfig {
-		return xmpp.StreamConfig{Features: features}
-	}))
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	p := &person{t: r.t, session: session, messages: make(chan chatMessage, 100), presence: make(chan stanza.Presence, 100)}
-	go session.Serve(p) // it returns when the connection ends
-	r.t.Cleanup(func() { conn.Close() })
+	p := &person{t: r.t, client: client, messages: make(chan xmpp.Chat, 100), presence: make(chan xmpp.Presence, 100)}
+	go p.receive()
 	return p, nil
 }
 
-// HandleXMPP implements xmpp.Handler.
-func (p *person) HandleXMPP(t xmlstream.TokenReadEncoder, start *xml.StartElement) error {
-	d := xml.NewTokenDecoder(xmlstream.MultiReader(xmlstream.Token(*start), t))
-	switch start.Name.Local {
-	case "message":
-		var m chatMessage
-		if err := d.Decode(&m); err != nil {
-			return err
+// receive reads stanzas until the node closes the connection.
+func (p *person) receive() {
+	for {
+		stanza, err := p.client.Recv()
+		if err != nil {
+			return
 		}
-		p.messages <- m
-	case "presence":
-		var pr stanza.Presence
-		if err := d.Decode(&pr); err != nil {
-			return err
+		switch s := stanza.(type) {
+		case xmpp.Chat:
+			p.messages <- s
+		case xmpp.Presence:
+			p.presence <- s
 		}
-		p.presence <- pr
 	}
-	return nil
 }
 
-func (p *person) send(r xml.TokenReader) {
+func (p *person) available() {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
-	defer cancel()
-	if err := p.session.Send(ctx, r); err != nil {
+	if _, err := p.client.SendPresence(xmpp.Presence{}); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *person) available() { p.t.Helper(); p.send(stanza.Presence{}.Wrap(nil)) }
-
 func (p *person) say(to, text string) {
 	p.t.Helper()
-	body := xmlstream.Wrap(xmlstream.Token(xml.CharData(text)), xml.StartElement{Name: xml.Name{Local: "body"}})
-	p.send(stanza.Message{To: mjid.MustParse(to), Type: stanza.ChatMessage}.Wrap(body))
+	if _, _, err := p.client.Send(xmpp.Chat{Remote: to, Type: "chat", Text: text}); err != nil {
+		p.t.Fatal(err)
+	}
 }
 
 // address is the full address that the server gave.
-func (p *person) address() string { return p.session.LocalAddr().String() }
+func (p *person) address() string { return p.client.JID() }
 
 // hears waits for a message with that text and fails on an error message.
 func (p *person) hears(text string) {
@@ -275,10 +240,10 @@ func (p *person) hears(text string) {
 	for {
 		select {
 		case m := <-p.messages:
-			if m.Type == stanza.ErrorMessage {
+			if m.Type == "error" {
 				p.t.Fatalf("an error came instead of %q: %+v", text, m)
 			}
-			if m.Body == text {
+			if m.Text == text {
 				return
 			}
 		case <-time.After(2 * time.Minute):
@@ -288,12 +253,12 @@ func (p *person) hears(text string) {
 }
 
 // sees waits for presence of that type from an address.
-func (p *person) sees(from string, kind stanza.PresenceType) {
+func (p *person) sees(from, kind string) {
 	p.t.Helper()
 	for {
 		select {
 		case pr := <-p.presence:
-			if pr.From.String() == from && pr.Type == kind {
+			if pr.From == from && pr.Type == kind {
 				return
 			}
 		case <-time.After(2 * time.Minute):
@@ -386,7 +351,7 @@ func TestThreeNodes(t *testing.T) {
 	carol.available()
 	alice.sees(carol.address(), "")
 	r.nodes[2].Kill()
-	alice.sees(carol.address(), stanza.UnavailablePresence)
+	alice.sees(carol.address(), "unavailable")
 	alice.say("bob@"+domain, "three")
 	bob.hears("three")
 	bob.say("alice@"+domain, "four")

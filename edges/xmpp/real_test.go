@@ -10,8 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-	msasl "mellium.im/sasl"
-
 	"muster/feature/ping"
 	"muster/feature/register"
 	"muster/fsm"
@@ -167,10 +165,8 @@ func TestRegisterThenLogIn(t *testing.T) {
 		c.expect(tt.want)
 	}
 	f.online("dora", "desk")
-	if s, err := foreign(t, f, "emil", testPassword, msasl.ScramSha256, f.tlsConfig()); err != nil {
+	if _, err := foreign(t, f, "emil", testPassword, "SCRAM-SHA-256-PLUS", f.tlsConfig()); err != nil {
 		t.Errorf("a foreign client cannot log in: %v", err)
-	} else {
-		s.Close()
 	}
 	f.set("register.enabled", "false")
 	if _, features = f.beforeLogin(); strings.Contains(features, registerFeature) {

@@ -1,12 +1,10 @@
 // Package jid holds the XMPP address (RFC 7622) in a comparable form that can
 // be a map key. Plain ASCII addresses take a fast path; all others are
-// prepared and checked by mellium.im/xmpp/jid.
+// prepared and checked with PRECIS and IDNA (enforce.go).
 package jid
 
 import (
 	"strings"
-
-	mjid "mellium.im/xmpp/jid"
 
 	"muster/internal/fault"
 )
@@ -39,11 +37,11 @@ func New(local, domain, resource string) (JID, error) {
 	if simple(local, false) && simpleDomain(domain) && simple(resource, true) {
 		return JID{local, domain, resource}, nil
 	}
-	j, err := mjid.New(local, domain, resource)
-	if err != nil || strings.HasSuffix(j.Domainpart(), ".") || j.Domainpart() == "" { // mellium lets ".." pass
+	j, ok := enforce(local, domain, resource)
+	if !ok {
 		return JID{}, malformed(local + "@" + domain + "/" + resource)
 	}
-	return JID{j.Localpart(), j.Domainpart(), j.Resourcepart()}, nil
+	return j, nil
 }
 
 // MustParse is Parse for constants and tests; it panics on a malformed address.

@@ -3,8 +3,6 @@ package jid
 import (
 	"strings"
 	"testing"
-
-	mjid "mellium.im/xmpp/jid"
 )
 
 func TestParse(t *testing.T) {
@@ -18,6 +16,18 @@ func TestParse(t *testing.T) {
 		{in: "example.com/res", want: "example.com/res"},
 		{in: "a@b.c/d/e@f", want: "a@b.c/d/e@f"},
 		{in: "jürgen@bücher.example/Büro", want: "jürgen@bücher.example/Büro"},
+		{in: "ＡLICE@XN--BCHER-KVA.example.", want: "alice@bücher.example"},
+		{in: "Σ@example.com/a\u00a0e\u0301", want: "σ@example.com/a é"},
+		{in: "fußball@example.com/♚", want: "fußball@example.com/♚"},
+		{in: "a@192.0.2.1", want: "a@192.0.2.1"},
+		{in: "a@[2001:DB8::1]", want: "a@[2001:DB8::1]"},
+		{in: "a@2001:db8::1", bad: true},
+		{in: "a@[192.0.2.1]", bad: true},
+		{in: "a@[fe80::1%eth0]", bad: true},
+		{in: "♚@example.com", bad: true},
+		{in: "a＠b@example.com", bad: true},
+		{in: "a@example.com/\xff", bad: true},
+		{in: "a@example.com...", bad: true},
 		{in: "", bad: true},
 		{in: "@example.com", bad: true},
 		{in: "alice@", bad: true},
@@ -41,25 +51,18 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// FuzzParse holds the fast path against mellium's parser, and parsing against rendering.
+// FuzzParse compares the fast path with the full rules, and parsing with rendering.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{"alice@example.com/r", "A@B/C", "example.com", "a@b.c/d@e/f", "ſ@ſ/ſ", "a@1.2.3.4", "a@[::1]", "a@x-.y"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		j, err := Parse(s)
-		m, merr := mjid.Parse(s)
-		if merr == nil && (m.Domainpart() == "" || strings.HasSuffix(m.Domainpart(), ".")) {
-			t.Skip("mellium keeps trailing dots; we do not")
-		}
-		if (err == nil) != (merr == nil) {
-			t.Fatalf("%q: ours %v, mellium's %v", s, err, merr)
-		}
 		if err != nil {
 			return
 		}
-		if j.String() != m.String() {
-			t.Fatalf("%q: ours %q, mellium's %q", s, j, m)
+		if full, ok := enforce(j.Local, j.Domain, j.Resource); !ok || full != j {
+			t.Fatalf("%q: parsed as %q, but the full rules give %q, %v", s, j, full, ok)
 		}
 		again, err := Parse(j.String())
 		if err != nil || again != j {

@@ -289,7 +289,7 @@ func FuzzParsePacket(f *testing.F) {
 		first := p.AppendTo(nil)
 		again, err := ParsePacket(first)
 		if err != nil {
-			var se *Error // a prepared address may fail its own preparation: mellium's bug, but no danger
+			var se *Error // a prepared address may fail its own preparation: PRECIS and IDNA are not always idempotent
 			if errors.As(err, &se) {
 				return
 			}
