@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,6 +21,8 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/node/operate"
+	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 	messagestate "muster/feature/message/state"
 	"muster/fsm/cluster"
@@ -192,11 +195,11 @@ func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
 	if direct {
 		o.Host, o.NoTLS, o.StartTLS, o.TLSConfig.NextProtos = r.confs[i].ClientTLSListen, false, false, []string{"xmpp-client"}
 	}
-	client, err := o.NewClient()
+	c, err := o.NewClient()
 	if err != nil {
 		return nil, err
 	}
-	p := &person{t: r.t, client: client, messages: make(chan xmpp.Chat, 100), presence: make(chan xmpp.Presence, 100)}
+	p := &person{t: r.t, client: c, messages: make(chan xmpp.Chat, 100), presence: make(chan xmpp.Presence, 100)}
 	go p.receive()
 	return p, nil
 }
@@ -267,6 +270,26 @@ func (p *person) sees(from, kind string) {
 	}
 }
 
+// expectOffline logs in and waits for offline messages with these bodies, in order. It binds as in RFC 6120:
+// go-xmpp always uses Bind 2, whose clients read such messages from the archive instead (XEP-0386).
+func (r *rig) expectOffline(i int, name string, bodies ...string) {
+	r.t.Helper()
+	c, err := client.Login(r.t.Context(), client.Options{Address: r.confs[i].ClientTLSListen, Transport: client.Direct, Mechanism: "SCRAM-SHA-256", Timeout: time.Minute,
+		TLS: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}, target.User{Local: name, Domain: domain, Password: target.Secret("pw-" + name)})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer c.Logout(time.Minute)
+	if err := errors.Join(c.SetDeadline(time.Now().Add(2*time.Minute)), c.Send([]byte("<presence/>"))); err != nil {
+		r.t.Fatal(err)
+	}
+	for _, body := range bodies {
+		if _, err := c.Await(func(frame []byte) bool { return strings.Contains(string(frame), "<body>"+body+"</body>") }); err != nil {
+			r.t.Fatalf("offline message %q: %v", body, err)
+		}
+	}
+}
+
 func TestOneNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -300,9 +323,9 @@ func (r *rig) publicPages(i int) {
 // get reads a public page of node i.
 func (r *rig) get(i int, path string) (body string, status int) {
 	r.t.Helper()
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}}
-	defer client.CloseIdleConnections()
-	resp, err := client.Get("https://" + r.confs[i].HTTPSListen + path)
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}}
+	defer web.CloseIdleConnections()
+	resp, err := web.Get("https://" + r.confs[i].HTTPSListen + path)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -492,11 +515,8 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 		return ""
 	})
+	other.expectOffline(0, "bob", "while away 0", "while away 1", "while away 2", "while away 3", "while away 4")
 	alice, bob := other.login(0, "alice", false), other.login(0, "bob", false)
-	bob.available()
-	for i := range 5 {
-		bob.hears(fmt.Sprint("while away ", i))
-	}
 	alice.available()
 	alice.sees(bob.address(), "") // the rosters are there
 	alice.say("bob@"+domain, "still here")

@@ -134,10 +134,8 @@ func checkRelease(t *testing.T, r *rig) {
 			t.Errorf("the archive of %s has %d messages, want %d: %v", owner, len(page.Messages), want, err)
 		}
 	}
+	r.expectOffline(0, "carol", "waits 0", "waits 1")
 	alice, carol := r.login(0, "alice", false), r.login(0, "carol", true) // the passwords are good
-	carol.available()
-	carol.hears("waits 0")
-	carol.hears("waits 1")
 	carol.say(alice.address(), "read at last")
 	alice.hears("read at last")
 }
