@@ -58,7 +58,7 @@ race: ## Core, rooms, federation and edges under the race detector (needs a C co
 
 # A seed takes less than a second on two idle cores. The timeout allows for a busy machine and ends a hung run with a stack dump.
 sim: ## Virtual clusters under faults: SEEDS= many, starting at FROM=
-	GOGC=$(or $(GOGC),800) $(GO) test -vet=off ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout $$((900 + 4 * $(SEEDS)))s -args -from $(FROM) -seeds $(SEEDS)
+	GOGC=$(or $(GOGC),800) $(GO) test -vet=off ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout $(or $(SIM_TIMEOUT),$$((900 + 4 * $(SEEDS)))s) -args -from $(FROM) -seeds $(SEEDS)
 
 fuzz: ## Each fuzz target for ten seconds: FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz
