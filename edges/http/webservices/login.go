@@ -161,11 +161,11 @@ func (s *service) nodesFor(u jid.JID) (primary, backup cluster.Node) {
 	} else {
 		primary, _ = cluster.NodeByID(s.State, s.ID)
 	}
-	return primary, standIn(cluster.Nodes(s.State), primary, backup)
+	return primary, backupNode(cluster.Nodes(s.State), primary, backup)
 }
 
-// standIn returns another node that is up, preferably of the primary's redundancy group; backup if there is none.
-func standIn(nodes []cluster.Node, primary, backup cluster.Node) cluster.Node {
+// backupNode returns another node that is up, preferably of the primary's redundancy group; backup if there is none.
+func backupNode(nodes []cluster.Node, primary, backup cluster.Node) cluster.Node {
 	for _, n := range nodes {
 		if n.ID != primary.ID && n.Up && !n.Witness && (!backup.Up || n.Group == primary.Group) {
 			backup = n
