@@ -243,6 +243,7 @@ func (c *Client) Told() int {
 
 // Tell implements freebusy.Teller.
 func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mailboxes []string)) error {
+	record := c.system.Begin()
 	w, err := c.way()
 	if err != nil {
 		return err
@@ -256,7 +257,7 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 	}
 	server, err := t.tell(ctx, mailboxes, changed)
 	if outside.ClassOf(err) == outside.Rejected { // other failures of a stream leave polling alone
-		c.system.Record(server, err)
+		record(server, err)
 	}
 	return err
 }

@@ -78,10 +78,11 @@ func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool,
 	if anew || r.plan != p || time.Since(r.began) > fullAfter {
 		r.plan, r.began, r.people, r.groups = p, time.Now(), map[string]string{}, map[string]listed{}
 	}
+	record := d.system.Begin()
 	err := d.search(ctx, p, func(l *link) error {
 		r.skip = func(dn string, why error) {
 			d.o.Logger.Warn("directory_entry_skipped", "dn", dn, "error", why)
-			d.system.Record(l.server.String(), outside.Refused.Mark(fmt.Errorf("%s: %w", dn, why)))
+			record(l.server.String(), outside.Refused.Mark(fmt.Errorf("%s: %w", dn, why)))
 		}
 		return r.read(l, tell)
 	})

@@ -108,13 +108,14 @@ func (d *Directory) login(p *plan) func(context.Context, *link) error {
 		if err := d.system.Suspended(); err != nil {
 			return err
 		}
+		record := d.system.Begin()
 		err := d.bind(p, l)
 		if err == nil {
 			s.mu.Lock()
 			s.bound = time.Now()
 			s.mu.Unlock()
 		} else if outside.ClassOf(err) == outside.Rejected && p == d.plan() {
-			d.system.Record(s.String(), err) // before the next bind starts
+			record(s.String(), err) // before the next bind starts
 			if suspended := d.system.Suspended(); suspended != nil {
 				return suspended
 			}

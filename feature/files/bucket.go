@@ -165,16 +165,22 @@ func (f *Feature) canKeep() bool {
 	return err == nil
 }
 
-// did notes what came of using the bucket, and returns what people are told. What they gave up themselves says nothing about it.
-func (f *Feature) did(ctx context.Context, err error) error {
-	s, class := &f.bucket, outside.ClassOf(err)
+// useBucket runs a request, records its result and returns the error for the user. A request that fails after ctx has ended does not count.
+func (f *Feature) useBucket(ctx context.Context, request func(*bucket.Bucket) error) error {
+	s := &f.bucket
+	record := s.system.Begin()
+	b, err := f.openBucket()
+	if err == nil {
+		err = request(b)
+	}
+	class := outside.ClassOf(err)
 	_, suspended := errors.AsType[*outside.SuspendedError](err)
 	if class == outside.Temporary && (ctx.Err() != nil || !fault.Is(err, fault.Unavailable)) {
 		return err
 	}
 	since, before := s.failing()
 	if !suspended {
-		s.system.Record(f.bucketName(), redacted(err))
+		record(f.bucketName(), redacted(err))
 	}
 	if class == outside.OK || fault.Is(err, fault.NotFound) {
 		if before != nil {
@@ -206,31 +212,28 @@ func (s *bucketState) failing() (time.Time, error) {
 
 // toBucket keeps a file while it arrives.
 func (f *Feature) toBucket(ctx context.Context, upload *blob.Draft, file state.File) error {
-	b, err := f.openBucket()
-	if err == nil {
-		err = b.Put(ctx, file.Object, file.Size, func(at, n int64) (bucket.Part, error) { return upload.Part(at, n) })
+	return f.useBucket(ctx, func(b *bucket.Bucket) error {
+		err := b.Put(ctx, file.Object, file.Size, func(at, n int64) (bucket.Part, error) { return upload.Part(at, n) })
 		f.bucket.unwritable.Store(ctx.Err() == nil && fault.Is(err, fault.Unavailable))
-	}
-	return f.did(ctx, err)
+		return err
+	})
 }
 
 func (f *Feature) isInBucket(ctx context.Context, file state.File) error {
-	b, err := f.openBucket()
-	if err == nil {
-		err = b.Has(ctx, file.Object, file.Size)
-	}
-	f.noteObject(file, err)
-	return f.did(ctx, err)
+	return f.useBucket(ctx, func(b *bucket.Bucket) error {
+		err := b.Has(ctx, file.Object, file.Size)
+		f.noteObject(file, err)
+		return err
+	})
 }
 
-func (f *Feature) fromBucket(ctx context.Context, file state.File, at int64) (io.ReadCloser, error) {
-	b, err := f.openBucket()
-	if err != nil {
-		return nil, f.did(ctx, err)
-	}
-	body, err := b.Get(ctx, file.Object, file.Size, at)
-	f.noteObject(file, err)
-	return body, f.did(ctx, err)
+func (f *Feature) fromBucket(ctx context.Context, file state.File, at int64) (body io.ReadCloser, err error) {
+	err = f.useBucket(ctx, func(b *bucket.Bucket) (err error) {
+		body, err = b.Get(ctx, file.Object, file.Size, at)
+		f.noteObject(file, err)
+		return err
+	})
+	return body, err
 }
 
 // noteObject records whether the bucket has a file, if the result of a request shows that.
@@ -253,9 +256,7 @@ func (f *Feature) discard(shelf *blob.Shelf, file state.File) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
 	defer cancel()
-	if b, err := f.openBucket(); err == nil {
-		_ = f.did(ctx, b.Remove(ctx, file.Object)) // else it is swept
-	}
+	_ = f.useBucket(ctx, func(b *bucket.Bucket) error { return b.Remove(ctx, file.Object) }) // else it is swept
 }
 
 // watchBucket finds out whether the bucket can be used, before people do.
@@ -280,16 +281,14 @@ func (f *Feature) probe(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	b, err := f.openBucket()
-	switch {
-	case err != nil:
-	case f.bucket.unwritable.Load() && f.inBucket():
-		err = b.Try(ctx, f.testObject(), func(_ string, err error) error { return err })
+	return f.useBucket(context.Background(), func(b *bucket.Bucket) error { // a probe's timeout counts as a failure
+		if !f.bucket.unwritable.Load() || !f.inBucket() {
+			return b.Reach(ctx)
+		}
+		err := b.Try(ctx, f.testObject(), func(_ string, err error) error { return err })
 		f.bucket.unwritable.Store(outside.ClassOf(err) == outside.Temporary)
-	default:
-		err = b.Reach(ctx)
-	}
-	return f.did(context.Background(), err) == nil
+		return err
+	}) == nil
 }
 
 func (f *Feature) testObject() string { return f.objectOf("test-" + f.newID()) }
@@ -351,11 +350,8 @@ func (f *Feature) removeDropped(ctx context.Context) bool {
 	s.dropped = nil
 	s.mu.Unlock()
 	for i, object := range all {
-		b, err := f.openBucket()
-		if err == nil {
-			err = b.Remove(ctx, object)
-		}
-		if f.did(ctx, err) != nil && outside.ClassOf(err) != outside.Refused { // the daily sweep tries a refused one again
+		err := f.useBucket(ctx, func(b *bucket.Bucket) error { return b.Remove(ctx, object) })
+		if err != nil && outside.ClassOf(err) != outside.Refused { // the daily sweep tries a refused one again
 			s.mu.Lock()
 			s.dropped = append(s.dropped, all[i:]...)
 			s.mu.Unlock()
@@ -366,20 +362,19 @@ func (f *Feature) removeDropped(ctx context.Context) bool {
 }
 
 func (f *Feature) sweepOnce(ctx context.Context) bool {
-	b, err := f.openBucket()
-	if err != nil {
-		return f.did(ctx, err) == nil
-	}
 	prefix := f.prefix()
-	n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(object string) bool {
-		id, _, _ := strings.Cut(strings.TrimPrefix(object, prefix), ".")
-		file, ok := state.Get(f.r.State(), id)
-		return ok && file.Object == object
+	err := f.useBucket(ctx, func(b *bucket.Bucket) error {
+		n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(object string) bool {
+			id, _, _ := strings.Cut(strings.TrimPrefix(object, prefix), ".")
+			file, ok := state.Get(f.r.State(), id)
+			return ok && file.Object == object
+		})
+		if n > 0 {
+			f.logger().Info("files_bucket_swept", "objects", n)
+		}
+		return err
 	})
-	if n > 0 {
-		f.logger().Info("files_bucket_swept", "objects", n)
-	}
-	return f.did(ctx, err) == nil || outside.ClassOf(err) == outside.Refused
+	return err == nil || outside.ClassOf(err) == outside.Refused
 }
 
 func (f *Feature) bucketMetrics() []metric.Sample {

@@ -62,7 +62,7 @@ func (f *Feature) record(service jid.JID, err error) {
 		return
 	}
 	if system := f.gateways.use(service.Domain, err == errNotAllowed); system != nil {
-		system.Record(service.Domain, err)
+		system.Begin()(service.Domain, err) // a push service has no credentials that could have changed
 	}
 }
 

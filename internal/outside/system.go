@@ -132,11 +132,15 @@ func (s *System) Try(ctx context.Context, server string, exchange func(ctx conte
 	return s.attempt(ctx, c, fingerprint, server, exchange)
 }
 
-// Record notes the result of an exchange that cannot run in Do, such as a stream or an asynchronous
-// reply. Check Suspended before starting one.
-func (s *System) Record(server string, err error) {
+// Begin starts an exchange that cannot run in Do, such as a stream or an asynchronous reply, and returns the
+// function that records its result. Call it before reading the credentials, and check Suspended: a result that
+// arrives after the configuration has changed is not held against the new one.
+func (s *System) Begin() (record func(server string, err error)) {
 	_, fingerprint := s.config()
-	s.record(fingerprint, server, err, false)
+	return func(server string, err error) {
+		s.config()
+		s.record(fingerprint, server, err, false)
+	}
 }
 
 // order returns the servers to try, or why there is none.

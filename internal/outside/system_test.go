@@ -207,3 +207,17 @@ func TestBurstWithWrongCredentials(t *testing.T) {
 		}
 	})
 }
+
+func TestLateRejectionSparesNewCredentials(t *testing.T) {
+	r := newRig(Options{}, "a")
+	record := r.Begin()
+	r.config.Credentials = "corrected"
+	record("a", Rejected.Mark(errDown))
+	if err := r.Suspended(); err != nil {
+		t.Errorf("a rejection of the previous credentials suspends the new ones: %v", err)
+	}
+	r.Begin()("a", Rejected.Mark(errDown))
+	if r.Suspended() == nil {
+		t.Error("a rejection of the current credentials does not suspend them")
+	}
+}
