@@ -26,6 +26,9 @@ type talk struct {
 	client *client // the phone
 	with   jid.JID // whom it writes to
 	run    *run
+	// appear sends the initial presence of a phone that this session introduced, once; nil for any other.
+	// It follows the 200 OK and precedes the first request: transient replies reach only available sessions.
+	appear func()
 
 	callID string
 	local  string // the other user's URI with our tag
@@ -104,12 +107,11 @@ func (s *service) invite(q *request) (*sip.Response, func()) {
 		if err != nil {
 			return s.refuse(r, err), nil
 		}
-		if t.client = c; s.open(t) {
-			return s.agree(q, t, o, func() {
-				if begun {
-					c.appear()
-				}
-			}, res)
+		if t.client, t.appear = c, nil; begun {
+			t.appear = sync.OnceFunc(c.appear)
+		}
+		if s.open(t) {
+			return s.agree(q, t, o, t.appear, res)
 		}
 	}
 	return later(respond(r, sip.StatusServiceUnavailable, "Too Many Sessions")), nil
@@ -220,6 +222,9 @@ func (s *service) within(q *request) (*talk, *sip.Response) {
 	t := s.talks.of(q.Request)
 	if t == nil || !q.may(t.client.user) {
 		return nil, respond(q.Request, sip.StatusCallTransactionDoesNotExists, "Session Does Not Exist")
+	}
+	if t.appear != nil {
+		t.appear()
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
