@@ -172,9 +172,13 @@ func TestDamageInACompaction(t *testing.T) {
 	if err := os.WriteFile(file, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	mem := vfs.NewMem() // the store is never closed, and would write while the directory is being removed
+	if _, err := vfs.Clone(vfs.Default, mem, dir, "data"); err != nil {
+		t.Fatal(err)
+	}
 	told := make(chan *fault.Error, 100)
 	go func() { // opening compacts, too
-		db, err := Open(dir, Options{Logger: mute(), Fatal: func(e *fault.Error) {
+		db, err := Open("data", Options{FS: mem, Logger: mute(), Fatal: func(e *fault.Error) {
 			told <- e
 			select {} // as a process that is ending
 		}})
