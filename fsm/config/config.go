@@ -145,6 +145,9 @@ func setSetting(tx *fsm.Tx, e *log.Entry) error {
 	if err := d.check(body.Value, tx.Version()); err != nil {
 		return err
 	}
+	if err := d.checkGuard(tx, body.Value); err != nil {
+		return err
+	}
 	record(tx, e, &body, &body.Value)
 	tx.Put(SettingTable, settingKey(body.Name, body.Node), []byte(body.Value))
 	return nil
@@ -155,7 +158,11 @@ func resetSetting(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if _, err := declared(tx, &body); err != nil {
+	d, err := declared(tx, &body)
+	if err != nil {
+		return err
+	}
+	if err := d.checkGuard(tx, d.Default); err != nil {
 		return err
 	}
 	record(tx, e, &body, nil)

@@ -48,6 +48,7 @@ type Declaration struct {
 	long  bool // from cluster version 4 on it may have maxLong
 
 	separator Separator // "": not a list
+	guard     func(r fsm.Reader) error
 }
 
 var registry = map[string]*Declaration{}
