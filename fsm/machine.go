@@ -38,6 +38,8 @@ type Module struct {
 
 	// What the module does within an entry that deletes a user, or that takes from one the right to log in; nil: nothing.
 	UserDeleted, UserDisabled func(tx *Tx, user string) error
+	// UserCreated runs within the entry that creates a user, after the account exists; nil: nothing.
+	UserCreated func(tx *Tx, user string) error
 	// UserRevoked deletes the rows that a user obtained with rights that the entry revokes; nil: there are none.
 	UserRevoked RevokeHook
 	// UserRenamed moves a user's rows to the new JID. A module with UserDeleted needs it, unless its rows are credentials.

@@ -192,6 +192,11 @@ const (
 	ComplianceMembers Kind = 306
 	ComplianceExport  Kind = 307
 	MessageMove       Kind = 315
+	PeerInvite        Kind = 330
+	PeerAdd           Kind = 331
+	PeerUpdate        Kind = 332
+	PeerRemove        Kind = 333
+	PeerDirectory     Kind = 334
 )
 
 // KindInfo is a row of the kind table.
@@ -332,6 +337,11 @@ var kinds = []KindInfo{
 	{ComplianceMembers, "compliance.members", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceExport, "compliance.export", "feature/compliance/state", Control, 5, false, false},
 	{MessageMove, "message.move", "feature/message/state", Message, 5, false, true},
+	{PeerInvite, "peer.invite", "feature/peering/state", Control, 5, false, false},
+	{PeerAdd, "peer.add", "feature/peering/state", Control, 5, false, false},
+	{PeerUpdate, "peer.update", "feature/peering/state", Control, 5, false, false},
+	{PeerRemove, "peer.remove", "feature/peering/state", Control, 5, false, false},
+	{PeerDirectory, "peer.directory", "feature/peering/state", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -45,6 +45,7 @@ type Hook = func(tx *fsm.Tx, user string) error
 
 // Hooks run in order, within the entry.
 type Hooks struct {
+	Create  []Hook           // when a user is created
 	Delete  []Hook           // when a user is deleted
 	Disable []Hook           // when a user who might log in may no longer
 	Revoke  []fsm.RevokeHook // when a user loses rights
@@ -54,6 +55,9 @@ type Hooks struct {
 // HooksOf collects the hooks of modules, in their order.
 func HooksOf(modules ...fsm.Module) (h Hooks) {
 	for _, m := range modules {
+		if m.UserCreated != nil {
+			h.Create = append(h.Create, m.UserCreated)
+		}
 		if m.UserDeleted != nil {
 			h.Delete = append(h.Delete, m.UserDeleted)
 		}
@@ -79,7 +83,7 @@ func ModuleWith(h Hooks) fsm.Module {
 		Name:   "fsm/user",
 		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.UserCreate:    create,
+			log.UserCreate:    h.create,
 			log.UserUpdate:    h.update,
 			log.UserPassword:  h.setPassword,
 			log.UserRotateSIP: h.rotateSIP,
@@ -268,7 +272,7 @@ func checkTexts(op string, row *userpb.UserRow, name string) error {
 	return nil
 }
 
-func create(tx *fsm.Tx, e *log.Entry) error {
+func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 	var body userpb.Create
 	if err := e.Unmarshal(&body); err != nil {
 		return err
@@ -304,7 +308,7 @@ func create(tx *fsm.Tx, e *log.Entry) error {
 	clearRemote(tx, j)
 	addCount(tx, j.Domain, 1)
 	cluster.AssignNew(tx, body.Name)
-	return nil
+	return run(tx, body.Name, h.Create)
 }
 
 // Generation distinguishes successive accounts with the same JID. It is 0 without an account, and for one

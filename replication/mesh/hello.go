@@ -94,7 +94,8 @@ func readPlain(r io.Reader) (clusterID string, node uint32, err error) {
 }
 
 // admit handshakes with whoever connected, and returns what to do next; nil to close.
-func (m *Mesh) admit(raw net.Conn) func() {
+// It serves a Guest's connection itself, and calls proven when that one is authenticated.
+func (m *Mesh) admit(raw net.Conn, proven func()) func() {
 	_ = raw.SetDeadline(time.Now().Add(HandshakeTime))
 	conn, peer, err := m.prove(raw)
 	if err != nil {
@@ -102,6 +103,10 @@ func (m *Mesh) admit(raw net.Conn) func() {
 		if conn != nil && fault.Is(err, fault.Unauthorized) {
 			m.refuse(conn, refusedForeign, fault.Public(err))
 		}
+		return nil
+	}
+	if tc, g := m.guestOf(conn); g != nil {
+		g.Serve(tc, proven)
 		return nil
 	}
 	if peer == 0 {
@@ -190,25 +195,31 @@ func (m *Mesh) refuse(conn net.Conn, v verdict, reason string) {
 	_, _ = io.CopyN(io.Discard, conn, 512)
 }
 
-// prove learns who connected: peer 0 is a joining node. On a refusal that can be told the connection comes back too.
+// prove learns who connected: peer 0 is a joining node or a guest. On a refusal that can be told the connection comes back too.
 func (m *Mesh) prove(raw net.Conn) (conn net.Conn, peer uint32, err error) {
 	id := m.Identity()
-	if m.cfg.Plain {
+	plain := m.cfg.Plain
+	if plain { // a guest uses TLS in simulations too
+		if raw, plain, err = sniffPlain(raw); err != nil {
+			return nil, 0, err
+		}
+	}
+	if plain {
 		cluster, node, err := readPlain(raw)
 		if err == nil && cluster != id.ClusterID {
 			err = foreignCluster(cluster)
 		}
 		return raw, node, err
 	}
-	tc := tls.Server(raw, serverConfig(id))
+	tc := tls.Server(raw, m.acceptConfig(id))
 	ctx, cancel := context.WithTimeout(context.Background(), HandshakeTime)
 	defer cancel()
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, 0, &fault.Error{Code: fault.BadRequest, Op: "mesh.accept", Text: "the TLS handshake failed", Err: err}
 	}
 	st := tc.ConnectionState()
-	switch {
-	case st.NegotiatedProtocol == ALPNJoin:
+	switch _, guest := m.guestOf(tc); {
+	case guest != nil, st.NegotiatedProtocol == ALPNJoin:
 		return tc, 0, nil
 	case st.NegotiatedProtocol != ALPN:
 		return nil, 0, fault.New(fault.BadRequest, "mesh.accept", "", "the peer does not speak this protocol")

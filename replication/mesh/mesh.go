@@ -95,6 +95,7 @@ type Mesh struct {
 	mu      sync.Mutex
 	streams map[string]*Listener
 	join    func(net.Conn)
+	guest   *Guest
 	conns   map[*Conn]struct{}
 	raw     map[net.Conn]struct{}
 	closed  bool
@@ -410,11 +411,12 @@ func (m *Mesh) serve(raw net.Conn) bool {
 	m.done.Add(1)
 	go func() {
 		defer m.done.Done()
-		next := m.admit(raw)
+		proven := sync.OnceFunc(func() { <-m.unproven })
+		next := m.admit(raw, proven)
 		m.mu.Lock()
 		delete(m.raw, raw)
 		m.mu.Unlock()
-		<-m.unproven
+		proven()
 		if next == nil {
 			_ = raw.Close()
 			return

@@ -30,6 +30,7 @@ import (
 	"muster/feature/multicast"
 	"muster/feature/notify"
 	"muster/feature/offline"
+	"muster/feature/peering"
 	"muster/feature/phones"
 	"muster/feature/ping"
 	"muster/feature/policy"
@@ -68,6 +69,7 @@ func Features(release string) []router.Feature {
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
+	peers := peering.New()
 	database := postgres.New()
 	records, history := compliance.New().UseStore(database.Store), archive.New().UseExternal(database)
 	groups.UseArchive(history)
@@ -127,6 +129,7 @@ func Features(release string) []router.Feature {
 		callmanager.New().UsePresence(presences),
 		staff,
 		sso.New(staff.Role),
+		peers,
 		federated,
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit

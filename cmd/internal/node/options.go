@@ -46,6 +46,8 @@ type Options struct {
 	MessageLogStore    raft.LogStore // of the message log; nil: files; both or none
 	MessageStableStore raft.StableStore
 
+	PeerClock func() time.Time // for peering certificates; nil: time.Now
+
 	Exit func(reason string) // nil: the process ends with replication.ExitStatus
 }
 
@@ -71,6 +73,9 @@ func (o *Options) complete() {
 	}
 	if o.Listen == nil {
 		o.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	}
+	if o.PeerClock == nil {
+		o.PeerClock = time.Now
 	}
 	if o.Release == "" {
 		o.Release = "dev"

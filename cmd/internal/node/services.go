@@ -27,6 +27,9 @@ func (n *Node) openServices() error {
 	n.openDirectory()
 	n.openVault()
 	n.openCallManager()
+	if err := n.openPeering(); err != nil {
+		return err
+	}
 	if err := n.openFiles(); err != nil {
 		return err
 	}

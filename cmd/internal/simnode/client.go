@@ -25,6 +25,8 @@ type Client struct {
 	life *life // the present session; nil: offline
 	past []*life
 	over bool
+
+	received []*stanza.Packet // with Options.Record
 }
 
 // life is one session as its client knows it. Fields are under Client.mu.
@@ -288,7 +290,9 @@ func (l *life) Handled(n, _ uint64) {
 	defer l.cl.mu.Unlock()
 	for seq, id := range l.chats {
 		if seq <= n && l.ended.IsZero() { // else nobody is told
-			l.cl.c.History.chatAcked(id)
+			if !l.cl.c.o.Record {
+				l.cl.c.History.chatAcked(id)
+			}
 			delete(l.chats, seq)
 		}
 	}
@@ -414,6 +418,10 @@ func (l *life) Deliver(p *stanza.Packet) error {
 	defer l.cl.mu.Unlock()
 	if !l.ended.IsZero() && l.how == "lost" {
 		return nil // nobody is there any more
+	}
+	if l.cl.c.o.Record {
+		l.record(p)
+		return nil
 	}
 	if p.From.Bare() == hall {
 		l.fromHall(p)

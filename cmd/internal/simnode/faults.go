@@ -1,7 +1,6 @@
 package simnode
 
 import (
-	"fmt"
 	"time"
 
 	"muster/fsm/cluster"
@@ -78,7 +77,7 @@ func (c *Cluster) SetDelay(base, jitter time.Duration) {
 // Join invites a node through a host that serves and starts it. It reports whether the log took it.
 func (c *Cluster) Join() bool {
 	c.mu.Lock()
-	name := fmt.Sprint("n", len(c.hosts)+1)
+	name := c.nodeName(len(c.hosts) + 1)
 	c.mu.Unlock()
 	for _, h := range c.Ready() {
 		entries := c.invitation(name)

@@ -39,6 +39,7 @@ type Host struct {
 	messages *disk // the message log
 	proc     atomic.Pointer[process]
 	removed  bool         // under Cluster.mu
+	peerSkew atomic.Int64 // nanoseconds by which the clock for its peering certificates is wrong
 	skew     atomic.Int64 // nanoseconds by which the clock of an operator at this host is wrong
 }
 
@@ -53,7 +54,7 @@ type process struct {
 
 func (c *Cluster) newHost(id uint32) *Host {
 	who := *c.founder
-	who.NodeID, who.Name = id, fmt.Sprint("n", id)
+	who.NodeID, who.Name = id, c.nodeName(int(id))
 	if id != 1 {
 		who.Cert, who.Key = nil, nil
 	}
@@ -115,7 +116,7 @@ func (h *Host) Start() {
 	n, err := node.Open(node.Options{
 		Config: conf, Release: "sim", Features: h.c.o.Features(), Logger: slog.New(&listener{h.c.Trace, h.c.History, h.Name}), FS: h.fs, Identity: h.identity,
 		Network: p, Plain: true, Listen: p.Listen, Certs: h.c.certs, NoAdmin: true, LogStore: h.log, StableStore: h.log, MessageLogStore: h.messages, MessageStableStore: h.messages,
-		Raft: h.c.o.Raft, Exit: func(reason string) { p.exit(reason) },
+		Raft: h.c.o.Raft, PeerClock: h.peerClock, Exit: func(reason string) { p.exit(reason) },
 	})
 	if err == nil {
 		p.node = n

@@ -16,6 +16,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -52,6 +53,12 @@ type Options struct {
 	Cert     tls.Certificate         // that clients see
 	Raft     replication.Timing
 	Live     func(line string) // gets the trace while it grows; may be nil
+
+	// For one of several clusters; see Mesh.
+	Name    string      // its nodes are n1.NAME.test and so on; "": n1 and so on
+	Net     *simnet.Net // nil: one of its own
+	Domains []string    // IM domains besides Domain
+	Record  bool        // clients keep every stanza for Client.Received
 }
 
 // Cluster is a set of hosts, some of which run a node.
@@ -78,6 +85,9 @@ type Cluster struct {
 func New(t T, o Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, o: o, Net: simnet.New(o.Seed), Trace: newTrace(), cuts: map[[2]string]bool{}, rng: rand.New(rand.NewPCG(o.Seed, 0xc4a54))}
+	if o.Net != nil {
+		c.Net = o.Net
+	}
 	c.History = newHistory()
 	c.Trace.core.live = o.Live
 	c.SetDelay(lanDelay, lanJitter)
@@ -85,15 +95,18 @@ func New(t T, o Options) *Cluster {
 	if c.certs, err = certs.Static(o.Cert); err != nil {
 		t.Fatalf("certificate: %v", err)
 	}
-	first := c.member("n1")
+	first := c.member(c.nodeName(1))
 	f, err := replication.Found("sim", first, 1, "")
 	if err != nil {
 		t.Fatalf("found: %v", err)
 	}
 	c.founder = f.Identity
 	entries := append(f.Entries, config.AddDomainEntry(Domain))
+	for _, d := range o.Domains {
+		entries = append(entries, config.AddDomainEntry(d))
+	}
 	for i := 2; i <= o.Nodes; i++ {
-		entries = append(entries, c.invitation(fmt.Sprint("n", i))...)
+		entries = append(entries, c.invitation(c.nodeName(i))...)
 	}
 	complete(entries)
 	for i := 1; i <= o.Nodes; i++ {
@@ -109,6 +122,13 @@ func New(t T, o Options) *Cluster {
 	}
 	c.Until("all nodes serve", time.Minute, func() bool { return c.allReady() })
 	return c
+}
+
+func (c *Cluster) nodeName(i int) string {
+	if c.o.Name == "" {
+		return fmt.Sprint("n", i)
+	}
+	return fmt.Sprintf("n%d.%s.test", i, c.o.Name)
 }
 
 func (c *Cluster) member(name string) cluster.Member {
@@ -137,8 +157,13 @@ func complete(entries []*log.Entry) {
 	}
 }
 
-// User returns a user's bare address.
-func User(name string) jid.JID { return jid.MustParse(name + "@" + Domain) }
+// User returns a user's bare JID. A name without a domain is in Domain.
+func User(name string) jid.JID {
+	if !strings.Contains(name, "@") {
+		name += "@" + Domain
+	}
+	return jid.MustParse(name)
+}
 
 // AddUsers creates users and makes each the contact of each other, subscribed both ways.
 func (c *Cluster) AddUsers(names ...string) {
@@ -279,10 +304,15 @@ func (c *Cluster) Describe() string {
 
 // Close ends everything in order. Nothing of the cluster runs afterwards.
 func (c *Cluster) Close() {
+	c.Net.HealAll()
+	c.shutDown()
+	time.Sleep(time.Minute) // timers of what has ended run out
+}
+
+func (c *Cluster) shutDown() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.Net.HealAll()
 	for _, cl := range c.Clients() {
 		cl.quit()
 	}
@@ -290,7 +320,6 @@ func (c *Cluster) Close() {
 		h.Kill(100)
 	}
 	c.dying.Wait()
-	time.Sleep(time.Minute) // timers of what has ended run out
 }
 
 // within bounds a call on a node.

@@ -1,0 +1,287 @@
+package peering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/feature/peering/state"
+	"muster/feature/peering/state/peeringpb"
+	"muster/fsm"
+	"muster/fsm/restore"
+	"muster/internal/fault"
+)
+
+const (
+	leaderPoll   = 500 * time.Millisecond // between checks of whether this node leads
+	pullInterval = 200 * time.Millisecond // minimum time between pulls once in sync, which batches bulk imports
+)
+
+// agent pulls each peer's directory while this node leads the control log.
+type agent struct {
+	mu      sync.Mutex
+	running bool
+	pullers map[string]*puller // by peer ID
+}
+
+// puller syncs one peer, independently of the others.
+type puller struct {
+	link   *link
+	cancel context.CancelFunc
+	retry  chan struct{}
+
+	// Under agent.mu.
+	status SyncStatus
+}
+
+// SyncStatus is the state of the directory sync with one peer.
+type SyncStatus struct {
+	Complete     bool      // the digests were equal at the last pull
+	Verified     time.Time // when they were last equal
+	Error        string
+	FailingSince time.Time
+}
+
+// ensure starts the agent if there are peers, or users of removed ones.
+func (a *agent) ensure(f *Feature) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.running && f.hasWork() {
+		a.running = true
+		f.spawn(func() { a.run(f) })
+	}
+}
+
+func (f *Feature) hasWork() bool {
+	return len(f.Peers()) > 0 || len(state.Orphans(f.router.State())) > 0
+}
+
+func (a *agent) run(f *Feature) {
+	for a.assign(f) && pause(f.ctx, leaderPoll, nil) {
+		if !f.host.Leader() {
+			continue
+		}
+		for _, id := range state.Orphans(f.router.State()) {
+			if err := f.purge(f.ctx, id); err != nil {
+				f.router.Logger().Warn("peer_purge_failed", "peer", id, "error", err)
+			}
+		}
+	}
+}
+
+// assign runs one puller per peer on the leader, and none elsewhere. It reports false when the agent can end.
+func (a *agent) assign(f *Feature) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	links := f.view.Load().links
+	if !f.host.Leader() || restore.Pending(f.router.State()) {
+		links = nil
+	}
+	for id, p := range a.pullers {
+		if links[id] != p.link {
+			p.cancel()
+			delete(a.pullers, id)
+		}
+	}
+	for id, l := range links {
+		if a.pullers[id] != nil {
+			continue
+		}
+		ctx, cancel := context.WithCancel(l.ctx)
+		p := &puller{link: l, cancel: cancel, retry: make(chan struct{}, 1)}
+		if a.pullers == nil {
+			a.pullers = map[string]*puller{}
+		}
+		a.pullers[id] = p
+		f.spawn(func() { a.follow(ctx, f, id, p) })
+	}
+	a.running = f.hasWork()
+	return a.running
+}
+
+// wake ends a puller's backoff.
+func (a *agent) wake(id string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if p := a.pullers[id]; p != nil {
+		signal(p.retry)
+	}
+}
+
+// status returns the sync status of a peer; false if the agent runs on another node.
+func (a *agent) status(id string) (SyncStatus, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if p := a.pullers[id]; p != nil {
+		return p.status, true
+	}
+	return SyncStatus{}, false
+}
+
+func (a *agent) follow(ctx context.Context, f *Feature, id string, p *puller) {
+	for wait, backoff := false, minRetry; ctx.Err() == nil; {
+		more, _, err := f.pull(ctx, id, state.Digests(f.router.State(), id), wait)
+		wait = err == nil && !more
+		if a.record(p, wait, err) && ctx.Err() == nil {
+			f.router.Logger().Warn("peer_sync_failed", "peer", p.link.peer.Load().Name, "error", err)
+		}
+		switch {
+		case err != nil:
+			pause(ctx, backoff, p.retry)
+			backoff = min(2*backoff, maxRetry)
+		case !more:
+			backoff = minRetry
+			pause(ctx, pullInterval, nil)
+		}
+	}
+}
+
+// record updates the status and reports whether err is the first of a series.
+func (a *agent) record(p *puller, complete bool, err error) (first bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := &p.status
+	if s.Complete = complete; complete {
+		s.Verified = time.Now()
+	}
+	if err == nil {
+		s.Error, s.FailingSince = "", time.Time{}
+		return false
+	}
+	if first = s.Error == ""; first {
+		s.FailingSince = time.Now()
+	}
+	s.Error = fault.Public(err)
+	return first
+}
+
+// pull fetches and stores the peer's description and the buckets that differ from digests, which it updates.
+// It reports whether more buckets differ, and how many users it added or removed.
+func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bool) (more bool, changes int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*pullWait)
+	defer cancel()
+	if err := f.barrier(ctx); err != nil {
+		return false, 0, err
+	}
+	r := f.router.State()
+	req := &peeringpb.PullRequest{Cluster: f.describe(), Digests: digests, Known: fingerprint(state.Peer(r, id)), Wait: wait}
+	body, err := f.Call(ctx, id, methodPull, fsm.Encode(req))
+	if err != nil {
+		return false, 0, err
+	}
+	var reply peeringpb.PullReply
+	if err := decode(body, &reply); err != nil {
+		return false, 0, err
+	}
+	if err := f.learn(ctx, id, reply.Cluster); err != nil {
+		return false, 0, err
+	}
+	add, remove, invalid := diff(r, id, &reply, digests)
+	if err := f.store(ctx, id, add, remove); err != nil {
+		return false, 0, err
+	}
+	if changes = len(add) + len(remove); invalid > 0 && (!reply.More || changes == 0) {
+		return false, changes, fault.New(fault.BadRequest, "peer.pull", id, fmt.Sprintf("ignored %d directory entries that are not valid JIDs in the peer's IM domains", invalid))
+	}
+	return reply.More, changes, nil
+}
+
+// diff compares the received buckets with the stored ones, and sets their digests.
+func diff(r fsm.Reader, id string, reply *peeringpb.PullReply, digests []uint64) (add, remove []string, invalid int) {
+	for _, b := range reply.Buckets {
+		if b.Number >= state.Buckets {
+			invalid++
+			continue
+		}
+		slices.Sort(b.Users)
+		stored := state.Bucket(r, id, int(b.Number))
+		digests[b.Number] = 0
+		for _, name := range b.Users {
+			bucket, term := state.Hash(name)
+			digests[b.Number] += term
+			if _, found := slices.BinarySearch(stored, name); found {
+				continue
+			}
+			if bucket == int(b.Number) && state.ValidUser(name, reply.Cluster.Domains) {
+				add = append(add, name)
+			} else {
+				invalid++
+			}
+		}
+		for _, name := range stored {
+			if _, found := slices.BinarySearch(b.Users, name); !found {
+				remove = append(remove, name)
+			}
+		}
+	}
+	return add, remove, invalid
+}
+
+// store proposes one entry at a time, so that other writes get their turn.
+func (f *Feature) store(ctx context.Context, id string, add, remove []string) error {
+	for names := range slices.Chunk(add, state.MaxChanges) {
+		if err := f.router.Propose(ctx, state.DirectoryEntry(id, names, nil)); err != nil {
+			return err
+		}
+	}
+	for names := range slices.Chunk(remove, state.MaxChanges) {
+		if err := f.router.Propose(ctx, state.DirectoryEntry(id, nil, names)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// purge deletes the directory of a removed peer.
+func (f *Feature) purge(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r := f.router.State()
+	var names []string
+	for bucket := 0; bucket < state.Buckets && state.Peer(r, id) == nil; bucket++ {
+		if names = append(names, state.Bucket(r, id, bucket)...); len(names) >= state.MaxChanges/2 || bucket == state.Buckets-1 {
+			if err := f.store(ctx, id, nil, names); err != nil {
+				return err
+			}
+			names = nil
+		}
+	}
+	return nil
+}
+
+// Synced is the result of peer.sync.
+type Synced struct {
+	Peer    string `json:"peer"`
+	Users   int    `json:"users"`
+	Changes int    `json:"changes"`
+}
+
+// resync fetches every bucket, whatever its stored digest.
+func (f *Feature) resync(ctx context.Context, in *Named) (*Synced, error) {
+	p, err := f.find(in.Peer)
+	if err != nil {
+		return nil, err
+	}
+	digests := slices.Repeat([]uint64{1}, state.Buckets) // matches no bucket, not even an empty one
+	out := &Synced{Peer: p.Name}
+	for more, rounds := true, 0; more && rounds < state.Buckets; rounds++ {
+		var changes int
+		if more, changes, err = f.pull(ctx, p.ID, digests, false); err != nil {
+			return nil, err
+		}
+		out.Changes += changes
+	}
+	out.Users = state.Count(f.router.State(), p.ID)
+	return out, nil
+}
+
+// Sync pulls a peer's pending directory changes now. When it returns, this node's state has
+// every change that the peer's node had applied at the time of the call.
+func (f *Feature) Sync(ctx context.Context, peerID string) (err error) {
+	for more := true; more && err == nil; {
+		more, _, err = f.pull(ctx, peerID, state.Digests(f.router.State(), peerID), false)
+	}
+	return err
+}

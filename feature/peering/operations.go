@@ -1,0 +1,32 @@
+package peering
+
+import (
+	"errors"
+
+	"muster/feature/peering/state"
+	"muster/fsm/config"
+	"muster/internal/operation"
+	"muster/router"
+)
+
+var settingAddress = config.String("peering.address", "", checkAddress, config.Node,
+	"FQDN or IP address, with an optional port, at which peer clusters reach this node's cluster port. Set it per node. Empty: the node's cluster.advertise address.")
+
+func checkAddress(value string) error {
+	if address := withPort(value, defaultClusterPort); value != "" && !(state.ValidAddress(address) && qualified(address)) {
+		return errors.New("must be an FQDN or IP address with an optional port, such as im1.example.com")
+	}
+	return nil
+}
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.Change("peer.invite", operation.Administrator, "Create a one-time token with which another cluster becomes a peer.", f.invite),
+		operation.Change("peer.add", operation.Administrator, "Pair with the cluster that created a peering token.", f.add),
+		operation.Change("peer.remove", operation.Administrator, "Remove a peer cluster, close its connections and delete its users from the directory.", f.remove),
+		operation.Change("peer.sync", operation.Administrator, "Fetch a peer's complete user directory again.", f.resync),
+	}
+}
+
+func (f *Feature) setupStatus(*router.Registry) {}
