@@ -57,6 +57,7 @@ type Actor struct {
 	sender          *Attached // the own session whose input is being handled, or nil
 	copies          bool      // what is being sent is one of several copies (SendCopies)
 	admittedAs      string    // see Admitted
+	transfer        Transfer  // see Transfer
 	together        *[]*write // what is being proposed goes into one record (Together); nil: each goes by itself
 	begun           bool
 	asked           map[*asking]struct{} // questions that have no answer yet

@@ -25,6 +25,7 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 		case user.RemoteTable:
 			domains = true
 			if j, err := jid.Parse(string(c.Key)); err == nil {
+				r.homes.Forget(j)
 				users = append(users, j)
 			}
 		case cluster.InfoTable, config.SettingTable:

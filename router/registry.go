@@ -118,6 +118,7 @@ type Registry struct {
 	onRehome     []func()
 	revocations  revocations
 	domainReply  []func(*stanza.Packet)
+	peerService  func(domain string) bool
 }
 
 func newRegistry(r *Router) *Registry {

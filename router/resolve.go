@@ -59,6 +59,25 @@ func (r *Router) IsLocal(j jid.JID) bool {
 // IsRemote reports whether a JID resolves to RemoteJID.
 func (r *Router) IsRemote(j jid.JID) bool { return r.Resolve(j).Class == RemoteJID }
 
+// PeerTransport is the name of the transport to peer clusters.
+const PeerTransport = "peer"
+
+// IsPeer reports whether a JID belongs to a peer cluster. It is remote for routing, but inside the organization for policies.
+func (r *Router) IsPeer(j jid.JID) bool { return r.Resolve(j).Transport == PeerTransport }
+
+// IsMeshUser reports whether a bare JID is a user of this cluster or of a peer cluster.
+func (r *Router) IsMeshUser(user jid.JID) bool {
+	return r.IsUser(user) || user.Local != "" && r.IsPeer(user) && !r.IsPeerService(user)
+}
+
+// IsPeerService reports whether a JID belongs to a service of a peer cluster, such as a MUC room.
+func (r *Router) IsPeerService(j jid.JID) bool {
+	return r.reg.peerService != nil && r.reg.peerService(j.Domain) && r.IsPeer(j)
+}
+
+// PeerServices registers the test of whether a domain is the alias of a peer cluster's service. It must answer from memory.
+func (g *Registry) PeerServices(is func(domain string) bool) { g.peerService = is }
+
 // Serves reports whether a domain is the cluster's own: an IM domain or a service domain.
 func (r *Router) Serves(domain string) bool {
 	class := r.Resolve(jid.JID{Domain: domain}).Class

@@ -21,9 +21,25 @@ type Transport struct {
 	// the stanza. The queue bounces a stanza at once for the fault codes NotFound, TooLarge and NotAcceptable. Gone says
 	// that the connection broke at this stanza, which bounces if that repeats. Any other error is temporary.
 	Send func(p *stanza.Packet, done func(error))
+	// SendOnce replaces Send for a transport whose remote side discards repeats. id is zero for a transient stanza.
+	SendOnce func(p *stanza.Packet, id Transfer, done func(error))
+	// Destination names the system that a JID is sent to; each has a window of its own. nil: the JID's domain.
+	Destination func(to jid.JID) string
 	// Retry ends the transport's own backoff for a domain that is reachable again; it may be nil.
 	Retry func(domain string)
 }
+
+// Transfer identifies a stanza between two clusters, across retransmissions and failovers.
+type Transfer struct {
+	Time int64 // when the sending cluster accepted it, in Unix nanoseconds; 0: repeats are not tracked in the message log
+	ID   uint64
+}
+
+// Transfer returns the identity of the inbound stanza that is being handled; zero unless it is from a peer cluster.
+func (a *Actor) Transfer() Transfer { return a.transfer }
+
+// SetTransfer sets what Transfer returns.
+func (a *Actor) SetTransfer(id Transfer) { a.transfer = id }
 
 // Abroad is how an edge reaches other servers; a feature decides what goes there.
 type Abroad struct {

@@ -165,7 +165,7 @@ func (f *Feature) Talks(domain string) bool { return f.talksWith(f.r.Live(), dom
 func (f *Feature) Reaches(domain string) bool { return f.Talks(domain) || f.Component(domain) != "" }
 
 func (f *Feature) talksWith(live *config.Live, domain string) bool {
-	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" {
+	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" || f.queue.IsPeerDomain(domain) {
 		return false
 	}
 	return federates(live, domain) || within(live.String(gateways), domain)

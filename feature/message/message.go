@@ -134,9 +134,14 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	var ids [16]byte
 	_, _ = rand.Read(ids[:]) // never fails
 	put := state.Put{
-		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), Origin: origin(c, p),
+		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), ForPeer: f.r.IsPeer(to),
 		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
 		Limit: int(MaxWaiting.Get(c.State(), 0)),
+	}
+	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
+		put.TransferTime, put.TransferID = id.Time, id.ID
+	} else {
+		put.Origin = origin(c, p)
 	}
 	if archive {
 		put.KeepSent, put.KeepReceived = f.archives(c, from, p.To), f.archives(c, to, p.From)

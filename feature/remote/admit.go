@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 
 	"muster/router"
 	"muster/router/stanza"
@@ -15,6 +16,9 @@ func (f *Feature) submit(c *router.Ctx, a *sender) {
 	first := a.arriving[0]
 	a.busy++
 	key := admissionKey(first.p)
+	if first.id.Time != 0 {
+		key = fmt.Sprintf("%016x%016x", first.id.Time, first.id.ID)
+	}
 	c.Admit(router.Submission{Message: first.p, Key: key}, func(c *router.Ctx, p *stanza.Packet, rejection *stanza.Error) {
 		if rejection != nil {
 			a.arriving = a.arriving[1:]

@@ -34,16 +34,33 @@ const atOnce = 32
 // It deals with what one remote JID sent, in order; again: it was tried before, and may have succeeded. It
 // returns how many stanzas are dealt with for good, from the first on, and why no more are.
 func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) (dealt int, err error) {
+	return f.ReceiveOnce(ctx, ps, nil, again)
+}
+
+// The flags in the first byte of askReceiveAll.
+const (
+	flagAgain     = 1
+	flagTransfers = 2 // each stanza follows its router.Transfer; from cluster version 5
+)
+
+// ReceiveOnce is Receive with the identity of each stanza, by which the message log discards repeats.
+func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []router.Transfer, again bool) (dealt int, err error) {
 	all := ps[:min(len(ps), atOnce)]
 	from := ps[0].From.Bare()
 	var body []byte
-	for _, p := range all {
+	for i, p := range all {
+		if ids != nil {
+			body = wire.AppendUint64(wire.AppendUint64(body, uint64(ids[i].Time)), ids[i].ID)
+		}
 		body = wire.AppendText(body, stanza.AppendBinary(nil, p))
 	}
 	answer, err := f.r.AskTelling(ctx, from, askReceiveAll, func(lost bool) []byte {
 		first := byte(0)
 		if again || lost {
-			first = 1
+			first = flagAgain
+		}
+		if ids != nil {
+			first |= flagTransfers
 		}
 		return append([]byte{first}, body...)
 	})
@@ -76,6 +93,7 @@ type arrival struct {
 	of    *delivery
 	place int  // in it
 	again bool // it may have come before
+	id    router.Transfer
 
 	admitted bool   // it has passed the message filters
 	key      string // under which it did
@@ -90,15 +108,21 @@ type delivery struct {
 }
 
 func (f *Feature) received(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	f.arrive(c, [][]byte{body}, false, func(_ int, err error) { reply(nil, err) })
+	f.arrive(c, [][]byte{body}, nil, false, func(_ int, err error) { reply(nil, err) })
 }
 
 func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, error)) {
 	var all [][]byte
-	for s := (wire.Reader{B: body[min(1, len(body)):]}); len(s.B) > 0 && !s.Bad; {
+	var ids []router.Transfer
+	s := wire.Reader{B: body}
+	flags := s.Byte()
+	for len(s.B) > 0 && !s.Bad {
+		if flags&flagTransfers != 0 {
+			ids = append(ids, router.Transfer{Time: int64(s.Uint64()), ID: s.Uint64()})
+		}
 		all = append(all, s.Bytes())
 	}
-	f.arrive(c, all, len(body) > 0 && body[0] == 1, func(dealt int, err error) {
+	f.arrive(c, all, ids, flags&flagAgain != 0, func(dealt int, err error) {
 		if dealt > 0 {
 			err = nil // the answer to those behind comes with the next question
 		}
@@ -107,7 +131,7 @@ func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, err
 }
 
 // arrive takes in stanzas in their binary form.
-func (f *Feature) arrive(c *router.Ctx, all [][]byte, again bool, reply func(dealt int, err error)) {
+func (f *Feature) arrive(c *router.Ctx, all [][]byte, ids []router.Transfer, again bool, reply func(dealt int, err error)) {
 	a, d := senderOf(c), &delivery{left: len(all), dealt: len(all), reply: reply}
 	var arrived []arrival
 	for i, b := range all {
@@ -117,6 +141,9 @@ func (f *Feature) arrive(c *router.Ctx, all [][]byte, again bool, reply func(dea
 			return
 		}
 		arrived = append(arrived, arrival{p: p, of: d, place: i, again: again})
+		if ids != nil {
+			arrived[i].id = ids[i]
+		}
 	}
 	a.arriving = append(a.arriving, arrived...)
 	f.next(c)
@@ -156,6 +183,7 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		return true
 	}
 	c.Admitted(at.key)
+	c.SetTransfer(at.id)
 	for _, keep := range f.keeps {
 		if keep(c, p, func(c *router.Ctx, number uint64, err error) {
 			a.last = max(a.last, number)
@@ -202,14 +230,20 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 
 // pass routes a transient stanza.
 func (f *Feature) pass(c *router.Ctx, a *sender, at arrival) {
-	switch p := at.p; {
+	c.SetTransfer(at.id)
+	f.Inject(c, at.p)
+	f.settled(c, a, at, nil)
+}
+
+// Inject routes a transient stanza as if the JID of c's actor had sent it and the filters had admitted it.
+func (f *Feature) Inject(c *router.Ctx, p *stanza.Packet) {
+	switch {
 	case slices.ContainsFunc(f.observers, func(taken func(*router.Ctx, *stanza.Packet) bool) bool { return taken(c, p) }):
 	case p.Kind == stanza.KindIQ && p.IsRequest() && p.To.IsDomain() && f.r.IsLocal(p.To):
 		c.AnswerDomain(p)
 	default:
-		c.RouteBehind(p, a.last)
+		c.RouteBehind(p, senderOf(c).last)
 	}
-	f.settled(c, a, at, nil)
 }
 
 // settled notes what became of a stanza. One that may succeed in a moment has to come again, with all behind it.
@@ -244,7 +278,7 @@ const (
 func (f *Feature) repeated(c *router.Ctx, at arrival) (number uint64, ok bool) {
 	p, since := at.p, time.Now().Add(-2*skew)
 	delay, late := p.Child(stanza.NSDelay, "delay")
-	if !late && !at.again || p.Kind != stanza.KindMessage || p.ID == "" || !f.r.IsLocal(p.To) {
+	if at.id.Time != 0 || !late && !at.again || p.Kind != stanza.KindMessage || p.ID == "" || !f.r.IsLocal(p.To) {
 		return 0, false
 	}
 	if late {

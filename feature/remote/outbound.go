@@ -63,7 +63,7 @@ func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
 		}
 	}, message.PutEntry(message.Put{
 		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil),
-		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued,
+		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To),
 	}))
 }
 
@@ -77,12 +77,12 @@ func (f *Feature) pump(c *router.Ctx) {
 // resume is pump for a recipient whose turn in the window has come. The next one in line follows if room is left.
 func (f *Feature) resume(c *router.Ctx) {
 	f.drain(c, true)
-	f.resumeNext(c.User().Domain)
+	f.resumeNext(f.destination(c.User()))
 }
 
-func (f *Feature) resumeNext(domain string) {
+func (f *Feature) resumeNext(destination string) {
 	for {
-		if to, ok := f.windows.next(domain); !ok || f.wake(to, f.resume) {
+		if to, ok := f.windows.next(destination); !ok || f.wake(to, f.resume) {
 			return
 		}
 	}
@@ -106,18 +106,19 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 		maps.DeleteFunc(q.breaks, func(n uint64, _ int) bool { return finished(n) })
 	}
 	first, _ := slices.BinarySearch(inbox, q.sent+1)
+	destination := f.destination(to)
 	for _, n := range inbox[first:] {
 		if q.stalled.Load() {
 			break
 		}
 		f.releaseHeld(c, q, n)
 		if m, ok := message.ByNumber(c.Messages(), n); ok && !q.flying[n] {
-			if !f.windows.acquire(to, len(m.XML), turn) {
+			if !f.windows.acquire(destination, to, len(m.XML), turn) {
 				q.blocked = true
-				f.resumeNext(to.Domain) // the window may have emptied meanwhile
+				f.resumeNext(destination) // the window may have emptied meanwhile
 				return
 			}
-			f.sendQueued(c, q, &m)
+			f.sendQueued(c, q, destination, &m)
 		}
 		q.sent = n
 	}
@@ -125,12 +126,12 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 }
 
 // sendQueued sends a stanza that has room in the window.
-func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
+func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *message.Message) {
 	to := c.User()
 	q.flying[m.Number] = true
 	p, err := stanza.ParsePacket(m.XML)
 	if err != nil {
-		f.windows.release(to.Domain, len(m.XML))
+		f.windows.release(destination, len(m.XML))
 		f.r.Arrived(to, m.Number)
 		return
 	}
@@ -141,7 +142,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
 	p.Number = m.Number
 	q.inFlight.Add(1)
 	c.Stay()
-	f.transmit(p, func(err error) {
+	f.transmit(p, router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID()}, func(err error) {
 		if err != nil {
 			q.stalled.Store(true)
 			c.After(0, func(c *router.Ctx) { // unlike Router.Active, never refused
@@ -158,8 +159,8 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, m *message.Message) {
 			}
 		}
 		c.Rest()
-		f.windows.release(to.Domain, len(m.XML))
-		f.resumeNext(to.Domain)
+		f.windows.release(destination, len(m.XML))
+		f.resumeNext(destination)
 	})
 }
 
@@ -226,6 +227,9 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 	}
 }
 
+// Send sends a transient stanza to the JID of c's actor, ahead of whatever is in that actor's mailbox.
+func (f *Feature) Send(c *router.Ctx, p *stanza.Packet) { f.sendTransient(c, p) }
+
 // sendTransient sends a stanza that is not persisted, behind the backlog if the window is full.
 func (f *Feature) sendTransient(c *router.Ctx, p *stanza.Packet) {
 	switch q := queueOf(c); {
@@ -256,7 +260,7 @@ func (f *Feature) sendNow(p *stanza.Packet) {
 	if number != 0 && !f.told.due(p, number) {
 		return
 	}
-	f.transmit(p, func(err error) {
+	f.transmit(p, router.Transfer{}, func(err error) {
 		switch {
 		case err != nil:
 			f.bounce(p, err)

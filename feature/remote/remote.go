@@ -114,19 +114,42 @@ func (f *Feature) domains() (all []string) {
 }
 
 // transmit hands a stanza to its recipient's transport.
-func (f *Feature) transmit(p *stanza.Packet, done func(error)) {
+func (f *Feature) transmit(p *stanza.Packet, id router.Transfer, done func(error)) {
 	if f.r.Separated(p.From, p.To) && !f.r.CrossesWalls(p) {
 		done(fault.New(fault.NotAcceptable, "remote.send", p.To.Domain, router.WallText))
 		return
 	}
-	name := f.r.Resolve(p.To).Transport
+	switch t := f.named(f.r.Resolve(p.To).Transport); {
+	case t == nil:
+		done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()))
+	case t.SendOnce != nil:
+		t.SendOnce(p, id, done)
+	default:
+		t.Send(p, done)
+	}
+}
+
+func (f *Feature) named(name string) *router.Transport {
 	for i := range f.transports {
 		if t := &f.transports[i]; t.Name == name {
-			t.Send(p, done)
-			return
+			return t
 		}
 	}
-	done(fault.New(fault.Unavailable, "remote.send", p.To.Domain, "there is no route to "+p.To.Bare().String()))
+	return nil
+}
+
+// destination names the window of a recipient.
+func (f *Feature) destination(to jid.JID) string {
+	if t := f.named(f.r.Resolve(to).Transport); t != nil && t.Destination != nil {
+		return t.Destination(to)
+	}
+	return to.Domain
+}
+
+// IsPeerDomain reports whether a domain that is not this cluster's belongs to a peer cluster.
+func (f *Feature) IsPeerDomain(domain string) bool {
+	t := f.named(router.PeerTransport)
+	return t != nil && t.Serves != nil && t.Serves(domain)
 }
 
 // EachQueue calls fn with every JID outside the cluster that has queued stanzas.
@@ -157,15 +180,23 @@ func (f *Feature) retry(body []byte) []byte {
 	}
 	f.EachQueue(func(owner jid.JID, _ int) {
 		if owner.Domain == domain {
-			f.wake(owner, func(c *router.Ctx) {
-				q := queueOf(c)
-				q.paused = false
-				q.failures.Store(0)
-				f.pump(c)
-			})
+			f.Resume(owner)
 		}
 	})
 	return nil
+}
+
+// Queued reports whether a JID has queued stanzas.
+func (f *Feature) Queued(to jid.JID) bool { return len(message.Inbox(f.r.Messages(), to.String())) > 0 }
+
+// Resume ends the backoff of a recipient's queue, if its actor is on this node.
+func (f *Feature) Resume(to jid.JID) {
+	f.wake(to, func(c *router.Ctx) {
+		q := queueOf(c)
+		q.paused = false
+		q.failures.Store(0)
+		f.pump(c)
+	})
 }
 
 // queued wakes the actor of a new message's recipient.
@@ -211,25 +242,37 @@ func (f *Feature) sweep(ctx context.Context) {
 	}
 }
 
-// expireUnroutable bounces expired stanzas whose partner or component was removed from the settings.
+// RouteGrace is how long a stanza for a peer cluster's user stays queued without a route: the directory may lag behind a move.
+const RouteGrace = 30 * time.Second
+
+// expireUnroutable bounces expired stanzas whose partner or component was removed from the settings, and those whose
+// peer cluster was removed or no longer has the recipient.
 func (f *Feature) expireUnroutable() {
 	var owners []jid.JID
-	f.EachQueue(func(owner jid.JID, _ int) {
-		if f.r.Resolve(owner).Class == router.UnknownJID {
+	message.EachInbox(f.r.Messages(), func(name string, _ int) {
+		owner, err := jid.Parse(name)
+		if class := f.r.Resolve(owner).Class; err == nil && (class == router.UnknownJID || class == router.LocalJID && !f.r.IsUser(owner)) {
 			owners = append(owners, owner)
 		}
 	})
 	for _, owner := range owners {
 		for _, n := range message.Inbox(f.r.Messages(), owner.String()) {
 			m, ok := message.ByNumber(f.r.Messages(), n)
-			if !ok || !f.expired(&m) {
+			if !ok || !(m.ForPeer && time.Since(m.Time) > RouteGrace || f.expired(&m) && !f.r.IsLocal(owner)) {
 				break
 			}
 			if p, err := stanza.ParsePacket(m.XML); err == nil {
 				p.Number = n
-				f.bounce(p, fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+owner.Domain))
+				f.bounce(p, fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+unroutable(owner, &m)))
 			}
 			f.r.Arrived(owner, n)
 		}
 	}
+}
+
+func unroutable(owner jid.JID, m *message.Message) string {
+	if m.ForPeer {
+		return owner.String()
+	}
+	return owner.Domain
 }

@@ -39,6 +39,7 @@ type homeShard struct {
 	mu      sync.RWMutex
 	version uint64 // counts invalidations: an answer read before one is not kept after it
 	users   map[jid.JID]cluster.Assignment
+	remote  map[jid.JID]string // transports of remote users
 }
 
 // New returns what the state says.
@@ -92,10 +93,28 @@ func (h *Homes) Transport(j jid.JID) string {
 	if !h.remote.Load() {
 		return ""
 	}
-	if _, local := h.Assignment(j.Bare()); local { // cached, unlike the row below
+	bare, sh := j.Bare(), h.shard(j)
+	sh.mu.RLock()
+	name, version := sh.remote[bare], sh.version
+	sh.mu.RUnlock()
+	if name != "" {
+		return name
+	}
+	if _, local := h.Assignment(bare); local {
 		return ""
 	}
-	return user.RemoteTransport(h.state, j)
+	if name = user.RemoteTransport(h.state, bare); name == "" {
+		return ""
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.version == version {
+		if sh.remote == nil || len(sh.remote) >= maxKept/len(h.shards) {
+			sh.remote = map[jid.JID]string{}
+		}
+		sh.remote[bare] = name
+	}
+	return name
 }
 
 func (h *Homes) shard(user jid.JID) *homeShard {
@@ -137,6 +156,7 @@ func (h *Homes) Forget(user jid.JID) {
 	defer sh.mu.Unlock()
 	sh.version++
 	delete(sh.users, user)
+	delete(sh.remote, user)
 }
 
 // ForgetAll has all assignments read again.
@@ -146,6 +166,7 @@ func (h *Homes) ForgetAll() {
 		sh.mu.Lock()
 		sh.version++
 		clear(sh.users)
+		clear(sh.remote)
 		sh.mu.Unlock()
 	}
 }

@@ -39,6 +39,11 @@ func StripForgedAbroad(p *Packet, local func(domain string) bool) *Packet {
 	})
 }
 
+// StripForgedPeer is StripForgedAbroad for a stanza of a peer cluster, which shares IM domains and may add delay stamps in their name.
+func StripForgedPeer(p *Packet, local func(domain string) bool) *Packet {
+	return p.Without(func(c *Child) bool { return (c.Space == NSStanzaID || c.Space == NSCarbons) && forged(p, c, local) })
+}
+
 // Without returns a copy of p that lacks the top-level children of which drop says so, and the text between them.
 // It is p itself if there are none.
 func (p *Packet) Without(drop func(c *Child) bool) *Packet {

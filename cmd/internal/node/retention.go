@@ -22,6 +22,8 @@ func (n *Node) openRetention() error {
 			if n.router != nil {
 				j, err := jid.Parse(owner)
 				switch class := n.router.Resolve(j).Class; {
+				case err == nil && !n.router.IsUser(j) && messagestate.QueuedForPeer(n.messageMachine, owner):
+					return time.Time{}, true // the outbound queue sends or bounces these first
 				case err != nil || class == router.LocalJID:
 				case class != router.UnknownJID:
 					return time.Time{}, true // a room removes what was said in it itself

@@ -56,7 +56,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, transfers},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageTaken: taken, log.SessionForget: forget,
 			log.MessageTrim: trim, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
 			log.SessionPut: putSession, log.SessionClaim: claim},
@@ -76,6 +76,9 @@ type Put struct {
 	Limit                  int      // how many messages may wait for the recipient; 0: this one does not wait
 	Refusals               [][]byte // canonical stanzas: errors for earlier messages of the session that its client may not have
 	Record                 []byte   // a compliance.Attachment; nil: the message is not recorded
+	TransferTime           int64    // with TransferID, a router.Transfer by which a repeat from a peer cluster is known; 0: none
+	TransferID             uint64
+	ForPeer                bool // it is queued for a peer cluster
 }
 
 // PutEntry keeps a message. Its result is decoded by PutResult. Faults:
@@ -83,7 +86,8 @@ type Put struct {
 // claimed since (ClaimEntry): what its client sends there has other numbers; BadRequest.
 func PutEntry(p Put) *log.Entry {
 	body := &messagepb.Put{From: p.From, To: p.To, Xml: p.XML, SenderId: p.SenderID, RecipientId: p.RecipientID,
-		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals, Record: p.Record}
+		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals, Record: p.Record,
+		TransferTime: p.TransferTime, TransferId: p.TransferID, ForPeer: p.ForPeer}
 	if p.Origin.ID != "" {
 		body.Origin = p.Origin.hash(p.From)
 	}
@@ -245,6 +249,10 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 	}
 	row := &messagepb.MessageRow{Xml: body.Xml, Time: tx.Time().UnixNano(), From: body.From, To: body.To,
 		SenderId: body.SenderId, RecipientId: body.RecipientId, Origin: body.Origin, KeepSent: body.KeepSent, KeepReceived: body.KeepReceived}
+	if tx.Version() >= peersSince {
+		row.ForPeer = body.ForPeer
+		noteTransfer(tx, &body, n)
+	}
 	if body.Follows {
 		row.Session, row.Input = body.Session, body.Input
 	}
@@ -286,6 +294,9 @@ func before(tx *fsm.Tx, body *messagepb.Put, p progress) (number uint64, r Repea
 		case body.Input < p.input:
 			return 0, SameInput
 		}
+	}
+	if number, ok := transferred(tx, body); ok {
+		return number, SameOrigin
 	}
 	if body.Origin != 0 {
 		if row, have := tx.Get(origins, numberKey(body.Origin)); have && len(row) == 8 {

@@ -29,6 +29,7 @@ type Message struct {
 	From, To       string    // bare addresses
 	XML            []byte    // the canonical stanza as its sender's server took it
 	Session, Input uint64    // of a message that follows live stanzas of its session; else 0
+	ForPeer        bool      // it was queued for a peer cluster
 
 	senderID, recipientID uint64
 
@@ -93,7 +94,7 @@ func ByNumber(r fsm.Reader, n uint64) (Message, bool) {
 
 func message(n uint64, row *messagepb.MessageRow) Message {
 	return Message{Number: n, Time: time.Unix(0, row.Time).UTC(), From: row.From, To: row.To, XML: row.Xml, Session: row.Session, Input: row.Input,
-		senderID: row.SenderId, recipientID: row.RecipientId}
+		ForPeer: row.ForPeer, senderID: row.SenderId, recipientID: row.RecipientId}
 }
 
 // Inbox returns the numbers of the messages that wait for an owner, in order.

@@ -30,16 +30,19 @@ type Put struct {
 	Xml           []byte                 `protobuf:"bytes,3,opt,name=xml,proto3" json:"xml,omitempty"`                             // canonical stanza
 	SenderId      uint64                 `protobuf:"fixed64,4,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"` // random part of the sender's stanza-id
 	RecipientId   uint64                 `protobuf:"fixed64,5,opt,name=recipient_id,json=recipientId,proto3" json:"recipient_id,omitempty"`
-	Origin        uint64                 `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`                                 // hash of sender and state.Origin; 0: none
-	Session       uint64                 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`                                // number of the sender's session; 0: from no session
-	Input         uint64                 `protobuf:"varint,8,opt,name=input,proto3" json:"input,omitempty"`                                    // number of the stanza in that session
-	Claims        uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"`                                 // how often the session had been resumed at another node
-	KeepSent      bool                   `protobuf:"varint,9,opt,name=keep_sent,json=keepSent,proto3" json:"keep_sent,omitempty"`              // into the sender's archive
-	KeepReceived  bool                   `protobuf:"varint,10,opt,name=keep_received,json=keepReceived,proto3" json:"keep_received,omitempty"` // into the recipient's archive
-	Follows       bool                   `protobuf:"varint,12,opt,name=follows,proto3" json:"follows,omitempty"`                               // live stanzas of the session went before it by another way
-	Limit         uint32                 `protobuf:"varint,11,opt,name=limit,proto3" json:"limit,omitempty"`                                   // how many messages may wait for the recipient; 0: this one does not wait
-	Refusals      [][]byte               `protobuf:"bytes,14,rep,name=refusals,proto3" json:"refusals,omitempty"`                              // canonical stanzas: errors for earlier messages of the session that its client may not have
-	Record        []byte                 `protobuf:"bytes,15,opt,name=record,proto3" json:"record,omitempty"`                                  // compliance record of the message, from cluster version 5; empty: none
+	Origin        uint64                 `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`                                  // hash of sender and state.Origin; 0: none
+	Session       uint64                 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`                                 // number of the sender's session; 0: from no session
+	Input         uint64                 `protobuf:"varint,8,opt,name=input,proto3" json:"input,omitempty"`                                     // number of the stanza in that session
+	Claims        uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"`                                  // how often the session had been resumed at another node
+	KeepSent      bool                   `protobuf:"varint,9,opt,name=keep_sent,json=keepSent,proto3" json:"keep_sent,omitempty"`               // into the sender's archive
+	KeepReceived  bool                   `protobuf:"varint,10,opt,name=keep_received,json=keepReceived,proto3" json:"keep_received,omitempty"`  // into the recipient's archive
+	Follows       bool                   `protobuf:"varint,12,opt,name=follows,proto3" json:"follows,omitempty"`                                // live stanzas of the session went before it by another way
+	Limit         uint32                 `protobuf:"varint,11,opt,name=limit,proto3" json:"limit,omitempty"`                                    // how many messages may wait for the recipient; 0: this one does not wait
+	Refusals      [][]byte               `protobuf:"bytes,14,rep,name=refusals,proto3" json:"refusals,omitempty"`                               // canonical stanzas: errors for earlier messages of the session that its client may not have
+	Record        []byte                 `protobuf:"bytes,15,opt,name=record,proto3" json:"record,omitempty"`                                   // compliance record of the message, from cluster version 5; empty: none
+	TransferTime  int64                  `protobuf:"fixed64,16,opt,name=transfer_time,json=transferTime,proto3" json:"transfer_time,omitempty"` // with transfer_id: identity of a message from a peer cluster, from cluster version 5; 0: none
+	TransferId    uint64                 `protobuf:"fixed64,17,opt,name=transfer_id,json=transferId,proto3" json:"transfer_id,omitempty"`
+	ForPeer       bool                   `protobuf:"varint,18,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"` // it is queued for a peer cluster, from cluster version 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +182,27 @@ func (x *Put) GetRecord() []byte {
 	return nil
 }
 
+func (x *Put) GetTransferTime() int64 {
+	if x != nil {
+		return x.TransferTime
+	}
+	return 0
+}
+
+func (x *Put) GetTransferId() uint64 {
+	if x != nil {
+		return x.TransferId
+	}
+	return 0
+}
+
+func (x *Put) GetForPeer() bool {
+	if x != nil {
+		return x.ForPeer
+	}
+	return false
+}
+
 type MessageRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Xml           []byte                 `protobuf:"bytes,1,opt,name=xml,proto3" json:"xml,omitempty"`
@@ -192,6 +216,7 @@ type MessageRow struct {
 	KeepReceived  bool                   `protobuf:"varint,9,opt,name=keep_received,json=keepReceived,proto3" json:"keep_received,omitempty"`
 	Session       uint64                 `protobuf:"varint,10,opt,name=session,proto3" json:"session,omitempty"` // of a message that follows
 	Input         uint64                 `protobuf:"varint,11,opt,name=input,proto3" json:"input,omitempty"`
+	ForPeer       bool                   `protobuf:"varint,12,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,6 +326,13 @@ func (x *MessageRow) GetInput() uint64 {
 		return x.Input
 	}
 	return 0
+}
+
+func (x *MessageRow) GetForPeer() bool {
+	if x != nil {
+		return x.ForPeer
+	}
+	return false
 }
 
 type Taken struct {
@@ -1574,7 +1606,7 @@ var File_feature_message_state_messagepb_message_proto protoreflect.FileDescript
 
 const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\n" +
-	"-feature/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\x81\x03\n" +
+	"-feature/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xe2\x03\n" +
 	"\x03Put\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x10\n" +
@@ -1591,7 +1623,11 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\afollows\x18\f \x01(\bR\afollows\x12\x14\n" +
 	"\x05limit\x18\v \x01(\rR\x05limit\x12\x1a\n" +
 	"\brefusals\x18\x0e \x03(\fR\brefusals\x12\x16\n" +
-	"\x06record\x18\x0f \x01(\fR\x06record\"\xa0\x02\n" +
+	"\x06record\x18\x0f \x01(\fR\x06record\x12#\n" +
+	"\rtransfer_time\x18\x10 \x01(\x10R\ftransferTime\x12\x1f\n" +
+	"\vtransfer_id\x18\x11 \x01(\x06R\n" +
+	"transferId\x12\x19\n" +
+	"\bfor_peer\x18\x12 \x01(\bR\aforPeer\"\xbb\x02\n" +
 	"\n" +
 	"MessageRow\x12\x10\n" +
 	"\x03xml\x18\x01 \x01(\fR\x03xml\x12\x12\n" +
@@ -1605,7 +1641,8 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\rkeep_received\x18\t \x01(\bR\fkeepReceived\x12\x18\n" +
 	"\asession\x18\n" +
 	" \x01(\x04R\asession\x12\x14\n" +
-	"\x05input\x18\v \x01(\x04R\x05input\"~\n" +
+	"\x05input\x18\v \x01(\x04R\x05input\x12\x19\n" +
+	"\bfor_peer\x18\f \x01(\bR\aforPeer\"~\n" +
 	"\x05Taken\x127\n" +
 	"\ainboxes\x18\x01 \x03(\v2\x1d.muster.feature.message.InboxR\ainboxes\x12<\n" +
 	"\bprogress\x18\x02 \x03(\v2 .muster.feature.message.ProgressR\bprogress\"\xa2\x01\n" +
