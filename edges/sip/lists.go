@@ -339,7 +339,7 @@ func (l *listWriter) write(members []member, due map[jid.JID]*rendering) (later 
 	}
 	fmt.Fprintf(&l.list, `<?xml version="1.0" encoding="UTF-8"?>`+"\n"+`<list xmlns="urn:ietf:params:xml:ns:rlmi" uri="%s" version="%d" fullState="%t">`, escaped(uri), l.version, l.full)
 	for i, m := range members {
-		hidden := m.user.IsZero() || !l.s.Router.IsUser(m.user) || !l.d.Trusted && m.user != l.watcher && !l.s.presence.Authorized(m.user, l.watcher) // nobody learns who exists
+		hidden := m.user.IsZero() || !l.s.Router.IsMeshUser(m.user) || !l.d.Trusted && m.user != l.watcher && !l.s.presence.Authorized(m.user, l.watcher) // nobody learns who exists
 		deferred := !hidden && l.list.Len()+l.parts.Len()+reserved > maxShown && (l.full || l.parts.Len() > 0)
 		if deferred {
 			later = append(later, m)

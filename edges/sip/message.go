@@ -44,7 +44,7 @@ func (s *service) writers(q *request) (from, to jid.JID, res *sip.Response) {
 	switch {
 	case !known || !s.mayLogIn(from) || !q.may(from):
 		res = respond(q.Request, sip.StatusForbidden, "Forbidden")
-	case !ok || !s.Router.IsUser(to):
+	case !ok || !s.Router.IsMeshUser(to):
 		res = respond(q.Request, sip.StatusNotFound, "Not Found")
 	}
 	return from, to, res

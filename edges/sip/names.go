@@ -92,7 +92,7 @@ func (s *service) accountAt(u sip.Uri, ours func(host string) bool) (jid.JID, bo
 		name, host, _ = strings.Cut(u.Raw(), "@")
 	}
 	name, host = percentDecoded(name), canonicalHost(host)
-	if s.Router.IsLocalDomain(host) {
+	if s.Router.IsLocalDomain(host) || s.Router.IsPeer(jid.JID{Domain: host}) {
 		j, exists := s.userNamed(name, host)
 		if !exists {
 			if owner, ok := s.lines.OwnerOf(name); ok {
@@ -136,10 +136,10 @@ func (s *service) userNamed(name, domain string) (j jid.JID, exists bool) {
 	if err != nil || j.Local == "" {
 		return jid.JID{}, false
 	}
-	if s.Router.IsUser(j) {
+	if s.Router.IsMeshUser(j) {
 		return j, true
 	}
-	if verbatim, err := jid.New(name, domain, ""); err == nil && verbatim != j && s.Router.IsUser(verbatim) {
+	if verbatim, err := jid.New(name, domain, ""); err == nil && verbatim != j && s.Router.IsMeshUser(verbatim) {
 		return verbatim, true
 	}
 	return j, false

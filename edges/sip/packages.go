@@ -73,6 +73,9 @@ func (r *rendering) notice(d *dialog) notice {
 	pkg := packages[event]
 	if !pkg.own {
 		if concealed := r.s.presence.Concealed(r.user, d.viewer()); concealed != nil {
+			if !d.Trusted && r.s.Router.IsPeer(r.user) && !r.s.presence.Authorized(r.user, d.Watcher) { // the peer's answer has just arrived
+				concealed = &pidf.Document{Tuples: []pidf.Tuple{{ID: "account"}}}
+			}
 			return newNotice(d.contentType(pkg), pkg.body(r.s, r.user, concealed, d.Old))
 		}
 	}

@@ -78,6 +78,8 @@ type Presence interface {
 	Withdraw(revoked func(u jid.JID, grant string) bool)
 	// Authorized reports whether a watcher may hold a subscription to a user.
 	Authorized(u, watcher jid.JID) bool
+	// Await waits a limited time for the presence of those users who are on peer clusters.
+	Await(ctx context.Context, watcher jid.JID, users ...jid.JID)
 	// Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.
 	Concealed(u, watcher jid.JID) *pidf.Document
 	// Document returns a user's presence as everything together makes it.

@@ -1,6 +1,7 @@
 package sip
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -45,7 +46,9 @@ func (s *service) subscribe(q *request) (*sip.Response, func()) {
 		u, ok = s.target(q, r.Recipient)
 		d.Entity = s.entity(q, u)
 	}
-	ok = ok && s.Router.IsUser(u)
+	if ok = ok && (s.Router.IsUser(u) || !pkg.own && s.Router.IsMeshUser(u)); ok {
+		s.presence.Await(context.Background(), d.viewer(), u)
+	}
 	switch {
 	case q.trusted && !ok:
 		return respond(r, sip.StatusNotFound, "Not Found"), nil

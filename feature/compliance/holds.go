@@ -65,7 +65,7 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 			return nil, err
 		}
 		j, _ := jid.Parse(name)
-		if _, room := rooms.Get(f.r.State(), j); !room && !user.Exists(f.r.State(), name) {
+		if _, room := rooms.Get(f.r.State(), j); !room && !user.Exists(f.r.State(), name) && !f.r.IsPeer(j) {
 			unknown = append(unknown, name)
 		}
 		all = append(all, name)

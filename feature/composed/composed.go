@@ -55,6 +55,7 @@ type Feature struct {
 	router  *router.Router
 	stopped atomic.Bool
 	inputs  remembered
+	peers   Peers
 
 	mu       sync.Mutex
 	changed  map[jid.JID]bool // users to look at again

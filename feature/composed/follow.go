@@ -43,6 +43,10 @@ type Person struct {
 }
 
 func (f *Feature) person(u jid.JID) Person {
+	if f.OnPeer(u) {
+		d := f.PeerView(u, jid.JID{}).Document
+		return Person{User: u.String(), State: StateShown(d), Shown: cmp.Or(d.Note, labels[StateShown(d)])}
+	}
 	now := f.Of(u)
 	out := Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
 	if now.By != nil && !now.By.Since.IsZero() {
@@ -55,6 +59,9 @@ func (f *Feature) person(u jid.JID) Person {
 func (f *Feature) named(addresses []string) (all []jid.JID, err error) {
 	for _, address := range addresses {
 		u, err := f.user(address)
+		if f.OnPeer(u.Bare()) {
+			u, err = u.Bare(), nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -65,13 +72,14 @@ func (f *Feature) named(addresses []string) (all []jid.JID, err error) {
 	return all, nil
 }
 
-func (f *Feature) list(_ context.Context, in *People) (*Roll, error) {
+func (f *Feature) list(ctx context.Context, in *People) (*Roll, error) {
 	if in.Limit < 0 || in.Limit > maxPeople || len(in.Users) > maxPeople {
 		return nil, fault.New(fault.NotAcceptable, "presence.list", "", "a response is limited to 10000 users")
 	}
 	out := &Roll{People: []Person{}}
 	if len(in.Users) > 0 {
 		all, err := f.named(in.Users)
+		f.Await(ctx, jid.JID{}, all...)
 		for _, u := range all {
 			out.People = append(out.People, f.person(u))
 		}
@@ -161,7 +169,7 @@ func (r *reader) tell() {
 
 // changed notes that somebody's presence may have.
 func (r *reader) changed(u jid.JID) {
-	if r.only != nil && !r.only[u] {
+	if r.only != nil && !r.only[u] || r.only == nil && r.f.OnPeer(u) {
 		return
 	}
 	r.mu.Lock()

@@ -15,7 +15,12 @@ import (
 func (f *Feature) Shows(u, watcher jid.JID) bool { return reach.MaySee(f.router, u, watcher) }
 
 // Authorized reports whether a watcher may hold a subscription to a user: see reach.Authorized.
-func (f *Feature) Authorized(u, watcher jid.JID) bool { return reach.Authorized(f.router, u, watcher) }
+func (f *Feature) Authorized(u, watcher jid.JID) bool {
+	if f.OnPeer(u) {
+		return f.peers.View(u, watcher.Bare()).Authorized
+	}
+	return reach.Authorized(f.router, u, watcher)
+}
 
 // Ignores reports whether a watcher's own blocklist or default privacy list keeps out a user's presence, or a wall does.
 func (f *Feature) Ignores(watcher, u jid.JID) bool {
@@ -26,6 +31,9 @@ func (f *Feature) Ignores(watcher, u jid.JID) bool {
 // Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.
 // A zero watcher is a stranger.
 func (f *Feature) Concealed(u, watcher jid.JID) *pidf.Document {
+	if f.OnPeer(u) {
+		return f.PeerView(u, watcher).Document
+	}
 	rows, account := reach.Visible(f.router, u, watcher)
 	if account {
 		return nil

@@ -97,6 +97,9 @@ type Feature struct {
 	means Means
 	peers *http.Client
 
+	mesh    Mesh
+	lookups chan struct{} // one for each search on peer clusters
+
 	shelf   atomic.Pointer[blob.Shelf] // nil: not open yet
 	running atomic.Bool
 	serving sync.Once

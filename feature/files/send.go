@@ -21,13 +21,22 @@ const (
 
 // Find opens a file for a client. It reads from this node's disk, from another node's, or from the bucket, and continues
 // with the next source when one fails or is damaged. Faults: NotFound; Unavailable while no intact replica can be reached.
+// A file of a peer cluster is read from there.
 func (f *Feature) Find(ctx context.Context, id string) (*blob.Content, error) {
+	content, err := f.findHere(ctx, id)
+	if fault.Is(err, fault.NotFound) && !f.ours(id) {
+		return f.findOnPeers(ctx, id)
+	}
+	return content, err
+}
+
+func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error) {
 	file, ok := state.Get(f.r.State(), id)
 	if !ok && f.ours(id) {
 		file, ok = f.awaitRow(ctx, id)
 	}
 	if !ok || file.Orphan {
-		return nil, fault.New(fault.NotFound, "file.get", id, "file not found; it may have expired or been deleted")
+		return nil, errNoFile(id)
 	}
 	return f.open(ctx, file)
 }

@@ -35,7 +35,7 @@ func checkEvents(text string) error {
 
 // classify returns the event of a message or presence; "" for none.
 func (f *Feature) classify(p *stanza.Packet) string {
-	room := p.To.Local != "" && f.r.Resolve(p.To).Class == router.ServiceJID
+	room := p.To.Local != "" && (f.r.Resolve(p.To).Class == router.ServiceJID || f.r.IsPeerService(p.To))
 	switch {
 	case p.Kind == stanza.KindMessage && (room || p.Type == stanza.TypeGroupchat):
 		return roomMessageEvent

@@ -52,3 +52,17 @@ func askAbroad(c *router.Ctx, item rosterstate.Item) {
 		c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", c.User(), item.Contact, nil))
 	}
 }
+
+// Current returns the available presence of a user that a watcher may see now; subscribed is false if it may see none.
+func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subscribed bool) {
+	rules, subscribed := f.audience.shows(subject, watcher)
+	if !subscribed {
+		return nil, false
+	}
+	r := f.reg.Router()
+	rows, _ := rules.Visible(r, r.Hot().Rows(subject), watcher)
+	for i := range rows {
+		all = append(all, current(&rows[i], watcher))
+	}
+	return all, true
+}

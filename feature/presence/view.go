@@ -105,7 +105,11 @@ func matches(blocked, contact jid.JID) bool {
 // reviewContacts shows the user those contacts again that an unblocked address stands for.
 func (f *Feature) reviewContacts(c *router.Ctx, unblocked jid.JID) {
 	for _, item := range rosterstate.Items(c.State(), c.User()) {
-		if item.Sub.HasTo() && matches(unblocked, item.Contact) {
+		switch {
+		case !item.Sub.HasTo() || !matches(unblocked, item.Contact):
+		case c.Router().IsPeer(item.Contact):
+			askAbroad(c, item)
+		default:
 			f.review(c, item.Contact, true)
 		}
 	}
@@ -122,7 +126,11 @@ func (f *Feature) userChanged(ch fsm.Change) {
 	f.audience.forget(subject)
 	r := f.reg.Router()
 	for _, item := range rosterstate.Items(r.State(), subject) {
-		if item.Sub.HasFrom() {
+		switch {
+		case !item.Sub.HasFrom():
+		case r.IsPeer(item.Contact):
+			f.introduceAbroad(subject, item.Contact, has)
+		default:
 			r.Active(item.Contact, func(c *router.Ctx) { f.review(c, subject, has) })
 		}
 	}

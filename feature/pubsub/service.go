@@ -80,7 +80,7 @@ func (f *Feature) setupService(reg *router.Registry) {
 // admits reports whether a JID may use the service at all.
 func (f *Feature) admits(who jid.JID) bool {
 	r := f.reg.Router()
-	return r.IsLocalDomain(who.Domain) || r.Live().Bool(serviceFederated) || f.isComponent(who.Domain)
+	return r.IsLocalDomain(who.Domain) || r.IsPeer(who) || r.Live().Bool(serviceFederated) || f.isComponent(who.Domain)
 }
 
 // receive handles what the service has no request handler for.

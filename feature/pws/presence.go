@@ -33,14 +33,21 @@ var stateOf = map[string]composed.State{
 // Presence returns a contact's presence as a user may see it, by the rules for XMPP watchers. A contact who has not
 // authorized the user, or whom the user ignores, looks like one who does not exist; one who is invisible looks offline.
 func (f *Feature) Presence(watcher, contact jid.JID) pwsapi.Presence {
-	if account, _ := user.Get(f.router.State(), contact.String()); !account.Presence || contact != watcher && (!f.presence.Authorized(contact, watcher) || f.presence.Ignores(watcher, contact)) {
+	var v composed.View
+	if f.presence.OnPeer(contact) {
+		v = f.presence.PeerView(contact, watcher)
+	} else {
+		v = f.presence.ViewOf(contact, watcher)
+	}
+	if v.Document == nil || contact != watcher && (!v.Authorized || f.presence.Ignores(watcher, contact)) {
 		return pwsapi.Presence{Contact: contact, Basic: pwsapi.Unknown, Rich: &pidf.Document{Entity: "sip:" + contact.String(), Activities: []string{"unknown"}}}
 	}
-	d := f.presence.Concealed(contact, watcher)
-	if d == nil {
-		d = f.presence.Document(contact)
-	}
-	return pwsapi.Presence{Contact: contact, Basic: basicOf[composed.StateShown(d)], Rich: d}
+	return pwsapi.Presence{Contact: contact, Basic: basicOf[composed.StateShown(v.Document)], Rich: v.Document}
+}
+
+// Await waits a limited time for the presence of those contacts who are on peer clusters.
+func (f *Feature) Await(ctx context.Context, watcher jid.JID, contacts []jid.JID) {
+	f.presence.Await(ctx, watcher, contacts...)
 }
 
 // fingerprint is equal on all nodes for equal presence. It ignores timestamps.

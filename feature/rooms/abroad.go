@@ -28,7 +28,11 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 	if about == "" {
 		return false
 	}
-	c.Ask(p.To.Bare(), about, f.keyed(c, &question{packet: p}).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
+	q := &question{packet: p}
+	if about == askSay {
+		q.input = c.Transfer().ID // identifies a retransmission from a peer cluster
+	}
+	c.Ask(p.To.Bare(), about, f.keyed(c, q).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
 	return true
 }
 

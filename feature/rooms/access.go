@@ -151,10 +151,10 @@ func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
 	}
 }
 
-// isRemote reports whether a JID belongs to a federated domain. External components count as local.
+// isRemote reports whether a JID belongs to a federated domain. External components and peer clusters count as local.
 func (f *Feature) isRemote(who jid.JID) bool {
-	class := f.r.Resolve(who).Class
-	return class != router.LocalJID && class != router.ServiceJID && f.components.Component(who.Domain) == ""
+	to := f.r.Resolve(who)
+	return to.Class != router.LocalJID && to.Class != router.ServiceJID && to.Transport != router.PeerTransport && f.components.Component(who.Domain) == ""
 }
 
 // person returns a user's effective affiliation.

@@ -157,7 +157,9 @@ func (f *Feature) copiesOf(room jid.JID) ([]copied, departures) {
 func (f *Feature) handOver(r *room) {
 	name, all := r.jid.String(), map[string]copied{}
 	for who, s := range r.seats {
-		all[who.String()] = copied{JID: who.String(), Heard: s.heard}
+		had := copyOf(s) // no session has a remote occupant's seat, and there may be no backup
+		had.Nick = ""
+		all[who.String()] = had
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

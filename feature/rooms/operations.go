@@ -232,7 +232,7 @@ func (f *Feature) opCreate(ctx context.Context, q *RoomNew) (*Done, error) {
 		return nil, err
 	}
 	owner, err := jid.Parse(q.Owner)
-	if err != nil || !f.r.IsUser(owner.Bare()) {
+	if err != nil || !f.r.IsMeshUser(owner.Bare()) {
 		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is not a user of this cluster")
 	}
 	cfg := newConfig(f.r.Live())

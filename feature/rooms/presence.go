@@ -329,7 +329,7 @@ func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	switch {
 	case info.Version < roomsSince:
 		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
-	case !c.Router().IsLocal(p.From):
+	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
 		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
 	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From):
 		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")

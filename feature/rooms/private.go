@@ -116,7 +116,7 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 		return nil, stanza.NewError(stanza.NotAcceptable, "you are not in this room")
 	case err != nil || to.Local == "":
 		return nil, stanza.NewError(stanza.JIDMalformed, "the invitation has no recipient")
-	case r.f.serves(to.Domain):
+	case r.f.serves(to.Domain) || r.f.r.IsPeerService(to):
 		return nil, stanza.NewError(stanza.NotAcceptable, "a room cannot be invited")
 	case !r.occupantAccess(s.who).may(toInvite):
 		return nil, r.occupantAccess(s.who).decide(toInvite)

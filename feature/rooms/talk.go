@@ -122,7 +122,7 @@ func origin(room jid.JID, q *question) message.Origin {
 	}
 	switch {
 	case o.ID != "":
-	case q.session == 0: // nobody sends it again
+	case q.session == 0 && q.input == 0: // nobody sends it again
 		o.ID = rand.Text()
 	default:
 		o.ID = fmt.Sprintf("%x.%x", q.session, q.input)

@@ -18,7 +18,7 @@ type found struct {
 }
 
 // find returns the people of the asker's domain who match all terms and are not behind an ethical wall,
-// in order of address: those with an account, and those of the directory.
+// in order of address: those with an account here or on a peer cluster, and those of the directory.
 func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	domain, hidden := asker.Domain, func(j jid.JID) bool { return f.r.Separated(asker, j) }
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -36,7 +36,8 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	} else {
 		cards <- nil
 	}
-	all := local(f.r.State(), domain, t, hidden)
+	all := append(local(f.r.State(), domain, t, hidden), f.onPeers(ctx, asker, t)...)
+	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.jid, b.jid) })
 	select {
 	case others := <-cards:
 		all = merge(f.r.State(), all, slices.DeleteFunc(others, func(c person.Card) bool { return hidden(c.Who) }))

@@ -44,6 +44,7 @@ type Directory interface {
 type Feature struct {
 	r         *router.Router
 	directory Directory
+	peers     Peers
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -78,7 +79,7 @@ func (f *Feature) MayFind(asker jid.JID) bool {
 	u, known := user.Get(f.r.State(), asker.Bare().String())
 	switch f.r.Live().String(who) {
 	case "everyone":
-		return known
+		return known || f.r.IsMeshUser(asker.Bare())
 	case "administrators":
 		return known && u.Admin
 	}
@@ -89,7 +90,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	payload, _ := iq.Payload()
 	query := iq.Element(payload)
 	switch {
-	case !f.MayFind(iq.From):
+	case !f.MayFind(iq.From) || !f.r.IsLocal(iq.From):
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "you are not allowed to search for users")))
 		return
 	case iq.Type == stanza.TypeGet:

@@ -7,7 +7,6 @@ import (
 
 	rosterstate "muster/feature/roster/state"
 	"muster/fsm/config"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/person"
 	"muster/router/stanza"
@@ -39,7 +38,7 @@ func (*Feature) Node() string { return "urn:xmpp:vcard4" }
 // Completes implements pubsub.Completer: it reports whether asker sees what the directory knows of owner.
 func (f *Feature) Completes(owner, asker jid.JID) bool {
 	r := f.r.State()
-	if f.directory == nil || owner == asker || f.r.Live().String(fromDirectory) == "off" || !user.Exists(r, asker.String()) {
+	if f.directory == nil || owner == asker || f.r.Live().String(fromDirectory) == "off" || !f.r.IsMeshUser(asker) {
 		return false
 	}
 	item, _ := rosterstate.Get(r, owner, asker)

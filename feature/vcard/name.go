@@ -25,6 +25,9 @@ func cardFor(c *router.Ctx, asker jid.JID) []byte {
 	}
 	item, _ := rosterstate.Get(c.State(), asker, c.User())
 	u, _ := user.Get(c.State(), c.User().String())
+	if c.Router().IsPeer(asker) { // the asker's roster is on its own cluster
+		item, _ = rosterstate.Get(c.State(), c.User(), asker)
+	}
 	if u.DisplayName == "" || !item.Known() {
 		return card
 	}

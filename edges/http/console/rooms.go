@@ -205,7 +205,7 @@ func setMembers(q *request) error {
 	for i := range all {
 		if !q.PostForm.Has("listed") { // a listed entry without @ is a whole domain
 			all[i] = withDomain(all[i], q.domain())
-			if j, err := jid.Parse(all[i]); err != nil || config.IsDomain(q.c.o.State, j.Domain) && !user.Exists(q.c.o.State, j.Bare().String()) {
+			if j, err := jid.Parse(all[i]); err != nil || user.IsLocal(q.c.o.State, j) && !user.Exists(q.c.o.State, j.Bare().String()) {
 				unknown = append(unknown, all[i])
 			}
 		}

@@ -301,6 +301,7 @@ func (s *service) polledPresence(c call) ([]*soap.Element, error) {
 	if err = errors.Join(err, listErr); err != nil {
 		return nil, err
 	}
+	s.pws.Await(c.Context(), c.User, contacts)
 	all := make([]pwsapi.Presence, len(contacts))
 	for i, contact := range contacts {
 		all[i] = s.pws.Presence(c.User, contact)

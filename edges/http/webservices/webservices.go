@@ -67,6 +67,7 @@ type presenceService interface {
 	Session(application string, u jid.JID) (pwsapi.Session, bool)
 	IsOpen(s pwsapi.Session) bool
 
+	Await(ctx context.Context, watcher jid.JID, contacts []jid.JID)
 	Presence(watcher, contact jid.JID) pwsapi.Presence
 	SetPresence(ctx context.Context, s pwsapi.Session, p pwsapi.Publication) error
 	WithdrawOwn(ctx context.Context, u jid.JID) error

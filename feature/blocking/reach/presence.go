@@ -14,7 +14,7 @@ import (
 
 // AutoApprove is the setting that replaces the approval of subscriptions among the cluster's users.
 var AutoApprove = config.Bool("presence.auto_approve", false, config.Cluster,
-	"Approve presence subscriptions between users of this cluster automatically, over XMPP and SIP. Blocking, privacy lists and ethical walls still apply.")
+	"Approve presence subscriptions to users of this cluster automatically for users of this cluster and its peers, over XMPP and SIP. Blocking, privacy lists and ethical walls still apply.")
 
 // Subscription completes a subscription stanza's request with what the recipient's rules and the settings say.
 func Subscription(r *router.Router, q roster.Request) roster.Request {
@@ -25,7 +25,7 @@ func Subscription(r *router.Router, q roster.Request) roster.Request {
 }
 
 func approves(r *router.Router, subject, watcher jid.JID) bool {
-	return r.Live().Bool(AutoApprove) && r.IsUser(watcher.Bare()) && r.IsUser(subject.Bare())
+	return r.Live().Bool(AutoApprove) && r.IsMeshUser(watcher.Bare()) && r.IsUser(subject.Bare())
 }
 
 // Authorized reports whether a watcher may hold a subscription to a user: it is approved, by the user or

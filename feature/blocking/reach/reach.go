@@ -103,7 +103,7 @@ func (u *Rules) ListDenies(r *router.Router, active uint64, other jid.JID, t sta
 				return item.Deny
 			}
 			continue
-		case r.Resolve(other).Class == router.ServiceJID:
+		case r.Resolve(other).Class == router.ServiceJID, r.IsPeerService(other):
 			continue
 		case item.Type == "":
 			return item.Deny

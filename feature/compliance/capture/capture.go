@@ -95,12 +95,12 @@ func inputEntry(c *router.Ctx, r state.Record, p *stanza.Packet) *log.Entry {
 
 func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {
 	r := Describe(p)
-	if r.Room != "" && rec.r.IsUser(roomOf(p)) { // a one-to-one message of type groupchat
+	if r.Room != "" && rec.r.IsMeshUser(roomOf(p)) { // a one-to-one message of type groupchat
 		if r.Room = ""; r.Type == state.Groupchat {
 			r.Type = state.Chat
 		}
 	}
-	if r.Key = c.AdmissionKey(p); r.Room == "" && p.To.Local != "" && p.Has(stanza.NSMUCUser, "x") && rec.r.Resolve(p.To).Class == router.ServiceJID {
+	if r.Key = c.AdmissionKey(p); r.Room == "" && p.To.Local != "" && p.Has(stanza.NSMUCUser, "x") && (rec.r.Resolve(p.To).Class == router.ServiceJID || rec.r.IsPeerService(p.To)) {
 		r.Room = p.To.Bare().String()
 	}
 	return r

@@ -109,7 +109,7 @@ func (s *shelf) quota() (*fsm.Table, []byte) {
 
 // known refuses a JID of an IM domain that has no account: whoever got that name later would inherit its rights.
 func (s *shelf) known(who jid.JID) error {
-	if config.IsDomain(s.tx, who.Domain) && !user.Exists(s.tx, who.Bare().String()) {
+	if user.IsLocal(s.tx, who) && !user.Exists(s.tx, who.Bare().String()) {
 		return s.refuse(fault.NotAcceptable, "there is no user "+who.Bare().String())
 	}
 	return nil

@@ -26,7 +26,8 @@ export class Directory {
   }
 
   search(words) {
-    this.query = { words, rooms: [], count: 0 };
+    const query = this.query = { words, rooms: [], count: 0, onPeers: [] };
+    this.session.rooms.findOnPeers(words).then((found) => { if (found.length) { query.onPeers = found; this.#show(); } });
     return this.more();
   }
 
@@ -47,10 +48,10 @@ export class Directory {
     const el = $('#sheet .directory');
     if (!el) return;
     const { rooms } = this.session;
-    const { words, rooms: listed, count, loading, problem } = this.query;
+    const { words, rooms: listed, count, onPeers, loading, problem } = this.query;
     const matches = (r) => words.toLowerCase().split(/\s+/).every((w) => `${r.name} ${r.description} ${r.jid}`.toLowerCase().includes(w));
     const own = [...rooms.memberships.values()].filter(matches);
-    const others = listed.filter((r) => !rooms.memberships.has(r.jid));
+    const others = [...listed, ...onPeers].filter((r) => !rooms.memberships.has(r.jid));
     const section = (key, title, all) => all.length > 0 && h('section', { 'data-key': key }, h('h3', null, title), h('ul.found', null, all.map((r) => this.#row(r, key === 'listed'))));
     const status = problem ?? (loading ? tr`Loading …` : listed.length < count ? tr`Showing ${listed.length} of ${count} listed rooms.` : own.length + others.length ? '' : tr`No rooms found.`);
     fill(el, [section('own', tr`Your rooms`, own), section('listed', tr`Other rooms`, others),

@@ -27,7 +27,7 @@ export class Rooms {
   at(jid) { return this.all.get(jid); }
 
   /** Whether an address is that of a room here, in which one need not be. */
-  has(jid) { return this.all.has(jid) || this.memberships.has(jid) || jid.split('@')[1] === this.session.services.rooms; }
+  has(jid) { return this.all.has(jid) || this.memberships.has(jid) || [this.session.services.rooms, ...this.session.services.otherRooms].includes(jid.split('@')[1]); }
 
   joined(jid) { return !!this.all.get(jid)?.here; }
   nick(jid) { return this.all.get(jid)?.nick ?? this.session.name(this.session.me); }
@@ -268,8 +268,14 @@ export class Rooms {
   /** Returns a page of listed rooms, the fullest first unless sorted by JID, and the number of all matches. */
   find(words, { after, sorted } = {}) { return this.#search({ ...(words ? { q: words } : { all: 1 }), ...(sorted && { key: '{urn:xmpp:channel-search:0:order}address' }) }, after); }
 
-  async #search(fields, after) {
-    const answer = await this.session.stream.get(xml`<search xmlns='${search}'>${after && xml`<set xmlns='${ns.rsm}'><after>${after}</after></set>`}${form('urn:xmpp:channel-search:0:search-params', fields)}</search>`, this.session.services.rooms);
+  /** Returns the first page of listed rooms of each peer cluster that answers. */
+  async findOnPeers(words) {
+    const pages = await Promise.all(this.session.services.otherRooms.map((service) => this.#search(words ? { q: words } : { all: 1 }, undefined, service).catch(() => ({ rooms: [] }))));
+    return pages.flatMap((page) => page.rooms);
+  }
+
+  async #search(fields, after, service = this.session.services.rooms) {
+    const answer = await this.session.stream.get(xml`<search xmlns='${search}'>${after && xml`<set xmlns='${ns.rsm}'><after>${after}</after></set>`}${form('urn:xmpp:channel-search:0:search-params', fields)}</search>`, service);
     const result = child(answer, 'result');
     const rooms = children(result, 'item').map((i) => ({
       jid: i.getAttribute('address'), name: textOf(i, 'name') || local(i.getAttribute('address')), description: textOf(i, 'description'), people: Number(textOf(i, 'nusers')) || 0, open: textOf(i, 'is-open') !== 'false',

@@ -32,7 +32,7 @@ export class Session {
     this.rooms = new Rooms(this);
     this.talks = new Talks(this);
     this.uploads = new Uploads(this);
-    this.services = { rooms: `conference.${this.domain}` };
+    this.services = { rooms: `conference.${this.domain}`, otherRooms: [] };
   }
 
   /** Logs in with a password, a single sign-on session's bearer token, or the token that this device has. */
@@ -118,13 +118,18 @@ export class Session {
     }, () => {});
     const answer = await this.stream.get(xml`<query xmlns='${ns.items}'/>`, this.domain);
     await own;
-    await Promise.all(children(child(answer, 'query'), 'item').map(async (item) => {
+    const items = children(child(answer, 'query'), 'item'), conferences = [];
+    const probes = items.map(async (item, position) => {
       const jid = item.getAttribute('jid');
       const info = child(await this.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).catch(() => null), 'query');
       const has = (name) => children(info, 'feature').some((f) => f.getAttribute('var') === name);
-      if (has(ns.muc)) this.services.rooms = jid;
+      if (has(ns.muc)) { // the cluster's own service is listed before those of its peers
+        conferences[position] = jid;
+        [this.services.rooms, ...this.services.otherRooms] = conferences.filter(Boolean);
+      }
       if (has(ns.upload)) this.services.upload = { jid, max: Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'max-file-size')?.textContent) || Infinity };
-    }));
+    });
+    await Promise.all(probes.filter((_, i) => items[i].hasAttribute('name'))); // unnamed services are remote and may be slow
   }
 
   #items(node) {

@@ -1,0 +1,176 @@
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"sync"
+	"time"
+
+	"muster/feature/files/state"
+	"muster/internal/blob"
+	"muster/internal/fault"
+)
+
+// Peer clusters share IM domains, so a download link may lead a client to a cluster that does not have the file.
+// That cluster streams it from the one that does. The link is the authorization on both.
+
+// Mesh reaches the peer clusters.
+type Mesh interface {
+	// Handle registers the handler of a call from peers.
+	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
+	// Call calls one peer.
+	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
+	// CallAll passes each peer's answer to take, until that returns false or ctx ends. complete: all have answered.
+	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
+}
+
+const (
+	statMethod = "files.stat"
+	readMethod = "files.read"
+
+	meshChunk   = 1 << 20 // bytes of one read
+	statTimeout = 10 * time.Second
+	maxLookups  = 32 // that a node has under way: anybody can request an unknown ID
+)
+
+// meshFile is the answer to statMethod. An empty answer says that the cluster does not have the file.
+type meshFile struct {
+	Name   string    `json:"name"`
+	Type   string    `json:"type"`
+	Size   int64     `json:"size"`
+	Digest []byte    `json:"digest"`
+	Time   time.Time `json:"time"`
+}
+
+type meshRead struct {
+	ID     string `json:"id"`
+	Offset int64  `json:"offset"`
+}
+
+// UseMesh lets clients download the files of peer clusters here. Call it before the router starts.
+func (f *Feature) UseMesh(m Mesh) {
+	f.mesh, f.lookups = m, make(chan struct{}, maxLookups)
+	m.Handle(statMethod, f.answerStat)
+	m.Handle(readMethod, f.answerRead)
+}
+
+func errNoFile(id string) error {
+	return fault.New(fault.NotFound, "file.get", id, "file not found; it may have expired or been deleted")
+}
+
+// findOnPeers opens a file that this cluster did not issue.
+func (f *Feature) findOnPeers(ctx context.Context, id string) (*blob.Content, error) {
+	if b, err := letters.DecodeString(id); f.mesh == nil || err != nil || len(b) != randomID+markID {
+		return nil, errNoFile(id)
+	}
+	lookup, cancel := context.WithTimeout(ctx, statTimeout)
+	defer cancel()
+	complete, r := false, &meshReader{ctx: ctx, mesh: f.mesh, id: id}
+	select {
+	case f.lookups <- struct{}{}:
+		defer func() { <-f.lookups }()
+		complete = f.mesh.CallAll(lookup, statMethod, []byte(id), func(peerID string, answer []byte) bool {
+			if json.Unmarshal(answer, &r.file) == nil && r.file.Size >= 0 {
+				r.peer = peerID
+			}
+			return r.peer == ""
+		})
+	case <-lookup.Done():
+	}
+	switch {
+	case r.peer != "":
+		return &blob.Content{Name: blob.CleanName(r.file.Name), Type: blob.CleanType(r.file.Type), Digest: r.file.Digest, Time: r.file.Time, ReadSeekCloser: r}, nil
+	case complete:
+		return nil, errNoFile(id)
+	}
+	return nil, fault.New(fault.Unavailable, "file.get", id, "the file is not on this cluster, and a peer cluster that may have it cannot deliver it; try again later")
+}
+
+func (f *Feature) answerStat(ctx context.Context, peerID string, id []byte) ([]byte, error) {
+	content, err := f.findHere(ctx, string(id))
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	file, _ := state.Get(f.r.State(), string(id))
+	return json.Marshal(meshFile{content.Name, content.Type, file.Size, content.Digest, content.Time})
+}
+
+func (f *Feature) answerRead(ctx context.Context, peerID string, req []byte) ([]byte, error) {
+	var q meshRead
+	if json.Unmarshal(req, &q) != nil || q.Offset < 0 {
+		return nil, fault.New(fault.BadRequest, readMethod, "", "malformed request")
+	}
+	content, err := f.findHere(ctx, q.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	if _, err := content.Seek(q.Offset, io.SeekStart); err != nil {
+		return nil, err
+	}
+	f.Fetched(q.ID, "peer cluster "+peerID)
+	return io.ReadAll(io.LimitReader(content, meshChunk))
+}
+
+// meshReader reads a peer's file in chunks.
+type meshReader struct {
+	ctx      context.Context // of the request that it answers
+	mesh     Mesh
+	peer, id string
+	file     meshFile
+
+	mu    sync.Mutex // net/http reads multipart ranges on another goroutine
+	at    int64
+	chunk []byte // from at
+}
+
+// Read implements io.Reader.
+func (r *meshReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.at >= r.file.Size {
+		return 0, io.EOF
+	}
+	if len(r.chunk) == 0 {
+		ctx, cancel := context.WithTimeout(r.ctx, stallTime)
+		defer cancel()
+		req, _ := json.Marshal(meshRead{r.id, r.at}) // a text and a number
+		chunk, err := r.mesh.Call(ctx, r.peer, readMethod, req)
+		if err != nil {
+			return 0, err
+		}
+		if len(chunk) == 0 {
+			return 0, io.ErrUnexpectedEOF
+		}
+		r.chunk = chunk[:min(int64(len(chunk)), r.file.Size-r.at)]
+	}
+	n := copy(p, r.chunk)
+	r.chunk, r.at = r.chunk[n:], r.at+int64(n)
+	return n, nil
+}
+
+// Seek implements io.Seeker.
+func (r *meshReader) Seek(offset int64, whence int) (int64, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch whence {
+	case io.SeekCurrent:
+		offset += r.at
+	case io.SeekEnd:
+		offset += r.file.Size
+	}
+	if offset < 0 {
+		return r.at, fault.New(fault.BadRequest, "file.get", r.id, "negative offset")
+	}
+	if offset != r.at {
+		r.at, r.chunk = offset, nil
+	}
+	return offset, nil
+}
+
+// Close implements io.Closer.
+func (*meshReader) Close() error { return nil }

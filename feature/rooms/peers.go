@@ -1,0 +1,68 @@
+package rooms
+
+import (
+	"slices"
+
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// Domains returns the service domains that clients are shown.
+func (f *Feature) Domains() []string { return f.domains() }
+
+// Evict removes the remote occupants for which lost reports true from this node's rooms, with status 333.
+func (f *Feature) Evict(lost func(who jid.JID) bool) {
+	f.eachRemoteSeat(func(c *router.Ctx, r *room, s *seat) {
+		if lost(s.jid) {
+			r.leave(c, s, event{codes: []int{isLost}})
+		}
+	})
+}
+
+// ProbePeers sends a presence probe to each occupant of this node's rooms who is on a peer cluster. That cluster answers
+// with unavailable presence if the client has left. Occupants who are no longer routed anywhere are removed.
+func (f *Feature) ProbePeers() {
+	f.eachRemoteSeat(func(c *router.Ctx, r *room, s *seat) {
+		if !f.r.IsUser(s.jid.Bare()) {
+			r.probe(c, s)
+		}
+	})
+}
+
+// ProbeUser is ProbePeers for a user whose routing has changed.
+func (f *Feature) ProbeUser(user jid.JID) {
+	f.mu.Lock()
+	rooms := slices.Clone(f.joined[user])
+	f.mu.Unlock()
+	for _, where := range rooms {
+		f.r.Active(where, func(c *router.Ctx) {
+			f.in(c, func(c *router.Ctx, r *room) {
+				for _, s := range r.everybody() {
+					if s.abroad() && s.jid.Bare() == user {
+						r.probe(c, s)
+					}
+				}
+			})
+		})
+	}
+}
+
+func (r *room) probe(c *router.Ctx, s *seat) {
+	switch {
+	case r.f.r.IsPeer(s.jid):
+		c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", r.jid.WithResource(s.who.nick), s.jid, nil))
+	case !r.f.r.IsRemote(s.jid):
+		r.leave(c, s, event{codes: []int{isLost}})
+	}
+}
+
+func (f *Feature) eachRemoteSeat(fn func(c *router.Ctx, r *room, s *seat)) {
+	f.eachOpen(func(c *router.Ctx, r *room) {
+		for _, s := range r.everybody() {
+			if s.abroad() && r.seats[s.jid] == s {
+				fn(c, r, s)
+			}
+		}
+	})
+}

@@ -1,0 +1,81 @@
+package search
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/person"
+)
+
+// Peers reaches the peer clusters.
+type Peers interface {
+	// Handle registers the handler of a call from peers.
+	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
+	// CallAll passes each peer's answer to take, until that returns false or ctx ends.
+	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
+	// Owns reports whether a JID is routed to a peer.
+	Owns(peerID string, j jid.JID) bool
+}
+
+const (
+	peerMethod  = "search.users"
+	peerTimeout = 3 * time.Second // after which the results lack a peer's users
+)
+
+type peerQuery struct {
+	Asker string `json:"asker"`
+	Terms terms  `json:"terms"`
+}
+
+type peerResult struct {
+	JID  string                  `json:"jid"`
+	Text map[person.Field]string `json:"text"`
+}
+
+// UsePeers includes the users of peer clusters in searches. Call it before the router starts.
+func (f *Feature) UsePeers(p Peers) {
+	f.peers = p
+	p.Handle(peerMethod, f.answerPeer)
+}
+
+// onPeers returns the matching users of the peers that answer in time.
+func (f *Feature) onPeers(ctx context.Context, asker jid.JID, t terms) (all []found) {
+	if f.peers == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	req, _ := json.Marshal(peerQuery{asker.Bare().String(), t}) // texts
+	f.peers.CallAll(ctx, peerMethod, req, func(peerID string, answer []byte) bool {
+		var results []peerResult
+		_ = json.Unmarshal(answer, &results) // a malformed answer counts as none
+		for _, r := range results[:min(len(results), maxFound)] {
+			if j, err := jid.Parse(r.JID); err == nil && r.Text != nil && j.IsBare() && f.peers.Owns(peerID, j) && !f.r.Separated(asker, j) {
+				all = append(all, found{j.String(), r.Text})
+			}
+		}
+		return true
+	})
+	return all
+}
+
+// answerPeer searches the local accounts for a peer's user.
+func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]byte, error) {
+	var q peerQuery
+	err := json.Unmarshal(req, &q)
+	asker, badJID := jid.Parse(q.Asker)
+	switch {
+	case err != nil || badJID != nil || !q.Terms.enough():
+		return nil, fault.New(fault.BadRequest, peerMethod, "", "malformed search request")
+	case !f.peers.Owns(peerID, asker) || !f.MayFind(asker):
+		return nil, fault.New(fault.Forbidden, peerMethod, q.Asker, "this user may not search this cluster; see search.who")
+	}
+	var results []peerResult
+	for _, one := range local(f.r.State(), asker.Domain, q.Terms, func(j jid.JID) bool { return f.r.Separated(asker, j) }) {
+		results = append(results, peerResult{one.jid, one.text})
+	}
+	return json.Marshal(results)
+}
