@@ -112,6 +112,9 @@ feature/transfer -> feature/pubsub/state: an account goes out with all that it h
 feature/transfer -> feature/roster/state: an account goes out with all that it has
 feature/transfer -> feature/vcard: an account goes out with all that it has
 feature/transfer -> feature/vcard/state: an account goes out with all that it has
+feature/peering/relay -> feature/remote: the peer link is a transport of the outbound queue
+feature/peering/relay -> feature/roster/state: contacts on peer clusters are probed after a failure
+feature/peering/relay -> feature/composed: peer clusters watch composed presence
 feature/federation -> feature/remote: s2s and components are transports of the outbound queue
 feature/federation -> feature/roster/state: components receive roster changes
 feature/remote -> feature/message/state: the outbound queue is in the message log

@@ -31,6 +31,7 @@ import (
 	"muster/feature/notify"
 	"muster/feature/offline"
 	"muster/feature/peering"
+	"muster/feature/peering/relay"
 	"muster/feature/phones"
 	"muster/feature/ping"
 	"muster/feature/policy"
@@ -84,6 +85,10 @@ func Features(release string) []router.Feature {
 	rules, availability := blocking.New(), presence.New(pictures)
 	availability.UseRecorder(records.Recorder())
 	rules.OnRules(availability.ApplyRules)
+	relayed := relay.New(peers, queue, groups, availability, presences)
+	presences.UsePeers(relayed)
+	people.UsePeers(relayed)
+	uploads.UseMesh(relayed)
 	all := []router.Feature{
 		rules,                 // first: what it refuses, nobody else sees
 		policy.New(federated), // the first admission filter: the later ones see a message as it is delivered
@@ -130,6 +135,7 @@ func Features(release string) []router.Feature {
 		staff,
 		sso.New(staff.Role),
 		peers,
+		relayed,
 		federated,
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit

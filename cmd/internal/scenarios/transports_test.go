@@ -30,6 +30,7 @@ var transportRows = []transportRow{
 	{"s2s", 120_000, partnerServer{acks: true}.start},
 	{"s2s with advertised limit", 120_000, partnerServer{acks: true, advertise: true}.start},
 	{"component", 120_000, startComponent},
+	{"peer cluster", 20_000, startPeer},
 	{"SIP", 14_000, startPhone}, // the oversized message does not fit into a datagram
 	{"SIP phone with a lower limit", 4_000, startPhone},
 }

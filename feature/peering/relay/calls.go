@@ -1,0 +1,52 @@
+package relay
+
+import (
+	"context"
+	"sync"
+
+	"muster/feature/peering"
+)
+
+// Handle registers the handler of a call from peers.
+func (f *Feature) Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error)) {
+	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, req []byte) ([]byte, error) { return h(ctx, from.ID, req) })
+}
+
+// Call calls one peer.
+func (f *Feature) Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error) {
+	return f.mesh.Call(ctx, peerID, method, req)
+}
+
+// CallAll calls all peers at once and passes their answers to take, one at a time, until it returns false or ctx ends.
+// It reports whether every peer has answered. Peers to which this node has no stream are not waited for.
+func (f *Feature) CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) (more bool)) (complete bool) {
+	peers := f.mesh.Peers()
+	if len(peers) == 0 {
+		return true
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var (
+		mu       sync.Mutex
+		wg       sync.WaitGroup
+		answered int
+	)
+	for _, p := range peers {
+		if connected, _ := f.linkTo(p).state(); !connected {
+			continue
+		}
+		wg.Go(func() {
+			answer, err := f.mesh.Call(ctx, p.ID, method, req)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil || ctx.Err() != nil {
+				return
+			}
+			if answered++; !take(p.ID, answer) {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return answered == len(peers)
+}
