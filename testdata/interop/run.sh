@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Foreign clients on a cluster of three, with nodes killed. `make interop`.
 #
-#   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, MIGRATION=no imports from ejabberd and Prosody
+#   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, PEERING=no peer clusters, MIGRATION=no imports from ejabberd and Prosody
 #
 # With --install it only installs what the tests need.
 # Without a file it brings a cluster of its own up in a scratch folder, and down again.
@@ -133,6 +133,9 @@ fi
 if [ "${FEDERATION:-yes}" != no ]; then
 	packages prosody lua-unbound ejabberd
 	"$VENV/bin/python" "$HERE/federation.py" || status=1
+fi
+if [ "${PEERING:-yes}" != no ]; then
+	"$VENV/bin/python" "$HERE/peering.py" || status=1
 fi
 if [ "${MIGRATION:-yes}" != no ]; then
 	packages prosody lua-unbound ejabberd
