@@ -45,6 +45,7 @@ func Changes() []Change {
 		{5, "A migrated password gains its missing SCRAM verifier at the first PLAIN login, and a repeated import does not restore removed items."},
 		{5, "Messages can be recorded for compliance (compliance.enabled), and retention spares messages that are not exported yet."},
 		{5, "Messages can be exported to PostgreSQL and then removed from the nodes (postgresql.servers)."},
+		{5, "The IM address scheme can be changed to Directory URI (muster scheme change)."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},
@@ -197,6 +198,8 @@ const (
 	PeerUpdate        Kind = 332
 	PeerRemove        Kind = 333
 	PeerDirectory     Kind = 334
+	SchemeStart       Kind = 355
+	SchemeSkip        Kind = 356
 )
 
 // KindInfo is a row of the kind table.
@@ -342,6 +345,8 @@ var kinds = []KindInfo{
 	{PeerUpdate, "peer.update", "feature/peering/state", Control, 5, false, false},
 	{PeerRemove, "peer.remove", "feature/peering/state", Control, 5, false, false},
 	{PeerDirectory, "peer.directory", "feature/peering/state", Control, 5, false, false},
+	{SchemeStart, "scheme.start", "feature/scheme/state", Control, 5, false, false},
+	{SchemeSkip, "scheme.skip", "feature/scheme/state", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

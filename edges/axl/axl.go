@@ -27,6 +27,7 @@ type Person struct {
 	UserID string // as it is written there: case counts, and any letter may be in it
 	Name   string
 	Email  string
+	URI    string // directory URI
 
 	Profile string // UUID of the service profile; "": the default one
 
@@ -136,10 +137,10 @@ type user struct {
 }
 
 func (u user) person() Person {
-	p := Person{UUID: bare(u.UUID), UserID: u.UserID, Name: strings.Join(strings.Fields(u.First+" "+u.Last), " "), Email: strings.TrimSpace(u.Mail),
+	p := Person{UUID: bare(u.UUID), UserID: u.UserID, Name: strings.Join(strings.Fields(u.First+" "+u.Last), " "), Email: strings.TrimSpace(u.Mail), URI: strings.TrimSpace(u.URI),
 		Enabled: truth(u.IM), Home: truth(u.Home), Active: active(u.Status), Profile: bare(u.Profile.UUID)}
 	if p.Email == "" {
-		p.Email = strings.TrimSpace(u.URI)
+		p.Email = p.URI
 	}
 	return p
 }

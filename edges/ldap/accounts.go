@@ -80,9 +80,17 @@ func (d *Directory) Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]
 	return states, nil
 }
 
-// readAccounts searches for a batch of users at once. Those it cannot attribute to exactly one entry are searched for
-// individually, with the search that a login uses.
 func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]user.Directory) error {
+	return p.readEntries(l, batch, nil, func(who jid.JID, e *ldap.Entry) {
+		if states[who] = (user.Directory{Status: user.DirectoryMissing}); e != nil {
+			states[who] = statusOf(e, time.Now())
+		}
+	})
+}
+
+// readEntries searches for a batch of users at once, with further attributes. Those it cannot attribute to exactly one entry are
+// searched for individually, with the search that a login uses. fn gets nil for a missing entry, and no call for an ambiguous name.
+func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(jid.JID, *ldap.Entry)) error {
 	filters, domains := make([]string, len(batch)), map[string]bool{}
 	for i, who := range batch {
 		filters[i], domains[who.Domain] = fill(p.filter, who, ldap.EscapeFilter), true
@@ -90,7 +98,7 @@ func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]user.Di
 	entries := map[jid.JID][]*ldap.Entry{}
 	if p.whose.attribute != "" && len(domains) == 1 {
 		found, err := l.Search(ldap.NewSearchRequest(p.base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 2*accountBatch, 0, false,
-			"(|"+strings.Join(filters, "")+")", append([]string{p.whose.attribute}, statusAttributes...), nil))
+			"(|"+strings.Join(filters, "")+")", slices.Concat([]string{p.whose.attribute}, statusAttributes, further), nil))
 		if err != nil && !isLimit(err) {
 			return err
 		}
@@ -101,17 +109,19 @@ func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]user.Di
 	}
 	for _, who := range batch {
 		if len(entries[who]) == 1 {
-			states[who] = statusOf(entries[who][0], time.Now())
+			fn(who, entries[who][0])
 			continue
 		}
-		switch found, err := l.Search(p.search(who)); {
+		search := p.search(who)
+		search.Attributes = append(search.Attributes, further...)
+		switch found, err := l.Search(search); {
 		case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), err == nil && len(found.Entries) > 1:
 		case err != nil:
 			return err
 		case len(found.Entries) == 1 && p.same(found.Entries[0], who):
-			states[who] = statusOf(found.Entries[0], time.Now())
+			fn(who, found.Entries[0])
 		default:
-			states[who] = user.Directory{Status: user.DirectoryMissing}
+			fn(who, nil)
 		}
 	}
 	return nil

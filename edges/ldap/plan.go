@@ -12,6 +12,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/person"
@@ -24,6 +25,7 @@ type plan struct {
 	base       string
 	filter     string
 	name       string // attribute that must be the name that was searched for; "": any person found will do
+	exactURI   bool   // name holds the directory URI
 	pattern    string
 	account    string
 	timeout    time.Duration
@@ -46,6 +48,9 @@ func planOf(live *config.Live, text string) *plan {
 	if p.filter == "" {
 		p.filter, p.name = kind.filter, kind.name
 	}
+	if live.String(user.Scheme) == user.SchemeDirectoryURI {
+		p.matchURI(live.String(setURIAttribute))
+	}
 	p.groups, p.groupsBase = live.String(setGroups), cmp.Or(live.String(setGroupsBase), p.base)
 	p.whose = identityOf(p.filter)
 	own, _ := readAttributes(live.String(setAttributes)) // checked when it was set
@@ -67,7 +72,7 @@ func planOf(live *config.Live, text string) *plan {
 func textOf(live *config.Live) string {
 	return strings.Join([]string{live.String(setServers), live.String(setKind), live.String(setBase), live.String(setFilter), live.String(setUserDN),
 		live.String(setBindDN), live.String(setAuthorities), live.Duration(setTimeout).String(), live.String(setDomains), live.String(setAttributes),
-		live.String(setGroups), live.String(setGroupsBase)}, "\x00")
+		live.String(setGroups), live.String(setGroupsBase), live.String(user.Scheme), live.String(setURIAttribute)}, "\x00")
 }
 
 func (p *plan) serves(domain string) bool {
@@ -109,6 +114,10 @@ func (p *plan) same(e *ldap.Entry, who jid.JID) bool {
 		return true
 	}
 	return slices.ContainsFunc(e.GetEqualFoldAttributeValues(p.name), func(name string) bool {
+		if p.exactURI {
+			j, ok := user.JIDInScheme(user.SchemeDirectoryURI, "", name, "")
+			return ok && j == who.Bare()
+		}
 		j, err := jid.New(jid.Escape(name), who.Domain, "")
 		return err == nil && j.Local == who.Local
 	})

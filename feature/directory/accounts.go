@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	scheme "muster/feature/scheme/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -104,10 +105,11 @@ func (f *Feature) poll(ctx context.Context, confirmed bool) (*AccountReport, err
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	domains := slices.DeleteFunc(config.Domains(f.router.State()), func(d string) bool { return !f.accounts.Polls(d) })
+	addressing := user.Scheme.Get(f.router.State(), 0)
 	var names []jid.JID
 	users := map[jid.JID]user.User{}
 	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		if who, err := jid.Parse(u.Name); err == nil && !u.HasPassword() && slices.Contains(domains, who.Domain) {
+		if who, err := jid.Parse(u.Name); err == nil && !u.HasPassword() && slices.Contains(domains, who.Domain) && !scheme.IsPlanned(f.router.State(), u.Name) {
 			names, users[who] = append(names, who), u
 		}
 		return true
@@ -116,6 +118,9 @@ func (f *Feature) poll(ctx context.Context, confirmed bool) (*AccountReport, err
 	states, err := f.accounts.Accounts(ctx, names)
 	if err != nil {
 		return nil, err
+	}
+	if user.Scheme.Get(f.router.State(), 0) != addressing {
+		return nil, fault.New(fault.Unavailable, "directory.poll", "", "the IM address scheme changed during the poll; try again")
 	}
 	entries, pending := accountChanges(users, states, confirmed, f.router.Live().Bool(setMatchByName))
 	for batch := range slices.Chunk(entries, recordBatch) {

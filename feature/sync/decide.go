@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	scheme "muster/feature/scheme/state"
 	"muster/feature/sync/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -72,6 +73,7 @@ type plan struct {
 	renames []rename          // that can be proposed now
 	pinned  map[string]string // by key: the present JID of users who are still to be renamed
 	waiting bool              // a rename or a new account must wait, so the plan is incomplete
+	paused  bool              // the IM address scheme is being changed, so there is no plan
 }
 
 // refusal is somebody of a call manager who cannot be a user.
@@ -82,11 +84,15 @@ type refusal struct {
 
 // decide compares the people of the call managers with the users here.
 func decide(r fsm.Reader, domain string, c census) *plan {
+	names := naming{user.Scheme.Get(r, 0), domain}
+	if scheme.Changing(r) { // after reading the setting, which changes in the same entry
+		return &plan{paused: true}
+	}
 	known := map[string]state.Person{}
 	state.Each(r, func(address string, p state.Person) { known[address] = p })
 	out := &plan{users: map[string]int{}, gone: map[string]int{}, enabled: map[string]int{}}
-	out.planRenames(r, domain, c, known)
-	out.chosen = out.choose(domain, c, known)
+	out.planRenames(r, names, c, known)
+	out.chosen = out.choose(names, c, known)
 	out.holdReused(known)
 	for address, p := range out.chosen { // order: sorted below
 		out.enabled[p.Source]++
@@ -122,18 +128,21 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 
 // choose gives each person who is a user here an address (XEP-0106). Of two who would have the same one, it is whose it was
 // before, else whose user id is written like it, else who is in the first call manager.
-func (pl *plan) choose(domain string, c census, known map[string]state.Person) map[string]Person {
+func (pl *plan) choose(names naming, c census, known map[string]state.Person) map[string]Person {
 	chosen := make(map[string]Person, len(c.people))
 	for _, p := range c.people { // order: the better one wins, whoever comes first
 		if p.gone() != "" {
 			continue
 		}
-		j, err := jid.New(jid.Escape(p.UserID), domain, "")
-		if err != nil || j.Local == "" {
-			pl.refused = append(pl.refused, refusal{state.Refusal{UserID: p.UserID, Why: jid.ExplainLocal(jid.Escape(p.UserID), domain)}, p.Source})
-			continue
+		address := pl.pinned[key(p.Source, p.UUID)]
+		j, ok := names.jidOf(p)
+		if !ok {
+			pl.refused = append(pl.refused, refusal{state.Refusal{UserID: p.UserID, Why: names.explain(p)}, p.Source})
+			if address == "" {
+				continue
+			}
 		}
-		address := cmp.Or(pl.pinned[key(p.Source, p.UUID)], j.String())
+		address = cmp.Or(address, j.String())
 		if was, ok := known[address]; ok && was.Gone == "" && c.awaited[was.Source] {
 			pl.pairs = append(pl.pairs, state.Pair{Address: address, User: was.UserID, Other: p.UserID, UserSource: was.Source, OtherSource: p.Source})
 			continue
@@ -174,7 +183,7 @@ func better(p, other Person, local string, was state.Person) bool {
 // until the call manager says something new.
 func wanted(r fsm.Reader, address string, p Person, known map[string]state.Person) (step, bool) {
 	said := state.Person{UUID: p.UUID, UserID: p.UserID, Name: short(p.Name, user.MaxDisplayName), Email: short(p.Email, user.MaxEmail), Source: p.Source,
-		Profile: p.Profile}
+		Profile: p.Profile, URI: short(p.URI, user.MaxEmail)}
 	was, before := known[address]
 	if before && was == said {
 		return step{}, false

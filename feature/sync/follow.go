@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/sync/state"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/log"
@@ -284,6 +285,7 @@ func (f *Feature) checkDomain(name string) (string, error) {
 		return name, nil
 	case name != "":
 		return "", fault.New(fault.NotFound, "sync.domain", name, "callmanager.domain is "+name+", which is not an IM domain of the cluster: add it with muster domain add")
+	case len(all) > 1 && user.Scheme.Get(f.r.State(), 0) == user.SchemeDirectoryURI: // only temporary JIDs need it
 	case len(all) != 1:
 		return "", fault.New(fault.NotAcceptable, "sync.domain", "", fmt.Sprintf("the cluster has %d IM domains: set callmanager.domain to the one for CUCM users", len(all)))
 	}
@@ -340,7 +342,9 @@ func (f *follower) write(ctx context.Context, src Source, b *book) error {
 	if err != nil {
 		return err
 	}
-	f.unfinished = pl.waiting
+	if f.unfinished = pl.waiting || pl.paused; pl.paused {
+		return nil
+	}
 	f.claims.Store(&pl.claims)
 	s := state.Status{Source: f.name, Read: len(b.people), Enabled: pl.enabled[f.name], Disabled: pl.gone[f.name]}
 	s.Server, s.Release, s.Schema = src.About()

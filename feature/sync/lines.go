@@ -9,7 +9,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/jid"
 )
 
 // Line is a line or a device of somebody at the call manager.
@@ -189,7 +188,7 @@ func sorted(out []state.Line) []state.Line {
 }
 
 // linesByUser returns the lines of those who are users. People often have their phones at another call manager than that which enables them.
-func (c census) linesByUser(domain string, chosen map[string]Person) map[string][]state.Line {
+func (c census) linesByUser(names naming, chosen map[string]Person) map[string][]state.Line {
 	out := make(map[string][]state.Line, len(chosen))
 	for address, p := range chosen { // order: each goes to its own place
 		if mine := kept(p.Source, c.lines[p.Source][p.UUID]); len(mine) > 0 {
@@ -204,7 +203,7 @@ func (c census) linesByUser(domain string, chosen map[string]Person) map[string]
 		if len(all) == 0 || !p.Active {
 			continue
 		}
-		if j, err := jid.New(jid.Escape(p.UserID), domain, ""); err == nil {
+		if j, ok := names.jidOf(p); ok {
 			if user, ok := chosen[j.String()]; ok && user.Source != p.Source {
 				out[j.String()] = append(out[j.String()], kept(p.Source, all)...)
 			}
@@ -215,7 +214,7 @@ func (c census) linesByUser(domain string, chosen map[string]Person) map[string]
 
 // changedLines returns the users whose lines are others than the cluster knows. Those of a call manager that was not read stay.
 func changedLines(r fsm.Reader, domain string, c census, chosen map[string]Person) (out []state.Holder) {
-	want := c.linesByUser(domain, chosen)
+	want := c.linesByUser(naming{user.Scheme.Get(r, 0), domain}, chosen)
 	have := map[string][]state.Line{}
 	state.EachHolder(r, func(h state.Holder) {
 		have[h.Address] = h.Lines

@@ -31,8 +31,9 @@ func clusterVersion(r fsm.Reader) log.ClusterVersion {
 	return info.Version
 }
 
-// renameTargets returns the new JID of each account whose CUCM user has a new user ID.
-func renameTargets(domain string, c census, known map[string]state.Person) map[string]string {
+// renameTargets returns the new JID of each account whose CUCM user has a new user ID or directory URI.
+// It pins the accounts of users who have lost their directory URI.
+func (pl *plan) renameTargets(names naming, c census, known map[string]state.Person) map[string]string {
 	accounts := map[string]string{} // by key; before version 5, a new user ID left a disabled account behind
 	for _, address := range slices.Sorted(maps.Keys(known)) {
 		was := known[address]
@@ -46,8 +47,11 @@ func renameTargets(domain string, c census, known map[string]state.Person) map[s
 		if !ok || p.gone() != "" && p.UserID == known[address].UserID {
 			continue
 		}
-		to, err := jid.New(jid.Escape(p.UserID), domain, "")
-		if err != nil || to.Local == "" || to.Local == jid.MustParse(address).Local {
+		to, ok := names.jidOf(p)
+		if !ok && names.byURI() {
+			pl.pinned[id] = address
+		}
+		if !ok || to.String() == address || !names.byURI() && to.Local == jid.MustParse(address).Local {
 			continue
 		}
 		if holder := known[to.String()]; key(holder.Source, holder.UUID) != id {
@@ -58,12 +62,13 @@ func renameTargets(domain string, c census, known map[string]state.Person) map[s
 }
 
 // planRenames finds the renames that are possible now. All users who are to be renamed keep their present account in this plan.
-func (pl *plan) planRenames(r fsm.Reader, domain string, c census, known map[string]state.Person) {
+func (pl *plan) planRenames(r fsm.Reader, names naming, c census, known map[string]state.Person) {
 	if clusterVersion(r) < user.SinceRename {
 		return
 	}
-	targets := renameTargets(domain, c, known)
-	pl.pinned, pl.waiting = map[string]string{}, len(targets) > 0
+	pl.pinned = map[string]string{}
+	targets := pl.renameTargets(names, c, known)
+	pl.waiting = len(targets) > 0
 	taken, visited := map[string]bool{}, map[string]bool{}
 	add := func(from, to string) {
 		if !taken[to] && user.MessagesSettled(r, from) && user.MessagesSettled(r, to) {
@@ -81,7 +86,7 @@ func (pl *plan) planRenames(r fsm.Reader, domain string, c census, known map[str
 			pl.refused = append(pl.refused, refusal{state.Refusal{UserID: c.people[id].UserID,
 				Why: "is the new user ID of " + from + ", who keeps that JID because " + to + " exists; rename or delete that account"}, was.Source})
 		case opensCycle(targets, from, visited):
-			if temporary, err := jid.New("renaming-"+jid.Escape(was.UUID), domain, ""); err == nil {
+			if temporary, err := jid.New("renaming-"+jid.Escape(was.UUID), names.domain, ""); err == nil {
 				add(from, temporary.String())
 			}
 		}

@@ -29,7 +29,7 @@ var (
 	setInterval = config.Duration("callmanager.interval", 45*time.Second, 5*time.Second, 24*time.Hour, config.Cluster,
 		"Interval at which CUCM is polled for changes.")
 	setDomain = config.String("callmanager.domain", "", nil, config.Cluster,
-		"IM domain for the JIDs of CUCM users. Empty: the cluster's only domain.")
+		"Default domain: the IM domain of CUCM users when im.address_scheme is user-id. Empty: the cluster's only domain.")
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.
@@ -50,6 +50,7 @@ type Person struct {
 	UserID string
 	Name   string
 	Email  string
+	URI    string // directory URI
 
 	Profile string // UUID of the service profile; "": the default one
 

@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	// endedByRename are the tables whose rows a rename deletes: credentials, and notifications that were already sent.
+	// endedByRename are the tables whose rows a rename deletes: credentials, notifications that were already sent, and planned renames.
 	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions",
-		"sso.sessions", "sso.subjects", "sso.expiries"}
+		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped"}
 	// removalTables tell clients that the old JID is gone.
 	removalTables = []string{"roster.removed"}
 )

@@ -1,9 +1,12 @@
 package user
 
 import (
+	"strings"
+
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // The IM address schemes.
@@ -27,4 +30,20 @@ func onlyAdministrators(r fsm.Reader) (err error) {
 		return err == nil
 	})
 	return err
+}
+
+// JIDInScheme returns a user's JID under a scheme, escaped as in XEP-0106. ok is false if the user ID or the
+// directory URI, which may start with "sip:", is missing or invalid.
+func JIDInScheme(scheme, userID, uri, defaultDomain string) (j jid.JID, ok bool) {
+	local, domain := userID, defaultDomain
+	if scheme == SchemeDirectoryURI {
+		if uri = strings.TrimSpace(uri); len(uri) > 4 && strings.EqualFold(uri[:4], "sip:") {
+			uri = uri[4:]
+		}
+		if local, domain, ok = strings.Cut(uri, "@"); !ok {
+			return j, false
+		}
+	}
+	j, err := jid.New(jid.Escape(local), domain, "")
+	return j, err == nil && j.Local != ""
 }

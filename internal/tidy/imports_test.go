@@ -70,6 +70,9 @@ feature/roster -> feature/blocking/state: a subscription to a blocked contact is
 feature/archive -> feature/roster/state: users may have archived what they exchange with contacts
 feature/message -> feature/roster/state: a rename reaches the archives of contacts and the servers of federated ones
 feature/sync -> feature/composed: do not disturb is written back to CUCM
+feature/scheme -> feature/sync/state: the user IDs and directory URIs of CUCM users
+feature/sync -> feature/scheme/state: synchronization pauses during a scheme change
+feature/directory -> feature/scheme/state: a user who is not renamed yet is not missing from LDAP
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/message -> feature/compliance/capture: messages are recorded where they enter

@@ -47,6 +47,7 @@ import (
 	"muster/feature/roles"
 	"muster/feature/rooms"
 	"muster/feature/roster"
+	"muster/feature/scheme"
 	"muster/feature/search"
 	"muster/feature/sso"
 	callmanager "muster/feature/sync"
@@ -132,6 +133,7 @@ func Features(release string) []router.Feature {
 		integrations.New(),
 		directory.New(),
 		callmanager.New().UsePresence(presences),
+		scheme.New(),
 		staff,
 		sso.New(staff.Role),
 		peers,

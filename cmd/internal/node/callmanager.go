@@ -120,7 +120,7 @@ func (s phoneSource) People(ctx context.Context, fn func([]callmanager.Person) e
 }
 
 func personOf(p axl.Person) callmanager.Person {
-	return callmanager.Person{UUID: p.UUID, UserID: p.UserID, Name: p.Name, Email: p.Email, Profile: p.Profile, Enabled: p.Enabled, Home: p.Home, Active: p.Active}
+	return callmanager.Person{UUID: p.UUID, UserID: p.UserID, Name: p.Name, Email: p.Email, URI: p.URI, Profile: p.Profile, Enabled: p.Enabled, Home: p.Home, Active: p.Active}
 }
 
 // Person implements callmanager.Source.

@@ -60,6 +60,7 @@ type Person struct {
 	Source       string // call manager; "": that of the settings
 	Profile      string // UUID of the assigned service profile; "": the default one
 	Confirmed    bool   // with Gone: an administrator confirmed it
+	URI          string // directory URI
 }
 
 // Status is what the last complete reading came to.
@@ -89,7 +90,7 @@ func PeopleEntry(addresses []string, said map[string]Person) *log.Entry {
 	for _, a := range addresses {
 		p := said[a]
 		body.People = append(body.People, &syncpb.Person{Address: a, Uuid: fsm.Text(p.UUID), Userid: fsm.Text(p.UserID), Name: fsm.Text(p.Name), Email: fsm.Text(p.Email), Gone: p.Gone, Source: p.Source,
-			Profile: fsm.Text(p.Profile), Confirmed: p.Confirmed})
+			Profile: fsm.Text(p.Profile), Confirmed: p.Confirmed, Uri: fsm.Text(p.URI)})
 	}
 	return log.New(log.SyncPeople, body)
 }
@@ -131,7 +132,7 @@ func Each(r fsm.Reader, fn func(address string, p Person)) {
 func decode(b []byte) Person {
 	var row syncpb.Person
 	fsm.Decode(people, b, &row)
-	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source, row.Profile, row.Confirmed}
+	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source, row.Profile, row.Confirmed, row.Uri}
 }
 
 // GetStatus returns what the last complete reading of a call manager came to; false if there was none.

@@ -80,6 +80,7 @@ type Person struct {
 	Source        string                 `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`         // call manager; empty: that of the settings
 	Profile       string                 `protobuf:"bytes,9,opt,name=profile,proto3" json:"profile,omitempty"`       // UUID of the assigned service profile; empty: the default one
 	Confirmed     bool                   `protobuf:"varint,10,opt,name=confirmed,proto3" json:"confirmed,omitempty"` // an administrator confirmed the deprovisioning
+	Uri           string                 `protobuf:"bytes,11,opt,name=uri,proto3" json:"uri,omitempty"`              // directory URI
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +183,13 @@ func (x *Person) GetConfirmed() bool {
 		return x.Confirmed
 	}
 	return false
+}
+
+func (x *Person) GetUri() string {
+	if x != nil {
+		return x.Uri
+	}
+	return ""
 }
 
 // Status is what the last complete reading came to.
@@ -1286,7 +1294,7 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\n" +
 	"$feature/sync/state/syncpb/sync.proto\x12\x13muster.feature.sync\"=\n" +
 	"\x06People\x123\n" +
-	"\x06people\x18\x01 \x03(\v2\x1b.muster.feature.sync.PersonR\x06people\"\xf2\x01\n" +
+	"\x06people\x18\x01 \x03(\v2\x1b.muster.feature.sync.PersonR\x06people\"\x84\x02\n" +
 	"\x06Person\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12\x16\n" +
@@ -1298,7 +1306,8 @@ const file_feature_sync_state_syncpb_sync_proto_rawDesc = "" +
 	"\x06source\x18\b \x01(\tR\x06source\x12\x18\n" +
 	"\aprofile\x18\t \x01(\tR\aprofile\x12\x1c\n" +
 	"\tconfirmed\x18\n" +
-	" \x01(\bR\tconfirmed\"\x9f\x03\n" +
+	" \x01(\bR\tconfirmed\x12\x10\n" +
+	"\x03uri\x18\v \x01(\tR\x03uri\"\x9f\x03\n" +
 	"\x06Status\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\x12\x16\n" +

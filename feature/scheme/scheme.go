@@ -1,0 +1,155 @@
+// Package scheme changes the IM address scheme (user.Scheme): it previews the new JIDs of CUCM and LDAP users, and renames them.
+// cmd/internal/modules lists it, and package node gives it the LDAP directory.
+//
+// Invariants: a preview writes nothing; a change that would leave users with a JID of the old scheme must be forced;
+// the plan is replicated, so a change continues after a crash or failover.
+package scheme
+
+import (
+	"context"
+	"time"
+
+	"muster/feature/scheme/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/log"
+	"muster/monitor"
+	"muster/router"
+)
+
+const (
+	renamesPerRecord = 20                     // each moves all of a user's rows
+	maxPending       = 200                    // renamed users whose messages are still to be moved
+	retryPause       = 200 * time.Millisecond // while no rename is possible
+	writeTimeout     = 30 * time.Second
+	stalledAfter     = 10 * time.Minute
+)
+
+var (
+	alarmStalled = monitor.DeclareAlarm("scheme-stalled", monitor.Warning,
+		"A change of the IM address scheme has renamed no user for 10 minutes. CUCM synchronization is paused, and the remaining LDAP users cannot log in.",
+		"Check both logs with `muster status`, and unfinished moves with `muster move status`. The change continues automatically.")
+	textStalled = phrase.New("alarm.scheme-stalled", "the change of the IM address scheme is not progressing (users left: %d); see muster scheme status")
+)
+
+// Directory finds the JIDs that LDAP users have under another scheme.
+type Directory interface {
+	// Serves reports whether the users of an IM domain authenticate against LDAP.
+	Serves(domain string) bool
+	// Readdress returns each user's JID under a scheme, with domain as the default domain. It omits users without one.
+	// Fault NotAcceptable: the LDAP settings do not work with that scheme.
+	Readdress(ctx context.Context, users []jid.JID, scheme, domain string) (map[jid.JID]jid.JID, error)
+}
+
+// Feature has the operations and the job that renames.
+type Feature struct {
+	r         *router.Router
+	directory Directory // nil: none
+	wake      chan struct{}
+}
+
+var (
+	_ router.Feature   = (*Feature)(nil)
+	_ monitor.Reporter = (*Feature)(nil)
+	_ metric.Source    = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New() *Feature { return &Feature{wake: make(chan struct{}, 1)} }
+
+// Use sets the LDAP directory, before the router starts.
+func (f *Feature) Use(d Directory) { f.directory = d }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "scheme" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r = reg.Router()
+	wake := func() {
+		select {
+		case f.wake <- struct{}{}:
+		default:
+		}
+	}
+	reg.Watch(state.ProgressTable, func(fsm.Change) { wake() })
+	reg.OnReload(wake)
+	reg.Once(router.Job{Name: "scheme", Run: f.run})
+	return nil
+}
+
+func (f *Feature) run(ctx context.Context) {
+	ctx = operation.As(ctx, operation.Caller{Name: "scheme change", Surface: "system"})
+	for ctx.Err() == nil {
+		var retry <-chan time.Time
+		if state.Changing(f.r.State()) {
+			if err := f.renameNext(ctx); err != nil {
+				f.r.Logger().Debug("scheme_change_interrupted", "error", err)
+			}
+			retry = time.After(retryPause)
+		}
+		select {
+		case <-f.wake:
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// renameNext proposes the next renames whose JIDs are free, and skips those that are refused permanently.
+func (f *Feature) renameNext(ctx context.Context) error {
+	r := f.r.State()
+	if len(user.PendingRenames(r)) >= maxPending {
+		return nil
+	}
+	var next []state.Rename
+	var entries []*log.Entry
+	state.EachPlanned(r, func(p state.Rename) bool {
+		if !state.IsPlanned(r, p.To) && user.MessagesSettled(r, p.From) && user.MessagesSettled(r, p.To) {
+			next, entries = append(next, p), append(entries, user.RenameEntry(p.From, p.To))
+		}
+		return len(next) < renamesPerRecord
+	})
+	if len(next) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	results, err := f.r.Proposer().Propose(ctx, entries...)
+	if err != nil {
+		return err
+	}
+	var skips []*log.Entry
+	for i, res := range results {
+		if res.Err == nil {
+			f.r.Logger().Info("scheme_user_renamed", "from", next[i].From, "to", next[i].To)
+		} else if !fault.CodeOf(res.Err).Retryable() {
+			skips = append(skips, state.SkipEntry(next[i].From, fault.Public(res.Err)))
+		}
+	}
+	if len(skips) == 0 {
+		return nil
+	}
+	return f.r.Propose(ctx, skips...)
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	if p := state.Latest(f.r.State()); p.Remaining > 0 && time.Since(p.Advanced) > stalledAfter {
+		return []monitor.Alarm{{Name: alarmStalled, Severity: monitor.Warning, Reason: textStalled.Text(p.Remaining)}}
+	}
+	return nil
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	return []metric.Sample{metric.Gauge("muster_scheme_renames_remaining", "Users that a change of the IM address scheme still has to rename.", float64(state.Latest(f.r.State()).Remaining))}
+}

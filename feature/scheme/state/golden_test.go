@@ -1,0 +1,17 @@
+package state_test
+
+import (
+	"testing"
+
+	"muster/feature/scheme/state"
+	"muster/fsm"
+	"muster/fsm/goldentest"
+	"muster/fsm/user"
+)
+
+func TestGolden(t *testing.T) {
+	goldentest.Control(t, []fsm.Module{state.Module()},
+		goldentest.Record(state.StartEntry(user.SchemeDirectoryURI, []state.Rename{{From: goldentest.Alice.String(), To: "a.smith@example.org"}})),
+		goldentest.Record(state.SkipEntry(goldentest.Alice.String(), "the user already exists")),
+	)
+}

@@ -1,0 +1,160 @@
+// Package state stores the renames that a change of the IM address scheme still has to make.
+//
+// Callers: the scheme feature proposes and reads; CUCM synchronization and LDAP polling pause while Changing.
+// Invariants: the setting and the plan are written by one entry; a planned rename is removed by the entry that
+// renames, deletes or skips its user, so that any node can continue the change.
+package state
+
+import (
+	"time"
+
+	"muster/feature/scheme/state/schemepb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// Since is the cluster version that can change the scheme.
+const Since log.ClusterVersion = 5
+
+// Tables of this module.
+var (
+	ProgressTable = fsm.NewTable("scheme.progress").Since(Since) // progressKey → Progress
+	planned       = fsm.NewTable("scheme.planned").Since(Since)  // old JID → new JID
+	skipped       = fsm.NewTable("scheme.skipped").Since(Since)  // old JID → Rename without from
+
+	progressKey = []byte("latest")
+)
+
+// Module returns the module of scheme changes.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/scheme/state",
+		Tables:      []*fsm.Table{ProgressTable, planned, skipped},
+		Handlers:    map[log.Kind]fsm.Handler{log.SchemeStart: start, log.SchemeSkip: skip},
+		UserDeleted: deleteUser,
+		UserRenamed: renameUser,
+	}
+}
+
+// Rename is a planned or skipped rename.
+type Rename struct{ From, To, Reason string }
+
+// Progress describes the latest change.
+type Progress struct {
+	Started, Advanced           time.Time // zero: the scheme was never changed
+	Remaining, Renamed, Skipped int
+}
+
+// StartEntry sets the scheme and plans the renames. Fault: Conflict while another change is in progress.
+func StartEntry(scheme string, renames []Rename) *log.Entry {
+	body := &schemepb.Start{Scheme: fsm.Text(scheme)}
+	for _, r := range renames {
+		body.Renames = append(body.Renames, &schemepb.Rename{From: r.From, To: r.To})
+	}
+	return log.New(log.SchemeStart, body)
+}
+
+// SkipEntry gives up a planned rename. The user keeps the old JID.
+func SkipEntry(from, reason string) *log.Entry {
+	return log.New(log.SchemeSkip, &schemepb.Rename{From: from, Reason: fsm.Text(reason)})
+}
+
+// Latest returns the progress of the latest change.
+func Latest(r fsm.Reader) Progress {
+	var row schemepb.Progress
+	if !fsm.Load(r, ProgressTable, progressKey, &row) {
+		return Progress{}
+	}
+	return Progress{time.Unix(0, row.Started).UTC(), time.Unix(0, row.Advanced).UTC(), int(row.Remaining), int(row.Renamed), int(row.Skipped)}
+}
+
+// Changing reports whether users remain to be renamed.
+func Changing(r fsm.Reader) bool { return Latest(r).Remaining > 0 }
+
+// IsPlanned reports whether a user remains to be renamed.
+func IsPlanned(r fsm.Reader, name string) bool {
+	_, ok := r.Get(planned, []byte(name))
+	return ok
+}
+
+// EachPlanned calls fn for the remaining renames, in order of the old JID, until it returns false.
+func EachPlanned(r fsm.Reader, fn func(Rename) bool) {
+	r.Scan(planned, nil, nil, func(k, v []byte) bool { return fn(Rename{From: string(k), To: string(v)}) })
+}
+
+// Skipped returns up to limit renames that the latest change gave up.
+func Skipped(r fsm.Reader, limit int) (all []Rename) {
+	r.Scan(skipped, nil, nil, func(k, v []byte) bool {
+		var row schemepb.Rename
+		fsm.Decode(skipped, v, &row)
+		all = append(all, Rename{string(k), row.To, row.Reason})
+		return len(all) < limit
+	})
+	return all
+}
+
+func start(tx *fsm.Tx, e *log.Entry) error {
+	var body schemepb.Start
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if Changing(tx) {
+		return fault.New(fault.Conflict, "scheme.change", body.Scheme, "a change of the IM address scheme is in progress; see muster scheme status")
+	}
+	if err := user.Scheme.Force(tx, e, body.Scheme); err != nil {
+		return err
+	}
+	for _, key := range fsm.Keys(tx, skipped, nil) {
+		tx.Delete(skipped, key)
+	}
+	row := &schemepb.Progress{Started: tx.Time().UnixNano(), Advanced: tx.Time().UnixNano()}
+	for _, r := range body.Renames {
+		if user.Exists(tx, r.From) && !IsPlanned(tx, r.From) {
+			tx.Put(planned, []byte(r.From), []byte(r.To))
+			row.Remaining++
+		}
+	}
+	tx.Save(ProgressTable, progressKey, row)
+	return nil
+}
+
+// settle removes a user's planned rename, if there is one, and lets count record the outcome.
+func settle(tx *fsm.Tx, name string, count func(row *schemepb.Progress, to string)) {
+	to, ok := tx.Get(planned, []byte(name))
+	if !ok {
+		return
+	}
+	var row schemepb.Progress
+	fsm.Load(tx, ProgressTable, progressKey, &row)
+	row.Remaining, row.Advanced = row.Remaining-1, tx.Time().UnixNano()
+	count(&row, string(to))
+	tx.Delete(planned, []byte(name))
+	tx.Save(ProgressTable, progressKey, &row)
+}
+
+func skip(tx *fsm.Tx, e *log.Entry) error {
+	var body schemepb.Rename
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	settle(tx, body.From, func(row *schemepb.Progress, to string) {
+		row.Skipped++
+		tx.Save(skipped, []byte(body.From), &schemepb.Rename{To: to, Reason: body.Reason})
+	})
+	return nil
+}
+
+func renameUser(tx *fsm.Tx, from, _ string) error {
+	settle(tx, from, func(row *schemepb.Progress, _ string) { row.Renamed++ })
+	return nil
+}
+
+func deleteUser(tx *fsm.Tx, name string) error {
+	if tx.Version() >= Since {
+		settle(tx, name, func(*schemepb.Progress, string) {})
+		tx.Delete(skipped, []byte(name))
+	}
+	return nil
+}
