@@ -33,6 +33,9 @@ var conditional = []log.Kind{log.UserUpdate, log.UserPassword, log.UserDelete, l
 // NestedSince is the cluster version from which a conditional change may also contain secrets and other conditional changes.
 const NestedSince = 5
 
+// nested are the kinds that may depend on a condition from NestedSince on.
+var nested = []log.Kind{log.SecretPut, log.ChangeIf, log.UserAdmit, log.UserDepart, log.MoveRoster}
+
 // If returns an entry that makes changes while the condition holds: all of them or none. It is refused as Stale if the row is another one.
 func If(c Condition, changes ...*log.Entry) (*log.Entry, error) {
 	record, err := log.Encode(changes)
@@ -64,7 +67,7 @@ func changeIf(tx *Tx, e *log.Entry) error {
 		return fault.New(fault.BadRequest, "change.if", string(body.Key), "the changes cannot be read")
 	}
 	for _, c := range changes {
-		if !slices.Contains(conditional, c.Kind) && (tx.Version() < NestedSince || c.Kind != log.SecretPut && c.Kind != log.ChangeIf) {
+		if !slices.Contains(conditional, c.Kind) && (tx.Version() < NestedSince || !slices.Contains(nested, c.Kind)) {
 			return fault.New(fault.BadRequest, "change.if", c.Kind.String(), "this kind of change takes no condition")
 		}
 		c.Node, c.Actor, c.Surface, c.Time, c.Trace = e.Node, e.Actor, e.Surface, e.Time, e.Trace

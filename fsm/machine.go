@@ -44,6 +44,10 @@ type Module struct {
 	UserRevoked RevokeHook
 	// UserRenamed moves a user's rows to the new JID. A module with UserDeleted needs it, unless its rows are credentials.
 	UserRenamed RenameHook
+	// UserDeparted replaces UserDeleted for a user who moves to a peer cluster, whom others' rows may still name; nil: UserDeleted runs.
+	UserDeparted func(tx *Tx, user string) error
+	// ContactRenamed replaces the JID of a peer cluster's user in the rows that name it; nil: there are none.
+	ContactRenamed ContactHook
 }
 
 // Rights is a set of rights of an account; fsm/user defines them.

@@ -12,6 +12,17 @@ import (
 // old JID, so a hook may copy rows, and whatever it leaves behind is deleted.
 type RenameHook func(tx *Tx, from, to string) error
 
+// ContactHook runs within the entry that renames a peer cluster's user. contacts are the local users in that user's roster.
+type ContactHook func(tx *Tx, from, to string, contacts []string) error
+
+// ForContacts returns the ContactHook of a module whose RenameHook also works for a JID without an account.
+func ForContacts(rename RenameHook) ContactHook {
+	return func(tx *Tx, from, to string, _ []string) error { return rename(tx, from, to) }
+}
+
+// KeepRows is the UserDeparted of a module whose rows remain valid for a peer cluster's user.
+func KeepRows(*Tx, string) error { return nil }
+
 // MoveRows returns the RenameHook of tables whose keys start with the user's JID and whose values do not contain it.
 func MoveRows(tables ...*Table) RenameHook {
 	return func(tx *Tx, from, to string) error {

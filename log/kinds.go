@@ -46,6 +46,7 @@ func Changes() []Change {
 		{5, "Messages can be recorded for compliance (compliance.enabled), and retention spares messages that are not exported yet."},
 		{5, "Messages can be exported to PostgreSQL and then removed from the nodes (postgresql.servers)."},
 		{5, "The IM address scheme can be changed to Directory URI (muster scheme change)."},
+		{5, "Users can be moved to a peer cluster (muster user move)."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},
@@ -200,6 +201,12 @@ const (
 	PeerDirectory     Kind = 334
 	SchemeStart       Kind = 355
 	SchemeSkip        Kind = 356
+	UserDepart        Kind = 357
+	UserRemoteRenames Kind = 358
+	UserAdmit         Kind = 359
+	MoveStart         Kind = 360
+	MoveUpdate        Kind = 361
+	MoveRoster        Kind = 362
 )
 
 // KindInfo is a row of the kind table.
@@ -347,6 +354,12 @@ var kinds = []KindInfo{
 	{PeerDirectory, "peer.directory", "feature/peering/state", Control, 5, false, false},
 	{SchemeStart, "scheme.start", "feature/scheme/state", Control, 5, false, false},
 	{SchemeSkip, "scheme.skip", "feature/scheme/state", Control, 5, false, false},
+	{UserDepart, "user.depart", "fsm/user", Control, 5, false, false},
+	{UserRemoteRenames, "user.remote-renames", "fsm/user", Control, 5, false, false},
+	{UserAdmit, "user.admit", "fsm/user", Control, 5, false, false},
+	{MoveStart, "move.start", "feature/peering/move/state", Control, 5, false, false},
+	{MoveUpdate, "move.update", "feature/peering/move/state", Control, 5, false, false},
+	{MoveRoster, "move.roster", "feature/peering/move/state", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -101,11 +101,7 @@ func (s *session) endIfRevoked(u user.User) {
 
 // revoke ends the session through the router, which first answers a client that deleted its own account (XEP-0077 section 3.2).
 func (s *session) revoke(cause user.Cause) {
-	reason, name := cause.String(), s.user.String()
-	if p, ok := user.PendingRename(s.run.srv.o.State, name); ok && p.From == name {
-		reason = "the account was renamed to " + p.To
-	}
-	s.terminate(reason)
+	s.terminate(user.EndReason(s.run.srv.o.State, s.user.String(), cause))
 }
 
 func (s *session) terminate(reason string) {

@@ -33,7 +33,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 // bound ends a session of an account that was disabled while its client logged in, or while it had no home.
 func (f *Feature) bound(c *router.Ctx) {
 	if u, ok := user.Get(c.State(), c.User().String()); ok && !u.Active() {
-		f.reg.Router().EndSessions(c.User(), c.Session.JID.Resource, stanza.StreamNotAuthorized, user.CauseDisabled.String())
+		f.reg.Router().EndSessions(c.User(), c.Session.JID.Resource, stanza.StreamNotAuthorized, user.EndReason(c.State(), u.Name, user.CauseDisabled))
 	}
 }
 
@@ -44,11 +44,7 @@ func (f *Feature) revoked(e router.Revocation) {
 			continue
 		}
 		if home, ok := r.HomeOf(account); !ok || home.Node == r.Node() { // a user who was deleted has no home: each node sees to its own
-			text := lost.Cause.String()
-			if p, ok := user.PendingRename(r.State(), lost.User); ok && p.From == lost.User {
-				text = "the account was renamed to " + p.To
-			}
-			r.EndSessions(account, "", stanza.StreamNotAuthorized, text)
+			r.EndSessions(account, "", stanza.StreamNotAuthorized, user.EndReason(r.State(), lost.User, lost.Cause))
 		}
 	}
 }

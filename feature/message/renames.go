@@ -59,7 +59,7 @@ func (t *Retention) moveMessages(ctx context.Context, r user.Rename) error {
 	if err := t.steps(ctx, func() *log.Entry { return state.RenameEntry(r, r.From) }); err != nil {
 		return err
 	}
-	others := state.Correspondents(t.Messages, r.To)
+	others := append(state.Correspondents(t.Messages, r.To), r.Contacts...)
 	for _, item := range roster.Items(t.Control, jid.MustParse(r.To)) {
 		others = append(others, item.Contact.String())
 	}

@@ -101,6 +101,9 @@ func (t *Retention) ControlChanges(changes []fsm.Change) {
 		if c.Table != user.Table || c.After != nil || renamed[string(c.Key)] {
 			continue
 		}
+		if _, was, _, _ := user.DecodeChange(c); was != nil && was.Locked {
+			continue // moved to a peer cluster: the end of the move leaves a tombstone
+		}
 		before := state.Last(t.Messages) + 1
 		t.mu.Lock()
 		if t.deleted[string(c.Key)] = before; len(t.deleted) > maxDeleted {
@@ -194,7 +197,7 @@ func (t *Retention) purge(ctx context.Context) error {
 		if from, held := t.Holder(owner); held { // somebody new has the name: what came since is theirs
 			since = from.Add(-clockSlack)
 		}
-		if err := t.purgeOwner(ctx, owner, noted, since); err != nil {
+		if err := t.purgeOwner(ctx, state.PurgeEntry, owner, noted, since); err != nil {
 			return err
 		}
 	}
@@ -237,7 +240,7 @@ func (t *Retention) findOrphans(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, owner := range orphans {
-		if _, held := t.Holder(owner); !held && !t.renaming(owner) {
+		if _, held := t.Holder(owner); !held && !t.renaming(owner) && !user.Moving(t.Control, owner) {
 			t.deleted[owner] = before
 		}
 	}

@@ -35,19 +35,23 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 		before = min(before, noted)
 	}
 	t.mu.Unlock()
-	if err := t.purgeOwner(ctx, dead.Name, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
+	purge := state.PurgeEntry
+	if dead.KeepQueue {
+		purge = state.PurgeArchiveEntry
+	}
+	if err := t.purgeOwner(ctx, purge, dead.Name, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
 		return err
 	}
 	return t.write(ctx, t.ControlLog, user.PurgedEntry(dead))
 }
 
 // purgeOwner removes an owner's messages with numbers below noted, except those since a time, if that is not zero.
-func (t *Retention) purgeOwner(ctx context.Context, owner string, noted uint64, since time.Time) error {
+func (t *Retention) purgeOwner(ctx context.Context, purge func(owner string, before uint64) *log.Entry, owner string, noted uint64, since time.Time) error {
 	before := noted
 	if !since.IsZero() {
 		before = min(before, state.FirstSince(t.Messages, since))
 	}
-	if err := t.remove(ctx, func() *log.Entry { return state.PurgeEntry(owner, before) }); err != nil {
+	if err := t.remove(ctx, func() *log.Entry { return purge(owner, before) }); err != nil {
 		return err
 	}
 	if state.HasPast(t.Messages, owner) {

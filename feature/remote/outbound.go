@@ -10,6 +10,7 @@ import (
 
 	message "muster/feature/message/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/stanza"
@@ -92,7 +93,7 @@ func (f *Feature) resumeNext(destination string) {
 func (f *Feature) drain(c *router.Ctx, turn bool) {
 	q, to := queueOf(c), c.User()
 	q.blocked = false
-	if home, ok := f.r.PlaceHome(to); q.paused || !ok || home != f.r.Node() {
+	if home, ok := f.r.PlaceHome(to); q.paused || !ok || home != f.r.Node() || user.Departing(c.State(), to.String()) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	message "muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -88,6 +89,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askReceive, f.received)
 	reg.OnAsk(askReceiveAll, f.receivedAll)
 	reg.Watch(message.Messages, f.queued)
+	reg.Watch(user.MoveTable, f.moveEnded)
 	reg.OnRehome(f.wakeAll)
 	reg.OnAskNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
 	reg.OnAskNode(askRetry, f.retry)
@@ -197,6 +199,13 @@ func (f *Feature) Resume(to jid.JID) {
 		q.failures.Store(0)
 		f.pump(c)
 	})
+}
+
+// moveEnded sends what was queued for a user while the move forwarded the earlier messages.
+func (f *Feature) moveEnded(ch fsm.Change) {
+	if to, err := jid.Parse(string(ch.Key)); err == nil && ch.After == nil {
+		f.Resume(to)
+	}
 }
 
 // queued wakes the actor of a new message's recipient.

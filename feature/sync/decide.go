@@ -96,8 +96,10 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 	out.holdReused(known)
 	for address, p := range out.chosen { // order: sorted below
 		out.enabled[p.Source]++
-		if _, moving := user.PendingRename(r, address); moving && !user.Exists(r, address) {
+		if _, moving := user.PendingRename(r, address); (moving || user.Moving(r, address)) && !user.Exists(r, address) {
 			out.waiting = true
+		} else if peer := user.MovedTo(r, address); peer != "" {
+			out.refused = append(out.refused, refusal{state.Refusal{UserID: p.UserID, Why: "was moved to the cluster " + peer + ", so no account is created here; clear Home Cluster in CUCM"}, p.Source})
 		} else if s, ok := wanted(r, address, p, known); ok {
 			out.steps = append(out.steps, s)
 		}

@@ -74,6 +74,28 @@ func TestChangedUserIDs(t *testing.T) {
 	}
 }
 
+func TestDirectoryURIScheme(t *testing.T) {
+	tr := newestTrial(t)
+	tr.rig.Must(config.SetEntry(user.Scheme.Name(), user.SchemeDirectoryURI, 0), config.AddDomainEntry("corp.test"))
+	setURI := func(id, uri string) {
+		tr.has(id)
+		p := tr.people[id]
+		p.URI = uri
+		tr.people[id] = p
+	}
+	setURI("a", "sip:Ann.Lee@Corp.test")
+	setURI("b", "")
+	if pl := tr.want("+ann.lee@corp.test"); len(pl.refused) != 1 || !strings.Contains(pl.refused[0].Why, "directory URI") {
+		t.Errorf("a user without a directory URI: %v", pl.refused)
+	}
+	setURI("a", "")
+	tr.want("=ann.lee@corp.test") // keeps the account
+	setURI("a", "ann.lee@x.test")
+	if got := tr.decide().renames; !slices.Equal(got, []rename{{"ann.lee@corp.test", "ann.lee@x.test"}}) {
+		t.Errorf("a new domain in the directory URI: %v", got)
+	}
+}
+
 func TestLossesAddUpWithinTheWindow(t *testing.T) {
 	tr := newestTrial(t)
 	for i := range 50 {

@@ -98,6 +98,12 @@ func (f *Feature) writeAccount(b *stanza.Builder, who jid.JID, u *user.User) {
 			b.Leaf("presence", stanza.NSClient, "type", "subscribe", "from", item.Contact.String())
 		}
 	}
+	f.writeProfile(b, who)
+}
+
+// writeProfile renders the vCard, private XML, the blocklist and the PEP nodes without their items.
+func (f *Feature) writeProfile(b *stanza.Builder, who jid.JID) {
+	r := f.r.State()
 	if card, ok := vcard.Get(r, who); ok {
 		b.Raw(card)
 	}

@@ -31,6 +31,7 @@ type imported struct {
 	out     Taken
 
 	before, now []uint64       // fingerprints of the items of earlier imports, ascending, and of this one
+	unrecorded  bool           // a move: no fingerprints are stored
 	hasCard     bool           // this piece sets the vCard
 	hasMarks    bool           // this piece has had the legacy bookmarks
 	space       map[string]int // by PEP node: how many items fit without displacing any
@@ -103,7 +104,7 @@ func (im *imported) reached(it item) {
 }
 
 func (im *imported) record(it item) {
-	if it.fingerprint != 0 {
+	if it.fingerprint != 0 && !im.unrecorded {
 		im.now = append(im.now, it.fingerprint)
 	}
 }

@@ -79,7 +79,7 @@ func ownedBy(modules []fsm.Module) func(log.KindInfo) bool {
 
 // auditTables record who did what. They outlive the users that they name and have a retention of their own.
 var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempotency",
-	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports"}
+	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "move.finished", "move.renames", "move.successors"}
 
 // aliceRows returns the key of a row that names Alice, by table.
 func aliceRows(r *fsmtest.Rig) map[string]string {

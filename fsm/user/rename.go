@@ -29,6 +29,7 @@ type Rename struct {
 	From, To string // bare JIDs
 	Index    uint64 // of its entry
 	Time     time.Time
+	Contacts []string // if the user is a peer cluster's: the local contacts
 }
 
 // RenameEntry gives a user another JID. The data, password and rights stay; sessions and tokens end. Faults: NotFound,
@@ -66,14 +67,14 @@ func PendingRenames(r fsm.Reader) (all []Rename) {
 func decodeRename(b []byte) Rename {
 	var row userpb.Rename
 	fsm.Decode(RenameTable, b, &row)
-	return Rename{row.From, row.To, row.Index, time.Unix(0, row.Time).UTC()}
+	return Rename{row.From, row.To, row.Index, time.Unix(0, row.Time).UTC(), row.Contacts}
 }
 
 // MessagesSettled reports whether no messages remain to be moved or purged under a JID, as a rename requires.
 func MessagesSettled(r fsm.Reader, name string) bool {
 	_, renaming := r.Get(RenameTable, []byte(name))
 	_, purging := r.Get(tombstones, []byte(name))
-	return !renaming && !purging
+	return !renaming && !purging && !Moving(r, name)
 }
 
 func checkNotRenaming(r fsm.Reader, op, name string) error {
@@ -96,6 +97,9 @@ func checkRename(tx *fsm.Tx, from, to string) error {
 	}
 	for _, name := range []string{from, to} {
 		if err := checkNotRenaming(tx, "user.rename", name); err != nil {
+			return err
+		}
+		if err := checkNotMoving(tx, "user.rename", name); err != nil {
 			return err
 		}
 		if !MessagesSettled(tx, name) {

@@ -12,18 +12,28 @@ import (
 // Messages are in the message log, so the entry that deletes a user cannot delete them. It leaves a tombstone
 // until they are purged. Meanwhile a new account with the same name sees only messages since its creation.
 
-var tombstones = fsm.NewTable("user.tombstones").Since(SinceEpochs) // bare JID → log index of the deletion
+var tombstones = fsm.NewTable("user.tombstones").Since(SinceEpochs) // bare JID → log index of the deletion, and a byte if KeepQueue
 
 // Tombstone marks a deleted user whose messages are not purged yet.
 type Tombstone struct {
 	Name  string
 	Index uint64
+
+	KeepQueue bool // the user is on a peer cluster, so the JID's inbox is its outbound queue
+}
+
+func putTombstone(tx *fsm.Tx, name string, keepQueue bool) {
+	value := binary.BigEndian.AppendUint64(nil, tx.Index())
+	if keepQueue {
+		value = append(value, 1)
+	}
+	tx.Put(tombstones, []byte(name), value)
 }
 
 // Tombstones returns up to limit tombstones.
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
 	r.Scan(tombstones, nil, nil, func(k, v []byte) bool {
-		all = append(all, Tombstone{string(k), binary.BigEndian.Uint64(v)})
+		all = append(all, Tombstone{string(k), binary.BigEndian.Uint64(v), len(v) > 8})
 		return len(all) < limit
 	})
 	return all

@@ -50,6 +50,9 @@ type Hooks struct {
 	Disable []Hook           // when a user who might log in may no longer
 	Revoke  []fsm.RevokeHook // when a user loses rights
 	Rename  []fsm.RenameHook // when a user gets another JID; Delete then runs for the old one
+
+	Depart        []Hook            // when a user moves to a peer cluster
+	RenameContact []fsm.ContactHook // when a peer cluster's user gets another JID
 }
 
 // HooksOf collects the hooks of modules, in their order.
@@ -60,6 +63,14 @@ func HooksOf(modules ...fsm.Module) (h Hooks) {
 		}
 		if m.UserDeleted != nil {
 			h.Delete = append(h.Delete, m.UserDeleted)
+		}
+		if m.UserDeparted != nil {
+			h.Depart = append(h.Depart, m.UserDeparted)
+		} else if m.UserDeleted != nil {
+			h.Depart = append(h.Depart, m.UserDeleted)
+		}
+		if m.ContactRenamed != nil {
+			h.RenameContact = append(h.RenameContact, m.ContactRenamed)
 		}
 		if m.UserDisabled != nil {
 			h.Disable = append(h.Disable, m.UserDisabled)
@@ -81,18 +92,21 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.UserCreate:    h.create,
-			log.UserUpdate:    h.update,
-			log.UserPassword:  h.setPassword,
-			log.UserRotateSIP: h.rotateSIP,
-			log.UserDirectory: h.setDirectory,
-			log.UserRemote:    setRemote,
-			log.UserPurged:    purged,
-			log.UserRename:    h.rename,
-			log.UserRenamed:   renamed,
-			log.UserDelete:    func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
+			log.UserCreate:        h.create,
+			log.UserAdmit:         h.admit,
+			log.UserUpdate:        h.update,
+			log.UserPassword:      h.setPassword,
+			log.UserRotateSIP:     h.rotateSIP,
+			log.UserDirectory:     h.setDirectory,
+			log.UserRemote:        setRemote,
+			log.UserPurged:        purged,
+			log.UserRename:        h.rename,
+			log.UserRenamed:       renamed,
+			log.UserDepart:        h.depart,
+			log.UserRemoteRenames: h.remoteRenames,
+			log.UserDelete:        func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
 		},
 	}
 }
@@ -119,6 +133,7 @@ type User struct {
 	Kept        Kept
 	Epochs      Epochs
 	Directory   Directory
+	Locked      bool // during a move between clusters: nobody can log in
 	Created     time.Time
 	Revision    uint64 // log index of the last change
 }
@@ -241,7 +256,7 @@ func decode(name string, b []byte) User {
 		Name: name, IM: row.Im, Presence: row.Presence, Admin: row.Admin, DisplayName: row.DisplayName, Email: row.Email,
 		SHA256: decodeVerifier(row.Sha256), SHA1: decodeVerifier(row.Sha1), Kept: decodeKept(row.Sha256, row.Sha1),
 		Created: time.Unix(0, row.Created).UTC(), Revision: row.Revision,
-		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory),
+		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory), Locked: row.Locked,
 	}
 }
 
@@ -277,6 +292,15 @@ func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
+	if !Exists(tx, body.Name) {
+		if err := checkNotMoving(tx, "user.create", body.Name); err != nil {
+			return err
+		}
+	}
+	return h.insert(tx, &body)
+}
+
+func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 	j, err := jid.Parse(body.Name)
 	switch {
 	case err != nil:
@@ -306,6 +330,9 @@ func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 	}
 	tx.Save(Table, []byte(body.Name), row)
 	clearRemote(tx, j)
+	if tx.Version() >= SinceRename {
+		tx.Delete(departed, []byte(body.Name))
+	}
 	addCount(tx, j.Domain, 1)
 	cluster.AssignNew(tx, body.Name)
 	return run(tx, body.Name, h.Create)
@@ -398,8 +425,10 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if _, err := load(tx, e, body.Name); err != nil {
+	if row, err := load(tx, e, body.Name); err != nil {
 		return err
+	} else if row.Locked {
+		return errMoving("user.delete", body.Name)
 	}
 	if err := spareLastAdmin(tx, e, body.Name); err != nil {
 		return err
@@ -416,7 +445,7 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 	cluster.Unassign(tx, body.Name)
 	if tx.Version() >= SinceEpochs {
 		config.RemoveUser(tx, body.Name)
-		tx.Put(tombstones, []byte(body.Name), binary.BigEndian.AppendUint64(nil, tx.Index()))
+		putTombstone(tx, body.Name, false)
 	}
 	return nil
 }

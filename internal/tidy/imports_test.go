@@ -73,6 +73,17 @@ feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/scheme -> feature/sync/state: the user IDs and directory URIs of CUCM users
 feature/sync -> feature/scheme/state: synchronization pauses during a scheme change
 feature/directory -> feature/scheme/state: a user who is not renamed yet is not missing from LDAP
+feature/roster -> feature/peering/state: contacts on peer clusters learn renames
+feature/peering/move -> feature/peering: moves are calls between peers
+feature/peering/move -> feature/peering/state: a move ends with its peer
+feature/peering/move -> feature/transfer: the profile moves as XEP-0227 data
+feature/peering/move -> feature/roster/state: an account moves with all its data
+feature/peering/move -> feature/message/state: an account moves with all its data
+feature/peering/move -> feature/archive/state: an account moves with all its data
+feature/peering/move -> feature/blocking/state: an account moves with all its data
+feature/peering/move -> feature/calendar/state: an account moves with all its data
+feature/peering/move -> feature/jabber/state: an account moves with all its data
+feature/peering/move -> feature/pubsub/state: an account moves with all its data
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/message -> feature/compliance/capture: messages are recorded where they enter

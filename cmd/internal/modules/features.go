@@ -31,6 +31,7 @@ import (
 	"muster/feature/notify"
 	"muster/feature/offline"
 	"muster/feature/peering"
+	"muster/feature/peering/move"
 	"muster/feature/peering/relay"
 	"muster/feature/phones"
 	"muster/feature/ping"
@@ -87,6 +88,7 @@ func Features(release string) []router.Feature {
 	availability.UseRecorder(records.Recorder())
 	rules.OnRules(availability.ApplyRules)
 	relayed := relay.New(peers, queue, groups, availability, presences)
+	accounts := transfer.New(marks, pictures, groups).UseExternal(database)
 	presences.UsePeers(relayed)
 	people.UsePeers(relayed)
 	uploads.UseMesh(relayed)
@@ -116,7 +118,7 @@ func Features(release string) []router.Feature {
 		people,
 		uploads,
 		bytestreams.New(),
-		transfer.New(marks, pictures, groups).UseExternal(database),
+		accounts,
 		pictures,
 		cards,
 		last.New(),
@@ -138,6 +140,7 @@ func Features(release string) []router.Feature {
 		sso.New(staff.Role),
 		peers,
 		relayed,
+		move.New(peers, accounts, relayed),
 		federated,
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit

@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/internal/modules"
 	files "muster/feature/files/state"
+	move "muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
@@ -102,6 +103,10 @@ func script() []goldentest.Step {
 		goldentest.Record(user.DirectoryEntry(user.User{Name: "lea@" + alice.Domain}, user.Directory{Status: user.DirectoryDisabled, ID: "1", PasswordSet: 2})),
 		goldentest.Record(user.RenameEntry("lea@"+alice.Domain, "leah@"+alice.Domain)),
 		goldentest.Record(user.RenamedEntry(user.Rename{From: "lea@" + alice.Domain, To: "leah@" + alice.Domain, Index: 7})),
+		goldentest.Record(user.RemoteRenamesEntry("p1", []user.RemoteRename{{Position: 1, From: "remy@" + alice.Domain, To: "remi@" + alice.Domain, Contacts: []string{"leah@" + alice.Domain}}})),
+		goldentest.Setup(move.StartEntry(1, "mo@"+alice.Domain, "p1", "north", true)),
+		goldentest.Record(user.AdmitEntry("mo@"+alice.Domain, user.Portable(user.User{IM: true, DisplayName: "Mo"}))),
+		goldentest.Record(user.DepartEntry(user.User{Name: "mo@" + alice.Domain})),
 		goldentest.Setup(config.SetEntry("rooms.administrators", alice.String(), 0)),
 	}
 }

@@ -66,11 +66,12 @@ var Table = fsm.NewTable("archive.prefs") // user → Prefs
 // Module returns the module of archive preferences.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/archive/state",
-		Tables:      []*fsm.Table{Table, mentions.Table},
-		Handlers:    map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
-		UserDeleted: DeleteUser,
-		UserRenamed: renameUser,
+		Name:           "feature/archive/state",
+		Tables:         []*fsm.Table{Table, mentions.Table},
+		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
+		UserDeleted:    DeleteUser,
+		UserRenamed:    renameUser,
+		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }
 

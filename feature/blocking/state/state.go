@@ -44,8 +44,10 @@ func Module() fsm.Module {
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: putList, log.PrivacyDefault: setDefault,
 			log.WallPut: putWall, log.WallGroup: changeGroup,
 		},
-		UserDeleted: DeleteUser,
-		UserRenamed: renameUser,
+		UserDeleted:    DeleteUser,
+		UserRenamed:    renameUser,
+		UserDeparted:   departUser,
+		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }
 
@@ -231,4 +233,10 @@ func decode(tx *fsm.Tx, e *log.Entry) (*blockingpb.Change, []string, error) {
 		}
 	}
 	return &body, body.Jids, nil
+}
+
+// departUser deletes the lists of a user who has moved to a peer cluster. This cluster's walls still apply to the user.
+func departUser(tx *fsm.Tx, name string) error {
+	tx.Delete(PrivacyTable, []byte(name))
+	return unblockAll(tx, name)
 }

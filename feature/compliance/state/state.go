@@ -83,7 +83,8 @@ func Module() fsm.Module {
 		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
 			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport},
-		UserRenamed: renameUser,
+		UserRenamed:    renameUser,
+		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }
 

@@ -191,6 +191,11 @@ func PurgeEntry(owner string, before uint64) *log.Entry {
 	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep})
 }
 
+// PurgeArchiveEntry is PurgeEntry for an owner on a peer cluster: the inbox, which is the outbound queue, stays.
+func PurgeArchiveEntry(owner string, before uint64) *log.Entry {
+	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep, KeepQueue: true})
+}
+
 // More reports whether the result of a Trim or Purge says that there is more to remove.
 func More(value []byte) bool { return len(value) == 1 && value[0] == 1 }
 

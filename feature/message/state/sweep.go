@@ -66,7 +66,9 @@ func purge(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	takeFrom(tx, body.Owner, slices.DeleteFunc(Inbox(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
+	if !body.KeepQueue || tx.Version() < 5 {
+		takeFrom(tx, body.Owner, slices.DeleteFunc(Inbox(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
+	}
 	var refs []uint64
 	more := false
 	tx.Scan(archives, fsm.Prefix(body.Owner), nil, func(k, _ []byte) bool {

@@ -32,13 +32,15 @@ func Unalias(alias string, cluster peering.Peer) string {
 
 // outward replaces this cluster's service domains by their aliases.
 func (f *Feature) outward(p *stanza.Packet) *stanza.Packet {
-	self := f.mesh.Self()
-	return mapDomains(p, self.Domains, func(domain string) string {
-		if f.r.IsLocalDomain(domain) || !f.isService(domain) {
-			return ""
-		}
-		return Alias(domain, self.Name)
-	})
+	return mapDomains(p, f.mesh.Self().Domains, f.ownAlias)
+}
+
+// ownAlias returns the alias of one of this cluster's service domains; "" for any other domain.
+func (f *Feature) ownAlias(domain string) string {
+	if f.r.IsLocalDomain(domain) || !f.isService(domain) {
+		return ""
+	}
+	return Alias(domain, f.mesh.Self().Name)
 }
 
 // inward is the reverse of outward.

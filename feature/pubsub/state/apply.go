@@ -458,6 +458,18 @@ func (s *shelf) subscribe(row *pubsubpb.PersonRow, who jid.JID, subscription str
 // DeleteUser forgets a user's nodes, and the user in those of others; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
 	withdraw(tx, name)
+	if err := deleteNodes(tx, name); err != nil {
+		return err
+	}
+	for _, key := range fsm.Keys(tx, guests, fsm.Prefix(name)) {
+		l := fsm.SplitKey(key)
+		unlist(tx, l[1], l[2], name)
+	}
+	return releaseNodes(tx, name)
+}
+
+// deleteNodes removes a user's PEP nodes. The user's place in the nodes of others stays.
+func deleteNodes(tx *fsm.Tx, name string) error {
 	s := &shelf{tx: tx, user: name}
 	if fsm.Load(tx, accounts, []byte(name), &s.account); s.account.Contributed > 0 {
 		tx.Scan(Items, fsm.Prefix(name), nil, func(k, v []byte) bool {
@@ -471,20 +483,10 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	for _, t := range []*fsm.Table{Nodes, Items, order, Retracted} {
 		s.clear(t, fsm.Prefix(name), nil, nil)
 	}
-	for _, t := range []*fsm.Table{People, guests} {
-		var lists [][]string
-		tx.Scan(t, fsm.Prefix(name), nil, func(k, _ []byte) bool {
-			lists = append(lists, fsm.SplitKey(k))
-			return true
-		})
-		for _, l := range lists {
-			if t == People {
-				unlist(tx, name, l[1], l[2])
-			} else {
-				unlist(tx, l[1], l[2], name)
-			}
-		}
+	for _, key := range fsm.Keys(tx, People, fsm.Prefix(name)) {
+		l := fsm.SplitKey(key)
+		unlist(tx, name, l[1], l[2])
 	}
 	tx.Delete(accounts, []byte(name))
-	return releaseNodes(tx, name)
+	return nil
 }

@@ -70,8 +70,10 @@ func Module() fsm.Module {
 			log.PubSubPublish: publish, log.PubSubRetract: retract, log.PubSubConfigure: configure,
 			log.PubSubRemove: remove, log.PubSubPerson: person,
 		},
-		UserDeleted: DeleteUser,
-		UserRenamed: renameUser,
+		UserDeleted:    DeleteUser,
+		UserRenamed:    renameUser,
+		UserDeparted:   deleteNodes,
+		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }
 

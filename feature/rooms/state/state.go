@@ -52,11 +52,13 @@ const persistentCount = "persistent"
 // Module returns the module of rooms.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/rooms/state",
-		Tables:      []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table},
-		Handlers:    map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
-		UserDeleted: deleteUser,
-		UserRenamed: renameUser,
+		Name:           "feature/rooms/state",
+		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table},
+		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
+		UserDeleted:    deleteUser,
+		UserRenamed:    renameUser,
+		UserDeparted:   fsm.KeepRows,
+		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }
 

@@ -2,9 +2,12 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
+	peering "muster/feature/peering/state"
 	"muster/feature/roster/state/rosterpb"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )
@@ -39,7 +42,7 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 	b.renaming = true
 	version := b.row.Version
 	for _, i := range items {
-		if !user.IsLocal(tx, i.Contact) {
+		if Federated(tx, i.Contact) {
 			if i = resubscribed(i); i.Hidden {
 				continue
 			}
@@ -60,6 +63,19 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 		b.save()
 	}
 	return nil
+}
+
+// Federated reports whether a contact is on a server that does not learn of renames: neither this cluster nor a peer.
+func Federated(r fsm.Reader, contact jid.JID) bool {
+	if user.IsLocal(r, contact) || user.RemoteTransport(r, contact) == peering.Transport {
+		return false
+	}
+	for _, peer := range peering.Peers(r) { // a peer's user who is being renamed there is missing from the directory
+		if !config.IsDomain(r, contact.Domain) && slices.Contains(peer.Domains, contact.Domain) {
+			return false
+		}
+	}
+	return true
 }
 
 // resubscribed returns the item of a federated contact, whose server knows only the old JID. The user asks again for the
@@ -100,7 +116,7 @@ func replaceContact(tx *fsm.Tx, holder, from, to jid.JID) error {
 // of the old JID, so that its next holder has none, and ask for those of the new JID.
 func RenameStanzas(r fsm.Reader, from, to jid.JID) (all []Stanza) {
 	for _, i := range OwnItems(r, to) {
-		if user.IsLocal(r, i.Contact) {
+		if !Federated(r, i.Contact) {
 			continue
 		}
 		if i.Approved || i.Sub.HasFrom() {

@@ -55,8 +55,10 @@ func Module() fsm.Module {
 			log.RosterRemove: removeItem,
 			log.Subscription: subscribe,
 		},
-		UserDeleted: DeleteUser,
-		UserRenamed: renameUser,
+		UserDeleted:    DeleteUser,
+		UserRenamed:    renameUser,
+		UserDeparted:   departUser,
+		ContactRenamed: renameContact,
 	}
 }
 

@@ -439,6 +439,7 @@ type UserRow struct {
 	RoleEpoch     uint64     `protobuf:"varint,12,opt,name=role_epoch,json=roleEpoch,proto3" json:"role_epoch,omitempty"`
 	Directory     *Directory `protobuf:"bytes,13,opt,name=directory,proto3" json:"directory,omitempty"`
 	Generation    uint64     `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"` // log index of the creation
+	Locked        bool       `protobuf:"varint,21,opt,name=locked,proto3" json:"locked,omitempty"`         // during a move between clusters
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,6 +570,13 @@ func (x *UserRow) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *UserRow) GetLocked() bool {
+	if x != nil {
+		return x.Locked
+	}
+	return false
 }
 
 type RotateSIP struct {
@@ -837,8 +845,9 @@ type Rename struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of user.rename; not in its body
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`   // of user.rename, Unix nanoseconds; only in rows
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`      // of user.rename; not in its body
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`        // of user.rename, Unix nanoseconds; only in rows
+	Contacts      []string               `protobuf:"bytes,5,rep,name=contacts,proto3" json:"contacts,omitempty"` // of a peer cluster's user: the local contacts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -901,6 +910,171 @@ func (x *Rename) GetTime() int64 {
 	return 0
 }
 
+func (x *Rename) GetContacts() []string {
+	if x != nil {
+		return x.Contacts
+	}
+	return nil
+}
+
+// RemoteRenames are renames of a peer cluster's users. Their index is that cluster's position.
+type RemoteRenames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Peer          string                 `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
+	Renames       []*Rename              `protobuf:"bytes,2,rep,name=renames,proto3" json:"renames,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoteRenames) Reset() {
+	*x = RemoteRenames{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoteRenames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoteRenames) ProtoMessage() {}
+
+func (x *RemoteRenames) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoteRenames.ProtoReflect.Descriptor instead.
+func (*RemoteRenames) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RemoteRenames) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *RemoteRenames) GetRenames() []*Rename {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
+// Move is the row of a JID that a move has reserved.
+type Move struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"` // name of the cluster
+	Departed      bool                   `protobuf:"varint,2,opt,name=departed,proto3" json:"departed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Move) Reset() {
+	*x = Move{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Move) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Move) ProtoMessage() {}
+
+func (x *Move) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Move.ProtoReflect.Descriptor instead.
+func (*Move) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Move) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Move) GetDeparted() bool {
+	if x != nil {
+		return x.Departed
+	}
+	return false
+}
+
+type Admit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // a Create without name and admin
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Admit) Reset() {
+	*x = Admit{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Admit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Admit) ProtoMessage() {}
+
+func (x *Admit) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Admit.ProtoReflect.Descriptor instead.
+func (*Admit) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Admit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Admit) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -946,7 +1120,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
 	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\x1c\n" +
 	"\x06Delete\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xd3\x03\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xeb\x03\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -966,7 +1140,8 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\tdirectory\x18\r \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
-	"generation\"\x1f\n" +
+	"generation\x12\x16\n" +
+	"\x06locked\x18\x15 \x01(\bR\x06locked\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\tDirectory\x12\x16\n" +
@@ -981,12 +1156,22 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"=\n" +
 	"\tSetRemote\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\ttransport\x18\x02 \x01(\tR\ttransport\"V\n" +
+	"\ttransport\x18\x02 \x01(\tR\ttransport\"r\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04timeB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x1a\n" +
+	"\bcontacts\x18\x05 \x03(\tR\bcontacts\"V\n" +
+	"\rRemoteRenames\x12\x12\n" +
+	"\x04peer\x18\x01 \x01(\tR\x04peer\x121\n" +
+	"\arenames\x18\x02 \x03(\v2\x17.muster.fsm.user.RenameR\arenames\":\n" +
+	"\x04Move\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12\x1a\n" +
+	"\bdeparted\x18\x02 \x01(\bR\bdeparted\"5\n" +
+	"\x05Admit\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccountB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -1000,35 +1185,39 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
-	(*Verifier)(nil),     // 0: muster.fsm.user.Verifier
-	(*Create)(nil),       // 1: muster.fsm.user.Create
-	(*Update)(nil),       // 2: muster.fsm.user.Update
-	(*Password)(nil),     // 3: muster.fsm.user.Password
-	(*Delete)(nil),       // 4: muster.fsm.user.Delete
-	(*UserRow)(nil),      // 5: muster.fsm.user.UserRow
-	(*RotateSIP)(nil),    // 6: muster.fsm.user.RotateSIP
-	(*Directory)(nil),    // 7: muster.fsm.user.Directory
-	(*SetDirectory)(nil), // 8: muster.fsm.user.SetDirectory
-	(*Purged)(nil),       // 9: muster.fsm.user.Purged
-	(*SetRemote)(nil),    // 10: muster.fsm.user.SetRemote
-	(*Rename)(nil),       // 11: muster.fsm.user.Rename
+	(*Verifier)(nil),      // 0: muster.fsm.user.Verifier
+	(*Create)(nil),        // 1: muster.fsm.user.Create
+	(*Update)(nil),        // 2: muster.fsm.user.Update
+	(*Password)(nil),      // 3: muster.fsm.user.Password
+	(*Delete)(nil),        // 4: muster.fsm.user.Delete
+	(*UserRow)(nil),       // 5: muster.fsm.user.UserRow
+	(*RotateSIP)(nil),     // 6: muster.fsm.user.RotateSIP
+	(*Directory)(nil),     // 7: muster.fsm.user.Directory
+	(*SetDirectory)(nil),  // 8: muster.fsm.user.SetDirectory
+	(*Purged)(nil),        // 9: muster.fsm.user.Purged
+	(*SetRemote)(nil),     // 10: muster.fsm.user.SetRemote
+	(*Rename)(nil),        // 11: muster.fsm.user.Rename
+	(*RemoteRenames)(nil), // 12: muster.fsm.user.RemoteRenames
+	(*Move)(nil),          // 13: muster.fsm.user.Move
+	(*Admit)(nil),         // 14: muster.fsm.user.Admit
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
-	0, // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
-	0, // 1: muster.fsm.user.Create.sha1:type_name -> muster.fsm.user.Verifier
-	0, // 2: muster.fsm.user.Password.sha256:type_name -> muster.fsm.user.Verifier
-	0, // 3: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
-	0, // 4: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
-	0, // 5: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
-	7, // 6: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
-	7, // 7: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	0,  // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 1: muster.fsm.user.Create.sha1:type_name -> muster.fsm.user.Verifier
+	0,  // 2: muster.fsm.user.Password.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 3: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
+	0,  // 4: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 5: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
+	7,  // 6: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
+	7,  // 7: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
+	11, // 8: muster.fsm.user.RemoteRenames.renames:type_name -> muster.fsm.user.Rename
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_fsm_user_userpb_user_proto_init() }
@@ -1043,7 +1232,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

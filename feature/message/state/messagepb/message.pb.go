@@ -1014,7 +1014,8 @@ type Purge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
 	Most          uint32                 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
-	Before        uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"` // number of the first message to stay
+	Before        uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`                        // number of the first message to stay
+	KeepQueue     bool                   `protobuf:"varint,4,opt,name=keep_queue,json=keepQueue,proto3" json:"keep_queue,omitempty"` // only the archive is purged; from cluster version 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1068,6 +1069,13 @@ func (x *Purge) GetBefore() uint64 {
 		return x.Before
 	}
 	return 0
+}
+
+func (x *Purge) GetKeepQueue() bool {
+	if x != nil {
+		return x.KeepQueue
+	}
+	return false
 }
 
 // Past is the body of past.put: a message that an archive gets from another server.
@@ -1692,11 +1700,13 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\x06claims\x18\x02 \x03(\x04R\x06claims\"2\n" +
 	"\x04Trim\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x12\n" +
-	"\x04most\x18\x02 \x01(\rR\x04most\"I\n" +
+	"\x04most\x18\x02 \x01(\rR\x04most\"h\n" +
 	"\x05Purge\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
-	"\x06before\x18\x03 \x01(\x04R\x06before\"|\n" +
+	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x1d\n" +
+	"\n" +
+	"keep_queue\x18\x04 \x01(\bR\tkeepQueue\"|\n" +
 	"\x04Past\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05other\x18\x02 \x01(\tR\x05other\x12\x12\n" +

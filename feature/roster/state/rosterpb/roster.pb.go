@@ -615,6 +615,103 @@ func (x *RosterRow) GetFloor() uint64 {
 	return 0
 }
 
+// Snapshot is a roster that moves to a peer cluster.
+type Snapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Snapshot_Item       `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Snapshot) Reset() {
+	*x = Snapshot{}
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Snapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Snapshot) ProtoMessage() {}
+
+func (x *Snapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
+func (*Snapshot) Descriptor() ([]byte, []int) {
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Snapshot) GetItems() []*Snapshot_Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type Snapshot_Item struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Contact       string                 `protobuf:"bytes,1,opt,name=contact,proto3" json:"contact,omitempty"`
+	Row           *ItemRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Snapshot_Item) Reset() {
+	*x = Snapshot_Item{}
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Snapshot_Item) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Snapshot_Item) ProtoMessage() {}
+
+func (x *Snapshot_Item) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Snapshot_Item.ProtoReflect.Descriptor instead.
+func (*Snapshot_Item) Descriptor() ([]byte, []int) {
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8, 0}
+}
+
+func (x *Snapshot_Item) GetContact() string {
+	if x != nil {
+		return x.Contact
+	}
+	return ""
+}
+
+func (x *Snapshot_Item) GetRow() *ItemRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
 var File_feature_roster_state_rosterpb_roster_proto protoreflect.FileDescriptor
 
 const file_feature_roster_state_rosterpb_roster_proto_rawDesc = "" +
@@ -666,7 +763,12 @@ const file_feature_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\x06hidden\x18\x03 \x01(\rR\x06hidden\x12\x1a\n" +
 	"\brequests\x18\x04 \x01(\rR\brequests\x12\x18\n" +
 	"\aremoved\x18\x05 \x01(\rR\aremoved\x12\x14\n" +
-	"\x05floor\x18\x06 \x01(\x04R\x05floorB&Z$muster/feature/roster/state/rosterpbb\x06proto3"
+	"\x05floor\x18\x06 \x01(\x04R\x05floor\"\x9a\x01\n" +
+	"\bSnapshot\x12:\n" +
+	"\x05items\x18\x01 \x03(\v2$.muster.feature.roster.Snapshot.ItemR\x05items\x1aR\n" +
+	"\x04Item\x12\x18\n" +
+	"\acontact\x18\x01 \x01(\tR\acontact\x120\n" +
+	"\x03row\x18\x02 \x01(\v2\x1e.muster.feature.roster.ItemRowR\x03rowB&Z$muster/feature/roster/state/rosterpbb\x06proto3"
 
 var (
 	file_feature_roster_state_rosterpb_roster_proto_rawDescOnce sync.Once
@@ -680,26 +782,30 @@ func file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP() []byte {
 	return file_feature_roster_state_rosterpb_roster_proto_rawDescData
 }
 
-var file_feature_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_feature_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_feature_roster_state_rosterpb_roster_proto_goTypes = []any{
-	(*Set)(nil),          // 0: muster.feature.roster.Set
-	(*Remove)(nil),       // 1: muster.feature.roster.Remove
-	(*Subscription)(nil), // 2: muster.feature.roster.Subscription
-	(*Outcome)(nil),      // 3: muster.feature.roster.Outcome
-	(*Stanza)(nil),       // 4: muster.feature.roster.Stanza
-	(*Watch)(nil),        // 5: muster.feature.roster.Watch
-	(*ItemRow)(nil),      // 6: muster.feature.roster.ItemRow
-	(*RosterRow)(nil),    // 7: muster.feature.roster.RosterRow
+	(*Set)(nil),           // 0: muster.feature.roster.Set
+	(*Remove)(nil),        // 1: muster.feature.roster.Remove
+	(*Subscription)(nil),  // 2: muster.feature.roster.Subscription
+	(*Outcome)(nil),       // 3: muster.feature.roster.Outcome
+	(*Stanza)(nil),        // 4: muster.feature.roster.Stanza
+	(*Watch)(nil),         // 5: muster.feature.roster.Watch
+	(*ItemRow)(nil),       // 6: muster.feature.roster.ItemRow
+	(*RosterRow)(nil),     // 7: muster.feature.roster.RosterRow
+	(*Snapshot)(nil),      // 8: muster.feature.roster.Snapshot
+	(*Snapshot_Item)(nil), // 9: muster.feature.roster.Snapshot.Item
 }
 var file_feature_roster_state_rosterpb_roster_proto_depIdxs = []int32{
 	4, // 0: muster.feature.roster.Outcome.stanzas:type_name -> muster.feature.roster.Stanza
 	5, // 1: muster.feature.roster.Outcome.gained:type_name -> muster.feature.roster.Watch
 	5, // 2: muster.feature.roster.Outcome.lost:type_name -> muster.feature.roster.Watch
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	9, // 3: muster.feature.roster.Snapshot.items:type_name -> muster.feature.roster.Snapshot.Item
+	6, // 4: muster.feature.roster.Snapshot.Item.row:type_name -> muster.feature.roster.ItemRow
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_feature_roster_state_rosterpb_roster_proto_init() }
@@ -713,7 +819,7 @@ func file_feature_roster_state_rosterpb_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_roster_state_rosterpb_roster_proto_rawDesc), len(file_feature_roster_state_rosterpb_roster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,240 @@
+// Package move moves users to peer clusters, and tells peers about renamed users. cmd/internal/modules lists it.
+//
+// The source drives a move (source.go) and the target serves its calls (target.go). The target reserves the JID and takes
+// the archive. Then the source locks the account, and the target creates a locked copy. Once the target has confirmed it,
+// the source removes its own account, forwards the last messages, and lets the target unlock.
+//
+// Invariants: a user can log in on at most one of two peered clusters; the source alone decides between completion and
+// cancellation; every step can be repeated, and progress is replicated, so any node resumes a move; a target accepts data
+// only for a JID that it has reserved for that peer with its administrator's consent.
+package move
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/feature/peering"
+	"muster/feature/peering/move/state"
+	"muster/feature/transfer"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/log"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+var setAcceptFrom = config.String("peering.accept_moves_from", "", nil, config.Cluster,
+	"Names of the peer clusters that may move their users to this cluster. Empty: none.").List(config.Spaces)
+
+const (
+	concurrentMoves = 4 // per peer, while the archive is copied
+	firstRetry      = 250 * time.Millisecond
+	longestRetry    = 5 * time.Second
+	writeTimeout    = 30 * time.Second
+)
+
+// Accounts reads and writes the data of accounts.
+type Accounts interface {
+	ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (*transfer.Part, error)
+	ImportProfile(ctx context.Context, who jid.JID, xml string, rewrite func(*stanza.Element)) error
+	ReadArchive(ctx context.Context, q message.Query) (message.Page, error)
+}
+
+// Feature implements moves on one node.
+type Feature struct {
+	r        *router.Router
+	mesh     *peering.Feature
+	accounts Accounts
+	aliases  Aliases
+	started  chan struct{} // signals a new move
+	renamed  chan struct{} // signals a rename, or a peer that has become reachable
+}
+
+var (
+	_ router.Feature  = (*Feature)(nil)
+	_ router.Stateful = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New(mesh *peering.Feature, accounts Accounts, aliases Aliases) *Feature {
+	return &Feature{mesh: mesh, accounts: accounts, aliases: aliases, started: make(chan struct{}, 1), renamed: make(chan struct{}, 1)}
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "move" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	if f.r = reg.Router(); f.r.MessageLog() == nil {
+		return nil
+	}
+	f.serveMoves()
+	serve(f, methodRenames, f.takeRenames)
+	reg.Watch(state.ActiveTable, func(c fsm.Change) {
+		if c.After != nil && c.Before == nil {
+			signal(f.started)
+		}
+	})
+	reg.Watch(state.JournalTable, func(fsm.Change) { signal(f.renamed) })
+	f.mesh.OnPeer(func(peering.Peer, bool) { signal(f.renamed) })
+	reg.OnReload(func() { signal(f.started); signal(f.renamed) })
+	reg.Once(router.Job{Name: "move", Run: f.runMoves})
+	reg.Once(router.Job{Name: "peer-renames", Run: f.runRenames})
+	return nil
+}
+
+// runMoves keeps one goroutine for each active move.
+func (f *Feature) runMoves(ctx context.Context) {
+	ctx = operation.As(ctx, operation.Caller{Name: "user move", Surface: "system"})
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	var running sync.Map // by ID and JID
+	slots := map[string]chan struct{}{}
+	for {
+		state.EachActive(f.r.State(), func(m *state.Move) {
+			key := [2]any{m.Id, m.User}
+			if _, busy := running.LoadOrStore(key, true); busy {
+				return
+			}
+			if slots[m.Peer] == nil {
+				slots[m.Peer] = make(chan struct{}, concurrentMoves)
+			}
+			slot := slots[m.Peer]
+			workers.Go(func() {
+				defer running.Delete(key)
+				f.r.Guard("move", func() { f.drive(ctx, m.User, m.Id, slot) })
+			})
+		})
+		select {
+		case <-f.started:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// drive works on a move until it has ended, and records why it waits.
+func (f *Feature) drive(ctx context.Context, name string, id uint64, slots chan struct{}) {
+	current := func() *state.Move {
+		if m := state.Active(f.r.State(), name); m.GetId() == id && ctx.Err() == nil {
+			return m
+		}
+		return nil
+	}
+	for m, wait := current(), firstRetry; m != nil; m = current() {
+		var err error
+		if m.Incoming {
+			err = f.watch(ctx, m)
+		} else {
+			err = f.push(ctx, m, slots)
+		}
+		if err == nil {
+			wait = firstRetry
+			continue
+		}
+		if m = current(); m != nil && m.Phase != state.Returning && !fault.Is(err, fault.Stale) && m.Problem != fault.Public(err) {
+			f.r.Logger().Warn("move_interrupted", "user", name, "peer", m.PeerName, "error", err)
+			_ = f.update(ctx, m, func(m *state.Move) { m.Problem = fault.Public(err) }) // the next attempt repeats it
+		}
+		sleep(ctx, wait)
+		wait = min(2*wait, longestRetry)
+	}
+}
+
+// update changes the replicated record of a move, and m with it.
+func (f *Feature) update(ctx context.Context, m *state.Move, change func(*state.Move)) error {
+	err := f.propose(ctx, state.UpdateEntry(m, change))
+	if err == nil {
+		change(m)
+	}
+	return err
+}
+
+// enter moves on to a phase. problem says why, if that is a failure.
+func (f *Feature) enter(ctx context.Context, m *state.Move, phase uint32, problem string) error {
+	if err := f.update(ctx, m, func(m *state.Move) { m.Phase, m.Problem = phase, problem }); err != nil {
+		return err
+	}
+	if phase == state.Done || phase == state.Cancelled {
+		var outcome error
+		if phase == state.Cancelled {
+			outcome = fault.New(fault.Gone, "move.finish", m.User, problem)
+		}
+		f.r.Logger().Info("move_ended", "user", m.User, "peer", m.PeerName, "incoming", m.Incoming, "phase", phaseNames[phase], "problem", problem)
+		f.r.Note(ctx, "move.finish", m.User+" "+direction(m)+" "+m.PeerName, outcome)
+	}
+	return nil
+}
+
+func (f *Feature) propose(ctx context.Context, entries ...*log.Entry) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	return f.r.Propose(ctx, entries...)
+}
+
+// call runs a method on a peer. out may be nil.
+func (f *Feature) call(ctx context.Context, peerID, method string, in, out any) error {
+	if peer, ok := f.mesh.PeerByID(peerID); !ok || !f.mesh.Reachable(peerID) {
+		return fault.New(fault.Unavailable, method, peer.Name, "the peer "+peer.Name+" is not reachable; see muster peer status")
+	}
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	if body, err = f.mesh.Call(ctx, peerID, method, body); err != nil || out == nil {
+		return err
+	}
+	return decode(method, body, out)
+}
+
+// serve registers a method. Its handler reads a state that includes everything committed before the call.
+func serve[In, Out any](f *Feature, method string, h func(context.Context, peering.Peer, *In) (Out, error)) {
+	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, body []byte) ([]byte, error) {
+		in := new(In)
+		if err := decode(method, body, in); err != nil {
+			return nil, err
+		}
+		if barrier := f.r.Executor().Barrier; barrier != nil {
+			if err := barrier(ctx); err != nil {
+				return nil, err
+			}
+		}
+		out, err := h(operation.As(ctx, operation.Caller{Name: "peer " + from.Name, Surface: "system"}), from, in)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(out)
+	})
+}
+
+func decode(method string, body []byte, v any) error {
+	if err := json.Unmarshal(body, v); err != nil {
+		return &fault.Error{Code: fault.BadRequest, Op: method, Text: "malformed peering message", Err: err}
+	}
+	return nil
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,134 @@
+package move
+
+import (
+	"time"
+
+	archive "muster/feature/archive/state"
+	blocking "muster/feature/blocking/state"
+	calendar "muster/feature/calendar/state"
+	jabber "muster/feature/jabber/state"
+	"muster/fsm/user"
+	"muster/router/stanza"
+)
+
+// The calls between two clusters, with JSON bodies. Each can be repeated. The fault Gone means that the callee has no such move.
+const (
+	methodOffer    = "move.offer"    // ref: reserve the JID
+	methodMessages = "move.messages" // messageBatch; also from the target, after a cancellation
+	methodAccount  = "move.account"  // accountData: create or update the locked account
+	methodSettings = "move.settings" // settingsData
+	methodProfile  = "move.profile"  // profilePart
+	methodConfirm  = "move.confirm"  // ref: everything was sent
+	methodFinish   = "move.finish"   // ref: the source has no account any more, so unlock
+	methodQuery    = "move.query"    // ref → outcome; from the target
+	methodKnows    = "move.knows"    // route → bool; to a third cluster
+	methodRenames  = "user.renames"  // renameBatch → the position up to which the callee has applied them
+)
+
+// ref identifies a move.
+type ref struct {
+	ID   uint64
+	User string
+}
+
+func (r ref) move() ref { return r }
+
+type accountData struct {
+	ref
+	Account []byte // user.Portable
+	Roster  []byte // roster.Snapshot
+}
+
+// settingsData is what XEP-0227 has no format for.
+type settingsData struct {
+	ref
+	Privacy        []privacyList
+	DefaultPrivacy string
+	Archiving      *archive.Prefs
+	Calendar       calendar.Person
+	Contacts       []*jabber.Contact // Jabber's non-presence contacts
+}
+
+type privacyList struct {
+	Name  string
+	Items []privacyItem
+}
+
+type privacyItem struct {
+	Order       uint32
+	Type, Value string
+	Deny        bool
+	Traffic     blocking.Traffic
+}
+
+type profilePart struct {
+	ref
+	XML         string
+	Subscribers []subscriber // with the last part
+}
+
+// subscriber is an explicit subscription to a PEP node.
+type subscriber struct {
+	Node, JID string
+	Pending   bool
+}
+
+type messageBatch struct {
+	ref
+	Offline  []storedMessage
+	Archived []storedMessage
+}
+
+type storedMessage struct {
+	ID       string // in the user's archive on the sending cluster
+	Time     time.Time
+	XML      []byte
+	Sent     bool `json:",omitempty"` // by the user
+	Archived bool `json:",omitempty"` // an offline message that is also in the archive
+}
+
+// outcome is what the source knows of a move.
+type outcome struct {
+	Phase      uint32 // 0: it has no record
+	Problem    string
+	HasAccount bool
+}
+
+// route asks whether a cluster has learned that a peer has a user.
+type route struct{ User, Peer string }
+
+type renameBatch struct{ Renames []user.RemoteRename }
+
+// Aliases translates service domains, such as that of MUC rooms, between their local and their mesh-wide names.
+// outward is true for data that leaves this cluster.
+type Aliases interface {
+	MapStanza(p *stanza.Packet, outward bool) *stanza.Packet
+	MapElement(e *stanza.Element, outward bool)
+	MapJID(text string, outward bool) string
+}
+
+const bookmarksNode = "urn:xmpp:bookmarks:1"
+
+// mapProfile returns the function that keeps bookmarks and blocked rooms pointing to the same rooms.
+func (f *Feature) mapProfile(outward bool) func(*stanza.Element) {
+	return func(profile *stanza.Element) {
+		f.aliases.MapElement(profile, outward)
+		for _, pubsub := range profile.All(stanza.NSPubSub, "pubsub") {
+			for _, items := range pubsub.All(stanza.NSPubSub, "items") {
+				if items.Attr("node") == bookmarksNode {
+					f.mapItemIDs(items, outward)
+				}
+			}
+		}
+	}
+}
+
+func (f *Feature) mapItemIDs(items *stanza.Element, outward bool) {
+	for _, item := range items.Elements() {
+		for i, a := range item.Attrs {
+			if a.Local == "id" {
+				item.Attrs[i].Value = f.aliases.MapJID(a.Value, outward)
+			}
+		}
+	}
+}

@@ -1,0 +1,209 @@
+package move
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	message "muster/feature/message/state"
+	"muster/feature/peering"
+	"muster/feature/peering/move/state"
+	peers "muster/feature/peering/state"
+	roster "muster/feature/roster/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+const (
+	settleTime = time.Second      // for what was in flight when an account was locked or removed
+	routeWait  = 30 * time.Second // for the other clusters to learn that the target has the user
+	routePoll  = 200 * time.Millisecond
+)
+
+func refOf(m *state.Move) ref { return ref{m.Id, m.User} }
+
+// push makes one attempt to take an outgoing move to its end. A permanent failure cancels the move.
+func (f *Feature) push(ctx context.Context, m *state.Move, slots chan struct{}) error {
+	if user.Departing(f.r.State(), m.User) {
+		return f.complete(ctx, m)
+	}
+	if peers.Peer(f.r.State(), m.Peer) == nil {
+		return f.enter(ctx, m, state.Cancelled, "the peer "+m.PeerName+" was removed")
+	}
+	if m.Phase != state.Switching { // a locked user does not wait for others
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if state.Active(f.r.State(), m.User).GetId() != m.Id {
+			return nil
+		}
+	}
+	err := f.copyAndDepart(ctx, m)
+	if permanent(err) && ctx.Err() == nil && !user.Departing(f.r.State(), m.User) {
+		return f.enter(ctx, m, state.Cancelled, fault.Public(err))
+	}
+	return err
+}
+
+// permanent reports whether an error is a refusal, which another attempt would meet again.
+func permanent(err error) bool {
+	refusals := []fault.Code{fault.BadRequest, fault.Forbidden, fault.NotAllowed, fault.NotAcceptable, fault.NotFound, fault.Conflict, fault.TooLarge, fault.Gone, fault.NotSupported}
+	return err != nil && slices.Contains(refusals, fault.CodeOf(err))
+}
+
+func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
+	if !user.Exists(f.r.State(), m.User) {
+		return fault.New(fault.NotFound, "move.copy", m.User, "the user was deleted")
+	}
+	if m.Phase == state.Queued {
+		if err := f.call(ctx, m.Peer, methodOffer, refOf(m), nil); err != nil {
+			return err
+		}
+		if err := f.enter(ctx, m, state.Copying, ""); err != nil {
+			return err
+		}
+	}
+	if m.Phase == state.Copying {
+		if _, err := f.copyArchive(ctx, m); err != nil {
+			return err
+		}
+		if err := f.checkSent(m.User); err != nil {
+			return err
+		}
+		if err := f.call(ctx, m.Peer, methodOffer, refOf(m), nil); err != nil { // lock only if the target is ready
+			return err
+		}
+		if err := f.enter(ctx, m, state.Switching, ""); err != nil {
+			return err
+		}
+		sleep(ctx, settleTime)
+	}
+	return f.handOver(ctx, m)
+}
+
+// checkSent fails while stanzas of a user are queued for peers, which accept them only from the user's cluster.
+func (f *Feature) checkSent(name string) (err error) {
+	r := f.r.Messages()
+	message.EachInbox(r, func(owner string, _ int) {
+		to, bad := jid.Parse(owner)
+		if err != nil || bad != nil || !f.r.IsPeer(to) {
+			return
+		}
+		for _, n := range message.Inbox(r, owner) {
+			if queued, ok := message.ByNumber(r, n); ok && queued.From == name && queued.ForPeer && !user.Departing(f.r.State(), owner) {
+				err = fault.New(fault.Unavailable, "move.copy", name, "the user's messages to "+owner+" are still in the outbound queue")
+				return
+			}
+		}
+	})
+	return err
+}
+
+// handOver copies a locked account and removes it once the target has confirmed it. The account and the roster can still
+// change, by an administrator or a contact; the removal is then refused as Stale, and the next attempt sends them again.
+func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
+	r, who := f.r.State(), jid.MustParse(m.User)
+	if !m.Complete {
+		if err := f.checkSent(m.User); err != nil {
+			return err
+		}
+	}
+	u, ok := user.Get(r, m.User)
+	if !ok || !u.Locked {
+		return fault.New(fault.Stale, "move.copy", m.User, "the account is no longer locked")
+	}
+	unchanged := roster.Unchanged(r, who)
+	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), user.Portable(u), roster.Snapshot(r, who)}, nil); err != nil {
+		return err
+	}
+	if !m.Complete {
+		if err := f.copyProfile(ctx, m); err != nil {
+			return err
+		}
+	}
+	if err := f.copyMessages(ctx, m); err != nil {
+		return err
+	}
+	if err := f.awaitRoutes(ctx, m); err != nil {
+		return err
+	}
+	if err := f.call(ctx, m.Peer, methodConfirm, refOf(m), nil); err != nil {
+		return err
+	}
+	if err := f.update(ctx, m, func(m *state.Move) { m.Complete, m.Problem = true, "" }); err != nil {
+		return err
+	}
+	depart, err := fsm.If(unchanged, user.DepartEntry(u))
+	if err != nil {
+		return err
+	}
+	return f.propose(ctx, depart)
+}
+
+// awaitRoutes waits until this cluster, and for routeWait the other reachable peers, know that the target has the user.
+// A cluster that learned of the removal first would take the JID for an unknown user.
+func (f *Feature) awaitRoutes(ctx context.Context, m *state.Move) error {
+	ctx, cancel := context.WithTimeout(ctx, routeWait)
+	defer cancel()
+	var others sync.WaitGroup
+	for _, p := range f.mesh.Peers() {
+		if p.ID == m.Peer {
+			continue
+		}
+		others.Go(func() {
+			for knows := false; f.call(ctx, p.ID, methodKnows, route{m.User, m.Peer}, &knows) == nil && !knows; {
+				sleep(ctx, routePoll)
+			}
+		})
+	}
+	others.Wait()
+	for !f.mesh.Lists(m.Peer, jid.MustParse(m.User)) {
+		if sleep(ctx, routePoll); ctx.Err() != nil {
+			return fault.New(fault.Unavailable, "move.copy", m.User, "the directory of "+m.PeerName+" is not synchronized; see muster peer status")
+		}
+	}
+	return nil
+}
+
+func (f *Feature) knows(_ context.Context, _ peering.Peer, in *route) (bool, error) {
+	_, peered := f.mesh.PeerByID(in.Peer)
+	return !peered || slices.Contains(peers.Homes(f.r.State(), in.User), in.Peer), nil
+}
+
+// complete ends a move whose account has left: it forwards what arrived last, and lets the target unlock.
+func (f *Feature) complete(ctx context.Context, m *state.Move) error {
+	sleep(ctx, settleTime)
+	var err error = fault.New(fault.Gone, "move.finish", m.User, "the peer "+m.PeerName+" was removed")
+	if peers.Peer(f.r.State(), m.Peer) != nil {
+		if err = f.copyMessages(ctx, m); err == nil {
+			err = f.call(ctx, m.Peer, methodFinish, refOf(m), nil)
+		}
+	}
+	problem := ""
+	if permanent(err) {
+		problem = "the end of the move was not confirmed: " + fault.Public(err)
+	} else if err != nil {
+		return err
+	}
+	if err := f.dropOffline(ctx, m); err != nil {
+		return err
+	}
+	return f.enter(ctx, m, state.Done, problem)
+}
+
+func (f *Feature) query(_ context.Context, from peering.Peer, in *ref) (outcome, error) {
+	r := f.r.State()
+	for _, m := range []*state.Move{state.Active(r, in.User), state.Finished(r, in.User)} {
+		if m != nil && m.Id == in.ID && m.Peer == from.ID && !m.Incoming {
+			return outcome{Phase: m.Phase, Problem: m.Problem}, nil
+		}
+	}
+	movedElsewhere := user.MovedTo(r, in.User) != "" && user.MovedTo(r, in.User) != from.Name
+	return outcome{HasAccount: user.Exists(r, in.User) || movedElsewhere}, nil
+}

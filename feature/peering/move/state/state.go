@@ -1,0 +1,214 @@
+// Package state stores the moves of users between clusters, and the journal of renames that peers must learn.
+//
+// Callers: feature/peering/move proposes and reads.
+//
+// Invariants: a JID is reserved (user.Moving) exactly while it has an active move; a move changes phase only from the
+// phase that the proposer read; a move whose account has left the source cannot be cancelled.
+package state
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/feature/peering/move/state/movepb"
+	peering "muster/feature/peering/state"
+	roster "muster/feature/roster/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// Limits.
+const (
+	Retention = 30 * 24 * time.Hour // of finished moves and of renames
+	sweep     = 8                   // rows that one entry examines for expiry
+)
+
+// Tables of this module.
+var (
+	ActiveTable = fsm.NewTable("move.active").Since(peering.Since)   // user → Move
+	finished    = fsm.NewTable("move.finished").Since(peering.Since) // user → the latest finished Move
+	rosters     = fsm.NewTable("move.rosters").Since(peering.Since)  // user → the roster snapshot that an incoming move applied last
+)
+
+// Module returns the module of moves and renames.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/peering/move/state",
+		Tables:      []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors},
+		Handlers:    map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster},
+		UserRenamed: journal,
+	}
+}
+
+// Move is a cluster's record of a move; move.proto describes it.
+type Move = movepb.Move
+
+// The phases. The values are stored.
+const (
+	Queued    uint32 = iota + 1 // source: the target has not consented yet
+	Copying                     // source: the archive is copied while the user stays online
+	Switching                   // source: the account is locked and copied, then removed (user.Departing)
+	Receiving                   // target
+	Returning                   // target: cancelled; messages that arrived here go to the source
+	Done
+	Cancelled
+)
+
+// next lists the phases that may follow each active one.
+var next = map[uint32][]uint32{
+	Queued: {Copying, Cancelled}, Copying: {Switching, Cancelled}, Switching: {Done, Cancelled},
+	Receiving: {Done, Returning}, Returning: {Cancelled},
+}
+
+// StartEntry records a move and reserves its JID. Faults: NotFound, Conflict, Unavailable.
+func StartEntry(id uint64, name, peerID, peerName string, incoming bool) *log.Entry {
+	return log.New(log.MoveStart, &Move{Id: id, User: fsm.Text(name), Peer: peerID, PeerName: peerName, Incoming: incoming})
+}
+
+// UpdateEntry applies change to the phase, progress or problem of m. Fault: Stale if the move is no longer in m's phase.
+func UpdateEntry(m *Move, change func(*Move)) *log.Entry {
+	body := &movepb.Update{Phase: m.Phase, Next: proto.CloneOf(m)}
+	change(body.Next)
+	body.Next.Problem = fsm.Text(body.Next.Problem)
+	return log.New(log.MoveUpdate, body)
+}
+
+// RosterEntry gives the locked account of an incoming move its roster, or the changes since the last snapshot.
+func RosterEntry(name string, snapshot []byte) *log.Entry {
+	return log.New(log.MoveRoster, &movepb.Roster{User: name, Snapshot: snapshot})
+}
+
+// Unchanged is the condition that a user's active move is still as it is now.
+func Unchanged(r fsm.Reader, name string) fsm.Condition {
+	return fsm.Condition{Table: ActiveTable, Key: []byte(name), Tag: fsm.TagOf(r, ActiveTable, []byte(name))}
+}
+
+// Active returns a user's unfinished move, or nil.
+func Active(r fsm.Reader, name string) *Move { return get(r, ActiveTable, name) }
+
+// Finished returns a user's latest finished move, or nil.
+func Finished(r fsm.Reader, name string) *Move { return get(r, finished, name) }
+
+// EachActive calls fn for the unfinished moves, in order of JID.
+func EachActive(r fsm.Reader, fn func(*Move)) { each(r, ActiveTable, fn) }
+
+// EachFinished calls fn for the finished moves, in order of JID.
+func EachFinished(r fsm.Reader, fn func(*Move)) { each(r, finished, fn) }
+
+func get(r fsm.Reader, t *fsm.Table, name string) *Move {
+	if m := new(Move); fsm.Load(r, t, []byte(name), m) {
+		return m
+	}
+	return nil
+}
+
+func each(r fsm.Reader, t *fsm.Table, fn func(*Move)) {
+	r.Scan(t, nil, nil, func(_, v []byte) bool {
+		m := new(Move)
+		fsm.Decode(t, v, m)
+		fn(m)
+		return true
+	})
+}
+
+func start(tx *fsm.Tx, e *log.Entry) error {
+	var body Move
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "move.start", body.User, text) }
+	exists := user.Exists(tx, body.User)
+	switch {
+	case !user.IsAccountJID(body.User):
+		return refuse(fault.BadRequest, "a user is a normalized name@domain")
+	case body.Incoming && exists:
+		return refuse(fault.Conflict, "the cluster "+peering.LocalName(tx)+" already has an account "+body.User+"; delete or rename it there first")
+	case !body.Incoming && !exists:
+		return refuse(fault.NotFound, "there is no user "+body.User)
+	}
+	now := tx.Time().UnixNano()
+	m := &Move{Id: body.Id, User: body.User, Peer: body.Peer, PeerName: body.PeerName, Incoming: body.Incoming, Phase: Queued, Started: now, Advanced: now}
+	target := body.PeerName
+	if m.Incoming {
+		m.Phase, target = Receiving, peering.LocalName(tx)
+	}
+	tx.Save(ActiveTable, []byte(m.User), m)
+	return user.BeginMove(tx, m.User, target)
+}
+
+func update(tx *fsm.Tx, e *log.Entry) error {
+	var body movepb.Update
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	to, name := body.GetNext(), body.GetNext().GetUser()
+	m := Active(tx, name)
+	if m == nil || m.Id != to.Id || m.Phase != body.Phase || to.Phase != m.Phase && !slices.Contains(next[m.Phase], to.Phase) ||
+		to.Phase == Returning && m.Complete && !to.Complete {
+		return fault.New(fault.Stale, "move.update", name, "the move of "+name+" has changed meanwhile; see muster move status")
+	}
+	if left := user.Departing(tx, name); !m.Incoming && (to.Phase == Cancelled && left || to.Phase == Done && !left) {
+		return fault.New(fault.Conflict, "move.update", name, "the account "+name+" is already on the cluster "+m.PeerName+"; move it back from there")
+	}
+	if to.Phase == Switching && m.Phase != Switching {
+		if err := user.Lock(tx, e, name); err != nil {
+			return err
+		}
+	}
+	if to.Phase != m.Phase || to.Messages > m.Messages || to.Complete && !m.Complete {
+		m.Advanced = tx.Time().UnixNano()
+	}
+	if to.Phase != Cancelled && to.Messages >= m.Messages { // a cancellation may have read older progress
+		m.Archived, m.Forwarded, m.Messages = to.Archived, to.Forwarded, to.Messages
+	}
+	m.Phase, m.Complete, m.Problem = to.Phase, m.Complete || to.Complete, to.Problem
+	if m.Phase == Done || m.Phase == Cancelled {
+		finish(tx, m)
+	} else {
+		tx.Save(ActiveTable, []byte(name), m)
+	}
+	return nil
+}
+
+func finish(tx *fsm.Tx, m *Move) {
+	key, movedTo := []byte(m.User), ""
+	if m.Phase == Done && !m.Incoming {
+		movedTo = m.PeerName
+	}
+	user.EndMove(tx, m.User, movedTo)
+	tx.Delete(ActiveTable, key)
+	tx.Delete(rosters, key)
+	for _, from := range [][]byte{nil, key} {
+		seen := 0
+		tx.Scan(finished, nil, from, func(k, v []byte) bool {
+			var old Move
+			if fsm.Decode(finished, v, &old); tx.Time().Sub(time.Unix(0, old.Advanced)) > Retention {
+				tx.Delete(finished, slices.Clone(k))
+			}
+			seen++
+			return seen < sweep
+		})
+	}
+	tx.Save(finished, key, m)
+}
+
+func adoptRoster(tx *fsm.Tx, e *log.Entry) error {
+	var body movepb.Roster
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	if m := Active(tx, body.User); m == nil || m.Phase != Receiving || !user.Exists(tx, body.User) {
+		return fault.New(fault.Stale, "move.roster", body.User, "the account is not being received")
+	}
+	earlier, _ := tx.Get(rosters, []byte(body.User))
+	if err := roster.Adopt(tx, jid.MustParse(body.User), earlier, body.Snapshot); err != nil {
+		return err
+	}
+	tx.Put(rosters, []byte(body.User), append([]byte{}, body.Snapshot...))
+	return nil
+}

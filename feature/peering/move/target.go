@@ -1,0 +1,188 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/peering"
+	"muster/feature/peering/move/state"
+	peers "muster/feature/peering/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// queryInterval is how often a target asks whether the source still pursues a move.
+const queryInterval = 3 * time.Second
+
+type nothing struct{}
+
+func (f *Feature) serveMoves() {
+	serve(f, methodOffer, f.takeOffer)
+	serve(f, methodMessages, f.takeMessages)
+	serve(f, methodAccount, receiving(f, false, f.takeAccount))
+	serve(f, methodSettings, receiving(f, true, f.takeSettings))
+	serve(f, methodProfile, receiving(f, true, f.takeProfile))
+	serve(f, methodConfirm, receiving(f, true, func(ctx context.Context, m *state.Move, _ *ref) error {
+		return f.update(ctx, m, func(m *state.Move) { m.Complete, m.Problem = true, "" })
+	}))
+	serve(f, methodFinish, f.takeFinish)
+	serve(f, methodQuery, f.query)
+	serve(f, methodKnows, f.knows)
+}
+
+// incoming returns the move that a peer may send data for. Fault: Gone.
+func (f *Feature) incoming(from peering.Peer, in ref) (*state.Move, error) {
+	r := f.r.State()
+	m := cmp.Or(state.Active(r, in.User), state.Finished(r, in.User))
+	switch {
+	case m == nil || m.Id != in.ID || m.Peer != from.ID || !m.Incoming:
+		return nil, fault.New(fault.Gone, "move.receive", in.User, "the cluster "+f.mesh.Self().Name+" has no record of the move")
+	case m.Phase != state.Receiving:
+		return m, fault.New(fault.Gone, "move.receive", in.User, "the cluster "+f.mesh.Self().Name+" has ended the move: "+cmp.Or(m.Problem, "it has the account"))
+	}
+	return m, nil
+}
+
+// receiving returns the handler of a call that needs an incoming move, and possibly its account.
+func receiving[In any, P interface {
+	*In
+	move() ref
+}](f *Feature, needsAccount bool, take func(context.Context, *state.Move, P) error) func(context.Context, peering.Peer, *In) (nothing, error) {
+	return func(ctx context.Context, from peering.Peer, in *In) (nothing, error) {
+		m, err := f.incoming(from, P(in).move())
+		if err != nil {
+			return nothing{}, err
+		}
+		if needsAccount && !user.Exists(f.r.State(), m.User) {
+			return nothing{}, errNoAccount(m)
+		}
+		return nothing{}, take(ctx, m, in)
+	}
+}
+
+func errNoAccount(m *state.Move) error {
+	return fault.New(fault.BadRequest, "move.receive", m.User, "the account must be sent first")
+}
+
+func (f *Feature) checkConsent(peer, name string) error {
+	if slices.Contains(strings.Fields(strings.ToLower(setAcceptFrom.Get(f.r.State(), 0))), peer) {
+		return nil
+	}
+	return fault.New(fault.Forbidden, "move.offer", name, "the cluster "+f.mesh.Self().Name+" does not accept users from "+peer+"; add "+peer+" to "+setAcceptFrom.Name()+" there")
+}
+
+func (f *Feature) takeOffer(ctx context.Context, from peering.Peer, in *ref) (nothing, error) {
+	r, self := f.r.State(), f.mesh.Self().Name
+	refuse := func(code fault.Code, text string) (nothing, error) {
+		return nothing{}, fault.New(code, "move.offer", in.User, text)
+	}
+	if !user.IsAccountJID(in.User) {
+		return refuse(fault.BadRequest, "a user is a normalized name@domain")
+	}
+	if err := f.checkConsent(from.Name, in.User); err != nil {
+		return nothing{}, err
+	}
+	if m, err := f.incoming(from, *in); m != nil {
+		return nothing{}, err
+	}
+	who := jid.MustParse(in.User)
+	switch home, routed := f.mesh.HomeOf(who); {
+	case !config.IsDomain(r, who.Domain):
+		return refuse(fault.NotFound, who.Domain+" is not an IM domain of the cluster "+self+"; add it there with muster domain add")
+	case user.Scheme.Get(r, 0) != from.Scheme:
+		return refuse(fault.Conflict, "the clusters "+self+" and "+from.Name+" have different IM address schemes; finish changing the scheme first")
+	case user.Moving(r, in.User):
+		return refuse(fault.Unavailable, "the cluster "+self+" is still ending an earlier move of this user")
+	case user.Exists(r, in.User): // the entry refuses it
+	case !routed:
+		return refuse(fault.Unavailable, "the cluster "+self+" has not learned of this user yet")
+	case home.ID != from.ID:
+		return refuse(fault.Conflict, "the cluster "+home.Name+" also has this user; resolve the duplicate first")
+	}
+	return nothing{}, f.propose(ctx, state.StartEntry(in.ID, in.User, from.ID, from.Name, true))
+}
+
+func (f *Feature) takeAccount(ctx context.Context, m *state.Move, in *accountData) error {
+	r := f.r.State()
+	if !user.Exists(r, m.User) {
+		if err := f.checkConsent(m.PeerName, m.User); err != nil {
+			return err
+		}
+	}
+	if len(in.Account)+len(in.Roster) > log.MaxBody/2 {
+		return fault.New(fault.TooLarge, "move.account", m.User, "the roster exceeds 4 MiB")
+	}
+	e, err := fsm.If(state.Unchanged(r, m.User), user.AdmitEntry(m.User, in.Account), state.RosterEntry(m.User, in.Roster))
+	if err != nil {
+		return err
+	}
+	return f.propose(ctx, e)
+}
+
+func (f *Feature) takeFinish(ctx context.Context, from peering.Peer, in *ref) (nothing, error) {
+	switch m, err := f.incoming(from, *in); {
+	case m.GetPhase() == state.Done:
+		return nothing{}, nil
+	case err != nil:
+		return nothing{}, err
+	case !m.Complete:
+		return nothing{}, fault.New(fault.BadRequest, "move.finish", in.User, "the account must be confirmed first")
+	default:
+		return nothing{}, f.enter(ctx, m, state.Done, "")
+	}
+}
+
+// watch ends an incoming move that the source no longer pursues. An account is kept only if it is complete
+// and the source may have removed its own.
+func (f *Feature) watch(ctx context.Context, m *state.Move) error {
+	if m.Phase == state.Returning {
+		return f.giveBack(ctx, m)
+	}
+	sleep(ctx, queryInterval)
+	source := outcome{Problem: "the peer " + m.PeerName + " was removed"}
+	if peers.Peer(f.r.State(), m.Peer) != nil {
+		if err := f.call(ctx, m.Peer, methodQuery, refOf(m), &source); err != nil {
+			return err
+		}
+	}
+	now := state.Active(f.r.State(), m.User)
+	switch {
+	case now.GetId() != m.Id || now.Phase != state.Receiving:
+		return nil
+	case now.Complete && (source.Phase == state.Done || source.Phase == 0 && !source.HasAccount):
+		return f.enter(ctx, now, state.Done, source.Problem)
+	case source.Phase == 0 || source.Phase == state.Done || source.Phase == state.Cancelled:
+		return f.enter(ctx, now, state.Returning, cmp.Or(source.Problem, "the cluster "+m.PeerName+" has no record of the move"))
+	case now.Problem != source.Problem:
+		return f.update(ctx, now, func(m *state.Move) { m.Problem = source.Problem })
+	}
+	return nil
+}
+
+// giveBack removes the copy of a cancelled move, and forwards to the source the messages that were delivered to it.
+func (f *Feature) giveBack(ctx context.Context, m *state.Move) error {
+	if u, ok := user.Get(f.r.State(), m.User); ok {
+		if err := f.propose(ctx, user.DepartEntry(u)); err != nil {
+			return err
+		}
+	}
+	if user.Departing(f.r.State(), m.User) {
+		sleep(ctx, settleTime)
+		if peers.Peer(f.r.State(), m.Peer) != nil {
+			if err := f.copyOffline(ctx, m); err != nil && !permanent(err) {
+				return err
+			}
+		}
+		if err := f.dropOffline(ctx, m); err != nil {
+			return err
+		}
+	}
+	return f.enter(ctx, m, state.Cancelled, m.Problem)
+}

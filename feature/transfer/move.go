@@ -1,0 +1,66 @@
+package transfer
+
+import (
+	"context"
+	"strconv"
+
+	message "muster/feature/message/state"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// ExportProfile returns a part of a user's vCard, private XML, blocklist and PEP data, for a move to a peer cluster.
+// after is empty, or the Next of the previous part. rewrite may change the part, as the children of one element.
+func (f *Feature) ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (part *Part, err error) {
+	if after == "" {
+		b := stanza.NewBuilder(nsData)
+		f.writeProfile(b, who)
+		part = &Part{string(b.Bytes()), "items:0"}
+	} else if part, err = f.part(ctx, who, nil, after); err != nil {
+		return nil, err
+	}
+	if part.Next == "archive:" {
+		part.Next = ""
+	}
+	el, err := parse(part.XML)
+	if err != nil {
+		return nil, fault.New(fault.NotAcceptable, "move.profile", who.String(), "the data of "+who.String()+" cannot be exported: "+err.Error())
+	}
+	rewrite(el)
+	var xml []byte
+	for _, child := range el.Elements() {
+		xml = child.Append(xml)
+	}
+	part.XML = string(xml)
+	return part, nil
+}
+
+// ImportProfile imports a part from ExportProfile into an existing account, and can be repeated. It accepts no
+// other kind of data. Faults: BadRequest; NotAcceptable if anything is refused, for example by a quota.
+func (f *Feature) ImportProfile(ctx context.Context, who jid.JID, xml string, rewrite func(*stanza.Element)) error {
+	im, err := f.newImport(who, xml, false)
+	if err != nil {
+		return err
+	}
+	for _, el := range im.el.Elements() {
+		switch el.Space {
+		case stanza.NSVCard, stanza.NSPrivate, stanza.NSBlocking, stanza.NSPubSubOwner, stanza.NSPubSub:
+		default:
+			return fault.New(fault.BadRequest, "move.profile", who.String(), "a profile cannot contain "+strconv.Quote(el.Local))
+		}
+	}
+	rewrite(im.el)
+	im.unrecorded = true
+	im.collect()
+	taken, err := im.write(ctx)
+	if err == nil && len(taken.Left) > 0 {
+		err = fault.New(fault.NotAcceptable, "move.profile", who.String(), taken.Left[0])
+	}
+	return err
+}
+
+// ReadArchive returns a page of an archive, including the messages in the external archive.
+func (f *Feature) ReadArchive(ctx context.Context, q message.Query) (message.Page, error) {
+	return f.readArchive(ctx, q)
+}

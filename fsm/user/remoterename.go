@@ -1,0 +1,82 @@
+package user
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// renameCursors holds, for each peer cluster, the position of its last rename that was applied here.
+var renameCursors = fsm.NewTable("user.rename-cursors").Since(SinceRename) // cluster ID → position
+
+// RemoteRename is the rename of a peer cluster's user.
+type RemoteRename struct {
+	Position uint64   // rises with each rename of that cluster
+	From, To string   // bare JIDs; empty: only the position advances
+	Contacts []string // users of this cluster who may have From in their rosters
+}
+
+// RemoteRenamesEntry replaces JIDs of a peer cluster's users in the rosters, lists, rooms and messages of this cluster.
+// It applies each position once and in order, and stops before a JID whose messages are not settled: see RenameCursor.
+// It ignores a rename from or to a local account.
+func RemoteRenamesEntry(peer string, renames []RemoteRename) *log.Entry {
+	body := &userpb.RemoteRenames{Peer: peer}
+	for _, r := range renames {
+		body.Renames = append(body.Renames, &userpb.Rename{From: r.From, To: r.To, Index: r.Position, Contacts: r.Contacts})
+	}
+	return log.New(log.UserRemoteRenames, body)
+}
+
+// RenameCursor returns the position up to which a peer cluster's renames are applied.
+func RenameCursor(r fsm.Reader, peer string) uint64 {
+	if b, ok := r.Get(renameCursors, []byte(peer)); ok {
+		return binary.BigEndian.Uint64(b)
+	}
+	return 0
+}
+
+// IsAccountJID reports whether name is a normalized name@domain.
+func IsAccountJID(name string) bool {
+	j, err := jid.Parse(name)
+	return err == nil && j.Local != "" && j.IsBare() && j.String() == name
+}
+
+func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.RemoteRenames
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	for _, r := range body.Renames {
+		if r.Index <= RenameCursor(tx, body.Peer) {
+			continue
+		}
+		if IsAccountJID(r.From) && IsAccountJID(r.To) && r.From != r.To && !Exists(tx, r.From) && !Exists(tx, r.To) {
+			if !MessagesSettled(tx, r.From) || !MessagesSettled(tx, r.To) {
+				break
+			}
+			if err := h.renameContact(tx, r); err != nil {
+				return err
+			}
+		}
+		tx.Put(renameCursors, []byte(body.Peer), binary.BigEndian.AppendUint64(nil, r.Index))
+	}
+	return nil
+}
+
+func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
+	contacts := slices.DeleteFunc(r.Contacts, func(name string) bool { return !Exists(tx, name) })
+	for _, fn := range h.RenameContact {
+		if err := fn(tx, r.From, r.To, contacts); err != nil {
+			return err
+		}
+	}
+	tx.Move(departed, []byte(r.From), []byte(r.To))
+	pending := &userpb.Rename{From: r.From, To: r.To, Index: tx.Index(), Time: tx.Time().UnixNano(), Contacts: contacts}
+	tx.Save(RenameTable, []byte(r.From), pending)
+	tx.Save(RenameTable, []byte(r.To), pending)
+	return nil
+}
