@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"io"
 	"regexp"
@@ -25,6 +26,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/pwsapi"
+	"muster/log"
 )
 
 const trafficWait = 3 * time.Minute // virtual
@@ -526,5 +528,68 @@ func TestPeerSpeaksOnlyForItsOwn(t *testing.T) {
 		b.Must(user.DeleteEntry("bob@sim.test"))
 		seesStatus(a, alice, twin, "on c")
 		seesStatus(a, alice, bob, "")
+	})
+}
+
+var peerUsersFlag = flag.Int("peer-users", 60, "users per cluster in TestPeerPresenceAtScale")
+
+// Everybody is online and has contacts on the other cluster when the link fails and returns.
+func TestPeerPresenceAtScale(t *testing.T) {
+	const contacts = 4
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		n, clusters := *peerUsersFlag, []*simnode.Cluster{m.Add("a", 1), m.Add("b", 1)}
+		name := func(side, i int) string { return fmt.Sprint(clusters[side].Name(), i%n) }
+		for side, c := range clusters {
+			var names []string
+			for i := range n {
+				names = append(names, name(side, i))
+			}
+			c.CreateUsers(names...)
+		}
+		m.Peer(clusters...)
+		var requests []*log.Entry
+		for i := range n * contacts { // users of a watch users of b
+			watcher, subject := simnode.User(name(0, i/contacts)), simnode.User(name(1, i/contacts+i%contacts))
+			requests = append(requests, roster.SubscriptionEntry(roster.Request{From: watcher, To: subject, Type: roster.Subscribe}))
+		}
+		for chunk := range slices.Chunk(requests, 500) {
+			clusters[0].Must(chunk...)
+		}
+		clusters[1].Must(config.SetEntry("presence.auto_approve", "true", 0))
+		var clients [2][]*simnode.Client
+		for _, side := range []int{1, 0} { // the pending requests are repeated at login
+			for i := range n {
+				cl := clusters[side].Login(name(side, i), "desk", nil)
+				cl.Send("<presence><status>here</status></presence>")
+				clients[side] = append(clients[side], cl)
+			}
+		}
+		allSee := func(status string) {
+			done, probes := 0, 0
+			var slowest time.Duration
+			took := clusters[0].Until("all see "+status, trafficWait, func() bool {
+				for done < n*contacts && clients[0][done/contacts].Sees(clients[1][(done/contacts+done%contacts)%n]) == status {
+					done++
+				}
+				probes++
+				begun, body := time.Now(), fmt.Sprint("local ", status, probes, ".")
+				chatTo(clients[0][0], name(0, 1), body)
+				clients[0][1].Expect(body)
+				clients[0][1].Forget()
+				slowest = max(slowest, time.Since(begun))
+				return done == n*contacts
+			})
+			t.Logf("%d subscriptions show %q after %v; the slowest local message took %v", n*contacts, status, took, slowest)
+		}
+		allSee("here")
+		m.Cut(clusters[0], clusters[1])
+		allSee("")
+		m.Heal(clusters[0], clusters[1])
+		allSee("here")
+		for _, cl := range slices.Concat(clients[:]...) {
+			if cl.Session() == nil {
+				t.Fatalf("%s was disconnected", cl.Name())
+			}
+		}
 	})
 }

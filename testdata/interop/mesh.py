@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 from pathlib import Path
-from typing import Any
 
 from checks import until
 from cluster import Cluster
@@ -31,13 +30,13 @@ class Site:
         if self.process.poll() is not None:
             raise RuntimeError(f"{self.name} did not start: {self.log.read_text()}")
 
-    def muster(self, *args: str, given: str = "") -> Any:
-        """Runs a command on the first node and returns its JSON output."""
-        command = [str(BIN / "muster"), "--data", self.cluster.node("node1")["data"], *args, "--json"]
+    def muster(self, *args: str, given: str = "") -> str:
+        """Runs a command on the first node and returns its output."""
+        command = [str(BIN / "muster"), "--data", self.cluster.node("node1")["data"], *args]
         done = subprocess.run(command, input=given, capture_output=True, text=True, check=False, timeout=120)
         if done.returncode != 0:
             raise RuntimeError(f"muster {' '.join(args[:2])} on {self.name}: {done.stderr}{done.stdout}")
-        return json.loads(done.stdout)
+        return done.stdout
 
     def create(self, name: str) -> dict[str, str]:
         """Creates a user and returns the account."""
@@ -53,7 +52,7 @@ class Site:
 
 def pair(inviting: Site, adding: Site) -> None:
     """Peers two clusters, and returns when each has the other's users."""
-    invitation = inviting.muster("peer", "invite", "--local-name", inviting.name)
-    adding.muster("peer", "add", invitation["address"], invitation["token"], "--local-name", adding.name)
+    invitation = json.loads(inviting.muster("peer", "invite", "--local-name", inviting.name, "--json"))
+    adding.muster("peer", "add", invitation["address"], "--local-name", adding.name, given=invitation["token"] + "\n")
     inviting.muster("peer", "sync", adding.name)
     adding.muster("peer", "sync", inviting.name)

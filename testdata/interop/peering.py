@@ -13,6 +13,7 @@ from pathlib import Path
 from checks import Checks, expect, until
 from mesh import DOMAIN, Site, pair
 from person import Person, befriend
+from slixmpp.exceptions import IqError, IqTimeout
 
 PORTS = int(os.environ.get("PEERING_PORTS", "13400"))
 ROOM, ALIAS = f"team@conference.{DOMAIN}", f"team@conference-emea.{DOMAIN}"
@@ -69,6 +70,24 @@ async def share_room(erin: Person, paul: Person) -> None:
     await talk(erin, paul, "hello")
 
 
+async def room_continues(erin: Person, paul: Person) -> str:
+    """paul checks his membership as clients do (XEP-0410). A join that the room's backup node had not copied yet is lost."""
+    outcome = "paul stayed in the room"
+    while True:
+        try:
+            await paul.plugin["xep_0199"].send_ping(f"{ALIAS}/paul", timeout=2)
+            break
+        except IqTimeout:
+            continue
+        except IqError as error:
+            if error.condition == "not-acceptable":
+                outcome = "paul joined again"
+                await paul.plugin["xep_0045"].join_muc_wait(ALIAS, "paul", timeout=60)
+            await asyncio.sleep(0.2)
+    await talk(erin, paul, "still here")
+    return outcome
+
+
 async def cluster_fails(apac: Site, erin: Person, paul: Person, account: dict[str, str]) -> None:
     """The rest of paul's cluster is killed. erin sees him go, and her message waits for the restart."""
     for node in ("node1", "node3"):
@@ -97,12 +116,11 @@ async def play(checks: Checks, emea: Site, apac: Site) -> None:
         await person.arrive("node1")
     try:
         await checks.attempt("users of two clusters subscribe and see each other", contacts(erin, paul), 90)
-        await checks.attempt("messages arrive once and in order", chat(erin, paul, "calm", []), 90)
         await checks.attempt("an invited user of the peer talks in a room", share_room(erin, paul), 90)
-        await asyncio.sleep(0.5)  # a room copies its remote occupants to its backup node five times a second
+        await checks.attempt("messages arrive once and in order", chat(erin, paul, "calm", []), 90)
         await checks.attempt("likewise while a node of each cluster is killed", chat(erin, paul, "storm", [(emea, "node2"), (apac, "node2")]), 120)
         await checks.attempt("presence continues", show(erin, paul, "xa"), 60)
-        await checks.attempt("the room continues", talk(erin, paul, "still here"), 90)
+        await checks.attempt("the room continues", room_continues(erin, paul), 120)
         await checks.attempt("a dead cluster's user is unavailable, and gets queued messages after the restart", cluster_fails(apac, erin, paul, account), 240)
     finally:
         await asyncio.gather(erin.leave(), paul.leave())

@@ -40,10 +40,10 @@ type office struct {
 	tag      string // of what alice's phone published last
 }
 
-func newOffice(t *testing.T, n uint32) *office {
+func newOffice(t *testing.T, n uint32, before ...func(*node)) *office {
 	o := &office{t: t, at: map[uint32]string{}, tlsAt: map[uint32]string{}, mutualAt: map[uint32]string{}, services: map[uint32]monitor.Service{}}
 	o.certify()
-	o.world = newCluster(t, n, func(n *node) {
+	o.world = newCluster(t, n, append(before, func(n *node) {
 		o.at[n.id], o.tlsAt[n.id], o.mutualAt[n.id] = freeport.Address(t), freeport.Address(t), freeport.Address(t)
 		s, err := sip.Edge().Open(&edges.Node{ID: n.id, Name: host(n.id), Addresses: map[string]string{"listen": o.at[n.id], "tls_listen": o.tlsAt[n.id], "mutual_tls_listen": o.mutualAt[n.id]}, State: n.machine, Certs: certs.NewSet(o.certs, "", nil),
 			Live: n.router.Live(), Router: n.router, Features: n.features, Logger: slog.New(slog.DiscardHandler), Key: []byte("key"),
@@ -54,7 +54,7 @@ func newOffice(t *testing.T, n uint32) *office {
 			t.Fatal(err)
 		}
 		o.services[n.id] = s
-	})
+	})...)
 	o.real = true
 	o.connected()
 	for _, s := range o.services {

@@ -43,9 +43,9 @@ func peeringAt(n *node) *peering.Feature {
 
 func peerHost(id uint32, cluster string) string { return host(id) + "." + cluster + ".test" }
 
-// newPeerWorld builds a cluster whose nodes accept peer connections.
-func newPeerWorld(t *testing.T, network *simnet.Net, name string, nodes uint32) *world {
-	w := newCluster(t, nodes, func(n *node) {
+// onPeerNetwork has a node accept and dial peer connections.
+func onPeerNetwork(t *testing.T, network *simnet.Net, name string) func(*node) {
+	return func(n *node) {
 		identity, err := peerlink.NewIdentity([]byte(strings.Repeat(name, 32)), time.Now)
 		if err != nil {
 			t.Fatal(err)
@@ -63,14 +63,33 @@ func newPeerWorld(t *testing.T, network *simnet.Net, name string, nodes uint32) 
 				go f.Serve(tls.Server(conn, config), func() {})
 			}
 		}()
-	})
-	w.real = true
-	for id := range w.nodes {
-		w.must(config.SetEntry("peering.address", peerHost(id, name)+":1", id))
 	}
+}
+
+func newPeerWorld(t *testing.T, network *simnet.Net, name string, nodes uint32) *world {
+	w := newCluster(t, nodes, onPeerNetwork(t, network, name))
+	w.real = true
 	(&office{world: w, t: t}).connected()
 	t.Cleanup(w.close)
 	return w
+}
+
+// pairWorlds peers the clusters a and b, and waits until a routes a user to b.
+func pairWorlds(t *testing.T, a, b *world, user string) {
+	for name, w := range map[string]*world{"a": a, "b": b} {
+		for id := range w.nodes {
+			w.must(config.SetEntry("peering.address", peerHost(id, name)+":1", id))
+		}
+	}
+	token := peerOperation(t, b, "peer.invite", &peering.Invite{LocalName: "b"}).(*peering.Invitation)
+	peerOperation(t, a, "peer.add", &peering.Add{Address: token.Address, Token: token.Token, LocalName: "a"})
+	for _, n := range a.nodes {
+		for end := time.Now().Add(2 * time.Minute); !n.router.IsPeer(jid.MustParse(user + "@" + domain)); time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the directory was not synchronized")
+			}
+		}
+	}
 }
 
 func peerOperation(t *testing.T, w *world, name string, in any) any {
@@ -88,15 +107,7 @@ func startPeer(t *testing.T, far *farEnd) transportRig {
 	peeringAt(other.node).HandleStream("router", p.serve)
 	near.addUser("alice", false)
 	other.addUser("bob", false)
-	token := peerOperation(t, other, "peer.invite", &peering.Invite{LocalName: "b"}).(*peering.Invitation)
-	peerOperation(t, near, "peer.add", &peering.Add{Address: token.Address, Token: token.Token, LocalName: "a"})
-	for _, n := range near.nodes {
-		for end := time.Now().Add(2 * time.Minute); !n.router.IsPeer(jid.MustParse("bob@" + domain)); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal("the directory was not synchronized")
-			}
-		}
-	}
+	pairWorlds(t, near, other, "bob")
 	return transportRig{near, "bob@" + domain, func(uint32) {
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -91,6 +91,7 @@ type stream struct {
 	conn   net.Conn
 	reader *bufio.Reader
 	body   []byte
+	idle   func() // runs in read before it waits for the connection
 	wake   chan struct{}
 	closed chan struct{}
 	once   sync.Once
@@ -100,12 +101,15 @@ type stream struct {
 }
 
 func newStream(conn net.Conn) *stream {
-	return &stream{conn: conn, reader: bufio.NewReaderSize(timedReader{conn}, 32<<10), wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	s := &stream{conn: conn, idle: func() {}, wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	s.reader = bufio.NewReaderSize(timedReader{s}, 32<<10)
+	return s
 }
 
-type timedReader struct{ conn net.Conn }
+type timedReader struct{ *stream }
 
 func (r timedReader) Read(b []byte) (int, error) {
+	r.idle()
 	_ = r.conn.SetReadDeadline(time.Now().Add(silenceLimit)) // else the read fails
 	return r.conn.Read(b)
 }

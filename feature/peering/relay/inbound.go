@@ -37,6 +37,8 @@ type inbound struct {
 	wg     sync.WaitGroup
 	freed  chan struct{}
 
+	unstarted []jid.JID // lanes without a goroutine yet; owned by the reader
+
 	mu           sync.Mutex
 	lanes        map[jid.JID][]*incoming // by bare sender; each has a goroutine
 	count, bytes int
@@ -71,6 +73,7 @@ func (f *Feature) serveStream(from peering.Peer, s *stream) {
 	}
 	in := &inbound{f: f, peer: from.ID, stream: s, freed: make(chan struct{}, 1), lanes: map[jid.JID][]*incoming{}, deferredAt: map[pair]uint64{}}
 	in.ctx, in.cancel = context.WithCancel(f.ctx)
+	s.idle = in.startLanes
 	context.AfterFunc(in.ctx, s.close)
 	defer in.wg.Wait()
 	defer f.viewers.drop(in)
@@ -147,14 +150,10 @@ func (in *inbound) take(body []byte) error {
 	in.count, in.bytes = in.count+1, in.bytes+it.size
 	in.mu.Unlock()
 	if !running {
-		in.wg.Go(func() {
-			drained := false
-			if in.f.r.Guard("relay", func() { drained = in.drain(sender) }); !drained {
-				in.cancel()
-			}
-		})
+		in.unstarted = append(in.unstarted, sender)
 	}
 	for in.fuller(1) {
+		in.startLanes()
 		select {
 		case <-in.freed:
 		case <-in.ctx.Done():
@@ -162,6 +161,19 @@ func (in *inbound) take(body []byte) error {
 		}
 	}
 	return nil
+}
+
+// startLanes runs when the reader has no more input, so that stanzas which arrived together are persisted together.
+func (in *inbound) startLanes() {
+	for _, sender := range in.unstarted {
+		in.wg.Go(func() {
+			drained := false
+			if in.f.r.Guard("relay", func() { drained = in.drain(sender) }); !drained {
+				in.cancel()
+			}
+		})
+	}
+	in.unstarted = in.unstarted[:0]
 }
 
 // fuller reports whether the stream holds at least 1/share of what it may.
