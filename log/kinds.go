@@ -47,6 +47,7 @@ func Changes() []Change {
 		{5, "Messages can be exported to PostgreSQL and then removed from the nodes (postgresql.servers)."},
 		{5, "The IM address scheme can be changed to Directory URI (muster scheme change)."},
 		{5, "Users can be moved to a peer cluster (muster user move)."},
+		{5, "The message log discards repeated messages from peer clusters."},
 		{5, "Users can be renamed. A CUCM user whose user ID changes keeps the account."},
 		{5, "CUCM's LDAP hosts and presence redundancy groups apply where none are configured locally (callmanager.use_ldap_hosts, callmanager.use_groups)."},
 		{5, "The blocklist is part of the default privacy list, and subscription requests can be approved automatically (presence.auto_approve)."},

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"muster/feature/peering"
@@ -25,6 +24,8 @@ const (
 	lastRedial  = 4 * time.Second
 	stallLimit  = 45 * time.Second // without an acknowledgement, after which a peer that answers pings is down too
 
+	withdrawEvery = 30 * time.Second
+
 	// Bounds of the unacknowledged stanzas of a link, beyond which transient ones are refused. The outbound queue's
 	// window bounds the others.
 	maxPending      = 50_000
@@ -38,7 +39,6 @@ type link struct {
 	ctx      context.Context // ends when the peer is removed or the router stops
 	remove   context.CancelFunc
 	poked    chan struct{}
-	muted    atomic.Bool // a frameMute is being handled
 
 	mu        sync.Mutex
 	stream    *stream     // nil: not connected
@@ -49,6 +49,7 @@ type link struct {
 	progress  time.Time // of the last acknowledgement, or when pending ceased to be empty
 	deferrals uint64    // handled on this stream
 	dropped   bool      // a transient stanza was refused, so presence must be resynchronized
+	withdrawn time.Time // the peer's users were last shown as unavailable; zero on a new stream
 	rooms     []string
 }
 
@@ -234,7 +235,7 @@ func (l *link) greeted(body []byte) {
 // carry uses a stream until it breaks, and reports whether the peer had ceased to acknowledge.
 func (l *link) carry(s *stream) (stalled bool) {
 	l.mu.Lock()
-	l.stream, l.down, l.deferrals, l.progress = s, false, 0, time.Now()
+	l.stream, l.down, l.deferrals, l.progress, l.withdrawn = s, false, 0, time.Now(), time.Time{}
 	for _, o := range l.pending {
 		if o != nil {
 			l.transmit(o)
@@ -281,11 +282,8 @@ func (l *link) readAll(s *stream) error {
 			err = l.acknowledged(body)
 		case kind == frameHello:
 			l.greeted(body)
-		case kind == frameMute && l.muted.CompareAndSwap(false, true):
-			l.f.spawn(func() {
-				defer l.muted.Store(false)
-				l.withdraw()
-			})
+		case kind == frameMute:
+			l.f.spawn(l.withdraw)
 		case kind == frameView:
 			err = l.f.takeView(l.id, body)
 		}
@@ -358,7 +356,17 @@ func (l *link) fail() {
 	}
 }
 
+// withdraw scans all rooms and subjects of this node, so it is rate-limited while the failure lasts.
 func (l *link) withdraw() {
+	l.mu.Lock()
+	due := time.Since(l.withdrawn) >= withdrawEvery || l.ctx.Err() != nil
+	if due {
+		l.withdrawn = time.Now()
+	}
+	l.mu.Unlock()
+	if !due {
+		return
+	}
 	lost := func(j jid.JID) bool { return l.f.Owns(l.id, j) }
 	l.f.rooms.Evict(lost)
 	l.f.withdrawAll(lost)

@@ -129,6 +129,7 @@ export class Session {
       }
       if (has(ns.upload)) this.services.upload = { jid, max: Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'max-file-size')?.textContent) || Infinity };
     });
+    if (items.some((item) => !item.hasAttribute('name'))) Promise.all(probes).then(() => this.changed());
     await Promise.all(probes.filter((_, i) => items[i].hasAttribute('name'))); // unnamed services are remote and may be slow
   }
 
