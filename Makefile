@@ -72,6 +72,9 @@ bench: ## Benchmarks of the hot path
 bench-compliance: ## Search and export a compliance record of 1,000,000 messages in the embedded store
 	$(GO) test -vet=off -run '^$$' -bench Record -benchtime 1x -timeout 30m ./feature/compliance
 
+bench-peering: ## First sync of 75,000 users between two clusters, a new user's delay, and the size of the peers' directory
+	$(GO) test -vet=off -run '^$$' -bench Peering -benchtime 1x -timeout 30m -p 1 ./cmd/internal/node ./feature/peering/state
+
 bench-peers: build ## Compare with ejabberd and Prosody, which are installed as packages
 	testdata/peers/run.sh
 

@@ -60,6 +60,7 @@ var groupHelp = map[string]string{
 	"jabber":      "Check what Cisco Jabber receives at login.",
 	"profile":     "Manage local service profiles for Cisco Jabber.",
 	"pws":         "Show the sessions, subscriptions and endpoints of the Presence Web Service.",
+	"peer":        "Manage intercluster peering.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
 	"presence":    "Show, explain and override composed presence.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",

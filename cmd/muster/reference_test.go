@@ -219,6 +219,7 @@ func portsPage(t *testing.T, p *page) {
 		{"OpenID Connect provider; SAML metadata URL", "443", "sso.oidc_issuer"},
 		{"Exchange or Microsoft 365", "443", "calendar.servers"},
 		{"Remote XMPP servers and push services", "5269, or as in DNS SRV", "federation.policy"},
+		{"Nodes of peer clusters", "7400 (their cluster port)", "peering.address"},
 		{"Alarm webhook", "443", "notify.webhook"},
 		{"SMTP", "as in the URL", "notify.mail_server"},
 		{"Syslog", "6514 (TLS), 601 (TCP) or 514 (UDP)", "notify.syslog"},

@@ -82,6 +82,9 @@ func (c *userCreateCmd) Run(a *app) error {
 	} else {
 		fmt.Fprintf(a.out, "%s created\n", jid)
 	}
+	if len(got) == 1 && got[0].Warning != "" {
+		fmt.Fprintln(a.out, "Warning:", got[0].Warning)
+	}
 	return nil
 }
 

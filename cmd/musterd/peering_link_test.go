@@ -2,13 +2,22 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/cmd/internal/simnode"
 	"muster/feature/peering"
+	"muster/feature/peering/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 )
 
@@ -63,5 +72,249 @@ func TestPeerCallsAndStreams(t *testing.T) {
 		bob := b.Login("bob", "phone", nil)
 		bob.Send("<message to='bob@sim.test' type='chat' id='1'><body>note</body></message>")
 		bob.Expect("<body>note</body>")
+	})
+}
+
+func peerStatusOf(c *simnode.Cluster, peer string) peering.PeerStatus {
+	var status peering.Status
+	c.MustDo("peer.status", nil, &status)
+	if i := slices.IndexFunc(status.Peers, func(p peering.PeerStatus) bool { return p.Peer == peer }); i >= 0 {
+		return status.Peers[i]
+	}
+	return peering.PeerStatus{}
+}
+
+// awaitSteps waits until a peer's DNS, TCP, TLS and sync states are as given, and returns the problem.
+func awaitSteps(t *testing.T, c *simnode.Cluster, peer, want string) (problem string) {
+	t.Helper()
+	var s peering.PeerStatus
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+		if s = peerStatusOf(c, peer); strings.Join([]string{s.DNS, s.TCP, s.TLS, s.Sync}, " ") == want {
+			return s.Problem
+		}
+	}
+	t.Fatalf("%s never shows %q: %+v", c.Name(), want, s)
+	return ""
+}
+
+func awaitPeerAlarms(c *simnode.Cluster, want ...string) {
+	c.Until(fmt.Sprint("the alarms ", want), 2*time.Minute, func() bool {
+		var got []string
+		for _, a := range c.AnyReady().Node().Alarms().Active() {
+			if strings.HasPrefix(a.Name, "peer-") {
+				got = append(got, a.Name)
+			}
+		}
+		slices.Sort(got)
+		return slices.Equal(got, want)
+	})
+}
+
+// awaitHome waits until every ready node routes a user to a peer, or with "" to none.
+func awaitHome(c *simnode.Cluster, name, want string, most time.Duration) {
+	j := simnode.User(name)
+	c.Until(c.Name()+" routes "+name+" to "+want, most, func() bool {
+		return !slices.ContainsFunc(c.Ready(), func(h *simnode.Host) bool {
+			home, _ := peeringOf(h).HomeOf(j)
+			return home.Name != want || (user.RemoteTransport(h.Node().State(), j) == peering.Transport) != (want != "")
+		})
+	})
+}
+
+func wantRefusal(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(fault.Public(err), text) {
+		t.Errorf("got %v, want %q", err, text)
+	}
+}
+
+func TestPeerPairing(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
+		invite := func(name string) (token peering.Invitation) {
+			a.MustDo("peer.invite", peering.Invite{LocalName: name, Minutes: 1}, &token)
+			return token
+		}
+		add := func(on *simnode.Cluster, token peering.Invitation, name string) error {
+			return on.Do("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: name}, nil)
+		}
+		wantRefusal(t, add(b, invite(""), ""), "both clusters are named sim")
+		token := invite("a")
+		wantRefusal(t, add(a, token, ""), "created by this cluster")
+		wantRefusal(t, add(b, peering.Invitation{Address: "n1.c.test", Token: token.Token}, "b"), "does not belong to the cluster that created the token")
+		wantRefusal(t, add(b, peering.Invitation{Address: token.Address, Token: token.Token[:len(token.Token)-8] + "aaaaaaaa"}, "b"), "unknown or has expired")
+		c.Must(config.SetEntry(peering.SchemeSetting, user.SchemeDirectoryURI, 0))
+		wantRefusal(t, add(c, token, "c"), "cluster a uses user-id and cluster c uses directory-uri")
+		c.Must(config.ResetEntry(peering.SchemeSetting, 0))
+
+		// The refusals left the token unused. b dies after a has committed, and repeats the command.
+		host, done := b.AnyReady(), make(chan error)
+		host.Stall(true)
+		go func() {
+			done <- host.Do("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: "b"}, nil)
+		}()
+		a.Until("a has added b", time.Minute, func() bool { return len(peeringOf(a.AnyReady()).Peers()) == 1 })
+		b.KillAll()
+		<-done
+		if b.StartAll(); len(peeringOf(host).Peers()) > 0 {
+			t.Error("b committed despite its stalled disk")
+		}
+		if problem := awaitSteps(t, a, "b", "ok ok ok failed"); problem == "" {
+			t.Error("a half-paired peer shows no problem")
+		}
+		if err := add(b, token, "b"); err != nil {
+			t.Fatal(err)
+		}
+		m.Settle(a, b)
+
+		wantRefusal(t, add(c, token, "c"), "already used by another cluster")
+		wantRefusal(t, a.Do("peer.invite", peering.Invite{LocalName: "other"}, nil), "peers know it as a")
+		token = invite("")
+		wantRefusal(t, add(c, token, "b"), "already has another peer named b")
+		time.Sleep(time.Minute)
+		wantRefusal(t, add(c, token, "c"), "unknown or has expired")
+	})
+}
+
+func TestPeerDirectory(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1, "only-c.test")
+		a.CreateUsers("twin")
+		b.CreateUsers("twin", "bob")
+		c.CreateUsers("cy@only-c.test")
+		m.Peer(a, b, c)
+		awaitHome(a, "cy@only-c.test", "c", time.Second)
+		awaitHome(a, "twin", "", time.Second)
+
+		c.Must(config.AddDomainEntry("new.test"))
+		c.CreateUsers("nina@new.test", "bob")
+		awaitHome(a, "nina@new.test", "c", time.Second) // pushed, not polled
+		m.Settle(a, c)
+		var got peering.Duplicates
+		if a.MustDo("peer.duplicates", nil, &got); fmt.Sprint(got.Users) != "[{bob@sim.test [b c] b} {twin@sim.test [a b] a}]" {
+			t.Errorf("duplicates: %+v", got)
+		}
+		awaitPeerAlarms(a, "peer-duplicates")
+		a.Must(user.DeleteEntry("twin@sim.test"))
+		b.Must(user.DeleteEntry("bob@sim.test"))
+		awaitHome(a, "twin", "b", time.Second)
+		awaitHome(a, "bob", "c", time.Second)
+		awaitPeerAlarms(a)
+
+		// A damaged copy is repaired by the next comparison of digests, or at once by a forced sync.
+		peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
+		damage := func() { a.Must(state.DirectoryEntry(peer.ID, []string{"ghost@sim.test"}, []string{"nina@new.test"})) }
+		damage()
+		m.Settle(a, c)
+		time.Sleep(time.Second)
+		damage()
+		var synced peering.Synced
+		if a.MustDo("peer.sync", peering.Named{Peer: "C"}, &synced); synced.Users != 3 || !a.InSync(c) {
+			t.Errorf("forced sync: %+v", synced)
+		}
+	})
+}
+
+func TestPeerRemoval(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := m.Add("a", 2), m.Add("b", 1), m.Add("c", 1)
+		b.CreateUsers("bob", "twin")
+		m.Peer(a, c)
+		var token peering.Invitation
+		a.MustDo("peer.invite", nil, &token)
+		add := peering.Add{Address: token.Address, Token: token.Token, LocalName: "b"}
+		b.MustDo("peer.add", add, nil)
+		m.Settle(a, b)
+		c.CreateUsers("twin")
+		m.Settle(a, c)
+		for _, h := range a.Hosts() {
+			peeringOf(h).HandleStream("hold", func(_ peering.Peer, c net.Conn) { _, _ = io.Copy(io.Discard, c) })
+		}
+		from := peeringOf(b.AnyReady())
+		stream, err := from.Dial(t.Context(), from.Peers()[0].ID, "hold")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stream.Close()
+
+		a.MustDo("peer.remove", peering.Named{Peer: "b"}, nil)
+		_ = stream.SetDeadline(time.Now().Add(time.Second))
+		if _, err := stream.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the stream is still open: %v", err)
+		}
+		b.Until("no node of a is connected", time.Second, func() bool { return !from.Reachable(from.Peers()[0].ID) })
+		awaitHome(a, "bob", "", 5*time.Second)
+		awaitHome(a, "twin", "c", 5*time.Second)
+		awaitPeerAlarms(b, "peer-unreachable/a")
+		if problem := awaitSteps(t, b, "a", "ok ok ok failed"); !strings.Contains(problem, "not paired on both sides") {
+			t.Errorf("the removed peer reports: %s", problem)
+		}
+		wantRefusal(t, b.Do("peer.add", add, nil), "unknown or has expired")
+		awaitPeerAlarms(a)
+		m.Peer(a, b)
+	})
+}
+
+func TestPeerFailures(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
+		m.Peer(a, b, c)
+		awaitSteps(t, a, "b", "ok ok ok ok")
+
+		m.Cut(a, b)
+		b.CreateUsers("bob")
+		c.CreateUsers("cy")
+		awaitHome(a, "cy", "c", time.Second)
+		awaitSteps(t, a, "b", "ok failed unknown failed")
+		awaitPeerAlarms(a, "peer-unreachable/b")
+		var tested peering.Tested
+		if a.MustDo("peer.test", nil, &tested); !tested.Failed || tested.Probes[0].TCP != "failed" || tested.Probes[1].Sync != "ok" {
+			t.Errorf("test: %+v", tested)
+		}
+		m.Heal(a, b)
+		awaitHome(a, "bob", "b", 20*time.Second)
+
+		// Both sides die while changes are in flight, and b's clock is two months behind afterwards.
+		a.CreateUsers("ann")
+		b.Must(user.DeleteEntry("bob@sim.test"))
+		a.KillAll()
+		b.KillAll()
+		b.Hosts()[0].SkewPeerClock(-60 * 24 * time.Hour)
+		a.StartAll()
+		b.StartAll()
+		if problem := awaitSteps(t, a, "b", "ok ok failed failed"); !strings.Contains(problem, "certificate expired") {
+			t.Errorf("expired certificate: %s", problem)
+		}
+		awaitPeerAlarms(a, "peer-certificate/b", "peer-unreachable/b")
+		m.Settle(a, c)
+		b.Hosts()[0].SkewPeerClock(0)
+		m.Settle(a, b, c)
+		awaitPeerAlarms(a)
+	})
+}
+
+func TestPeerMembership(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b := m.Add("a", 3), m.Add("b", 1)
+		m.Peer(a, b)
+		first := a.Leader()
+		first.Kill(100)
+		b.CreateUsers("bob")
+		a.Until("a new leader", time.Minute, func() bool { return a.Leader() != nil })
+		a.CreateUsers("ann")
+		m.Settle(a, b) // the agent has moved, and b pulls from another node
+		awaitSteps(t, b, "a", "ok degraded ok ok")
+
+		a.Until("a node joins", time.Minute, a.Join)
+		b.Until("b knows it", time.Minute, func() bool { return peerStatusOf(b, "a").Nodes == 4 })
+		a.Until("the dead node is removed", time.Minute, func() bool { return !slices.Contains(a.Hosts(), first) || a.Remove(first) })
+		a.StartAll()
+		m.Settle(a, b)
+		awaitSteps(t, b, "a", "ok ok ok ok")
+
+		b.Must(config.SetEntry("peering.address", "n1.b.test:1", 1))
+		awaitSteps(t, a, "b", "ok failed unknown failed")
+		b.Must(config.ResetEntry("peering.address", 1))
+		awaitSteps(t, a, "b", "ok ok ok ok")
 	})
 }

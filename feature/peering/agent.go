@@ -33,11 +33,11 @@ type puller struct {
 	retry  chan struct{}
 
 	// Under agent.mu.
-	status SyncStatus
+	status syncStatus
 }
 
-// SyncStatus is the state of the directory sync with one peer.
-type SyncStatus struct {
+// syncStatus is the state of the directory sync with one peer.
+type syncStatus struct {
 	Complete     bool      // the digests were equal at the last pull
 	Verified     time.Time // when they were last equal
 	Error        string
@@ -111,13 +111,13 @@ func (a *agent) wake(id string) {
 }
 
 // status returns the sync status of a peer; false if the agent runs on another node.
-func (a *agent) status(id string) (SyncStatus, bool) {
+func (a *agent) status(id string) (syncStatus, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if p := a.pullers[id]; p != nil {
 		return p.status, true
 	}
-	return SyncStatus{}, false
+	return syncStatus{}, false
 }
 
 func (a *agent) follow(ctx context.Context, f *Feature, id string, p *puller) {

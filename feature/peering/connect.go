@@ -9,6 +9,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/peerlink"
+	"muster/internal/phrase"
 )
 
 // The first frame of a connection has one of these tags. They are part of the protocol.
@@ -23,6 +24,14 @@ const (
 	connectTimeout = 10 * time.Second // for DNS and TCP, and again for TLS
 	openTimeout    = 20 * time.Second // for the first frame and its reply
 	maxOpen        = 256 << 10        // bytes of the first frame and of its reply
+)
+
+var (
+	textDNS      = phrase.New("peer.dns", "cannot resolve %s: %s; check DNS, or set peering.address on the peer")
+	textTCP      = phrase.New("peer.tcp", "cannot connect to %s: %s; check that the node is running and that firewalls allow its cluster port")
+	textTLS      = phrase.New("peer.tls", "TLS handshake with %s failed: %s; check that this is the cluster port of a release with peering")
+	textRejected = phrase.New("peer.rejected", "the peer rejected this node's certificate: %s")
+	textLost     = phrase.New("peer.lost", "the connection to %s was lost: %s")
 )
 
 // stage is a step of connecting to a peer's node.
@@ -66,9 +75,9 @@ func (f *Feature) connect(ctx context.Context, address string, accept func(peerl
 	raw, err := f.host.Dial(dialCtx, address)
 	cancel()
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
-		return nil, nil, stageDNS, unreachable(address, "cannot resolve "+dns.Name+": "+dns.Err+"; check DNS, or set peering.address on the peer", err)
+		return nil, nil, stageDNS, unreachable(address, textDNS.Text(dns.Name, dns.Err), err)
 	} else if err != nil {
-		return nil, nil, stageTCP, unreachable(address, "cannot connect to "+address+": "+cause(err)+"; check that the node is running and that firewalls allow its cluster port", err)
+		return nil, nil, stageTCP, unreachable(address, textTCP.Text(address, cause(err)), err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer func() {
@@ -82,7 +91,7 @@ func (f *Feature) connect(ctx context.Context, address string, accept func(peerl
 		if own := (*fault.Error)(nil); errors.As(err, &own) {
 			return nil, nil, stageTLS, own
 		}
-		return nil, nil, stageTLS, unreachable(address, "TLS handshake with "+address+" failed: "+cause(err)+"; check that this is the cluster port of a release with peering", err)
+		return nil, nil, stageTLS, unreachable(address, textTLS.Text(address, cause(err)), err)
 	}
 	_ = c.SetDeadline(time.Now().Add(openTimeout))
 	var refusal error
@@ -93,7 +102,7 @@ func (f *Feature) connect(ctx context.Context, address string, accept func(peerl
 	case err != nil:
 		return nil, nil, stageAccess, lost(address, err)
 	case fault.Is(refusal, fault.Unauthorized):
-		return nil, nil, stageTLS, fault.New(fault.Unauthorized, "peer.connect", address, "the peer rejected this node's certificate: "+fault.Public(refusal))
+		return nil, nil, stageTLS, fault.New(fault.Unauthorized, "peer.connect", address, textRejected.Text(fault.Public(refusal)))
 	case refusal != nil:
 		return nil, nil, stageAccess, refusal
 	}
@@ -106,7 +115,7 @@ func unreachable(subject, text string, err error) error {
 }
 
 func lost(address string, err error) error {
-	return unreachable(address, "the connection to "+address+" was lost: "+cause(err), err)
+	return unreachable(address, textLost.Text(address, cause(err)), err)
 }
 
 // cause returns the innermost text of a network error.

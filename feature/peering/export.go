@@ -123,8 +123,10 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 	if err := f.barrier(ctx); err != nil {
 		return nil, err
 	}
-	if err := f.learn(ctx, from.ID, req.Cluster); err != nil {
-		return nil, err
+	if req.Cluster != nil { // a probe sends none
+		if err := f.learn(ctx, from.ID, req.Cluster); err != nil {
+			return nil, err
+		}
 	}
 	for deadline := time.Now().Add(pullWait); ; {
 		reply, changed := f.local.compare(f.router.State(), req.Digests)

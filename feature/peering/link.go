@@ -153,7 +153,7 @@ func (l *link) track(c *conn, e *endpoint) error {
 	return nil
 }
 
-var errNoPeer = fault.New(fault.NotFound, "peer", "", "no such peer; list the peers with muster peer list")
+var errNoPeer = fault.New(fault.NotFound, "peer", "", "no such peer; list the peers with muster peer status")
 
 // connect opens a tracked connection to one node.
 func (l *link) connect(ctx context.Context, e *endpoint, tag byte, payload []byte) (*conn, stage, error) {

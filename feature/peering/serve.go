@@ -14,7 +14,7 @@ import (
 var (
 	errNotReady     = fault.New(fault.Unavailable, "peer.accept", "", "the node is starting, stopping or without quorum")
 	errNotSupported = fault.New(fault.NotSupported, "peer.accept", "", "the peer's release does not support this request; upgrade it")
-	errSuspended    = fault.New(fault.Unavailable, "peer.accept", "", "peering is suspended on a restored cluster until the restore is confirmed there with muster backup confirm-restore")
+	errSuspended    = fault.New(fault.Unavailable, "peer.accept", "", textSuspended.Text())
 )
 
 // TLSConfig returns the configuration for a connection to the cluster port that asks for peerlink.ALPN.

@@ -76,6 +76,9 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 }
 
 func (r *Registrar) create(ctx context.Context, name, password string) error {
+	if _, taken := r.state.Get(user.RemoteTable, []byte(name)); taken { // a local account would take over the peer's user
+		return fault.New(fault.Conflict, "user.create", name, "the user exists already")
+	}
 	u := user.User{Name: name, IM: true, Presence: true}
 	var err error
 	if u.SHA256, u.SHA1, err = r.hash.derive(ctx, auth.PolicyOf(r.state), name, password); err != nil {

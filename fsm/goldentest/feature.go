@@ -81,12 +81,15 @@ func ownedBy(modules []fsm.Module) func(log.KindInfo) bool {
 var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempotency",
 	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "move.finished", "move.renames", "move.successors"}
 
+// peerTables list the users of other clusters, who may have the same JID as a local user.
+var peerTables = []string{"peering.users", "user.remote"}
+
 // aliceRows returns the key of a row that names Alice, by table.
 func aliceRows(r *fsmtest.Rig) map[string]string {
 	rows := map[string]string{}
 	for k, v := range r.Store.Rows() {
 		table, key, _ := strings.Cut(k, "\x00")
-		if k[0] != '!' && !slices.Contains(auditTables, table) && (strings.Contains(key, Alice.String()) || strings.Contains(v, Alice.String())) {
+		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(peerTables, table) && (strings.Contains(key, Alice.String()) || strings.Contains(v, Alice.String())) {
 			rows[table] = key
 		}
 	}

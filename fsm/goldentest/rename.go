@@ -11,7 +11,7 @@ import (
 var (
 	// endedByRename are the tables whose rows a rename deletes: credentials, notifications that were already sent, and planned renames.
 	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions",
-		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped"}
+		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped", "peering.duplicates"}
 	// removalTables tell clients that the old JID is gone.
 	removalTables = []string{"roster.removed"}
 )
@@ -21,7 +21,7 @@ func rowsNaming(r *fsmtest.Rig, name string) map[string]int {
 	rows := map[string]int{}
 	for k, v := range r.Store.Rows() {
 		table, key, _ := strings.Cut(k, "\x00")
-		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(removalTables, table) && (strings.Contains(key, name) || strings.Contains(v, name)) {
+		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(peerTables, table) && !slices.Contains(removalTables, table) && (strings.Contains(key, name) || strings.Contains(v, name)) {
 			rows[table]++
 		}
 	}

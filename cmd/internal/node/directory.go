@@ -93,6 +93,9 @@ func (p people) Check(ctx context.Context, who jid.JID, password string) error {
 	if err != nil || user.Exists(p.n.machine, who.String()) {
 		return err
 	}
+	if user.RemoteTransport(p.n.machine, who) != "" { // peers often share one LDAP directory
+		return fault.New(fault.Forbidden, "directory.account", who.String(), "your account is on another cluster: connect to that cluster's servers")
+	}
 	if !p.n.live.Bool(ldap.MakeAccounts) {
 		return fault.New(fault.Forbidden, "directory.account", who.String(), "your password is correct, but you have no account on this server: ask your administrator for one")
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 // founded returns the configuration of a node in a new cluster, with a certificate in files.
-func founded(t *testing.T) (bootstrap.Config, *certs.CA) {
+func founded(t testing.TB) (bootstrap.Config, *certs.CA) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "node") // short, for the socket
 	if err != nil {
@@ -48,7 +48,7 @@ func founded(t *testing.T) (bootstrap.Config, *certs.CA) {
 	return c, ca
 }
 
-func writeCert(t *testing.T, ca *certs.CA, c bootstrap.Config, name string) {
+func writeCert(t testing.TB, ca *certs.CA, c bootstrap.Config, name string) {
 	t.Helper()
 	cert, key, err := ca.Issue(time.Now(), name)
 	if err != nil {

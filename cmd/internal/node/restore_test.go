@@ -156,7 +156,8 @@ var otherTables = map[string]string{
 	"restore.info":     "written by the restore; TestTrialRestore",
 	"restore.deferred": "written after the restore; TestTrialRestore",
 	"cluster.secrets":  "restoredSecrets",
-	"user.remote":      "no operation writes it yet",
+
+	"user.remote peering.peers peering.local peering.invitations peering.users peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
 	"compliance.cursor": "progress of the export to an external store, which continues",
 
@@ -185,13 +186,13 @@ var restoredSecrets = map[string]string{
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret.
-var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test room.configure room.create room.migrate room.migrate-check user.import user.import-check")
+var transientSecrets = strings.Fields("backup.check backup.write calendar.test directory.test peer.add room.configure room.create room.migrate room.migrate-check user.import user.import-check")
 
 // keyUsers are the source files that store a secret or derive something from the cluster key. A new one needs a view,
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
 	edges/http/webservices/keys.go
-	feature/postgres/operations.go
+	feature/postgres/operations.go cmd/internal/node/peering.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
 	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go

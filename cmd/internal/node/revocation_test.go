@@ -259,6 +259,17 @@ func TestLDAPTokensRequirePolling(t *testing.T) {
 	}
 }
 
+// TestLDAPLoginCreatesNoDuplicate: peers that share an LDAP directory accept the same password.
+func TestLDAPLoginCreatesNoDuplicate(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "ldap")
+	l.set("directory.make_accounts", "true")
+	l.commit(user.DeleteEntry(labUser.String()), user.RemoteEntry(labUser.String(), "peer"))
+	if err := l.people.Check(t.Context(), labUser, labPassword); err == nil || !strings.Contains(err.Error(), "another cluster") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestReusedNameInheritsNothing covers what is stored outside the deleted user's own rows.
 func TestReusedNameInheritsNothing(t *testing.T) {
 	t.Parallel()

@@ -38,6 +38,10 @@ func (m *Mesh) Add(name string, nodes int, domains ...string) *Cluster {
 	o.Name, o.Nodes, o.Domains = name, nodes, domains
 	c := New(m.t, o)
 	m.clusters = append(m.clusters, c)
+	c.Until("the cluster tolerates the loss of a node", patience, func() bool {
+		n := c.AnyReady().Node()
+		return nodes < 3 || len(n.Group().Status().Voters) >= 3 && len(n.Messages().Status().Voters) >= 3
+	})
 	return c
 }
 

@@ -74,6 +74,7 @@ type Outcome struct {
 	Subject string `json:"subject"`
 	Code    string `json:"code,omitempty"` // "" for success, else a fault code's name: "conflict" exists already
 	Text    string `json:"text,omitempty"`
+	Warning string `json:"warning,omitempty"` // about a success
 }
 
 // User is one user as shown.

@@ -136,7 +136,7 @@ func (q *request) findings(p *picture) []finding {
 		days := int(c.NotAfter.Sub(q.c.now()) / (24 * time.Hour))
 		check("certificates", c.Problem == "", warning, finding{Title: q.texts.both("check.certificate", name, q.texts.count("system.days", days)), Problem: c.Problem, Cause: say("check.certificatecause", c.File), Fix: say("check.certificatefix"), URL: Root + "certificates", Link: say("nav.certificates")})
 	}
-	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.wallFindings(), q.restoreFindings(), q.complianceFindings(p), q.userFindings(), q.jabberFindings(), q.integrationFindings(p.Status.Alarms))
+	return slices.Concat(all, q.siteFindings(p), q.networkFindings(p), q.fileFindings(), q.wallFindings(), q.restoreFindings(), q.complianceFindings(p), q.userFindings(), q.jabberFindings(), q.peerFindings(), q.integrationFindings(p.Status.Alarms))
 }
 
 // userFindings looks at every account.

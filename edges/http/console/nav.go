@@ -23,6 +23,7 @@ var navigation = []navSection{
 	{"system", "nodes", []navEntry{
 		{"nav.nodes", "nodes", "node.list", []string{"invite", "groups"}},
 		{"nav.domains", "domains", "domain.list", nil},
+		{"peers.title", "peers", "peer.status", []string{"features/peer", "do/peer."}},
 		{"nav.backups", "backups", "backup.list", []string{"do/backup."}},
 		{"nav.settings", "settings", "settings.list", nil},
 	}},

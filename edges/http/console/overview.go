@@ -99,6 +99,7 @@ func (q *request) systems(p *picture) []system {
 	for _, c := range connections {
 		out = append(out, q.connection(c, p.Status.Alarms))
 	}
+	out = append(out, q.peerSystems()...)
 	releases := map[string]bool{}
 	for _, n := range p.Status.Nodes {
 		releases[n.Version] = true

@@ -305,6 +305,9 @@ func createUser(q *request) error {
 	if err != nil {
 		return q.again(newUser, err)
 	}
+	if out[0].Warning != "" {
+		return q.done(userURL(address), "peers.duplicatecreated", address)
+	}
 	return q.done(userURL(address), "user.isnew", cmp.Or(u.DisplayName, address))
 }
 

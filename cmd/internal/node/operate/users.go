@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	peering "muster/feature/peering/state"
 	roster "muster/feature/roster/state"
 	callmanager "muster/feature/sync/state"
 	"muster/fsm/cluster"
@@ -14,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/internal/scram"
 	"muster/log"
 	"muster/router/stanza"
@@ -103,6 +105,8 @@ func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, er
 	return out, nil
 }
 
+var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one; see muster peer duplicates")
+
 // CreateUsers implements http.Users: all in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
 	b := newBatch(len(users))
@@ -115,7 +119,13 @@ func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([
 		}
 		b.add(i, e)
 	}
-	return b.run(ctx, o)
+	out, err := b.run(ctx, o)
+	for i := range out {
+		if j, invalid := bare(out[i].Subject); invalid == nil && out[i].Code == "" && len(peering.Homes(o.p.State, j.String())) > 0 {
+			out[i].Warning = textDuplicate.Text(j.String())
+		}
+	}
+	return out, err
 }
 
 func (o *Operator) createEntry(u adminapi.NewUser) (*log.Entry, error) {

@@ -1,0 +1,211 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/modules"
+	"muster/edges/http/adminapi"
+	"muster/feature/peering"
+	"muster/feature/peering/state"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/freeport"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/internal/peerlink"
+	"muster/internal/simnet"
+	"muster/log"
+	"muster/replication/backup"
+	"muster/replication/mesh"
+)
+
+// peerNode is a one-node cluster on a real disk, with TLS on its cluster port.
+type peerNode struct {
+	*Node
+	tb testing.TB
+}
+
+// resolver is a simulated network in which only names under .test resolve.
+type resolver struct{ *simnet.Host }
+
+func (r resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(address); !strings.HasSuffix(host, ".test") {
+		return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: host}}
+	}
+	return r.Host.Dial(ctx, address)
+}
+
+func startPeerNode(tb testing.TB, c bootstrap.Config, network mesh.Network, address string) peerNode {
+	c.ClusterListen, c.ClusterAdvertise = address, address
+	n, err := Open(Options{Config: c, Logger: quiet(), Features: modules.Features("test"), Network: network})
+	p := peerNode{n, tb}
+	p.check(err)
+	tb.Cleanup(n.Kill)
+	p.check(n.Start(tb.Context()))
+	p.await("readiness", func() bool {
+		ready, _ := n.Runner().Ready()
+		return ready && cluster.Nodes(n.machine)[0].ClusterAddr == address
+	})
+	return p
+}
+
+func (p peerNode) check(err error) {
+	p.tb.Helper()
+	if err != nil {
+		p.tb.Fatal(err)
+	}
+}
+
+func (p peerNode) await(what string, done func() bool) {
+	p.tb.Helper()
+	defer func(s time.Time) { p.tb.Log(what, time.Since(s)) }(time.Now()) //DBG
+	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			p.tb.Fatalf("timed out waiting for %s: %+v", what, p.status())
+		}
+	}
+}
+
+func (p peerNode) call(name string, in, out any) error {
+	ctx := operation.As(p.tb.Context(), operation.Caller{Name: "test", Surface: "cli", Role: operation.Administrator})
+	return p.router.Executor().Call(ctx, name, in, out)
+}
+
+func (p peerNode) status() (s peering.Status) {
+	p.check(p.call("peer.status", struct{}{}, &s))
+	return s
+}
+
+func (p peerNode) pair(name string, other peerNode, otherName string) {
+	var token peering.Invitation
+	p.check(p.call("peer.invite", peering.Invite{LocalName: name}, &token))
+	p.check(other.call("peer.add", peering.Add{Address: token.Address, Token: token.Token, LocalName: otherName}, nil))
+}
+
+func (p peerNode) create(names ...string) {
+	var entries []*log.Entry
+	for _, name := range names {
+		entries = append(entries, user.CreateEntry(user.User{Name: name + "@x.test", IM: true}))
+	}
+	p.check(p.router.Propose(p.tb.Context(), entries...))
+}
+
+func (p peerNode) awaitHome(name, peer string) {
+	p.tb.Helper()
+	f := partsAs[*peering.Feature](p.Node)[0]
+	p.await("the home of "+name, func() bool {
+		home, _ := f.HomeOf(jid.MustParse(name + "@x.test"))
+		return home.Name == peer
+	})
+}
+
+func TestPeeringSurvivesRestore(t *testing.T) {
+	t.Parallel()
+	network := simnet.New(1)
+	start := func(c bootstrap.Config, host string) peerNode {
+		return startPeerNode(t, c, resolver{network.Host(host)}, host+":7400")
+	}
+	found := func(host string) peerNode {
+		c, _ := founded(t)
+		return start(c, host)
+	}
+	a, b, c := found("a.test"), found("b.test"), found("c.test")
+	a.create("ann")
+	b.create("bob")
+	a.pair("a", b, "b")
+	a.pair("a", c, "c")
+	a.awaitHome("bob", "b")
+	file := (&lab{phoned: &phoned{Node: a.Node, t: t}}).download(adminapi.BackupRequest{Passphrase: labPassphrase})
+
+	// All of this is missing from the backup.
+	a.create("late")
+	c.create("cy")
+	b.check(b.router.Propose(t.Context(), user.DeleteEntry("bob@x.test")))
+	b.awaitHome("late", "a")
+	c.awaitHome("late", "a")
+
+	// The restored cluster has another address, and the original keeps running.
+	conf := a.o.Config
+	conf.Data += "2"
+	_, _, err := backup.Restore(t.Context(), restoreOptions(conf, backup.Input{Path: file}))
+	a.check(err)
+	restored := start(conf, "a2.test")
+	if s := restored.status(); len(s.Peers) != 2 || !strings.Contains(s.Peers[0].Problem, "confirm-restore") || s.Peers[0].TCP != peering.StateUnknown {
+		t.Errorf("before the confirmation: %+v", s)
+	}
+	a.check(restored.call("backup.confirm-restore", struct{}{}, nil))
+	restored.awaitHome("cy", "c")
+	restored.awaitHome("bob", "")
+	for _, peer := range []peerNode{b, c} {
+		peer.awaitHome("late", "")
+		peer.awaitHome("ann", "a")
+	}
+	a.await("the original to be refused", func() bool { return strings.Contains(a.status().Peers[0].Problem, "replaced by a restored copy") })
+
+	c.check(c.router.Propose(t.Context(), config.SetEntry("peering.address", "c.invalid", 0)))
+	restored.await("a DNS failure", func() bool { return restored.status().Peers[1].DNS == peering.StateFailed })
+
+	// A peering certificate opens no stream between nodes, not even one of the same cluster.
+	for _, key := range [][]byte{b.identity.ClusterKey, restored.identity.ClusterKey} {
+		identity, err := peerlink.NewIdentity(key, time.Now)
+		a.check(err)
+		client, err := identity.ClientConfig(0, restored.identity.NodeID, nil)
+		a.check(err)
+		client.NextProtos, client.VerifyConnection = []string{mesh.ALPN}, nil
+		raw, err := network.Host("b.test").Dial(t.Context(), "a2.test:7400")
+		a.check(err)
+		conn := tls.Client(raw, client)
+		_, _ = conn.Write([]byte("\x03rpc"))
+		if answer, _ := io.ReadAll(conn); !strings.Contains(string(answer), "not signed by this cluster's authority") {
+			t.Errorf("the cluster port answers %q", answer)
+		}
+		_ = raw.Close()
+	}
+}
+
+// BenchmarkPeering measures the first sync of a full cluster and the delay of a new user, over TCP on this machine.
+func BenchmarkPeering(b *testing.B) {
+	const users, probes = 75_000, 20
+	found := func() peerNode {
+		c, _ := founded(b)
+		return startPeerNode(b, c, nil, freeport.Address(b))
+	}
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	source, target := found(), found()
+	var names []string
+	for i := range users {
+		names = append(names, fmt.Sprintf("first.last%05d", i))
+	}
+	for chunk := range slices.Chunk(names, 500) {
+		source.create(chunk...)
+	}
+	start, startCPU := time.Now(), cpu()
+	source.pair("source", target, "target")
+	id := state.ID(state.Peers(target.machine)[0])
+	target.await("the first sync", func() bool { return state.Count(target.machine, id) == users })
+	b.ReportMetric(time.Since(start).Seconds(), "first-sync-s")
+	b.ReportMetric((cpu() - startCPU).Seconds(), "first-sync-cpu-s")
+	var slowest time.Duration
+	for i := range probes {
+		start := time.Now()
+		source.create(fmt.Sprint("new", i))
+		target.awaitHome(fmt.Sprint("new", i), "source")
+		slowest = max(slowest, time.Since(start))
+	}
+	b.ReportMetric(slowest.Seconds(), "new-user-max-s")
+}

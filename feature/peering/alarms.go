@@ -1,0 +1,97 @@
+package peering
+
+import (
+	"slices"
+	"time"
+
+	"muster/feature/peering/state"
+	"muster/fsm/restore"
+	"muster/internal/metric"
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+// alarmDelay is how long a failure lasts before it raises an alarm. A peer's restart or election takes less.
+const alarmDelay = 30 * time.Second
+
+var (
+	alarmUnreachable = monitor.DeclareAlarm("peer-unreachable/PEER", monitor.Critical,
+		"This node has reached no node of a peer cluster for 30 seconds. The peer's users appear unavailable, and messages to them are queued.",
+		"Run `muster peer test PEER` to see whether DNS, TCP or TLS fails.")
+	alarmCertificate = monitor.DeclareAlarm("peer-certificate/PEER", monitor.Critical,
+		"A peering certificate was rejected: it is outside its validity period, or from another CA.",
+		"Correct the clocks. If the peer was reinstalled, remove it and pair again.")
+	alarmSync = monitor.DeclareAlarm("peer-sync-failed/PEER", monitor.Warning,
+		"The peer is reachable, but its directory has failed to sync for 30 seconds. Its new users cannot be reached.",
+		"Correct the reported error, then run `muster peer sync PEER`.")
+	alarmScheme = monitor.DeclareAlarm("peer-scheme/PEER", monitor.Warning,
+		"A peer's IM address scheme has changed and differs from this cluster's.",
+		"Change all clusters to the same scheme.")
+	alarmDuplicates = monitor.DeclareAlarm("peer-duplicates", monitor.Warning,
+		"A JID has an account on more than one cluster. Each cluster delivers to only one of them.",
+		"List them with `muster peer duplicates`, and delete or rename all accounts but one.")
+
+	textUnreachable = phrase.New("alarm.peer-unreachable", "peer %s is unreachable, so its users appear unavailable and messages to them are queued: %s")
+	textCertificate = phrase.New("alarm.peer-certificate", "TLS authentication with peer %s failed: %s")
+	textSync        = phrase.New("alarm.peer-sync-failed", "the directory sync with peer %s failed, so its new users cannot be reached: %s")
+	textDuplicates  = phrase.New("alarm.peer-duplicates", "JIDs with an account on more than one cluster: %d. Only one account of each receives messages; list them with muster peer duplicates")
+)
+
+var (
+	_ monitor.Reporter = (*Feature)(nil)
+	_ metric.Source    = (*Feature)(nil)
+)
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	v := f.view.Load()
+	if len(v.peers) == 0 || restore.Pending(f.router.State()) { // that has its own alarm
+		return nil
+	}
+	raise := func(name string, severity monitor.Severity, reason string) {
+		all = append(all, monitor.Alarm{Name: name, Severity: severity, Reason: reason})
+	}
+	for _, p := range v.peers {
+		l := v.links[p.ID]
+		attempts, downSince := l.attempts()
+		if i := slices.IndexFunc(attempts, func(a attempt) bool { return a.Certificate }); i >= 0 {
+			raise(alarmCertificate+p.Name, monitor.Critical, textCertificate.Text(p.Name, attempts[i].Error))
+		}
+		sync, _ := f.agent.status(p.ID)
+		switch up := l.up.Load(); {
+		case !up && len(attempts) > 0 && time.Since(downSince) > alarmDelay:
+			raise(alarmUnreachable+p.Name, monitor.Critical, textUnreachable.Text(p.Name, attempts[0].Error))
+		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay:
+			raise(alarmSync+p.Name, monitor.Warning, textSync.Text(p.Name, sync.Error))
+		}
+		if problem := f.schemeProblem(p); problem != "" {
+			raise(alarmScheme+p.Name, monitor.Warning, problem)
+		}
+	}
+	if n := state.CountDuplicates(f.router.State()); n > 0 {
+		raise(alarmDuplicates, monitor.Warning, textDuplicates.Text(n))
+	}
+	return all
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() (all []metric.Sample) {
+	v := f.view.Load()
+	if len(v.peers) == 0 {
+		return nil
+	}
+	r := f.router.State()
+	for _, p := range v.peers {
+		label := metric.Label{Name: "peer", Value: p.Name}
+		attempts, _ := v.links[p.ID].attempts()
+		connected := slices.DeleteFunc(attempts, func(a attempt) bool { return a.Stage != stageDone })
+		all = append(all,
+			metric.Gauge("muster_peer_nodes", "Nodes of a peer cluster.", float64(len(p.Nodes)), label),
+			metric.Gauge("muster_peer_nodes_connected", "Nodes of a peer cluster that this node is connected to. 0: the peer is unreachable.", float64(len(connected)), label),
+			metric.Gauge("muster_peer_users", "Users in a peer cluster's directory.", float64(state.Count(r, p.ID)), label))
+		if sync, ok := f.agent.status(p.ID); ok && !sync.Verified.IsZero() {
+			all = append(all, metric.Gauge("muster_peer_sync_verified_seconds", "When the digests of a peer's directory last matched, in Unix time. Reported by the control log's leader.", float64(sync.Verified.Unix()), label))
+		}
+	}
+	return append(all, metric.Gauge("muster_peer_duplicates", "JIDs with an account on more than one cluster.", float64(state.CountDuplicates(r))))
+}

@@ -1,0 +1,180 @@
+package peering
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/feature/peering/state"
+	"muster/fsm/cluster"
+	"muster/fsm/restore"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+	"muster/router"
+)
+
+const (
+	askStatus  = "peering.status"
+	askTimeout = 3 * time.Second
+)
+
+// The states of a step in PeerStatus and Probe.
+const (
+	StateOK       = "ok"
+	StateDegraded = "degraded" // it fails between some pairs of nodes
+	StateFailed   = "failed"
+	StateUnknown  = "unknown" // not attempted, because an earlier step failed or has not finished
+	StateSyncing  = "syncing"
+)
+
+var (
+	textNoPeers   = phrase.New("peer.none", "This cluster has no peers. Run muster peer invite here and muster peer add on the other cluster.")
+	textFromNode  = phrase.New("peer.from-node", "from node %s: %s")
+	textSchemes   = phrase.New("peer.schemes", "peer %s uses the IM address scheme %s and this cluster uses %s; change all clusters to the same scheme")
+	textSuspended = phrase.New("peer.suspended", "peering is suspended on a restored cluster until the restore is confirmed there with muster backup confirm-restore")
+)
+
+// Status is the result of peer.status.
+type Status struct {
+	Text       string       `json:"text,omitempty"`
+	LocalName  string       `json:"local_name"`
+	SyncAgent  string       `json:"sync_agent"` // the node that runs it
+	Duplicates int          `json:"duplicates"`
+	Failed     bool         `json:"failed"`
+	Peers      []PeerStatus `json:"peers"`
+}
+
+// PeerStatus summarizes the connections from all nodes to all nodes of a peer, and the directory sync.
+type PeerStatus struct {
+	Peer     string    `json:"peer"`
+	Domains  []string  `json:"domains"`
+	Nodes    int       `json:"nodes"`
+	Users    int       `json:"users"`
+	DNS      string    `json:"dns"`
+	TCP      string    `json:"tcp"`
+	TLS      string    `json:"tls"`
+	Sync     string    `json:"sync"`
+	Verified time.Time `json:"verified,omitzero"` // when the directory's digests last matched
+	Problem  string    `json:"problem"`
+}
+
+// nodeReport is one node's view of one peer.
+type nodeReport struct {
+	Attempts []attempt
+	Sync     *syncStatus // nil unless the node runs the sync agent
+}
+
+// attempt is the latest result of connecting to one node.
+type attempt struct {
+	Stage       stage
+	Error       string
+	Certificate bool // one side rejected the other's certificate
+}
+
+func attemptOf(s stage, err error) attempt {
+	if err == nil {
+		return attempt{Stage: s}
+	}
+	return attempt{s, fault.Public(err), fault.Is(err, fault.Unauthorized)}
+}
+
+func (l *link) attempts() (all []attempt, downSince time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.endpoints {
+		if e.err != nil || e.stage == stageDone {
+			all = append(all, attemptOf(e.stage, e.err))
+		}
+	}
+	return all, l.downSince
+}
+
+func (f *Feature) setupStatus(reg *router.Registry) {
+	reg.OnAskNode(askStatus, func([]byte) []byte {
+		reports := map[string]nodeReport{}
+		for id, l := range f.view.Load().links {
+			var r nodeReport
+			r.Attempts, _ = l.attempts()
+			if s, ok := f.agent.status(id); ok {
+				r.Sync = &s
+			}
+			reports[id] = r
+		}
+		b, _ := json.Marshal(reports) // plain data
+		return b
+	})
+}
+
+// stateOf summarizes one step over the attempts that reached it.
+func stateOf(step stage, attempts ...attempt) string {
+	passed := slices.ContainsFunc(attempts, func(a attempt) bool { return a.Stage > step })
+	switch failed := slices.ContainsFunc(attempts, func(a attempt) bool { return a.Stage == step }); {
+	case passed && failed:
+		return StateDegraded
+	case passed:
+		return StateOK
+	case failed:
+		return StateFailed
+	}
+	return StateUnknown
+}
+
+func (f *Feature) status(ctx context.Context, _ *struct{}) (*Status, error) {
+	f.refresh()
+	r, peers := f.router.State(), f.Peers()
+	out := &Status{LocalName: state.LocalName(r), Duplicates: state.CountDuplicates(r), Peers: []PeerStatus{}}
+	if len(peers) == 0 {
+		out.Text = textNoPeers.Text()
+		return out, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	reports := map[string]map[string]nodeReport{} // by node name and peer ID
+	for id, answer := range f.router.AskNodes(ctx, askStatus, nil) {
+		var byPeer map[string]nodeReport
+		if n, ok := cluster.NodeByID(r, id); ok && json.Unmarshal(answer, &byPeer) == nil {
+			reports[n.Name] = byPeer
+		}
+	}
+	for _, p := range peers {
+		s := PeerStatus{Peer: p.Name, Domains: p.Domains, Nodes: len(p.Nodes), Users: state.Count(r, p.ID), Sync: StateUnknown}
+		var attempts []attempt
+		var syncError string
+		for _, node := range slices.Sorted(maps.Keys(reports)) {
+			report := reports[node][p.ID]
+			attempts = append(attempts, report.Attempts...)
+			if i := slices.IndexFunc(report.Attempts, func(a attempt) bool { return a.Error != "" }); i >= 0 && s.Problem == "" {
+				s.Problem = textFromNode.Text(node, report.Attempts[i].Error)
+			}
+			if report.Sync != nil {
+				out.SyncAgent, s.Sync, s.Verified, syncError = node, report.Sync.state(), report.Sync.Verified, report.Sync.Error
+			}
+		}
+		s.DNS, s.TCP, s.TLS = stateOf(stageDNS, attempts...), stateOf(stageTCP, attempts...), stateOf(stageTLS, attempts...)
+		if s.Problem = cmp.Or(s.Problem, syncError, f.schemeProblem(p)); restore.Pending(r) {
+			s.Problem = textSuspended.Text()
+		}
+		out.Peers, out.Failed = append(out.Peers, s), out.Failed || s.Problem != ""
+	}
+	return out, nil
+}
+
+func (s syncStatus) state() string {
+	switch {
+	case s.Error != "":
+		return StateFailed
+	case s.Complete:
+		return StateOK
+	}
+	return StateSyncing
+}
+
+func (f *Feature) schemeProblem(p Peer) string {
+	if own := f.Self().Scheme; own != p.Scheme {
+		return textSchemes.Text(p.Name, p.Scheme, own)
+	}
+	return ""
+}
