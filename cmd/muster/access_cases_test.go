@@ -351,7 +351,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sync.password":   {{in: password}},
 		"sync.profile":    {{in: ofAlice, fails: "has no service profile"}},
 		"sync.resolve":    {{in: object{"decision": "keep", "user": alice}, fails: "no node has read the CUCM users"}},
-		"peer.invite":     {{shows: "muster-peer-"}},
+		"peer.invite":     {{prepare: first("peer.invite", nil), shows: "muster-peer-"}},
 		"peer.add":        {{in: object{"address": "127.0.0.1:1", "token": testSecret}, fails: "invalid peering token"}},
 		"peer.remove":     {{in: object{"peer": "emea"}, fails: "no such peer"}},
 		"peer.sync":       {{in: object{"peer": "emea"}, fails: "no such peer"}},

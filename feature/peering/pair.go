@@ -37,13 +37,13 @@ type Invitation struct {
 	Address   string    `json:"address"`
 	Token     string    `json:"token"`
 	Expires   time.Time `json:"expires"`
-	Command   string    `json:"command"` // to run on the other cluster
+	Command   string    `json:"command"` // to run on the other cluster, which prompts for the token
 }
 
 // Add is the input of peer.add.
 type Add struct {
 	Address   string `json:"address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
-	Token     string `json:"token" arg:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
+	Token     string `json:"token" secret:"" help:"Token that muster peer invite printed on the other cluster."`
 	LocalName string `json:"local_name" optional:"" help:"Name of this cluster in the mesh, such as emea. Default: the current one, at first the cluster name."`
 }
 
@@ -104,7 +104,7 @@ func (f *Feature) invite(ctx context.Context, in *Invite) (*Invitation, error) {
 	}
 	here := max(0, slices.IndexFunc(self.Nodes, func(n *peeringpb.Node) bool { return n.Id == f.router.Node() }))
 	out := &Invitation{LocalName: self.Name, Address: self.Nodes[here].Address, Token: token.Reveal(), Expires: expires}
-	out.Command = "muster peer add " + out.Address + " " + out.Token
+	out.Command = "muster peer add " + out.Address
 	return out, nil
 }
 
@@ -123,7 +123,7 @@ func (f *Feature) add(ctx context.Context, in *Add) (*Added, error) {
 		return nil, err
 	}
 	if bytes.Equal(token.CA[:], self.Ca) {
-		return nil, fault.New(fault.BadRequest, "peer.add", "token", "the token was created by this cluster, or by one restored from the same backup; run muster peer add on the other cluster, or restore with --new-key")
+		return nil, fault.New(fault.BadRequest, "peer.add", "token", "the token was created by this cluster or by a restored copy of it; run muster peer add on the other cluster, or restore the copy with --new-key")
 	}
 	if err := state.CheckRoom(f.router.State(), token.CA.ID()); err != nil {
 		return nil, err

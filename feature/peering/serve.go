@@ -1,7 +1,6 @@
 package peering
 
 import (
-	"context"
 	"crypto/tls"
 	"time"
 
@@ -22,12 +21,10 @@ func (f *Feature) TLSConfig() (*tls.Config, error) {
 	return f.host.Identity.ServerConfig(generation(f.router.State()), f.router.Node())
 }
 
-// Serve handles such a connection after its handshake, and closes it. It calls admitted once the other side
-// is authenticated; until then the caller counts the connection against its limit of anonymous ones.
-func (f *Feature) Serve(tc *tls.Conn, admitted func()) {
+// Admit authenticates such a connection after its handshake and answers its first frame.
+// It returns a function that starts serving the connection, or nil if it is finished.
+func (f *Feature) Admit(tc *tls.Conn) (start func()) {
 	c := &conn{Conn: tc}
-	defer c.Close()
-	defer context.AfterFunc(f.ctx, func() { _ = tc.NetConn().Close() })()
 	f.router.Guard("peering", func() {
 		tag, payload, err := peerlink.ReadFrame(c, maxOpen) // under the handshake's deadline
 		if err != nil {
@@ -38,12 +35,21 @@ func (f *Feature) Serve(tc *tls.Conn, admitted func()) {
 		if err != nil {
 			f.router.Logger().Debug("peer_refused", "remote", c.RemoteAddr().String(), "error", err)
 		}
-		if peerlink.WriteReply(c, reply, err) == nil && serve != nil {
-			admitted()
-			_ = c.SetDeadline(time.Time{})
-			serve()
+		if peerlink.WriteReply(c, reply, err) != nil || serve == nil {
+			return
+		}
+		_ = c.SetDeadline(time.Time{})
+		start = func() {
+			f.spawn(func() { // after the router has stopped, the link closes c instead
+				defer c.Close()
+				serve()
+			})
 		}
 	})
+	if start == nil {
+		_ = c.Close()
+	}
+	return start
 }
 
 // ready returns an error while this node must not talk to peers. Without quorum it might miss a peer's removal.

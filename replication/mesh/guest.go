@@ -15,8 +15,9 @@ import (
 type Guest struct {
 	ALPN   string
 	Config func() (*tls.Config, error)
-	// Serve runs for the life of a connection, which counts against MaxUnproven until it calls proven.
-	Serve func(c *tls.Conn, proven func())
+	// Admit authenticates a connection, which counts against MaxUnproven meanwhile. It returns nil to have it
+	// closed, or a function that takes it over without blocking.
+	Admit func(c *tls.Conn) func()
 }
 
 // SetGuest registers the guest protocol.

@@ -94,8 +94,7 @@ func readPlain(r io.Reader) (clusterID string, node uint32, err error) {
 }
 
 // admit handshakes with whoever connected, and returns what to do next; nil to close.
-// It serves a Guest's connection itself, and calls proven when that one is authenticated.
-func (m *Mesh) admit(raw net.Conn, proven func()) func() {
+func (m *Mesh) admit(raw net.Conn) func() {
 	_ = raw.SetDeadline(time.Now().Add(HandshakeTime))
 	conn, peer, err := m.prove(raw)
 	if err != nil {
@@ -106,8 +105,7 @@ func (m *Mesh) admit(raw net.Conn, proven func()) func() {
 		return nil
 	}
 	if tc, g := m.guestOf(conn); g != nil {
-		g.Serve(tc, proven)
-		return nil
+		return g.Admit(tc)
 	}
 	if peer == 0 {
 		return m.admitJoin(conn)

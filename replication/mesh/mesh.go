@@ -411,12 +411,11 @@ func (m *Mesh) serve(raw net.Conn) bool {
 	m.done.Add(1)
 	go func() {
 		defer m.done.Done()
-		proven := sync.OnceFunc(func() { <-m.unproven })
-		next := m.admit(raw, proven)
+		next := m.admit(raw)
 		m.mu.Lock()
 		delete(m.raw, raw)
 		m.mu.Unlock()
-		proven()
+		<-m.unproven
 		if next == nil {
 			_ = raw.Close()
 			return

@@ -63,7 +63,7 @@ data: /var/lib/muster        # data directory: the node's identity and all of it
 name: node1                  # unique in the cluster; default: the host's name
 
 cluster:
-  listen: :7400              # Raft and inter-node traffic, over mutual TLS with the cluster CA
+  listen: :7400              # Raft and inter-node traffic, over mutual TLS with the cluster CA; also peer clusters, with their own CA
   advertise: node1:7400      # host:port at which other nodes connect; default: name, with the port of listen
 
 client:

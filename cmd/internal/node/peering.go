@@ -15,7 +15,7 @@ func (n *Node) openPeering() error {
 			return err
 		}
 		f.Use(peering.Host{Identity: identity, Dial: n.o.Network.Dial, Leader: func() bool { return n.group.IsLeader() }})
-		n.mesh.SetGuest(mesh.Guest{ALPN: peerlink.ALPN, Config: f.TLSConfig, Serve: f.Serve})
+		n.mesh.SetGuest(mesh.Guest{ALPN: peerlink.ALPN, Config: f.TLSConfig, Admit: f.Admit})
 	}
 	return nil
 }

@@ -69,7 +69,6 @@ func (p peerNode) check(err error) {
 
 func (p peerNode) await(what string, done func() bool) {
 	p.tb.Helper()
-	defer func(s time.Time) { p.tb.Log(what, time.Since(s)) }(time.Now()) //DBG
 	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			p.tb.Fatalf("timed out waiting for %s: %+v", what, p.status())

@@ -55,8 +55,8 @@ func (q *request) peerStatus() (s peerStatus) {
 type peersPage struct {
 	peerStatus
 	Invitation struct {
-		Address, Token, Command string
-		Expires                 time.Time
+		Address, Token string
+		Expires        time.Time
 	} // shown once
 }
 
