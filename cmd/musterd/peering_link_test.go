@@ -19,6 +19,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/metric"
 )
 
 // inMesh runs a test in a bubble with a mesh that has no clusters yet.
@@ -293,6 +294,31 @@ func TestPeerFailures(t *testing.T) {
 	})
 }
 
+func TestPeerSyncProblems(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
+		m.Peer(a, b, c)
+		b.Must(config.SetEntry(peering.SchemeSetting, user.SchemeDirectoryURI, 0))
+		awaitPeerAlarms(a, "peer-scheme/b")
+		b.Must(config.ResetEntry(peering.SchemeSetting, 0))
+		awaitPeerAlarms(a)
+
+		peeringOf(b.AnyReady()).Handle("directory.pull", func(ctx context.Context, _ peering.Peer, _ []byte) ([]byte, error) {
+			<-ctx.Done() // b is connected, but never answers
+			return nil, ctx.Err()
+		})
+		time.Sleep(time.Minute)
+		c.CreateUsers("cy")
+		awaitHome(a, "cy", "c", time.Second)
+		awaitPeerAlarms(a, "peer-sync-failed/b")
+		awaitSteps(t, a, "b", "ok ok ok failed")
+		got := fmt.Sprint(slices.DeleteFunc(peeringOf(a.AnyReady()).Metrics(), func(s metric.Sample) bool { return s.Name != "muster_peer_users" || s.Value != 1 }))
+		if !strings.Contains(got, "[{peer c}]") || strings.Contains(got, "[{peer b}]") {
+			t.Errorf("peers with one user: %s", got)
+		}
+	})
+}
+
 func TestPeerMembership(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 1)
@@ -305,10 +331,14 @@ func TestPeerMembership(t *testing.T) {
 		m.Settle(a, b) // the agent has moved, and b pulls from another node
 		awaitSteps(t, b, "a", "ok degraded ok ok")
 
+		a.StartAll()
 		a.Until("a node joins", time.Minute, a.Join)
 		b.Until("b knows it", time.Minute, func() bool { return peerStatusOf(b, "a").Nodes == 4 })
-		a.Until("the dead node is removed", time.Minute, func() bool { return !slices.Contains(a.Hosts(), first) || a.Remove(first) })
 		a.StartAll()
+		awaitSteps(t, b, "a", "ok ok ok ok")
+		last := a.Hosts()[3]
+		a.Until("it is removed", time.Minute, func() bool { return a.Remove(last) })
+		b.Until("b forgets it", time.Minute, func() bool { return peerStatusOf(b, "a").Nodes == 3 })
 		m.Settle(a, b)
 		awaitSteps(t, b, "a", "ok ok ok ok")
 

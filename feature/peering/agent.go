@@ -41,7 +41,7 @@ type syncStatus struct {
 	Complete     bool      // the digests were equal at the last pull
 	Verified     time.Time // when they were last equal
 	Error        string
-	FailingSince time.Time
+	FailingSince time.Time // valid while Error is set
 }
 
 // ensure starts the agent if there are peers, or users of removed ones.
@@ -101,11 +101,12 @@ func (a *agent) assign(f *Feature) bool {
 	return a.running
 }
 
-// wake ends a puller's backoff.
+// wake ends a puller's backoff when the peer's reachability changes. Failures until then were the link's.
 func (a *agent) wake(id string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if p := a.pullers[id]; p != nil {
+		p.status.FailingSince = time.Now()
 		signal(p.retry)
 	}
 }
@@ -122,7 +123,7 @@ func (a *agent) status(id string) (syncStatus, bool) {
 
 func (a *agent) follow(ctx context.Context, f *Feature, id string, p *puller) {
 	for wait, backoff := false, minRetry; ctx.Err() == nil; {
-		more, _, err := f.pull(ctx, id, state.Digests(f.router.State(), id), wait)
+		more, changes, err := f.pull(ctx, id, state.Digests(f.router.State(), id), wait)
 		wait = err == nil && !more
 		if a.record(p, wait, err) && ctx.Err() == nil {
 			f.router.Logger().Warn("peer_sync_failed", "peer", p.link.peer.Load().Name, "error", err)
@@ -131,7 +132,7 @@ func (a *agent) follow(ctx context.Context, f *Feature, id string, p *puller) {
 		case err != nil:
 			pause(ctx, backoff, p.retry)
 			backoff = min(2*backoff, maxRetry)
-		case !more:
+		case !more || changes == 0:
 			backoff = minRetry
 			pause(ctx, pullInterval, nil)
 		}
@@ -147,7 +148,7 @@ func (a *agent) record(p *puller, complete bool, err error) (first bool) {
 		s.Verified = time.Now()
 	}
 	if err == nil {
-		s.Error, s.FailingSince = "", time.Time{}
+		s.Error = ""
 		return false
 	}
 	if first = s.Error == ""; first {
