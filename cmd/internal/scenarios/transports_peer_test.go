@@ -60,7 +60,13 @@ func onPeerNetwork(t *testing.T, network *simnet.Net, name string) func(*node) {
 		config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.TLSConfig() }}
 		go func() {
 			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-				go f.Serve(tls.Server(conn, config), func() {})
+				go func() {
+					if start := f.Admit(tls.Server(conn, config)); start != nil {
+						start()
+					} else {
+						conn.Close()
+					}
+				}()
 			}
 		}()
 	}
