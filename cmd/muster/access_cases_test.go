@@ -306,12 +306,19 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 			content, _ := reports.Content(r.node.State(), saved)
 			return reports.KeepEntry("old", "overview", "test", 1, content)
 		})}},
-		"report.get":   {{in: object{"id": saved}, web: "GET reports/saved/" + saved, shows: "x.test"}},
-		"report.list":  {{prepare: withReport, shows: "sells pills"}},
-		"report.make":  {{in: object{"kind": "overview"}, web: "GET reports/overview", shows: "x.test"}},
-		"report.saved": {{web: "GET reports", shows: saved}},
-		"role.list":    {{shows: "role-reader@x.test"}},
-		"role.set":     {{in: object{"user": carol, "role": "reader"}, web: "POST users/" + carol + "/role?role=reader", prepare: freshCarol}},
+		"report.get":     {{in: object{"id": saved}, web: "GET reports/saved/" + saved, shows: "x.test"}},
+		"report.list":    {{prepare: withReport, shows: "sells pills"}},
+		"report.make":    {{in: object{"kind": "overview"}, web: "GET reports/overview", shows: "x.test"}},
+		"report.saved":   {{web: "GET reports", shows: saved}},
+		"move.cancel":    {{in: object{"users": []string{alice}}, fails: "is not being moved"}},
+		"move.status":    {{shows: "Moves in progress"}},
+		"scheme.change":  {{in: object{"scheme": "user-id", "domain": "nowhere.test"}, fails: "is not an IM domain"}},
+		"scheme.preview": {{in: object{"scheme": "directory-uri"}, shows: "Users to rename"}},
+		"scheme.status":  {{shows: "user-id"}},
+		"user.move":      {{in: object{"users": []string{alice}, "to": "nowhere"}, fails: "no peer named"}},
+
+		"role.list": {{shows: "role-reader@x.test"}},
+		"role.set":  {{in: object{"user": carol, "role": "reader"}, web: "POST users/" + carol + "/role?role=reader", prepare: freshCarol}},
 
 		"room.affiliation": {{in: object{"room": lobby, "jid": carol, "affiliation": "member"}, prepare: freshCarol}},
 		"room.attendance":  {{in: ofLobby, shows: "Ally"}},

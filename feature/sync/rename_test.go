@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	move "muster/feature/peering/move/state"
 	"muster/feature/sync/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -18,7 +19,7 @@ import (
 // newestTrial is newTrial at the newest cluster version.
 func newestTrial(t *testing.T) *trial {
 	m := state.Module()
-	r := fsmtest.New(t, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(m)), m)
+	r := fsmtest.New(t, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(m)), m, move.Module())
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c1", Version: log.NewestVersion, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}), config.AddDomainEntry("x.test"))
 	return &trial{t: t, rig: r, people: map[string]Person{}}
 }
@@ -94,6 +95,27 @@ func TestDirectoryURIScheme(t *testing.T) {
 	if got := tr.decide().renames; !slices.Equal(got, []rename{{"ann.lee@corp.test", "ann.lee@x.test"}}) {
 		t.Errorf("a new domain in the directory URI: %v", got)
 	}
+}
+
+func TestMovedUserIsNotCreatedAgain(t *testing.T) {
+	const name = "a@x.test"
+	tr := newestTrial(t)
+	tr.has("a")
+	tr.want("+a")
+	enter := func(phase uint32) {
+		tr.rig.Must(move.UpdateEntry(move.Active(tr.rig.M, name), func(m *move.Move) { m.Phase = phase }))
+	}
+	tr.rig.Must(move.StartEntry(1, name, "p1", "north", false))
+	enter(move.Copying)
+	enter(move.Switching)
+	tr.rig.Must(user.DepartEntry(user.User{Name: name}), user.RemoteEntry(name, "peer"))
+	tr.want("")
+	enter(move.Done)
+	if pl := tr.want(""); len(pl.refused) != 1 || !strings.Contains(pl.refused[0].Why, "Home Cluster") {
+		t.Errorf("refusals: %v", pl.refused)
+	}
+	tr.rig.Must(user.RemoteEntry(name, "")) // deleted on the peer
+	tr.want("+a")
 }
 
 func TestLossesAddUpWithinTheWindow(t *testing.T) {

@@ -31,6 +31,8 @@ var navigation = []navSection{
 		{"nav.users", "users", "user.list", []string{"do/roster.", "do/role."}},
 		{"import.title", "import", "user.create", nil},
 		{"importrosters.title", "rosters/import", "roster.import", nil},
+		{"feature.scheme", "features/scheme", "scheme.status", []string{"do/scheme."}},
+		{"feature.move", "features/move", "move.status", []string{"do/move.", "do/user.move"}},
 		{"feature.user", "migration", "user.import", []string{"features/user", "do/user."}},
 		{"feature.profile", "features/profile", "profile.list", []string{"do/profile."}},
 		{"feature.pubsub", "features/pubsub", "pubsub.list", []string{"do/pubsub."}},

@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"muster/feature/peering/move/state"
@@ -54,6 +55,9 @@ func TestSourceOfMove(t *testing.T) {
 	r.Refused(user.DepartEntry(user.User{Name: name}), fault.Stale) // not locked
 	r.Must(enter(r, bob, state.Copying))
 	r.Must(enter(r, bob, state.Switching))
+	if got := user.EndReason(r.M, name, user.CauseDisabled); !strings.Contains(got, "moved to the cluster north") {
+		t.Errorf("sessions end with %q", got)
+	}
 	r.Refused(user.DeleteEntry(name), fault.Unavailable)
 	r.Refused(enter(r, bob, state.Done), fault.Conflict)
 
