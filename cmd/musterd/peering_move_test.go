@@ -88,6 +88,7 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 		acceptMoves(b, "a")
 		v256, v1, _ := auth.Policy{}.Verifiers("correct horse", scram.MinIterations)
 		a.Must(user.PasswordEntry(mover, v256, v1), user.UpdateEntry(mover, user.Update{Admin: new(true)}), user.UpdateEntry("anne@sim.test", user.Update{Admin: new(true)}))
+		a.Must(config.SetEntry("compliance.enabled", "true", 0))
 		alice := a.Login("alice", "desk", nil)
 		contacts := []*simnode.Client{a.Login("anne", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)}
 		amy := a.Login("amy", "desk", nil) // moves too
@@ -176,6 +177,9 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 		if left, theirs := archiveOf(a, mover), archiveOf(a, "anne@sim.test"); len(left) > 0 || len(theirs) < len(history) || user.Exists(controlOf(a), mover) {
 			t.Errorf("the source keeps %d messages of alice, and %d of anne", len(left), len(theirs))
 		}
+		if onSource, onTarget := recordsWith(a, "old000"), recordsWith(b, "old000"); onSource != 1 || onTarget != 0 {
+			t.Errorf("compliance records: %d on the source, %d on the target", onSource, onTarget)
+		}
 
 		acceptMoves(a, "b")
 		startMove(b, a, mover)
@@ -217,6 +221,9 @@ func TestMoveIsRefused(t *testing.T) {
 		}
 
 		acceptMoves(b, "a")
+		a.Must(config.SetEntry("directory.accounts_interval", "0s", 0), config.SetEntry("directory.servers", "ldaps://127.0.0.1:1", 0)) // never contacted
+		refused("LDAP")
+		a.Must(config.ResetEntry("directory.servers", 0))
 		b.Must(config.SetEntry("blocking.max_blocked", "1", 0))
 		askIQ(a.Login("alice", "desk", nil), "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='x@example.org'/><item jid='y@example.org'/></block>")
 		refused("y@example.org") // nothing is dropped to fit a quota

@@ -56,8 +56,8 @@ func TestAccounts(t *testing.T) {
 func TestDirectoryURIScheme(t *testing.T) {
 	t.Parallel()
 	ann, bo := jid.MustParse("ann@corp.test"), jid.MustParse("bo@corp.test")
-	f, authority := newFake(t, valid(), fakePerson{dn: "uid=bo", attributes: map[string]string{"uid": "bo"}},
-		fakePerson{dn: "uid=ann", password: "secret", attributes: map[string]string{"uid": "ann", "mail": "Ann.Lee@mail.test", sipAttribute: "sip:alee@sip.test"}})
+	f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "uid=bo", attributes: map[string]string{"uid": "bo"}},
+		fakePerson{dn: "uid=ann", password: "secret", attributes: map[string]string{"uid": "ann", "mail": "Ann.Lee@mail.test", sipAttribute: "sip:alee@sip.test"}})...)
 	for attribute, uri := range map[string]jid.JID{"mail": jid.MustParse("ann.lee@mail.test"), sipAttribute: jid.MustParse("alee@sip.test")} {
 		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.timeout", "10s", "directory.uri_attribute", attribute)
 		if got, err := w.Readdress(t.Context(), []jid.JID{ann, bo}, user.SchemeDirectoryURI, ""); err != nil || !maps.Equal(got, map[jid.JID]jid.JID{ann: uri}) {

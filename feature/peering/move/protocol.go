@@ -13,7 +13,7 @@ import (
 
 // The calls between two clusters, with JSON bodies. Each can be repeated. The fault Gone means that the callee has no such move.
 const (
-	methodOffer    = "move.offer"    // ref: reserve the JID
+	methodOffer    = "move.offer"    // offer: reserve the JID
 	methodMessages = "move.messages" // messageBatch; also from the target, after a cancellation
 	methodAccount  = "move.account"  // accountData: create or update the locked account
 	methodSettings = "move.settings" // settingsData
@@ -32,6 +32,11 @@ type ref struct {
 }
 
 func (r ref) move() ref { return r }
+
+type offer struct {
+	ref
+	LDAP bool // the user has no local password, and the source authenticates against LDAP
+}
 
 type accountData struct {
 	ref

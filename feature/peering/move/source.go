@@ -58,11 +58,13 @@ func permanent(err error) bool {
 }
 
 func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
-	if !user.Exists(f.r.State(), m.User) {
+	u, ok := user.Get(f.r.State(), m.User)
+	if !ok {
 		return fault.New(fault.NotFound, "move.copy", m.User, "the user was deleted")
 	}
+	offered := offer{refOf(m), !u.HasPassword() && f.usesLDAP()}
 	if m.Phase == state.Queued {
-		if err := f.call(ctx, m.Peer, methodOffer, refOf(m), nil); err != nil {
+		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil {
 			return err
 		}
 		if err := f.enter(ctx, m, state.Copying, ""); err != nil {
@@ -76,7 +78,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		if err := f.checkSent(m.User); err != nil {
 			return err
 		}
-		if err := f.call(ctx, m.Peer, methodOffer, refOf(m), nil); err != nil { // lock only if the target is ready
+		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil { // lock only if the target is ready
 			return err
 		}
 		if err := f.enter(ctx, m, state.Switching, ""); err != nil {

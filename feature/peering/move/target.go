@@ -78,7 +78,12 @@ func (f *Feature) checkConsent(peer, name string) error {
 	return fault.New(fault.Forbidden, "move.offer", name, "the cluster "+f.mesh.Self().Name+" does not accept users from "+peer+"; add "+peer+" to "+setAcceptFrom.Name()+" there")
 }
 
-func (f *Feature) takeOffer(ctx context.Context, from peering.Peer, in *ref) (nothing, error) {
+func (f *Feature) usesLDAP() bool {
+	servers, _, _ := config.Effective(f.r.State(), "directory.servers", f.r.Node())
+	return servers != ""
+}
+
+func (f *Feature) takeOffer(ctx context.Context, from peering.Peer, in *offer) (nothing, error) {
 	r, self := f.r.State(), f.mesh.Self().Name
 	refuse := func(code fault.Code, text string) (nothing, error) {
 		return nothing{}, fault.New(code, "move.offer", in.User, text)
@@ -89,7 +94,7 @@ func (f *Feature) takeOffer(ctx context.Context, from peering.Peer, in *ref) (no
 	if err := f.checkConsent(from.Name, in.User); err != nil {
 		return nothing{}, err
 	}
-	if m, err := f.incoming(from, *in); m != nil {
+	if m, err := f.incoming(from, in.ref); m != nil {
 		return nothing{}, err
 	}
 	who := jid.MustParse(in.User)
@@ -98,6 +103,8 @@ func (f *Feature) takeOffer(ctx context.Context, from peering.Peer, in *ref) (no
 		return refuse(fault.NotFound, who.Domain+" is not an IM domain of the cluster "+self+"; add it there with muster domain add")
 	case user.Scheme.Get(r, 0) != from.Scheme:
 		return refuse(fault.Conflict, "the clusters "+self+" and "+from.Name+" have different IM address schemes; finish changing the scheme first")
+	case in.LDAP && !f.usesLDAP():
+		return refuse(fault.NotAcceptable, "the user authenticates against LDAP, which is not configured on the cluster "+self+"; configure it there, or set a local password")
 	case user.Moving(r, in.User):
 		return refuse(fault.Unavailable, "the cluster "+self+" is still ending an earlier move of this user")
 	case user.Exists(r, in.User): // the entry refuses it

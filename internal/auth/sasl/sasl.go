@@ -64,6 +64,7 @@ type Account struct {
 	Created      time.Time // a later account of that name has another
 	Followed     bool      // an LDAP user whose entry is polled for revocations
 	Disabled     bool
+	Moving       bool // with Disabled: locked during a move between clusters
 	Admin        bool // may administer the cluster
 
 	Bearer  bool   // it logged in with a bearer token, which no FAST token may outlive
@@ -332,6 +333,9 @@ func (e *Exchange) proved(authzid string, data []byte) Step {
 		if err != nil || as != e.account.User {
 			return failure(InvalidAuthzid, "the authorization identity must be your own JID")
 		}
+	}
+	if e.account.Moving { // clients stop reconnecting after account-disabled
+		return failure(TemporaryAuthFailure, "this account is being moved between clusters: try again in a moment")
 	}
 	if e.account.Disabled {
 		return failure(AccountDisabled, "this account is disabled: ask your administrator")
