@@ -286,8 +286,7 @@ func TestInterruptedMoveResumes(t *testing.T) {
 					t.Errorf("cancelling on %s: %v", c.Name(), err)
 				}
 			}
-			alarms := simnode.FeatureOf[*move.Feature](a.AnyReady()).Alarms
-			a.Until("the alarm is raised", 15*time.Minute, func() bool { time.Sleep(10 * time.Second); return len(alarms()) > 0 })
+			a.Until("the status names the cause", trafficWait, func() bool { return awaitPhase(a, "forwarding").Problem != "" })
 			m.Heal(a, b)
 		}},
 	} {

@@ -72,15 +72,17 @@ func TestSchemeChange(t *testing.T) {
 		if s := awaitScheme(c); s.Scheme != user.SchemeDirectoryURI || s.Renamed != 62 || len(s.Skipped) > 0 {
 			t.Errorf("status: %+v", s)
 		}
-		if holder, _ := callmanager.Get(controlOf(c), "ann@sim.test"); holder.UserID != "chain" || len(archiveOf(c, "ann@sim.test")) > 0 {
+		if holder, _ := callmanager.Get(controlOf(c), "ann@sim.test"); holder.UserID != "chain" {
 			t.Errorf("ann@sim.test belongs to %+v", holder)
 		}
+		c.Until("the archive has left the old JID", trafficWait, func() bool { return len(archiveOf(c, "ann@sim.test")) == 0 })
 		c.Login("ann.lee@corp.test", "desk", nil).Expect("offline")
 
 		c.MustDo("scheme.change", scheme.ChangeRequest{Scheme: user.SchemeUserID}, nil)
-		if s := awaitScheme(c); s.Renamed != 62 || !slices.Equal(archiveOf(c, "ann@sim.test"), []string{"offline"}) {
+		if s := awaitScheme(c); s.Renamed != 62 {
 			t.Errorf("back to user IDs: %+v", s)
 		}
+		c.Until("the archive is back", trafficWait, func() bool { return slices.Equal(archiveOf(c, "ann@sim.test"), []string{"offline"}) })
 	})
 }
 

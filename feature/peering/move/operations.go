@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/feature/peering/move/state"
+	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -221,9 +222,9 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 }
 
 // census counts the active moves and returns the stuck ones. One that only waits for its turn has no problem.
-func (f *Feature) census() (active int, stuck []*state.Move) {
-	state.EachActive(f.r.State(), func(m *state.Move) {
-		if active++; m.Problem != "" && time.Since(time.Unix(0, m.Advanced)) > stuckAfter {
+func census(r fsm.Reader, now time.Time) (active int, stuck []*state.Move) {
+	state.EachActive(r, func(m *state.Move) {
+		if active++; m.Problem != "" && now.Sub(time.Unix(0, m.Advanced)) > stuckAfter {
 			stuck = append(stuck, m)
 		}
 	})
@@ -232,7 +233,7 @@ func (f *Feature) census() (active int, stuck []*state.Move) {
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
-	if _, stuck := f.census(); len(stuck) > 0 {
+	if _, stuck := census(f.r.State(), time.Now()); len(stuck) > 0 {
 		return []monitor.Alarm{{Name: alarmStuck, Severity: monitor.Warning, Reason: textStuck.Text(len(stuck), stuck[0].User, stuck[0].Problem)}}
 	}
 	return nil
@@ -240,7 +241,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 
 // Metrics implements metric.Source.
 func (f *Feature) Metrics() []metric.Sample {
-	active, stuck := f.census()
+	active, stuck := census(f.r.State(), time.Now())
 	return []metric.Sample{
 		metric.Gauge("muster_user_moves_active", "Unfinished moves of users to and from peer clusters.", float64(active)),
 		metric.Gauge("muster_user_moves_stuck", "Moves of users that have made no progress for 10 minutes.", float64(len(stuck))),
