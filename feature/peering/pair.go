@@ -43,7 +43,7 @@ type Invitation struct {
 // Add is the input of peer.add.
 type Add struct {
 	Address   string `json:"address" arg:"" help:"FQDN or IP address of a node of the other cluster, with its cluster port."`
-	Token     string `json:"token" arg:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
+	Token     string `json:"token" required:"" secret:"" help:"Token that muster peer invite printed on the other cluster."`
 	LocalName string `json:"local_name" optional:"" help:"Name of this cluster in the mesh, such as emea. Default: the current one, at first the cluster name."`
 }
 
