@@ -109,7 +109,7 @@ func TestRegister(t *testing.T) {
 func TestRegisterRefusesUserOfPeer(t *testing.T) {
 	s := newSite(t)
 	s.set("register.enabled", "true")
-	s.rig.Must(cluster.VersionEntry(log.NewestVersion), user.RemoteEntry("remy@example.com", "peer"))
+	s.rig.Must(user.RemoteEntry("remy@example.com", "peer"))
 	if got := s.register("remy@example.com", "sesame", "a"); got != fault.Conflict {
 		t.Errorf("got %v", got)
 	}

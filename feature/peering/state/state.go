@@ -10,7 +10,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"net"
 	"regexp"
 	"strconv"
 	"time"
@@ -125,18 +124,18 @@ func CheckRoom(r fsm.Reader, id string) error {
 }
 
 var (
-	hostName = regexp.MustCompile(`^[A-Za-z0-9_.:%-]{1,253}$`)
+	hostPort = regexp.MustCompile(`^(?:[\w.-]{1,253}|\[[\w.:%-]{2,64}\]):(\d+)$`)
 	word     = regexp.MustCompile(`^[[:graph:]]{1,253}$`)
 )
 
 // ValidAddress reports whether an address has the form host:port.
 func ValidAddress(address string) bool {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
+	m := hostPort.FindStringSubmatch(address)
+	if m == nil {
 		return false
 	}
-	n, err := strconv.ParseUint(port, 10, 16)
-	return err == nil && n > 0 && hostName.MatchString(host)
+	port, err := strconv.ParseUint(m[1], 10, 16)
+	return err == nil && port > 0
 }
 
 // Check validates a description, which comes from another cluster.
