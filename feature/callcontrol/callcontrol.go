@@ -1,0 +1,140 @@
+// Package callcontrol lets users control their desk phones: through CSTA sessions (remote call control), an ad-hoc command
+// that the web chat uses, and administrative operations. A csta.Backend does the telephony.
+//
+// Callers: cmd/internal/modules lists it; the SIP edge is its backend and carries its CSTA sessions. Invariants: every
+// request is checked against the user's current lines; every number that is dialed has passed the dialing policy and is
+// audited; a call belongs to the node that has its signaling, which publishes its state in the soft state, so that a
+// monitor on any node sees it.
+package callcontrol
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/feature/callcontrol/state"
+	phones "muster/feature/phones/state"
+	cucm "muster/feature/sync/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/csta"
+	"muster/internal/jid"
+	"muster/internal/metric"
+	"muster/monitor"
+	"muster/router"
+)
+
+var setEnabled = config.Bool("callcontrol.enabled", false, config.Cluster,
+	"Let users control their own lines from CSTA clients (remote call control) and place calls from the web chat.")
+
+// Feature is call control on one node.
+type Feature struct {
+	router  *router.Router
+	backend csta.Backend // nil: this node has none
+	policy  policy
+	replies replies
+
+	active   atomic.Bool // a session or a call has existed; until then, changes need no attention
+	mu       sync.Mutex
+	sessions map[jid.JID][]*session
+	monitors map[jid.JID][]*lineMonitor
+	placing  map[string]placement // by call ID
+
+	requests, placed, failed, refused atomic.Int64
+	limited                           atomic.Pointer[limitHit]
+}
+
+var (
+	_ router.Feature   = (*Feature)(nil)
+	_ router.Stateful  = (*Feature)(nil)
+	_ csta.Switch      = (*Feature)(nil)
+	_ monitor.Reporter = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New() *Feature {
+	return &Feature{sessions: map[jid.JID][]*session{}, monitors: map[jid.JID][]*lineMonitor{}, placing: map[string]placement{}}
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "callcontrol" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
+	f.router.Soft().OnChange(f.rowChanged)
+	reg.OnAsk(askAdmit, f.answerAdmit)
+	reg.OnAskNode(askCommand, f.answerCommand)
+	reg.OnAskNode(askReply, f.replies.receive)
+	reg.OnAskNode(askStatus, f.answerStatus)
+	reg.OnRevoke(f.revoked)
+	for _, t := range []*fsm.Table{phones.Lines, cucm.LineTable, state.Forwarding, state.DoNotDisturb} {
+		reg.Watch(t, func(c fsm.Change) {
+			if !f.active.Load() {
+				return
+			}
+			if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+				f.review(u)
+			}
+		})
+	}
+	return nil
+}
+
+// UseCallBackend implements csta.Switch.
+func (f *Feature) UseCallBackend(b csta.Backend) { f.backend = b }
+
+// CallControlEnabled implements csta.Switch.
+func (f *Feature) CallControlEnabled() bool { return f.router != nil && f.router.Live().Bool(setEnabled) }
+
+// composite are the services that consist of two others.
+var composite = map[csta.Service][2]csta.Service{
+	csta.AlternateCall:    {csta.HoldCall, csta.RetrieveCall},
+	csta.ConsultationCall: {csta.HoldCall, csta.MakeCall},
+	csta.ReconnectCall:    {csta.ClearConnection, csta.RetrieveCall},
+}
+
+// services returns the services that are available now, sorted.
+func (f *Feature) services() []csta.Service {
+	all := []csta.Service{csta.RequestSystemStatus, csta.GetCSTAFeatures, csta.MonitorStart, csta.MonitorStop, csta.SnapshotDevice}
+	if f.backend != nil {
+		all = append(all, f.backend.Services()...)
+	}
+	for service, parts := range composite {
+		if slices.Contains(all, parts[0]) && slices.Contains(all, parts[1]) {
+			all = append(all, service)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	hit := f.limited.Load()
+	if hit == nil || time.Since(hit.at) > time.Hour || !f.CallControlEnabled() {
+		return nil
+	}
+	return []monitor.Alarm{{Name: alarmRate, Severity: monitor.Warning, Reason: textRateAlarm.Text(hit.user.String())}}
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	counter := func(name, help string, v *atomic.Int64) metric.Sample {
+		return metric.Sample{Name: name, Help: help, Counter: true, Value: float64(v.Load())}
+	}
+	now := f.localStatus()
+	return []metric.Sample{
+		{Name: "muster_callcontrol_sessions", Help: "CSTA sessions on this node.", Value: float64(now.Sessions)},
+		{Name: "muster_callcontrol_monitors", Help: "CSTA line monitors on this node.", Value: float64(now.Monitors)},
+		{Name: "muster_callcontrol_calls", Help: "Calls that this node controls.", Value: float64(now.Calls)},
+		counter("muster_callcontrol_requests_total", "CSTA requests received.", &f.requests),
+		counter("muster_callcontrol_placed_total", "Calls placed by this node.", &f.placed),
+		counter("muster_callcontrol_failed_total", "Controlled calls that failed before they were answered.", &f.failed),
+		counter("muster_callcontrol_refused_total", "Destinations rejected by the number patterns or the rate limit.", &f.refused),
+	}
+}

@@ -1,0 +1,93 @@
+package callcontrol
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"muster/internal/csta"
+	"muster/internal/fault"
+)
+
+// A command for a call of another node is sent there. Handlers of node RPCs must not block, so the result returns by an
+// RPC of its own.
+const (
+	askCommand = "callcontrol.command"
+	askReply   = "callcontrol.reply"
+
+	commandTimeout = 20 * time.Second // below the 32 seconds after which a SIP client gives up
+)
+
+type forwarded struct {
+	ID      string
+	From    uint32
+	Command csta.Command
+}
+
+type reply struct {
+	ID     string
+	Code   fault.Code // 0: success
+	Reason fault.Reason
+	Text   string
+}
+
+// replies are the forwarded commands that wait for their result.
+type replies struct{ waiting sync.Map } // ID → chan reply
+
+func (r *replies) receive(body []byte) []byte {
+	var result reply
+	if json.Unmarshal(body, &result) == nil {
+		if ch, ok := r.waiting.LoadAndDelete(result.ID); ok {
+			ch.(chan reply) <- result
+		}
+	}
+	return nil
+}
+
+// runAt runs a command on a node. It is never retried: a repeated MakeCall would place a second call.
+func (f *Feature) runAt(ctx context.Context, node uint32, c csta.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	if node == f.router.Node() {
+		return f.runHere(ctx, c)
+	}
+	id, result := newID(), make(chan reply, 1)
+	f.replies.waiting.Store(id, result)
+	defer f.replies.waiting.Delete(id)
+	body, _ := json.Marshal(forwarded{id, f.router.Node(), c}) // strings and numbers
+	if _, err := f.router.AskNode(ctx, node, askCommand, body); err != nil {
+		return err
+	}
+	select {
+	case r := <-result:
+		if r.Code == 0 {
+			return nil
+		}
+		return csta.Error(r.Code, r.Reason, r.Text)
+	case <-ctx.Done():
+		return fault.New(fault.Timeout, "callcontrol", c.Call, "the node that has the call did not respond; check the phone")
+	}
+}
+
+func (f *Feature) answerCommand(body []byte) []byte {
+	var in forwarded
+	if json.Unmarshal(body, &in) != nil {
+		return nil
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+		defer cancel()
+		out := reply{ID: in.ID}
+		if err := f.runHere(ctx, in.Command); err != nil {
+			out.Code, out.Text = fault.CodeOf(err), fault.Public(err)
+			if e, ok := errors.AsType[*fault.Error](err); ok {
+				out.Reason = e.Reason
+			}
+		}
+		body, _ := json.Marshal(out)                          // strings and numbers
+		_, _ = f.router.AskNode(ctx, in.From, askReply, body) // the sender times out
+	}()
+	return nil
+}

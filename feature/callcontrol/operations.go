@@ -1,0 +1,278 @@
+package callcontrol
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/callcontrol/state"
+	"muster/fsm/cluster"
+	"muster/internal/csta"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/router/hot"
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("callcontrol.status", operation.Reader, "Show the available call control services, and each node's CSTA sessions, monitors and calls.", f.status),
+		operation.New("callcontrol.test", operation.HelpDesk, "Check the call control configuration and send OPTIONS to each trunk. No call is placed.", f.test),
+		operation.Sensitive("callcontrol.show", operation.HelpDesk, "Show a user's lines with their forwarding, do-not-disturb state and controlled calls.", f.show),
+		operation.Change("callcontrol.dial", operation.HelpDesk, "Ring a user's desk phone and connect it to a number.", f.dialFor),
+		operation.Change("callcontrol.hangup", operation.HelpDesk, "End a user's controlled call.", f.hangUp),
+		operation.Change("callcontrol.reset", operation.HelpDesk, "Turn off forwarding and do-not-disturb on all lines of a user.", f.reset),
+	}
+}
+
+// Personal returns the ad-hoc commands that users run for themselves.
+func (f *Feature) Personal() []operation.Operation {
+	return []operation.Operation{
+		operation.Frequent("callcontrol.call", operation.Reader, "Call a number from my desk phone.", func(ctx context.Context, in *Destination) (*Dialed, error) {
+			return f.dialFor(ctx, &Dial{User: operation.CallerOf(ctx).Name, Number: in.Number})
+		}),
+	}
+}
+
+// NoInput is the input of operations that need none.
+type NoInput struct{}
+
+// Who names a user.
+type Who struct {
+	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+}
+
+// Destination is the input of callcontrol.call.
+type Destination struct {
+	Number string `json:"number" arg:"" help:"Phone number to call."`
+}
+
+// Dial is the input of callcontrol.dial.
+type Dial struct {
+	User   string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	Number string `json:"number" arg:"" help:"Phone number to call."`
+	Line   string `json:"line" optional:"" help:"Line to call from. Default: the user's first line."`
+}
+
+// Dialed is a call that is being placed.
+type Dialed struct {
+	Call string `json:"call"`
+	Line string `json:"line"`
+}
+
+func (f *Feature) dialFor(ctx context.Context, in *Dial) (*Dialed, error) {
+	u, err := jid.Parse(in.User)
+	if err != nil {
+		return nil, err
+	}
+	u = u.Bare()
+	if _, err := f.authorize(u); err != nil {
+		return nil, err
+	}
+	line, err := f.ownLine(u, in.Line)
+	if err != nil {
+		return nil, err
+	}
+	// No auto-answer: the requester may not be at the phone, whose microphone would open.
+	id, err := f.makeCall(ctx, u, line, in.Number, false)
+	if err != nil {
+		return nil, err
+	}
+	return &Dialed{id, line}, nil
+}
+
+// HangUp is the input of callcontrol.hangup.
+type HangUp struct {
+	User string `json:"user" arg:"" account:"short" help:"JID of the user."`
+	Call string `json:"call" arg:"" optional:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
+}
+
+// Ended is the output of callcontrol.hangup.
+type Ended struct {
+	Calls int `json:"calls"`
+}
+
+func (f *Feature) user(name string) (jid.JID, error) {
+	u, err := jid.Parse(name)
+	if err == nil && !f.router.IsUser(u.Bare()) {
+		err = fault.New(fault.NotFound, "callcontrol", name, "user "+name+" does not exist")
+	}
+	return u.Bare(), err
+}
+
+func (f *Feature) hangUp(ctx context.Context, in *HangUp) (*Ended, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+	out := &Ended{}
+	for _, c := range f.calls(u, "") {
+		if in.Call != "" && c.ID != in.Call {
+			continue
+		}
+		if err := f.control(ctx, csta.ClearConnection, c); err == nil {
+			out.Calls++
+		} else if !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+	}
+	if in.Call != "" && out.Calls == 0 {
+		return nil, fault.New(fault.NotFound, "callcontrol.hangup", in.Call, "the user has no such call; see muster callcontrol show")
+	}
+	return out, nil
+}
+
+// Lines is the output of callcontrol.show.
+type Lines struct {
+	Lines []Line `json:"lines"`
+	Calls []Call `json:"calls"`
+}
+
+// Line is a line and its settings.
+type Line struct {
+	Line         string `json:"line"`
+	Forward      string `json:"forward"`
+	DoNotDisturb bool   `json:"do_not_disturb"`
+}
+
+// Call is a controlled call.
+type Call struct {
+	Call     string `json:"call"`
+	Line     string `json:"line"`
+	Number   string `json:"number"`
+	Incoming bool   `json:"incoming"`
+	State    string `json:"state"`
+}
+
+func (f *Feature) show(_ context.Context, in *Who) (*Lines, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+	out := &Lines{Lines: []Line{}, Calls: []Call{}}
+	for _, line := range f.lines(u) {
+		settings := state.Of(f.router.State(), u, line)
+		out.Lines = append(out.Lines, Line{line, settings.Forward, settings.DoNotDisturb})
+	}
+	for _, c := range f.calls(u, "") {
+		out.Calls = append(out.Calls, Call{c.ID, c.Line, c.Peer, c.Incoming, string(c.State)})
+	}
+	return out, nil
+}
+
+func (f *Feature) reset(ctx context.Context, in *Who) (*Lines, error) {
+	u, err := f.user(in.User)
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range f.lines(u) {
+		if err := f.router.Propose(ctx, state.ForwardingEntry(u, line, ""), state.DoNotDisturbEntry(u, line, false)); err != nil {
+			return nil, err
+		}
+	}
+	out, err := f.show(ctx, in)
+	if err == nil {
+		out.Calls = []Call{} // only callcontrol.show reveals them
+	}
+	return out, err
+}
+
+// Status is the output of callcontrol.status.
+type Status struct {
+	Text     string       `json:"text"`
+	Services []string     `json:"services"`
+	Nodes    []NodeStatus `json:"nodes"`
+}
+
+// NodeStatus is the load of one node.
+type NodeStatus struct {
+	Node     string `json:"node"`
+	Sessions int    `json:"sessions"`
+	Monitors int    `json:"monitors"`
+	Calls    int    `json:"calls"`
+}
+
+const (
+	askStatus     = "callcontrol.status"
+	statusTimeout = 3 * time.Second
+)
+
+func (f *Feature) localStatus() (out NodeStatus) {
+	if !f.active.Load() {
+		return out
+	}
+	f.router.Soft().Each(f.router.Node(), func(row hot.Row) bool {
+		if strings.HasPrefix(row.Resource, callPrefix) {
+			out.Calls++
+		}
+		return true
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for u, all := range f.sessions {
+		out.Sessions += len(all)
+		out.Monitors += len(f.monitors[u])
+	}
+	return out
+}
+
+func (f *Feature) answerStatus([]byte) []byte {
+	body, _ := json.Marshal(f.localStatus()) // numbers
+	return body
+}
+
+func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
+	out := &Status{Text: textOff.Text(), Services: []string{}, Nodes: []NodeStatus{}}
+	if !f.CallControlEnabled() {
+		return out, nil
+	}
+	out.Text = textOn.Text()
+	for _, s := range f.services() {
+		out.Services = append(out.Services, string(s))
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for id, answer := range f.router.AskNodes(ctx, askStatus, nil) {
+		var one NodeStatus
+		if n, ok := cluster.NodeByID(f.router.State(), id); ok && json.Unmarshal(answer, &one) == nil {
+			one.Node = n.Name
+			out.Nodes = append(out.Nodes, one)
+		}
+	}
+	slices.SortFunc(out.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Node, b.Node) })
+	return out, nil
+}
+
+// TestReport is the output of callcontrol.test.
+type TestReport struct {
+	Text   string      `json:"text"`
+	Failed bool        `json:"failed"`
+	Steps  []csta.Step `json:"steps"`
+}
+
+func (f *Feature) test(ctx context.Context, _ *NoInput) (*TestReport, error) {
+	live := f.router.Live().With(draft.Settings(ctx))
+	if !live.Bool(setEnabled) {
+		return &TestReport{Text: textOff.Text(), Failed: true, Steps: []csta.Step{}}, nil
+	}
+	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
+	patterns := csta.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
+	if patterns.Result == "" {
+		patterns.OK, patterns.Result = false, "every destination is rejected; set callcontrol.allowed_numbers"
+	}
+	out := &TestReport{Text: textTestPassed.Text(), Steps: []csta.Step{patterns}}
+	if f.backend == nil {
+		out.Steps = append(out.Steps, csta.Step{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)})
+	} else {
+		out.Steps = append(out.Steps, f.backend.Test(ctx)...)
+	}
+	if slices.ContainsFunc(out.Steps, func(s csta.Step) bool { return !s.OK }) {
+		out.Text, out.Failed = textTestFailed.Text(), true
+	}
+	return out, nil
+}

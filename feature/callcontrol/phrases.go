@@ -1,0 +1,19 @@
+package callcontrol
+
+import (
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+var alarmRate = monitor.DeclareAlarm("callcontrol-rate-limited", monitor.Warning,
+	"A user exceeded the call rate limit within the last hour, which may indicate toll fraud.",
+	"Review the `callcontrol.*` entries in `muster audit list`. Disable the user, or raise `callcontrol.calls_per_hour`.")
+
+// Alarm reasons and status messages. The console translates them by key.
+var (
+	textRateAlarm  = phrase.New("alarm.callcontrol-rate-limited", "%s exceeded callcontrol.calls_per_hour and further calls are rejected; check the audit log for toll fraud")
+	textOn         = phrase.New("callcontrol.on", "Remote call control is on.")
+	textOff        = phrase.New("callcontrol.off", "Remote call control is off.")
+	textTestPassed = phrase.New("callcontrol.test-passed", "Remote call control is ready.")
+	textTestFailed = phrase.New("callcontrol.test-failed", "Remote call control cannot place calls.")
+)

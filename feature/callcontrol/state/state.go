@@ -1,0 +1,98 @@
+// Package state stores the call forwarding and do-not-disturb settings of users' lines.
+//
+// Callers: the call control feature proposes and reads. Invariant: only users have settings, which are deleted and
+// renamed with them.
+package state
+
+import (
+	"muster/feature/callcontrol/state/callcontrolpb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// maxNumber is the longest line or destination, in bytes.
+const maxNumber = 32
+
+// The tables, keyed by user and line.
+var (
+	Forwarding   = fsm.NewTable("callcontrol.forwarding").Since(5) // → destination number
+	DoNotDisturb = fsm.NewTable("callcontrol.dnd").Since(5)        // → "on"
+)
+
+// Module returns the module of call control.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:        "feature/callcontrol/state",
+		Tables:      []*fsm.Table{Forwarding, DoNotDisturb},
+		Handlers:    map[log.Kind]fsm.Handler{log.CallForwarding: setForwarding, log.CallDoNotDisturb: setDoNotDisturb},
+		UserDeleted: deleteUser,
+		UserRenamed: fsm.MoveRows(Forwarding, DoNotDisturb),
+	}
+}
+
+// ForwardingEntry forwards a line's calls to a number; an empty one turns forwarding off.
+func ForwardingEntry(u jid.JID, line, number string) *log.Entry {
+	return log.New(log.CallForwarding, &callcontrolpb.SetForwarding{User: u.Bare().String(), Line: fsm.Text(line), Number: fsm.Text(number)})
+}
+
+// DoNotDisturbEntry turns a line's do-not-disturb on or off.
+func DoNotDisturbEntry(u jid.JID, line string, on bool) *log.Entry {
+	return log.New(log.CallDoNotDisturb, &callcontrolpb.SetDoNotDisturb{User: u.Bare().String(), Line: fsm.Text(line), On: on})
+}
+
+// Settings are the settings of one line.
+type Settings struct {
+	Forward      string // "": off
+	DoNotDisturb bool
+}
+
+// Of returns the settings of a user's line.
+func Of(r fsm.Reader, u jid.JID, line string) Settings {
+	key := fsm.Key(u.Bare().String(), line)
+	number, _ := r.Get(Forwarding, key)
+	_, on := r.Get(DoNotDisturb, key)
+	return Settings{string(number), on}
+}
+
+func setForwarding(tx *fsm.Tx, e *log.Entry) error {
+	var body callcontrolpb.SetForwarding
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	return set(tx, Forwarding, body.User, body.Line, body.Number)
+}
+
+func setDoNotDisturb(tx *fsm.Tx, e *log.Entry) error {
+	var body callcontrolpb.SetDoNotDisturb
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	value := ""
+	if body.On {
+		value = "on"
+	}
+	return set(tx, DoNotDisturb, body.User, body.Line, value)
+}
+
+func set(tx *fsm.Tx, t *fsm.Table, name, line, value string) error {
+	switch {
+	case !user.Exists(tx, name):
+		return fault.New(fault.NotFound, "callcontrol.set", name, "user "+name+" does not exist")
+	case line == "" || len(line) > maxNumber || len(value) > maxNumber:
+		return fault.New(fault.BadRequest, "callcontrol.set", name, "the line is missing, or a number is too long")
+	case value == "":
+		tx.Delete(t, fsm.Key(name, line))
+	default:
+		tx.Put(t, fsm.Key(name, line), []byte(value))
+	}
+	return nil
+}
+
+func deleteUser(tx *fsm.Tx, name string) error {
+	tx.DeletePrefix(Forwarding, fsm.Prefix(name))
+	tx.DeletePrefix(DoNotDisturb, fsm.Prefix(name))
+	return nil
+}
