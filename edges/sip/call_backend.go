@@ -1,0 +1,350 @@
+package sip
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/emiago/sipgo/sip"
+
+	"muster/fsm/config"
+	"muster/internal/csta"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+	"muster/monitor"
+)
+
+var (
+	setCallTrunks = config.String("callcontrol.trunks", "", checkGateways, config.Cluster,
+		"SIP trunk destinations (CUCM or another PBX) for controlled calls, in failover order: HOST, HOST:PORT or HOST:PORT/udp. Empty: use sip.gateways.").List(config.Spaces)
+	setCallInbound = config.Bool("callcontrol.inbound", false, config.Cluster,
+		"Accept calls to users' lines from SIP trunks and pass them to the desk phone. Required for answer, deflect, forwarding and do-not-disturb.")
+	setLinePrefix = config.String("callcontrol.line_prefix", "", checkLinePrefix, config.Cluster,
+		"Digits that are prepended to a line's number to ring its desk phone, so that the PBX does not route the call back to this cluster. Empty: none.")
+	setDialogEvents = config.Bool("callcontrol.dialog_events", true, config.Cluster,
+		"Subscribe to the dialog events (RFC 4235) of monitored lines, to report calls that do not pass through this cluster.")
+	setRingTimeout = config.Duration("callcontrol.ring_timeout", 2*time.Minute, time.Second, 10*time.Minute, config.Cluster,
+		"Maximum time that a controlled call rings the desk phone or the destination before it is cancelled.")
+)
+
+var (
+	alarmCallTrunk = monitor.DeclareAlarm("callcontrol-trunk/HOST", monitor.Warning,
+		"The trunk did not respond to the last controlled call, or rejected it with 503. Calls use the next trunk, if there is one.",
+		"Check `callcontrol.trunks` and the PBX's SIP trunk to this node, then run `muster callcontrol test`.")
+	alarmCallEvents = monitor.DeclareAlarm("callcontrol-dialog-events", monitor.Warning,
+		"The PBX rejects subscriptions to dialog events. CSTA clients see only calls that pass through this cluster.",
+		"Allow the `dialog` event package on the PBX's SIP trunk, or turn `callcontrol.dialog_events` off.")
+
+	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "trunk %s does not accept controlled calls; diagnose with muster callcontrol test")
+	textCallEvents = phrase.New("alarm.callcontrol-dialog-events", "the PBX rejects dialog event subscriptions with %d, so CSTA clients miss calls that were dialed on the phone; allow them or turn callcontrol.dialog_events off")
+)
+
+func checkLinePrefix(text string) error {
+	if number, _ := csta.ParseNumber(text); number != text {
+		return fault.New(fault.BadRequest, "settings.set", "", "must consist of digits, * and #")
+	}
+	return nil
+}
+
+const (
+	maxControlledCalls = 20_000          // of a node
+	callAlarmTime      = time.Hour       // after which a failure that did not recur is forgotten
+	callStopTime       = 2 * time.Second // for the last BYE and CANCEL requests of a node that stops
+)
+
+// callBackend controls calls over SIP trunks, as a third-party controller (RFC 3725). It carries no media.
+type callBackend struct {
+	*service
+	sw   csta.Switch // nil: no feature uses it
+	legs legTable
+
+	mu            sync.Mutex
+	all           map[string]*phoneCall
+	sessions      map[*cstaSession]bool
+	failedTrunks  map[string]time.Time
+	eventsRefused int // status of the last subscription, if the PBX rejected the event package
+	refusedAt     time.Time
+	resolved      named
+}
+
+var _ csta.Backend = (*callBackend)(nil)
+
+// open connects the backend to the call control feature.
+func (b *callBackend) open(s *service) {
+	b.service, b.all, b.sessions, b.failedTrunks = s, map[string]*phoneCall{}, map[*cstaSession]bool{}, map[string]time.Time{}
+	for _, f := range s.Features {
+		if sw, ok := f.(csta.Switch); ok {
+			b.sw = sw
+			sw.UseCallBackend(b)
+		}
+	}
+}
+
+func (b *callBackend) background(fn func()) { go b.guard(fn) }
+
+// route returns the handler of a request that belongs to call control; nil for any other. known: the request is within a
+// dialog whose tag authenticates it.
+func (b *callBackend) route(q *request) (h handler, known bool) {
+	if b.sw == nil {
+		return nil, false
+	}
+	within := q.To().Params.Has("tag")
+	if within {
+		if l := b.legs.of(q.Request); l != nil {
+			return l.receive, !l.login
+		}
+	}
+	if q.Method != sip.INVITE && q.Method != sip.INFO && q.Method != sip.UPDATE && q.Method != sip.NOTIFY || !b.sw.CallControlEnabled() {
+		return nil, false
+	}
+	isCSTA := value(q, "Content-Type") == csta.ContentType
+	isCall := q.Method == sip.INVITE && q.trusted && parseAudio(q.Body()) != nil
+	switch {
+	case q.Method == sip.NOTIFY:
+		if value(q, "Event") == "dialog" {
+			return noDialog, false
+		}
+	case within && (isCSTA || isCall || q.Method == sip.UPDATE), isCSTA && q.Method != sip.INVITE:
+		return noDialog, false
+	case isCSTA:
+		return b.openSession, false
+	case !within && b.Live.Bool(setCallInbound) && (isCall || q.Method == sip.INVITE && q.trusted && len(q.Body()) == 0):
+		return b.incomingCall, false
+	}
+	return nil, false
+}
+
+func noDialog(q *request) (*sip.Response, func()) {
+	return respond(q.Request, sip.StatusCallTransactionDoesNotExists, "Dialog Does Not Exist"), nil
+}
+
+func trunkSetting(live *config.Live) string {
+	return cmp.Or(live.String(setCallTrunks), live.String(setGateways))
+}
+
+func (b *callBackend) resolveTrunks(ctx context.Context, text string, secure bool) []flow {
+	entries, _ := parseGateways(text) // validated when it was set
+	if secure {
+		entries = secured(entries)
+	}
+	all, _ := served(ctx, entries, b.gateways.lookup)
+	return all
+}
+
+// trunkFlows returns the trunks in the order in which they are tried: those that failed within the last minute come last.
+func (b *callBackend) trunkFlows(ctx context.Context) []flow {
+	text, secure := trunkSetting(b.Live), b.Live.Bool(setGatewayTLS)
+	b.mu.Lock()
+	known := b.resolved
+	b.mu.Unlock()
+	if known.text != text || known.secure != secure || time.Now().After(known.until) {
+		known = named{text: text, secure: secure, all: b.resolveTrunks(ctx, text, secure), until: time.Now().Add(namesTime)}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if ctx.Err() == nil {
+		b.resolved = known
+	}
+	var working, failed []flow
+	for _, f := range known.all {
+		if time.Since(b.failedTrunks[f.Source]) < time.Minute {
+			failed = append(failed, f)
+		} else {
+			working = append(working, f)
+		}
+	}
+	return append(working, failed...)
+}
+
+func (b *callBackend) trunkResponded(trunk string, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if delete(b.failedTrunks, trunk); !ok {
+		b.failedTrunks[trunk] = time.Now()
+	}
+}
+
+// numberURI returns the URI of a number at a trunk.
+func numberURI(number string, trunk flow) string {
+	host, port, _ := net.SplitHostPort(trunk.Source)
+	return "sip:" + csta.EscapeNumber(number) + "@" + bracketed(host) + ":" + port
+}
+
+// callerURI returns the URI by which this cluster presents a number.
+func (b *callBackend) callerURI(number string) string {
+	if number == "" {
+		return "sip:anonymous@anonymous.invalid" // RFC 3323 section 4.1.1.3
+	}
+	return "sip:" + csta.EscapeNumber(number) + "@" + b.domain()
+}
+
+// Services implements csta.Backend.
+func (b *callBackend) Services() []csta.Service {
+	if trunkSetting(b.Live) == "" {
+		return nil
+	}
+	all := []csta.Service{csta.MakeCall, csta.ClearConnection, csta.HoldCall, csta.RetrieveCall, csta.SingleStepTransfer, csta.TransferCall}
+	if b.Live.Bool(setCallInbound) {
+		all = append(all, csta.AnswerCall, csta.DeflectCall, csta.GetForwarding, csta.SetForwarding, csta.GetDoNotDisturb, csta.SetDoNotDisturb)
+	}
+	return all
+}
+
+var errNoCall = csta.Error(fault.NotFound, csta.InvalidConnection, "the call has ended")
+
+func (b *callBackend) call(id string, of csta.Command) *phoneCall {
+	b.mu.Lock()
+	c := b.all[id]
+	b.mu.Unlock()
+	if c == nil {
+		return nil
+	}
+	if now := c.state(); now.User != of.User || now.Line != of.Line || now.State.Final() {
+		return nil
+	}
+	return c
+}
+
+// Do implements csta.Backend.
+func (b *callBackend) Do(ctx context.Context, cmd csta.Command) error {
+	if cmd.Service == csta.MakeCall {
+		c, err := b.newCall(csta.Call{ID: cmd.Call, User: cmd.User, Line: cmd.Line, Peer: cmd.Number})
+		if err == nil {
+			c.advance(csta.Initiated)
+			b.background(func() { c.place(cmd.AutoAnswer) })
+		}
+		return err
+	}
+	c := b.call(cmd.Call, cmd)
+	if c == nil {
+		return errNoCall
+	}
+	switch cmd.Service {
+	case csta.ClearConnection:
+		c.end(csta.Cleared, csta.CauseCleared, "")
+		return nil
+	case csta.AnswerCall:
+		return c.answer()
+	case csta.DeflectCall:
+		return c.deflect(cmd.Number)
+	case csta.HoldCall:
+		return c.exclusively(ctx, c.hold, csta.Connected)
+	case csta.RetrieveCall:
+		return c.exclusively(ctx, c.retrieve, csta.Held)
+	case csta.SingleStepTransfer:
+		return c.exclusively(ctx, func() error { return c.refer(cmd.Number) }, csta.Connected, csta.Held)
+	case csta.TransferCall:
+		active := b.call(cmd.Other, cmd)
+		if active == nil {
+			return errNoCall
+		}
+		return c.exclusively(ctx, func() error {
+			return active.exclusively(ctx, func() error { return c.join(active) }, csta.Connected, csta.Held)
+		}, csta.Held)
+	}
+	return fault.New(fault.NotSupported, "callcontrol", string(cmd.Service), "the SIP backend does not provide this service")
+}
+
+// Test implements csta.Backend.
+func (b *callBackend) Test(ctx context.Context) (steps []csta.Step) {
+	live := b.Live.With(draft.Settings(ctx))
+	require := func(step string, ok bool, result, problem string) {
+		if !ok {
+			result = problem
+		}
+		steps = append(steps, csta.Step{Server: b.Node.Name, Step: step, OK: ok, Result: result})
+	}
+	require("SIP listener", b.listening(), b.listenAddress(), errNotListening.Text)
+	require("trunks", trunkSetting(live) != "", trunkSetting(live), errNoTrunk.Text)
+	if live.Bool(setCallInbound) {
+		trusted := strings.TrimSpace(live.String(setTrunks) + " " + live.String(setTrunkNames))
+		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
+	}
+	flows := b.resolveTrunks(ctx, trunkSetting(live), live.Bool(setGatewayTLS))
+	results := make([][]csta.Step, len(flows))
+	var all sync.WaitGroup
+	for i, f := range flows {
+		all.Go(func() {
+			b.testGateway(ctx, live, f, func(name string, do func() (string, error)) bool {
+				start := time.Now()
+				result, err := do()
+				if err != nil {
+					result = err.Error()
+				}
+				results[i] = append(results[i], csta.Step{Server: f.Source, Step: name, OK: err == nil, Milliseconds: time.Since(start).Milliseconds(), Result: result})
+				return err == nil
+			})
+			if results[i][len(results[i])-1].OK {
+				b.trunkResponded(f.Source, true)
+			}
+		})
+	}
+	all.Wait()
+	return append(steps, slices.Concat(results...)...)
+}
+
+var (
+	errNotListening = fault.New(fault.NotAllowed, "callcontrol", "", "this node has no running SIP listener; set sip.listen in musterd.yaml")
+	errNoTrunk      = fault.New(fault.NotAllowed, "callcontrol", "", "no trunk is configured; set callcontrol.trunks")
+)
+
+func (b *callBackend) listenAddress() string {
+	return cmp.Or(b.Addresses[keyListen], b.Addresses[keyTLS], b.Addresses[keyMutual])
+}
+
+func (b *callBackend) listening() bool { return b.run.Load() != nil && b.listenAddress() != "" }
+
+func (b *callBackend) alarms() (all []monitor.Alarm) {
+	if b.sw == nil || !b.sw.CallControlEnabled() {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for trunk, at := range b.failedTrunks {
+		if time.Since(at) < callAlarmTime && b.resolved.text == trunkSetting(b.Live) && slices.ContainsFunc(b.resolved.all, func(f flow) bool { return f.Source == trunk }) {
+			all = append(all, monitor.Alarm{Name: alarmCallTrunk + trunk, Severity: monitor.Warning, Reason: textCallTrunk.Text(trunk)})
+		}
+	}
+	if b.eventsRefused != 0 && time.Since(b.refusedAt) < callAlarmTime && b.Live.Bool(setDialogEvents) {
+		all = append(all, monitor.Alarm{Name: alarmCallEvents, Severity: monitor.Warning, Reason: textCallEvents.Text(b.eventsRefused)})
+	}
+	return all
+}
+
+// stop ends this node's CSTA sessions and the calls that cannot continue without it. Connected calls are left alone:
+// their audio does not pass through the node.
+func (b *callBackend) stop() {
+	var legs []*callLeg
+	for _, s := range b.sessionsWhere(func(*cstaSession) bool { return true }) {
+		legs = append(legs, s.leg)
+		s.end()
+	}
+	b.mu.Lock()
+	var calls []*phoneCall
+	for _, c := range b.all {
+		calls = append(calls, c)
+	}
+	b.mu.Unlock()
+	for _, c := range calls {
+		state := c.state().State
+		for _, l := range c.legs() {
+			if legs = append(legs, l); state == csta.Connected || state == csta.Transferred {
+				l.forget()
+			}
+		}
+		c.end(csta.Cleared, csta.CauseNetwork, "")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), callStopTime)
+	defer cancel()
+	for _, l := range legs {
+		select {
+		case <-l.gone:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package sip
+
+import (
+	"context"
+	"time"
+
+	"github.com/emiago/sipgo/sip"
+
+	"muster/internal/csta"
+)
+
+// glareWait is how long a re-INVITE waits for another exchange of its call to finish before it gets 491.
+const glareWait = time.Second
+
+// other returns the opposite leg of l, which may be nil. member is false if l has left the call.
+func (c *phoneCall) other(l *callLeg) (other *callLeg, member bool) {
+	desk, far := c.sides()
+	if l == desk {
+		return far, true
+	}
+	return desk, l == far
+}
+
+// received handles a request within one of the call's dialogs.
+func (c *phoneCall) received(l *callLeg, q *request) (*sip.Response, func()) {
+	other, member := c.other(l)
+	switch {
+	case q.Method == sip.BYE:
+		l.forget()
+		if member {
+			c.hungUp(l)
+		}
+		return respond(q.Request, sip.StatusOK, "OK"), nil
+	case q.Method == sip.NOTIFY && value(q, "Event") == "refer":
+		return c.referProgress(q), nil
+	case !member || c.ctx.Err() != nil:
+		return noDialog(q)
+	case q.Method == sip.INVITE:
+		if res := unusableOffer(q); res != nil {
+			return res, nil
+		}
+		return respond(q.Request, sip.StatusTrying, "Trying"), func() { c.reinvited(l, q) }
+	case q.Method == sip.INFO && other != nil && c.state().State == csta.Connected: // such as DTMF
+		status := other.send(sip.INFO, valueOf(q, "Content-Type"), q.Body())
+		if !succeeded(status) {
+			return respond(q.Request, sip.StatusNotImplemented, "Not Relayed"), nil
+		}
+		fallthrough
+	case q.Method == sip.INFO, q.Method == sip.OPTIONS:
+		return respond(q.Request, sip.StatusOK, "OK"), nil
+	case q.Method == sip.NOTIFY:
+		return respond(q.Request, statusBadEvent, "Bad Event"), nil
+	}
+	return with(respond(q.Request, sip.StatusMethodNotAllowed, "Method Not Allowed"), "Allow", legAllow), nil
+}
+
+func (c *phoneCall) hungUp(l *callLeg) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l == c.far && c.referred != "" { // some transferees hang up instead of sending the last NOTIFY
+		c.endLocked(csta.Transferred, "", c.referred)
+	} else {
+		c.endLocked(csta.Cleared, csta.CauseCleared, "")
+	}
+}
+
+// unusableOffer returns the refusal of an INVITE whose body is not an audio offer; nil if it is one, or has no body.
+func unusableOffer(q *request) *sip.Response {
+	switch {
+	case len(q.Body()) == 0:
+	case value(q, "Content-Type") != sdpType:
+		return with(respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", sdpType)
+	case parseAudio(q.Body()) == nil:
+		return respond(q.Request, sip.StatusNotAcceptableHere, "Not Acceptable Here")
+	}
+	return nil
+}
+
+// reinvited passes a re-INVITE to the other leg, or answers it without audio while the call is parked.
+func (c *phoneCall) reinvited(l *callLeg, q *request) {
+	ctx, cancel := context.WithTimeout(c.ctx, glareWait)
+	defer cancel()
+	if !c.acquire(ctx) {
+		_ = q.tx.Respond(respond(q.Request, statusRequestPending, "Request Pending")) // the peer retransmits or gives up
+		return
+	}
+	defer c.release()
+	l.retarget(q)
+	c.mu.Lock()
+	parked, fromDesk := c.parked, l == c.desk
+	c.mu.Unlock()
+	other, _ := c.other(l)
+	offer := parseAudio(q.Body())
+	if parked || other == nil {
+		if l.described(q.Body()); l.description() == nil {
+			_ = q.tx.Respond(respond(q.Request, statusRequestPending, "Request Pending")) // its first INVITE is not answered yet
+		} else {
+			c.acceptWith(l, q, l.description().blackHole())
+		}
+		return
+	}
+	status := other.reinvite(c.ctx, offer)
+	if !succeeded(status) {
+		_ = q.tx.Respond(respond(q.Request, sip.StatusNotAcceptableHere, "Not Acceptable Here"))
+		_ = c.refused(status)
+		return
+	}
+	l.described(q.Body())
+	if !c.acceptWith(l, q, other.description()) {
+		return
+	}
+	other.ack(l.description())
+	if fromDesk && offer != nil {
+		state := csta.Connected
+		if offer.onHold() {
+			state = csta.Held
+		}
+		c.advance(state)
+	}
+}
+
+// acceptWith accepts an INVITE with a session description, and ends the call if that is not acknowledged.
+func (c *phoneCall) acceptWith(l *callLeg, q *request, d *audioSDP) bool {
+	res := with(with(l.response(q, sip.StatusOK, "OK"), "Allow", legAllow), "Content-Type", sdpType)
+	res.SetBody(l.render(d))
+	body, ok := l.accept(q, res)
+	if l.described(body); !ok || l.description() == nil {
+		c.end(csta.Cleared, csta.CauseCleared, "")
+		return false
+	}
+	return true
+}
