@@ -208,6 +208,8 @@ const (
 	MoveStart         Kind = 360
 	MoveUpdate        Kind = 361
 	MoveRoster        Kind = 362
+	CallForwarding    Kind = 385
+	CallDoNotDisturb  Kind = 386
 )
 
 // KindInfo is a row of the kind table.
@@ -361,6 +363,8 @@ var kinds = []KindInfo{
 	{MoveStart, "move.start", "feature/peering/move/state", Control, 5, false, false},
 	{MoveUpdate, "move.update", "feature/peering/move/state", Control, 5, false, false},
 	{MoveRoster, "move.roster", "feature/peering/move/state", Control, 5, false, false},
+	{CallForwarding, "callcontrol.forwarding", "feature/callcontrol/state", Control, 5, false, false},
+	{CallDoNotDisturb, "callcontrol.dnd", "feature/callcontrol/state", Control, 5, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

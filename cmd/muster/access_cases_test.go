@@ -280,6 +280,11 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"override.end":   {{cli: "override --end", prepare: first("override.set", object{"reason": "drill", "for": time.Minute})}},
 		"override.set":   {{in: object{"node": "n1", "reason": "drill"}, cli: "override --node n1 --reason drill", web: "POST nodes/n1/override?reason=drill", prepare: first("override.end", nil)}},
 
+		"callcontrol.dial":   {{in: object{"user": alice, "number": "8002"}, fails: "remote call control is off"}},
+		"callcontrol.hangup": {{in: ofAlice, noop: true}},
+		"callcontrol.reset":  {{in: ofCarol, prepare: freshCarol, noop: true}},
+		"callcontrol.show":   {{in: ofAlice}},
+
 		"phone.line":       {{in: object{"user": alice, "number": "8001"}, prepare: first("phone.line", ofAlice)}},
 		"phone.password":   {{in: ofAlice, noop: true, shows: r.must("phone.password", ofAlice)["password"].(string)}},
 		"phone.rotate":     {{in: ofCarol, prepare: freshCarol}},

@@ -62,6 +62,7 @@ var groupHelp = map[string]string{
 	"pws":         "Show the sessions, subscriptions and endpoints of the Presence Web Service.",
 	"peer":        "Manage intercluster peering.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
+	"callcontrol": "Place and end calls on users' desk phones, and show the state of remote call control.",
 	"presence":    "Show, explain and override composed presence.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",
 	"role":        "Manage administrative roles.",

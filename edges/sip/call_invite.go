@@ -12,7 +12,7 @@ import (
 type invitation struct {
 	offer    *audioSDP           // nil: the peer makes the offer, and the ACK answers it
 	headers  []string            // names and values in turn
-	timeout time.Duration       // until the first response
+	timeout  time.Duration       // until the first response
 	progress func(*sip.Response) // receives provisional responses; may be nil
 }
 
@@ -140,8 +140,6 @@ func (l *callLeg) reinvite(ctx context.Context, offer *audioSDP, headers ...stri
 		return res.StatusCode
 	}
 }
-
-func succeeded(status int) bool { return status >= 200 && status < 300 }
 
 // dialogLost reports whether a status ends the dialog (RFC 3261 section 12.2.1.2).
 func dialogLost(status int) bool {

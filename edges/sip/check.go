@@ -72,7 +72,7 @@ func check(r *sip.Request) *sip.Response {
 }
 
 // extensions are the option tags that a request may require.
-var extensions = map[sip.RequestMethod][]string{sip.SUBSCRIBE: {listExtension, bringsList}, sip.REGISTER: {pathExtension}}
+var extensions = map[sip.RequestMethod][]string{sip.SUBSCRIBE: {listExtension, bringsList}, sip.REGISTER: {pathExtension}, sip.INVITE: {timerExtension}, sip.UPDATE: {timerExtension}}
 
 // unknownExtensions returns what a request insists on and nobody here knows, separated by commas.
 func unknownExtensions(r *sip.Request) string {

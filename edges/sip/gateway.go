@@ -643,6 +643,7 @@ func (s *service) notified(q *request) (*sip.Response, func()) {
 
 // Alarms implements monitor.Reporter.
 func (s *service) Alarms() (all []monitor.Alarm) {
+	all = s.control.alarms()
 	if s.Live.Bool(setGatewayTLS) && s.Live.String(setGateways) != "" && s.Addresses[keyTLS] == "" && s.Addresses[keyMutual] == "" {
 		all = append(all, monitor.Alarm{Name: alarmGatewayTLS, Severity: monitor.Warning,
 			Reason: textSipGatewayTls.Text()})

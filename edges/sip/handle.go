@@ -117,7 +117,11 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h handler) (r
 	defer s.recheck(q, s.State.Index())
 	q.grant = s.trunkGrant(r.Transport(), q.source)
 	q.trusted = q.grant != ""
-	if !q.trusted && r.Method != sip.NOTIFY { // whom we asked knows the subscription
+	controlled, known := s.control.route(q)
+	if controlled != nil {
+		h = controlled
+	}
+	if !q.trusted && !known && r.Method != sip.NOTIFY { // whom we asked knows the subscription
 		if res := s.login(q); res != nil {
 			return res, nil
 		}

@@ -105,6 +105,7 @@ func (s *service) endWhere(revoked func(u jid.JID, grant string) bool, e router.
 		}
 		return true
 	})
+	s.control.endSessions(revoked)
 	s.presence.Withdraw(revoked)
 }
 

@@ -116,6 +116,7 @@ type service struct {
 	lines    Lines
 	gateways *gateways
 	peers    peers
+	control  callBackend
 	run      atomic.Pointer[run] // nil: it does not run
 
 	renderings   atomic.Uint64 // of what watchers are shown
@@ -162,6 +163,7 @@ func open(n *edges.Node) (monitor.Service, error) {
 	if s.presence == nil || s.contacts == nil || s.lines == nil || s.messages == nil {
 		return nil, fault.New(fault.Internal, "sip.open", "", "a required feature is missing: composed presence, lines or messages")
 	}
+	s.control.open(s)
 	s.lines.OnLines(s.gateways.changed)
 	s.presence.Watch(s.presenceChanged, s.isListed)
 	s.contacts.WatchContacts(s.contactsChanged)

@@ -182,6 +182,7 @@ func (s *service) confirmed(r *sip.Request) {
 	if check(r) != nil {
 		return
 	}
+	s.control.acknowledged(r)
 	if t := s.talks.of(r); t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -470,6 +471,7 @@ func (s *service) answeredAgain(res *sip.Response) {
 	if cseq := res.CSeq(); cseq == nil || cseq.MethodName != sip.INVITE || !res.IsSuccess() || res.From() == nil || res.To() == nil || res.CallID() == nil {
 		return
 	}
+	s.control.acceptedAgain(res)
 	local, _ := res.From().Params.Get("tag")
 	remote, _ := res.To().Params.Get("tag")
 	s.talks.mu.Lock()

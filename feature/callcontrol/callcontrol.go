@@ -89,7 +89,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) UseCallBackend(b csta.Backend) { f.backend = b }
 
 // CallControlEnabled implements csta.Switch.
-func (f *Feature) CallControlEnabled() bool { return f.router != nil && f.router.Live().Bool(setEnabled) }
+func (f *Feature) CallControlEnabled() bool {
+	return f.router != nil && f.router.Live().Bool(setEnabled)
+}
 
 // composite are the services that consist of two others.
 var composite = map[csta.Service][2]csta.Service{

@@ -19,7 +19,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -49,6 +49,8 @@ feature/jabber -> feature/roster/state: the SOAP service lists and changes the r
 feature/pws -> feature/blocking/state: a subscription is evaluated again when its user changes a blocklist or privacy list
 feature/pws -> feature/composed: applications read and set the composed presence
 feature/phones -> feature/sync/state: lines that the call manager reports
+feature/callcontrol -> feature/phones/state: users control the line that an administrator assigned
+feature/callcontrol -> feature/sync/state: users control their lines in CUCM
 feature/disco -> feature/roster/state: an account answers its subscribers
 feature/disco -> feature/blocking/state: an account does not answer blocked contacts
 feature/vcard -> feature/blocking/state: a vCard is not for blocked contacts

@@ -121,6 +121,8 @@ if [ "${CALLMANAGER:-yes}" != no ]; then
 fi
 if [ "${PHONES:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/phones.py" "$CLUSTER" || status=1
+	packages kamailio baresip-core
+	"$VENV/bin/python" "$HERE/call_control.py" "$CLUSTER" || status=1
 fi
 if [ "${CALENDAR:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/calendar_server.py" "$CLUSTER" || status=1

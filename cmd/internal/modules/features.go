@@ -10,6 +10,7 @@ import (
 	"muster/feature/bookmarks"
 	"muster/feature/bytestreams"
 	"muster/feature/calendar"
+	"muster/feature/callcontrol"
 	"muster/feature/calls"
 	"muster/feature/carbons"
 	"muster/feature/commands"
@@ -69,6 +70,7 @@ func Features(release string) []router.Feature {
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
 	presences := composed.New()
 	meetings := calendar.New(presences)
+	deskPhones := callcontrol.New()
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
@@ -104,6 +106,7 @@ func Features(release string) []router.Feature {
 		meetings,
 		endpoints.New(presences),
 		phones.New(),
+		deskPhones,
 		jabber.New(),
 		pws.New(presences),
 		messages,
@@ -145,7 +148,7 @@ func Features(release string) []router.Feature {
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit
 	}
-	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...)
+	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
 	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
 }
 

@@ -103,6 +103,17 @@ var integrations = []integration{
 		forms: []string{"features/sip", "do/sip."},
 	},
 	{
+		name: "callcontrol", area: "callcontrol", switches: []string{"callcontrol.enabled"}, alarms: []string{"callcontrol-"},
+		sections: []section{
+			{"connection", []string{"callcontrol.enabled", "callcontrol.trunks", "callcontrol.dialog_events"}},
+			{"dialing", []string{"callcontrol.allowed_numbers", "callcontrol.blocked_numbers", "callcontrol.calls_per_hour"}},
+			{"incomingcalls", []string{"callcontrol.inbound", "callcontrol.line_prefix"}},
+		},
+		status: "callcontrol.status", test: "callcontrol.test", check: "callcontrol.test",
+		tasks: []string{"phone.line", "callcontrol.show", "callcontrol.dial", "callcontrol.hangup", "callcontrol.reset"},
+		forms: []string{"features/callcontrol", "do/callcontrol."},
+	},
+	{
 		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
 		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.default_profile", "jabber.min_versions"}}},
 		status:   "profile.list",

@@ -92,7 +92,10 @@ func set(tx *fsm.Tx, t *fsm.Table, name, line, value string) error {
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	tx.DeletePrefix(Forwarding, fsm.Prefix(name))
-	tx.DeletePrefix(DoNotDisturb, fsm.Prefix(name))
+	for _, t := range []*fsm.Table{Forwarding, DoNotDisturb} {
+		for _, key := range fsm.Keys(tx, t, fsm.Prefix(name)) {
+			tx.Delete(t, key)
+		}
+	}
 	return nil
 }

@@ -370,6 +370,17 @@ const acts = {
     return blocking.set(jid, true);
   },
   unblock: (el) => ui.session.blocking.set(el.dataset.jid, false),
+  'desk-call': async (el) => {
+    const { number } = el.dataset;
+    if (ui.dialing) return; // a double click places one call
+    ui.dialing = true;
+    try {
+      await ui.session.deskPhone.call(number);
+      sheets.problem(tr`Answer your desk phone when it rings. It then calls ${number}.`, tr`Calling your desk phone`);
+    } catch (error) {
+      sheets.problem(error.message, tr`The call could not be placed`);
+    } finally { ui.dialing = false; }
+  },
   'unblock-listed': async (el) => { await acts.unblock(el); sheets.settings(ui.session); },
   dismiss: (el) => ui.session.announcements.dismiss(el.dataset.id),
   await: ({ dataset: { jid } }) => {

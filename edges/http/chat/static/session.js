@@ -3,6 +3,7 @@
 import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
 import { Blocking } from './blocking.js';
+import { DeskPhone } from './deskphone.js';
 import { bare } from './message.js';
 import { Uploads } from './files.js';
 import { People } from './people.js';
@@ -28,6 +29,7 @@ export class Session {
     this.archive = new Archive(this);
     this.announcements = new Announcements(this);
     this.blocking = new Blocking(this);
+    this.deskPhone = new DeskPhone(this);
     this.people = new People(this);
     this.rooms = new Rooms(this);
     this.talks = new Talks(this);
