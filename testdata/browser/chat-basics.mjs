@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -226,6 +227,32 @@ try {
     await post(ann.jid, "Unblocked", "chat");
     await shows(".words", "Unblocked");
     assert(!(await text(".words")).includes("Blocked"));
+  });
+
+  await step("a contact's number is called from the desk phone", async () => {
+    const pbx = createSocket("udp4").unref().bind(0, "127.0.0.1");
+    let invite = "";
+    pbx.on("message", (packet) => { invite ||= String(packet); });
+    await once(pbx, "listening");
+    const settings = { trunks: `127.0.0.1:${pbx.address().port}/udp`, allowed_numbers: "72XX", enabled: "true" };
+    for (const [name, value] of Object.entries(settings)) muster("settings", "set", "callcontrol." + name, value);
+    await peer.iqCaller.set(xml("vCard", "vcard-temp", xml("TEL", {}, xml("NUMBER", {}, "72-02"))));
+    await press(".card-side [data-do=add]");
+    await receives("a subscription request", (s) => s.attrs.type === "subscribe");
+    await peer.send(xml("presence", { to: ann.jid, type: "subscribed" }));
+    await peer.iqCaller.get(xml("ping", "urn:xmpp:ping"));
+    await reload();
+    await press("[data-do=desk-call]");
+    await shows("#sheet", "has no line");
+    await press("#sheet [data-do=close]");
+    muster("phone", "line", ann.jid, "7201");
+    await inspect("desk-phone");
+    await press("[data-do=desk-call]");
+    await shows("#sheet", "Answer your desk phone");
+    await until("the desk phone rings", () => /^INVITE sip:7201@.*From: <sip:7202@/s.test(invite));
+    await press("#sheet [data-do=close]");
+    muster("phone", "line", ann.jid);
+    for (const name of Object.keys(settings)) muster("settings", "reset", "callcontrol." + name);
     await press("[data-do=log-out]");
   });
   await step("an LDAP user stays logged in until access is revoked", async () => {

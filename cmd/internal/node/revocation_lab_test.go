@@ -450,6 +450,20 @@ func (p *sipPeer) invite() func() bool {
 	return p.online
 }
 
+func (p *sipPeer) controlCalls() func() bool {
+	p.l.commit(config.SetEntry("callcontrol.enabled", "true", 0))
+	p.l.do("phone.line", &phones.Line{User: p.user.String(), Number: "8001"})
+	p.to = "<sip:" + p.user.String() + ">"
+	p.to = submatch("\nTo: (.*)\r", p.must("INVITE", "Content-Type: application/csta+xml\r\n",
+		"<RequestSystemStatus xmlns='http://www.ecma-international.org/standards/ecma-323/csta/ed3'/>"))
+	p.exchange(p.message("ACK", "", ""), "")
+	return func() bool {
+		var status callcontrol.Status
+		p.l.check(p.l.router.Executor().Call(operation.As(p.l.t.Context(), operation.Caller{Role: operation.Reader}), "callcontrol.status", nil, &status))
+		return len(status.Nodes) == 1 && status.Nodes[0].Sessions == 1
+	}
+}
+
 func (p *sipPeer) subscribe() func() bool {
 	p.must("SUBSCRIBE", "Event: presence\r\n", "")
 	go func() { // an unanswered NOTIFY would end the subscription

@@ -73,6 +73,7 @@ var grantKinds = []grantKind{
 	{"SIP message session", "sip", func(l *lab) func() bool { return l.phone().invite() }},
 	{"SIP subscription", "sip", func(l *lab) func() bool { return l.phone().subscribe() }},
 	{"SIP publication", "sip", func(l *lab) func() bool { return l.phone().publish() }},
+	{"CSTA session", "sip", func(l *lab) func() bool { return l.phone().controlCalls() }},
 	{"trunk registration", "trunk-address", func(l *lab) func() bool { return l.trunk().register() }},
 	{"trunk subscription", "trunk-address", func(l *lab) func() bool { return l.trunk().subscribe() }},
 	{"trunk publication", "trunk-address", func(l *lab) func() bool { return l.trunk().publish() }},
