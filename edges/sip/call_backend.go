@@ -52,9 +52,9 @@ func checkLinePrefix(text string) error {
 }
 
 const (
-	maxControlledCalls = 20_000          // of a node
-	callAlarmTime      = time.Hour       // after which a failure that did not recur is forgotten
-	callStopTime       = 2 * time.Second // for the last BYE and CANCEL requests of a node that stops
+	maxControlledCalls = 20_000      // of a node
+	callAlarmTime      = time.Hour   // after which a failure that did not recur is forgotten
+	callStopTime       = time.Second // for the last BYE and CANCEL requests of a node that stops
 )
 
 // callBackend controls calls over SIP trunks, as a third-party controller (RFC 3725). It carries no media.

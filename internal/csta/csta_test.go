@@ -12,7 +12,7 @@ const ed3 = "http://www.ecma-international.org/standards/ecma-323/csta/ed3"
 
 func TestParseNumber(t *testing.T) {
 	for in, want := range map[string]string{
-		"8001": "8001", " +1 (555) 010-0.1 ": "+15550101", "TEL:73124;phone-context=dialstring;partition=INT": "73124",
+		"8001": "8001", " +1 (555) 010-0.1 ": "+155501001", "TEL:73124;phone-context=dialstring;partition=INT": "73124",
 		"sip:%2B4930@other.example;user=phone": "+4930", "sip:8001;x=y@host?Route=z": "8001", "tel:*21%23": "*21#",
 		"": "", "+": "", "1+2": "", "sip:alice@example.com": "", "sip:8001": "", "http://8001": "", "８００１": "", "8001@host": "",
 		"8001\r\nVia: x": "", "80\n01": "", "tel:8001%0d%0aX": "", "8001>;x": "", "tel:%zz": "", strings.Repeat("1", 32): "",

@@ -26,6 +26,7 @@ import (
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/modules"
+	"muster/feature/callcontrol"
 	"muster/feature/phones"
 	roles "muster/feature/roles/state"
 	cucm "muster/feature/sync"
