@@ -237,8 +237,9 @@ try {
     const settings = { trunks: `127.0.0.1:${pbx.address().port}/udp`, allowed_numbers: "72XX", enabled: "true" };
     for (const [name, value] of Object.entries(settings)) muster("settings", "set", "callcontrol." + name, value);
     await peer.iqCaller.set(xml("vCard", "vcard-temp", xml("TEL", {}, xml("NUMBER", {}, "72-02"))));
+    await page.keyboard.press("Escape"); // the settings
     await press(".card-side [data-do=add]");
-    await receives("a subscription request", (s) => s.attrs.type === "subscribe");
+    await page.waitForSelector(".card-side [data-do=unfriend]");
     await peer.send(xml("presence", { to: ann.jid, type: "subscribed" }));
     await peer.iqCaller.get(xml("ping", "urn:xmpp:ping"));
     await reload();
@@ -253,6 +254,7 @@ try {
     await press("#sheet [data-do=close]");
     muster("phone", "line", ann.jid);
     for (const name of Object.keys(settings)) muster("settings", "reset", "callcontrol." + name);
+    await press("[data-do=settings]");
     await press("[data-do=log-out]");
   });
   await step("an LDAP user stays logged in until access is revoked", async () => {
