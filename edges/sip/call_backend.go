@@ -114,7 +114,9 @@ func (b *callBackend) route(q *request) (h handler, known bool) {
 	case isCSTA:
 		return b.openSession, false
 	case !within && b.Live.Bool(setCallInbound) && (isCall || q.Method == sip.INVITE && q.trusted && len(q.Body()) == 0):
-		return b.incomingCall, false
+		if _, isLine := csta.ParseNumber("tel:" + q.Recipient.User); isLine { // else it may start a message session
+			return b.incomingCall, false
+		}
 	}
 	return nil, false
 }

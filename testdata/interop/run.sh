@@ -80,7 +80,7 @@ if [ "${TOKENS:-yes}" != no ] && ! cmp -s "$HERE/package.json" "$MODULES/install
 fi
 
 if [ "$CLUSTER" = --install ]; then
-	packages profanity tmux slapd ldap-utils sip-tester baresip-core prosody lua-unbound ejabberd openssh-server
+	packages profanity tmux slapd ldap-utils sip-tester baresip-core prosody lua-unbound ejabberd openssh-server kamailio
 	bring_minio
 	exec "$HERE/smack/run.sh" --install
 fi
