@@ -25,10 +25,10 @@ func queueOf(n *node) *remote.Feature {
 // withPeer runs a test in a cluster whose test transport reaches remy@example.com, a remote user of its own domain.
 func withPeer(t *testing.T, send func(*stanza.Packet, func(error)), test func(w *world, alice *client)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCluster(t, 3, func(n *node) { queueOf(n).Register(router.Transport{Name: "peer", Send: send}) })
+		w := newCluster(t, 3, func(n *node) { queueOf(n).Register(router.Transport{Name: "test", Send: send}) })
 		defer w.close()
 		w.addUser("alice", false)
-		w.must(user.RemoteEntry("remy@"+domain, "peer"))
+		w.must(user.RemoteEntry("remy@"+domain, "test"))
 		w.settle()
 		alice := w.login("alice/desk")
 		alice.send("<presence/>")
@@ -64,7 +64,7 @@ func TestSameDomainRemoteUser(t *testing.T) {
 		for address, want := range map[string]router.Class{"alice@example.com": router.LocalJID, "nobody@example.com": router.LocalJID, "example.com": router.LocalJID,
 			"remy@example.com/pc": router.RemoteJID, "lobby@conference.example.com": router.ServiceJID, "bob@other.example": router.UnknownJID} {
 			j := jid.MustParse(address)
-			if got := w.router.Resolve(j); got.Class != want || (got.Transport == "peer") != (want == router.RemoteJID) || user.IsLocal(w.machine, j) != (want == router.LocalJID) {
+			if got := w.router.Resolve(j); got.Class != want || (got.Transport == "test") != (want == router.RemoteJID) || user.IsLocal(w.machine, j) != (want == router.LocalJID) {
 				t.Errorf("%s resolves to %+v, and is local to log handlers: %v", address, got, user.IsLocal(w.machine, j))
 			}
 		}
@@ -101,7 +101,7 @@ func TestSameDomainRemoteUser(t *testing.T) {
 		alice.send("<message to='remy@example.com' type='chat'><body>welcome</body></message>")
 		wantReceived(t, remy, "welcome")
 		wantSaid(t, peer)
-		if res, _ := w.Propose(t.Context(), user.RemoteEntry("remy@"+domain, "peer")); res[0].Err == nil {
+		if res, _ := w.Propose(t.Context(), user.RemoteEntry("remy@"+domain, "test")); res[0].Err == nil {
 			t.Error("a local account can be made remote")
 		}
 	})
