@@ -76,7 +76,7 @@ feature/scheme -> feature/sync/state: the user IDs and directory URIs of CUCM us
 feature/sync -> feature/scheme/state: synchronization pauses during a scheme change
 feature/directory -> feature/scheme/state: a user who is not renamed yet is not missing from LDAP
 feature/roster -> feature/peering/state: contacts on peer clusters learn renames
-feature/peering -> feature/roster/state: a roster moves with its user, and its contacts learn renames
+feature/peering/move/state -> feature/roster/state: a roster moves with its user, and its contacts learn renames
 feature/peering/move -> feature/transfer: the profile moves as XEP-0227 data
 feature/peering/move -> feature/roster/state: an account moves with all its data
 feature/peering/move -> feature/message/state: an account moves with all its data
