@@ -162,7 +162,7 @@ func (c *phoneCall) autoAnswer() []string {
 
 // ring calls the line's phone or the other party through the first trunk that accepts the INVITE. It returns the final
 // status; for success, the leg then has a session description.
-func (c *phoneCall) ring(ctx context.Context, desk bool, in invitation) (*callLeg, int) {
+func (c *phoneCall) ring(ctx context.Context, desk bool, in outgoingInvite) (*callLeg, int) {
 	ctx, cancel := context.WithTimeout(ctx, c.b.Live.Duration(setRingTimeout))
 	defer cancel()
 	info := c.state()
@@ -233,14 +233,14 @@ func (c *phoneCall) place(autoAnswer bool) {
 	if autoAnswer {
 		headers = c.autoAnswer()
 	}
-	desk, status := c.ring(c.ctx, true, invitation{headers: headers})
+	desk, status := c.ring(c.ctx, true, outgoingInvite{headers: headers})
 	if !succeeded(status) {
 		c.fail(status)
 		return
 	}
 	desk.ack(desk.description().blackHole())
 	c.advance(csta.Originated)
-	far, status := c.ring(c.ctx, false, invitation{progress: func(*sip.Response) { c.advance(csta.Alerting) }})
+	far, status := c.ring(c.ctx, false, outgoingInvite{progress: func(*sip.Response) { c.advance(csta.Alerting) }})
 	if !succeeded(status) || !c.acquire(c.ctx) {
 		c.fail(status)
 		return

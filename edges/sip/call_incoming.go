@@ -90,7 +90,7 @@ func (c *phoneCall) offer(far *callLeg, q *request, hops uint32) {
 	offer := far.described(q.Body())
 	ctx, restart := context.WithCancel(c.ctx)
 	defer restart()
-	in := invitation{offer: offer, headers: []string{"Max-Forwards", strconv.Itoa(int(hops))}, progress: func(res *sip.Response) {
+	in := outgoingInvite{offer: offer, headers: []string{"Max-Forwards", strconv.Itoa(int(hops))}, progress: func(res *sip.Response) {
 		c.mu.Lock()
 		c.ringing.talk = lists(res, "Allow-Events", "talk")
 		c.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/emiago/sipgo/sip"
 )
 
-// invitation is an INVITE of this node.
-type invitation struct {
+// outgoingInvite is an INVITE of this node.
+type outgoingInvite struct {
 	offer    *audioSDP           // nil: the peer makes the offer, and the ACK answers it
 	headers  []string            // names and values in turn
 	timeout  time.Duration       // until the first response
@@ -18,7 +18,7 @@ type invitation struct {
 
 // invite sends an INVITE and returns its final response; nil if there was none or ctx ended, in which case the dialog is
 // ended in the background. The caller acknowledges a 2xx response with ack.
-func (l *callLeg) invite(ctx context.Context, in invitation) *sip.Response {
+func (l *callLeg) invite(ctx context.Context, in outgoingInvite) *sip.Response {
 	r := l.request(sip.INVITE, sdpType, l.render(in.offer), append([]string{"Allow", legAllow}, in.headers...)...)
 	var tx sip.ClientTransaction
 	err := ctx.Err()
@@ -124,7 +124,7 @@ func (l *callLeg) reinvite(ctx context.Context, offer *audioSDP, headers ...stri
 	ctx, cancel := context.WithTimeout(ctx, legTimeout)
 	defer cancel()
 	for retried := false; ; retried = true {
-		res := l.invite(ctx, invitation{offer: offer, headers: headers, timeout: legTimeout})
+		res := l.invite(ctx, outgoingInvite{offer: offer, headers: headers, timeout: legTimeout})
 		switch {
 		case res == nil:
 			return 0
