@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -77,6 +78,7 @@ feature/sync -> feature/scheme/state: synchronization pauses during a scheme cha
 feature/directory -> feature/scheme/state: a user who is not renamed yet is not missing from LDAP
 feature/roster -> feature/peering/state: contacts on peer clusters learn renames
 feature/peering/move/state -> feature/roster/state: a roster moves with its user, and its contacts learn renames
+feature/peering/move/state -> feature/peering/state: moves and the journal of renames name peers
 feature/peering/move -> feature/transfer: the profile moves as XEP-0227 data
 feature/peering/move -> feature/roster/state: an account moves with all its data
 feature/peering/move -> feature/message/state: an account moves with all its data
@@ -180,7 +182,7 @@ func refused(f *File, imp string) string {
 	case from == "internal":
 		return "a helper imports helpers only"
 	case isState(f.Dir):
-		if to == "fsm" || to == "log" || strings.HasPrefix(imp, f.Dir+"/") || pairs[featureOf(f.Dir)+" -> "+imp] != "" {
+		if to == "fsm" || to == "log" || strings.HasPrefix(imp, f.Dir+"/") || pairs[featureOf(f.Dir)+" -> "+imp] != "" || pairs[f.Dir+" -> "+imp] != "" {
 			return ""
 		}
 		return "a state package imports fsm and log only"
@@ -215,7 +217,7 @@ func featureOf(dir string) string {
 
 func isState(dir string) bool {
 	parts := strings.Split(dir, "/")
-	return len(parts) >= 3 && parts[0] == "feature" && parts[2] == "state"
+	return len(parts) >= 3 && parts[0] == "feature" && slices.Contains(parts[2:], "state")
 }
 
 func within(dir string, list []string) bool {
