@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ func (r *Router) takeChanges(changes []fsm.Change) {
 				users = append(users, j)
 			}
 		case cluster.InfoTable, config.SettingTable:
+			domains = domains || bytes.Equal(c.Key, config.SettingKey(user.Intradomain.Name(), 0))
 			nodes = nodes || cluster.CrossGroup(r.state) != r.homes.Seats().CrossGroup()
 		case cluster.AssignmentTable:
 			if user, _, _, ok := cluster.DecodeAssignment(c); ok {

@@ -244,6 +244,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"endpoint.set":    {{in: busy, prepare: first("endpoint.end", badge), effect: has("presence.explain", ofAlice, "badge", true)}},
 		"federation.test": {{in: object{"domain": "partner.test"}, shows: "it is listed in"}},
 
+		"sipfederation.add-users":    {{in: object{"addresses": []string{"lync@x.test"}}, shows: "is not listed in", noop: true}},
+		"sipfederation.remove-users": {{in: object{"addresses": []string{"lync@x.test"}}, shows: "it is not listed", noop: true}},
+		"sipfederation.test":         {{shows: "SIP federation is off"}},
+
 		"file.delete":   {{in: object{"user": bob}, prepare: withFile}},
 		"file.forget":   {{in: object{"of": "copies"}, prepare: first("file.secret", object{"of": "copies", "secret": testSecret})}},
 		"file.list":     {{prepare: withFile, shows: "plan.txt"}},

@@ -70,6 +70,8 @@ var groupHelp = map[string]string{
 	"sip":         "Show and test SIP trunks and presence gateways.",
 	"sso":         "Manage single sign-on (SAML, OpenID Connect).",
 	"token":       "Manage REST API tokens.",
+
+	"sipfederation": "Show and test SIP federation, and list Microsoft users for intradomain routing.",
 }
 
 // summary says what a group can do: "Create, list, show."

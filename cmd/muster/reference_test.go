@@ -218,6 +218,7 @@ func portsPage(t *testing.T, p *page) {
 		{"Presence gateways (SIP)", "5060, or 5061 with TLS", "sip.gateways"},
 		{"OpenID Connect provider; SAML metadata URL", "443", "sso.oidc_issuer"},
 		{"Exchange or Microsoft 365", "443", "calendar.servers"},
+		{"Federated SIP servers", "as in the static route or DNS SRV, usually 5061", "sipfederation.domains"},
 		{"Remote XMPP servers and push services", "5269, or as in DNS SRV", "federation.policy"},
 		{"Nodes of peer clusters", "7400 (their cluster port)", "peering.address"},
 		{"Alarm webhook", "443", "notify.webhook"},

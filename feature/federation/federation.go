@@ -26,7 +26,7 @@ var (
 	policy = config.Enum("federation.policy", closed, []string{closed, listed, open}, config.Cluster,
 		"XMPP federation (s2s) policy: no remote domains (off), only those in federation.partners, or all (open).")
 	partners = config.String("federation.partners", "", checkDomains, config.Cluster,
-		"Remote domains allowed to federate. *.example.com matches all subdomains.").List(config.Spaces).Long()
+		"Remote domains allowed to federate. *.example.com matches all subdomains.").List(config.Spaces).Long().Consistent(notOverSIP)
 	refused = config.String("federation.refused", "", checkDomains, config.Cluster,
 		"Remote domains denied federation regardless of federation.policy.").List(config.Spaces).Long()
 )
@@ -78,6 +78,7 @@ type Feature struct {
 	r     *router.Router
 	queue *remote.Feature
 	ways  router.Abroad
+	sip   func(domain string) bool          // see ExcludeSIP
 	hosts func(domain string) []router.Item // what the cluster serves below a domain
 
 	components components
@@ -165,7 +166,7 @@ func (f *Feature) Talks(domain string) bool { return f.talksWith(f.r.Live(), dom
 func (f *Feature) Reaches(domain string) bool { return f.Talks(domain) || f.Component(domain) != "" }
 
 func (f *Feature) talksWith(live *config.Live, domain string) bool {
-	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" || f.queue.IsPeerDomain(domain) {
+	if domain == "" || within(live.String(refused), domain) || f.r.IsLocalDomain(domain) || f.mailed(domain) || f.Component(domain) != "" || f.queue.IsPeerDomain(domain) || f.overSIP(domain) {
 		return false
 	}
 	return federates(live, domain) || within(live.String(gateways), domain)

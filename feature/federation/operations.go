@@ -151,6 +151,8 @@ func (f *Feature) silence(live *config.Live, domain string) string {
 		return "it is the domain of an external component: see muster component list"
 	case f.r.IsLocalDomain(domain) || f.r.Serves(domain):
 		return "it is a local domain"
+	case f.overSIP(domain):
+		return "it is federated over SIP: see sipfederation.domains"
 	case within(live.String(refused), domain):
 		return "it is listed in federation.refused"
 	case live.String(policy) == closed:

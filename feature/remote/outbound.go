@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -219,6 +220,9 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 		e = stanza.NewError(stanza.NotAcceptable, fault.Public(err))
 	case fault.TooLarge, fault.NotAcceptable, fault.Overloaded:
 		e = stanza.FromFault(err)
+	}
+	if given, ok := errors.AsType[*stanza.Error](err); ok { // the transport has mapped the peer's own error
+		e = given
 	}
 	if f.onBounce != nil && p.Kind == stanza.KindMessage && p.Number != 0 {
 		f.onBounce(p, fault.Public(err))

@@ -13,6 +13,12 @@ func (s *StringSetting) Guard(check func(r fsm.Reader) error) *StringSetting {
 	return s
 }
 
+// Consistent declares that a new value must pass check, which compares it with other state. check must be pure.
+func (s *StringSetting) Consistent(check func(r fsm.Reader, value string) error) *StringSetting {
+	s.d.consistent = check
+	return s
+}
+
 // Force sets the cluster's value within another module's entry, without consulting the guard.
 func (s *StringSetting) Force(tx *fsm.Tx, e *log.Entry, value string) error {
 	if err := s.d.check(value, tx.Version()); err != nil {
@@ -24,6 +30,11 @@ func (s *StringSetting) Force(tx *fsm.Tx, e *log.Entry, value string) error {
 }
 
 func (d *Declaration) checkGuard(r fsm.Reader, value string) error {
+	if d.consistent != nil {
+		if err := d.consistent(r, value); err != nil {
+			return err
+		}
+	}
 	if d.guard == nil {
 		return nil
 	}

@@ -47,8 +47,9 @@ type Declaration struct {
 	def   any
 	long  bool // from cluster version 4 on it may have maxLong
 
-	separator Separator // "": not a list
-	guard     func(r fsm.Reader) error
+	separator  Separator // "": not a list
+	guard      func(r fsm.Reader) error
+	consistent func(r fsm.Reader, value string) error
 }
 
 var registry = map[string]*Declaration{}

@@ -11,7 +11,7 @@ import (
 var (
 	// endedByRename are the tables whose rows a rename deletes: credentials, notifications that were already sent, and planned renames.
 	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions",
-		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped", "peering.duplicates"}
+		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped", "peering.duplicates", "sipfederation.dialogs"}
 	// removalTables tell clients that the old JID is gone.
 	removalTables = []string{"roster.removed"}
 )

@@ -43,7 +43,7 @@ func HasRemote(r fsm.Reader) (found bool) {
 // IsLocal reports whether this cluster is authoritative for a JID of an IM domain, with or without an account.
 // It gives log handlers the answer that router.Resolve gives to routing.
 func IsLocal(r fsm.Reader, j jid.JID) bool {
-	return config.IsDomain(r, j.Domain) && RemoteTransport(r, j) == ""
+	return config.IsDomain(r, j.Domain) && RemoteTransport(r, j) == "" && !RoutedByDefault(r, j)
 }
 
 func setRemote(tx *fsm.Tx, e *log.Entry) error {

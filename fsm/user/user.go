@@ -329,6 +329,7 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 		return err
 	}
 	tx.Save(Table, []byte(body.Name), row)
+	noteArrival(tx, j)
 	clearRemote(tx, j)
 	if tx.Version() >= SinceRename {
 		tx.Delete(departed, []byte(body.Name))

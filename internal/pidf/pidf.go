@@ -35,7 +35,8 @@ const (
 	nsModel = "urn:ietf:params:xml:ns:pidf:data-model"
 	nsRPID  = "urn:ietf:params:xml:ns:pidf:rpid"
 	nsDraft = "urn:ietf:params:xml:ns:pidf:status:rpid" // the draft of RFC 4480 that the call manager speaks
-	nsCisco = "urn:cisco:params:xml:ns:pidf:rpid"       // its own activities: alerting, available, dnd
+	nsXMPP  = "jabber:client"
+	nsCisco = "urn:cisco:params:xml:ns:pidf:rpid" // its own activities: alerting, available, dnd
 )
 
 // Document is what is known of somebody's presence.
@@ -58,6 +59,7 @@ type Tuple struct {
 	Open       bool
 	Activities []string // names of RFC 4480 ("on-the-phone"), "dnd", "alerting" …
 	Note       string
+	Show       string // XMPP's <show/> within the status (RFC 8048 section 6)
 	Contact    string
 	Since      time.Time // zero: not said
 }
@@ -182,6 +184,8 @@ func (p *parser) close() {
 		p.tuple.Note = text
 	case name.Local == "note":
 		p.doc.Note = text
+	case p.tuple != nil && name == xml.Name{Space: nsXMPP, Local: "show"}:
+		p.tuple.Show = text
 	case p.tuple == nil || name.Space != nsPIDF:
 	case name.Local == "basic":
 		p.tuple.Open = text == "open"

@@ -29,6 +29,11 @@ func (d *Document) Write(draft bool) []byte {
 		if draft {
 			w.activities("e", t.Activities)
 		}
+		if t.Show != "" {
+			w.raw(`<show xmlns="` + nsXMPP + `">`)
+			w.text(t.Show)
+			w.raw(`</show>`)
+		}
 		w.raw(`</status>`)
 		if !draft {
 			w.activities("e", t.Activities)

@@ -134,6 +134,10 @@ feature/peering/relay -> feature/roster/state: contacts on peer clusters are pro
 feature/peering/relay -> feature/composed: peer clusters watch composed presence
 feature/federation -> feature/remote: s2s and components are transports of the outbound queue
 feature/federation -> feature/roster/state: components receive roster changes
+feature/sipfederation -> feature/remote: SIP is a transport of the outbound queue
+feature/sipfederation -> feature/roster/state: rosters decide who watches whom
+feature/sipfederation -> feature/blocking/reach: blocked watchers see the user offline
+feature/sipfederation/state -> feature/roster/state: a migrated user's roster mirrors those of its contacts
 feature/remote -> feature/message/state: the outbound queue is in the message log
 feature/remote -> feature/roster/state: remote users subscribe, too
 feature/remote -> feature/blocking/reach: walls and lists apply to their subscription requests

@@ -30,7 +30,8 @@ type Homes struct {
 	nodes   atomic.Pointer[map[uint32]cluster.Node]
 	seats   atomic.Pointer[cluster.Seats]
 	domains atomic.Pointer[map[string]bool]
-	remote  atomic.Bool // an IM domain has remote users
+	remote  atomic.Bool              // an IM domain has remote users
+	basic   atomic.Pointer[[]string] // partitioned domains with basic routing
 	seed    maphash.Seed
 	shards  [16]homeShard
 }
@@ -71,7 +72,9 @@ func (h *Homes) ReloadDomains() {
 		domains[d] = true
 	}
 	h.domains.Store(&domains)
-	h.remote.Store(user.HasRemote(h.state))
+	basic := user.BasicDomains(h.state)
+	h.basic.Store(&basic)
+	h.remote.Store(len(basic) > 0 || user.HasRemote(h.state))
 }
 
 // Node returns a node; false if it is no member.
@@ -104,6 +107,9 @@ func (h *Homes) Transport(j jid.JID) string {
 		return ""
 	}
 	if name = user.RemoteTransport(h.state, bare); name == "" {
+		if slices.Contains(*h.basic.Load(), j.Domain) && user.RoutedByDefault(h.state, j) {
+			return user.SIPTransport
+		}
 		return ""
 	}
 	sh.mu.Lock()

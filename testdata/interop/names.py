@@ -15,9 +15,9 @@ def encode(name: str) -> bytes:
 class Names(threading.Thread):
     """servers maps a domain to the ports on 127.0.0.1 at which its XMPP servers listen; host names the machine."""
 
-    def __init__(self, servers: dict[str, list[int]], host: str = "host.{domain}") -> None:
+    def __init__(self, servers: dict[str, list[int]], host: str = "host.{domain}", service: str = "_xmpp-server._tcp.") -> None:
         super().__init__(daemon=True)
-        self.servers, self.host = servers, host
+        self.servers, self.host, self.service = servers, host, service
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 0))
         self.port: int = self.socket.getsockname()[1]
@@ -34,8 +34,8 @@ class Names(threading.Thread):
             end += 1 + message[end]
         kind = struct.unpack("!H", message[end + 1 : end + 3])[0]
         name, records = ".".join(labels), []
-        if kind == SRV and name.startswith("_xmpp-server._tcp."):
-            domain = name.removeprefix("_xmpp-server._tcp.")
+        if kind == SRV and name.startswith(self.service):
+            domain = name.removeprefix(self.service)
             records = [struct.pack("!HHH", 10, 10, port) + encode(self.host.format(domain=domain)) for port in self.servers.get(domain, [])]
         known = any(name == d or name == f"host.{d}" or name.endswith(f"._tcp.{d}") for d in self.servers)
         if kind == A and known and not name.startswith("_"):

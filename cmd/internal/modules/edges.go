@@ -15,6 +15,7 @@ import (
 func Edges() []edges.Edge {
 	return []edges.Edge{
 		sip.Edge(),
+		sip.FederationEdge(),
 		server.Edge(),
 		files.Edge(),
 		bytestreams.Edge(),

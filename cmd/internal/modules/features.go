@@ -51,6 +51,7 @@ import (
 	"muster/feature/roster"
 	"muster/feature/scheme"
 	"muster/feature/search"
+	"muster/feature/sipfederation"
 	"muster/feature/sso"
 	callmanager "muster/feature/sync"
 	"muster/feature/transfer"
@@ -75,6 +76,8 @@ func Features(release string) []router.Feature {
 	queue := remote.New(messages.KeepFrom, groups.TakeFrom).Observe(nodes.FromAbroad).OnBounce(messages.Bounced)
 	federated := federation.New(queue).Contacts(roster.Told)
 	peers := peering.New()
+	sipDomains := sipfederation.New(queue, federated)
+	federated.ExcludeSIP(sipDomains.Federates)
 	database := postgres.New()
 	records, history := compliance.New().UseStore(database.Store), archive.New().UseExternal(database)
 	groups.UseArchive(history)
@@ -145,6 +148,7 @@ func Features(release string) []router.Feature {
 		relayed,
 		move.New(peers, accounts, relayed),
 		federated,
+		sipDomains,
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit
 	}

@@ -33,6 +33,8 @@ var transportRows = []transportRow{
 	{"peer cluster", 20_000, startPeer},
 	{"SIP", 14_000, startPhone}, // the oversized message does not fit into a datagram
 	{"SIP phone with a lower limit", 4_000, startPhone},
+	{"SIP federation", 8_000, startSIPPartner("simple")},
+	{"SIP federation with sessions", 8_000, startSIPPartner("microsoft")},
 }
 
 // reaction is what a simulated recipient does with a message. Each row expresses it in its protocol.

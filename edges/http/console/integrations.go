@@ -154,6 +154,17 @@ var integrations = []integration{
 		forms: []string{"features/federation", "do/federation."},
 	},
 	{
+		name: "sip-federation", area: "sipfederation", switches: []string{"sipfederation.domains", "sipfederation.intradomain"}, alarms: []string{"sipfederation-"},
+		sections: []section{
+			{"policy", []string{"sipfederation.domains", "sipfederation.intradomain"}},
+			{"routing", []string{"sipfederation.routes", "sipfederation.peer_networks"}},
+			{"tls", []string{"sipfederation.peer_names", "sipfederation.authorities"}},
+		},
+		status: "sipfederation.status", test: "sipfederation.test", check: "sipfederation.test",
+		tasks: []string{"sipfederation.test", "sipfederation.users", "sipfederation.add-users", "sipfederation.remove-users"},
+		forms: []string{"features/sipfederation", "do/sipfederation."},
+	},
+	{
 		name: "components", area: "components", switches: []string{"components.domains"},
 		sections: []section{
 			{"components", []string{"components.domains"}},

@@ -25,7 +25,12 @@ func Subscription(r *router.Router, q roster.Request) roster.Request {
 }
 
 func approves(r *router.Router, subject, watcher jid.JID) bool {
-	return r.Live().Bool(AutoApprove) && r.IsMeshUser(watcher.Bare()) && r.IsUser(subject.Bare())
+	return r.Live().Bool(AutoApprove) && (r.IsMeshUser(watcher.Bare()) || inPartition(r, watcher)) && r.IsUser(subject.Bare())
+}
+
+// inPartition reports whether a JID is a colleague's on the SIP server that shares an IM domain.
+func inPartition(r *router.Router, j jid.JID) bool {
+	return r.IsLocalDomain(j.Domain) && r.Resolve(j).Transport == user.SIPTransport
 }
 
 // Authorized reports whether a watcher may hold a subscription to a user: it is approved, by the user or

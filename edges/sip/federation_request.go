@@ -1,0 +1,270 @@
+package sip
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/emiago/sipgo/sip"
+
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/router"
+)
+
+const (
+	federationAllow = "ACK, BENOTIFY, BYE, CANCEL, INFO, INVITE, MESSAGE, NOTIFY, OPTIONS, SUBSCRIBE"
+	methodBeNotify  = sip.RequestMethod("BENOTIFY") // Microsoft's NOTIFY without a response
+	askFederation   = "sipfederation.request"
+	handleTime      = 20 * time.Second // for one request, within the peer's 32 seconds
+)
+
+// fedIncoming is a well-formed request from an authenticated remote user to a local one, at the remote user's owner.
+type fedIncoming struct {
+	*sip.Request
+	fedPair
+	ctx     context.Context
+	peer    *fedPeer
+	contact string // of the node that received it
+	inside  bool   // it is within a dialog
+}
+
+// federationHandler returns the handler of a method, or nil.
+func federationHandler(method sip.RequestMethod) func(*fedRun, *fedIncoming) *sip.Response {
+	switch method {
+	case sip.SUBSCRIBE:
+		return (*fedRun).subscribe
+	case sip.NOTIFY, methodBeNotify:
+		return (*fedRun).notified
+	case sip.MESSAGE:
+		return (*fedRun).message
+	case sip.INVITE:
+		return (*fedRun).invite
+	case sip.INFO:
+		return (*fedRun).info
+	case sip.BYE:
+		return (*fedRun).bye
+	}
+	return nil
+}
+
+// tag is this cluster's tag in a dialog. It is derived, so any node can tell whether a dialog is one of the cluster's.
+func (s *federation) tag(pair fedPair, callID string) string {
+	mac := hmac.New(sha256.New, s.Key)
+	fmt.Fprintf(mac, "tag\x00%s\x00%s\x00%s", pair.user, pair.remote, callID)
+	return hex.EncodeToString(mac.Sum(nil)[:8])
+}
+
+// jidOf maps a SIP URI to a JID (RFC 7247 section 6.4).
+func jidOf(u sip.Uri) (jid.JID, bool) {
+	name, host := u.User, u.Host
+	switch strings.ToLower(u.Scheme) {
+	case "sip", "sips":
+	case "im", "pres":
+		if u.Raw() != "" { // the library does not parse them
+			name, host, _ = strings.Cut(u.Raw(), "@")
+		}
+	default:
+		return jid.JID{}, false
+	}
+	j, err := jid.New(jid.Escape(percentDecoded(name)), canonicalHost(host), "")
+	return j, err == nil && j.Local != ""
+}
+
+// request handles an inbound request. Those of one pair of users are handled in order.
+func (r *fedRun) request(c *fedConn, req *sip.Request, frame []byte) {
+	if req.Method == sip.ACK {
+		return // streams need no retransmission of the response
+	}
+	r.count.received.Add(1)
+	reply := func(text []byte) {
+		if !strings.HasPrefix(string(text[:min(len(text), 9)]), "SIP/2.0 2") {
+			r.count.refused.Add(1)
+		}
+		if req.Method != methodBeNotify {
+			_ = c.write(text) // a failure closes the connection
+		}
+	}
+	pair, res := r.screen(c, req)
+	if res == nil && r.count.busy.Load() >= r.Live.Int(setRequests) {
+		res = later(respond(req, sip.StatusServiceUnavailable, "Overloaded"))
+	}
+	if res != nil {
+		r.Logger.Debug("sipfederation_answered", "method", req.Method, "from", c.from, "status", res.StatusCode, "reason", res.Reason)
+		reply([]byte(res.String()))
+		return
+	}
+	r.count.busy.Add(1)
+	r.inbound.add(pair, func(error) error {
+		defer r.count.busy.Add(-1)
+		var text []byte
+		r.guard(func() {
+			text = r.atOwner(req, forwardedRequest{frame, pair.user, pair.remote, c.contact(), c.from.String()})
+		})
+		if text == nil {
+			text = []byte(respond(req, sip.StatusInternalServerError, "Internal Server Error").String())
+		}
+		reply(text)
+		return nil
+	})
+}
+
+// screen returns the users of a request that may be handled, or else its response.
+func (r *fedRun) screen(c *fedConn, req *sip.Request) (pair fedPair, res *sip.Response) {
+	expand(req)
+	if res := check(req); res != nil {
+		return pair, res
+	}
+	for _, via := range req.GetHeaders("Via") {
+		if strings.Contains(via.Value(), r.mark) {
+			return pair, respond(req, sip.StatusLoopDetected, "Loop Detected")
+		}
+	}
+	switch hops := req.MaxForwards(); {
+	case req.Method == sip.OPTIONS:
+		return pair, with(with(respond(req, sip.StatusOK, "OK"), "Allow", federationAllow), "Allow-Events", "presence")
+	case req.Method == sip.CANCEL: // an INVITE is answered at once
+		return pair, noDialog(req)
+	case federationHandler(req.Method) == nil:
+		return pair, with(respond(req, sip.StatusMethodNotAllowed, "Method Not Allowed"), "Allow", federationAllow)
+	case hops != nil && *hops == 0:
+		return pair, respond(req, sip.StatusTooManyHops, "Too Many Hops")
+	}
+	remote, ok := jidOf(req.From().Address)
+	var peer *fedPeer
+	if ok {
+		peer = r.peerOf(remote) // nil for a user of this or a peer cluster, also in a partitioned domain
+	}
+	if peer == nil {
+		return pair, respond(req, sip.StatusForbidden, "Forbidden")
+	}
+	conf := peer.config.Load()
+	if !c.speaksFor(conf.set, conf.Domain) {
+		return pair, respond(req, sip.StatusForbidden, "Forbidden")
+	}
+	peer.seen()
+	target, tag := req.Recipient, tagOf(req.To().Params)
+	if tag != "" { // the Request-URI is a node's Contact
+		target = req.To().Address
+	}
+	u, ok := jidOf(target)
+	if ok {
+		u, ok = r.feature.Inward(conf.Domain, u)
+	}
+	switch pair = (fedPair{u, remote}); {
+	case tag != "" && (!ok || tag != r.tag(pair, string(*req.CallID()))):
+		return pair, noDialog(req)
+	case !ok: // never relayed: in a partitioned domain it would go back where it came from
+		return pair, respond(req, sip.StatusNotFound, "Not Found")
+	}
+	return pair, nil
+}
+
+func tagOf(params sip.HeaderParams) string {
+	tag, _ := params.Get("tag")
+	return tag
+}
+
+func noDialog(req *sip.Request) *sip.Response {
+	return respond(req, sip.StatusCallTransactionDoesNotExists, "Call/Transaction Does Not Exist")
+}
+
+// forwardedRequest is an authenticated request on its way to the owner.
+type forwardedRequest struct {
+	Frame   []byte  `json:"frame"`
+	User    jid.JID `json:"user"`
+	Remote  jid.JID `json:"remote"`
+	Contact string  `json:"contact"`
+	Source  string  `json:"source"`
+}
+
+// atOwner has the remote user's owner handle a request, and returns the response's text.
+func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
+	if r.owns(f.Remote) {
+		return r.handle(req, f)
+	}
+	if r.partitioned(f.Remote) {
+		return []byte(later(respond(req, sip.StatusServiceUnavailable, "Service Unavailable")).String())
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, handleTime)
+	defer cancel()
+	body, _ := json.Marshal(f) // bytes and strings
+	text, err := r.Router.Ask(ctx, f.Remote, askFederation, body)
+	if err != nil {
+		return []byte(later(respond(req, sip.StatusServiceUnavailable, "Service Unavailable")).String())
+	}
+	return text
+}
+
+// forwarded receives a request from another node, in the remote user's actor.
+func (s *federation) forwarded(_ *router.Ctx, body []byte, reply func([]byte, error)) {
+	go func() {
+		var text []byte
+		s.ifRunning(func(r *fedRun) {
+			r.guard(func() {
+				var f forwardedRequest
+				if json.Unmarshal(body, &f) != nil {
+					return
+				}
+				m, _ := s.parser.ParseSIP(f.Frame)
+				if req, ok := m.(*sip.Request); ok {
+					expand(req)
+					req.SetSource(f.Source)
+					text = r.handle(req, f)
+				}
+			})
+		})
+		if text == nil {
+			reply(nil, errStopped)
+			return
+		}
+		reply(text, nil)
+	}()
+}
+
+var errStopped = fault.New(fault.Unavailable, "sipfederation", "", "the SIP federation service is not running on this node")
+
+func (r *fedRun) handle(req *sip.Request, f forwardedRequest) []byte {
+	ctx, cancel := context.WithTimeout(r.ctx, handleTime)
+	defer cancel()
+	q := &fedIncoming{Request: req, fedPair: fedPair{f.User, f.Remote}, ctx: ctx, peer: r.peerOf(f.Remote), contact: f.Contact, inside: tagOf(req.To().Params) != ""}
+	res := decompress(req)
+	switch {
+	case q.peer == nil:
+		res = respond(req, sip.StatusForbidden, "Forbidden")
+	case res == nil:
+		res = federationHandler(req.Method)(r, q)
+	}
+	return []byte(res.String())
+}
+
+// accepted returns a 200 response that establishes or refreshes a dialog, and the dialog as this side sees it.
+func (r *fedRun) accepted(q *fedIncoming) (*sip.Response, *fedLeg) {
+	at := q.Contact()
+	if at == nil || at.Address.Wildcard || strings.ContainsAny(at.Address.String(), " \t") {
+		return respond(q.Request, sip.StatusBadRequest, "Bad Contact"), nil
+	}
+	callID := strings.Clone(string(*q.CallID()))
+	res := with(respond(q.Request, sip.StatusOK, "OK"), "Contact", q.contact)
+	res.To().Params.Add("tag", r.tag(q.fedPair, callID))
+	leg := &fedLeg{callID: callID, local: res.To().Value(), remote: q.From().Value(), target: at.Address.String()}
+	for _, h := range q.GetHeaders("Record-Route") {
+		leg.routes = append(leg.routes, strings.Clone(h.Value()))
+	}
+	return res, leg
+}
+
+// failed is the response for a fault.
+func (q *fedIncoming) failed(err error) *sip.Response {
+	status := statuses[fault.CodeOf(err)]
+	res := respond(q.Request, status.code, status.reason)
+	if status.code == sip.StatusServiceUnavailable {
+		later(res)
+	}
+	return res
+}

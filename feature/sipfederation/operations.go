@@ -1,0 +1,247 @@
+package sipfederation
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/internal/sipdomain"
+	"muster/log"
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("sipfederation.status", operation.Reader, "Show each SIP federated domain's connection and subscriptions on all nodes.", f.status),
+		operation.New("sipfederation.test", operation.Reader, "Test SIP federation with one or all domains and show each step's result.", f.test),
+		operation.New("sipfederation.users", operation.Reader, "List the Microsoft users that advanced intradomain routing reaches.", f.users),
+		operation.Change("sipfederation.add-users", operation.Administrator, "Add Microsoft users to advanced intradomain routing.", f.addUsers),
+		operation.Change("sipfederation.remove-users", operation.Administrator, "Remove Microsoft users from advanced intradomain routing.", f.removeUsers),
+	}
+}
+
+// NoInput is the input of operations that need none.
+type NoInput struct{}
+
+// Status is the output of sipfederation.status.
+type Status struct {
+	Domains []sipdomain.Status `json:"domains"`
+}
+
+const (
+	askStatus  = "sipfederation.status"
+	statusTime = 3 * time.Second
+)
+
+func (f *Feature) localStatus([]byte) []byte {
+	var all []sipdomain.Status
+	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
+	for _, d := range f.SIPDomains().Domains { // order: sorted by the caller
+		var s sipdomain.Status
+		if f.edge.Status != nil {
+			s = f.edge.Status(d)
+		}
+		s.Domain, s.Profile, s.Routing, s.Node = d.Name, d.Profile.Name, cmp.Or(d.Routing, "interdomain"), me.Name
+		all = append(all, s)
+	}
+	out, _ := json.Marshal(all) // strings and numbers
+	return out
+}
+
+func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTime)
+	defer cancel()
+	out := &Status{Domains: []sipdomain.Status{}}
+	for _, answer := range f.r.AskNodes(ctx, askStatus, nil) { // order: sorted below
+		var part []sipdomain.Status
+		if json.Unmarshal(answer, &part) == nil {
+			out.Domains = append(out.Domains, part...)
+		}
+	}
+	slices.SortFunc(out.Domains, func(a, b sipdomain.Status) int {
+		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Node, b.Node))
+	})
+	return out, nil
+}
+
+// TestInput is the input of sipfederation.test.
+type TestInput struct {
+	Domain string `json:"domain" arg:"" optional:"" help:"Domain to test. Omit it to test all listed domains."`
+}
+
+// TestReport is the output of sipfederation.test.
+type TestReport struct {
+	Failed bool   `json:"failed"`
+	Steps  []Step `json:"steps"`
+}
+
+// Step is one step of a test.
+type Step struct {
+	Domain       string `json:"domain"`
+	Step         string `json:"step"`
+	OK           bool   `json:"ok"`
+	Milliseconds int64  `json:"ms"`
+	Result       string `json:"result"`
+}
+
+func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) {
+	live := f.r.Live().With(draft.Settings(ctx))
+	set, _ := sipdomain.Parse(settingsOf(live))
+	names := slices.Sorted(maps.Keys(set.Domains))
+	if in.Domain != "" {
+		j, err := jid.Parse(in.Domain)
+		if err != nil || !j.IsDomain() {
+			return nil, fault.New(fault.BadRequest, "sipfederation.test", in.Domain, in.Domain+" is not a valid domain")
+		}
+		names = []string{j.Domain}
+	}
+	if len(names) == 0 {
+		return &TestReport{Failed: true, Steps: []Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
+	}
+	dns, _, _ := config.Effective(f.r.State(), "federation.dns", f.r.Node())
+	steps := make([][]Step, len(names))
+	var all sync.WaitGroup
+	for i, name := range names { // concurrently, so that several dead domains cost one timeout
+		report := func(step, result string, took time.Duration, err error) {
+			if err != nil {
+				result = err.Error()
+			}
+			steps[i] = append(steps[i], Step{name, step, err == nil, took.Milliseconds(), result})
+		}
+		d := set.Domains[name]
+		if err := f.misconfigured(d); err != nil {
+			report("settings", "", 0, err)
+			continue
+		}
+		report("settings", "profile "+d.Profile.Name, 0, nil)
+		all.Go(func() { f.edge.Test(ctx, set, d, dns, report) })
+	}
+	all.Wait()
+	out := &TestReport{Steps: slices.Concat(steps...)}
+	out.Failed = slices.ContainsFunc(out.Steps, func(s Step) bool { return !s.OK })
+	return out, nil
+}
+
+// misconfigured returns why a domain cannot work, or nil.
+func (f *Feature) misconfigured(d *sipdomain.Domain) error {
+	switch {
+	case d == nil:
+		return errors.New("the domain is not listed in sipfederation.domains or sipfederation.intradomain")
+	case d.Routing == "" && f.r.Serves(d.Name):
+		return errors.New("this is a domain of this cluster; to share it with a Microsoft server, list it in sipfederation.intradomain")
+	case d.Routing != "" && len(d.Routes) == 0:
+		return errors.New("a partitioned domain needs a static route; add it to sipfederation.routes")
+	case d.UsesTCP() && len(d.Networks) == 0:
+		return errors.New("requests over TCP are accepted only from listed addresses; add the peer's to sipfederation.peer_networks")
+	case f.edge.Test == nil:
+		return errors.New("this node has no SIP federation service")
+	}
+	return nil
+}
+
+// UsersInput is the input of sipfederation.users.
+type UsersInput struct {
+	After string `json:"after" help:"List the JIDs that sort after this one."`
+}
+
+// Users is the output of sipfederation.users.
+type Users struct {
+	Users []string `json:"users"`
+	More  bool     `json:"more"`
+}
+
+// maxUsers bounds the users in one request or response.
+const maxUsers = 1000
+
+func (f *Feature) users(_ context.Context, in *UsersInput) (*Users, error) {
+	out := &Users{Users: []string{}}
+	f.r.State().Scan(user.RemoteTable, nil, nil, func(k, v []byte) bool {
+		if string(v) == user.SIPTransport && string(k) > in.After {
+			if out.More = len(out.Users) == maxUsers; !out.More {
+				out.Users = append(out.Users, string(k))
+			}
+		}
+		return !out.More
+	})
+	return out, nil
+}
+
+// UserList is the input of sipfederation.add-users and sipfederation.remove-users.
+type UserList struct {
+	Addresses []string `json:"addresses" arg:"" help:"SIP addresses of Microsoft users (msRTCSIP-PrimaryUserAddress), with or without sip:. At most 1000."`
+}
+
+// Changed is their output.
+type Changed struct {
+	Changed int       `json:"changed"`
+	Skipped []Skipped `json:"skipped"`
+}
+
+// Skipped is an address that was not changed.
+type Skipped struct {
+	Address string `json:"address"`
+	Reason  string `json:"reason"`
+}
+
+func (f *Feature) addUsers(ctx context.Context, in *UserList) (*Changed, error) {
+	return f.route(ctx, in, user.SIPTransport, func(j jid.JID, current string) string {
+		switch d := f.SIPDomains().Domains[j.Domain]; {
+		case d == nil || d.Routing == "":
+			return "its domain is not listed in sipfederation.intradomain"
+		case user.Exists(f.r.State(), j.String()):
+			return "it has an account on this cluster"
+		case current == user.SIPTransport:
+			return "it is already listed"
+		case current != "":
+			return "it has an account on a peer cluster"
+		}
+		return ""
+	})
+}
+
+func (f *Feature) removeUsers(ctx context.Context, in *UserList) (*Changed, error) {
+	return f.route(ctx, in, "", func(_ jid.JID, current string) string {
+		if current != user.SIPTransport {
+			return "it is not listed"
+		}
+		return ""
+	})
+}
+
+// route sets the transport of each address for which skip gives no reason.
+func (f *Feature) route(ctx context.Context, in *UserList, transport string, skip func(j jid.JID, current string) string) (*Changed, error) {
+	if len(in.Addresses) > maxUsers {
+		return nil, fault.New(fault.TooLarge, "sipfederation.users", "", "too many addresses; give at most 1000 at a time")
+	}
+	out := &Changed{Skipped: []Skipped{}}
+	var entries []*log.Entry
+	for _, address := range in.Addresses {
+		reason := "it is not a valid SIP address"
+		j, err := jid.Parse(strings.TrimPrefix(strings.ToLower(address), "sip:"))
+		if err == nil && j.Local != "" && j.IsBare() {
+			reason = skip(j, user.RemoteTransport(f.r.State(), j))
+		}
+		if reason != "" {
+			out.Skipped = append(out.Skipped, Skipped{address, reason})
+			continue
+		}
+		entries = append(entries, user.RemoteEntry(j.String(), transport))
+	}
+	if out.Changed = len(entries); out.Changed == 0 {
+		return out, nil
+	}
+	return out, f.r.Propose(ctx, entries...)
+}

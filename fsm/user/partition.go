@@ -1,0 +1,73 @@
+package user
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+// SIPTransport is the name of the transport for users of a SIP server.
+const SIPTransport = "sip"
+
+// The routing modes of a partitioned domain.
+const (
+	RoutingBasic    = "basic"    // every JID without an account or an entry in RemoteTable is the SIP server's
+	RoutingAdvanced = "advanced" // only those that RemoteTable lists
+)
+
+// Intradomain lists the IM domains that are shared with a SIP server.
+var Intradomain = config.String("sipfederation.intradomain", "", checkIntradomain, config.Cluster,
+	"IM domains shared with a Microsoft server, as DOMAIN=basic or DOMAIN=advanced. basic routes every JID without an account there; advanced only those added with muster sipfederation add-users. Empty: none.").
+	List(config.Spaces).Consistent(onlyIMDomains)
+
+// ArrivalTable lists the new accounts of former SIP users whose rosters do not yet mirror their contacts' rosters.
+// It belongs to the module feature/sipfederation/state, which does that.
+var ArrivalTable = fsm.NewTable("sipfederation.arrivals").Since(SinceEpochs) // bare JID → empty
+
+func checkIntradomain(text string) error {
+	var seen []string
+	for entry := range strings.FieldsSeq(text) {
+		domain, mode, _ := strings.Cut(entry, "=")
+		if j, err := jid.New("", domain, ""); err != nil || j.Domain != domain || mode != RoutingBasic && mode != RoutingAdvanced || slices.Contains(seen, domain) {
+			return errors.New("must list each domain once, in lower case, as DOMAIN=basic or DOMAIN=advanced")
+		}
+		seen = append(seen, domain)
+	}
+	return nil
+}
+
+func onlyIMDomains(r fsm.Reader, value string) error {
+	for entry := range strings.FieldsSeq(value) {
+		if domain, _, _ := strings.Cut(entry, "="); !config.IsDomain(r, domain) {
+			return fault.New(fault.NotAcceptable, "setting.set", domain, domain+" is not an IM domain of this cluster; list a partner's domain in sipfederation.domains")
+		}
+	}
+	return nil
+}
+
+// BasicDomains returns the partitioned domains with basic routing.
+func BasicDomains(r fsm.Reader) (all []string) {
+	for entry := range strings.FieldsSeq(Intradomain.Get(r, 0)) {
+		if domain, ok := strings.CutSuffix(entry, "="+RoutingBasic); ok {
+			all = append(all, domain)
+		}
+	}
+	return all
+}
+
+// RoutedByDefault reports whether basic routing gives a JID to the SIP server, unless RemoteTable lists it.
+func RoutedByDefault(r fsm.Reader, j jid.JID) bool {
+	return j.Local != "" && slices.Contains(BasicDomains(r), j.Domain) && !Exists(r, j.Bare().String())
+}
+
+// noteArrival runs for a new account, while RemoteTable still has its entry.
+func noteArrival(tx *fsm.Tx, j jid.JID) {
+	if transport := RemoteTransport(tx, j); transport == SIPTransport || transport == "" && slices.Contains(BasicDomains(tx), j.Domain) {
+		tx.Put(ArrivalTable, j.Append(nil), []byte{})
+	}
+}
