@@ -138,7 +138,7 @@ func (r *fedRun) invite(q *fedIncoming) *sip.Response {
 func (r *fedRun) info(q *fedIncoming) *sip.Response {
 	switch {
 	case !q.inside:
-		return noDialog(q.Request)
+		return unknownDialog(q.Request)
 	case len(q.Body()) == 0: // a keep-alive
 		return respond(q.Request, sip.StatusOK, "OK")
 	case value(q, "Content-Type") != keyboardType:
@@ -153,7 +153,7 @@ func (r *fedRun) info(q *fedIncoming) *sip.Response {
 
 func (r *fedRun) bye(q *fedIncoming) *sip.Response {
 	if !q.inside {
-		return noDialog(q.Request)
+		return unknownDialog(q.Request)
 	}
 	if c := r.conversation(q.fedPair, nil); c != nil {
 		c.leave(string(*q.CallID()))

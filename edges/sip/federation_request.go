@@ -129,7 +129,7 @@ func (r *fedRun) screen(c *fedConn, req *sip.Request) (pair fedPair, res *sip.Re
 	case req.Method == sip.OPTIONS:
 		return pair, with(with(respond(req, sip.StatusOK, "OK"), "Allow", federationAllow), "Allow-Events", "presence")
 	case req.Method == sip.CANCEL: // an INVITE is answered at once
-		return pair, noDialog(req)
+		return pair, unknownDialog(req)
 	case federationHandler(req.Method) == nil:
 		return pair, with(respond(req, sip.StatusMethodNotAllowed, "Method Not Allowed"), "Allow", federationAllow)
 	case hops != nil && *hops == 0:
@@ -158,7 +158,7 @@ func (r *fedRun) screen(c *fedConn, req *sip.Request) (pair fedPair, res *sip.Re
 	}
 	switch pair = (fedPair{u, remote}); {
 	case tag != "" && (!ok || tag != r.tag(pair, string(*req.CallID()))):
-		return pair, noDialog(req)
+		return pair, unknownDialog(req)
 	case !ok: // never relayed: in a partitioned domain it would go back where it came from
 		return pair, respond(req, sip.StatusNotFound, "Not Found")
 	}
@@ -170,7 +170,7 @@ func tagOf(params sip.HeaderParams) string {
 	return tag
 }
 
-func noDialog(req *sip.Request) *sip.Response {
+func unknownDialog(req *sip.Request) *sip.Response {
 	return respond(req, sip.StatusCallTransactionDoesNotExists, "Call/Transaction Does Not Exist")
 }
 

@@ -296,12 +296,12 @@ func (r *fedRun) notified(q *fedIncoming) *sip.Response {
 	}
 	s := r.subscription(q.fedPair, false)
 	if s == nil || !q.inside {
-		return noDialog(q.Request)
+		return unknownDialog(q.Request)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.leg == nil || s.leg.callID != string(*q.CallID()) {
-		return noDialog(q.Request)
+		return unknownDialog(q.Request)
 	}
 	status := value(q, "Subscription-State")
 	doc, res := notifiedDocument(q)

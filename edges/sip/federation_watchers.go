@@ -67,7 +67,7 @@ func (r *fedRun) subscribe(q *fedIncoming) *sip.Response {
 	d := r.feature.Dialog(key)
 	switch {
 	case d == nil && q.inside:
-		return noDialog(q.Request)
+		return unknownDialog(q.Request)
 	case d != nil && q.CSeq().SeqNo < d.Seen:
 		return respond(q.Request, sip.StatusInternalServerError, "CSeq Out Of Order")
 	case d != nil && expires == 0:
