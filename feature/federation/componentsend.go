@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -24,11 +23,10 @@ type lane struct {
 }
 
 type carriage struct {
-	p         *stanza.Packet
-	done      func(error)
-	overtakes bool // an earlier persisted stanza for its recipient has failed
-	node      uint32
-	receipt   router.Receipt
+	p       *stanza.Packet
+	done    func(error)
+	node    uint32
+	receipt router.Receipt
 }
 
 const (
@@ -66,22 +64,6 @@ func (f *Feature) carry(p *stanza.Packet, done func(error)) {
 	}
 }
 
-// failBehind marks the unsent persisted stanzas whose recipients have one among failed. The caller holds the lock, and
-// has reported the failures, so the queue adds no more for these recipients.
-func (l *lane) failBehind(failed []carriage) {
-	recipients := map[jid.JID]bool{}
-	for _, c := range failed {
-		if c.p.Number != 0 {
-			recipients[c.p.To.Bare()] = true
-		}
-	}
-	for i := range l.unsent {
-		if c := &l.unsent[i]; c.p.Number != 0 && recipients[c.p.To.Bare()] {
-			c.overtakes = true
-		}
-	}
-}
-
 // sendLane sends a lane's stanzas in order, until it is empty.
 func (f *Feature) sendLane(domain string, l *lane) {
 	k, node := &f.components, cmp.Or(l.node, f.r.Node())
@@ -98,7 +80,7 @@ func (f *Feature) sendLane(domain string, l *lane) {
 		f.r.Guard("components", func() {
 			// A persisted stanza must not overtake those that the queue will send again: it fails with them.
 			switch {
-			case next.overtakes:
+			case next.p.Number != 0 && f.queue.Stalled(next.p.To.Bare()):
 				err = disconnected(domain)
 			case next.p.Number != 0 && previous.p != nil:
 				node = previous.node
@@ -118,13 +100,10 @@ func (f *Feature) sendLane(domain string, l *lane) {
 		}
 		k.mu.Lock()
 		l.unsent, l.node = l.unsent[len(batch):], node
-		switch {
-		case next.receipt.Number != 0:
+		if next.receipt.Number != 0 {
 			if l.unconfirmed = append(l.unconfirmed, *next); len(l.unconfirmed) == 1 {
 				go f.watchLane(domain, l)
 			}
-		case err != nil && !next.overtakes:
-			l.failBehind(batch)
 		}
 		if more = len(l.unsent) > 0; !more {
 			l.unsent = nil
@@ -256,9 +235,6 @@ func (f *Feature) watchLane(domain string, l *lane) {
 			f.r.Guard("components", func() { c.done(outcome) })
 		}
 		k.mu.Lock()
-		if i := slices.IndexFunc(finished, func(c carriage) bool { return c.receipt.Number > confirmed }); i >= 0 {
-			l.failBehind(finished[i:])
-		}
 		l.unconfirmed = l.unconfirmed[n:]
 		if more = len(l.unconfirmed) > 0; !more {
 			l.unconfirmed = nil

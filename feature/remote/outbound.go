@@ -100,6 +100,7 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 	}
 	if q.inFlight.Load() == 0 {
 		q.stalled.Store(false)
+		f.stalled.Delete(to)
 	}
 	inbox := message.Inbox(c.Messages(), to.String())
 	if len(q.flying) > 2*len(inbox)+maxFinished {
@@ -147,6 +148,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 	f.transmit(p, router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID()}, func(err error) {
 		if err != nil {
 			q.stalled.Store(true)
+			f.stalled.Store(to, nil)
 			c.After(0, func(c *router.Ctx) { // unlike Router.Active, never refused
 				f.failed(c, p, m, err)
 				if q.inFlight.Add(-1) == 0 {
@@ -258,7 +260,10 @@ func (f *Feature) releaseHeld(c *router.Ctx, q *queue, number uint64) {
 }
 
 // leave sends the held stanzas when the actor moves: the next node does not know them.
-func (f *Feature) leave(c *router.Ctx) { f.releaseHeld(c, queueOf(c), math.MaxUint64) }
+func (f *Feature) leave(c *router.Ctx) {
+	f.releaseHeld(c, queueOf(c), math.MaxUint64)
+	f.stalled.Delete(c.User())
+}
 
 func (f *Feature) sendNow(p *stanza.Packet) {
 	number := f.r.PlaceNumber(p)

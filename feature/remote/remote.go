@@ -11,6 +11,7 @@ package remote
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"muster/feature/compliance/capture"
@@ -42,6 +43,7 @@ type Feature struct {
 	transports []router.Transport
 	windows    windows
 	told       told
+	stalled    sync.Map // of bare JIDs; see Stalled
 
 	woken struct { // the last wake-up, to skip repeats within a log record; owned by the change feed's goroutine
 		record uint64
@@ -190,6 +192,13 @@ func (f *Feature) retry(body []byte) []byte {
 
 // Queued reports whether a JID has queued stanzas.
 func (f *Feature) Queued(to jid.JID) bool { return len(message.Inbox(f.r.Messages(), to.String())) > 0 }
+
+// Stalled reports whether a queued stanza for a recipient has failed and its retry has not begun. A transport fails
+// the later ones that it still holds: it may have been given one at the moment of the failure.
+func (f *Feature) Stalled(to jid.JID) bool {
+	_, stalled := f.stalled.Load(to)
+	return stalled
+}
 
 // Resume ends the backoff of a recipient's queue, if its actor is on this node.
 func (f *Feature) Resume(to jid.JID) {
