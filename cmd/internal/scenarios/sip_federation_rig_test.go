@@ -363,6 +363,7 @@ func startSIPPartner(profile string) func(t *testing.T, far *farEnd) transportRi
 			}
 			g.lock.Unlock()
 			listen()
+			queueOf(g.nodes[node]).Reachable(sipPartner) // as when the peer connects: the backoff may be long by now
 		}}
 	}
 }
