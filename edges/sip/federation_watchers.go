@@ -250,17 +250,12 @@ func (w *fedWatcher) step() time.Time {
 	switch {
 	case d == nil:
 		return w.ended()
-	case w.peer.removed.Load():
+	case w.dead || !time.Now().Before(d.Expires) || r.peerOf(w.key.Watcher) != w.peer: // the last: its domain was removed, or it has an account here now
 		if err := r.delete(d); err != nil {
 			return w.backoff(0)
 		}
-		w.terminate(d)
-		return w.forget()
-	case w.dead || !time.Now().Before(d.Expires) || r.peerOf(w.key.Watcher) == nil: // the last: the watcher has an account here now
-		if err := r.delete(d); err != nil {
-			return w.backoff(0)
-		}
-		return time.Now().Add(time.Second)
+		w.deleted.Store(d) // dialogChanged does not find the watchers of a removed domain
+		return time.Now()
 	}
 	state, body := w.render(d)
 	sum := sha256.Sum256(append([]byte(state), body...))
