@@ -202,8 +202,10 @@ func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
 }
 
 // forwarded receives a request from another node, in the remote user's actor.
-func (s *federation) forwarded(_ *router.Ctx, body []byte, reply func([]byte, error)) {
+func (s *federation) forwarded(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	c.Stay()
 	go func() {
+		defer c.Rest()
 		var text []byte
 		s.ifRunning(func(r *fedRun) {
 			r.guard(func() {
@@ -219,11 +221,13 @@ func (s *federation) forwarded(_ *router.Ctx, body []byte, reply func([]byte, er
 				}
 			})
 		})
-		if text == nil {
-			reply(nil, errStopped)
-			return
-		}
-		reply(text, nil)
+		c.After(0, func(*router.Ctx) { // only the actor may reply
+			if text == nil {
+				reply(nil, errStopped)
+				return
+			}
+			reply(text, nil)
+		})
 	}()
 }
 
