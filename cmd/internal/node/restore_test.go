@@ -23,6 +23,7 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	blocking "muster/feature/blocking/state"
+	callcontrol "muster/feature/callcontrol/state"
 	directory "muster/feature/directory/state"
 	message "muster/feature/message/state"
 	notify "muster/feature/notify/state"
@@ -159,6 +160,12 @@ var otherTables = map[string]string{
 
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
+	"user.moves user.departed user.rename-cursors move.active move.finished move.rosters move.renames move.successors message.transfers": "progress of exchanges with a second cluster",
+
+	"scheme.progress scheme.planned scheme.skipped sipfederation.arrivals": "progress of background work, which continues",
+
+	"sipfederation.dialogs": "the partner subscribes again when a dialog expires",
+
 	"compliance.cursor": "progress of the export to an external store, which continues",
 
 	"message.boundary message.edits": "they need PostgreSQL; TestDatabase in feature/postgres",
@@ -171,7 +178,7 @@ var otherTables = map[string]string{
 }
 
 // unlistedTables can be read only with Exchange, a SIP trunk or a repeated import, so only their rows are compared.
-var unlistedTables = strings.Fields("calendar.people phones.lines phones.owners transfer.imported transfer.vacated")
+var unlistedTables = strings.Fields("calendar.people callcontrol.forwarding callcontrol.dnd phones.lines phones.owners transfer.imported transfer.vacated")
 
 // growingTables gain or change rows when the restored cluster runs, so only their views are compared.
 var growingTables = strings.Fields("audit.count files.trail notify.events message.inboxes")
@@ -192,7 +199,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test d
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
 	edges/http/webservices/keys.go
-	feature/postgres/operations.go cmd/internal/node/peering.go
+	feature/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation_request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
 	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go
@@ -338,6 +345,7 @@ func (l *lab) fill() map[string]func() bool {
 	} {
 		l.admin("POST", "/operations/"+call[0], call[1])
 	}
+	l.commit(callcontrol.ForwardingEntry(labUser, "8001", "+15550100"), callcontrol.DoNotDisturbEntry(labUser, "8001", true))
 	l.set("rooms.node_names", "true")
 	l.commit(rooms.SetEntry(rooms.Change{Room: jid.MustParse(labRoom), Limit: 10, People: []rooms.Person{{JID: labUser.String(), Affiliation: rooms.Member, Nick: "Lea"}}}))
 	l.commit(config.SetEntry("backup.keep", "3", l.Identity().NodeID),
