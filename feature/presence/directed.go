@@ -86,3 +86,13 @@ func sentTo(c *router.Ctx, j jid.JID) *router.Attached {
 	}
 	return nil
 }
+
+// LeftRoom forgets a session's directed presence to a room that it was removed from.
+func (*Feature) LeftRoom(c *router.Ctx, at *router.Attached, room jid.JID) {
+	var all []string
+	at.Marks(directedMark+room.String()+"/", func(key, _ string) { all = append(all, key) })
+	for _, key := range all {
+		_ = c.SetMark(at, key, "") // removing a mark cannot fail
+	}
+	at.SetData(directedKey{}, nil)
+}

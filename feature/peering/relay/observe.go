@@ -18,11 +18,14 @@ const (
 	verifyID = "peer-verify" // of the pings that verify occupants (XEP-0410)
 
 	askJoined = "relay.joined" // to a user: is a client still in a room
+	askLeft   = "relay.left"   // to a user: a client is no longer in a room
 )
 
 // observe sees each transient inbound stanza in its sender's actor, and reports whether it goes no further.
 func (f *Feature) observe(c *router.Ctx, p *stanza.Packet) bool {
 	switch {
+	case f.walled(c, p):
+		return true
 	case p.Kind == stanza.KindMessage:
 		id := c.Transfer()
 		return id.Time == 0 && id.ID != 0 && f.repeated(c, p, id.ID)
@@ -137,6 +140,21 @@ func (f *Feature) joined(c *router.Ctx, body []byte, reply func([]byte, error)) 
 	if in {
 		reply([]byte{1}, nil)
 		return
+	}
+	reply(nil, nil)
+}
+
+// markLeft records in a client's session that it has left the room of c's actor. The session is what verifyOccupant
+// relies on: this actor's record can be out of date after its node has failed.
+func (f *Feature) markLeft(c *router.Ctx, client jid.JID) {
+	c.Ask(client, askLeft, []byte(c.User().String()+"/"+client.Resource), func(*router.Ctx, []byte, error) {}) // on failure this actor's record remains
+}
+
+func (f *Feature) left(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	if j, err := jid.Parse(string(body)); err == nil {
+		if at := c.SessionByResource(j.Resource); at != nil {
+			f.presence.LeftRoom(c, at, j.Bare())
+		}
 	}
 	reply(nil, nil)
 }

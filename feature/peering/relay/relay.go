@@ -39,6 +39,8 @@ type Rooms interface {
 type Presence interface {
 	// Current returns the available presence of a user that a watcher may see now; subscribed is false if it may see none.
 	Current(subject, watcher jid.JID) (all []*stanza.Packet, subscribed bool)
+	// LeftRoom forgets a session's directed presence to a room.
+	LeftRoom(c *router.Ctx, at *router.Attached, room jid.JID)
 }
 
 // Feature relays stanzas.
@@ -86,6 +88,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.PeerServices(func(domain string) bool { _, ok := f.aliasOwner(domain); return ok })
 	reg.OnAsk(askJoined, f.joined)
+	reg.OnAsk(askLeft, f.left)
 	reg.OnAskNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
 	reg.OnRehome(f.rehomed)
 	reg.OnStop(f.stopped)

@@ -138,7 +138,11 @@ func farewell(subject jid.JID, name string, to jid.JID, room bool) *stanza.Packe
 func (f *Feature) hide(c *router.Ctx, to jid.JID, keep []string) {
 	for _, res := range slices.Clone(f.shownBy(c).to[to]) {
 		if !slices.Contains(keep, res.name) {
-			f.queue.Inject(c, farewell(c.User(), res.name, to, f.r.IsPeerService(c.User())))
+			room := f.r.IsPeerService(c.User())
+			if room {
+				f.markLeft(c, to)
+			}
+			f.queue.Inject(c, farewell(c.User(), res.name, to, room))
 		}
 	}
 }
