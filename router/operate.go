@@ -8,6 +8,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/log"
 )
@@ -18,6 +19,12 @@ const noteTime = 5 * time.Second
 // newExecutor returns the executor of the features' operations, which audits to the control log.
 func (r *Router) newExecutor(features []Feature) *operation.Executor {
 	x := &operation.Executor{Domains: func() []string { return config.Domains(r.State()) }, Record: r.recordAudit, Logger: r.logger}
+	x.PeerOf = func(user jid.JID) string {
+		if !r.IsMeshUser(user) {
+			return ""
+		}
+		return r.PeerName(user)
+	}
 	for _, f := range features {
 		if d, ok := f.(operation.Declarer); ok {
 			x.Add(d.Operations()...)

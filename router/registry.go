@@ -118,7 +118,7 @@ type Registry struct {
 	onRehome     []func()
 	revocations  revocations
 	domainReply  []func(*stanza.Packet)
-	peerService  func(domain string) bool
+	peers        Peers
 }
 
 func newRegistry(r *Router) *Registry {

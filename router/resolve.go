@@ -72,11 +72,34 @@ func (r *Router) IsMeshUser(user jid.JID) bool {
 
 // IsPeerService reports whether a JID belongs to a service of a peer cluster, such as a MUC room.
 func (r *Router) IsPeerService(j jid.JID) bool {
-	return r.reg.peerService != nil && r.reg.peerService(j.Domain) && r.IsPeer(j)
+	return r.reg.peers.IsService != nil && r.reg.peers.IsService(j.Domain) && r.IsPeer(j)
 }
 
-// PeerServices registers the test of whether a domain is the alias of a peer cluster's service. It must answer from memory.
-func (g *Registry) PeerServices(is func(domain string) bool) { g.peerService = is }
+// PeerName returns the name of the peer cluster that a JID is routed to; "" for any other JID.
+func (r *Router) PeerName(j jid.JID) string {
+	if r.reg.peers.Name == nil || !r.IsPeer(j) {
+		return ""
+	}
+	return r.reg.peers.Name(j)
+}
+
+// Peers answers questions about peer clusters.
+type Peers struct {
+	IsService func(domain string) bool   // is it the alias of a peer's service; from memory
+	Name      func(j jid.JID) string     // of the peer that a JID is routed to
+	Items     func(domain string) []Item // the peers' services that service discovery lists for an IM domain
+}
+
+// UsePeers registers the answers about peer clusters.
+func (g *Registry) UsePeers(p Peers) { g.peers = p }
+
+// PeerItems lists the services of peer clusters, for service discovery on an IM domain.
+func (g *Registry) PeerItems(domain string) []Item {
+	if g.peers.Items == nil {
+		return nil
+	}
+	return g.peers.Items(domain)
+}
 
 // Serves reports whether a domain is the cluster's own: an IM domain or a service domain.
 func (r *Router) Serves(domain string) bool {

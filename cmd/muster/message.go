@@ -89,6 +89,9 @@ func way(t *adminapi.Trace) string {
 		fmt.Fprintf(&b, "  id %q", t.ID)
 	}
 	b.WriteByte('\n')
+	if t.FromPeer != "" {
+		b.WriteString("    the sender is on the peer cluster " + t.FromPeer + "\n")
+	}
 	bounced := false
 	for _, s := range t.Steps {
 		if bounced && s.What == message.Confirmed {
@@ -107,10 +110,14 @@ func way(t *adminapi.Trace) string {
 	switch {
 	case bounced:
 		b.WriteString("    bounced: it could not be delivered, and the sender was sent an error\n")
+	case t.Waits && t.ToPeer != "":
+		b.WriteString("    queued: the peer cluster " + t.ToPeer + " has not acknowledged it\n")
 	case t.Waits:
 		b.WriteString("    queued: no client of the recipient has acknowledged it\n")
 	case t.Kept && len(t.Steps) == 0:
 		b.WriteString("    no longer queued: it was delivered or bounced, and its trace has expired\n")
+	case t.ToPeer != "" && (t.Kept || t.Gone):
+		b.WriteString("    forwarded to the peer cluster " + t.ToPeer + ": trace it there to see its delivery\n")
 	case t.Kept:
 		b.WriteString("    delivered: a client of the recipient received it or can fetch it from the archive\n")
 	case t.Gone:

@@ -228,7 +228,7 @@ func readTextFile(path string) (string, error) {
 // failed is the exit status of a trial that did not work.
 func failed(result reflect.Value) error {
 	if f := result.FieldByName("Failed"); f.IsValid() && f.Kind() == reflect.Bool && f.Bool() {
-		return &outcome{failedStatus, "the test failed"}
+		return &outcome{failedStatus, "a check failed; see the output above"}
 	}
 	return nil
 }
@@ -237,14 +237,14 @@ func failed(result reflect.Value) error {
 func (a *app) printResult(v reflect.Value) error {
 	t := newTable(a.out)
 	var lists []reflect.Value
-	more := false
+	more, explained := false, false
 	for _, f := range shownFields(v.Type()) {
 		value := v.FieldByIndex(f.Index)
 		switch {
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
 			lists = append(lists, value)
 		case f.Name == "Text":
-			if value.String() != "" {
+			if explained = value.String() != ""; explained {
 				t.row(value.String())
 			}
 		case f.Name == "More" && value.Kind() == reflect.Bool:
@@ -258,6 +258,9 @@ func (a *app) printResult(v reflect.Value) error {
 		return err
 	}
 	for _, list := range lists {
+		if explained && list.Len() == 0 {
+			continue
+		}
 		if err := a.printList(list); err != nil {
 			return err
 		}

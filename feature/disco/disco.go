@@ -128,7 +128,7 @@ func (f *Feature) list(c *router.Ctx, scope router.Scope, domain, node string) (
 	if node == "" {
 		var all []router.Item
 		if scope == router.Domain {
-			all = f.reg.HostItems(domain)
+			all = append(f.reg.HostItems(domain), f.reg.PeerItems(domain)...)
 		}
 		for _, from := range f.reg.Disco(scope).Items {
 			all = append(all, from(c)...)

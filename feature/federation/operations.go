@@ -54,6 +54,7 @@ type Stream struct {
 type Waiting struct {
 	Domain   string `json:"domain"`
 	Messages int    `json:"messages"`
+	Peer     string `json:"peer,omitempty"` // the peer cluster that has the recipients
 }
 
 // askStreams asks a node for its streams.
@@ -89,12 +90,15 @@ func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
 	slices.SortFunc(s.Streams, func(a, b Stream) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Node, b.Node))
 	})
-	waiting := map[string]int{}
-	f.queue.EachQueue(func(owner jid.JID, messages int) { waiting[owner.Domain] += messages })
-	for domain, n := range waiting {
-		s.Waiting = append(s.Waiting, Waiting{domain, n})
+	waiting := map[Waiting]int{}
+	f.queue.EachQueue(func(owner jid.JID, messages int) {
+		waiting[Waiting{Domain: owner.Domain, Peer: f.r.PeerName(owner)}] += messages
+	})
+	for w, n := range waiting {
+		w.Messages = n
+		s.Waiting = append(s.Waiting, w)
 	}
-	slices.SortFunc(s.Waiting, func(a, b Waiting) int { return cmp.Compare(a.Domain, b.Domain) })
+	slices.SortFunc(s.Waiting, func(a, b Waiting) int { return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Peer, b.Peer)) })
 	return s, nil
 }
 

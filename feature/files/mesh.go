@@ -19,6 +19,8 @@ import (
 type Mesh interface {
 	// Handle registers the handler of a call from peers.
 	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
+	// PeerName returns the name of a peer.
+	PeerName(peerID string) string
 	// Call calls one peer.
 	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
 	// CallAll passes each peer's answer to take, until that returns false or ctx ends. complete: all have answered.
@@ -112,7 +114,7 @@ func (f *Feature) answerRead(ctx context.Context, peerID string, req []byte) ([]
 	if _, err := content.Seek(q.Offset, io.SeekStart); err != nil {
 		return nil, err
 	}
-	f.Fetched(q.ID, "peer cluster "+peerID)
+	f.Fetched(q.ID, "peer cluster "+f.mesh.PeerName(peerID))
 	return io.ReadAll(io.LimitReader(content, meshChunk))
 }
 

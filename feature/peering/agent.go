@@ -11,6 +11,7 @@ import (
 	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/restore"
+	"muster/fsm/user"
 	"muster/internal/fault"
 )
 
@@ -180,7 +181,7 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 		return false, 0, err
 	}
 	add, remove, invalid := diff(r, id, &reply, digests)
-	if err := f.store(ctx, id, add, remove); err != nil {
+	if err := f.store(ctx, id, add, remove, displayNames(&reply)); err != nil {
 		return false, 0, err
 	}
 	if changes = len(add) + len(remove); invalid > 0 && (!reply.More || changes == 0) {
@@ -189,30 +190,44 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 	return reply.More, changes, nil
 }
 
-// diff compares the received buckets with the stored ones, and sets their digests.
+// displayNames returns the display names in a reply by JID.
+func displayNames(reply *peeringpb.PullReply) map[string]string {
+	all := map[string]string{}
+	for _, b := range reply.Buckets {
+		for i, name := range b.Users {
+			all[name] = state.NameAt(b.DisplayNames, i)
+		}
+	}
+	return all
+}
+
+// diff compares the received buckets with the stored ones, and sets their digests. add includes users whose display name has changed.
 func diff(r fsm.Reader, id string, reply *peeringpb.PullReply, digests []uint64) (add, remove []string, invalid int) {
 	for _, b := range reply.Buckets {
 		if b.Number >= state.Buckets {
 			invalid++
 			continue
 		}
-		slices.Sort(b.Users)
+		users := slices.Sorted(slices.Values(b.Users))
 		stored := state.Bucket(r, id, int(b.Number))
 		digests[b.Number] = 0
-		for _, name := range b.Users {
+		for i, name := range b.Users {
 			bucket, term := state.Hash(name)
-			digests[b.Number] += term
+			display := state.NameAt(b.DisplayNames, i)
+			digests[b.Number] += term + state.NameTerm(name, display)
 			if _, found := slices.BinarySearch(stored, name); found {
-				continue
+				if old, _ := state.StoredName(r, id, name); old == display {
+					continue
+				}
 			}
-			if bucket == int(b.Number) && state.ValidUser(name, reply.Cluster.Domains) {
+			if bucket == int(b.Number) && len(display) <= user.MaxDisplayName && state.ValidUser(name, reply.Cluster.Domains) {
 				add = append(add, name)
 			} else {
 				invalid++
 			}
 		}
 		for _, name := range stored {
-			if _, found := slices.BinarySearch(b.Users, name); !found {
+			if _, found := slices.BinarySearch(users, name); !found {
 				remove = append(remove, name)
 			}
 		}
@@ -221,9 +236,9 @@ func diff(r fsm.Reader, id string, reply *peeringpb.PullReply, digests []uint64)
 }
 
 // store proposes one entry at a time, so that other writes get their turn.
-func (f *Feature) store(ctx context.Context, id string, add, remove []string) error {
+func (f *Feature) store(ctx context.Context, id string, add, remove []string, displayNames map[string]string) error {
 	for names := range slices.Chunk(add, state.MaxChanges) {
-		if err := f.router.Propose(ctx, state.DirectoryEntry(id, names, nil)); err != nil {
+		if err := f.router.Propose(ctx, state.UsersEntry(id, names, displayNames)); err != nil {
 			return err
 		}
 	}
@@ -243,7 +258,7 @@ func (f *Feature) purge(ctx context.Context, id string) error {
 	var names []string
 	for bucket := 0; bucket < state.Buckets && state.Peer(r, id) == nil; bucket++ {
 		if names = append(names, state.Bucket(r, id, bucket)...); len(names) >= state.MaxChanges/2 || bucket == state.Buckets-1 {
-			if err := f.store(ctx, id, nil, names); err != nil {
+			if err := f.store(ctx, id, nil, names, nil); err != nil {
 				return err
 			}
 			names = nil

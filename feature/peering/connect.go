@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
 	"time"
 
 	"muster/internal/fault"
@@ -30,6 +31,7 @@ var (
 	textDNS      = phrase.New("peer.dns", "cannot resolve %s: %s; check DNS, or set peering.address on the peer")
 	textTCP      = phrase.New("peer.tcp", "cannot connect to %s: %s; check that the node is running and that firewalls allow its cluster port")
 	textTLS      = phrase.New("peer.tls", "TLS handshake with %s failed: %s; check that this is the cluster port of a release with peering")
+	textSilent   = phrase.New("peer.silent", "%s accepts TCP connections but does not answer the TLS handshake; check whether the node is suspended or overloaded")
 	textRejected = phrase.New("peer.rejected", "the peer rejected this node's certificate: %s")
 	textLost     = phrase.New("peer.lost", "the connection to %s was lost: %s")
 )
@@ -90,6 +92,9 @@ func (f *Feature) connect(ctx context.Context, address string, accept func(peerl
 	if err := c.Handshake(); err != nil {
 		if own := (*fault.Error)(nil); errors.As(err, &own) {
 			return nil, nil, stageTLS, own
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil, nil, stageTLS, unreachable(address, textSilent.Text(address), err)
 		}
 		return nil, nil, stageTLS, unreachable(address, textTLS.Text(address, cause(err)), err)
 	}

@@ -29,30 +29,33 @@ type localDirectory struct {
 }
 
 type localBucket struct {
-	digest uint64
-	users  []string // sorted
+	digest       uint64
+	users        []string // sorted
+	displayNames []string // of users
 }
 
 // set is idempotent, because the change feed may repeat what the initial scan saw.
-func (d *localDirectory) set(name string, exists bool) {
+func (d *localDirectory) set(r fsm.Reader, name string) (changed bool) {
+	u, exists := user.Get(r, name)
 	n, term := state.Hash(name)
 	b := &d.buckets[n]
-	switch i, found := slices.BinarySearch(b.users, name); {
-	case exists && !found:
-		b.users, b.digest = slices.Insert(b.users, i, name), b.digest+term
-	case found && !exists:
-		b.users, b.digest = slices.Delete(b.users, i, i+1), b.digest-term
+	before := b.digest
+	i, found := slices.BinarySearch(b.users, name)
+	if found {
+		b.digest -= term + state.NameTerm(name, b.displayNames[i])
+		b.users, b.displayNames = slices.Delete(b.users, i, i+1), slices.Delete(b.displayNames, i, i+1)
 	}
+	if exists {
+		b.digest += term + state.NameTerm(name, u.DisplayName)
+		b.users, b.displayNames = slices.Insert(b.users, i, name), slices.Insert(b.displayNames, i, u.DisplayName)
+	}
+	return b.digest != before
 }
 
 func (d *localDirectory) update(r fsm.Reader, c fsm.Change) {
-	if c.Before != nil && c.After != nil {
-		return
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.buckets != nil {
-		d.set(string(c.Key), user.Exists(r, string(c.Key)))
+	if d.buckets != nil && d.set(r, string(c.Key)) {
 		d.notify()
 	}
 }
@@ -84,10 +87,9 @@ func (d *localDirectory) compare(r fsm.Reader, digests []uint64) (*peeringpb.Pul
 	defer d.mu.Unlock()
 	if d.buckets == nil {
 		d.buckets = make([]localBucket, state.Buckets)
-		r.Scan(user.Table, nil, nil, func(k, _ []byte) bool {
-			d.set(string(k), true)
-			return true
-		})
+		for _, key := range fsm.Keys(r, user.Table, nil) {
+			d.set(r, string(key))
+		}
 	}
 	if d.changed == nil {
 		d.changed = make(chan struct{})
@@ -100,7 +102,7 @@ func (d *localDirectory) compare(r fsm.Reader, digests []uint64) (*peeringpb.Pul
 		if reply.More = users >= pullUsers; reply.More {
 			break
 		}
-		reply.Buckets = append(reply.Buckets, &peeringpb.Bucket{Number: uint32(n), Users: slices.Clone(b.users)})
+		reply.Buckets = append(reply.Buckets, &peeringpb.Bucket{Number: uint32(n), Users: slices.Clone(b.users), DisplayNames: slices.Clone(b.displayNames)})
 		users += len(b.users)
 	}
 	return reply, d.changed

@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/peerlink"
+	"muster/internal/phrase"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 // Invite is the input of peer.invite.
 type Invite struct {
 	LocalName string `json:"local_name" optional:"" help:"Name of this cluster in the mesh, such as emea. Default: the current one, at first the cluster name."`
-	Minutes   int    `json:"minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. Default: 60."`
+	Minutes   int    `json:"minutes" optional:"" help:"Lifetime of the token in minutes, at most 10080. 0 or omitted: 60."`
 }
 
 // Invitation is the result of peer.invite.
@@ -222,11 +223,19 @@ func (f *Feature) find(name string) (Peer, error) {
 	return Peer{}, errNoPeer
 }
 
-func (f *Feature) remove(ctx context.Context, in *Named) (*Named, error) {
+// Removed is the result of peer.remove.
+type Removed struct {
+	Text string `json:"text"`
+	Peer string `json:"peer"`
+}
+
+var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this cluster there too, and delete the name from peering.accept_moves_from if it is listed.")
+
+func (f *Feature) remove(ctx context.Context, in *Named) (*Removed, error) {
 	p, err := f.find(in.Peer)
 	if err != nil {
 		return nil, err
 	}
 	defer f.refresh()
-	return &Named{p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
+	return &Removed{textRemoved.Text(p.Name), p.Name}, f.router.Propose(ctx, state.RemoveEntry(p.ID))
 }

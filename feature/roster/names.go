@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	peering "muster/feature/peering/state"
 	"muster/feature/roster/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -58,7 +59,12 @@ func entryOf(r fsm.Reader, item state.Item) (user.User, bool) {
 	if item.Name != "" || !item.Known() {
 		return user.User{}, false
 	}
-	return user.Get(r, item.Contact.String())
+	name := item.Contact.String()
+	u, ok := user.Get(r, name)
+	if !ok { // it may be a peer cluster's
+		u.DisplayName, u.Revision = peering.DisplayName(r, name)
+	}
+	return u, ok || u.Revision != 0
 }
 
 // named fills in the directory's name where the owner gave none.

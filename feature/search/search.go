@@ -99,7 +99,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	}
 	wanted, asForm := read(query)
 	if !wanted.enough() {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAcceptable, "enter at least two letters of a name or an address")))
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAcceptable, "enter at least two letters of a name, JID or email address")))
 		return
 	}
 	part, refusal := readPage(query)

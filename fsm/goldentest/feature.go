@@ -82,7 +82,7 @@ var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempo
 	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "move.finished", "move.renames", "move.successors"}
 
 // peerTables list the users of other clusters, who may have the same JID as a local user.
-var peerTables = []string{"peering.users", "user.remote"}
+var peerTables = []string{"peering.users", "peering.names", "user.remote"}
 
 // aliceRows returns the key of a row that names Alice, by table.
 func aliceRows(r *fsmtest.Rig) map[string]string {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"regexp"
 	"slices"
@@ -13,6 +14,8 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/fileid"
+	"muster/internal/jid"
+	"muster/internal/phrase"
 )
 
 // Executor is the only path by which an interface runs an operation. It normalizes the target
@@ -29,7 +32,9 @@ type Executor struct {
 	Record func(ctx context.Context, what, subject string, outcome error) error
 	// Transaction collects the writes of run and commits them together.
 	Transaction func(ctx context.Context, run func(ctx context.Context) error) error
-	Logger      *slog.Logger
+	// PeerOf returns the name of the peer cluster that has a user, or "". Nil if there are no peers.
+	PeerOf func(user jid.JID) string
+	Logger *slog.Logger
 
 	all []Operation // sorted by name
 }
@@ -112,7 +117,29 @@ func (x *Executor) run(ctx context.Context, o Operation, in any) (out any, err e
 	if err := x.authorize(ctx, o, in); err != nil {
 		return nil, err
 	}
-	return o.Do(ctx, in)
+	out, err = o.Do(ctx, in)
+	return out, x.locate(err)
+}
+
+var textOnPeer = phrase.New("peer.user-elsewhere", "%s; this user is on the peer cluster %s")
+
+// locate adds the user's cluster to an error about a JID that belongs to a peer cluster.
+func (x *Executor) locate(err error) error {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || x.PeerOf == nil || e.Code != fault.NotFound && e.Code != fault.Conflict {
+		return err
+	}
+	user, ok := canonical(e.Subject)
+	if !ok {
+		return err
+	}
+	peer := x.PeerOf(user.Bare())
+	if peer == "" {
+		return err
+	}
+	located := *e
+	located.Text = textOnPeer.Text(fault.Public(err), peer)
+	return &located
 }
 
 // Follow subscribes the context's caller to the events of an operation.

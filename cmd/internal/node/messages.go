@@ -12,6 +12,7 @@ import (
 	"muster/feature/message"
 	"muster/feature/message/state"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router/stanza"
 )
 
@@ -71,15 +72,7 @@ func (n *Node) traceMessages(ctx context.Context, q adminapi.TraceQuery) adminap
 	var all []*adminapi.Trace
 	for i := range found {
 		m := &found[i]
-		t := &adminapi.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Inbox(r, m.To), m.Number)}
-		if p, err := stanza.ParsePacket(m.XML); err == nil {
-			t.From, t.To, t.ID = p.From.String(), p.To.String(), p.ID
-		}
-		for _, owner := range slices.Compact([]string{m.From, m.To}) {
-			if state.Archived(r, owner, m.Number) {
-				t.Archives = append(t.Archives, owner)
-			}
-		}
+		t := n.traceOf(m)
 		ways[m.Number], all, q.Numbers = t, append(all, t), append(q.Numbers, m.Number)
 	}
 	steps, missing := n.askSteps(ctx, q)
@@ -90,6 +83,9 @@ func (n *Node) traceMessages(ctx context.Context, q adminapi.TraceQuery) adminap
 				continue // of a message that is not asked for
 			}
 			t = &adminapi.Trace{Time: s.At, From: s.From, To: s.To, ID: s.ID, Gone: s.Number != 0}
+			if m, ok := state.ByNumber(r, s.Number); ok && s.Number != 0 { // only the other party's archive has it
+				t = n.traceOf(&m)
+			}
 			if all = append(all, t); s.Number != 0 {
 				ways[s.Number] = t
 			}
@@ -99,9 +95,34 @@ func (n *Node) traceMessages(ctx context.Context, q adminapi.TraceQuery) adminap
 	slices.SortStableFunc(all, func(a, b *adminapi.Trace) int { return a.Time.Compare(b.Time) })
 	out := adminapi.Traces{Messages: []adminapi.Trace{}, Missing: missing}
 	for _, t := range all[max(0, len(all)-q.Limit):] {
+		t.FromPeer, t.ToPeer = n.peerOf(t.From), n.peerOf(t.To)
 		out.Messages = append(out.Messages, *t)
 	}
 	return out
+}
+
+// traceOf returns what the log knows of a message.
+func (n *Node) traceOf(m *state.Message) *adminapi.Trace {
+	r := n.messageMachine
+	t := &adminapi.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Inbox(r, m.To), m.Number)}
+	if p, err := stanza.ParsePacket(m.XML); err == nil {
+		t.From, t.To, t.ID = p.From.String(), p.To.String(), p.ID
+	}
+	for _, owner := range slices.Compact([]string{m.From, m.To}) {
+		if state.Archived(r, owner, m.Number) {
+			t.Archives = append(t.Archives, owner)
+		}
+	}
+	return t
+}
+
+// peerOf returns the name of the peer cluster that has a JID; "" for any other.
+func (n *Node) peerOf(address string) string {
+	j, err := jid.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return n.router.PeerName(j)
 }
 
 // askSteps asks all nodes at once, and returns what happened in order. Those that do not answer are named.

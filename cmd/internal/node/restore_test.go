@@ -158,7 +158,7 @@ var otherTables = map[string]string{
 	"restore.deferred": "written after the restore; TestTrialRestore",
 	"cluster.secrets":  "restoredSecrets",
 
-	"user.remote peering.peers peering.local peering.invitations peering.users peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
+	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
 	"user.moves user.departed user.rename-cursors move.active move.finished move.rosters move.renames move.successors message.transfers": "progress of exchanges with a second cluster",
 

@@ -104,9 +104,9 @@ func (c *Cluster) InSync(other *Cluster) bool {
 		return false
 	}
 	want := make([]uint64, state.Buckets)
-	source.Node().State().Scan(user.Table, nil, nil, func(k, _ []byte) bool {
-		bucket, term := state.Hash(string(k))
-		want[bucket] += term
+	user.Scan(source.Node().State(), "", "", func(u user.User) bool {
+		bucket, term := state.Hash(u.Name)
+		want[bucket] += term + state.NameTerm(u.Name, u.DisplayName)
 		return true
 	})
 	for _, h := range ready {

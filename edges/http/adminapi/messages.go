@@ -32,11 +32,13 @@ type Trace struct {
 	Time     time.Time   `json:"time"`
 	From     string      `json:"from"`
 	To       string      `json:"to"`
-	ID       string      `json:"id,omitempty"` // that its client gave it
-	Kept     bool        `json:"kept"`         // it stands in the log
-	Gone     bool        `json:"gone"`         // it stood there, and was removed since
-	Waits    bool        `json:"waits"`        // no client of the recipient has confirmed it
-	Archives []string    `json:"archives"`     // whose archives have it
+	ID       string      `json:"id,omitempty"`        // that its client gave it
+	Kept     bool        `json:"kept"`                // it stands in the log
+	Gone     bool        `json:"gone"`                // it stood there, and was removed since
+	Waits    bool        `json:"waits"`               // no client of the recipient has confirmed it
+	Archives []string    `json:"archives"`            // whose archives have it
+	FromPeer string      `json:"from_peer,omitempty"` // the peer cluster that has the sender now
+	ToPeer   string      `json:"to_peer,omitempty"`   // the peer cluster that has the recipient now
 	Steps    []TraceStep `json:"steps"`
 }
 

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -10,6 +11,12 @@ import (
 // Handle registers the handler of a call from peers.
 func (f *Feature) Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error)) {
 	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, req []byte) ([]byte, error) { return h(ctx, from.ID, req) })
+}
+
+// PeerName returns the name of a peer, or its ID once it is removed.
+func (f *Feature) PeerName(peerID string) string {
+	peer, _ := f.mesh.PeerByID(peerID)
+	return cmp.Or(peer.Name, peerID)
 }
 
 // Call calls one peer.

@@ -71,7 +71,7 @@ var _ router.Feature = (*Feature)(nil)
 // that clients have already, from which the others rebuild their state.
 func New(mesh *peering.Feature, queue *remote.Feature, rooms Rooms, presence Presence, composed Composed) *Feature {
 	f := &Feature{mesh: mesh, queue: queue, rooms: rooms, presence: presence, composed: composed, links: map[string]*link{}}
-	queue.Register(router.Transport{Name: peering.Transport, Serves: f.serves, Domains: f.roomDomains, SendOnce: f.send, Destination: f.destination})
+	queue.Register(router.Transport{Name: peering.Transport, Serves: f.serves, SendOnce: f.send, Destination: f.destination})
 	queue.Observe(f.observe)
 	return f
 }
@@ -86,7 +86,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	if f.r.MessageLog() == nil {
 		return nil // nothing could be queued
 	}
-	reg.PeerServices(func(domain string) bool { _, ok := f.aliasOwner(domain); return ok })
+	reg.UsePeers(router.Peers{
+		IsService: func(domain string) bool { _, ok := f.aliasOwner(domain); return ok },
+		Name:      func(j jid.JID) string { peer, _ := f.route(j); return peer.Name },
+		Items:     f.roomItems,
+	})
 	reg.OnAsk(askJoined, f.joined)
 	reg.OnAsk(askLeft, f.left)
 	reg.OnAskNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })

@@ -98,15 +98,22 @@ func (f *Feature) isService(domain string) bool {
 	return f.r.Resolve(jid.JID{Domain: domain}).Class == router.ServiceJID
 }
 
-// roomDomains returns the aliases of the reachable peers' MUC services, for service discovery.
-func (f *Feature) roomDomains() (all []string) {
-	for _, l := range f.allLinks() {
-		for _, domain := range l.roomDomains() {
-			if owner, ok := f.aliasOwner(domain); ok && owner.ID == l.id {
-				all = append(all, domain)
+// roomItems returns the reachable peers' MUC services below an IM domain. A peer that lacks the domain is listed with its first one.
+func (f *Feature) roomItems(domain string) (all []router.Item) {
+	for _, p := range f.mesh.Peers() {
+		l, parent := f.link(p.ID), domain
+		if l == nil {
+			continue
+		}
+		if len(p.Domains) > 0 && !slices.Contains(p.Domains, domain) {
+			parent = p.Domains[0]
+		}
+		for _, alias := range l.roomDomains() {
+			_, rest, _ := strings.Cut(alias, ".")
+			if owner, ok := f.aliasOwner(alias); ok && owner.ID == p.ID && rest == parent {
+				all = append(all, router.Item{JID: jid.JID{Domain: alias}, Name: "Rooms (" + p.Name + ")"})
 			}
 		}
 	}
-	slices.Sort(all)
 	return all
 }

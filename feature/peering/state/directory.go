@@ -18,8 +18,8 @@ import (
 // Transport is the name under which the peers' users are listed in user.remote.
 const Transport = "peer"
 
-// A directory is divided into buckets by a hash of the JID. A bucket's digest is the sum of its JIDs' hashes,
-// so two clusters find their differences by comparing digests. Both are part of the protocol.
+// A directory is divided into buckets by a hash of the JID. A bucket's digest is the sum of the hashes of its JIDs
+// and display names, so two clusters find their differences by comparing digests. Both are part of the protocol.
 const (
 	Buckets    = 1024
 	MaxUsers   = 250_000 // of one peer: over three full clusters
@@ -146,17 +146,22 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry) error {
 		if i := slices.Index(homes, body.Id); i >= 0 {
 			setHomes(tx, name, slices.Delete(homes, i, i+1))
 			bucket, term := Hash(name)
-			digests[bucket] -= term
+			digests[bucket] -= term + deleteName(tx, body.Id, name)
 			count--
 		}
 	}
-	for _, name := range body.Add {
+	for i, name := range body.Add {
 		if !ValidUser(name, peer.Domains) {
 			return fault.New(fault.BadRequest, "peer.directory", name, "a peer's user must be a normalized bare JID in one of its IM domains")
 		}
+		display := NameAt(body.DisplayNames, i)
+		if len(display) > user.MaxDisplayName {
+			return fault.New(fault.BadRequest, "peer.directory", name, "the display name is too long")
+		}
+		bucket, term := Hash(name)
+		digests[bucket] += setName(tx, body.Id, name, display)
 		if homes := Homes(tx, name); !slices.Contains(homes, body.Id) {
 			setHomes(tx, name, append(homes, body.Id))
-			bucket, term := Hash(name)
 			digests[bucket] += term
 			count++
 		}

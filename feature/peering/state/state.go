@@ -44,7 +44,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/peering/state",
-		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, bucketTable, duplicateTable, countTable},
+		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PeerInvite: invite, log.PeerAdd: add, log.PeerUpdate: update, log.PeerRemove: remove, log.PeerDirectory: applyDirectory,
 		},

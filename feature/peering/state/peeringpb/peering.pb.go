@@ -397,6 +397,7 @@ type Directory struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	DisplayNames  []string               `protobuf:"bytes,4,rep,name=display_names,json=displayNames,proto3" json:"display_names,omitempty"` // of add, in its order; missing ones are empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -448,6 +449,13 @@ func (x *Directory) GetAdd() []string {
 func (x *Directory) GetRemove() []string {
 	if x != nil {
 		return x.Remove
+	}
+	return nil
+}
+
+func (x *Directory) GetDisplayNames() []string {
+	if x != nil {
+		return x.DisplayNames
 	}
 	return nil
 }
@@ -644,6 +652,7 @@ type Bucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Users         []string               `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
+	DisplayNames  []string               `protobuf:"bytes,3,rep,name=display_names,json=displayNames,proto3" json:"display_names,omitempty"` // of users, in its order; missing ones are empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +701,13 @@ func (x *Bucket) GetUsers() []string {
 	return nil
 }
 
+func (x *Bucket) GetDisplayNames() []string {
+	if x != nil {
+		return x.DisplayNames
+	}
+	return nil
+}
+
 var File_feature_peering_state_peeringpb_peering_proto protoreflect.FileDescriptor
 
 const file_feature_peering_state_peeringpb_peering_proto_rawDesc = "" +
@@ -725,11 +741,12 @@ const file_feature_peering_state_peeringpb_peering_proto_rawDesc = "" +
 	"local_name\x18\x02 \x01(\tR\tlocalName\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\"\x18\n" +
 	"\x06Remove\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"E\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"j\n" +
 	"\tDirectory\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x03(\tR\x06remove\"v\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12#\n" +
+	"\rdisplay_names\x18\x04 \x03(\tR\fdisplayNames\"v\n" +
 	"\vPairRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x129\n" +
 	"\acluster\x18\x02 \x01(\v2\x1f.muster.feature.peering.ClusterR\acluster\x12\x14\n" +
@@ -742,10 +759,11 @@ const file_feature_peering_state_peeringpb_peering_proto_rawDesc = "" +
 	"\tPullReply\x129\n" +
 	"\acluster\x18\x01 \x01(\v2\x1f.muster.feature.peering.ClusterR\acluster\x128\n" +
 	"\abuckets\x18\x02 \x03(\v2\x1e.muster.feature.peering.BucketR\abuckets\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"6\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"[\n" +
 	"\x06Bucket\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
-	"\x05users\x18\x02 \x03(\tR\x05usersB(Z&muster/feature/peering/state/peeringpbb\x06proto3"
+	"\x05users\x18\x02 \x03(\tR\x05users\x12#\n" +
+	"\rdisplay_names\x18\x03 \x03(\tR\fdisplayNamesB(Z&muster/feature/peering/state/peeringpbb\x06proto3"
 
 var (
 	file_feature_peering_state_peeringpb_peering_proto_rawDescOnce sync.Once

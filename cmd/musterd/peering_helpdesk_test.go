@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/simnode"
+	"muster/edges/http/adminapi"
+	"muster/feature/federation"
+	"muster/fsm/user"
+	"muster/internal/fault"
+)
+
+func TestPeerDisplayNames(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b := m.Add("a", 1), m.Add("b", 1)
+		a.CreateUsers("alice")
+		b.Must(user.CreateEntry(user.User{Name: "bob@sim.test", DisplayName: "Bob <B>", IM: true, Presence: true}))
+		m.Peer(a, b)
+		alice := a.Login("alice", "desk", nil)
+		subscribeBoth(alice, b.Login("bob", "desk", nil))
+		roster := askIQ(alice, "get", "", "<query xmlns='jabber:iq:roster' ver=''/>")
+		mustContain(t, "roster", roster, `name="Bob &lt;B`)
+
+		// A client with a stored roster gets a changed or cleared name at its next login.
+		for i, name := range []string{"Robert", ""} {
+			_, version, _ := strings.Cut(roster, ` ver="`)
+			version, _, _ = strings.Cut(version, `"`)
+			b.Must(user.UpdateEntry("bob@sim.test", user.Update{DisplayName: &name}))
+			m.Settle(a, b)
+			again := a.Login("alice", fmt.Sprint("again", i), nil)
+			askIQ(again, "get", "", "<query xmlns='jabber:iq:roster' ver='"+version+"'/>")
+			roster = again.Expect(`type="set"`, `jid="bob@sim.test"`)
+			if strings.Contains(roster, " name=") != (name != "") || !strings.Contains(roster, name) {
+				t.Errorf("want the name %q: %s", name, roster)
+			}
+		}
+	})
+}
+
+func TestOperationsNameThePeer(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		alice, bob := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil)
+		chatTo(alice, "bob", "question")
+		bob.Expect("question")
+		chatTo(bob, "alice", "answer")
+		alice.Expect("answer")
+		var got adminapi.Traces
+		a.MustDo("message.trace", adminapi.TraceQuery{User: "bob@sim.test", Since: time.Now().Add(-time.Hour), Limit: 10}, &got)
+		if len(got.Messages) != 2 || got.Messages[0].ToPeer != "b" || got.Messages[1].FromPeer != "b" {
+			t.Fatalf("trace: %+v", got)
+		}
+		for _, trace := range got.Messages {
+			if trace.Gone || !slices.Contains(trace.Archives, "alice@sim.test") {
+				t.Errorf("trace: %+v", trace)
+			}
+		}
+
+		err := a.AnyReady().Do("presence.explain", map[string]any{"user": "bob@sim.test"}, nil)
+		mustContain(t, "error", fault.Public(err), "on the peer cluster b")
+		mustContain(t, "services in a domain that the peers lack", askIQ(c.Login("dave@c.example", "desk", nil), "get", "c.example", "<query xmlns='http://jabber.org/protocol/disco#items'/>"),
+			`"conference-a.sim.test"`, `name="Rooms (a)"`)
+
+		m.Cut(a, b)
+		chatTo(alice, "bob", "queued")
+		a.Until("the queue names the peer", trafficWait, func() bool {
+			var status federation.Status
+			a.MustDo("federation.status", struct{}{}, &status)
+			return slices.Contains(status.Waiting, federation.Waiting{Domain: "sim.test", Messages: 1, Peer: "b"})
+		})
+	})
+}
