@@ -97,7 +97,7 @@ func way(t *adminapi.Trace) string {
 		if bounced && s.What == message.Confirmed {
 			continue // its removal from the queue
 		}
-		bounced = bounced || s.What == message.Refused && s.Number != 0
+		bounced = bounced || s.What == message.Refused && s.Number != 0 || s.What == message.ReturnedByPeer
 		fmt.Fprintf(&b, "    %s  %s at %s", clock(s.At), s.What, s.Node)
 		if s.Client != "" {
 			b.WriteString(" to " + s.Client)

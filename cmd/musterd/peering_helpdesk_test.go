@@ -10,6 +10,8 @@ import (
 	"muster/cmd/internal/simnode"
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
+	"muster/feature/message"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )
@@ -50,12 +52,34 @@ func TestOperationsNameThePeer(t *testing.T) {
 		chatTo(bob, "alice", "answer")
 		alice.Expect("answer")
 		var got adminapi.Traces
-		a.MustDo("message.trace", adminapi.TraceQuery{User: "bob@sim.test", Since: time.Now().Add(-time.Hour), Limit: 10}, &got)
+		traceOf := func(who string) {
+			got = adminapi.Traces{}
+			a.MustDo("message.trace", adminapi.Body[adminapi.TraceQuery]{Body: adminapi.TraceQuery{User: who, Since: time.Now().Add(-time.Hour), Limit: 10}}, &got)
+		}
+		traceOf("bob@sim.test")
 		if len(got.Messages) != 2 || got.Messages[0].ToPeer != "b" || got.Messages[1].FromPeer != "b" {
 			t.Fatalf("trace: %+v", got)
 		}
 		for _, trace := range got.Messages {
 			if trace.Gone || !slices.Contains(trace.Archives, "alice@sim.test") {
+				t.Errorf("trace: %+v", trace)
+			}
+		}
+
+		// The peer accepts two messages and bounces the second.
+		c.Must(config.SetEntry("offline.max_messages", "1", 0))
+		for _, id := range []string{"fits", "overflows"} {
+			alice.Send("<message type='chat' id='" + id + "' to='carol@sim.test'><body>hello</body></message>")
+		}
+		alice.Expect(`id="overflows"`, `type="error"`)
+		if traceOf("carol@sim.test"); len(got.Messages) != 2 {
+			t.Fatalf("trace: %+v", got)
+		}
+		for _, trace := range got.Messages {
+			returned := slices.ContainsFunc(trace.Steps, func(s adminapi.TraceStep) bool {
+				return s.What == message.ReturnedByPeer && strings.Contains(s.Reason, "resource-constraint")
+			})
+			if returned != (trace.ID == "overflows") {
 				t.Errorf("trace: %+v", trace)
 			}
 		}

@@ -24,6 +24,8 @@ const (
 	Left      = "left to the recipient's node" // which refuses it, unless it knows better than the sender's
 	Delivered = "delivered"                    // it was sent to a client
 	Confirmed = "confirmed"                    // a client has it, or it was removed from what waits
+
+	ReturnedByPeer = "returned by the peer cluster" // which had accepted it
 )
 
 // Event is something that happened to a message on this node. It holds no text of messages.

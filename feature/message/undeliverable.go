@@ -2,7 +2,9 @@ package message
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"muster/feature/message/state"
 	"muster/internal/fault"
@@ -79,4 +81,21 @@ func (f *Feature) bounce(user jid.JID, p *stanza.Packet, why *stanza.Error) {
 	if p.Number != 0 {
 		f.taken.add(router.Taken{User: user, Numbers: []uint64{p.Number}})
 	}
+}
+
+// NoteReturned records a peer cluster's bounce for the message trace. It observes inbound stanzas and takes none.
+func (f *Feature) NoteReturned(_ *router.Ctx, p *stanza.Packet) bool {
+	if p.Kind != stanza.KindMessage || !p.IsError() || !f.r.IsPeer(p.From) || !f.r.IsLocal(p.To) {
+		return false
+	}
+	child, _ := p.Child(stanza.NSClient, "error")
+	failure, reason := p.Element(child), ""
+	if all := failure.Elements(); len(all) > 0 {
+		reason = all[0].Local
+	}
+	if text := failure.Find(stanza.NSStanzas, "text").Text(); text != "" {
+		reason += fmt.Sprintf(" (%.200q)", text)
+	}
+	f.journal.add(Event{What: ReturnedByPeer, From: p.To.String(), To: p.From.String(), ID: strings.Clone(p.ID[:min(len(p.ID), journalText)]), Reason: reason})
+	return false
 }

@@ -77,6 +77,10 @@ func (n *Node) traceMessages(ctx context.Context, q adminapi.TraceQuery) adminap
 	}
 	steps, missing := n.askSteps(ctx, q)
 	for _, s := range steps {
+		if t := returnedOf(all, s); t != nil {
+			t.Steps = append(t.Steps, s)
+			continue
+		}
 		t := ways[s.Number]
 		if t == nil || s.Number == 0 {
 			if s.From == "" {
@@ -99,6 +103,21 @@ func (n *Node) traceMessages(ctx context.Context, q adminapi.TraceQuery) adminap
 		out.Messages = append(out.Messages, *t)
 	}
 	return out
+}
+
+// returnedOf returns the message that a peer cluster's bounce refers to by its ID; nil for any other step.
+func returnedOf(all []*adminapi.Trace, s adminapi.TraceStep) (latest *adminapi.Trace) {
+	if s.What != message.ReturnedByPeer || s.ID == "" {
+		return nil
+	}
+	recipient, _, _ := strings.Cut(s.To, "/")
+	for _, t := range all {
+		to, _, _ := strings.Cut(t.To, "/")
+		if t.ID == s.ID && t.From == s.From && to == recipient && (latest == nil || t.Time.After(latest.Time) && !t.Time.After(s.At)) {
+			latest = t
+		}
+	}
+	return latest
 }
 
 // traceOf returns what the log knows of a message.
