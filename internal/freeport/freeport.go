@@ -44,7 +44,10 @@ func Address(tb testing.TB) string {
 			claims = append(claims, ln)
 		case err == nil:
 			ln.Close()
-			return address
+			if udp, err := net.ListenPacket("udp", address); err == nil { // SIP listens on both
+				udp.Close()
+				return address
+			}
 		}
 	}
 	tb.Fatal("no free port")

@@ -11,7 +11,6 @@ import json
 import math
 import re
 import secrets
-import socket
 import struct
 import subprocess
 import sys
@@ -23,6 +22,7 @@ from typing import Any
 
 from checks import Checks, expect, until
 from cluster import Cluster
+from sip_ports import free_port
 
 NAMESPACE = "http://www.ecma-international.org/standards/ecma-323/csta/ed3"
 LINE, CALLED, THIRD = "7101", "7102", "7103"
@@ -70,17 +70,6 @@ module ctrl_tcp.so
 module menu.so
 ctrl_tcp_listen 127.0.0.1:{control}
 """
-
-
-def free_port(host: str) -> int:
-    """Returns a port that is free for UDP and TCP, as is the next one, which baresip uses for TLS."""
-    while True:
-        port = 20000 + secrets.randbelow(12000)  # below the ephemeral range
-        with contextlib.suppress(OSError), socket.socket() as tcp, socket.socket() as tls, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.bind((host, port))
-            tls.bind((host, port + 1))
-            udp.bind((host, port))
-            return port
 
 
 def header(message: str, name: str) -> str:

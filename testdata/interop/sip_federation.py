@@ -19,7 +19,8 @@ from checks import Checks, expect, until
 from cluster import Cluster
 from names import Names
 from person import Person
-from sip_federation_peers import DOMAIN, USER, Baresip, Kamailio, Process, free_port, listens
+from sip_federation_peers import DOMAIN, USER, Baresip, Kamailio, Process, listens
+from sip_ports import free_port
 
 HERE = Path(__file__).resolve().parent
 SETTINGS = ("domains", "intradomain", "routes", "peer_networks", "authorities")

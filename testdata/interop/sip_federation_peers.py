@@ -11,6 +11,7 @@ import subprocess
 from pathlib import Path
 
 from checks import until
+from sip_ports import free_port
 
 DOMAIN = "sip-partner.example"
 USER = f"pat@{DOMAIN}"
@@ -80,17 +81,6 @@ module menu.so
 module_app presence.so
 ctrl_tcp_listen 127.0.0.1:{control}
 """
-
-
-def free_port(host: str = "127.0.0.1") -> int:
-    """Returns a port that is free for UDP and TCP, as is the next one, which baresip takes for TLS. It is below the ephemeral range."""
-    while True:
-        port = 20000 + int.from_bytes(os.urandom(2), "big") % 12000
-        with contextlib.suppress(OSError), socket.socket() as tcp, socket.socket() as after, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.bind((host, port))
-            udp.bind((host, port))
-            after.bind((host, port + 1))
-            return port
 
 
 def listens(port: int) -> bool:
