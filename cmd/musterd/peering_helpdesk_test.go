@@ -98,3 +98,25 @@ func TestOperationsNameThePeer(t *testing.T) {
 		})
 	})
 }
+
+func TestPeerBounceReachesOfflineSender(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		a.Must(config.SetEntry("federation.patience", "1m", 0))
+		m.Cut(a, b)
+		m.Cut(a, c)
+		alice := a.Login("alice", "desk", nil)
+		chatTo(alice, "bob", "expires")
+		chatTo(alice, "carol", "loses its route")
+		askIQ(alice, "get", "sim.test", "<ping xmlns='urn:xmpp:ping'/>")
+		alice.Disconnect(true)
+		a.MustDo("peer.remove", map[string]any{"peer": "c"}, nil)
+		time.Sleep(3 * time.Minute)
+		alice = a.Login("alice", "phone", nil)
+		alice.Expect(`from="sim.test"`, "<body>Your message to bob@sim.test", "peer cluster b is unreachable")
+		alice.Expect(`from="sim.test"`, "<body>Your message to carol@sim.test")
+		if got := alice.Received("Your message"); len(got) != 2 {
+			t.Errorf("notices: %q", got)
+		}
+	})
+}

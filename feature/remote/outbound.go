@@ -185,7 +185,11 @@ func (f *Feature) failed(c *router.Ctx, p *stanza.Packet, m *message.Message, er
 	if permanent(err) || q.breaks[m.Number] >= maxBreaks || f.expired(m) {
 		delete(q.breaks, m.Number)
 		f.bounce(p, err)
-		f.r.Arrived(c.User(), m.Number)
+		if e := f.notice(p, m, err); e != nil {
+			c.ProposeMessage(func(c *router.Ctx, _ fsm.Result) { f.r.Arrived(c.User(), m.Number) }, e) // the trace has the bounce in any case
+		} else {
+			f.r.Arrived(c.User(), m.Number)
+		}
 		return
 	}
 	delete(q.flying, m.Number)

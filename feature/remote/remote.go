@@ -251,7 +251,7 @@ func (f *Feature) sweep(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		f.r.AskNodes(ctx, askWake, nil)
-		f.expireUnroutable()
+		f.expireUnroutable(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -265,7 +265,7 @@ const RouteGrace = 30 * time.Second
 
 // expireUnroutable bounces expired stanzas whose partner or component was removed from the settings, and those whose
 // peer cluster was removed or no longer has the recipient.
-func (f *Feature) expireUnroutable() {
+func (f *Feature) expireUnroutable(ctx context.Context) {
 	var owners []jid.JID
 	message.EachInbox(f.r.Messages(), func(name string, _ int) {
 		owner, err := jid.Parse(name)
@@ -281,7 +281,13 @@ func (f *Feature) expireUnroutable() {
 			}
 			if p, err := stanza.ParsePacket(m.XML); err == nil {
 				p.Number = n
-				f.bounce(p, fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+unroutable(owner, &m)))
+				cause := fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+unroutable(owner, &m))
+				if e := f.notice(p, &m, cause); e != nil {
+					if _, err := f.r.MessageLog().Propose(ctx, e); err != nil {
+						return // the next sweep tries again
+					}
+				}
+				f.bounce(p, cause)
 			}
 			f.r.Arrived(owner, n)
 		}
