@@ -107,7 +107,7 @@ func (f *Feature) reviewContacts(c *router.Ctx, unblocked jid.JID) {
 	for _, item := range rosterstate.Items(c.State(), c.User()) {
 		switch {
 		case !item.Sub.HasTo() || !matches(unblocked, item.Contact):
-		case c.Router().IsPeer(item.Contact):
+		case c.Router().IsRemote(item.Contact): // its presence was dropped while it was blocked
 			askAbroad(c, item)
 		default:
 			f.review(c, item.Contact, true)
