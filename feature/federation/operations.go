@@ -252,14 +252,18 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 			}
 		}
 	}
+	ofUsers := slices.Clone(f.r.IMDomains())
 	for domain := range strings.FieldsSeq(strings.ToLower(f.r.Live().String(mailDomains))) {
 		if !slices.Contains(domains, domain) && !strings.HasPrefix(domain, "*") {
-			domains = append(domains, domain)
+			domains, ofUsers = append(domains, domain), append(ofUsers, domain)
 		}
 	}
 	var more []srvService
 	if jabber, _, _ := config.Effective(f.r.State(), "jabber.enabled", 0); jabber == "true" {
-		more = []srvService{{"_cuplogin", "https"}}
+		more = []srvService{{"_cuplogin", "https", nil}}
+	}
+	if partners, _, _ := config.Effective(f.r.State(), "sipfederation.domains", 0); partners != "" {
+		more = append(more, srvService{"_sipfederationtls", "sip_federation", ofUsers})
 	}
 	out := &Records{records(domains, f.r.IsLocalDomain, cluster.Nodes(f.r.State()), more...)}
 	uploads, _, _ := config.Effective(f.r.State(), "files.enabled", 0)
@@ -276,16 +280,23 @@ func (f *Feature) opDNS(ctx context.Context, _ *Nothing) (*Records, error) {
 }
 
 // srvService is the name of an SRV record, with the listener that it points to.
-type srvService struct{ name, listener string }
+type srvService struct {
+	name, listener string
+	domains        []string // that get the record; nil: all for s2s, otherwise those with clients
+}
 
 // records returns the lines for the zones of domains; clients: whether a domain has people. A node that is known by a number
 // gets a name below the first domain, since a service record needs one.
 func records(domains []string, clients func(domain string) bool, nodes []cluster.Node, more ...srvService) []Record {
-	services := []srvService{{"_xmpp-client", "client"}, {"_xmpps-client", "client-tls"}, {"_xmpp-server", "server"}, {"_xmpps-server", "server-tls"}}
+	services := []srvService{{"_xmpp-client", "client", nil}, {"_xmpps-client", "client-tls", nil}, {"_xmpp-server", "server", nil}, {"_xmpps-server", "server-tls", nil}}
 	out, names := []Record{}, []Record{}
 	for _, domain := range domains {
 		for _, s := range slices.Concat(services, more) {
-			if !strings.HasSuffix(s.name, "-server") && !clients(domain) {
+			wanted := strings.HasSuffix(s.name, "-server") || clients(domain)
+			if s.domains != nil {
+				wanted = slices.Contains(s.domains, domain)
+			}
+			if !wanted {
 				continue
 			}
 			for _, n := range nodes {
