@@ -111,6 +111,7 @@ type fedRun struct {
 
 	closeListeners func()
 	recheckPending atomic.Bool
+	routesAdded    atomic.Bool // the pending recheck must also start subscriptions
 	rejoining      atomic.Bool
 	lastWarning    atomic.Int64 // Unix seconds
 
@@ -160,8 +161,15 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 			if u, err := jid.Parse(string(c.Key)); err == nil {
 				r.userChanged(u)
 				if c.Before == nil {
-					r.soon(func() { r.accountCreated(u) })
+					r.soon(func() { r.rerouted(u, false) })
 				}
+			}
+		})
+	})
+	reg.Watch(user.RemoteTable, func(c fsm.Change) {
+		s.ifActive(func(r *fedRun) {
+			if u, err := jid.Parse(string(c.Key)); err == nil {
+				r.soon(func() { r.rerouted(u, r.peerOf(u) != nil) })
 			}
 		})
 	})
@@ -406,30 +414,42 @@ func (r *fedRun) userChanged(u jid.JID) {
 	}
 }
 
-// accountCreated ends the dialogs with a former user of the SIP server.
-func (r *fedRun) accountCreated(u jid.JID) {
-	if r.peer(u.Domain) != nil && r.recheckPending.CompareAndSwap(false, true) {
-		time.AfterFunc(time.Second, func() { // an import creates many
+// rerouted follows a JID of a partitioned domain that became, or ceased to be, a user of the SIP server.
+func (r *fedRun) rerouted(u jid.JID, overSIP bool) {
+	if r.peer(u.Domain) == nil {
+		return
+	}
+	if overSIP {
+		r.routesAdded.Store(true)
+	}
+	if r.recheckPending.CompareAndSwap(false, true) {
+		time.AfterFunc(time.Second, func() { // an import changes many
 			r.recheckPending.Store(false)
-			r.guard(r.endOrphans)
+			r.guard(func() {
+				r.endOrphans()
+				if r.routesAdded.Swap(false) {
+					r.reconcile(false)
+				}
+			})
 		})
 	}
 }
 
-// endOrphans wakes the dialogs whose remote JID is a local user.
+// endOrphans wakes the dialogs whose remote JID is no longer routed over SIP.
 func (r *fedRun) endOrphans() {
+	orphan := func(j jid.JID) bool { return r.Router.Resolve(j).Transport != user.SIPTransport }
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, list := range r.watchers { // order: independent
 		for _, w := range list {
-			if r.Router.IsUser(w.key.Watcher) {
+			if orphan(w.key.Watcher) {
 				w.wake()
 			}
 		}
 	}
 	for _, list := range r.subscriptions { // order: independent
 		for _, s := range list {
-			if r.Router.IsUser(s.remote) {
+			if orphan(s.remote) {
 				s.wake()
 			}
 		}

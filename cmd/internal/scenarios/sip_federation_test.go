@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -12,8 +13,10 @@ import (
 	"time"
 
 	blocking "muster/feature/blocking/state"
+	"muster/feature/federation"
 	roster "muster/feature/roster/state"
 	"muster/feature/sipfederation"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -73,7 +76,9 @@ func TestSIPFederationPresence(t *testing.T) {
 	g.gets("NOTIFY", "active", sipShut)
 	g.until("the block is in force", func() bool { return blocking.Any(g.nodes[2].machine, jid.MustParse(sipAlice)) })
 	two.want("480", "MESSAGE", sipPat, sipAlice, "blocked")
+	two.notify("200", outbound, "active", "closed", "")
 	alice.send("<iq type='set' id='u'><unblock xmlns='urn:xmpp:blocking'/></iq>")
+	g.sees(alice, sipPat, `type="unavailable"`) // the change during the block
 	g.gets("NOTIFY", sipOpen)
 
 	alice.send("<presence type='unsubscribed' to='" + sipPat + "'/>")
@@ -320,6 +325,91 @@ func TestSIPIntradomain(t *testing.T) {
 			g.sees(alice, remy+"/pc", "<show>chat")
 			g.sees(moved, "<presence", sipAlice+"/desk")
 		})
+	}
+}
+
+// TestSIPAdvancedRouting: the dialogs of online users follow the list of Microsoft users.
+func TestSIPAdvancedRouting(t *testing.T) {
+	t.Parallel()
+	const remy = "remy@" + domain
+	g := newSIPRig(t, 2)
+	g.listen("")
+	g.set("routes", domain+"=tcp://"+g.peerAt)
+	g.set("peer_networks", domain+"=127.0.0.1")
+	g.set("intradomain", domain+"=advanced")
+	change := func(verb string) {
+		operate[sipfederation.Changed](g.world, "sipfederation."+verb, &sipfederation.UserList{Addresses: []string{remy}})
+		g.applied()
+	}
+	change("add-users")
+	alice, link := g.login("alice/desk"), g.dial(1, nil)
+	alice.send("<presence/>")
+	g.sees(alice, "<presence", sipAlice)
+	g.befriend(alice, link, remy)
+
+	change("remove-users")
+	g.gets("NOTIFY", "terminated")
+	g.gets("SUBSCRIBE", "expires:0")
+	g.sees(alice, remy+"/sip", "unavailable")
+
+	change("add-users")
+	link.notify("200", g.gets("SUBSCRIBE sip:"+remy), "active", "open", "<r:away/>")
+	g.sees(alice, remy+"/sip", "<show>away")
+}
+
+// TestSIPFederationPolicy: messages are recorded in both directions, and neither they nor presence cross a wall.
+func TestSIPFederationPolicy(t *testing.T) {
+	g, alice := federatedWith(t, 1, "simple")
+	g.startRecording(true)
+	g.applied()
+	link := g.partner(1)
+	g.befriend(alice, link, sipPat)
+	exchange := func(text string) {
+		link.want("200", "MESSAGE", sipPat, sipAlice, text)
+		g.sees(alice, "<body>"+text)
+		chatTo(alice, sipPat, text)
+		g.gets("MESSAGE", text)
+	}
+	exchange("before")
+
+	g.do("wall.add-members", []string{"group=research", "users=" + sipAlice})
+	g.do("wall.set", []string{"name=deal", "side_a=group:research", "side_b=domain:" + sipPartner})
+	g.gets("NOTIFY", "active", sipShut)
+	g.gets("SUBSCRIBE", "expires:0")
+	g.sees(alice, sipPat, "unavailable")
+	link.want("403", "MESSAGE", sipPat, sipAlice, "secret")
+	link.want("403", "INVITE", sipPat, sipAlice, "v=0\r\nm=message 5060 sip null\r\n", "Content-Type: application/sdp")
+	chatTo(alice, sipPat, "secret")
+	g.sees(alice, "<message", "policy-violation")
+
+	g.do("wall.delete", []string{"name=deal"})
+	g.gets("NOTIFY", sipOpen)
+	g.gets("SUBSCRIBE sip:" + sipPat)
+	exchange("after")
+	want := []string{"chat pat>alice before", "chat alice>pat before", "chat pat>alice after", "chat alice>pat after"}
+	if got := slices.DeleteFunc(g.recorded(1), func(r string) bool { return !strings.HasPrefix(r, "chat ") }); !slices.Equal(got, want) {
+		t.Errorf("recorded %q, want %q", got, want)
+	}
+}
+
+// TestSIPFederationDNS: the suggested zone has the SRV record for IM and email domains, once a partner is listed.
+func TestSIPFederationDNS(t *testing.T) {
+	t.Parallel()
+	g := newSIPRig(t, 1)
+	n, _ := cluster.NodeByID(g.machine, 1)
+	g.must(cluster.UpdateEntry(1, n.ClusterAddr, map[string]string{"sip_federation": "imp1.example.com:5061"}))
+	g.must(config.SetEntry("federation.email_domains", "mail.example", 0))
+	zone := func() string {
+		return fmt.Sprint(operate[federation.Records](g.world, "federation.dns", &federation.Nothing{}))
+	}
+	if got := zone(); strings.Contains(got, "_sipfederationtls") {
+		t.Errorf("without a partner: %s", got)
+	}
+	g.federate("simple")
+	const target = ". 3600 IN SRV 10 10 5061 imp1.example.com."
+	got := zone()
+	if wantIn(t, got, "_sipfederationtls._tcp."+domain+target, "_sipfederationtls._tcp.mail.example"+target); strings.Contains(got, "_sipfederationtls._tcp.conference") {
+		t.Errorf("the MUC service has a record: %s", got)
 	}
 }
 
