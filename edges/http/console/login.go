@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	nethttp "net/http"
 	"net/netip"
@@ -8,10 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/auth"
 	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 // The notice of an organisation to those who log in.
@@ -63,6 +67,16 @@ func (q *request) domain() string {
 	return ""
 }
 
+// domainOf returns the first IM domain in which an account has this name, or "". A new domain thus does not change how administrators log in.
+func domainOf(r fsm.Reader, name string) string {
+	for _, domain := range config.Domains(r) {
+		if j, err := jid.Parse(name + "@" + domain); err == nil && user.Exists(r, j.String()) {
+			return domain
+		}
+	}
+	return ""
+}
+
 // inside returns a page of the console that a link names; the overview for anything else.
 func inside(next string) string {
 	u, err := url.Parse(next)
@@ -91,6 +105,8 @@ func login(q *request) error {
 	name, domain := strings.TrimSpace(q.PostFormValue("name")), q.domain()
 	if at := strings.LastIndexByte(name, '@'); at >= 0 && config.IsDomain(q.c.o.State, name[at+1:]) {
 		domain = name[at+1:]
+	} else if at < 0 {
+		domain = cmp.Or(domainOf(q.c.o.State, name), domain)
 	}
 	recovery := q.URL.Path == recoveryPath
 	switch {

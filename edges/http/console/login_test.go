@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 )
@@ -47,4 +49,17 @@ func FuzzSession(f *testing.F) {
 			t.Errorf("%q is a session: %+v", value, s)
 		}
 	})
+}
+
+func TestShortNameFindsItsDomain(t *testing.T) {
+	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module())
+	r.Must(config.AddDomainEntry("example.test"), config.AddDomainEntry("corp.test"))
+	for _, name := range []string{"admin@example.test", "both@example.test", "both@corp.test"} {
+		r.Must(user.CreateEntry(user.User{Name: name}))
+	}
+	for name, want := range map[string]string{"Admin": "example.test", "both": "corp.test", "nobody": "", "a/b": ""} {
+		if got := domainOf(r.M, name); got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
 }

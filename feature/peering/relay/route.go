@@ -99,6 +99,7 @@ func (f *Feature) isService(domain string) bool {
 }
 
 // roomItems returns the reachable peers' MUC services below an IM domain. A peer that lacks the domain is listed with its first one.
+// The web chat recognizes them by the form of their name.
 func (f *Feature) roomItems(domain string) (all []router.Item) {
 	for _, p := range f.mesh.Peers() {
 		l, parent := f.link(p.ID), domain

@@ -120,14 +120,17 @@ export class Session {
     }, () => {});
     const answer = await this.stream.get(xml`<query xmlns='${ns.items}'/>`, this.domain);
     await own;
-    const items = children(child(answer, 'query'), 'item'), conferences = [];
+    // The server names the MUC services of peer clusters like this. They are not queried: a peer may be slow.
+    const listed = children(child(answer, 'query'), 'item'), onPeer = (item) => /^Rooms \(.+\)$/.test(item.getAttribute('name'));
+    const items = listed.filter((item) => !onPeer(item)), peers = listed.filter(onPeer).map((item) => item.getAttribute('jid')), conferences = [];
+    this.services.otherRooms = peers;
     const probes = items.map(async (item, position) => {
       const jid = item.getAttribute('jid');
       const info = child(await this.stream.get(xml`<query xmlns='${ns.info}'/>`, jid).catch(() => null), 'query');
       const has = (name) => children(info, 'feature').some((f) => f.getAttribute('var') === name);
-      if (has(ns.muc)) { // the cluster's own service is listed before those of its peers
+      if (has(ns.muc)) { // the cluster's own service is listed first
         conferences[position] = jid;
-        [this.services.rooms, ...this.services.otherRooms] = conferences.filter(Boolean);
+        [this.services.rooms, ...this.services.otherRooms] = [...conferences.filter(Boolean), ...peers];
       }
       if (has(ns.upload)) this.services.upload = { jid, max: Number(children(child(info, 'x', ns.data), 'field').find((f) => f.getAttribute('var') === 'max-file-size')?.textContent) || Infinity };
     });
