@@ -190,7 +190,7 @@ func (f *flow) step(owner, contact jid.JID, d Direction, t Type) (Action, error)
 		next.Request = f.payload
 		f.out.Stored = true
 	}
-	if next.Hidden && !exists && int64(b.row.Hidden) >= MaxRequests.Get(f.tx, 0) {
+	if next.Hidden && !exists && f.tooManyRequests(b, contact) {
 		f.out.Stored = false
 		return Action{}, nil // dropped: nobody can fill a stranger's roster
 	}
@@ -200,6 +200,22 @@ func (f *flow) step(owner, contact jid.JID, d Direction, t Type) (Action, error)
 		return act, nil
 	}
 	return act, b.put(old, next)
+}
+
+// tooManyRequests reports whether a roster has no room for a stranger's request. Since cluster version 5, requests of
+// remote JIDs do not count against local users, so that a federated server cannot crowd them out.
+func (f *flow) tooManyRequests(b *book, from jid.JID) bool {
+	limit := MaxRequests.Get(f.tx, 0)
+	if full := int64(b.row.Hidden) >= limit; !full || f.tx.Version() < 5 || !f.local(from) {
+		return full
+	}
+	var local int64
+	for _, item := range Pending(f.tx, b.user) {
+		if item.Hidden && f.local(item.Contact) {
+			local++
+		}
+	}
+	return local >= limit
 }
 
 // watch notes who gained or lost whose presence. The subject's roster decides, or the watcher's if the subject is remote.

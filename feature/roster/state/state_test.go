@@ -343,6 +343,19 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+func TestRemoteRequestsLeaveRoomForLocalUsers(t *testing.T) {
+	for version, want := range map[log.ClusterVersion]int{4: 1, 5: 2} {
+		r := founded(t, version)
+		r.Must(config.SetEntry("roster.max_requests", "1", 0))
+		for _, from := range []jid.JID{jid.MustParse("a@partner.example"), jid.MustParse("b@partner.example"), bob, carol} {
+			send(r, from, state.Subscribe, alice)
+		}
+		if got := state.Pending(r.M, alice); len(got) != want || item(r, alice, bob).PendingIn != (version == 5) {
+			t.Errorf("version %d keeps %+v", version, got)
+		}
+	}
+}
+
 func TestRemove(t *testing.T) {
 	r := rig(t)
 	befriend(r, alice, bob)
