@@ -13,6 +13,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -234,6 +235,9 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 		f.onBounce(p, fault.Public(err))
 	}
 	if reply := p.ErrorReply(e); reply != nil {
+		if f.r.Separated(p.From, p.To) && f.r.IsLocal(p.From) { // the wall would drop an error from the remote JID
+			reply.From = jid.JID{Domain: p.From.Domain}
+		}
 		f.r.RoutePacket(reply)
 	}
 }

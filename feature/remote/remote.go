@@ -120,7 +120,9 @@ func (f *Feature) domains() (all []string) {
 // transmit hands a stanza to its recipient's transport.
 func (f *Feature) transmit(p *stanza.Packet, id router.Transfer, done func(error)) {
 	if f.r.Separated(p.From, p.To) && !f.r.CrossesWalls(p) {
-		done(fault.New(fault.NotAcceptable, "remote.send", p.To.Domain, router.WallText))
+		e := stanza.NewError(stanza.PolicyViolation, router.WallText)
+		e.Type = stanza.Cancel
+		done(&fault.Error{Code: fault.NotAcceptable, Op: "remote.send", Subject: p.To.Domain, Text: router.WallText, Err: e})
 		return
 	}
 	switch t := f.named(f.r.Resolve(p.To).Transport); {
