@@ -3,6 +3,7 @@ package sip
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -46,7 +47,7 @@ var (
 
 func checkLinePrefix(text string) error {
 	if number, _ := csta.ParseNumber(text); number != text {
-		return fault.New(fault.BadRequest, "settings.set", "", "must consist of digits, * and #")
+		return errors.New("must consist of digits, * and #")
 	}
 	return nil
 }
@@ -253,7 +254,7 @@ func (b *callBackend) Do(ctx context.Context, cmd csta.Command) error {
 }
 
 // Test implements csta.Backend.
-func (b *callBackend) Test(ctx context.Context) (steps []csta.Step) {
+func (b *callBackend) Test(ctx context.Context) (steps []csta.Step, usable bool) {
 	live := b.Live.With(draft.Settings(ctx))
 	require := func(step string, ok bool, result, problem string) {
 		if !ok {
@@ -268,6 +269,9 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step) {
 		require("incoming calls", trusted != "", trusted, "no trunk is trusted to send calls; set sip.trunks or sip.trunk_names")
 	}
 	flows := b.resolveTrunks(ctx, trunkSetting(live), live.Bool(setGatewayTLS))
+	if len(flows) == 0 && trunkSetting(live) != "" {
+		require("DNS", false, "", "no trunk's host name can be resolved; check callcontrol.trunks")
+	}
 	results := make([][]csta.Step, len(flows))
 	var all sync.WaitGroup
 	for i, f := range flows {
@@ -276,7 +280,9 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step) {
 				start := time.Now()
 				result, err := do()
 				if err != nil {
-					result = err.Error()
+					if result = err.Error(); name == "connect" && f.Transport == "TCP" {
+						result += "; check the address and port, or write HOST:PORT/udp for a UDP trunk"
+					}
 				}
 				results[i] = append(results[i], csta.Step{Server: f.Source, Step: name, OK: err == nil, Milliseconds: time.Since(start).Milliseconds(), Result: result})
 				return err == nil
@@ -287,7 +293,9 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step) {
 		})
 	}
 	all.Wait()
-	return append(steps, slices.Concat(results...)...)
+	configured := !slices.ContainsFunc(steps, func(s csta.Step) bool { return !s.OK })
+	responds := slices.ContainsFunc(results, func(trunk []csta.Step) bool { return trunk[len(trunk)-1].OK })
+	return append(steps, slices.Concat(results...)...), configured && responds
 }
 
 var (

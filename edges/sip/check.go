@@ -58,7 +58,7 @@ func check(r *sip.Request) *sip.Response {
 	case scheme != "sip" && scheme != "sips" && scheme != "pres" && scheme != "im":
 		return respond(r, statusUnsupportedScheme, "Unsupported URI Scheme")
 	case cseq.MethodName != r.Method:
-		return bad("CSeq Of Another Method")
+		return bad("CSeq Method Mismatch")
 	case tag == "":
 		return bad("No Tag In From")
 	case len(*id) == 0 || len(*id) > maxName || len(tag) > maxName || len(own) > maxName || len(r.Recipient.User) > maxName || len(from.Address.User) > maxName:

@@ -3,6 +3,7 @@ package sip
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/netip"
 	"runtime/debug"
@@ -55,7 +56,7 @@ var (
 
 func checkFederationHost(text string) error {
 	if text != "" && !hostName.MatchString(text) {
-		return fault.New(fault.BadRequest, "setting.set", text, "must be one host name without a port, such as imp1.example.com")
+		return errors.New("must be one host name without a port, such as imp1.example.com")
 	}
 	return nil
 }

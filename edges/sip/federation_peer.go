@@ -231,6 +231,9 @@ func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set
 	if err := c.handshake(ctx, tls.Client, conf, func() error { return c.identifies(set, d) }); err != nil {
 		c.close()
 		r.count.handshakes.Add(1)
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = errors.New("the handshake timed out; check that the server is running and that this is its TLS port")
+		}
 		return nil, fmt.Errorf("TLS with %s: %w", route.Address, err)
 	}
 	return c, nil

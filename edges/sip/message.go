@@ -25,7 +25,7 @@ var outcomes = map[stanza.Condition]struct {
 	stanza.Forbidden:            {403, "Forbidden"},
 	stanza.NotAllowed:           {403, "Not Allowed"},
 	stanza.NotAuthorized:        {403, "Not Authorized"},
-	stanza.PolicyViolation:      {403, "Against The Rules"},
+	stanza.PolicyViolation:      {403, "Forbidden"},
 	stanza.SubscriptionRequired: {403, "Not A Contact"},
 	stanza.ItemNotFound:         {404, "Not Found"},
 	stanza.RemoteServerNotFound: {404, "Unknown Domain"},

@@ -78,7 +78,7 @@ func (f *Feature) ownLine(u jid.JID, device string) (string, error) {
 	}
 	number, _ := csta.ParseNumber(device)
 	if !slices.Contains(lines, number) {
-		return "", csta.Error(fault.Forbidden, csta.InvalidDevice, "that is not a line of "+u.String())
+		return "", csta.Error(fault.Forbidden, csta.InvalidDevice, "the line is not assigned to "+u.String()+", whose lines are "+strings.Join(lines, ", "))
 	}
 	return number, nil
 }

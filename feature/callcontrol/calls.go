@@ -183,16 +183,22 @@ func (f *Feature) RouteCall(line string) (csta.Route, error) {
 	}
 	route := csta.Route{User: u, CallID: newID()}
 	if _, err := f.authorize(u); err == nil && slices.Contains(f.lines(u), line) {
-		settings := state.Of(r, u, line)
-		route.DoNotDisturb = settings.DoNotDisturb
-		if f.permitted(settings.Forward) { // the patterns may have changed since it was set
-			route.Forward = settings.Forward
-		}
+		settings := f.lineSettings(u, line)
+		route.DoNotDisturb, route.Forward = settings.DoNotDisturb, settings.Forward
 	}
 	if route.Forward == "" && len(f.calls(u, line)) >= maxLineCalls {
 		return route, errLineBusy
 	}
 	return route, nil
+}
+
+// lineSettings returns a line's settings in force. Forwarding is off while the number patterns reject its destination.
+func (f *Feature) lineSettings(u jid.JID, line string) state.Settings {
+	settings := state.Of(f.router.State(), u, line)
+	if settings.Forward != "" && !f.permitted(settings.Forward) {
+		settings.Forward = ""
+	}
+	return settings
 }
 
 // setForwarding forwards a line's calls; an empty destination turns that off.

@@ -91,7 +91,7 @@ func (m *lineMonitor) duplicateOf(observed csta.Call) string {
 }
 
 func (m *lineMonitor) settingsChanged() {
-	now := state.Of(m.session.f.router.State(), m.session.user, m.line)
+	now := m.session.f.lineSettings(m.session.user, m.line)
 	if now.Forward != m.settings.Forward {
 		m.send(m.ForwardingEvent(now.Forward))
 	}

@@ -94,7 +94,8 @@ type HangUp struct {
 
 // Ended is the output of callcontrol.hangup.
 type Ended struct {
-	Calls int `json:"calls"`
+	Text  string `json:"text,omitempty"`
+	Calls int    `json:"calls"`
 }
 
 func (f *Feature) user(name string) (jid.JID, error) {
@@ -123,6 +124,9 @@ func (f *Feature) hangUp(ctx context.Context, in *HangUp) (*Ended, error) {
 	}
 	if in.Call != "" && out.Calls == 0 {
 		return nil, fault.New(fault.NotFound, "callcontrol.hangup", in.Call, "the user has no such call; see muster callcontrol show")
+	}
+	if out.Calls == 0 {
+		out.Text = textNoCalls.Text()
 	}
 	return out, nil
 }
@@ -156,7 +160,7 @@ func (f *Feature) show(_ context.Context, in *Who) (*Lines, error) {
 	}
 	out := &Lines{Lines: []Line{}, Calls: []Call{}}
 	for _, line := range f.lines(u) {
-		settings := state.Of(f.router.State(), u, line)
+		settings := f.lineSettings(u, line)
 		out.Lines = append(out.Lines, Line{line, settings.Forward, settings.DoNotDisturb})
 	}
 	for _, c := range f.calls(u, "") {
@@ -257,22 +261,25 @@ type TestReport struct {
 
 func (f *Feature) test(ctx context.Context, _ *NoInput) (*TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
-	if !live.Bool(setEnabled) {
-		return &TestReport{Text: textOff.Text(), Failed: true, Steps: []csta.Step{}}, nil
-	}
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
+	if !live.Bool(setEnabled) {
+		return &TestReport{Text: textOff.Text(), Failed: true, Steps: []csta.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
+	}
 	patterns := csta.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
 	if patterns.Result == "" {
 		patterns.OK, patterns.Result = false, "every destination is rejected; set callcontrol.allowed_numbers"
 	}
 	out := &TestReport{Text: textTestPassed.Text(), Steps: []csta.Step{patterns}}
-	if f.backend == nil {
-		out.Steps = append(out.Steps, csta.Step{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)})
-	} else {
-		out.Steps = append(out.Steps, f.backend.Test(ctx)...)
+	steps, usable := []csta.Step{{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)}}, false
+	if f.backend != nil {
+		steps, usable = f.backend.Test(ctx)
 	}
-	if slices.ContainsFunc(out.Steps, func(s csta.Step) bool { return !s.OK }) {
+	out.Steps = append(out.Steps, steps...)
+	switch {
+	case !usable || !patterns.OK:
 		out.Text, out.Failed = textTestFailed.Text(), true
+	case slices.ContainsFunc(steps, func(s csta.Step) bool { return !s.OK }):
+		out.Text, out.Failed = textTestDegraded.Text(), true
 	}
 	return out, nil
 }

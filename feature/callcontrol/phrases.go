@@ -11,9 +11,11 @@ var alarmRate = monitor.DeclareAlarm("callcontrol-rate-limited", monitor.Warning
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
-	textRateAlarm  = phrase.New("alarm.callcontrol-rate-limited", "%s exceeded callcontrol.calls_per_hour and further calls are rejected; check the audit log for toll fraud")
-	textOn         = phrase.New("callcontrol.on", "Remote call control is on.")
-	textOff        = phrase.New("callcontrol.off", "Remote call control is off.")
-	textTestPassed = phrase.New("callcontrol.test-passed", "Remote call control is ready.")
-	textTestFailed = phrase.New("callcontrol.test-failed", "Remote call control cannot place calls.")
+	textRateAlarm    = phrase.New("alarm.callcontrol-rate-limited", "%s exceeded callcontrol.calls_per_hour and further calls are rejected; check the audit log for toll fraud")
+	textOn           = phrase.New("callcontrol.on", "Remote call control is on.")
+	textOff          = phrase.New("callcontrol.off", "Remote call control is off.")
+	textTestPassed   = phrase.New("callcontrol.test-passed", "Remote call control is ready.")
+	textNoCalls      = phrase.New("callcontrol.no-calls", "The user has no controlled call.")
+	textTestDegraded = phrase.New("callcontrol.test-degraded", "Remote call control can place calls, but at least one trunk does not respond.")
+	textTestFailed   = phrase.New("callcontrol.test-failed", "Remote call control cannot place calls.")
 )

@@ -136,7 +136,7 @@ func (s *session) transferCall(ctx context.Context, r *csta.Request) ([]*csta.El
 
 func (s *session) getForwarding(_ context.Context, r *csta.Request) ([]*csta.Element, error) {
 	line, _, err := s.line(r, "device")
-	number := state.Of(s.f.router.State(), s.user, line).Forward
+	number := s.f.lineSettings(s.user, line).Forward
 	item := csta.Group("forwardListItem", csta.Leaf("forwardingType", csta.ForwardImmediate), csta.Flag("forwardStatus", number != ""))
 	if number != "" {
 		item.With(csta.Leaf("forwardDN", csta.DeviceID(number)))

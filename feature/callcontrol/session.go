@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"muster/feature/callcontrol/state"
 	"muster/internal/csta"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -122,7 +121,7 @@ func (s *session) monitorStart(_ context.Context, r *csta.Request) ([]*csta.Elem
 		return nil, fault.New(fault.Overloaded, "callcontrol", line, "the session has too many monitors")
 	}
 	m := &lineMonitor{Monitor: csta.Monitor{ID: newID(), Device: device}, session: s, line: line, namespace: r.Namespace, unwatch: func() {},
-		settings: state.Of(f.router.State(), s.user, line), controlled: map[string]csta.Call{}, observed: map[string]*observedCall{}}
+		settings: f.lineSettings(s.user, line), controlled: map[string]csta.Call{}, observed: map[string]*observedCall{}}
 	s.monitors[m.ID], f.monitors[s.user] = m, append(f.monitors[s.user], m)
 	for _, c := range f.calls(s.user, line) {
 		m.controlledChanged(c.Call)

@@ -18,6 +18,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/internal/sipdomain"
 	"muster/log"
 )
@@ -186,6 +187,8 @@ type UserList struct {
 
 // Changed is their output.
 type Changed struct {
+	Text    string    `json:"text"`
+	Failed  bool      `json:"failed"` // an address was rejected; one that needed no change is only skipped
 	Changed int       `json:"changed"`
 	Skipped []Skipped `json:"skipped"`
 }
@@ -196,6 +199,17 @@ type Skipped struct {
 	Reason  string `json:"reason"`
 }
 
+// The reasons for skipping an address that needs no change.
+const (
+	alreadyListed = "it is already listed"
+	notListed     = "it is not listed"
+)
+
+var (
+	textChanged   = phrase.New("sipfederation.changed", "The list of Microsoft users was updated.")
+	textUnchanged = phrase.New("sipfederation.unchanged", "No address was changed.")
+)
+
 func (f *Feature) addUsers(ctx context.Context, in *UserList) (*Changed, error) {
 	return f.route(ctx, in, user.SIPTransport, func(j jid.JID, current string) string {
 		switch d := f.SIPDomains().Domains[j.Domain]; {
@@ -204,7 +218,7 @@ func (f *Feature) addUsers(ctx context.Context, in *UserList) (*Changed, error) 
 		case user.Exists(f.r.State(), j.String()):
 			return "it has an account on this cluster"
 		case current == user.SIPTransport:
-			return "it is already listed"
+			return alreadyListed
 		case current != "":
 			return "it has an account on a peer cluster"
 		}
@@ -215,7 +229,7 @@ func (f *Feature) addUsers(ctx context.Context, in *UserList) (*Changed, error) 
 func (f *Feature) removeUsers(ctx context.Context, in *UserList) (*Changed, error) {
 	return f.route(ctx, in, "", func(_ jid.JID, current string) string {
 		if current != user.SIPTransport {
-			return "it is not listed"
+			return notListed
 		}
 		return ""
 	})
@@ -226,7 +240,7 @@ func (f *Feature) route(ctx context.Context, in *UserList, transport string, ski
 	if len(in.Addresses) > maxUsers {
 		return nil, fault.New(fault.TooLarge, "sipfederation.users", "", "too many addresses; give at most 1000 at a time")
 	}
-	out := &Changed{Skipped: []Skipped{}}
+	out := &Changed{Text: textUnchanged.Text(), Skipped: []Skipped{}}
 	var entries []*log.Entry
 	for _, address := range in.Addresses {
 		reason := "it is not a valid SIP address"
@@ -236,6 +250,7 @@ func (f *Feature) route(ctx context.Context, in *UserList, transport string, ski
 		}
 		if reason != "" {
 			out.Skipped = append(out.Skipped, Skipped{address, reason})
+			out.Failed = out.Failed || reason != alreadyListed && reason != notListed
 			continue
 		}
 		entries = append(entries, user.RemoteEntry(j.String(), transport))
@@ -243,5 +258,6 @@ func (f *Feature) route(ctx context.Context, in *UserList, transport string, ski
 	if out.Changed = len(entries); out.Changed == 0 {
 		return out, nil
 	}
+	out.Text = textChanged.Text()
 	return out, f.r.Propose(ctx, entries...)
 }

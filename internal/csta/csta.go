@@ -114,7 +114,8 @@ type Backend interface {
 	// It does not block, and never calls fn from the caller's goroutine.
 	Watch(line string, fn func([]Call)) (stop func())
 	// Test checks the connection to the telephone system without placing a call.
-	Test(ctx context.Context) []Step
+	// usable reports whether calls can be placed, even if a redundant server has failed its steps.
+	Test(ctx context.Context) (steps []Step, usable bool)
 }
 
 // Route says what happens to an incoming call.

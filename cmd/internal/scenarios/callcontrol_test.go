@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/freeport"
 	"muster/monitor"
 )
 
@@ -184,6 +186,9 @@ func TestCallControlIncoming(t *testing.T) {
 	dial("8001").final("INVITE", "302", "Contact:<sip:+15550100@")
 	o.configure("allowed_numbers=8XXX")
 	dial("8001").final("INVITE", "486")
+	if lines := o.do("callcontrol.show", []string{"user=alice@example.com"}).(*callcontrol.Lines).Lines; lines[0].Forward != "" {
+		t.Errorf("forwarding to a rejected number is shown as active: %+v", lines)
+	}
 	dial("8777").final("INVITE", "404")
 	o.do("callcontrol.reset", []string{"user=alice@example.com"})
 	c.event("Forwarding", ">false<")
@@ -194,6 +199,34 @@ func TestCallControlIncoming(t *testing.T) {
 	dial("8001").final("INVITE", "482") // the PBX routes the phone's leg back
 	desk.reply(invite, "482 Loop Detected", "")
 	caller.final("INVITE", "480")
+}
+
+// TestCallControlTrunkReport: the test distinguishes a failed redundant trunk from an outage.
+func TestCallControlTrunkReport(t *testing.T) {
+	o := newCallOffice(t, 1)
+	pbx, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pbx.Close()
+	go func() {
+		for buf := make([]byte, 4096); ; {
+			n, from, err := pbx.ReadFrom(buf)
+			if err != nil {
+				return
+			}
+			_, headers, _ := strings.Cut(string(buf[:n]), "\r\n")
+			_, _ = pbx.WriteTo([]byte("SIP/2.0 200 OK\r\n"+headers), from)
+		}
+	}()
+	up, down := pbx.LocalAddr().String()+"/udp", freeport.Address(t)
+	for trunks, want := range map[string]string{up: "is ready", down + " " + up: "can place calls, but", down: "cannot place calls"} {
+		o.configure("trunks=" + trunks)
+		o.await("the test says: "+want, func() bool {
+			report := o.do("callcontrol.test", nil).(*callcontrol.TestReport)
+			return strings.Contains(report.Text, want) && report.Failed == (trunks != up)
+		})
+	}
 }
 
 // TestCallControlNodeFailure: calls that Muster did not place are reported from dialog events, and so is a controlled

@@ -61,7 +61,7 @@ func TestSIPWatcherUnderPolicy(t *testing.T) {
 	o.do("wall.set", []string{"name=deal", "side_a=group:research", "side_b=domain:example.com"})
 	sees("closed")
 	subscribe("403")
-	if got := o.phone(1).login("MESSAGE sip:bob@example.com", password, []string{"To: <sip:bob@example.com>", "Content-Type: text/plain"}, "psst").status(); got != "403 Against The Rules" {
+	if got := o.phone(1).login("MESSAGE sip:bob@example.com", password, []string{"To: <sip:bob@example.com>", "Content-Type: text/plain"}, "psst").status(); got != "403 Forbidden" {
 		t.Errorf("MESSAGE across the wall: %s", got)
 	}
 	if got := o.do("wall.check", []string{"from=alice", "to=bob"}).(*blocking.Reachability); got.Checks[0].Allowed {

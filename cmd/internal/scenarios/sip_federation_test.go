@@ -284,7 +284,7 @@ func TestSIPIntradomain(t *testing.T) {
 			g.set("intradomain", domain+"="+mode)
 			if mode == "advanced" {
 				out := operate[sipfederation.Changed](g.world, "sipfederation.add-users", &sipfederation.UserList{Addresses: []string{"sip:Remy@" + domain, sipAlice, peered, sipPat, "@"}})
-				if list := operate[sipfederation.Users](g.world, "sipfederation.users", &sipfederation.UsersInput{}); len(out.Skipped) != 4 || fmt.Sprint(list.Users) != "["+remy+"]" {
+				if list := operate[sipfederation.Users](g.world, "sipfederation.users", &sipfederation.UsersInput{}); len(out.Skipped) != 4 || !out.Failed || fmt.Sprint(list.Users) != "["+remy+"]" {
 					t.Fatalf("adding gives %+v and %+v", out, list)
 				}
 				g.applied()
@@ -390,6 +390,18 @@ func TestSIPFederationPolicy(t *testing.T) {
 	if got := slices.DeleteFunc(g.recorded(1), func(r string) bool { return !strings.HasPrefix(r, "chat ") }); !slices.Equal(got, want) {
 		t.Errorf("recorded %q, want %q", got, want)
 	}
+}
+
+// TestWallBouncesQueuedMessage: the sender learns that a new wall has stopped a message in the outbound queue.
+func TestWallBouncesQueuedMessage(t *testing.T) {
+	g, alice := federatedWith(t, 2, "simple")
+	var tried atomic.Bool
+	g.answerWith(func(sipMessage) string { tried.Store(true); return "503 Service Unavailable" })
+	alice.send("<message type='chat' id='queued' to='" + sipPat + "'><body>hello</body></message>")
+	g.until("the message is queued", tried.Load)
+	g.do("wall.add-members", []string{"group=research", "users=" + sipAlice})
+	g.do("wall.set", []string{"name=deal", "side_a=group:research", "side_b=domain:" + sipPartner})
+	g.sees(alice, `id="queued"`, "policy-violation")
 }
 
 // TestSIPFederationDNS: the suggested zone has the SRV record for IM and email domains, once a partner is listed.
