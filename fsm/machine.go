@@ -48,6 +48,12 @@ type Module struct {
 	UserDeparted func(tx *Tx, user string) error
 	// ContactRenamed replaces the JID of a peer cluster's user in the rows that name it; nil: there are none.
 	ContactRenamed ContactHook
+	// UserDeleting runs before any UserDeleted, and only for a deletion: not for a rename or a move; nil: nothing.
+	UserDeleting func(tx *Tx, user string) error
+	// ContactDeleted ends the rights of a peer cluster's user who was deleted there; nil: the module grants none.
+	ContactDeleted DeletionHook
+	// RightsShelved moves what a peer cluster's user was granted to a placeholder JID while a local duplicate exists, and back.
+	RightsShelved RenameHook
 }
 
 // Rights is a set of rights of an account; fsm/user defines them.

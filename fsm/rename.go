@@ -20,6 +20,14 @@ func ForContacts(rename RenameHook) ContactHook {
 	return func(tx *Tx, from, to string, _ []string) error { return rename(tx, from, to) }
 }
 
+// DeletionHook runs within the entry that reports the deletion of a peer cluster's user. contacts are as for ContactHook.
+type DeletionHook func(tx *Tx, user string, contacts []string) error
+
+// AsForUsers returns the DeletionHook of a module whose UserDeleted also works for a JID without an account.
+func AsForUsers(deleted func(tx *Tx, user string) error) DeletionHook {
+	return func(tx *Tx, user string, _ []string) error { return deleted(tx, user) }
+}
+
 // KeepRows is the UserDeparted of a module whose rows remain valid for a peer cluster's user.
 func KeepRows(*Tx, string) error { return nil }
 

@@ -208,6 +208,7 @@ const (
 	MoveStart         Kind = 360
 	MoveUpdate        Kind = 361
 	MoveRoster        Kind = 362
+	MoveConfirm       Kind = 363
 	SIPDialogPut      Kind = 370
 	SIPDialogDelete   Kind = 371
 	SIPUserAdopt      Kind = 372
@@ -366,6 +367,7 @@ var kinds = []KindInfo{
 	{MoveStart, "move.start", "feature/peering/move/state", Control, 5, false, false},
 	{MoveUpdate, "move.update", "feature/peering/move/state", Control, 5, false, false},
 	{MoveRoster, "move.roster", "feature/peering/move/state", Control, 5, false, false},
+	{MoveConfirm, "move.confirm", "feature/peering/move/state", Control, 5, false, false},
 	{SIPDialogPut, "sipfederation.put", "feature/sipfederation/state", Control, 5, false, true},
 	{SIPDialogDelete, "sipfederation.delete", "feature/sipfederation/state", Control, 5, false, true},
 	{SIPUserAdopt, "sipfederation.adopt", "feature/sipfederation/state", Control, 5, false, true},

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/frame"
@@ -159,6 +160,11 @@ type sessionNode struct{ *Router }
 func (n sessionNode) Locate(user jid.JID) (home cluster.Home, up, exists bool) {
 	home, where := n.locate(user)
 	return home, where == here || where == elsewhere, where != unknownUser
+}
+
+// WhyGone implements session.Node.
+func (n sessionNode) WhyGone(j jid.JID) string {
+	return user.EndReason(n.State(), j.String(), user.CauseDeleted)
 }
 
 // Member implements session.Node.

@@ -322,7 +322,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"move.cancel":    {{in: object{"users": []string{alice}}, fails: "is not being moved"}},
 		"move.status":    {{shows: "Moves in progress"}},
 		"scheme.change":  {{in: object{"scheme": "user-id", "domain": "nowhere.test"}, fails: "is not an IM domain"}},
-		"scheme.preview": {{in: object{"scheme": "directory-uri"}, shows: "Users to rename"}},
+		"scheme.preview": {{in: object{"scheme": "directory-uri", "local": true}, shows: "Users to rename"}},
 		"scheme.status":  {{shows: "user-id"}},
 		"user.move":      {{in: object{"users": []string{alice}, "to": "nowhere"}, fails: "no peer named"}},
 

@@ -42,7 +42,8 @@ func (c *restoreCmd) Run(a *app) error {
 			"  1. Start musterd --config %s, then add the other nodes with muster node token.\n"+
 			"  2. If this cluster replaces the original, run muster backup confirm-restore. Until then it deletes and\n"+
 			"     overwrites nothing in S3, SFTP, CUCM or PostgreSQL, and writes no scheduled backups. With postgresql.blocking,\n"+
-			"     it rejects all messages. Do not confirm a trial restore.\n", clock(r.Created), a.config)
+			"     it rejects all messages. Do not confirm a trial restore. If the cluster has peers, confirming\n"+
+			"     connects it to them, and they then refuse the original.\n", clock(r.Created), a.config)
 		return nil
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	blocking "muster/feature/blocking/state"
+	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
 	"muster/feature/peering/move"
 	moves "muster/feature/peering/move/state"
@@ -19,6 +21,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/auth"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/internal/scram"
 	"muster/log"
 )
@@ -212,7 +215,18 @@ func TestMoveIsRefused(t *testing.T) {
 				t.Errorf("after %q: %+v", why, u)
 			}
 		}
-		refused("peering.accept_moves_from")
+		notStarted := func(why string) {
+			t.Helper()
+			err := a.Do("user.move", move.Request{Users: []string{mover}, To: "b"}, nil)
+			if !fault.Is(err, fault.NotAllowed) || !strings.Contains(fault.Public(err), why) || user.Moving(controlOf(a), mover) {
+				t.Errorf("want a refusal with %q: %v", why, err)
+			}
+		}
+		notStarted("peering.accept_moves_from")
+		m.Cut(a, b)
+		startMove(a, b, mover)
+		m.Heal(a, b)
+		mustContain(t, "the reason", awaitPhase(a, "cancelled").Problem, "peering.accept_moves_from")
 		for _, method := range []string{"move.account", "move.messages", "move.profile", "move.finish"} {
 			peer, _ := peeringOf(a.AnyReady()).PeerByName("b")
 			if _, err := peeringOf(a.AnyReady()).Call(t.Context(), peer.ID, method, []byte(`{"ID":1,"User":"eve@sim.test"}`)); !fault.Is(err, fault.Gone) {
@@ -229,6 +243,17 @@ func TestMoveIsRefused(t *testing.T) {
 		refused("y@example.org") // nothing is dropped to fit a quota
 		b.CreateUsers("alice")
 		refused("already has an account")
+
+		b.Must(user.DeleteEntry(mover), config.ResetEntry("blocking.max_blocked", 0))
+		a.Must(compliance.PlaceEntry("case", "", "test", []string{mover}))
+		notStarted("legal hold")
+		a.Must(compliance.ReleaseEntry("case"), blocking.GroupEntry("traders", []jid.JID{simnode.User("alice")}, nil),
+			blocking.WallEntry(blocking.Wall{Name: "w", Sides: [2][]blocking.Party{{{Kind: blocking.LocalGroup, Name: "traders"}}, {{Kind: blocking.Domain, Name: "example.org"}}}}))
+		time.Sleep(time.Second) // for the wall to be compiled
+		notStarted("ethical wall")
+		a.Must(compliance.PlaceEntry("case", "", "test", []string{mover}))
+		a.MustDo("user.move", move.Request{Users: []string{mover}, To: "b", Force: true}, nil)
+		awaitPhase(a, "done")
 	})
 }
 

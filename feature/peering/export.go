@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	methodPull = "directory.pull"
-	pullWait   = 30 * time.Second // for a change, before a pull is answered with none
-	pullUsers  = 5000             // a reply ends with the bucket that reaches this many
+	methodPull  = "directory.pull"
+	pullWait    = 30 * time.Second       // for a change, before a pull is answered with none
+	pullUsers   = 5000                   // a reply ends with the bucket that reaches this many
+	confirmPoll = 100 * time.Millisecond // between checks of whether the peer has confirmed all deletions
 )
 
 // localDirectory is this cluster's users by bucket. A node builds it when a peer first pulls from it.
@@ -132,6 +133,12 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 	}
 	for deadline := time.Now().Add(pullWait); ; {
 		reply, changed := f.local.compare(f.router.State(), req.Digests)
+		if len(reply.Buckets) > 0 && state.DeletionsUnconfirmed(f.router.State(), from.ID) {
+			if !time.Now().Before(deadline) || !pause(ctx, confirmPoll, nil) {
+				return nil, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not delivered its deletions of users yet; check muster peer status there")
+			}
+			continue
+		}
 		reply.Cluster = f.describe() // after the users, so that it has their domains
 		if !req.Wait || len(reply.Buckets) > 0 || !bytes.Equal(req.Known, fingerprint(reply.Cluster)) || !time.Now().Before(deadline) {
 			return fsm.Encode(reply), nil

@@ -88,3 +88,9 @@ func (f *Feature) moved(name string) {
 		fn(j)
 	}
 }
+
+// Withheld reports whether a peer would still give a local user the rights of an earlier account with the same JID.
+func (f *Feature) Withheld(peerID string, j jid.JID) bool {
+	r, name := f.router.State(), j.Bare().String()
+	return state.Unconfirmed(r, peerID, name) && user.Exists(r, name)
+}

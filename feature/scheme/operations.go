@@ -21,6 +21,7 @@ const defaultLimit = 200
 
 var (
 	textPreview  = phrase.New("scheme.preview", "Users to rename: %d. Unchanged: %d. Conflicts: %d. Without a JID in this scheme: %d.")
+	textNoUsers  = phrase.New("scheme.no-users", "No user comes from CUCM or LDAP, so nobody would be renamed. Use --local to include local accounts.")
 	textBlocked  = phrase.New("scheme.blocked", "users who cannot be renamed: %d, such as %s (%s); list them with muster scheme preview and correct them, or use --force to let them keep their JIDs")
 	textStarted  = phrase.New("scheme.started", "The IM address scheme is now %s. Users being renamed: %d. Follow the progress with muster scheme status.")
 	textCurrent  = phrase.New("scheme.current", "The IM address scheme is %s.")
@@ -67,7 +68,11 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 	if limit == 0 {
 		limit = defaultLimit
 	}
-	return &Preview{Text: textPreview.Text(len(p.renames), p.unchanged, len(p.conflicts), len(p.missing)),
+	text := textPreview.Text(len(p.renames), p.unchanged, len(p.conflicts), len(p.missing))
+	if len(all)+p.unchanged == 0 && !in.Local {
+		text = textNoUsers.Text()
+	}
+	return &Preview{Text: text,
 		Renames: len(p.renames), Conflicts: len(p.conflicts), Missing: len(p.missing), Domains: append([]string{}, p.domains...),
 		Users: append([]Line{}, all[:min(len(all), limit)]...), More: len(all) > limit}, nil
 }

@@ -161,6 +161,9 @@ func (p *plan) classify(r fsm.Reader, lines []Line) {
 		switch line := &lines[i]; {
 		case line.To == "":
 			line.Problem = "the directory URI or user ID is missing or is not a valid JID"
+			if line.Source == sourceLocal {
+				line.Problem = "the email address is missing or is not a valid JID"
+			}
 			p.missing = append(p.missing, *line)
 		case line.To == line.User:
 			p.unchanged++

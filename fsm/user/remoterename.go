@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user/userpb"
 	"muster/internal/jid"
 	"muster/log"
@@ -13,16 +14,16 @@ import (
 // renameCursors holds, for each peer cluster, the position of its last rename that was applied here.
 var renameCursors = fsm.NewTable("user.rename-cursors").Since(SinceRename) // cluster ID → position
 
-// RemoteRename is the rename of a peer cluster's user.
+// RemoteRename is the rename or the deletion of a peer cluster's user.
 type RemoteRename struct {
 	Position uint64   // rises with each rename of that cluster
-	From, To string   // bare JIDs; empty: only the position advances
+	From, To string   // bare JIDs; To empty: From was deleted; both empty: only the position advances
 	Contacts []string // users of this cluster who may have From in their rosters
 }
 
 // RemoteRenamesEntry replaces JIDs of a peer cluster's users in the rosters, lists, rooms and messages of this cluster.
 // It applies each position once and in order, and stops before a JID whose messages are not settled: see RenameCursor.
-// It ignores a rename from or to a local account.
+// A deletion ends the user's subscriptions, affiliations and other rights here. Local accounts are not affected.
 func RemoteRenamesEntry(peer string, renames []RemoteRename) *log.Entry {
 	body := &userpb.RemoteRenames{Peer: peer}
 	for _, r := range renames {
@@ -54,7 +55,16 @@ func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
 		if r.Index <= RenameCursor(tx, body.Peer) {
 			continue
 		}
-		if IsAccountJID(r.From) && IsAccountJID(r.To) && r.From != r.To && !Exists(tx, r.From) && !Exists(tx, r.To) {
+		r.Contacts = slices.DeleteFunc(r.Contacts, func(name string) bool { return !Exists(tx, name) })
+		if Exists(tx, r.From) && isShelved(tx, r.From) {
+			if err := h.followShelved(tx, r.From, r.To); err != nil {
+				return err
+			}
+		} else if IsAccountJID(r.From) && r.To == "" && !Exists(tx, r.From) {
+			if err := h.deleteContact(tx, r.From, r.Contacts); err != nil {
+				return err
+			}
+		} else if IsAccountJID(r.From) && IsAccountJID(r.To) && r.From != r.To && !Exists(tx, r.From) && !Exists(tx, r.To) {
 			if !MessagesSettled(tx, r.From) || !MessagesSettled(tx, r.To) {
 				break
 			}
@@ -68,15 +78,24 @@ func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
 }
 
 func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
-	contacts := slices.DeleteFunc(r.Contacts, func(name string) bool { return !Exists(tx, name) })
 	for _, fn := range h.RenameContact {
-		if err := fn(tx, r.From, r.To, contacts); err != nil {
+		if err := fn(tx, r.From, r.To, r.Contacts); err != nil {
 			return err
 		}
 	}
 	tx.Move(departed, []byte(r.From), []byte(r.To))
-	pending := &userpb.Rename{From: r.From, To: r.To, Index: tx.Index(), Time: tx.Time().UnixNano(), Contacts: contacts}
+	pending := &userpb.Rename{From: r.From, To: r.To, Index: tx.Index(), Time: tx.Time().UnixNano(), Contacts: r.Contacts}
 	tx.Save(RenameTable, []byte(r.From), pending)
 	tx.Save(RenameTable, []byte(r.To), pending)
+	return nil
+}
+
+func (h Hooks) deleteContact(tx *fsm.Tx, name string, contacts []string) error {
+	for _, fn := range h.DeleteContact {
+		if err := fn(tx, name, contacts); err != nil {
+			return err
+		}
+	}
+	config.RemoveUser(tx, name)
 	return nil
 }

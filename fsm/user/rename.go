@@ -140,7 +140,7 @@ func (h Hooks) rename(tx *fsm.Tx, e *log.Entry) error {
 	pending := &userpb.Rename{From: from, To: to, Index: tx.Index(), Time: tx.Time().UnixNano()}
 	tx.Save(RenameTable, []byte(from), pending)
 	tx.Save(RenameTable, []byte(to), pending)
-	return nil
+	return h.unshelve(tx, from)
 }
 
 func renamed(tx *fsm.Tx, e *log.Entry) error {

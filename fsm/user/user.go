@@ -12,6 +12,7 @@ package user
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -51,8 +52,11 @@ type Hooks struct {
 	Revoke  []fsm.RevokeHook // when a user loses rights
 	Rename  []fsm.RenameHook // when a user gets another JID; Delete then runs for the old one
 
-	Depart        []Hook            // when a user moves to a peer cluster
-	RenameContact []fsm.ContactHook // when a peer cluster's user gets another JID
+	Depart        []Hook             // when a user moves to a peer cluster
+	RenameContact []fsm.ContactHook  // when a peer cluster's user gets another JID
+	DeleteContact []fsm.DeletionHook // when a peer cluster's user is deleted
+	Shelve        []fsm.RenameHook   // when a local duplicate of a peer cluster's user appears or disappears
+	Deleting      []Hook             // before Delete, unless the user is renamed
 }
 
 // HooksOf collects the hooks of modules, in their order.
@@ -71,6 +75,15 @@ func HooksOf(modules ...fsm.Module) (h Hooks) {
 		}
 		if m.ContactRenamed != nil {
 			h.RenameContact = append(h.RenameContact, m.ContactRenamed)
+		}
+		if m.ContactDeleted != nil {
+			h.DeleteContact = append(h.DeleteContact, m.ContactDeleted)
+		}
+		if m.RightsShelved != nil {
+			h.Shelve = append(h.Shelve, m.RightsShelved)
+		}
+		if m.UserDeleting != nil {
+			h.Deleting = append(h.Deleting, m.UserDeleting)
 		}
 		if m.UserDisabled != nil {
 			h.Disable = append(h.Disable, m.UserDisabled)
@@ -92,7 +105,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        h.create,
 			log.UserAdmit:         h.admit,
@@ -106,7 +119,7 @@ func ModuleWith(h Hooks) fsm.Module {
 			log.UserRenamed:       renamed,
 			log.UserDepart:        h.depart,
 			log.UserRemoteRenames: h.remoteRenames,
-			log.UserDelete:        func(tx *fsm.Tx, e *log.Entry) error { return remove(tx, e, h.Delete) },
+			log.UserDelete:        h.remove,
 		},
 	}
 }
@@ -297,7 +310,12 @@ func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 			return err
 		}
 	}
-	return h.insert(tx, &body)
+	transport, _ := tx.Get(RemoteTable, []byte(body.Name))
+	duplicate := string(transport) == PeerTransport
+	if err := h.insert(tx, &body); err != nil || !duplicate {
+		return err
+	}
+	return h.shelve(tx, body.Name)
 }
 
 func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
@@ -421,7 +439,7 @@ func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
+func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
 	var body userpb.Delete
 	if err := e.Unmarshal(&body); err != nil {
 		return err
@@ -434,7 +452,7 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 	if err := spareLastAdmin(tx, e, body.Name); err != nil {
 		return err
 	}
-	if err := run(tx, body.Name, onDelete); err != nil {
+	if err := run(tx, body.Name, slices.Concat(h.Deleting, h.Delete)); err != nil {
 		return err
 	}
 	j, err := jid.Parse(body.Name)
@@ -448,5 +466,5 @@ func remove(tx *fsm.Tx, e *log.Entry, onDelete []Hook) error {
 		config.RemoveUser(tx, body.Name)
 		putTombstone(tx, body.Name, false)
 	}
-	return nil
+	return h.unshelve(tx, body.Name)
 }

@@ -148,7 +148,11 @@ func (s *Session) refused(err error) {
 	case fault.TooLarge, fault.Overloaded:
 		cond = stanza.StreamResourceConstraint
 	}
-	go s.Discard(cond, fault.Public(err))
+	text := fault.Public(err)
+	if _, _, exists := s.t.node.Locate(s.user); !exists {
+		text = s.t.node.WhyGone(s.user)
+	}
+	go s.Discard(cond, text)
 }
 
 // Follow attaches the session to its user's home if that has moved.

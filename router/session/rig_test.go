@@ -44,6 +44,8 @@ func newRig(t testing.TB) *rig {
 	return g
 }
 
+func (*rig) WhyGone(jid.JID) string { return "" }
+
 func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 	return cluster.Home{Node: g.home.Load()}, true, true
 }

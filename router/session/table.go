@@ -25,6 +25,8 @@ import (
 type Node interface {
 	// Locate returns a user's effective home. up is false if the user's nodes are down.
 	Locate(user jid.JID) (home cluster.Home, up, exists bool)
+	// WhyGone tells a user what became of an account that no longer exists.
+	WhyGone(user jid.JID) string
 	// Member returns what the control log says of a node.
 	Member(node uint32) (cluster.Node, bool)
 	Incarnation() uint64

@@ -46,3 +46,16 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 	}
 	return fsm.MoveRows(Lists, countTable, PrivacyTable)(tx, from, to)
 }
+
+// shelveWalls keeps the wall group memberships of a peer cluster's user. They restrict, so the local duplicate has them too.
+func shelveWalls(tx *fsm.Tx, from, to string) error {
+	for _, group := range Groups(tx) {
+		if value, ok := tx.Get(WallMembers, fsm.Key(group, from)); ok {
+			tx.Put(WallMembers, fsm.Key(group, to), value)
+			if !user.Exists(tx, from) {
+				tx.Delete(WallMembers, fsm.Key(group, from))
+			}
+		}
+	}
+	return nil
+}

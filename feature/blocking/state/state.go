@@ -47,6 +47,7 @@ func Module() fsm.Module {
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
 		UserDeparted:   departUser,
+		RightsShelved:  shelveWalls,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }

@@ -62,6 +62,8 @@ func Module() fsm.Module {
 		UserRenamed:    renameUser,
 		UserDeparted:   fsm.KeepRows, // links in messages keep working until the files expire
 		ContactRenamed: fsm.ForContacts(renameUser),
+		RightsShelved:  renameUser,
+		ContactDeleted: fsm.AsForUsers(forget),
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package move moves users to peer clusters, and tells peers about renamed users. cmd/internal/modules lists it.
+// Package move moves users to peer clusters, and tells peers about renamed and deleted users. cmd/internal/modules lists it.
 //
 // The source drives a move (source.go) and the target serves its calls (target.go). The target reserves the JID and takes
 // the archive. Then the source locks the account, and the target creates a locked copy. Once the target has confirmed it,

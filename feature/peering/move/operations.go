@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -21,8 +22,9 @@ import (
 )
 
 const (
-	maxUsers   = 1000 // in one command, and in one listing
-	stuckAfter = 10 * time.Minute
+	maxUsers    = 1000 // in one command, and in one listing
+	consentWait = 3 * time.Second
+	stuckAfter  = 10 * time.Minute
 )
 
 var (
@@ -57,6 +59,16 @@ func (f *Feature) Operations() []operation.Operation {
 type Request struct {
 	Users []string `json:"users" arg:"" account:"short" help:"JIDs of the users, at most 1000."`
 	To    string   `json:"to" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
+	Force bool     `json:"force" help:"Also move users under a legal hold or behind an ethical wall. Neither moves with them: define it on the target first."`
+}
+
+// AuditSubject implements operation.Described.
+func (in *Request) AuditSubject() string {
+	subject := strings.Join(slices.Compact(slices.Sorted(slices.Values(in.Users))), " ") + " to=" + in.To
+	if in.Force {
+		subject += " force=true"
+	}
+	return subject
 }
 
 // Result is the result of user.move and move.cancel.
@@ -88,9 +100,10 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 	}
 	peer, ok := f.mesh.PeerByName(strings.ToLower(strings.TrimSpace(in.To)))
 	if !ok {
-		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster peer list shows the peers")
+		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster peer status shows the peers")
 	}
 	r := f.r.State()
+	held, walls := compliance.Held(r), f.r.Walls()
 	var entries []*log.Entry
 	for _, name := range names {
 		refuse := func(code fault.Code, text string) (*Result, error) {
@@ -108,14 +121,31 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 			return refuse(fault.NotAllowed, name+" is the last administrator of this cluster")
 		case !user.MessagesSettled(r, name):
 			return refuse(fault.Unavailable, "the messages of "+name+" are still being renamed or purged")
+		case held[name] && !in.Force:
+			return refuse(fault.NotAllowed, name+" is under a legal hold, which does not apply on "+peer.Name+"; place the hold there, then use --force")
+		case walls != nil && walls.Covers(jid.MustParse(name)) && !in.Force:
+			return refuse(fault.NotAllowed, name+" is behind an ethical wall, which does not apply on "+peer.Name+"; define the wall there, then use --force")
 		default:
 			entries = append(entries, state.StartEntry(rand.Uint64()|1, name, peer.ID, peer.Name, false))
 		}
+	}
+	if err := f.askConsent(ctx, peer.ID); err != nil && len(entries) > 0 {
+		return nil, err
 	}
 	if err := f.proposeAll(ctx, entries); err != nil {
 		return nil, err
 	}
 	return &Result{textStarted.Text(peer.Name, len(names)), names}, nil
+}
+
+// askConsent returns the refusal of a target that does not accept this cluster's users. If it does not answer, the moves wait for it.
+func (f *Feature) askConsent(ctx context.Context, peerID string) error {
+	ctx, cancel := context.WithTimeout(ctx, consentWait)
+	defer cancel()
+	if err := f.call(ctx, peerID, methodConsent, nothing{}, nil); fault.Is(err, fault.Forbidden) {
+		return fault.New(fault.NotAllowed, "user.move", "", fault.Public(err)+"; no move was started")
+	}
+	return nil
 }
 
 // Cancellation is the input of move.cancel.

@@ -13,6 +13,7 @@ import (
 
 // The calls between two clusters, with JSON bodies. Each can be repeated. The fault Gone means that the callee has no such move.
 const (
+	methodConsent  = "move.consent"  // nothing; Forbidden unless the caller may move users there
 	methodOffer    = "move.offer"    // offer: reserve the JID
 	methodMessages = "move.messages" // messageBatch; also from the target, after a cancellation
 	methodAccount  = "move.account"  // accountData: create or update the locked account

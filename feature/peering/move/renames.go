@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"muster/feature/peering"
 	"muster/feature/peering/move/state"
+	peers "muster/feature/peering/state"
 	roster "muster/feature/roster/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -19,6 +21,7 @@ const (
 	batchRenames = 20               // each rewrites the rosters of all contacts
 	maxPending   = 200              // renames whose messages are still to be rewritten here
 	domainWait   = 10 * time.Minute // for a peer's description to list the domain of a new JID
+	refreshWait  = 5 * time.Second
 	renameRetry  = time.Second
 )
 
@@ -67,41 +70,54 @@ func (f *Feature) tellRenames(ctx context.Context, peerID string, wake <-chan st
 	}
 }
 
-// sendRenames reports whether the peer has applied all renames.
+// sendRenames reports whether the peer has applied the whole journal, and this cluster has recorded that.
 func (f *Feature) sendRenames(ctx context.Context, peerID string) bool {
+	position, complete := f.sendJournal(ctx, peerID)
+	if peers.Confirmable(f.r.State(), peerID, position) && f.propose(ctx, state.ConfirmEntry(peerID, position)) != nil {
+		return false
+	}
+	return complete
+}
+
+// sendJournal returns the position that the peer has reached, and whether that is the end.
+func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint64, complete bool) {
 	r := f.r.State()
 	if len(state.RenamesAfter(r, peerID, 0, 1, batchBytes)) == 0 {
-		return true
+		return 0, true
 	}
 	for batch := (renameBatch{}); ; {
-		var position uint64
 		if err := f.call(ctx, peerID, methodRenames, batch, &position); err != nil {
 			f.r.Logger().Debug("peer_renames_interrupted", "peer", peerID, "error", err)
-			return false
+			return position, false
 		}
 		if n := len(batch.Renames); n > 0 && position < batch.Renames[n-1].Position {
-			return false
+			return position, false
 		}
 		if batch.Renames = state.RenamesAfter(r, peerID, position, batchRenames, batchBytes); len(batch.Renames) == 0 {
-			return true
+			return position, true
 		}
 	}
 }
 
-// takeRenames applies a peer's renames. It ignores those of JIDs that belong to another cluster or to a domain that the peer does not have.
+// takeRenames applies a peer's renames and deletions. It ignores those of JIDs that belong to another cluster or to a domain that the peer does not have.
 func (f *Feature) takeRenames(ctx context.Context, from peering.Peer, in *renameBatch) (uint64, error) {
 	r := f.r.State()
 	if len(in.Renames) > batchRenames {
 		return 0, fault.New(fault.TooLarge, methodRenames, from.Name, "too many renames in one call")
 	}
 	var renames []user.RemoteRename
+	synced := map[string]bool{from.ID: true}
 	for _, one := range in.Renames {
-		if !user.IsAccountJID(one.From) || !user.IsAccountJID(one.To) {
+		if !user.IsAccountJID(one.From) || one.To != "" && !user.IsAccountJID(one.To) {
 			return 0, fault.New(fault.BadRequest, methodRenames, from.Name, "a user is a normalized name@domain")
 		}
-		old, next := jid.MustParse(one.From), jid.MustParse(one.To)
-		if !slices.Contains(from.Domains, next.Domain) && time.Since(time.Unix(0, int64(one.Position))) < domainWait {
+		old, next := jid.MustParse(one.From), jid.MustParse(cmp.Or(one.To, one.From))
+		if one.To != "" && !slices.Contains(from.Domains, next.Domain) && time.Since(time.Unix(0, int64(one.Position))) < domainWait {
 			break
+		}
+		if home, routed := f.mesh.HomeOf(old); routed && !synced[home.ID] {
+			synced[home.ID] = true
+			f.refreshRoutes(ctx, home.ID)
 		}
 		if !f.mayName(from, old) || !f.mayName(from, next) {
 			f.r.Logger().Warn("peer_rename_ignored", "peer", from.Name, "from", one.From, "to", one.To)
@@ -130,10 +146,26 @@ func (f *Feature) takeRenames(ctx context.Context, from peering.Peer, in *rename
 	return position, nil
 }
 
+// refreshRoutes pulls a peer's directory if it can, because a user whom it lists may have moved away since.
+func (f *Feature) refreshRoutes(ctx context.Context, peerID string) {
+	if !f.mesh.Reachable(peerID) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshWait)
+	defer cancel()
+	if err := f.mesh.Sync(ctx, peerID); err != nil {
+		f.r.Logger().Debug("peer_renames_interrupted", "peer", peerID, "error", err)
+	}
+}
+
 // mayName reports whether a JID is, or until a moment ago may have been, one of a peer's users.
 func (f *Feature) mayName(peer peering.Peer, j jid.JID) bool {
-	home, routed := f.mesh.HomeOf(j)
-	return (!routed || home.ID == peer.ID) && (slices.Contains(peer.Domains, j.Domain) || f.r.IsLocalDomain(j.Domain))
+	for _, id := range peers.Homes(f.r.State(), j.String()) { // unlike HomeOf, also behind a local duplicate
+		if _, ok := f.mesh.PeerByID(id); ok {
+			return id == peer.ID
+		}
+	}
+	return slices.Contains(peer.Domains, j.Domain) || f.r.IsLocalDomain(j.Domain)
 }
 
 // probe asks for a renamed user's presence on behalf of the online contacts, in case it arrived before the rename.

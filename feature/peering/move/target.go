@@ -24,6 +24,9 @@ const queryInterval = 3 * time.Second
 type nothing struct{}
 
 func (f *Feature) serveMoves() {
+	serve(f, methodConsent, func(_ context.Context, from peering.Peer, _ *nothing) (nothing, error) {
+		return nothing{}, f.checkConsent(from.Name, "")
+	})
 	serve(f, methodOffer, f.takeOffer)
 	serve(f, methodMessages, f.takeMessages)
 	serve(f, methodAccount, receiving(f, false, f.takeAccount))

@@ -173,6 +173,8 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	switch class := f.r.Resolve(p.From).Class; {
 	case class != router.LocalJID && class != router.ServiceJID:
 		done(fault.New(fault.NotAcceptable, "relay.send", p.To.Domain, p.To.Bare().String()+" is on a peer cluster, which accepts stanzas only from this cluster's own users and rooms"))
+	case routed && p.Type != stanza.TypeUnavailable && f.mesh.Withheld(peer.ID, p.From):
+		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "the peer cluster "+peer.Name+" has not learned yet that "+p.From.Bare().String()+" is a new account; try again shortly"))
 	case routed:
 		f.linkTo(peer).send(f.outward(p), id, f.r.PlaceNumber(p), done)
 	case f.ownService(p.To.Domain) != "":

@@ -16,7 +16,7 @@ import (
 )
 
 // Transport is the name under which the peers' users are listed in user.remote.
-const Transport = "peer"
+const Transport = user.PeerTransport
 
 // A directory is divided into buckets by a hash of the JID. A bucket's digest is the sum of the hashes of its JIDs
 // and display names, so two clusters find their differences by comparing digests. Both are part of the protocol.

@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"time"
@@ -44,7 +45,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/peering/state",
-		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable},
+		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable, unconfirmedTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PeerInvite: invite, log.PeerAdd: add, log.PeerUpdate: update, log.PeerRemove: remove, log.PeerDirectory: applyDirectory,
 		},
@@ -282,6 +283,7 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 		return noPeer(e, body.Id)
 	}
 	tx.Delete(PeerTable, []byte(body.Id))
+	Confirm(tx, body.Id, math.MaxUint64)
 	dropInvitations(tx, func(row *peeringpb.InvitationRow) bool { return row.UsedBy == body.Id }) // or it could pair again
 	return nil
 }

@@ -74,6 +74,8 @@ func Module() fsm.Module {
 		UserRenamed:    renameUser,
 		UserDeparted:   deleteNodes,
 		ContactRenamed: fsm.ForContacts(renameUser),
+		RightsShelved:  renameUser,
+		ContactDeleted: fsm.AsForUsers(DeleteUser),
 	}
 }
 

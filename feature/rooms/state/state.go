@@ -59,6 +59,8 @@ func Module() fsm.Module {
 		UserRenamed:    renameUser,
 		UserDeparted:   fsm.KeepRows,
 		ContactRenamed: fsm.ForContacts(renameUser),
+		RightsShelved:  renameUser,
+		ContactDeleted: fsm.AsForUsers(deleteUser),
 	}
 }
 

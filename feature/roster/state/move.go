@@ -140,3 +140,29 @@ func renameContact(tx *fsm.Tx, oldName, newName string, contacts []string) error
 	}
 	return nil
 }
+
+// deleteContact removes a peer cluster's deleted user from the rosters of local users, as DeleteUser does for a local one.
+func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
+	deleted := mustParse(name)
+	for _, contact := range contacts {
+		if item, ok := Own(tx, mustParse(contact), deleted); ok {
+			openBook(tx, mustParse(contact)).drop(item)
+		}
+	}
+	for _, key := range unsubscribed.Rows(tx, name) { // requests that were in transit, and pre-approvals
+		holder, _ := splitItemKey(key)
+		if item, ok := Own(tx, holder, deleted); ok && item.State() != (State{}) {
+			openBook(tx, holder).drop(item)
+		}
+	}
+	return nil
+}
+
+// Removed returns the contacts that were most recently removed from a roster.
+func Removed(r fsm.Reader, owner jid.JID) (all []jid.JID) {
+	r.Scan(removedTable, rosterPrefix(owner), nil, func(_, v []byte) bool {
+		all = append(all, mustParse(string(v)))
+		return true
+	})
+	return all
+}

@@ -59,6 +59,7 @@ func Module() fsm.Module {
 		UserRenamed:    renameUser,
 		UserDeparted:   departUser,
 		ContactRenamed: renameContact,
+		ContactDeleted: deleteContact,
 	}
 }
 

@@ -105,7 +105,7 @@ func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, er
 	return out, nil
 }
 
-var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one; see muster peer duplicates")
+var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. The new account shares the presence subscriptions that local users have with that JID; see muster peer duplicates")
 
 // CreateUsers implements http.Users: all in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {

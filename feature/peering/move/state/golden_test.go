@@ -17,5 +17,6 @@ func TestGolden(t *testing.T) {
 		goldentest.Setup(user.AdmitEntry(mo.String(), nil)),
 		goldentest.Record(state.RosterEntry(mo.String(), nil)),
 		goldentest.Record(state.UpdateEntry(&state.Move{Id: 7, User: mo.String(), Phase: state.Receiving}, func(m *state.Move) { m.Phase = state.Done })),
+		goldentest.Record(state.ConfirmEntry(peerID, 1)),
 	)
 }

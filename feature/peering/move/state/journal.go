@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -10,9 +11,10 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/log"
 )
 
-// A rename's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
+// The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
 	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)    // position → Rename
 	successors   = fsm.NewTable("move.successors").Since(peering.Since) // old JID → position of its latest rename
@@ -48,21 +50,59 @@ func Successors(r fsm.Reader, name string) []string {
 	return all
 }
 
-// journal records a rename for the peers. It runs after the roster has moved to the new JID.
-func journal(tx *fsm.Tx, from, to string) error {
-	row := &movepb.Rename{From: from, To: to}
+// ConfirmEntry records that a peer has applied the journal up to a position.
+func ConfirmEntry(peerID string, position uint64) *log.Entry {
+	return log.New(log.MoveConfirm, &movepb.Confirm{Peer: peerID, Position: position})
+}
+
+func confirm(tx *fsm.Tx, e *log.Entry) error {
+	var body movepb.Confirm
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	peering.Confirm(tx, body.Peer, body.Position)
+	return nil
+}
+
+// journalRename runs after the roster has moved to the new JID.
+func journalRename(tx *fsm.Tx, from, to string) error {
+	journal(tx, &movepb.Rename{From: from, To: to})
+	return nil
+}
+
+// journalDeletion runs while the user still has a roster.
+func journalDeletion(tx *fsm.Tx, name string) error {
+	journal(tx, &movepb.Rename{From: name})
+	return nil
+}
+
+// peerContacts returns the users of peers who may have a user in their rosters.
+func peerContacts(tx *fsm.Tx, owner jid.JID, deleted bool) (names []string) {
+	var all []jid.JID
+	if deleted { // the stanzas that end these subscriptions may still be queued
+		all = roster.Removed(tx, owner)
+	}
+	for _, i := range append(roster.OwnItems(tx, owner), roster.Pending(tx, owner)...) {
+		all = append(all, i.Contact)
+	}
+	for _, contact := range all {
+		if name := contact.String(); !user.Exists(tx, name) && !roster.Federated(tx, contact) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// journal records a rename or a deletion for the present peers.
+func journal(tx *fsm.Tx, row *movepb.Rename) {
 	for _, id := range fsm.Keys(tx, peering.PeerTable, nil) {
 		row.Peers = append(row.Peers, string(id))
 	}
 	if len(row.Peers) == 0 {
-		return nil
+		return
 	}
-	owner := jid.MustParse(to)
-	for _, i := range append(roster.OwnItems(tx, owner), roster.Pending(tx, owner)...) {
-		if name := i.Contact.String(); !user.Exists(tx, name) && !roster.Federated(tx, i.Contact) {
-			row.Contacts = append(row.Contacts, name)
-		}
-	}
+	deleted := row.To == ""
+	row.Contacts = peerContacts(tx, jid.MustParse(cmp.Or(row.To, row.From)), deleted)
 	position := uint64(tx.Time().UnixNano())
 	tx.ScanBack(JournalTable, nil, nil, func(k, _ []byte) bool {
 		position = max(position, binary.BigEndian.Uint64(k)+1)
@@ -71,10 +111,17 @@ func journal(tx *fsm.Tx, from, to string) error {
 	expire(tx)
 	key := binary.BigEndian.AppendUint64(nil, position)
 	tx.Save(JournalTable, key, row)
-	tx.Put(successors, []byte(from), key)
-	return nil
+	if deleted {
+		tx.Delete(successors, []byte(row.From))
+	} else {
+		tx.Put(successors, []byte(row.From), key)
+	}
+	for _, id := range row.Peers {
+		peering.AwaitConfirmation(tx, id, row.From, position, deleted)
+	}
 }
 
+// expire deletes old rows, up to the first that a peer has not confirmed.
 func expire(tx *fsm.Tx) {
 	oldest, seen := uint64(tx.Time().Add(-Retention).UnixNano()), 0
 	tx.Scan(JournalTable, nil, nil, func(k, v []byte) bool {
@@ -83,6 +130,9 @@ func expire(tx *fsm.Tx) {
 		}
 		var row movepb.Rename
 		fsm.Decode(JournalTable, v, &row)
+		if slices.ContainsFunc(row.Peers, func(id string) bool { return peering.Unconfirmed(tx, id, row.From) }) {
+			return false
+		}
 		if latest, _ := tx.Get(successors, []byte(row.From)); slices.Equal(latest, k) {
 			tx.Delete(successors, []byte(row.From))
 		}

@@ -1,4 +1,4 @@
-// Package state stores the moves of users between clusters, and the journal of renames that peers must learn.
+// Package state stores the moves of users between clusters, and the journal of renames and deletions that peers must learn.
 //
 // Callers: feature/peering/move proposes and reads.
 //
@@ -38,10 +38,11 @@ var (
 // Module returns the module of moves and renames.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/peering/move/state",
-		Tables:      []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors},
-		Handlers:    map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster},
-		UserRenamed: journal,
+		Name:         "feature/peering/move/state",
+		Tables:       []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors},
+		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster, log.MoveConfirm: confirm},
+		UserDeleting: journalDeletion,
+		UserRenamed:  journalRename,
 	}
 }
 

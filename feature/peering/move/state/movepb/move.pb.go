@@ -273,7 +273,7 @@ func (x *Roster) GetSnapshot() []byte {
 type Rename struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // empty: the user was deleted
 	Contacts      []string               `protobuf:"bytes,3,rep,name=contacts,proto3" json:"contacts,omitempty"`
 	Peers         []string               `protobuf:"bytes,4,rep,name=peers,proto3" json:"peers,omitempty"` // IDs of the peers at that time
 	unknownFields protoimpl.UnknownFields
@@ -338,6 +338,59 @@ func (x *Rename) GetPeers() []string {
 	return nil
 }
 
+// Confirm records how far a peer has applied the journal.
+type Confirm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Peer          string                 `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
+	Position      uint64                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Confirm) Reset() {
+	*x = Confirm{}
+	mi := &file_feature_peering_move_state_movepb_move_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Confirm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Confirm) ProtoMessage() {}
+
+func (x *Confirm) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_peering_move_state_movepb_move_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
+func (*Confirm) Descriptor() ([]byte, []int) {
+	return file_feature_peering_move_state_movepb_move_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Confirm) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *Confirm) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
 var File_feature_peering_move_state_movepb_move_proto protoreflect.FileDescriptor
 
 const file_feature_peering_move_state_movepb_move_proto_rawDesc = "" +
@@ -368,7 +421,10 @@ const file_feature_peering_move_state_movepb_move_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1a\n" +
 	"\bcontacts\x18\x03 \x03(\tR\bcontacts\x12\x14\n" +
-	"\x05peers\x18\x04 \x03(\tR\x05peersB*Z(muster/feature/peering/move/state/movepbb\x06proto3"
+	"\x05peers\x18\x04 \x03(\tR\x05peers\"9\n" +
+	"\aConfirm\x12\x12\n" +
+	"\x04peer\x18\x01 \x01(\tR\x04peer\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\x04R\bpositionB*Z(muster/feature/peering/move/state/movepbb\x06proto3"
 
 var (
 	file_feature_peering_move_state_movepb_move_proto_rawDescOnce sync.Once
@@ -382,12 +438,13 @@ func file_feature_peering_move_state_movepb_move_proto_rawDescGZIP() []byte {
 	return file_feature_peering_move_state_movepb_move_proto_rawDescData
 }
 
-var file_feature_peering_move_state_movepb_move_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_feature_peering_move_state_movepb_move_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_feature_peering_move_state_movepb_move_proto_goTypes = []any{
-	(*Move)(nil),   // 0: muster.feature.peering.move.Move
-	(*Update)(nil), // 1: muster.feature.peering.move.Update
-	(*Roster)(nil), // 2: muster.feature.peering.move.Roster
-	(*Rename)(nil), // 3: muster.feature.peering.move.Rename
+	(*Move)(nil),    // 0: muster.feature.peering.move.Move
+	(*Update)(nil),  // 1: muster.feature.peering.move.Update
+	(*Roster)(nil),  // 2: muster.feature.peering.move.Roster
+	(*Rename)(nil),  // 3: muster.feature.peering.move.Rename
+	(*Confirm)(nil), // 4: muster.feature.peering.move.Confirm
 }
 var file_feature_peering_move_state_movepb_move_proto_depIdxs = []int32{
 	0, // 0: muster.feature.peering.move.Update.next:type_name -> muster.feature.peering.move.Move
@@ -409,7 +466,7 @@ func file_feature_peering_move_state_movepb_move_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_peering_move_state_movepb_move_proto_rawDesc), len(file_feature_peering_move_state_movepb_move_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,55 @@
+package state
+
+import (
+	"encoding/binary"
+
+	"muster/fsm"
+)
+
+// A peer grants rights to a JID until it learns that the account was deleted or renamed (feature/peering/move). Until it
+// confirms that, it gets no stanzas from the JID's next holder. Nor does it get the directory after a deletion: it needs
+// its old copy to tell whether it routed the JID to this cluster or to a duplicate.
+
+var unconfirmedTable = fsm.NewTable("peering.unconfirmed").Since(Since) // peer ID, JID → journal position, and a byte after a deletion
+
+// AwaitConfirmation records that an account has given up a JID, at a position of the journal that a peer has yet to apply.
+func AwaitConfirmation(tx *fsm.Tx, id, name string, position uint64, deleted bool) {
+	value := binary.BigEndian.AppendUint64(nil, position)
+	if old, _ := tx.Get(unconfirmedTable, fsm.Key(id, name)); deleted || len(old) > len(value) {
+		value = append(value, 1)
+	}
+	tx.Put(unconfirmedTable, fsm.Key(id, name), value)
+}
+
+// Confirm records that a peer has applied the journal up to a position.
+func Confirm(tx *fsm.Tx, id string, position uint64) {
+	for _, key := range fsm.Keys(tx, unconfirmedTable, fsm.Prefix(id)) {
+		if v, _ := tx.Get(unconfirmedTable, key); binary.BigEndian.Uint64(v) <= position {
+			tx.Delete(unconfirmedTable, key)
+		}
+	}
+}
+
+// Unconfirmed reports whether a peer may still attribute the rights of an earlier account to a JID.
+func Unconfirmed(r fsm.Reader, id, name string) bool {
+	_, ok := r.Get(unconfirmedTable, fsm.Key(id, name))
+	return ok
+}
+
+// Confirmable reports whether Confirm would change anything.
+func Confirmable(r fsm.Reader, id string, position uint64) bool {
+	return anyUnconfirmed(r, id, func(v []byte) bool { return binary.BigEndian.Uint64(v) <= position })
+}
+
+// DeletionsUnconfirmed reports whether a peer has yet to confirm the deletion of a user.
+func DeletionsUnconfirmed(r fsm.Reader, id string) bool {
+	return anyUnconfirmed(r, id, func(v []byte) bool { return len(v) > 8 })
+}
+
+func anyUnconfirmed(r fsm.Reader, id string, match func(value []byte) bool) (found bool) {
+	r.Scan(unconfirmedTable, fsm.Prefix(id), nil, func(_, v []byte) bool {
+		found = match(v)
+		return !found
+	})
+	return found
+}
