@@ -87,6 +87,7 @@ feature/peering/move -> feature/blocking/state: an account moves with all its da
 feature/peering/move -> feature/calendar/state: an account moves with all its data
 feature/peering/move -> feature/jabber/state: an account moves with all its data
 feature/peering/move -> feature/pubsub/state: an account moves with all its data
+feature/peering/move -> feature/compliance/state: a legal hold stops a move
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/message -> feature/compliance/capture: messages are recorded where they enter
