@@ -6,6 +6,7 @@ import (
 
 	"muster/edges/ldap"
 	"muster/feature/directory"
+	peeringstate "muster/feature/peering/state"
 	"muster/feature/scheme"
 	schemestate "muster/feature/scheme/state"
 	"muster/feature/search"
@@ -99,11 +100,9 @@ func (p people) Check(ctx context.Context, who jid.JID, password string) error {
 	if !p.n.live.Bool(ldap.MakeAccounts) {
 		return fault.New(fault.Forbidden, "directory.account", who.String(), "your password is correct, but you have no account on this server: ask your administrator for one")
 	}
-	if user.RemoteTransport(p.n.machine, who) != "" {
-		return fault.New(fault.Forbidden, "directory.account", who.String(), "your account is on another cluster: connect to that cluster's servers")
-	}
-	if schemestate.Changing(p.n.machine) { // the JID may be meant for an account that is not renamed yet
-		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed: try again in a few minutes")
+	// The JID may be meant for an account that is not renamed yet, here or on a peer.
+	if schemestate.Changing(p.n.machine) || peeringstate.SchemesDiffer(p.n.machine) {
+		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed, so no account can be created now: try again later")
 	}
 	u := user.User{Name: who.String(), IM: true, Presence: true, DisplayName: person.Name, Email: person.Email}
 	if len(u.DisplayName) > user.MaxDisplayName {

@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
 	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -95,6 +97,12 @@ func Peers(r fsm.Reader) (all []*peeringpb.Cluster) {
 		return true
 	})
 	return all
+}
+
+// SchemesDiffer reports whether a peer uses another IM address scheme. One person then has a different JID on each cluster.
+func SchemesDiffer(r fsm.Reader) bool {
+	own := user.Scheme.Get(r, 0)
+	return slices.ContainsFunc(Peers(r), func(c *peeringpb.Cluster) bool { return c.Scheme != own })
 }
 
 // LocalName returns this cluster's name in the mesh; "" before the first invitation or peer.

@@ -153,3 +153,16 @@ func TestDirectory(t *testing.T) {
 		}
 	})
 }
+
+func TestSchemesDiffer(t *testing.T) {
+	r := newRig(t, "amer", "apac")
+	if state.SchemesDiffer(r.M) {
+		t.Error("equal schemes differ")
+	}
+	changed := peer("apac")
+	changed.Scheme = user.SchemeDirectoryURI
+	r.Must(state.UpdateEntry(changed))
+	if !state.SchemesDiffer(r.M) {
+		t.Error("a peer's new scheme is not noticed")
+	}
+}
