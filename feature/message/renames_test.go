@@ -74,7 +74,7 @@ func TestRenameContinuesAfterACrash(t *testing.T) {
 		}
 		k.r = NewRetention(k.r.RetentionConfig) // the leader died
 		k.start()
-		time.Sleep(time.Minute)
+		k.wait(time.Minute)
 
 		if !slices.Equal(k.ids(anna, ""), own) || !slices.Equal(k.ids(ben, anna), bens) || !slices.Equal(state.Inbox(k.messages.M, anna), queued) {
 			t.Errorf("%d of %d own messages, %d of %d of ben's, %d of %d queued", len(k.ids(anna, "")), len(own), len(k.ids(ben, anna)), len(bens), len(state.Inbox(k.messages.M, anna)), len(queued))
@@ -109,7 +109,7 @@ func TestDeletionDuringARenameLeavesNothing(t *testing.T) {
 		k.say(ben, ann, false, true)
 		k.must(user.RenameEntry(ann, anna), user.DeleteEntry(anna))
 		k.start()
-		time.Sleep(time.Minute)
+		k.wait(time.Minute)
 		if owner, ok := state.NextOwner(k.messages.M, ""); ok {
 			t.Errorf("%s has messages", owner)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -34,7 +33,6 @@ type keeping struct {
 	unknown           map[string]bool // users that Holder does not know before CatchUp
 	ctx               context.Context
 	died              atomic.Int64 // when deadNode did, in Unix nanoseconds; 0: it lives
-	applying          sync.Mutex   // a log has one order
 }
 
 // keep runs a retention in a synctest bubble until the test ends.
@@ -95,8 +93,6 @@ func (k *keeping) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Resul
 	for _, e := range entries {
 		e.Time = time.Now()
 	}
-	k.applying.Lock()
-	defer k.applying.Unlock()
 	return k.messages.Apply(entries...), nil
 }
 

@@ -1,6 +1,7 @@
 package fsmtest
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +19,8 @@ type Rig struct {
 	M       *fsm.Machine
 	Store   *Store
 	Changes []fsm.Change // of the last record
+
+	applying sync.Mutex // a log has one order, also when the code under test proposes
 }
 
 // New returns a rig with an empty machine of the control log.
@@ -65,6 +68,8 @@ func Record(tb testing.TB, index uint64, entries ...*log.Entry) []byte {
 // Apply applies entries as one record at the next index.
 func (r *Rig) Apply(entries ...*log.Entry) []fsm.Result {
 	r.TB.Helper()
+	r.applying.Lock()
+	defer r.applying.Unlock()
 	index := r.M.Applied() + 1
 	results := r.M.Apply(index, Record(r.TB, index, entries...))
 	if err := r.M.Halted(); err != nil {
