@@ -15,6 +15,24 @@ import (
 // failoverLimit is the time from a failure until every user can send and receive messages again.
 const failoverLimit = 5 * time.Second
 
+// Raft's election timeouts are random, and split votes can repeat. If the elections end late, failoverLimit
+// gives way to afterElection from their end, up to longestFailover.
+const (
+	afterElection   = 2500 * time.Millisecond
+	longestFailover = 15 * time.Second
+)
+
+// elected reports whether nodes other than a witness lead both logs.
+func (s *stage) elected() bool {
+	control, messages := false, false
+	for _, h := range s.Running() {
+		if n := h.Node(); n != nil && !slices.Contains(s.Site(simnode.WitnessSite), h) {
+			control, messages = control || n.Group().IsLeader(), messages || n.Messages().IsLeader()
+		}
+	}
+	return control && messages
+}
+
 // addProbes creates one user on each node that serves clients. The background load does not drive their clients.
 func (s *stage) addProbes() (probes []*simnode.Client) {
 	for _, n := range cluster.Serving(cluster.Nodes(s.Leader().Node().State())) {
@@ -62,7 +80,11 @@ func (s *stage) survive(probes []*simnode.Client, lost ...*simnode.Host) {
 		h.Kill(0)
 	}
 	sent := make([]string, len(probes))
-	s.Until("messages arrive without "+strings.Join(names, ", "), failoverLimit, func() bool {
+	killed, limit := time.Now(), failoverLimit
+	took := s.Until("messages arrive without "+strings.Join(names, ", "), longestFailover, func() bool {
+		if !s.elected() {
+			limit = max(limit, time.Since(killed)+afterElection)
+		}
 		all := true
 		for i, p := range probes {
 			arrived, bounced := false, true
@@ -76,6 +98,9 @@ func (s *stage) survive(probes []*simnode.Client, lost ...*simnode.Host) {
 		}
 		return all
 	})
+	if took > limit {
+		s.t.Errorf("without %s, messages arrived after %v, want at most %v", strings.Join(names, ", "), took, limit)
+	}
 	for _, h := range lost {
 		h.Start()
 	}
