@@ -5,6 +5,7 @@
 """
 
 import asyncio
+import contextlib
 import json
 import os
 import shutil
@@ -105,7 +106,11 @@ async def tunes(*people: Person) -> None:
         await person.plugin["xep_0115"].update_caps(broadcast=False)
         person.send_presence()
     for person, other in (people, reversed(people)):
-        await person.plugin["xep_0118"].publish_tune(artist="Finzi", title=person.boundjid.user)
+        for attempt in range(5):  # the publisher's server may still be discovering the other client's capabilities
+            await person.plugin["xep_0118"].publish_tune(artist="Finzi", title=f"{person.boundjid.user} {attempt}")
+            with contextlib.suppress(AssertionError):
+                await until(lambda: (other.bare, person.bare) in heard, 1, "the notification")
+                break
         await until(lambda: (other.bare, person.bare) in heard, 20, f"{other.bare} hears of {person.bare}'s tune")
 
 

@@ -264,6 +264,7 @@ async def sleeping(a, friend):
     """A client that nobody looks at is spared presence, and gets messages at once and in order."""
     expect(friend.plugin["xep_0352"].enabled, "the server does not offer it")
     friend.plugin["xep_0352"].send_inactive()
+    await friend.get_roster(timeout=60)  # <inactive/> has no reply; this one shows that it was handled
     friend.seen.clear()
     for show in ("away", "dnd", "xa"):
         a.send_presence(pshow=show)
