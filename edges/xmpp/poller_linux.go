@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/internal/rawio"
+
 	"muster/internal/fault"
 )
 
@@ -237,12 +239,8 @@ func (w *wire) readNow(b []byte) (int, error) {
 
 // readOnce is what RawConn.Read calls; it returns true so as never to wait.
 func (w *wire) readOnce(fd uintptr) bool {
-	for {
-		w.n, w.err = atOnce(syscall.SYS_READ, fd, w.buf)
-		if w.err != syscall.EINTR {
-			return true
-		}
-	}
+	w.n, w.err = rawio.Read(fd, w.buf)
+	return true
 }
 
 // writeNow writes what the connection takes at once, which mostly is all, and waits for the rest.
@@ -269,28 +267,4 @@ func (w *wire) writeNow(b []byte) (int, error) {
 }
 
 // writeOnce is what RawConn.Control calls.
-func (w *wire) writeOnce(fd uintptr) {
-	for {
-		w.sent, w.failed = atOnce(syscall.SYS_WRITE, fd, w.unsent)
-		if w.sent = max(w.sent, 0); w.failed != syscall.EINTR {
-			return
-		}
-	}
-}
-
-// atOnce reads or writes a descriptor that never waits. The scheduler is not told: it would look after
-// every such call whether another goroutine should have the processor meanwhile.
-func atOnce(call, fd uintptr, b []byte) (int, error) {
-	// Only the wrappers tell the race detector that a write to a socket happens before its read.
-	if raceDetector && call == syscall.SYS_READ {
-		return syscall.Read(int(fd), b)
-	}
-	if raceDetector && call == syscall.SYS_WRITE {
-		return syscall.Write(int(fd), b)
-	}
-	n, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
-	if errno != 0 {
-		return -1, errno
-	}
-	return int(n), nil
-}
+func (w *wire) writeOnce(fd uintptr) { w.sent, w.failed = rawio.Write(fd, w.unsent) }

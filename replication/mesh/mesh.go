@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/rawio"
 	"muster/replication/pki"
 )
 
@@ -346,7 +347,7 @@ func (m *Mesh) open(ctx context.Context, raw net.Conn, node uint32, stream strin
 			return nil, unreachable(node, err)
 		}
 	} else {
-		tc := tls.Client(raw, clientConfig(id, node))
+		tc := tls.Client(rawio.Wrap(raw), clientConfig(id, node))
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return nil, handshakeFault(node, err)
 		}
@@ -411,7 +412,7 @@ func (m *Mesh) serve(raw net.Conn) bool {
 	m.done.Add(1)
 	go func() {
 		defer m.done.Done()
-		next := m.admit(raw)
+		next := m.admit(rawio.Wrap(raw))
 		m.mu.Lock()
 		delete(m.raw, raw)
 		m.mu.Unlock()

@@ -1,5 +1,5 @@
 //go:build !race
 
-package xmpp
+package rawio
 
 const raceDetector = false
