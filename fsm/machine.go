@@ -17,6 +17,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -84,8 +85,8 @@ type Machine struct {
 	version  atomic.Uint32 // cluster version
 	now      atomic.Int64  // Unix nanoseconds
 	halted   atomic.Pointer[fault.Error]
-	batch    overlay // what the record being applied has written
-	own      overlay // and its present entry
+	batch    overlay // of the record being applied
+	ops      []Op    // commit's, for reuse
 	watchers []func(index uint64, changes []Change)
 	reloads  []func()
 }
@@ -284,8 +285,8 @@ func (m *Machine) understood(entries []*log.Entry) error {
 // applyEntry applies one entry on top of m.batch.
 func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 	m.now.Store(m.later(e.Time))
-	defer m.own.reset()
-	tx := &Tx{m: m, index: index, place: ordinal, time: time.Unix(0, m.now.Load()).UTC(), base: &m.batch, own: &m.own}
+	defer m.batch.accept()
+	tx := &Tx{m: m, index: index, place: ordinal, time: time.Unix(0, m.now.Load()).UTC(), rows: &m.batch}
 	key := m.key(e)
 	if kept, ok := tx.kept(key); ok {
 		kept.Err = fault.Reword(kept.Err)
@@ -294,7 +295,7 @@ func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 	res := Result{Index: index}
 	if err := m.run(tx, e); err != nil {
 		res.Err = err
-		tx.own.reset()
+		m.batch.reject()
 		tx.result = nil
 	} else if tx.version != 0 {
 		m.version.Store(uint32(tx.version))
@@ -302,9 +303,6 @@ func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 	res.Value = tx.result
 	tx.keep(key, ordinal, res)
 	res.Err = fault.Reword(res.Err) // after keep: the stored text is replicated state
-	for _, full := range tx.own.order {
-		m.batch.put(full, tx.own.rows[full])
-	}
 	return res
 }
 
@@ -348,7 +346,7 @@ func (m *Machine) Check(e *log.Entry) error {
 	if _, ok := e.Kind.Info(); !ok || m.handlers[e.Kind] == nil {
 		return fault.New(fault.NotSupported, "fsm.check", e.Kind.String(), "")
 	}
-	tx := &Tx{m: m, index: m.Applied() + 1, time: time.Unix(0, m.later(e.Time)).UTC(), base: &overlay{}, own: &overlay{}}
+	tx := &Tx{m: m, index: m.Applied() + 1, time: time.Unix(0, m.later(e.Time)).UTC(), rows: &overlay{}}
 	if _, done := tx.kept(m.key(e)); done {
 		return nil // a retry: Apply will return the first outcome
 	}
@@ -357,27 +355,26 @@ func (m *Machine) Check(e *log.Entry) error {
 
 // commit stores a record's writes with the applied index and the digests, then tells the watchers.
 func (m *Machine) commit(index uint64, batch *overlay) {
-	changes := make([]Change, 0, len(batch.order))
-	ops := make([]Op, 0, len(batch.order)+4)
-	touched := make([]*Table, 0, 4)
-	for _, full := range batch.order {
-		r := batch.rows[full]
+	ops, touched := m.ops[:0], make([]*Table, 0, 8)
+	fed := batch.fed()
+	changes, decoded := make([]Change, 0, fed), make([]atomic.Value, fed)
+	keys := make([]byte, 0, batch.keyBytes())
+	for _, i := range batch.order {
+		r := &batch.rows[i]
+		keys = append(keys, r.full...)
+		full := slices.Clip(keys[len(keys)-len(r.full):])
 		var before []byte
-		had := false
 		if !r.fresh {
-			before, had = m.load(m.store, r.full)
+			before = r.load(m.store, full)
 		}
-		if !had && r.value == nil || had && r.value != nil && string(before) == string(r.value) {
+		if (before == nil) == (r.value == nil) && string(before) == string(r.value) {
 			continue
 		}
-		if !had {
-			before = nil
-		} else if before == nil {
-			before = []byte{}
+		ops = append(ops, Op{Key: full, Value: r.value, Delete: r.value == nil})
+		if !r.table.unwatched {
+			changes = append(changes, Change{Table: r.table, Key: full[len(r.table.prefix):], Before: before, After: r.value, Index: index, decoded: &decoded[len(changes)]})
 		}
-		ops = append(ops, Op{Key: r.full, Value: r.value, Delete: r.value == nil})
-		changes = append(changes, Change{Table: r.table, Key: r.key(), Before: before, After: r.value, Index: index})
-		m.digests[r.table] += rowHash(full, r.value) - rowHash(full, before)
+		m.digests[r.table] += rowHash(r.full, r.value) - rowHash(r.full, before)
 		touched = appendNew(touched, r.table)
 	}
 	for _, t := range touched {
@@ -389,7 +386,12 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 	m.writes.Add(1)
 	err := m.store.Apply(ops)
 	m.writes.Add(1)
-	must(err, "fsm.commit", fmt.Sprint(index))
+	if err != nil {
+		must(err, "fsm.commit", fmt.Sprint(index))
+	}
+	if clear(ops); len(ops) <= reuseRows {
+		m.ops = ops
+	}
 	m.applied.Store(index)
 	for _, fn := range m.watchers {
 		fn(index, changes)

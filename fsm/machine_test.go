@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -197,6 +198,48 @@ func TestRejectedEntryLeavesNothing(t *testing.T) {
 	r.Verify()
 }
 
+// TestRejectedEntryRestoresEarlierWrites: the rejected entry overwrites, and adds, rows of its own record.
+func TestRejectedEntryRestoresEarlierWrites(t *testing.T) {
+	r := fsmtest.New(t, toy())
+	r.Must(line("put a stored"), line("put b stored"))
+	results := r.Apply(line("put a new"), line("del b"), line("fail-after a"), line("fail-after b"), line("fail-after c"),
+		line("sum"), line("put d new"), line("put c new"))
+	var keys []string
+	for _, c := range r.Changes {
+		keys = append(keys, string(c.Key))
+	}
+	if seen := string(results[5].Value); seen != "a=new" || dump(r.M) != "a=new c=new d=new" || strings.Join(keys, "") != "abdc" {
+		t.Errorf("a later entry saw %q; rows %q; changes %v", seen, dump(r.M), keys)
+	}
+	r.Verify()
+}
+
+func TestChangesAreDecodedOnce(t *testing.T) {
+	r := fsmtest.New(t, toy())
+	r.Apply(line("put a 1"), line("put b 2"))
+	calls, got := 0, ""
+	for _, c := range slices.Concat(r.Changes, r.Changes) {
+		got += *fsm.Decoded(c, func(c fsm.Change) *string { calls++; return new(string(c.After)) })
+	}
+	if got != "1212" || calls != 2 {
+		t.Errorf("got %q in %d calls", got, calls)
+	}
+}
+
+func TestUnwatchedTablesAreStoredAndDigested(t *testing.T) {
+	index := fsm.NewTable("test.index").Unwatched()
+	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{index, toys},
+		Handlers: map[log.Kind]fsm.Handler{log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
+			tx.Put(index, []byte("i"), []byte("1"))
+			return play(tx, e)
+		}}})
+	r.Must(line("put a 1"))
+	if _, stored := r.M.Get(index, []byte("i")); !stored || len(r.Changes) != 1 || r.Changes[0].Table != toys {
+		t.Errorf("stored: %v; changes: %v", stored, r.Changes)
+	}
+	r.Verify()
+}
+
 func TestChangesTellWhatDiffers(t *testing.T) {
 	r := fsmtest.New(t, toy())
 	r.Must(line("put a 1"), line("put b 1"))
@@ -205,7 +248,10 @@ func TestChangesTellWhatDiffers(t *testing.T) {
 		{Table: toys, Key: []byte("b"), Before: []byte("1"), After: []byte("2"), Index: 3},
 		{Table: toys, Key: []byte("c"), After: []byte("2"), Index: 3},
 	}
-	if !reflect.DeepEqual(r.Changes, want) {
+	exported := func(a, b fsm.Change) bool {
+		return reflect.DeepEqual(fsm.Change{Table: a.Table, Key: a.Key, Before: a.Before, After: a.After, Index: a.Index}, b)
+	}
+	if !slices.EqualFunc(r.Changes, want, exported) {
 		t.Errorf("got %v, want %v", r.Changes, want)
 	}
 	r.Must(line("del a"))

@@ -27,7 +27,9 @@ func (tx *Tx) Save(t *Table, key []byte, m proto.Message) { tx.Put(t, key, Encod
 // Encode encodes a row or a result in the one way that is equal on all nodes.
 func Encode(m proto.Message) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	must(err, "fsm.encode", string(m.ProtoReflect().Descriptor().Name()))
+	if err != nil {
+		must(err, "fsm.encode", string(m.ProtoReflect().Descriptor().Name()))
+	}
 	return b
 }
 

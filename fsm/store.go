@@ -10,7 +10,7 @@ type Op struct {
 // StoreReader reads an ordered key-value store. What Get returns is shared and
 // must not be changed; what a Scan callback gets is valid only during the call.
 type StoreReader interface {
-	// Get returns the value of key and whether there is one.
+	// Get returns the value of key and whether there is one. It does not retain key.
 	Get(key []byte) ([]byte, bool, error)
 	// Scan calls fn for the keys in [lower, upper) in byte order until fn returns false.
 	Scan(lower, upper []byte, fn func(key, value []byte) bool) error
@@ -24,7 +24,7 @@ type Store interface {
 	StoreReader
 	// Apply writes all of ops or none. It need not be synced: after a crash
 	// the machine replays the log from the index that the store still has.
-	// Values must not be changed afterwards.
+	// Keys and values must not be changed afterwards; the slice is not retained.
 	Apply(ops []Op) error
 	// Snapshot returns a consistent view that the caller must close.
 	Snapshot() (StoreSnapshot, error)

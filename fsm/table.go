@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"strings"
+	"sync/atomic"
 
 	"muster/log"
 )
@@ -14,6 +15,8 @@ type Table struct {
 	prefix []byte
 	since  log.ClusterVersion
 	index  *Mentions // nil: none
+
+	unwatched bool
 }
 
 // NewTable declares a table. The name is stable: it is part of every stored key.
@@ -28,6 +31,12 @@ func NewTable(name string) *Table {
 // that version on, and handlers must not write to it earlier.
 func (t *Table) Since(v log.ClusterVersion) *Table {
 	t.since = v
+	return t
+}
+
+// Unwatched keeps the table's rows out of the change feed. It is for busy private tables, such as indexes.
+func (t *Table) Unwatched() *Table {
+	t.unwatched = true
 	return t
 }
 
@@ -83,4 +92,19 @@ type Change struct {
 	Before []byte // nil: the row is new
 	After  []byte // nil: the row was deleted
 	Index  uint64 // log index of the entry
+
+	decoded *atomic.Value // see Decoded; nil: the change is not from a machine
+}
+
+// Decoded returns decode(c), which runs once for all watchers of the change. They share the result and must not modify it.
+func Decoded[T any](c Change, decode func(Change) *T) *T {
+	if c.decoded == nil {
+		return decode(c)
+	}
+	v, ok := c.decoded.Load().(*T)
+	if !ok {
+		v = decode(c)
+		c.decoded.Store(v)
+	}
+	return v
 }

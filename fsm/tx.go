@@ -17,60 +17,10 @@ type Tx struct {
 	index  uint64
 	place  int // of the entry in its record
 	time   time.Time
-	base   *overlay // writes of earlier entries of the same record
-	own    *overlay
+	rows   *overlay // of the record
 	result []byte
 
 	version log.ClusterVersion // set by SetVersion; 0: unchanged
-}
-
-// overlay holds uncommitted writes: key to value, nil for a deleted row.
-type overlay struct {
-	rows    map[string]row
-	order   []string            // keys by first write, so that changes have one order everywhere
-	byTable map[*Table][]string // the same by table, so that a scan of a small table stays cheap in a large entry
-}
-
-type row struct {
-	table *Table
-	full  []byte // the key with the table's prefix
-	value []byte // nil: deleted
-	fresh bool   // the store has no such row, which need not be looked up
-}
-
-// key is the row's key in its table.
-func (r row) key() []byte { return slices.Clip(r.full[len(r.table.prefix):]) }
-
-func (o *overlay) put(full string, r row) {
-	if o.rows == nil {
-		o.rows, o.byTable = make(map[string]row), make(map[*Table][]string)
-	}
-	if old, ok := o.rows[full]; ok {
-		r.fresh = old.fresh
-	} else {
-		o.order = append(o.order, full)
-		o.byTable[r.table] = append(o.byTable[r.table], full)
-	}
-	o.rows[full] = r
-}
-
-// reuseRows is how many rows an overlay may have had to be used again; larger ones would keep too much memory.
-const reuseRows = 4096
-
-// reset empties the overlay for the next entry or record.
-func (o *overlay) reset() {
-	if len(o.order) > reuseRows {
-		*o = overlay{}
-		return
-	}
-	clear(o.rows)
-	clear(o.order) // lets the strings go
-	o.order = o.order[:0]
-	// order: each list is emptied on its own
-	for t, list := range o.byTable {
-		clear(list)
-		o.byTable[t] = list[:0]
-	}
 }
 
 // Index returns the log index of the entry being applied. Handlers use it as the revision of what they write.
@@ -109,13 +59,8 @@ func CheckRevision(e *log.Entry, actual uint64) error {
 
 // Get implements Reader.
 func (tx *Tx) Get(t *Table, key []byte) ([]byte, bool) {
-	full := t.key(key)
-	for _, o := range [2]*overlay{tx.own, tx.base} {
-		if r, ok := o.rows[string(full)]; ok {
-			return r.value, r.value != nil
-		}
-	}
-	return tx.m.load(tx.m.store, full)
+	value := tx.rows.get(tx.m.store, t, key)
+	return value, value != nil
 }
 
 // Put writes a row. The value must not be nil; an empty one is a row.
@@ -145,8 +90,7 @@ func (tx *Tx) write(t *Table, key, value []byte, fresh bool) {
 	if t.index != nil {
 		t.index.update(tx, key, value)
 	}
-	full := t.key(key)
-	tx.own.put(string(full), row{table: t, full: full, value: value, fresh: fresh})
+	tx.rows.put(t, key, value, fresh)
 }
 
 // Scan implements Reader. Rows that fn writes while scanning are not seen by the same scan.
@@ -202,24 +146,14 @@ type pendingRow struct {
 	value []byte
 }
 
-// pending returns the uncommitted rows of a table's key range in order, the entry's own over the record's earlier ones.
+// pending returns the uncommitted rows of a table's key range in order.
 func (tx *Tx) pending(t *Table, lower, upper []byte) []pendingRow {
 	var out []pendingRow
-	add := func(o *overlay, skip *overlay) {
-		for _, full := range o.byTable[t] {
-			if full < string(lower) || upper != nil && full >= string(upper) {
-				continue
-			}
-			if skip != nil {
-				if _, ok := skip.rows[full]; ok {
-					continue
-				}
-			}
-			out = append(out, pendingRow{full, o.rows[full].value})
+	for _, i := range tx.rows.byTable[t] {
+		if r := &tx.rows.rows[i]; r.full >= string(lower) && (upper == nil || r.full < string(upper)) {
+			out = append(out, pendingRow{r.full, r.value})
 		}
 	}
-	add(tx.own, nil)
-	add(tx.base, tx.own)
 	sort.Slice(out, func(i, j int) bool { return out[i].full < out[j].full })
 	return out
 }

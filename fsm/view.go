@@ -8,7 +8,7 @@ import (
 )
 
 // Get implements Reader on the latest applied state.
-func (m *Machine) Get(t *Table, key []byte) ([]byte, bool) { return m.load(m.store, t.key(key)) }
+func (m *Machine) Get(t *Table, key []byte) ([]byte, bool) { return load(m.store, t.key(key)) }
 
 // Scan implements Reader on the latest applied state; the scan itself is consistent.
 func (m *Machine) Scan(t *Table, prefix, from []byte, fn func(key, value []byte) bool) {
@@ -23,9 +23,11 @@ func (m *Machine) ScanBack(t *Table, prefix, before []byte, fn func(key, value [
 // Index implements Reader.
 func (m *Machine) Index() uint64 { return m.Applied() }
 
-func (m *Machine) load(s StoreReader, full []byte) ([]byte, bool) {
+func load(s StoreReader, full []byte) ([]byte, bool) {
 	v, ok, err := s.Get(full)
-	must(err, "fsm.get", string(full))
+	if err != nil {
+		must(err, "fsm.get", string(full))
+	}
 	return v, ok
 }
 
@@ -42,7 +44,6 @@ func scanBack(s StoreReader, t *Table, prefix, before []byte, fn func(key, value
 // View is a consistent Reader over several calls. Close it.
 type View struct {
 	snap  StoreSnapshot
-	m     *Machine
 	index uint64
 }
 
@@ -57,11 +58,11 @@ func (m *Machine) View() (*View, error) {
 		_ = snap.Close()
 		return nil, err
 	}
-	return &View{snap: snap, m: m, index: binary.BigEndian.Uint64(head)}, nil
+	return &View{snap: snap, index: binary.BigEndian.Uint64(head)}, nil
 }
 
 // Get implements Reader.
-func (v *View) Get(t *Table, key []byte) ([]byte, bool) { return v.m.load(v.snap, t.key(key)) }
+func (v *View) Get(t *Table, key []byte) ([]byte, bool) { return load(v.snap, t.key(key)) }
 
 // Scan implements Reader.
 func (v *View) Scan(t *Table, prefix, from []byte, fn func(key, value []byte) bool) {
@@ -115,7 +116,7 @@ func (m *Machine) Digests() (uint64, []TableDigest, error) {
 			continue
 		}
 		d := TableDigest{Table: t.name}
-		if b, ok := m.load(v.snap, digestKey(t)); ok {
+		if b, ok := load(v.snap, digestKey(t)); ok {
 			d.Digest = binary.BigEndian.Uint64(b)
 		}
 		out = append(out, d)
@@ -154,7 +155,7 @@ func (m *Machine) CountRows() ([]TableRows, error) {
 			rows++
 			return true
 		})
-		if b, ok := m.load(v.snap, digestKey(t)); ok {
+		if b, ok := load(v.snap, digestKey(t)); ok {
 			stored = binary.BigEndian.Uint64(b)
 		}
 		if sum != stored {

@@ -104,7 +104,7 @@ func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
 	if f.r.Resolve(to).Class == router.ServiceJID {
 		return 1 // the service writes them, and must receive them in order
 	}
-	room := int(MaxWaiting.Get(c.State(), 0)) - len(state.Inbox(c.Messages(), to.String()))
+	room := int(f.r.Live().Int(MaxWaiting)) - len(state.Inbox(c.Messages(), to.String()))
 	return (room + 1) / 2
 }
 
@@ -136,7 +136,7 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	put := state.Put{
 		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), ForPeer: f.r.IsPeer(to),
 		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
-		Limit: int(MaxWaiting.Get(c.State(), 0)),
+		Limit: int(f.r.Live().Int(MaxWaiting)),
 	}
 	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
 		put.TransferTime, put.TransferID = id.Time, id.ID
@@ -262,10 +262,10 @@ func (f *Feature) Arrived(ch fsm.Change) *router.Arrival {
 		if p == nil {
 			p, _ = stanza.ParsePacket(m.XML) // it was valid when it was taken
 		}
-		if p == nil || outOfTurn(c, &m, p.To) {
+		if p == nil || outOfTurn(c, m, p.To) {
 			return nil
 		}
-		return ofArchive(p, &m, c.User())
+		return ofArchive(p, m, c.User())
 	}}
 }
 

@@ -117,7 +117,9 @@ func serveWith(t *testing.T, settings map[string]string, fn func(s *server)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.r, err = router.New(router.Options{NodeID: 1, State: control.M, Live: config.NewLive(control.M, 1), Proposer: &writer{rig: control}, Hot: rows,
+		live := config.NewLive(control.M, 1)
+		control.M.OnApply(func(_ uint64, changes []fsm.Change) { live.Update(changes) })
+		s.r, err = router.New(router.Options{NodeID: 1, State: control.M, Live: live, Proposer: &writer{rig: control}, Hot: rows,
 			Features: []router.Feature{s.feature, carbons.New()}, Messages: s.messages.M, MessageLog: s.log,
 			Incarnation: func() uint64 { return incarnation }, Logger: slog.New(slog.NewTextHandler(&s.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		if err != nil {

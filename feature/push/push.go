@@ -152,7 +152,7 @@ func (f *Feature) arrived(ch fsm.Change) {
 		return
 	}
 	if class := f.r.Resolve(to).Class; class == router.ServiceJID || class == router.RemoteJID {
-		f.said(&m, to)
+		f.said(m, to)
 		return
 	}
 	if home, ok := f.r.HomeOf(to); !ok || home.Node != f.r.Node() || !f.followed.wakeable(f.r.State(), to) {

@@ -41,15 +41,15 @@ const (
 
 // Tables of this module.
 var (
-	Messages   = fsm.NewTable("message.messages") // number → MessageRow
-	archives   = fsm.NewTable("message.archives") // owner, number → direction
-	withTable  = fsm.NewTable("message.with")     // owner, other, number → empty
-	origins    = fsm.NewTable("message.origins")  // hash of sender and Origin → number
-	inputs     = fsm.NewTable("message.inputs")   // session → progress
-	Sessions   = fsm.NewTable("message.sessions") // session → Session
-	endedTable = fsm.NewTable("message.ended")    // number of the entry, place in it → session
-	refusals   = fsm.NewTable("message.refusals") // session → Refusals
-	Inboxes    = fsm.NewTable("message.inboxes")  // owner → InboxRow
+	Messages   = fsm.NewTable("message.messages")             // number → MessageRow
+	archives   = fsm.NewTable("message.archives").Unwatched() // owner, number → direction
+	withTable  = fsm.NewTable("message.with").Unwatched()     // owner, other, number → empty
+	origins    = fsm.NewTable("message.origins")              // hash of sender and Origin → number
+	inputs     = fsm.NewTable("message.inputs").Unwatched()   // session → progress
+	Sessions   = fsm.NewTable("message.sessions")             // session → Session
+	endedTable = fsm.NewTable("message.ended")                // number of the entry, place in it → session
+	refusals   = fsm.NewTable("message.refusals")             // session → Refusals
+	Inboxes    = fsm.NewTable("message.inboxes")              // owner → InboxRow
 )
 
 // Module returns the message log's module.

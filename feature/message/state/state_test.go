@@ -529,7 +529,7 @@ func TestChanges(t *testing.T) {
 	see := func() {
 		for _, c := range r.Changes {
 			if m, ok := state.DecodeNew(c); ok {
-				seen = append(seen, m)
+				seen = append(seen, *m)
 			}
 		}
 	}

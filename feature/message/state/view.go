@@ -139,14 +139,17 @@ func Last(r fsm.Reader) uint64 { return numberAt(r.Index()+1, 0) - 1 }
 // numberAt is the number of an entry: its record's index and its place in it.
 func numberAt(index uint64, ordinal int) uint64 { return index<<fsm.OrdinalBits | uint64(ordinal) }
 
-// DecodeNew returns the message that a change added; false for any other change.
-func DecodeNew(c fsm.Change) (Message, bool) {
+// DecodeNew returns the message that a change added, which callers must not modify; false for any other change.
+func DecodeNew(c fsm.Change) (*Message, bool) {
 	if c.Table != Messages || c.Before != nil || c.After == nil {
-		return Message{}, false
+		return nil, false
 	}
-	var row messagepb.MessageRow
-	fsm.Decode(Messages, c.After, &row)
-	return message(numberOf(c.Key), &row), true
+	return fsm.Decoded(c, func(c fsm.Change) *Message {
+		var row messagepb.MessageRow
+		fsm.Decode(Messages, c.After, &row)
+		m := message(numberOf(c.Key), &row)
+		return &m
+	}), true
 }
 
 // Oldest returns the oldest message that is kept; false if there is none.

@@ -1,0 +1,132 @@
+package fsm
+
+// overlay holds the rows that the entries of one record have read or written. Each is read from the store at most once.
+type overlay struct {
+	index   map[string]int // key with the table's prefix → position in rows
+	rows    []row
+	order   []int            // written rows by first write, so that changes have one order on every node
+	byTable map[*Table][]int // the same by table, so that a scan of a small table stays cheap in a large entry
+	undo    []undo           // of the current entry
+	scratch []byte           // the key of the latest lookup
+}
+
+type row struct {
+	table   *Table
+	full    string // the key with the table's prefix
+	stored  []byte // in the store, if loaded; nil: absent
+	value   []byte // if written; nil: deleted
+	loaded  bool
+	written bool
+	fresh   bool // the first write declared that the store has no such row (Tx.Insert)
+}
+
+// undo is a row's state before a write.
+type undo struct {
+	row     int
+	value   []byte
+	written bool
+}
+
+// find returns the position of a row, which it adds if necessary.
+func (o *overlay) find(t *Table, key []byte) int {
+	o.scratch = append(append(o.scratch[:0], t.prefix...), key...)
+	if i, ok := o.index[string(o.scratch)]; ok {
+		return i
+	}
+	if o.index == nil {
+		o.index, o.byTable = map[string]int{}, map[*Table][]int{}
+	}
+	full := string(o.scratch)
+	o.index[full] = len(o.rows)
+	o.rows = append(o.rows, row{table: t, full: full})
+	return len(o.rows) - 1
+}
+
+// get returns a row's current value; nil if it is absent.
+func (o *overlay) get(s StoreReader, t *Table, key []byte) []byte {
+	r := &o.rows[o.find(t, key)]
+	if r.written {
+		return r.value
+	}
+	return r.load(s, o.scratch)
+}
+
+// load returns the stored value; full is r.full as bytes.
+func (r *row) load(s StoreReader, full []byte) []byte {
+	if !r.loaded {
+		value, ok := load(s, full)
+		if ok && value == nil {
+			value = []byte{}
+		}
+		r.stored, r.loaded = value, true
+	}
+	return r.stored
+}
+
+func (o *overlay) put(t *Table, key, value []byte, fresh bool) {
+	i := o.find(t, key)
+	r := &o.rows[i]
+	o.undo = append(o.undo, undo{i, r.value, r.written})
+	if !r.written {
+		r.written, r.fresh = true, fresh
+		o.order = append(o.order, i)
+		o.byTable[t] = append(o.byTable[t], i)
+	}
+	r.value = value
+}
+
+// keyBytes returns the total length of the written rows' keys.
+func (o *overlay) keyBytes() (n int) {
+	for _, i := range o.order {
+		n += len(o.rows[i].full)
+	}
+	return n
+}
+
+// fed returns how many of the written rows belong in the change feed.
+func (o *overlay) fed() (n int) {
+	for _, i := range o.order {
+		if !o.rows[i].table.unwatched {
+			n++
+		}
+	}
+	return n
+}
+
+// accept ends an entry and keeps its writes.
+func (o *overlay) accept() {
+	clear(o.undo)
+	o.undo = o.undo[:0]
+}
+
+// reject reverts the writes since the last accept.
+func (o *overlay) reject() {
+	for i := len(o.undo) - 1; i >= 0; i-- {
+		u := o.undo[i]
+		r := &o.rows[u.row]
+		if r.value, r.written = u.value, u.written; !u.written {
+			o.order = o.order[:len(o.order)-1]
+			o.byTable[r.table] = o.byTable[r.table][:len(o.byTable[r.table])-1]
+		}
+	}
+	o.accept()
+}
+
+// reuseRows is how many rows an overlay may have had to be used again; larger ones would keep too much memory.
+const reuseRows = 8192
+
+// reset empties the overlay for the next record.
+func (o *overlay) reset() {
+	if len(o.rows) > reuseRows {
+		*o = overlay{}
+		return
+	}
+	o.accept()
+	clear(o.index)
+	clear(o.rows)
+	o.rows, o.order = o.rows[:0], o.order[:0]
+	// order: each list is emptied on its own
+	for t, list := range o.byTable {
+		o.byTable[t] = list[:0]
+	}
+}
