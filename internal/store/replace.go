@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +19,16 @@ type generation struct {
 	path   string
 	blocks *blockCache
 	rows   *rows
+	buffer buffer
 	writes sync.Mutex     // one batch at a time
 	users  sync.WaitGroup // reads, writes and snapshots under way
 }
 
 // get returns a row as it was remembered, or from the store.
 func (g *generation) get(key []byte) ([]byte, bool, error) {
+	if row, ok := g.buffer.find(key); ok {
+		return row.value, row.ok, nil
+	}
 	row, known, state := g.rows.find(key)
 	if known {
 		return row.value, row.ok, nil
@@ -35,11 +40,11 @@ func (g *generation) get(key []byte) ([]byte, bool, error) {
 	return v, ok, err
 }
 
-// apply stores a batch, and what is remembered follows it.
-func (g *generation) apply(ops []fsm.Op) error {
+// write stores a batch in Pebble and updates the row cache. The caller holds writes.
+func (g *generation) write(ops iter.Seq[fsm.Op]) error {
 	b := g.pebble.NewBatch()
 	defer b.Close()
-	for _, op := range ops {
+	for op := range ops {
 		var err error
 		if op.Delete {
 			err = b.Delete(op.Key, nil)
@@ -50,18 +55,24 @@ func (g *generation) apply(ops []fsm.Op) error {
 			return err
 		}
 	}
-	g.writes.Lock()
-	defer g.writes.Unlock()
 	g.rows.begin()
 	defer g.rows.end()
 	if err := b.Commit(pebble.NoSync); err != nil {
 		g.rows.clear() // nobody knows what of it is stored
 		return err
 	}
-	for _, op := range ops {
+	for op := range ops {
 		g.rows.replace(op.Key, written(op))
 	}
 	return nil
+}
+
+// sync makes every batch so far durable.
+func (g *generation) sync() error {
+	if err := g.drain(); err != nil {
+		return err
+	}
+	return g.pebble.LogData(nil, pebble.Sync)
 }
 
 // written is what an operation leaves under its key.

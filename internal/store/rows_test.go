@@ -136,7 +136,12 @@ func TestRowsAreBounded(t *testing.T) {
 // TestReadersSeeBatchesInOrder: readers of a store that is written to never see
 // a row go back, whichever way they read it.
 func TestReadersSeeBatchesInOrder(t *testing.T) {
-	db, err := Open("data", Options{FS: vfs.NewMem()})
+	t.Run("unbuffered", func(t *testing.T) { readWhileWriting(t, 0) })
+	t.Run("buffered", func(t *testing.T) { readWhileWriting(t, 100) })
+}
+
+func readWhileWriting(t *testing.T, buffer int) {
+	db, err := Open("data", Options{FS: vfs.NewMem(), WriteBuffer: buffer})
 	if err != nil {
 		t.Fatal(err)
 	}

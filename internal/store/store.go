@@ -50,6 +50,7 @@ type Options struct {
 	CacheBytes    int64        // block cache; 0: DefaultCache
 	MaxCacheBytes int64        // to which SetCacheBytes can grow the block cache; 0: CacheBytes
 	MemTable      uint64       // bytes gathered in memory for one table: more is less to compact; it grows to that under load. 0: 4 MiB
+	WriteBuffer   int          // bytes of batches that are merged in memory before Pebble gets them; 0: none
 	ReadOnly      bool         // refuse writes; the directory is left as it is
 	Logger        *slog.Logger // nil: errors only go to the default logger
 
@@ -182,6 +183,8 @@ func (d *DB) openAt(path string) (g *generation, err error) {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits) // most reads before a write find nothing
 	}
 	po.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
+	// The default scheduler polls ten times a second for a change of the compaction concurrency, which is always 1 here.
+	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	p, err := pebble.Open(path, po)
 	if err != nil {
 		return nil, err
@@ -230,6 +233,9 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 		return err
 	}
 	defer g.users.Done()
+	if err := g.drain(); err != nil {
+		return fault.Wrap(err, fault.Internal, "store.scan", d.dir)
+	}
 	return scan(g.pebble, lower, upper, fn)
 }
 
@@ -240,6 +246,9 @@ func (d *DB) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) erro
 		return err
 	}
 	defer g.users.Done()
+	if err := g.drain(); err != nil {
+		return fault.Wrap(err, fault.Internal, "store.scan", d.dir)
+	}
 	return scanBack(g.pebble, lower, upper, fn)
 }
 
@@ -250,7 +259,7 @@ func (d *DB) Apply(ops []fsm.Op) error {
 		return err
 	}
 	defer g.users.Done()
-	return fault.Wrap(g.apply(ops), fault.Internal, "store.apply", d.dir)
+	return fault.Wrap(g.apply(ops, d.opts.WriteBuffer), fault.Internal, "store.apply", d.dir)
 }
 
 // Snapshot implements fsm.Store.
@@ -258,6 +267,10 @@ func (d *DB) Snapshot() (fsm.StoreSnapshot, error) {
 	g, err := d.use()
 	if err != nil {
 		return nil, err
+	}
+	if err := g.drain(); err != nil {
+		g.users.Done()
+		return nil, fault.Wrap(err, fault.Internal, "store.snapshot", d.dir)
 	}
 	return &snapshot{g: g, snap: g.pebble.NewSnapshot()}, nil
 }
@@ -269,7 +282,7 @@ func (d *DB) Flush() error {
 		return err
 	}
 	defer g.users.Done()
-	return fault.Wrap(g.pebble.LogData(nil, pebble.Sync), fault.Internal, "store.flush", d.dir)
+	return fault.Wrap(g.sync(), fault.Internal, "store.flush", d.dir)
 }
 
 // Checkpoint writes a consistent copy to dir, which must not exist and should
@@ -280,7 +293,10 @@ func (d *DB) Checkpoint(dir string) error {
 		return err
 	}
 	defer g.users.Done()
-	return fault.Wrap(g.pebble.Checkpoint(dir, pebble.WithFlushedWAL()), fault.Internal, "store.checkpoint", dir)
+	if err = g.drain(); err == nil {
+		err = g.pebble.Checkpoint(dir, pebble.WithFlushedWAL())
+	}
+	return fault.Wrap(err, fault.Internal, "store.checkpoint", dir)
 }
 
 // DiskUsage returns how many bytes the store takes on disk, with its write-ahead
@@ -316,7 +332,7 @@ func (d *DB) Close() error {
 	d.retiring.Wait()
 	var err error
 	if !d.opts.ReadOnly {
-		err = cur.pebble.LogData(nil, pebble.Sync)
+		err = cur.sync()
 	}
 	if cerr := cur.pebble.Close(); err == nil {
 		err = cerr
