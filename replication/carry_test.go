@@ -151,7 +151,7 @@ func TestRequestSaysOnlyWhatItShows(t *testing.T) {
 		{"none", nil, 0, 0, 10},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := newHeardTransport(time.Now(), nil)
+			h := newHeardTransport(time.Now(), time.Second, nil, nil)
 			h.carry[2] = tt.carry
 			req := &raft.AppendEntriesRequest{PrevLogEntry: 10, Entries: tt.records, LeaderCommitIndex: 99}
 			if h.fit(2, req); len(req.Entries) != tt.left || req.LeaderCommitIndex != tt.commit {
@@ -162,7 +162,7 @@ func TestRequestSaysOnlyWhatItShows(t *testing.T) {
 }
 
 func TestCarryFollowsTheLink(t *testing.T) {
-	h := newHeardTransport(time.Now(), nil)
+	h := newHeardTransport(time.Now(), time.Second, nil, nil)
 	for range 20 {
 		h.learn(2, mostCarry, time.Millisecond, nil)
 	}

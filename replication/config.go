@@ -84,6 +84,7 @@ type Batch struct {
 	Entries int           // at most so many, unless one proposal alone has more
 	Bytes   int           // of bodies; reaching it ends the gathering
 	Delay   time.Duration // for which a record waits for more proposals even though none is under way; 0: not at all
+	Pace    time.Duration // interval between the records of a leader with followers under load (pacer.go); 0: none
 }
 
 // DefaultBatch is Config.Batch when that is nil.

@@ -45,6 +45,7 @@ type Group struct {
 	rpc      *rpcPeers
 	queue    chan *proposal
 	slots    chan struct{}
+	pacer    pacer // dispatch's own
 
 	opened    time.Time
 	ready     atomic.Bool  // leader, and all entries of earlier leaders are applied
@@ -244,11 +245,11 @@ func (g *Group) start() error {
 		rc.HeartbeatTimeout, rc.ElectionTimeout = max(aloneWait, rc.HeartbeatTimeout), max(aloneWait, rc.ElectionTimeout)
 	}
 	g.layer = newStreamLayer(g.cfg.Mesh, "raft/"+g.cfg.Name, g.cfg.NodeID, g.dialFailed)
-	g.trans = newHeardTransport(g.opened, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	g.trans = newHeardTransport(g.opened, g.cfg.Timing.Heartbeat, g.ctx.Done(), raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
 	g.rpc = newRPCPeers(g.cfg.Mesh, "rpc/"+g.cfg.Name) // before Raft, whose first election asks through it
-	if g.raft, err = raft.NewRaft(rc, adapter{g}, g.cached, g.log, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
+	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, g.log, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
 		g.rpc.close()
 		_ = g.trans.Close()
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: g.cfg.Name, Text: "the log cannot be started", Err: err}

@@ -42,7 +42,11 @@ func (g *Group) leadOnce() {
 		g.setReady(false)
 		return
 	}
-	if g.verify(g.cfg.Timing.NoQuorum) != nil || g.ready.Load() {
+	if g.ready.Load() {
+		_ = g.verifyByHeartbeats(g.cfg.Timing.NoQuorum) // LeaderContact shows a failure
+		return
+	}
+	if g.verify(g.cfg.Timing.NoQuorum) != nil {
 		return
 	}
 	// All entries of earlier leaders come before this record.

@@ -216,7 +216,7 @@ func noQuorum(op string, err error) error {
 }
 
 // dispatch gathers waiting proposals into records and sends them on. An idle
-// node's proposal goes at once; under load they gather while others are on their way.
+// node's proposal goes at once; under load they gather while others are on their way, and for the pacer's delay.
 func (g *Group) dispatch() {
 	for {
 		var first *proposal
@@ -245,8 +245,8 @@ func (p *proposal) begin() bool { return p.stage.CompareAndSwap(queued, underway
 func (g *Group) gather(first *proposal) []*proposal {
 	limit := g.cfg.Batch()
 	var late <-chan time.Time
-	if limit.Delay > 0 {
-		t := time.NewTimer(limit.Delay)
+	if delay := max(limit.Delay, g.paceDelay()); delay > 0 {
+		t := time.NewTimer(delay)
 		defer t.Stop()
 		late = t.C
 	}
@@ -261,6 +261,7 @@ func (g *Group) gather(first *proposal) []*proposal {
 			break
 		}
 	}
+	g.pacer.started(time.Now(), entries, limit)
 	return batch
 }
 
@@ -469,14 +470,21 @@ func (g *Group) ReadIndex(ctx context.Context) (index uint64, err error) {
 	return index, err
 }
 
-// leaderIndex returns the commit index, once a majority has confirmed that this node leads.
+// leaderIndex returns an index that covers all that any node has applied, once a majority has confirmed that this node leads.
 func (g *Group) leaderIndex(ctx context.Context) (uint64, error) {
 	if !g.IsLeader() {
 		return 0, errNotLeader
 	}
-	index := g.raft.CommitIndex()
+	index := max(g.raft.CommitIndex(), min(g.trans.earlyIndex(), g.raft.LastIndex()))
 	if err := g.verify(g.remaining(ctx, g.cfg.Timing.NoQuorum)); err != nil {
 		return 0, err
+	}
+	if index > g.raft.CommitIndex() { // the follower may never get it, and the caller would wait for it in vain
+		until, cancel := g.untilLeaderChanges(g.remaining(ctx, g.cfg.Timing.NoQuorum))
+		defer cancel()
+		if g.progress.wait(until, index) != nil {
+			return 0, errNotLeader
+		}
 	}
 	return index, nil
 }
@@ -487,6 +495,12 @@ const verifyPause = 5 * time.Millisecond // between questions while no majority 
 // (v1.7.3) takes the answers of non-voters for votes, and so it would those that
 // heardTransport repeats: a leader that reaches nobody would prove itself until its lease ends.
 func (g *Group) verify(most time.Duration) error {
+	defer g.trans.expedite()()
+	return g.verifyByHeartbeats(most)
+}
+
+// verifyByHeartbeats is verify without extra heartbeats: it waits for the next regular ones.
+func (g *Group) verifyByHeartbeats(most time.Duration) error {
 	asked := time.Since(g.opened)
 	for {
 		left := most - (time.Since(g.opened) - asked)

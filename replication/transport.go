@@ -31,10 +31,7 @@ func nodeOf[S ~string](id S) uint32 {
 
 // heardTransport notes when each follower last took what this node sent it as the leader.
 //
-// It also spares the followers of an idle log: after each commit timeout, which
-// is short, the library (v1.7.3) tells them the commit index, whether they have
-// it or not. What a follower took a moment ago word for word it is not sent
-// again; its last answer stands. Heartbeats, and all that is new, do go out.
+// It also commits records on their arrival where it can (earlycommit.go), and keeps an idle log quiet (idle.go).
 //
 // And it waits for a follower that cannot be reached: the library tries again
 // after a time that doubles up to ten seconds, with no event that would end it. Its
@@ -44,33 +41,28 @@ type heardTransport struct {
 	opened time.Time
 	raft   *atomic.Pointer[raft.Raft] // nil until it runs
 
-	running chan struct{} // closed when it does
+	running  chan struct{}   // closed when it does
+	closing  <-chan struct{} // closed when the group closes
+	interval time.Duration   // between heartbeats
 
-	mu    sync.Mutex
-	heard map[uint32]time.Duration // since opened, when the request was sent that the follower took
-	beats map[uint32]chan struct{} // closed when the next heartbeat arrives there
-	take  func(raft.RPC)           // the library's handler of heartbeats
-	told  map[uint32]told
-	carry map[uint32]int // bytes of records that a request to a follower may have
+	mu       sync.Mutex
+	heard    map[uint32]time.Duration // since opened, when the request was sent that the follower took
+	beats    map[uint32]chan struct{} // closed when the next heartbeat arrives there
+	take     func(raft.RPC)           // the library's handler of heartbeats
+	carry    map[uint32]int           // bytes of records that a request to a follower may have
+	accepted map[uint32]accepted
+	appended uint64 // index of the last record that was passed to the log
+	early    uint64 // see earlyIndex
+
+	idlers     sleepers // requests without records
+	heartbeats sleepers
+	urgent     int // calls of expedite that are not done
 }
 
-// told is the last request without entries that a follower took, and its answer.
-type told struct {
-	sent   time.Duration // since opened
-	what   position
-	answer raft.AppendEntriesResponse
-}
-
-// position is all that a request without entries says.
-type position struct{ term, last, lastTerm, commit uint64 }
-
-// retell is after how long a follower is told the same again. The leader's lease, which
-// is longer, counts from what the follower is taken to have answered meanwhile.
-const retell = 100 * time.Millisecond
-
-func newHeardTransport(opened time.Time, t *raft.NetworkTransport) *heardTransport {
-	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}),
-		heard: map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, told: map[uint32]told{}, carry: map[uint32]int{}}
+func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing <-chan struct{}, t *raft.NetworkTransport) *heardTransport {
+	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
+		interval: heartbeatTimeout / heartbeatsPerTimeout,
+		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{}}
 }
 
 // SetHeartbeatHandler implements raft.Transport.
@@ -83,20 +75,19 @@ func (t *heardTransport) SetHeartbeatHandler(take func(raft.RPC)) {
 
 // AppendEntries implements raft.Transport; heartbeats come here too.
 func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	node, sent := nodeOf(id), time.Since(t.opened)
-	size := t.fit(node, req)
-	what := position{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex}
-	heartbeat := len(req.Entries) == 0 && what.last == 0 // it names no entry
-	idle := len(req.Entries) == 0 && !heartbeat
-	if idle && t.knows(node, what, sent, resp) {
-		return nil
+	node := nodeOf(id)
+	heartbeat := len(req.Entries) == 0 && req.PrevLogEntry == 0
+	if heartbeat {
+		t.delayHeartbeat(node)
+	} else if len(req.Entries) == 0 {
+		t.fit(node, req)
+		if t.replay(node, positionOf(req), resp) {
+			return nil
+		}
 	}
-	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
-	t.learn(node, size, time.Since(t.opened)-sent, err)
+	sent, err := t.send(id, target, req, resp)
 	if err != nil && !heartbeat && t.awaitBeat(id, req.Term) {
-		size, sent = t.fit(node, req), time.Since(t.opened)
-		err = t.NetworkTransport.AppendEntries(id, target, req, resp)
-		t.learn(node, size, time.Since(t.opened)-sent, err)
+		sent, err = t.send(id, target, req, resp)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,13 +99,25 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	}
 	switch {
 	case err != nil || !resp.Success:
-		delete(t.told, node)
+		delete(t.accepted, node)
+		t.idlers.wake()
 		return err
-	case idle:
-		t.told[node] = told{sent, what, *resp}
+	case !heartbeat:
+		t.accepted[node] = accepted{sent, positionOf(req), *resp}
 	}
 	t.heard[node] = sent
 	return nil
+}
+
+// send makes one attempt, and returns when it began.
+func (t *heardTransport) send(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (sent time.Duration, err error) {
+	node := nodeOf(id)
+	size := t.fit(node, req)
+	t.commitEarly(id, req)
+	sent = time.Since(t.opened)
+	err = t.NetworkTransport.AppendEntries(id, target, req, resp)
+	t.learn(node, size, time.Since(t.opened)-sent, err)
+	return sent, err
 }
 
 // beatPoll is how often a wait for a heartbeat looks whether there is still cause for it.
@@ -143,18 +146,6 @@ func (t *heardTransport) awaitBeat(id raft.ServerID, term uint64) bool {
 		}
 	}
 	return false
-}
-
-// knows reports whether a follower took the same a moment ago, and gives its answer of then.
-func (t *heardTransport) knows(node uint32, what position, now time.Duration, resp *raft.AppendEntriesResponse) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	before, ok := t.told[node]
-	if !ok || before.what != what || now-before.sent >= retell {
-		return false
-	}
-	*resp = before.answer
-	return true
 }
 
 // majority reports whether self and others of the voters, together more than half, took a request sent since then.

@@ -9,30 +9,35 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestKnows: a follower is spared what it took a moment ago, and nothing else.
-func TestKnows(t *testing.T) {
+// TestReplay: a follower is spared what it accepted a moment ago, and nothing else.
+func TestReplay(t *testing.T) {
 	took := position{term: 3, last: 7, lastTerm: 2, commit: 6}
-	tr := newHeardTransport(time.Now(), nil)
-	tr.told[2] = told{time.Second, took, raft.AppendEntriesResponse{Term: 3, LastLog: 7, Success: true}}
 	for _, tc := range []struct {
-		name string
-		node uint32
-		what position
-		at   time.Duration
-		want bool
+		name       string
+		node       uint32
+		what       position
+		age, heard time.Duration // since the request, and since the last contact
+		want       bool
 	}{
-		{"the same", 2, took, time.Second + retell/2, true},
-		{"the same, long after", 2, took, time.Second + retell, false},
-		{"another follower", 3, took, time.Second, false},
-		{"a new term", 2, position{term: 4, last: 7, lastTerm: 2, commit: 6}, time.Second, false},
-		{"a new entry", 2, position{term: 3, last: 8, lastTerm: 3, commit: 6}, time.Second, false},
-		{"another entry in its place", 2, position{term: 3, last: 7, lastTerm: 3, commit: 6}, time.Second, false},
-		{"a new commit", 2, position{term: 3, last: 7, lastTerm: 2, commit: 7}, time.Second, false},
+		{"the same", 2, took, resendAfter / 2, replayFor / 2, true},
+		{"an older commit", 2, position{term: 3, last: 7, lastTerm: 2, commit: 5}, 0, 0, true},
+		{"the same, long after", 2, took, resendAfter, 0, false},
+		{"a silent follower", 2, took, replayFor, replayFor, false},
+		{"another follower", 3, took, 0, 0, false},
+		{"a new term", 2, position{term: 4, last: 7, lastTerm: 2, commit: 6}, 0, 0, false},
+		{"a new entry", 2, position{term: 3, last: 8, lastTerm: 3, commit: 6}, 0, 0, false},
+		{"another entry in its place", 2, position{term: 3, last: 7, lastTerm: 3, commit: 6}, 0, 0, false},
+		{"a new commit", 2, position{term: 3, last: 7, lastTerm: 2, commit: 7}, 0, 0, false},
 	} {
-		var answer raft.AppendEntriesResponse
-		if got := tr.knows(tc.node, tc.what, tc.at, &answer); got != tc.want || got && (!answer.Success || answer.LastLog != 7) {
-			t.Errorf("%s: %v, %+v", tc.name, got, answer)
-		}
+		bubble(t, func(t *testing.T) {
+			tr := newHeardTransport(time.Now().Add(-time.Hour), time.Second, nil, nil)
+			tr.accepted[2] = accepted{time.Hour - tc.age, took, raft.AppendEntriesResponse{Term: 3, LastLog: 7, Success: true}}
+			tr.heard[2] = time.Hour - tc.heard
+			var answer raft.AppendEntriesResponse
+			if got := tr.replay(tc.node, tc.what, &answer); got != tc.want || got && (!answer.Success || answer.LastLog != 7) {
+				t.Errorf("%s: %v, %+v", tc.name, got, answer)
+			}
+		})
 	}
 }
 
@@ -45,7 +50,7 @@ func TestRepeatedAnswersProveNothing(t *testing.T) {
 		for range 20 {
 			time.Sleep(507 * time.Millisecond) // all is told; and each time another moment between two commit timeouts
 			c.net.silence(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), retell)
+				ctx, cancel := context.WithTimeout(t.Context(), replayFor)
 				defer cancel()
 				if index, err := lead.ReadIndex(ctx); err == nil {
 					t.Errorf("a leader that hears nobody answers %d", index)
@@ -62,25 +67,38 @@ func TestIdleLogIsQuiet(t *testing.T) {
 		c := newCluster(t, 3, Timing{})
 		lead := c.settle(3)
 		time.Sleep(time.Second)
-		retold, sent := 0, map[uint32]time.Duration{}
-		for range 1000 { // ten seconds
+		follower := c.follower()
+		requests, last, gap := 0, time.Duration(0), time.Duration(0)
+		for range 10_000 { // ten seconds
 			lead.trans.mu.Lock()
-			for n, have := range lead.trans.told {
-				if have.sent != sent[n] {
-					sent[n] = have.sent
-					retold++
-				}
+			if heard := lead.trans.heard[follower.id]; heard != last {
+				requests, last = requests+1, heard
 			}
 			lead.trans.mu.Unlock()
-			time.Sleep(10 * time.Millisecond)
+			gap = max(gap, follower.LeaderContact())
+			time.Sleep(time.Millisecond)
 		}
-		if most := 2 * int(10*time.Second/retell); retold > most+2 || retold < most/3 {
-			t.Errorf("two followers were told the same %d times in ten seconds, want %d at the most", retold, most)
+		interval := defaultTiming.Heartbeat / heartbeatsPerTimeout
+		if most := int(10*time.Second/interval+10*time.Second/resendAfter) + 2; requests > most || gap > interval {
+			t.Errorf("a follower got %d requests in ten seconds, want %d at most; the longest gap was %v", requests, most, gap)
 		}
 		lead.must("a", "1")
 		c.until("all have it", 100*time.Millisecond, func() bool {
 			return c.nodes[1].get("a") == "1" && c.nodes[2].get("a") == "1" && c.nodes[3].get("a") == "1"
 		})
+	})
+}
+
+// TestRestartedFollowerLearnsTheCommit: the commit index is not stored, and an idle leader does not repeat it often.
+func TestRestartedFollowerLearnsTheCommit(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newClusterOf(t, MessageLog, 3, Timing{})
+		index := c.settle(3).must("a", "1")
+		time.Sleep(resendAfter + replayFor)
+		follower := c.follower()
+		follower.crash()
+		follower.start()
+		c.until("it has applied the record", resendAfter/2, func() bool { return follower.Commit() >= index && follower.get("a") == "1" })
 	})
 }
 

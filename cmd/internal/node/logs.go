@@ -28,6 +28,12 @@ var (
 // batchBytes ends the gathering of a record of messages: what follows it must not wait long for one write, and 64 usual messages are a tenth of it.
 const batchBytes = 256 << 10
 
+// batchPace is the interval between records under load. It adds about as much to a message's latency.
+const batchPace = 5 * time.Millisecond
+
+// messageBuffer is the write buffer of the message log's state, in bytes: about 600 messages, which take 2 ms to write out.
+const messageBuffer = 512 << 10
+
 // messageCache is the minimum block cache of the message log's state, in bytes, with
 // Pebble's memtables in it as with stateCache. A page of history is some 20 KiB
 // in a handful of blocks: 32 MiB beside a memtable keep the newest pages of about a
@@ -64,10 +70,8 @@ func controlTiming(t replication.Timing) replication.Timing {
 	return t
 }
 
-// messageCommit is how soon followers learn of a commit. Most recipients are at
-// home on one: with 10 ms, as the control log has it, 1 % of the messages took
-// longer than 31 ms on three idle nodes of one machine, with 5 ms longer than
-// 15. It costs each node half a percent of a processor.
+// messageCommit is how soon followers learn of a commit that they cannot infer from the record's arrival: non-voters,
+// and all of them with five voters. Most recipients are at home on a follower.
 const messageCommit = 5 * time.Millisecond
 
 // messageTiming is the timing of the message log, where t, which the control log has, says nothing else.
@@ -123,7 +127,7 @@ func (p *progress) facts(m *fsm.Machine) monitor.LogFacts {
 func (n *Node) openMessageState() (err error) {
 	fs, data := n.o.FS, n.o.Config.Data
 	n.messageState, err = store.Open(replication.StateDir(data, replication.MessageLog), store.Options{
-		FS: fs, Logger: n.logger, CacheBytes: messageCache, MaxCacheBytes: maxCacheBytes, MemTable: messageTable, Fatal: n.storeFailed, Late: runtime.Goexit})
+		FS: fs, Logger: n.logger, CacheBytes: messageCache, MaxCacheBytes: maxCacheBytes, MemTable: messageTable, WriteBuffer: messageBuffer, Fatal: n.storeFailed, Late: runtime.Goexit})
 	if err != nil {
 		return err
 	}
@@ -173,7 +177,7 @@ func (n *Node) openGroups() (err error) {
 
 // messageBatch is how messages gather now; it is asked for each record.
 func (n *Node) messageBatch() replication.Batch {
-	return replication.Batch{Entries: int(n.live.Int(batchSize)), Bytes: batchBytes, Delay: n.live.Duration(batchDelay)}
+	return replication.Batch{Entries: int(n.live.Int(batchSize)), Bytes: batchBytes, Delay: n.live.Duration(batchDelay), Pace: batchPace}
 }
 
 // checkSeed refuses a founder's folder without a message log. A node that

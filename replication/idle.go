@@ -1,0 +1,146 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// After each commit timeout, which is short, the library (v1.7.3) sends every follower the commit index, whether the
+// follower has it or not. The transport answers such requests itself. While the log is idle it also delays the answer,
+// which stops the library's timer.
+
+const (
+	resendAfter = time.Second            // a follower is sent the commit index again, in case it has restarted
+	replayFor   = 100 * time.Millisecond // after the last contact with a follower; a replayed answer extends the leader's lease
+)
+
+// accepted is the last request, other than a heartbeat, that a follower accepted, and its answer.
+type accepted struct {
+	sent   time.Duration // since opened
+	end    position
+	answer raft.AppendEntriesResponse
+}
+
+// position is where a request leaves a follower's log and commit index.
+type position struct{ term, last, lastTerm, commit uint64 }
+
+func positionOf(req *raft.AppendEntriesRequest) position {
+	p := position{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex}
+	if n := len(req.Entries); n > 0 {
+		p.last, p.lastTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
+	}
+	return p
+}
+
+// covers reports whether a follower at p learns nothing from a request without records for position o.
+func (p position) covers(o position) bool {
+	return p.term == o.term && p.last == o.last && p.lastTerm == o.lastTerm && p.commit >= o.commit
+}
+
+// replay answers a request without records that the follower does not need, and reports whether it did.
+func (t *heardTransport) replay(node uint32, p position, resp *raft.AppendEntriesResponse) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before, now := t.accepted[node], time.Since(t.opened)
+	if !before.end.covers(p) || now-before.sent >= resendAfter {
+		return false
+	}
+	if before.end.commit == p.last && t.appended <= p.last {
+		t.sleep(&t.idlers, before.sent+resendAfter-now)
+		if r := t.raft.Load(); r != nil && (r.State() != raft.Leader || r.CurrentTerm() != p.term) {
+			*resp = before.answer // a request of the former leader would delay the election
+			return true
+		}
+		before, now = t.accepted[node], time.Since(t.opened)
+	}
+	if !before.end.covers(p) || now-before.sent >= resendAfter || now-t.heard[node] >= replayFor {
+		return false
+	}
+	*resp = before.answer
+	return true
+}
+
+// heartbeatsPerTimeout is how many heartbeats a follower gets in one heartbeat timeout. The library would send about seven.
+const heartbeatsPerTimeout = 4
+
+// delayHeartbeat waits for the next multiple of the heartbeat interval on the clock, so that the heartbeats of all logs
+// and followers wake each node once. It never lets more than one interval pass since the last contact.
+func (t *heardTransport) delayHeartbeat(node uint32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	heard, ok := t.heard[node]
+	if !ok || t.urgent > 0 {
+		return
+	}
+	now := time.Now()
+	tick := now.Truncate(t.interval).Add(t.interval).Sub(now)
+	if d := min(tick, heard+t.interval-now.Sub(t.opened)); d > 0 {
+		t.sleep(&t.heartbeats, d)
+	}
+}
+
+// expedite lets heartbeats through at once until done is called.
+func (t *heardTransport) expedite() (done func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.urgent++
+	t.heartbeats.wake()
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.urgent--
+	}
+}
+
+// sleepers are goroutines in heardTransport.sleep; heardTransport.mu guards it.
+type sleepers struct{ woken chan struct{} }
+
+func (s *sleepers) wake() {
+	if s.woken != nil {
+		close(s.woken)
+		s.woken = nil
+	}
+}
+
+// sleep releases mu until s is woken or d has passed.
+func (t *heardTransport) sleep(s *sleepers, d time.Duration) {
+	if s.woken == nil {
+		s.woken = make(chan struct{})
+	}
+	woken := s.woken
+	t.mu.Unlock()
+	defer t.mu.Lock()
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-woken:
+	case <-timer.C:
+	case <-t.closing:
+	}
+}
+
+// appending notes that the log is about to end at index.
+func (t *heardTransport) appending(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.appended = index
+	t.idlers.wake()
+}
+
+// wakingLog tells the transport of every append before it is synced, so that replication is ready when it is.
+type wakingLog struct {
+	raft.LogStore
+	trans *heardTransport
+}
+
+// StoreLog implements raft.LogStore.
+func (w wakingLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore.
+func (w wakingLog) StoreLogs(logs []*raft.Log) error {
+	if n := len(logs); n > 0 {
+		w.trans.appending(logs[n-1].Index)
+	}
+	return w.LogStore.StoreLogs(logs)
+}
