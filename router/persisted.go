@@ -111,13 +111,15 @@ func (r *Router) dispatchStored() {
 			return
 		}
 		for _, it := range r.stored.drain() {
+			var woken []*Actor
 			if it.call != nil {
 				it.call()
 			}
 			for _, c := range it.changes {
-				r.guard("arrived", func() { r.arriveKept(c) })
+				r.guard("arrived", func() { woken = r.arriveKept(c, woken) })
 				r.tellWatchers(c)
 			}
+			r.startTogether(woken, false)
 			if it.index > r.handed.Load() {
 				r.handed.Store(it.index)
 				r.order.MessagesArrived() // before the next message: what followed this one goes first
@@ -134,18 +136,29 @@ type Arrival struct {
 	Packet func(c *Ctx) *stanza.Packet
 }
 
-// arriveKept hands a new message to its recipient's actor, if this node has one. Without one there is no client here to offer it to.
-func (r *Router) arriveKept(ch fsm.Change) {
+// arriveKept hands a new message to its recipient's actor, if this node has one. Without one there is no client here to
+// offer it to. An actor that the caller must start is appended to woken.
+func (r *Router) arriveKept(ch fsm.Change, woken []*Actor) []*Actor {
 	if r.reg.keeper == nil {
-		return
+		return woken
 	}
-	if m := r.reg.keeper.Arrived(ch); m != nil {
-		r.Active(m.To, func(c *Ctx) {
-			if p := m.Packet(c); p != nil {
-				c.receiveInTurn(p, m.Follows)
-			}
-		})
+	m := r.reg.keeper.Arrived(ch)
+	if m == nil {
+		return woken
 	}
+	a := r.actors.get(m.To.Bare())
+	if a == nil {
+		return woken
+	}
+	receive := func(c *Ctx) {
+		if p := m.Packet(c); p != nil {
+			c.receiveInTurn(p, m.Follows)
+		}
+	}
+	if _, start := a.enqueue(event{call: func(a *Actor) { a.serve(receive) }}); start {
+		woken = append(woken, a)
+	}
+	return woken
 }
 
 // receiveInTurn takes a kept message once its token is here.

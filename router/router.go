@@ -140,7 +140,7 @@ func New(o Options) (*Router, error) {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.hurried, r.hurry = context.WithCancel(context.Background())
 	r.ended = make(chan struct{})
-	r.writes, r.runnable = newWrites(r), make(chan runner)
+	r.writes, r.runnable = &writes{r: r}, make(chan runner)
 	cores := runtime.GOMAXPROCS(0)
 	r.overflow.limit, r.background.limit = overflowPerCPU*cores, max(cores/2, 1)
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
@@ -193,7 +193,6 @@ func (r *Router) Start() error {
 	for range workersPerCPU * runtime.GOMAXPROCS(0) {
 		r.wg.Go(r.work)
 	}
-	r.wg.Go(r.writes.run)
 	r.wg.Go(r.dispatch)
 	r.wg.Go(r.dispatchStored)
 	r.wg.Go(r.sweep)
@@ -231,6 +230,7 @@ func (r *Router) Stop(ctx context.Context) error {
 		r.guard("stop", func() { fn(ctx) })
 	}
 	r.cancel()
+	r.writes.stop()
 	r.feed.end()
 	r.stored.end()
 	r.graceMu.Lock()

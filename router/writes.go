@@ -14,7 +14,8 @@ import (
 
 // Bounds of writing.
 const (
-	writesAtOnce = 4                      // records under way; meanwhile what is to be written gathers
+	writeOverlap = 10 * time.Millisecond  // after which a record starts although another is in flight, as over a WAN; meanwhile entries gather
+	writesAtOnce = 4                      // records in flight
 	writeSlow    = 50 * time.Millisecond  // after which another one is begun all the same: nobody waits for the patience of others
 	writeMost    = 64                     // entries of one record
 	writePause   = 100 * time.Millisecond // before what is in doubt is written again
@@ -38,16 +39,14 @@ type write struct {
 // the log says what came of it: no sender is told that a message failed which
 // is delivered later.
 type writes struct {
-	r     *Router
-	wake  chan struct{} // buffered
-	slots chan struct{}
+	r *Router
 
-	mu      sync.Mutex
-	waiting []*write
-}
-
-func newWrites(r *Router) *writes {
-	return &writes{r: r, wake: make(chan struct{}, 1), slots: make(chan struct{}, writesAtOnce)}
+	mu       sync.Mutex
+	waiting  []*write
+	inFlight int         // records
+	started  time.Time   // of the latest record
+	timer    *time.Timer // starts the next record if none ends before; nil: never needed yet
+	due      time.Time   // of timer; zero: it is stopped
 }
 
 // add has entries written, in one record and in this order; it never blocks. Each session has one record under way at a
@@ -57,18 +56,76 @@ func (ws *writes) add(all ...*write) {
 		w.joins = i > 0
 	}
 	ws.mu.Lock()
+	defer ws.mu.Unlock()
 	ws.waiting = append(ws.waiting, all...)
-	ws.mu.Unlock()
-	select {
-	case ws.wake <- struct{}{}:
-	default:
-	}
+	ws.startDue()
 }
 
-// nextRecord removes what one record may hold.
-func (ws *writes) nextRecord() []*write {
+// delay returns how long after the latest record the next one starts, unless one in flight ends before.
+func (ws *writes) delay() time.Duration {
+	switch {
+	case ws.inFlight >= writesAtOnce:
+		return writeSlow
+	case ws.inFlight == 0 || len(ws.waiting) >= writeMost:
+		return 0
+	}
+	return writeOverlap
+}
+
+// startDue starts the records that are due, and sets the timer for the next one. The caller holds mu.
+func (ws *writes) startDue() {
+	for len(ws.waiting) > 0 && ws.r.ctx.Err() == nil {
+		now, due := time.Now(), ws.started.Add(ws.delay())
+		if now.Before(due) {
+			ws.setTimer(due)
+			return
+		}
+		ws.inFlight++
+		ws.started = now
+		ws.r.wg.Add(1)
+		ws.r.start(&record{ws, ws.nextRecord()})
+	}
+	ws.setTimer(time.Time{})
+}
+
+// setTimer has startDue run at a time; zero stops the timer. The caller holds mu.
+func (ws *writes) setTimer(due time.Time) {
+	switch {
+	case due.Equal(ws.due):
+	case due.IsZero():
+		ws.timer.Stop()
+	case ws.timer == nil:
+		ws.timer = time.AfterFunc(time.Until(due), ws.timerFired)
+	default:
+		ws.timer.Reset(time.Until(due))
+	}
+	ws.due = due
+}
+
+func (ws *writes) timerFired() {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
+	ws.due = time.Time{}
+	ws.startDue()
+}
+
+// ended notes that a record is no longer in flight.
+func (ws *writes) ended() {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.inFlight--
+	ws.startDue()
+}
+
+// stop is called when the router's context has ended. No record starts after it.
+func (ws *writes) stop() {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.setTimer(time.Time{})
+}
+
+// nextRecord removes what one record may hold. The caller holds mu.
+func (ws *writes) nextRecord() []*write {
 	n := min(len(ws.waiting), writeMost)
 	for whole := n; n < len(ws.waiting) && ws.waiting[n].joins; n-- {
 		if n == 1 { // more belongs together than a record holds
@@ -81,53 +138,16 @@ func (ws *writes) nextRecord() []*write {
 	return batch
 }
 
-// run has what waits written until the router stops.
-func (ws *writes) run() {
-	for {
-		select {
-		case <-ws.wake:
-		case <-ws.r.ctx.Done():
-			return
-		}
-		for ws.writeNext() {
-		}
-	}
-}
-
-// writeNext begins a record; false: nothing waits, or the router stops.
-func (ws *writes) writeNext() bool {
-	ws.mu.Lock()
-	none := len(ws.waiting) == 0
-	ws.mu.Unlock()
-	if none {
-		return false
-	}
-	free := func() {}
-	slow := time.NewTimer(writeSlow)
-	defer slow.Stop()
-	select {
-	case ws.slots <- struct{}{}:
-		free = func() { <-ws.slots }
-	case <-slow.C:
-	case <-ws.r.ctx.Done():
-		return false
-	}
-	ws.r.wg.Add(1)
-	ws.r.start(&record{ws, ws.nextRecord(), free})
-	return true
-}
-
 // record is one that is being written.
 type record struct {
 	ws    *writes
 	batch []*write
-	free  func() // lets the next one begin
 }
 
 func (rec *record) run() {
 	defer rec.ws.r.wg.Done()
 	left := rec.ws.try(rec.batch)
-	rec.free()
+	rec.ws.ended()
 	if len(left) > 0 {
 		rec.ws.r.wg.Go(func() { rec.ws.insist(left) }) // it may take long, and workers are few
 	}

@@ -235,18 +235,30 @@ func TestWritesGather(t *testing.T) {
 		for _, n := range names {
 			clients = append(clients, g.online(1, n+"/r"))
 		}
-		for i, c := range clients {
-			c.message("u0", fmt.Sprint(i))
+		send := func(from, to int) {
+			for i := from; i < to; i++ {
+				clients[i].message("u0", fmt.Sprint(i))
+				synctest.Wait()
+			}
+		}
+		after := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
 			synctest.Wait()
+			if got := k.seen(); !slices.Equal(got, want) {
+				t.Fatalf("records %q, want %q", got, want)
+			}
 		}
-		if got := len(k.seen()); got != writesAtOnce {
-			t.Fatalf("%d records are under way: %v", got, k.seen())
-		}
-		time.Sleep(writeSlow + time.Millisecond)
-		synctest.Wait()
-		if got := k.seen(); len(got) != writesAtOnce+1 || got[writesAtOnce] != "4 5 6 7 8 9" {
-			t.Fatalf("then %v", got)
-		}
+		send(0, 3)
+		after(0, "0")
+		after(writeOverlap, "0", "1 2")
+		send(3, 4)
+		after(writeOverlap, "0", "1 2", "3")
+		send(4, 5)
+		after(writeOverlap, "0", "1 2", "3", "4")
+		send(5, users)
+		after(writeOverlap, "0", "1 2", "3", "4")
+		after(writeSlow-writeOverlap, "0", "1 2", "3", "4", "5 6 7 8 9")
 		close(gate)
 		synctest.Wait()
 		if len(outcomes) != users {
