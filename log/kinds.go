@@ -214,6 +214,7 @@ const (
 	SIPUserAdopt      Kind = 372
 	CallForwarding    Kind = 385
 	CallDoNotDisturb  Kind = 386
+	RosterConnect     Kind = 400
 )
 
 // KindInfo is a row of the kind table.
@@ -373,6 +374,7 @@ var kinds = []KindInfo{
 	{SIPUserAdopt, "sipfederation.adopt", "feature/sipfederation/state", Control, 5, false, true},
 	{CallForwarding, "callcontrol.forwarding", "feature/callcontrol/state", Control, 5, false, false},
 	{CallDoNotDisturb, "callcontrol.dnd", "feature/callcontrol/state", Control, 5, false, false},
+	{RosterConnect, "roster.connect", "feature/roster/state", Control, 5, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -152,7 +152,10 @@ func (f *Feature) sendAbroad(to jid.JID, p *stanza.Packet) {
 // atPlace runs fn at the place of somebody on another server, if that is on this node.
 func (f *Feature) atPlace(who jid.JID, fn func(c *router.Ctx)) {
 	r := f.reg.Router()
-	if node, ok := r.PlaceHome(who); ok && node == r.Node() && r.IsRemote(who) {
+	if !r.IsRemote(who) {
+		return
+	}
+	if node, ok := r.PlaceHome(who); ok && node == r.Node() {
 		_ = r.Summon(who, fn) // if too much waits there the next change is told
 	}
 }

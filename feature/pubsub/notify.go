@@ -226,9 +226,11 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 		return
 	}
 	f.introduceAbroad(owner, after.Contact)
-	if company.Shared(f.reg.Router().State(), owner, after.Contact) == nil { // colleagues have it already
-		f.reg.Router().Active(after.Contact, func(c *router.Ctx) { introduce(c, owner) })
-	}
+	f.reg.Router().Active(after.Contact, func(c *router.Ctx) {
+		if company.Shared(c.State(), owner, c.User()) == nil { // colleagues have it already
+			introduce(c, owner)
+		}
+	})
 }
 
 // groupChanged does the same for who joined one of the company's groups, and for who was there.

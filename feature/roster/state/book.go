@@ -60,8 +60,10 @@ func (b *book) put(old, next Item) error {
 
 // maxContacts returns the limit in force. One that nobody set was 1000 in the first cluster version.
 func maxContacts(tx *fsm.Tx) int64 {
-	if _, source, _ := config.Effective(tx, MaxContacts.Name(), 0); source == "default" && tx.Version() < 2 {
-		return 1000
+	if tx.Version() < 2 {
+		if _, source, _ := config.Effective(tx, MaxContacts.Name(), 0); source == "default" {
+			return 1000
+		}
 	}
 	return MaxContacts.Get(tx, 0)
 }

@@ -6,6 +6,7 @@ import (
 	"muster/feature/roster/state"
 	"muster/fsm"
 	"muster/fsm/goldentest"
+	"muster/fsm/user"
 )
 
 func TestGolden(t *testing.T) {
@@ -14,5 +15,7 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.SetEntry(alice, bob, "Bob", []string{"Friends"})),
 		goldentest.Record(state.SubscriptionEntry(state.Request{From: alice, To: bob, Type: state.Subscribe, Payload: []byte("<presence/>")})),
 		goldentest.Record(state.RemoveEntry(alice, bob)),
+		goldentest.Setup(user.CreateEntry(user.User{Name: carol.String()})),
+		goldentest.Record(state.ConnectEntry(bob, carol, true)),
 	)
 }

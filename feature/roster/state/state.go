@@ -51,9 +51,10 @@ func Module() fsm.Module {
 		Name:   "feature/roster/state",
 		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.RosterSet:    setItem,
-			log.RosterRemove: removeItem,
-			log.Subscription: subscribe,
+			log.RosterSet:     setItem,
+			log.RosterRemove:  removeItem,
+			log.Subscription:  subscribe,
+			log.RosterConnect: connect,
 		},
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
@@ -165,20 +166,31 @@ func Pending(r fsm.Reader, user jid.JID) []Item {
 	return collect(r, user, func(i *Item) bool { return i.PendingIn })
 }
 
-// DecodeChange tells whose roster changed and the item before and after (nil:
-// none). Hidden items are reported too. ok is false for a change of another table.
+// DecodeChange tells whose roster changed and the item before and after (nil: none), which callers must not modify.
+// Hidden items are reported too. ok is false for a change of another table.
 func DecodeChange(c fsm.Change) (user jid.JID, before, after *Item, ok bool) {
 	if c.Table != Rosters {
 		return jid.JID{}, nil, nil, false
 	}
+	d := fsm.Decoded(c, decodeChange)
+	return d.user, d.before, d.after, true
+}
+
+type itemChange struct {
+	user          jid.JID
+	before, after *Item
+}
+
+func decodeChange(c fsm.Change) *itemChange {
 	user, contact := splitItemKey(c.Key)
+	d := &itemChange{user: user}
 	if c.Before != nil {
 		i := decodeItem(contact, c.Before)
-		before = &i
+		d.before = &i
 	}
 	if c.After != nil {
 		i := decodeItem(contact, c.After)
-		after = &i
+		d.after = &i
 	}
-	return user, before, after, true
+	return d
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/edges/http/adminapi"
+	"muster/fsm/cluster"
 	"muster/internal/auth"
 	"muster/internal/fault"
 )
@@ -28,8 +29,9 @@ func (o *Operator) CheckUsers(ctx context.Context, users []adminapi.NewUser) ([]
 
 // CheckPairs implements http.Users: what ImportPairs would answer, with nothing written.
 func (o *Operator) CheckPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
+	info, _ := cluster.Get(o.p.State)
 	return check(pairs, func(p adminapi.Pair) (string, error) {
-		entries, err := o.pairEntries(ctx, p)
+		entries, err := o.pairEntries(ctx, p, info.Version)
 		if err == nil {
 			err = o.p.State.Check(entries[0])
 		}

@@ -12,23 +12,20 @@ import (
 )
 
 // pairEntries returns the entries that create a contact. A name or groups that the roster already has are retained.
-func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair) ([]*log.Entry, error) {
-	u, err := o.find(ctx, p.User)
+func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair, version log.ClusterVersion) ([]*log.Entry, error) {
+	owner, err := o.findJID(ctx, p.User)
 	if err != nil {
 		return nil, err
 	}
-	owner := jid.MustParse(u.Name)
 	contact, err := jid.Parse(p.Contact)
 	external := err == nil && p.OneWay && contact.Local != "" && contact.IsBare() && !user.IsLocal(o.p.State, contact)
 	if !external {
-		c, err := o.find(ctx, p.Contact)
-		if err != nil {
+		if contact, err = o.findJID(ctx, p.Contact); err != nil {
 			return nil, err
 		}
-		contact = jid.MustParse(c.Name)
 	}
 	if owner == contact {
-		return nil, fault.New(fault.BadRequest, "admin.contact", u.Name, "users cannot be their own contact")
+		return nil, fault.New(fault.BadRequest, "admin.contact", owner.String(), "users cannot be their own contact")
 	}
 	if err := roster.CheckItem(p.Name, p.Groups); err != nil {
 		return nil, err
@@ -38,14 +35,18 @@ func (o *Operator) pairEntries(ctx context.Context, p adminapi.Pair) ([]*log.Ent
 	if have.Name == "" && len(have.Groups) == 0 && (p.Name != "" || len(p.Groups) > 0) {
 		entries = append(entries, roster.SetEntry(owner, contact, p.Name, p.Groups))
 	}
-	if !have.Sub.HasTo() {
+	to, from := !have.Sub.HasTo(), !p.OneWay && !have.Sub.HasFrom()
+	if (to || from) && !external && version >= roster.ConnectSince {
+		return append(entries, roster.ConnectEntry(owner, contact, p.OneWay)), nil
+	}
+	if to {
 		entries = append(entries, step(owner, contact, roster.Subscribe), step(contact, owner, roster.Subscribed))
 	}
-	if !p.OneWay && !have.Sub.HasFrom() {
+	if from {
 		entries = append(entries, step(contact, owner, roster.Subscribe), step(owner, contact, roster.Subscribed))
 	}
 	if len(entries) == 0 {
-		return nil, fault.New(fault.Conflict, "admin.contact", u.Name, "they are already contacts")
+		return nil, fault.New(fault.Conflict, "admin.contact", owner.String(), "they are already contacts")
 	}
 	return entries, nil
 }

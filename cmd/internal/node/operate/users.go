@@ -84,6 +84,15 @@ func (o *Operator) find(ctx context.Context, s string) (user.User, error) {
 	return u, nil
 }
 
+// findJID is find for callers that need only the JID.
+func (o *Operator) findJID(ctx context.Context, s string) (jid.JID, error) {
+	j, err := bare(s)
+	if err == nil && !user.Exists(o.p.State, j.String()) {
+		_, err = o.find(ctx, s)
+	}
+	return j, err
+}
+
 // ShowUser implements http.Users.
 func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, error) {
 	u, err := o.find(ctx, name)
@@ -236,13 +245,13 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) (adminapi.Done, 
 	return o.change(ctx, user.DeleteEntry(u.Name))
 }
 
-// ImportPairs implements http.Users: each pair becomes contacts by the
-// same steps that two clients would take, in one record.
+// ImportPairs implements http.Users: all pairs become contacts in one record.
 func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]adminapi.Outcome, error) {
 	b := newBatch(len(pairs))
+	info, _ := cluster.Get(o.p.State)
 	for i, p := range pairs {
 		b.subjects[i] = pairName(p)
-		entries, err := o.pairEntries(ctx, p)
+		entries, err := o.pairEntries(ctx, p, info.Version)
 		if err != nil {
 			b.fail(i, err)
 			continue
@@ -252,7 +261,7 @@ func (o *Operator) ImportPairs(ctx context.Context, pairs []adminapi.Pair) ([]ad
 	return b.run(ctx, o)
 }
 
-// step is one of them. Among contacts each changes nothing, so that a retry does no harm; an import has millions.
+// step is a subscription stanza as a client would send it. Among contacts each changes nothing, so that a retry does no harm; an import has millions.
 func step(from, to jid.JID, t roster.Type) *log.Entry {
 	e := roster.SubscriptionEntry(roster.Request{From: from, To: to, Type: t})
 	e.Twice = true

@@ -227,6 +227,67 @@ func (x *Subscription) GetApprove() bool {
 	return false
 }
 
+// Connect subscribes two local users to each other; since cluster version 5.
+type Connect struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Contact       string                 `protobuf:"bytes,2,opt,name=contact,proto3" json:"contact,omitempty"`
+	OneWay        bool                   `protobuf:"varint,3,opt,name=one_way,json=oneWay,proto3" json:"one_way,omitempty"` // only the user is subscribed to the contact
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Connect) Reset() {
+	*x = Connect{}
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Connect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Connect) ProtoMessage() {}
+
+func (x *Connect) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Connect.ProtoReflect.Descriptor instead.
+func (*Connect) Descriptor() ([]byte, []int) {
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Connect) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Connect) GetContact() string {
+	if x != nil {
+		return x.Contact
+	}
+	return ""
+}
+
+func (x *Connect) GetOneWay() bool {
+	if x != nil {
+		return x.OneWay
+	}
+	return false
+}
+
 type Outcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stanzas       []*Stanza              `protobuf:"bytes,1,rep,name=stanzas,proto3" json:"stanzas,omitempty"`
@@ -239,7 +300,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[3]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +312,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[3]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +325,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{3}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Outcome) GetStanzas() []*Stanza {
@@ -308,7 +369,7 @@ type Stanza struct {
 
 func (x *Stanza) Reset() {
 	*x = Stanza{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[4]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +381,7 @@ func (x *Stanza) String() string {
 func (*Stanza) ProtoMessage() {}
 
 func (x *Stanza) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[4]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +394,7 @@ func (x *Stanza) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stanza.ProtoReflect.Descriptor instead.
 func (*Stanza) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{4}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Stanza) GetType() uint32 {
@@ -381,7 +442,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[5]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +454,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[5]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +467,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{5}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Watch) GetWatcher() string {
@@ -440,7 +501,7 @@ type ItemRow struct {
 
 func (x *ItemRow) Reset() {
 	*x = ItemRow{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[6]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +513,7 @@ func (x *ItemRow) String() string {
 func (*ItemRow) ProtoMessage() {}
 
 func (x *ItemRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[6]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +526,7 @@ func (x *ItemRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemRow.ProtoReflect.Descriptor instead.
 func (*ItemRow) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{6}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ItemRow) GetName() string {
@@ -545,7 +606,7 @@ type RosterRow struct {
 
 func (x *RosterRow) Reset() {
 	*x = RosterRow{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[7]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +618,7 @@ func (x *RosterRow) String() string {
 func (*RosterRow) ProtoMessage() {}
 
 func (x *RosterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[7]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +631,7 @@ func (x *RosterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterRow.ProtoReflect.Descriptor instead.
 func (*RosterRow) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{7}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RosterRow) GetVersion() uint64 {
@@ -625,7 +686,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +698,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[8]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +711,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Snapshot) GetItems() []*Snapshot_Item {
@@ -670,7 +731,7 @@ type Snapshot_Item struct {
 
 func (x *Snapshot_Item) Reset() {
 	*x = Snapshot_Item{}
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +743,7 @@ func (x *Snapshot_Item) String() string {
 func (*Snapshot_Item) ProtoMessage() {}
 
 func (x *Snapshot_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[9]
+	mi := &file_feature_roster_state_rosterpb_roster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +756,7 @@ func (x *Snapshot_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot_Item.ProtoReflect.Descriptor instead.
 func (*Snapshot_Item) Descriptor() ([]byte, []int) {
-	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{8, 0}
+	return file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *Snapshot_Item) GetContact() string {
@@ -731,7 +792,11 @@ const file_feature_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\x04type\x18\x03 \x01(\rR\x04type\x12\x18\n" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12\x18\n" +
 	"\ablocked\x18\x05 \x01(\bR\ablocked\x12\x18\n" +
-	"\aapprove\x18\x06 \x01(\bR\aapprove\"\xc2\x01\n" +
+	"\aapprove\x18\x06 \x01(\bR\aapprove\"P\n" +
+	"\aConnect\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
+	"\acontact\x18\x02 \x01(\tR\acontact\x12\x17\n" +
+	"\aone_way\x18\x03 \x01(\bR\x06oneWay\"\xc2\x01\n" +
 	"\aOutcome\x127\n" +
 	"\astanzas\x18\x01 \x03(\v2\x1d.muster.feature.roster.StanzaR\astanzas\x124\n" +
 	"\x06gained\x18\x02 \x03(\v2\x1c.muster.feature.roster.WatchR\x06gained\x120\n" +
@@ -782,30 +847,31 @@ func file_feature_roster_state_rosterpb_roster_proto_rawDescGZIP() []byte {
 	return file_feature_roster_state_rosterpb_roster_proto_rawDescData
 }
 
-var file_feature_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_feature_roster_state_rosterpb_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_feature_roster_state_rosterpb_roster_proto_goTypes = []any{
 	(*Set)(nil),           // 0: muster.feature.roster.Set
 	(*Remove)(nil),        // 1: muster.feature.roster.Remove
 	(*Subscription)(nil),  // 2: muster.feature.roster.Subscription
-	(*Outcome)(nil),       // 3: muster.feature.roster.Outcome
-	(*Stanza)(nil),        // 4: muster.feature.roster.Stanza
-	(*Watch)(nil),         // 5: muster.feature.roster.Watch
-	(*ItemRow)(nil),       // 6: muster.feature.roster.ItemRow
-	(*RosterRow)(nil),     // 7: muster.feature.roster.RosterRow
-	(*Snapshot)(nil),      // 8: muster.feature.roster.Snapshot
-	(*Snapshot_Item)(nil), // 9: muster.feature.roster.Snapshot.Item
+	(*Connect)(nil),       // 3: muster.feature.roster.Connect
+	(*Outcome)(nil),       // 4: muster.feature.roster.Outcome
+	(*Stanza)(nil),        // 5: muster.feature.roster.Stanza
+	(*Watch)(nil),         // 6: muster.feature.roster.Watch
+	(*ItemRow)(nil),       // 7: muster.feature.roster.ItemRow
+	(*RosterRow)(nil),     // 8: muster.feature.roster.RosterRow
+	(*Snapshot)(nil),      // 9: muster.feature.roster.Snapshot
+	(*Snapshot_Item)(nil), // 10: muster.feature.roster.Snapshot.Item
 }
 var file_feature_roster_state_rosterpb_roster_proto_depIdxs = []int32{
-	4, // 0: muster.feature.roster.Outcome.stanzas:type_name -> muster.feature.roster.Stanza
-	5, // 1: muster.feature.roster.Outcome.gained:type_name -> muster.feature.roster.Watch
-	5, // 2: muster.feature.roster.Outcome.lost:type_name -> muster.feature.roster.Watch
-	9, // 3: muster.feature.roster.Snapshot.items:type_name -> muster.feature.roster.Snapshot.Item
-	6, // 4: muster.feature.roster.Snapshot.Item.row:type_name -> muster.feature.roster.ItemRow
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5,  // 0: muster.feature.roster.Outcome.stanzas:type_name -> muster.feature.roster.Stanza
+	6,  // 1: muster.feature.roster.Outcome.gained:type_name -> muster.feature.roster.Watch
+	6,  // 2: muster.feature.roster.Outcome.lost:type_name -> muster.feature.roster.Watch
+	10, // 3: muster.feature.roster.Snapshot.items:type_name -> muster.feature.roster.Snapshot.Item
+	7,  // 4: muster.feature.roster.Snapshot.Item.row:type_name -> muster.feature.roster.ItemRow
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_feature_roster_state_rosterpb_roster_proto_init() }
@@ -819,7 +885,7 @@ func file_feature_roster_state_rosterpb_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_roster_state_rosterpb_roster_proto_rawDesc), len(file_feature_roster_state_rosterpb_roster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
