@@ -2,6 +2,7 @@ package router
 
 import (
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/jid"
 )
 
@@ -60,7 +61,7 @@ func (r *Router) IsLocal(j jid.JID) bool {
 func (r *Router) IsRemote(j jid.JID) bool { return r.Resolve(j).Class == RemoteJID }
 
 // PeerTransport is the name of the transport to peer clusters.
-const PeerTransport = "peer"
+const PeerTransport = user.PeerTransport
 
 // IsPeer reports whether a JID belongs to a peer cluster. It is remote for routing, but inside the organization for policies.
 func (r *Router) IsPeer(j jid.JID) bool { return r.Resolve(j).Transport == PeerTransport }

@@ -332,7 +332,7 @@ func (f *Feature) checkSender(peerID string, from jid.JID) verdict {
 }
 
 // checkRecipient decides whether this cluster takes a stanza for a JID. A queued one for a user who has left is
-// deferred: the sender routes it anew, or bounces it, when its directory has caught up.
+// deferred: the sender routes it again, or bounces it, when its directory has caught up.
 func (f *Feature) checkRecipient(to jid.JID, queued bool) verdict {
 	switch at := f.r.Resolve(to); {
 	case at.Class == router.ServiceJID, at.Class == router.LocalJID && (!queued || to.Local == "" || f.r.IsUser(to.Bare())):

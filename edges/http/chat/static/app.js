@@ -143,7 +143,7 @@ function route() {
   if (s.open) Object.assign(s.open, { fresh: undefined, found: undefined, shown: firstShown });
   ui.later = false;
   const undecided = !s.ready && jid.includes('@') && !jid.endsWith(`@${s.domain}`) && !s.talks.all.has(jid); // it may be a peer cluster's room
-  if (undecided || s.rooms.has(jid) && !s.rooms.at(jid)) { // somebody's link, or a bookmark that is not read yet
+  if (undecided || s.rooms.has(jid) && !s.rooms.at(jid)) { // a shared link, or a bookmark that is not read yet
     if (s.ready) sheets.enterRoom(jid, s.name(jid)); else ui.later = true;
     jid = '';
   }
