@@ -105,7 +105,7 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	case !heartbeat:
 		t.accepted[node] = accepted{sent, positionOf(req), *resp}
 	}
-	t.heard[node] = sent
+	t.heard[node] = max(t.heard[node], sent) // a heartbeat may have overtaken the request
 	return nil
 }
 
