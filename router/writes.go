@@ -34,7 +34,7 @@ type write struct {
 	joins bool   // it goes into the record of the one before it (Actor.Together)
 }
 
-// writes gathers what actors have to write to the message log into records, and
+// writes gathers what actors have to write to the message log into records, usually one in flight at a time, and
 // brings them the outcomes. What may have been written is written again until
 // the log says what came of it: no sender is told that a message failed which
 // is delivered later.
