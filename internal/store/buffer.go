@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"iter"
 	"slices"
 	"sync"
@@ -85,10 +86,30 @@ func (g *generation) apply(ops []fsm.Op, limit int) error {
 	if limit == 0 {
 		return g.write(slices.Values(ops))
 	}
-	if g.buffer.add(ops); g.buffer.bytes < limit {
-		return nil
+	if g.failure != nil {
+		return g.failure
 	}
-	return g.writeBuffer()
+	before := g.buffer.bytes
+	g.buffer.add(ops)
+	switch {
+	case before >= limit: // the goroutine has not run yet
+		return g.writeBuffer()
+	case g.buffer.bytes >= limit:
+		g.users.Go(g.writeBehind)
+	}
+	return nil
+}
+
+// writeBehind empties a full buffer while the machine reports the batch that filled it. The next batch gets any error.
+func (g *generation) writeBehind() {
+	g.writes.Lock()
+	defer g.writes.Unlock()
+	defer func() {
+		if p := recover(); p != nil { // Pebble's way of reporting a failed write
+			g.failure = fmt.Errorf("writing the buffer: %v", p)
+		}
+	}()
+	g.failure = g.writeBuffer()
 }
 
 // drain makes Pebble hold every batch that was applied before the call.

@@ -3,7 +3,6 @@ package store_test
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -98,18 +97,15 @@ func TestBufferReachesTheDisk(t *testing.T) {
 // TestBufferIsBounded: Pebble gets the rows without a reader asking for them.
 func TestBufferIsBounded(t *testing.T) {
 	db := open(t, "data", store.Options{FS: vfs.NewMem(), WriteBuffer: 1000})
-	var buffered []int
-	for i := range 25 {
+	stored := func(i int) bool {
+		_, closer, err := db.Pebble().Get(fmt.Appendf(nil, "%02d", i))
+		return err == nil && closer.Close() == nil
+	}
+	for i := range 10 {
+		if stored(0) {
+			t.Fatalf("the buffer was written out at %d00 bytes", i)
+		}
 		put(t, db, fmt.Sprintf("%02d", i), strings.Repeat("x", 98))
 	}
-	for i := range 25 {
-		if _, closer, err := db.Pebble().Get(fmt.Appendf(nil, "%02d", i)); err != nil {
-			buffered = append(buffered, i)
-		} else {
-			_ = closer.Close()
-		}
-	}
-	if !slices.Equal(buffered, []int{20, 21, 22, 23, 24}) {
-		t.Errorf("rows %v are only in the buffer", buffered)
-	}
+	waitFor(t, func() bool { return stored(0) && stored(9) })
 }

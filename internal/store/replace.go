@@ -15,13 +15,14 @@ import (
 
 // generation is one database directory of a store; Replace begins a new one.
 type generation struct {
-	pebble *pebble.DB
-	path   string
-	blocks *blockCache
-	rows   *rows
-	buffer buffer
-	writes sync.Mutex     // one batch at a time
-	users  sync.WaitGroup // reads, writes and snapshots under way
+	pebble  *pebble.DB
+	path    string
+	blocks  *blockCache
+	rows    *rows
+	buffer  buffer
+	failure error          // of writeBehind; under writes
+	writes  sync.Mutex     // one batch at a time
+	users   sync.WaitGroup // reads, writes and snapshots under way
 }
 
 // get returns a row as it was remembered, or from the store.
