@@ -10,7 +10,8 @@ import (
 // A server at rest collects garbage at Go's usual pace, which keeps it small. One
 // that works would do so many times a second, over a heap that is mostly the same.
 const (
-	garbageLook = time.Second // between looks, and about how often a busy server collects
+	garbageLook = time.Second // between looks
+	garbageSpan = 8           // looks between two collections of a busy server, as far as garbageMost allows: each one delays messages
 	garbageMost = 128 << 20   // bytes of garbage that a busy server may gather, if what lives is less
 	garbagePace = 100         // Go's usual one: garbage in percent of what lives
 	garbageRest = 2           // looks in a row without much work after which memory goes back to the system
@@ -45,10 +46,10 @@ func paceGarbage() {
 	}
 }
 
-// garbagePercent is the pace at which one look's allocations are about one collection.
+// garbagePercent is the pace at which the allocations of garbageSpan such looks are about one collection.
 func garbagePercent(allocated, live uint64) int {
 	if live == 0 {
 		return garbagePace // before the first collection
 	}
-	return max(garbagePace, int(min(allocated, garbageMost)*100/live))
+	return max(garbagePace, int(min(garbageSpan*allocated, garbageMost)*100/live))
 }

@@ -9,8 +9,8 @@ func TestGarbagePercent(t *testing.T) {
 	}{
 		{0, 0, 100},                 // before the first collection
 		{0, 20 << 20, 100},          // at rest
-		{5 << 20, 20 << 20, 100},    // hardly busy
-		{60 << 20, 20 << 20, 300},   // a collection a second
+		{2 << 20, 20 << 20, 100},    // hardly busy
+		{10 << 20, 20 << 20, 400},   // a collection in eight seconds
 		{900 << 20, 16 << 20, 800},  // more than may gather
 		{900 << 20, 512 << 20, 100}, // so large that Go's pace leaves enough
 	} {
