@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"muster/internal/pause"
 )
 
 // Source is where a Runner learns its facts. Each method must return at once.
@@ -119,14 +121,12 @@ func (r *Runner) Poke() {
 
 func (r *Runner) loop(ctx context.Context) {
 	defer close(r.done)
-	tick := time.NewTicker(r.opts.Timing.Interval)
-	defer tick.Stop()
 	for {
 		r.step()
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(pause.NextTick(r.opts.Timing.Interval)):
 		case <-r.poke:
 		}
 	}

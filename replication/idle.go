@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/pause"
 )
 
 // After each commit timeout, which is short, the library (v1.7.3) sends every follower the commit index, whether the
@@ -73,9 +75,7 @@ func (t *heardTransport) delayHeartbeat(node uint32) {
 	if !ok || t.urgent > 0 {
 		return
 	}
-	now := time.Now()
-	tick := now.Truncate(t.interval).Add(t.interval).Sub(now)
-	if d := min(tick, heard+t.interval-now.Sub(t.opened)); d > 0 {
+	if d := min(pause.NextTick(t.interval), heard+t.interval-time.Since(t.opened)); d > 0 {
 		t.sleep(&t.heartbeats, d)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 // OnLeadership registers fn to hear of this node becoming the leader (after
@@ -20,13 +21,11 @@ func (g *Group) OnLeadership(fn func(isLeader bool)) {
 
 // followLeadership keeps ready and verified true to what Raft says.
 func (g *Group) followLeadership() {
-	tick := time.NewTicker(g.cfg.Timing.VerifyStep)
-	defer tick.Stop()
 	for {
 		select {
 		case <-g.raft.LeaderCh():
 			g.setReady(false)
-		case <-tick.C:
+		case <-time.After(pause.NextTick(g.cfg.Timing.VerifyStep)):
 		case <-g.ctx.Done():
 			g.setReady(false)
 			return

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/pause"
 )
 
 // Membership rules.
@@ -196,15 +198,8 @@ func (g *Group) reconcileLoop() {
 	if g.cfg.Members == nil {
 		return
 	}
-	tick := time.NewTicker(g.cfg.Timing.Reconcile)
-	defer tick.Stop()
 	var looked time.Time
-	for {
-		select {
-		case <-tick.C:
-		case <-g.ctx.Done():
-			return
-		}
+	for pause.UntilTick(g.ctx, g.cfg.Timing.Reconcile) == nil {
 		g.dropRemoved()
 		if !g.IsLeader() {
 			g.forgetPeers()

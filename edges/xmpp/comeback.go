@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -99,7 +100,7 @@ func (c *comeback) run(previd string) {
 		if c.err == nil || isGone(c.err) || c.left.Load() || ctx.Err() != nil || time.Now().Add(resumeRetry).After(c.until) {
 			break
 		}
-		pause(ctx, resumeRetry)
+		_ = pause.For(ctx, resumeRetry)
 	}
 	switch {
 	case c.left.CompareAndSwap(false, true):

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/token"
 	"muster/internal/auth/sasl"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 // Limits of tokens (XEP-0484, ADR 10).
@@ -158,24 +159,15 @@ func (t *tokens) write(ctx context.Context) {
 	for {
 		select {
 		case <-t.woken:
-			pause(ctx, voidGather)
+			_ = pause.For(ctx, voidGather)
 		case <-ctx.Done():
 			return
 		}
 		for batch := t.batch(); len(batch) > 0 && ctx.Err() == nil; batch = t.batch() {
 			if err := t.commit(ctx, batch...); !t.settled(batch, err) {
-				pause(ctx, voidRetry)
+				_ = pause.For(ctx, voidRetry)
 			}
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/freebusy"
 	"muster/internal/jid"
+	"muster/internal/pause"
 )
 
 // change is what contacts are to be shown of somebody from now on.
@@ -27,7 +28,7 @@ func (w *watch) keepTime(ctx context.Context) {
 		select {
 		case <-timer.C:
 		case <-w.turn:
-			sleep(ctx, tick)
+			_ = pause.For(ctx, tick)
 		case <-ctx.Done():
 		}
 		timer.Stop()

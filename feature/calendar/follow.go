@@ -17,6 +17,7 @@ import (
 	"muster/internal/freebusy"
 	"muster/internal/jid"
 	"muster/internal/outside"
+	"muster/internal/pause"
 )
 
 var (
@@ -107,7 +108,7 @@ func (f *Feature) follow(ctx context.Context) {
 		batch, wait := w.next(time.Now())
 		if len(batch) > 0 {
 			w.take(batch, w.ask(ctx, batch))
-			sleep(ctx, gap)
+			_ = pause.For(ctx, gap)
 			wait = 0
 		}
 		timer := time.NewTimer(wait)
@@ -117,7 +118,7 @@ func (f *Feature) follow(ctx context.Context) {
 		}
 		select {
 		case <-wake:
-			sleep(ctx, settle-time.Since(looked))
+			_ = pause.For(ctx, settle-time.Since(looked))
 			looked = time.Now()
 			w.count()
 		case <-w.news:
@@ -125,15 +126,6 @@ func (f *Feature) follow(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		timer.Stop()
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/freebusy"
 	"muster/internal/outside"
+	"muster/internal/pause"
 )
 
 var setStreams = config.Int("calendar.streams", 0, 0, 100, config.Cluster,
@@ -64,7 +65,7 @@ func (w *watch) hear(ctx context.Context, t freebusy.Teller) {
 				w.listen(once, t, next.mailboxes)
 			})
 		}
-		sleep(ctx, regroup)
+		_ = pause.For(ctx, regroup)
 	}
 	for _, s := range all {
 		if s.end != nil {
@@ -129,10 +130,10 @@ func (w *watch) listen(ctx context.Context, t freebusy.Teller, mailboxes []strin
 		w.mu.Unlock()
 		if err == nil { // the server ends every stream after a while
 			failures = 0
-			sleep(ctx, time.Second)
+			_ = pause.For(ctx, time.Second)
 		} else {
 			failures++
-			sleep(ctx, streamBackoff.Delay(failures, err))
+			_ = pause.For(ctx, streamBackoff.Delay(failures, err))
 		}
 	}
 }

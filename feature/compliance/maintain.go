@@ -10,6 +10,7 @@ import (
 	directory "muster/feature/directory/state"
 	message "muster/feature/message/state"
 	"muster/fsm"
+	"muster/internal/pause"
 )
 
 const (
@@ -46,14 +47,6 @@ func (f *Feature) maintain(ctx context.Context) {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
 // secureHolds copies the history of new holds from the message archive, in one pass for all of them.
 func (f *Feature) secureHolds(ctx context.Context) error {
 	holds := slices.DeleteFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Secured })
@@ -68,7 +61,7 @@ func (f *Feature) secureHolds(ctx context.Context) error {
 	}
 	at, err := f.recorder.Preserve(ctx, held, message.Place{})
 	if err == nil {
-		err = pause(ctx, time.Until(settled))
+		err = pause.For(ctx, time.Until(settled))
 	}
 	if err == nil {
 		_, err = f.recorder.Preserve(ctx, held, at)
@@ -133,7 +126,7 @@ func (f *Feature) expire(ctx context.Context, x *expiry) error {
 		if !more {
 			return nil
 		}
-		if err := pause(ctx, expiryPause); err != nil {
+		if err := pause.For(ctx, expiryPause); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/files/state"
+	"muster/internal/pause"
 )
 
 const (
@@ -43,24 +44,19 @@ func (s signal) wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	signal(nil).wait(ctx, d)
-	return ctx.Err()
-}
-
 // repeat runs a task until ctx ends: at every interval, when poked, and with backoff while it reports unfinished work.
 func (f *Feature) repeat(ctx context.Context, interval time.Duration, wake signal, task func(context.Context) (done bool)) {
 	for retry := firstRetry; ctx.Err() == nil; {
-		pause, done, began := interval, false, time.Now()
+		delay, done, began := interval, false, time.Now()
 		f.guard(func() { done = task(ctx) })
 		if done {
 			retry = firstRetry
 		} else {
-			pause, retry = retry, min(2*retry, interval)
+			delay, retry = retry, min(2*retry, interval)
 		}
 		rest := min(max(minRest, restShare*time.Since(began)), maxRest)
-		_ = sleep(ctx, rest) // the loop checks ctx
-		wake.wait(ctx, pause-rest)
+		_ = pause.For(ctx, rest) // the loop checks ctx
+		wake.wait(ctx, delay-rest)
 	}
 }
 

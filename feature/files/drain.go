@@ -13,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/internal/jid"
+	"muster/internal/pause"
 	"muster/internal/plural"
 )
 
@@ -195,7 +196,7 @@ func (f *Feature) runDrain(ctx context.Context, node uint32, d *drain) error {
 	defer renewal.Wait()
 	defer stop()
 	renewal.Go(func() {
-		for sleep(renewing, drainRenew) == nil {
+		for pause.For(renewing, drainRenew) == nil {
 			f.announceDrain(renewing, node, true)
 		}
 	})

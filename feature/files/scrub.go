@@ -12,6 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/blob"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 const defaultScrubRate = 8 // MiB per second
@@ -93,7 +94,7 @@ func (f *Feature) scrub(ctx context.Context) (done bool) {
 			stop()
 		}
 		rate := cmp.Or(f.r.Live().Int(scrubRate), defaultScrubRate) << 20
-		return sleep(ctx, time.Duration(bytes)*time.Second/time.Duration(rate))
+		return pause.For(ctx, time.Duration(bytes)*time.Second/time.Duration(rate))
 	}
 	var saved time.Time
 	save := func() {

@@ -9,6 +9,7 @@ import (
 	"muster/feature/files/state"
 	"muster/internal/blob"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 const (
@@ -54,7 +55,7 @@ func (f *Feature) second(ctx context.Context, draft *blob.Draft, file state.File
 			f.count.refusedTime.Store(time.Now().Unix())
 			break
 		}
-		tried, _ = nil, sleep(ctx, siteStep)
+		tried, _ = nil, pause.For(ctx, siteStep)
 	}
 	out.err = errNotReplicated
 	return out

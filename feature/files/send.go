@@ -12,6 +12,7 @@ import (
 	"muster/feature/files/state"
 	"muster/internal/blob"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 const (
@@ -55,7 +56,7 @@ func (f *Feature) open(ctx context.Context, file state.File) (*blob.Content, err
 // awaitRow returns a file, waiting briefly for a row that another node has applied already.
 func (f *Feature) awaitRow(ctx context.Context, id string) (state.File, bool) {
 	file, ok := state.Get(f.r.State(), id)
-	for late := time.Now().Add(lateTime); !ok && time.Now().Before(late) && sleep(ctx, lateStep) == nil; {
+	for late := time.Now().Add(lateTime); !ok && time.Now().Before(late) && pause.For(ctx, lateStep) == nil; {
 		file, ok = state.Get(f.r.State(), id)
 	}
 	return file, ok

@@ -30,6 +30,7 @@ import (
 	"muster/internal/metric"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
 )
@@ -130,25 +131,16 @@ func (f *Feature) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, l := range f.lines {
 		all.Go(func() {
-			for pause(ctx) {
+			for pause.UntilTick(ctx, Tick) == nil {
 				f.tell(ctx, l)
 			}
 		})
 	}
-	for pause(ctx) {
+	for pause.UntilTick(ctx, Tick) == nil {
 		f.leads.Store(f.host.Leads())
 		f.look(ctx)
 	}
 	all.Wait()
-}
-
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(Tick):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // names returns the cluster's name and id.

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/internal/pause"
 )
 
 // Level says how little room there is, by parts of the reserve.
@@ -121,15 +123,8 @@ func (g *Guard) Run(ctx context.Context) {
 	if blind {
 		return
 	}
-	tick := time.NewTicker(step)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			g.turn()
-		case <-ctx.Done():
-			return
-		}
+	for pause.UntilTick(ctx, step) == nil {
+		g.turn()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/feature/rooms"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 // The pace of the trial organisation.
@@ -72,7 +73,7 @@ func (p *people) stay(ctx context.Context, i int, one person) {
 	c := p.r.cluster
 	for at := i; ctx.Err() == nil; at++ {
 		_ = p.attend(ctx, c.Nodes[at%len(c.Nodes)], one, c.Users[i]) // the next node may be better
-		sleep(ctx, comeBack)
+		_ = pause.For(ctx, comeBack)
 	}
 }
 
@@ -127,7 +128,7 @@ func (p *people) say(one person, to, kind, text string) {
 // talk holds dialogues, the first ones without pauses.
 func (p *people) talk(ctx context.Context) {
 	domain := p.r.cluster.Domain
-	for n := 0; sleep(ctx, time.Second); n++ {
+	for n := 0; pause.For(ctx, time.Second) == nil; n++ {
 		pace := lineTime
 		if n < earlierDay {
 			pace = 0
@@ -142,7 +143,7 @@ func (p *people) talk(ctx context.Context) {
 			}
 			for i, line := range meetings[room.local] {
 				p.say(team[i%len(team)], room.local+"@conference."+domain, "groupchat", line)
-				sleep(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
+				_ = pause.For(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
 			}
 		} else {
 			contacts := pairs(domain)
@@ -150,11 +151,11 @@ func (p *people) talk(ctx context.Context) {
 			two := [2]person{byAddress(pair.User), byAddress(pair.Contact)}
 			for i, line := range dialogues[rand.IntN(len(dialogues))] {
 				p.say(two[i%2], two[1-i%2].local()+"@"+domain, "chat", line)
-				sleep(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
+				_ = pause.For(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
 			}
 		}
 		if pace > 0 {
-			sleep(ctx, time.Duration(rand.Int64N(int64(quietTime))))
+			_ = pause.For(ctx, time.Duration(rand.Int64N(int64(quietTime))))
 		}
 	}
 }
@@ -166,15 +167,6 @@ func byAddress(address string) person {
 		}
 	}
 	return cast[0]
-}
-
-// sleep waits for d and reports whether ctx goes on.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 func escape(text string) string {

@@ -10,6 +10,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -125,7 +126,7 @@ func (l *leading) now() bool {
 func (n *Node) keepAvailable() {
 	leads, stepped := n.leading(), map[uint32]time.Time{}
 	var balanced time.Time
-	for n.pause(dutyStep) {
+	for pause.For(n.ctx, dutyStep) == nil { // not on ticks: a step that is due a moment after one would wait for the next
 		if !leads.now() {
 			clear(stepped)
 			balanced = time.Time{}

@@ -39,7 +39,7 @@ type cachingFeature interface{ SetCacheBytes(bytes int64) }
 func (n *Node) sizeCaches() {
 	memory := sysmem.Limit(os.DirFS("/"))
 	minBlocks := int64(runtime.GOMAXPROCS(0)) * minBlocksPerCPU
-	for ok := true; ok; ok = n.pause(healthStep) {
+	for ok := true; ok; ok = n.tick(healthStep) {
 		budget := cacheBudget(n.live.Int(cacheSize), user.Count(n.machine), memory)
 		n.cacheBytes.Store(budget)
 		percent := (budget - minCacheBytes) / 100

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -126,22 +127,13 @@ func (n *Node) renewStart() {
 				break
 			}
 			n.logger.Warn("start_not_committed", "error", err)
-			n.pause(retryStep)
+			_ = pause.For(n.ctx, retryStep)
 		}
 	}
 }
 
-// pause waits for d or the node's end, and reports whether the node goes on.
-func (n *Node) pause(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-n.ctx.Done():
-		return false
-	}
-}
+// tick waits for the next round of a periodic duty, and reports whether the node is still running.
+func (n *Node) tick(period time.Duration) bool { return pause.UntilTick(n.ctx, period) == nil }
 
 // movesMember reports whether a change is about who is a member, or where.
 func movesMember(c fsm.Change) bool {
@@ -168,7 +160,7 @@ func (n *Node) keepMembers() {
 
 // reportContact tells the router how long ago the leader was heard, so that an isolated node stops acting as a home.
 func (n *Node) reportContact() {
-	for n.pause(contactStep) {
+	for n.tick(contactStep) {
 		n.router.LeaderContact(n.group.LeaderContact())
 	}
 }
@@ -176,7 +168,7 @@ func (n *Node) reportContact() {
 // declareSilent has the control log's leader declare nodes down that it does not hear.
 func (n *Node) declareSilent() {
 	leads := n.leading()
-	for n.pause(contactStep) {
+	for n.tick(contactStep) {
 		if !leads.now() {
 			continue
 		}
@@ -213,7 +205,7 @@ func (h *healthCache) control() []replication.NodeHealth {
 
 // pollHealth asks the nodes for their health in turns, for the alarms and the version rule.
 func (n *Node) pollHealth() {
-	for ok := true; ok; ok = n.pause(healthStep) {
+	for ok := true; ok; ok = n.tick(healthStep) {
 		var wg sync.WaitGroup
 		logs := make([][]replication.NodeHealth, 2)
 		wg.Go(func() { logs[0] = n.group.Health(n.ctx) })

@@ -11,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/internal/store"
 	"muster/log"
 	"muster/monitor"
@@ -206,7 +207,7 @@ func (n *Node) trackCatchUp(g *replication.Group, p *progress) {
 			return
 		}
 		p.set(0, false, fault.Public(err))
-		n.pause(retryStep)
+		_ = pause.For(n.ctx, retryStep)
 	}
 }
 

@@ -27,7 +27,7 @@ func (n *Node) ready() (bool, string) {
 
 // watchReady looks at the node's readiness also while nobody asks, so that it knows how long contact has lasted.
 func (n *Node) watchReady() {
-	for n.pause(dutyStep) {
+	for n.tick(dutyStep) {
 		n.ready()
 	}
 }

@@ -64,7 +64,7 @@ func (n *Node) awaitSpace() error {
 	}
 	n.logger.Error("start_waits_for_room", "reason", s.Reason())
 	page := n.serveWaiting()
-	for s.Level == disk.Spent && n.pause(roomStep) {
+	for s.Level == disk.Spent && n.tick(roomStep) {
 		s = n.space.Look()
 	}
 	if page != nil {

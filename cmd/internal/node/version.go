@@ -10,7 +10,7 @@ import (
 // raiseMessages has the message log follow the control log to a newer cluster
 // version. Its leader writes that; until then its handlers and kinds stay as they were.
 func (n *Node) raiseMessages() {
-	for n.pause(dutyStep) {
+	for n.tick(dutyStep) {
 		v := n.machine.Version()
 		if n.messageMachine.Version() >= v || !n.messages.IsLeader() {
 			continue

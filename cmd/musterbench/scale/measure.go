@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"muster/internal/pause"
 )
 
 const mebibyte = 1 << 20
@@ -38,7 +40,7 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	r.logf("== %s", name)
 	before := r.last
 	steps = append(steps,
-		func(ctx context.Context) error { return sleep(ctx, hold) },
+		func(ctx context.Context) error { return pause.For(ctx, hold) },
 		func(ctx context.Context) error { return r.drain(ctx, before.messages) },
 		func(ctx context.Context) error { return r.awaitOnline(ctx, r.Users) },
 		r.awaitHealthy)

@@ -11,6 +11,7 @@ import (
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/pause"
 )
 
 const (
@@ -53,7 +54,7 @@ func (s *session) run(ctx context.Context, started func()) {
 		s.mu.Lock()
 		done := s.loggedOut
 		s.mu.Unlock()
-		if done || sleep(ctx, backoff.Next()) != nil {
+		if done || pause.For(ctx, backoff.Next()) != nil {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"muster/internal/pause"
 )
 
 // startTraffic sends messages and presence updates at the given rates per second until stop is called.
@@ -45,7 +47,7 @@ func (p *pool) pace(ctx context.Context, rate float64, act func(*session)) {
 		return
 	}
 	interval, turn := time.Duration(float64(time.Second)/rate), 0
-	for due := time.Now(); sleep(ctx, time.Until(due)) == nil; due = due.Add(interval) {
+	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; due = due.Add(interval) {
 		for range p.sessions {
 			turn = (turn + 1) % len(p.sessions)
 			if p.sessions[turn].ifOnline(act) {

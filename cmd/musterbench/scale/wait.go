@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"muster/internal/pause"
 )
 
 const (
@@ -19,14 +21,6 @@ func ignoreTimeout(err error) error {
 		return nil
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }
 
 // unless returns "" if the condition holds, and otherwise the formatted reason.
@@ -55,7 +49,7 @@ func (r *run) await(ctx context.Context, limit time.Duration, pending func() (st
 			shown = time.Now()
 			r.logf("   %s", reason)
 		}
-		if err := sleep(ctx, min(100*time.Millisecond+time.Since(start)/20, time.Second)); err != nil {
+		if err := pause.For(ctx, min(100*time.Millisecond+time.Since(start)/20, time.Second)); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -145,7 +146,7 @@ func (f *Feature) drive(ctx context.Context, name string, id uint64, slots chan 
 			f.r.Logger().Warn("move_interrupted", "user", name, "peer", m.PeerName, "error", err)
 			_ = f.update(ctx, m, func(m *state.Move) { m.Problem = fault.Public(err) }) // the next attempt repeats it
 		}
-		sleep(ctx, wait)
+		_ = pause.For(ctx, wait)
 		wait = min(2*wait, longestRetry)
 	}
 }
@@ -227,14 +228,5 @@ func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }

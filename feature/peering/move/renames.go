@@ -14,6 +14,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/pause"
 	"muster/router/stanza"
 )
 
@@ -65,7 +66,7 @@ func (f *Feature) tellRenames(ctx context.Context, peerID string, wake <-chan st
 			return
 		}
 		for f.mesh.Reachable(peerID) && ctx.Err() == nil && !f.sendRenames(ctx, peerID) {
-			sleep(ctx, renameRetry)
+			_ = pause.For(ctx, renameRetry)
 		}
 	}
 }

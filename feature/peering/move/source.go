@@ -15,6 +15,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/pause"
 )
 
 const (
@@ -84,7 +85,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		if err := f.enter(ctx, m, state.Switching, ""); err != nil {
 			return err
 		}
-		sleep(ctx, settleTime)
+		_ = pause.For(ctx, settleTime)
 	}
 	return f.handOver(ctx, m)
 }
@@ -160,13 +161,13 @@ func (f *Feature) awaitRoutes(ctx context.Context, m *state.Move) error {
 		}
 		others.Go(func() {
 			for knows := false; f.call(ctx, p.ID, methodKnows, route{m.User, m.Peer}, &knows) == nil && !knows; {
-				sleep(ctx, routePoll)
+				_ = pause.For(ctx, routePoll)
 			}
 		})
 	}
 	others.Wait()
 	for !f.mesh.Lists(m.Peer, jid.MustParse(m.User)) {
-		if sleep(ctx, routePoll); ctx.Err() != nil {
+		if pause.For(ctx, routePoll) != nil {
 			return fault.New(fault.Unavailable, "move.copy", m.User, "the directory of "+m.PeerName+" is not synchronized; see muster peer status")
 		}
 	}
@@ -180,7 +181,7 @@ func (f *Feature) knows(_ context.Context, _ peering.Peer, in *route) (bool, err
 
 // complete ends a move whose account has left: it forwards what arrived last, and lets the target unlock.
 func (f *Feature) complete(ctx context.Context, m *state.Move) error {
-	sleep(ctx, settleTime)
+	_ = pause.For(ctx, settleTime)
 	var err error = fault.New(fault.Gone, "move.finish", m.User, "the peer "+m.PeerName+" was removed")
 	if peers.Peer(f.r.State(), m.Peer) != nil {
 		if err = f.copyMessages(ctx, m); err == nil {

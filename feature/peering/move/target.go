@@ -15,6 +15,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/pause"
 	"muster/log"
 )
 
@@ -155,7 +156,7 @@ func (f *Feature) watch(ctx context.Context, m *state.Move) error {
 	if m.Phase == state.Returning {
 		return f.giveBack(ctx, m)
 	}
-	sleep(ctx, queryInterval)
+	_ = pause.For(ctx, queryInterval)
 	source := outcome{Problem: "the peer " + m.PeerName + " was removed"}
 	if peers.Peer(f.r.State(), m.Peer) != nil {
 		if err := f.call(ctx, m.Peer, methodQuery, refOf(m), &source); err != nil {
@@ -184,7 +185,7 @@ func (f *Feature) giveBack(ctx context.Context, m *state.Move) error {
 		}
 	}
 	if user.Departing(f.r.State(), m.User) {
-		sleep(ctx, settleTime)
+		_ = pause.For(ctx, settleTime)
 		if peers.Peer(f.r.State(), m.Peer) != nil {
 			if err := f.copyOffline(ctx, m); err != nil && !permanent(err) {
 				return err

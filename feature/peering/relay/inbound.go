@@ -11,6 +11,7 @@ import (
 
 	"muster/feature/peering"
 	"muster/internal/jid"
+	"muster/internal/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -199,7 +200,7 @@ func (in *inbound) drain(sender jid.JID) bool {
 		batch, v := in.admit(lane)
 		if len(batch) == 0 {
 			if v.wait && time.Since(lane[0].arrived) < directoryWait && !in.fuller(2) {
-				sleep(in.ctx, retryPause)
+				_ = pause.For(in.ctx, retryPause)
 			} else {
 				in.finish(lane[:1], v)
 			}
@@ -215,7 +216,7 @@ func (in *inbound) drain(sender jid.JID) bool {
 		case time.Since(failing) > receiveWait:
 			return false
 		default:
-			sleep(in.ctx, retryPause)
+			_ = pause.For(in.ctx, retryPause)
 		}
 	}
 	return false

@@ -216,15 +216,3 @@ func (f *Feature) isHere(j jid.JID) bool {
 	node, ok := f.r.PlaceHome(j)
 	return ok && node == f.r.Node()
 }
-
-// sleep reports false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

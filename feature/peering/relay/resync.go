@@ -7,6 +7,7 @@ import (
 
 	roster "muster/feature/roster/state"
 	"muster/internal/jid"
+	"muster/internal/pause"
 	"muster/router"
 	"muster/router/hot"
 	"muster/router/stanza"
@@ -33,7 +34,7 @@ type pacer int
 // step reports false if ctx has ended.
 func (p *pacer) step(ctx context.Context) bool {
 	if *p++; *p%paceSteps == 0 {
-		return sleep(ctx, pacePause)
+		return pause.For(ctx, pacePause) == nil
 	}
 	return true
 }
@@ -107,7 +108,7 @@ func (f *Feature) schedule(add func(w *resync)) {
 // work resynchronizes until nothing is due.
 func (f *Feature) work() {
 	w := &f.resync
-	for more := true; more && sleep(f.ctx, resyncDelay); {
+	for more := true; more && pause.For(f.ctx, resyncDelay) == nil; {
 		w.mu.Lock()
 		peers, users := w.peers, w.users
 		w.peers, w.users = nil, nil
@@ -188,7 +189,7 @@ func (f *Feature) awaitRoom(l *link) bool {
 		if !connected || !busy {
 			return connected
 		}
-		if skipped || !sleep(f.ctx, pacePause) {
+		if skipped || pause.For(f.ctx, pacePause) != nil {
 			return false
 		}
 	}
@@ -212,7 +213,7 @@ func (f *Feature) verifyRooms(l *link) {
 
 // maintain does a link's periodic work: a session that ends with its node tells no room.
 func (f *Feature) maintain(l *link) {
-	for sleep(l.ctx, maintainEvery) {
+	for pause.For(l.ctx, maintainEvery) == nil {
 		f.r.Guard("relay", func() {
 			f.expireViews(l)
 			if f.firstLink() == l {

@@ -1,0 +1,34 @@
+// Package pause waits for a time or for the end of a context.
+//
+// Callers: retry loops use For. Loops that poll on an idle node use UntilTick or NextTick, which align them on the clock:
+// waking a sleeping process costs more than most polls, and aligned ones share a wakeup.
+//
+// Invariants: no wait is longer than its duration or period, even if the clock is set meanwhile.
+package pause
+
+import (
+	"context"
+	"time"
+)
+
+// For waits for d. It returns the context's error if that has ended, or ends meanwhile.
+func For(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// UntilTick is For until the next multiple of period on the clock.
+func UntilTick(ctx context.Context, period time.Duration) error { return For(ctx, NextTick(period)) }
+
+// NextTick returns the time until the next multiple of period on the clock; it is never 0.
+func NextTick(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Truncate(period).Add(period).Sub(now)
+}
