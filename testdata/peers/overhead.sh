@@ -11,6 +11,7 @@ SECS=${SECS:-10}
 NODES=3
 
 work=$(mktemp -d)
+: >"$work/out.log"
 "$BIN/muster" demo run --dir "$work/run" --binary "$BIN/musterd" --nodes $NODES --domain bench.test --ports 10100 >"$work/out.log" 2>&1 &
 demo=$!
 trap 'kill "$demo" 2>/dev/null || true; wait; rm -rf "$work"' EXIT
