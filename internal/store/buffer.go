@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"time"
 	"unsafe"
 
 	"muster/fsm"
@@ -19,7 +20,12 @@ type buffer struct {
 	index map[string]int
 	ops   []fsm.Op // the latest for each key
 	bytes int
+	since time.Time // of the oldest batch
 }
+
+// bufferAge is how far the oldest batch of a buffer may be behind the newest. After a crash, a state that is ahead of
+// its log is what reveals a damaged log tail, so the state should not lag far.
+const bufferAge = time.Second
 
 func (b *buffer) find(key []byte) (foundRow, bool) {
 	b.mu.RLock()
@@ -43,6 +49,9 @@ func (b *buffer) add(ops []fsm.Op) {
 	defer b.mu.Unlock()
 	if b.index == nil {
 		b.index = map[string]int{}
+	}
+	if len(b.ops) == 0 {
+		b.since = time.Now()
 	}
 	for _, op := range ops {
 		b.bytes += len(op.Key) + len(op.Value)
@@ -94,13 +103,13 @@ func (g *generation) apply(ops []fsm.Op, limit int) error {
 	switch {
 	case before >= limit: // the goroutine has not run yet
 		return g.writeBuffer()
-	case g.buffer.bytes >= limit:
+	case g.buffer.bytes >= limit || time.Since(g.buffer.since) >= bufferAge:
 		g.users.Go(g.writeBehind)
 	}
 	return nil
 }
 
-// writeBehind empties a full buffer while the machine reports the batch that filled it. The next batch gets any error.
+// writeBehind empties the buffer while the machine reports the latest batch. The next batch gets any error.
 func (g *generation) writeBehind() {
 	g.writes.Lock()
 	defer g.writes.Unlock()
@@ -109,7 +118,9 @@ func (g *generation) writeBehind() {
 			g.failure = fmt.Errorf("writing the buffer: %v", p)
 		}
 	}()
-	g.failure = g.writeBuffer()
+	if err := g.writeBuffer(); err != nil {
+		g.failure = err
+	}
 }
 
 // drain makes Pebble hold every batch that was applied before the call.

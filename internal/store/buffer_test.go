@@ -5,6 +5,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
@@ -96,16 +98,23 @@ func TestBufferReachesTheDisk(t *testing.T) {
 
 // TestBufferIsBounded: Pebble gets the rows without a reader asking for them.
 func TestBufferIsBounded(t *testing.T) {
-	db := open(t, "data", store.Options{FS: vfs.NewMem(), WriteBuffer: 1000})
-	stored := func(i int) bool {
-		_, closer, err := db.Pebble().Get(fmt.Appendf(nil, "%02d", i))
-		return err == nil && closer.Close() == nil
+	for name, tc := range map[string]struct {
+		interval time.Duration
+		batches  int // of 100 bytes
+	}{"by size": {0, 10}, "by age": {400 * time.Millisecond, 4}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				db := open(t, "data", store.Options{FS: vfs.NewMem(), WriteBuffer: 1000})
+				for i := 1; i <= tc.batches; i++ {
+					time.Sleep(tc.interval)
+					put(t, db, fmt.Sprintf("%02d", i), strings.Repeat("x", 98))
+					synctest.Wait()
+					_, closer, err := db.Pebble().Get([]byte("01"))
+					if stored := err == nil && closer.Close() == nil; stored != (i == tc.batches) {
+						t.Fatalf("after %d batches, Pebble has the first: %v", i, stored)
+					}
+				}
+			})
+		})
 	}
-	for i := range 10 {
-		if stored(0) {
-			t.Fatalf("the buffer was written out at %d00 bytes", i)
-		}
-		put(t, db, fmt.Sprintf("%02d", i), strings.Repeat("x", 98))
-	}
-	waitFor(t, func() bool { return stored(0) && stored(9) })
 }
