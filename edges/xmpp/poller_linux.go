@@ -12,9 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/internal/rawio"
-
 	"muster/internal/fault"
+	"muster/internal/rawio"
 )
 
 // poller tells when a parked connection has something to read. It watches
