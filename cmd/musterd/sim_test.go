@@ -33,6 +33,14 @@ func TestSim(t *testing.T) { simulateSeeds(t, simnode.Draw) }
 // TestSimVisits is TestSim with many who enter a room and leave it just when a fault strikes.
 func TestSimVisits(t *testing.T) { simulateSeeds(t, simnode.DrawVisits) }
 
+// TestJoinAcrossRoomMove: in about half the runs of this seed, the room moves between accepting a join and its self-presence arriving.
+func TestJoinAcrossRoomMove(t *testing.T) {
+	const seed = 1911
+	for range 4 {
+		simulate(t, seed, simnode.DrawVisits(seed), false)
+	}
+}
+
 func simulateSeeds(t *testing.T, draw func(seed uint64) simnode.Plan) {
 	if *seedFlag != 0 {
 		simulate(t, *seedFlag, draw(*seedFlag), true)

@@ -186,9 +186,22 @@ func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try
 		case err != nil:
 			turnAway(c, p, err)
 		case c.Session != nil:
-			nowCertain(c, c.Session, p.To, answer)
+			if _, in := nowCertain(c, c.Session, p.To, answer); !in && len(answer) > 0 {
+				f.resyncAfterJoin(c, c.Session, p.To.Bare(), time.Now().Add(againFor))
+			}
 		}
 	})
+}
+
+// resyncAfterJoin handles a join whose self-presence is delayed behind the room's answer, as in an actor that has just
+// moved. A room that moves before the self-presence has set the session's mark does not find the session.
+func (f *Feature) resyncAfterJoin(c *router.Ctx, at *router.Attached, room jid.JID, until time.Time) {
+	switch {
+	case at.Mark(markKey(room)) != "":
+		f.resync(c, at, room)
+	case at.Mark(wishKey(room)) != "" && !at.Gone() && time.Now().Before(until):
+		c.After(comeBackAgain, func(c *router.Ctx) { f.resyncAfterJoin(c, at, room, until) })
+	}
 }
 
 // eachRoom calls fn for the rooms that a session is in.
