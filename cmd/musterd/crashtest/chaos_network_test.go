@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/edges/http/adminapi"
@@ -166,14 +167,16 @@ func neverSynced(publisher bool) func(*trial) {
 			if ok, _, reason := n.ready(); ok || reason == "" {
 				c.t.Errorf("%s is ready, or does not say why not: %q", n.name, reason)
 			}
-			if conn, err := net.DialTimeout("tcp", n.tlsAddr, time.Second); err == nil {
-				conn.Close()
+			if n.acceptsClients() {
 				c.t.Errorf("%s takes clients", n.name)
 			}
 			if publisher {
 				c.awaitAlarm(n, monitor.AlarmTimeout, true, publisherPatience)
-				if !eventually(5*time.Second, 100*time.Millisecond, func() bool { ok, _, _ := n.ready(); return ok }) {
+				if !eventually(5*time.Second, 100*time.Millisecond, n.acceptsClients) {
 					c.t.Errorf("%s does not start its services", n.name)
+				}
+				if ok, _, reason := n.ready(); ok || !strings.Contains(reason, "no quorum") {
+					c.t.Errorf("%s is ready without a quorum, or gives another reason: %q", n.name, reason)
 				}
 			}
 			change := adminapi.SettingChange{Value: "1m"}
@@ -189,6 +192,14 @@ func neverSynced(publisher bool) func(*trial) {
 			n.must(http.MethodDelete, "/settings/"+publisherTimeout, nil, nil)
 		}
 	}
+}
+
+func (n *node) acceptsClients() bool {
+	conn, err := net.DialTimeout("tcp", n.tlsAddr, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }
 
 // awaitAlarm waits until a node has an alarm, or has it no more.
