@@ -222,8 +222,11 @@ func (f *Feature) moveEnded(ch fsm.Change) {
 // queued wakes the actor of a new message's recipient.
 func (f *Feature) queued(ch fsm.Change) {
 	m, ok := message.DecodeNew(ch)
+	if !ok {
+		return
+	}
 	record := m.Number >> fsm.OrdinalBits
-	if !ok || f.woken.record == record && f.woken.to == m.To {
+	if f.woken.record == record && f.woken.to == m.To {
 		return
 	}
 	f.woken.record, f.woken.to = record, m.To

@@ -195,6 +195,9 @@ func (w *world) close() {
 		if !n.dead {
 			n.close()
 		}
+		if panics := n.router.Stats().Panics; panics > 0 {
+			w.t.Errorf("node %d recovered from %d panics", n.id, panics)
+		}
 	}
 }
 
