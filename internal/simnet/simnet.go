@@ -17,6 +17,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -193,7 +194,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	l := n.listeners[addr]
 	if l == nil {
 		n.mu.Unlock()
-		return nil, &net.OpError{Op: "dial", Net: "sim", Err: fmt.Errorf("%s: connection refused", addr)}
+		return nil, &net.OpError{Op: "dial", Net: "sim", Err: fmt.Errorf("%s: %w", addr, syscall.ECONNREFUSED)}
 	}
 	n.nextPort++
 	here := simAddr{h.name, fmt.Sprint(n.nextPort)}
@@ -210,7 +211,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	case <-ctx.Done():
 	}
 	client.Close()
-	return nil, &net.OpError{Op: "dial", Net: "sim", Err: fmt.Errorf("%s: connection refused", addr)}
+	return nil, &net.OpError{Op: "dial", Net: "sim", Err: fmt.Errorf("%s: %w", addr, syscall.ECONNREFUSED)}
 }
 
 func (n *Net) wait(ctx context.Context, dir [2]string) error {

@@ -81,6 +81,7 @@ type Config struct {
 	AddrOf   func(node uint32) (addr string, ok bool) // where a member's cluster port is
 	Member   func(node uint32) MemberState            // nil: every node is Unknown
 	Logger   *slog.Logger                             // nil: slog.Default()
+	OnReset  func(peer uint32)                        // called when a peer closes or resets a connection; must not block; may be nil
 	// Plain switches TLS off. It exists for simulations inside one process; no setting reaches it.
 	Plain bool
 }
@@ -92,6 +93,7 @@ type Mesh struct {
 	isolated atomic.Bool
 	ln       net.Listener
 	unproven chan struct{} // tokens of connections in the handshake
+	received sync.Map      // peer → *atomic.Uint64; see Received
 
 	mu      sync.Mutex
 	streams map[string]*Listener
@@ -219,8 +221,9 @@ func (m *Mesh) drop(which func(*Conn) bool) {
 // Conn is a connection with a proven peer.
 type Conn struct {
 	net.Conn
-	peer uint32
-	mesh *Mesh
+	peer     uint32
+	mesh     *Mesh
+	received *atomic.Uint64
 }
 
 // Peer is the node at the other end.
@@ -236,7 +239,7 @@ func (c *Conn) Close() error {
 
 // track makes a Conn of a proven connection; ok is false when the mesh is closing, or a fence was set during the handshake.
 func (m *Mesh) track(raw net.Conn, peer uint32) (c *Conn, ok bool) {
-	c = &Conn{Conn: raw, peer: peer, mesh: m}
+	c = &Conn{Conn: raw, peer: peer, mesh: m, received: m.counterOf(peer)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed || m.excludes(raw, peer) {
@@ -299,6 +302,9 @@ func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, 
 	if m.Isolated() {
 		return nil, fault.New(fault.Gone, "mesh.dial", fmt.Sprint(node), Excluded)
 	}
+	if node == m.Identity().NodeID {
+		return m.loopback(node, stream)
+	}
 	addr, ok, err := m.addrOf(node)
 	if err != nil {
 		return nil, err
@@ -325,6 +331,19 @@ func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, 
 		return nil, net.ErrClosed
 	}
 	return c, nil
+}
+
+// loopback connects this node to one of its own streams in memory: its advertised address may not be reachable from inside.
+func (m *Mesh) loopback(self uint32, stream string) (net.Conn, error) {
+	m.mu.Lock()
+	l := m.streams[stream]
+	m.mu.Unlock()
+	if l == nil {
+		return nil, net.ErrClosed
+	}
+	near, far := net.Pipe()
+	l.deliver(far, self)
+	return near, nil
 }
 
 // addrOf looks up where a member is. After Close it asks nobody: the state may be closed too.
