@@ -39,6 +39,7 @@ type HANode struct {
 	SettledBy string        // who ended it
 	Silent    time.Duration // since it was heard; 0 for the observer itself
 	Bad       string        // a critical service that does not run, and why; "" if all do or that is not known
+	Outage    string        // why it is running although the log says that it is down; "" if that is not known
 	BadSince  time.Time     // since when, as observed
 	GoodSince time.Time     // since when all critical services run, as observed; zero: they do not, or that is not known
 }
@@ -143,6 +144,9 @@ func (v haView) own(n *HANode) NodeAvailability {
 	case n.Incarnation == 0:
 		return set(HAInitializing, "Initialization", n.Joined, "", "it has joined the cluster but has never started", textHaStartNode.Text(n.Name))
 	case n.Witness && !n.Up:
+		if n.Outage != "" {
+			return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is running but its votes are missing", textHaWithdrawnNext.Text(n.Outage))
+		}
 		return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is down and its votes are missing", textHaStartNode.Text(n.Name))
 	case n.Witness:
 		return set(HANormal, "Normal", n.Since, "", "witness: it votes and serves no users", "")
@@ -187,8 +191,13 @@ func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
 	case len(a.helper) == 0:
 		a.Text = textHaNoService.Text(textHaBackupDown.Text(v.names(n.Reserves)))
 		a.Next = textHaStartNode.Text(n.Name + " or " + v.names(n.Reserves))
+	case n.Outage != "":
+		a.State, a.Text = HAFailedServices, textHaWithdrawn.Text(v.serving(a.helper))
 	default:
 		a.State, a.Text = HAFailedServices, textHaDown.Text(v.serving(a.helper))
+	}
+	if n.Outage != "" {
+		a.Next = textHaWithdrawnNext.Text(n.Outage)
 	}
 	return a
 }

@@ -13,6 +13,7 @@ type LogFacts struct {
 	Applied  uint64  // index applied here
 	Wanted   uint64  // index to reach, as the leader last told; 0: no leader was heard yet
 	CaughtUp bool    // Applied has reached what the leader had committed when it was first heard
+	Behind   bool    // it is catching up now, at startup or after the node was declared down
 	Rate     float64 // entries applied per second, lately
 	Halted   string  // why nothing can be applied any more; "" normally
 	Problem  string  // what is known to hinder, "no leader"; may be empty
@@ -45,6 +46,8 @@ type ClusterFacts struct {
 	Stopped          map[string]string // services that an administrator stopped on this node → by whom
 	OverrideUntil    time.Time         // gates are forced open until then
 	OverrideBy       string
+	Withdrawn        string // why this node is out of service while other nodes are ready; "" if it is not
+	WithdrawnSince   time.Time
 }
 
 // ServiceFacts is the Runner's own knowledge of one service.
@@ -226,6 +229,9 @@ func (p *planner) gate(g Gate) verdict {
 	case GateSync:
 		return p.syncGate()
 	case GateServing:
+		if why := p.facts.Cluster.Withdrawn; why != "" && !p.overridden() {
+			return verdict{hard: true, reason: why}
+		}
 		return verdict{open: true} // mayRun has refused a witness
 	}
 	return verdict{reason: "waits for a gate that this release does not know: " + string(g)}
@@ -269,14 +275,14 @@ func (p *planner) halted() (LogFacts, bool) {
 	return LogFacts{}, false
 }
 
-// behind returns the first log that has not caught up; if all have, the first.
+// behind returns the first log that has never caught up, or else one that has fallen behind, or else the first.
 func (p *planner) behind() LogFacts {
 	for _, l := range p.facts.Logs {
 		if !l.CaughtUp {
 			return l
 		}
 	}
-	return p.facts.Logs[0]
+	return p.facts.Logs[max(slices.IndexFunc(p.facts.Logs, func(l LogFacts) bool { return l.Behind }), 0)]
 }
 
 func (p *planner) syncGate() verdict {
@@ -317,8 +323,12 @@ func (p *planner) alarms() {
 	if v := p.versionGate(); !v.open {
 		p.raise(Alarm{Name: AlarmVersion, Severity: Critical, Reason: v.reason, Since: f.Now})
 	}
-	if len(p.waiting) > 0 && f.Now.Sub(f.Booted) >= DelayAlarm {
-		p.raise(Alarm{Name: AlarmWaiting, Severity: Warning, Since: f.Booted,
+	since := f.Booted
+	if f.Cluster.Withdrawn != "" {
+		since = f.Cluster.WithdrawnSince
+	}
+	if len(p.waiting) > 0 && f.Now.Sub(since) >= DelayAlarm {
+		p.raise(Alarm{Name: AlarmWaiting, Severity: Warning, Since: since,
 			Reason:   fmt.Sprintf("%s: %s", strings.Join(p.waiting, ", "), p.why),
 			IndexNow: slow.Applied, IndexWanted: slow.Wanted, Estimate: estimate(slow)})
 	}

@@ -1,7 +1,9 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -17,10 +19,12 @@ type ReadyFacts struct {
 	Delay    time.Duration   // setting health.ready_delay
 	Logs     []Quorum        // the control log first
 
-	// A node that is no worse than the others stays ready: sending people away would help nobody.
-	MessagesElsewhere bool   // another node hears a leader of the message log
-	Certificate       string // why clients refuse this node's certificate; "" if they do not
-	BetterElsewhere   bool   // another node's certificate is good
+	Unfit          string // why a link, the disk or replication keeps the node from serving; "" if none does
+	ReadyElsewhere bool   // another node is ready
+
+	// A node whose certificate is no worse than the others' stays ready: sending clients away would help nobody.
+	Certificate     string // why clients refuse this node's certificate; "" if they do not
+	BetterElsewhere bool   // another node's certificate is good
 }
 
 // Readiness is a node's word to load balancers. What is certain counts at once;
@@ -40,10 +44,6 @@ const contactStep = 2 * time.Second
 func (r *Readiness) Ready(f ReadyFacts) (bool, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if why := certain(f); why != "" {
-		r.lost = "" // when that is over the node has just caught up
-		return false, why
-	}
 	why, steady := contact(f)
 	switch {
 	case why != "":
@@ -52,10 +52,18 @@ func (r *Readiness) Ready(f ReadyFacts) (bool, string) {
 		}
 	case r.lost != "" && !steady:
 		r.last = f.Now
-	case r.lost != "" && f.Now.Sub(r.last) >= f.Delay:
+	case r.lost != "" && (f.Now.Sub(r.last) >= f.Delay || !f.ReadyElsewhere):
 		r.lost = ""
 	}
-	return r.lost == "", r.lost
+	if reason := certain(f); reason != "" {
+		r.lost = "" // when that is over the node has just caught up
+		return false, reason
+	}
+	why = cmp.Or(why, f.Unfit, r.lost)
+	if why == "" && slices.ContainsFunc(f.Services, func(s ServiceStatus) bool { return s.Reason == ReasonWitness }) {
+		why = ReasonWitness // last, so that it also means that the witness is healthy
+	}
+	return why == "", why
 }
 
 // certain is what keeps people away and does not come and go by itself within moments.
@@ -69,11 +77,8 @@ func certain(f ReadyFacts) string {
 		return f.Disk
 	}
 	for _, s := range f.Services {
-		if s.State == Started || s.Harm == HarmsNobody || s.Reason == ReasonCommanded && s.Name != f.Entrance {
+		if s.State == Started || s.Harm == HarmsNobody || s.Reason == ReasonWitness || s.Reason == ReasonCommanded && s.Name != f.Entrance {
 			continue
-		}
-		if s.Reason == ReasonWitness {
-			return ReasonWitness
 		}
 		why := s.Name + " is " + string(s.State)
 		if !s.Since.IsZero() {
@@ -97,9 +102,6 @@ func certain(f ReadyFacts) string {
 func contact(f ReadyFacts) (why string, steady bool) {
 	steady = true
 	for _, q := range f.Logs {
-		if q.Messages && !f.MessagesElsewhere {
-			continue
-		}
 		steady = steady && q.Unheard <= contactStep
 		if q.Unheard > f.Delay && why == "" {
 			why = fmt.Sprintf("this node has had no quorum since %s: %s are rejected; see muster alarms", clock(f.Now.Add(-q.Unheard)), q.stops())

@@ -7,7 +7,7 @@ import (
 )
 
 func serving() ReadyFacts {
-	return ReadyFacts{Now: haNow, Entrance: "clients", Delay: 5 * time.Second, Logs: logs(three(), three()), MessagesElsewhere: true, Services: []ServiceStatus{
+	return ReadyFacts{Now: haNow, Entrance: "clients", Delay: 5 * time.Second, Logs: logs(three(), three()), ReadyElsewhere: true, Services: []ServiceStatus{
 		{Name: "router", Health: Health{State: Started, Since: ago(60)}}, {Name: "clients", Health: Health{State: Started, Since: ago(60)}}, {Name: "extra", Health: Health{State: Started}}}}
 }
 
@@ -31,7 +31,10 @@ func TestReady(t *testing.T) {
 		{"cut off", func(f *ReadyFacts) { f.Logs[0].Unheard = 6 * time.Second }, "no quorum since 2026-05-01 11:59:54 UTC: changes and messages are rejected"},
 		{"an election", func(f *ReadyFacts) { f.Logs[0].Unheard, f.Logs[1].Unheard = 4*time.Second, 4*time.Second }, ""},
 		{"messages go elsewhere", func(f *ReadyFacts) { f.Logs[1].Unheard = time.Minute }, "messages are rejected"},
-		{"messages go nowhere", func(f *ReadyFacts) { f.Logs[1].Unheard, f.MessagesElsewhere = time.Minute, false }, ""},
+		{"no quorum for messages anywhere", func(f *ReadyFacts) { f.Logs[1].Unheard, f.ReadyElsewhere = time.Minute, false }, "messages are rejected"},
+		{"withdrawn", func(f *ReadyFacts) { f.Unfit = "the link is down" }, "the link is down"},
+		{"healthy witness", stop(1, Stopped, ReasonWitness), ReasonWitness},
+		{"witness without quorum", func(f *ReadyFacts) { stop(1, Stopped, ReasonWitness)(f); f.Logs[0].Unheard = time.Minute }, "no quorum"},
 		{"certificate refused here", func(f *ReadyFacts) { f.Certificate, f.BetterElsewhere = "certificate x expired", true }, "certificate x expired"},
 		{"certificate refused everywhere", func(f *ReadyFacts) { f.Certificate = "certificate x expired" }, ""},
 		{"one more node down would stop it", func(f *ReadyFacts) { f.Logs[0] = three("n3") }, ""},

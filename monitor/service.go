@@ -9,7 +9,7 @@
 // Invariants: every decision is made by Plan or PlanHA, pure functions of their
 // facts; the Runner only gathers facts and executes actions. A gate that has opened for a
 // running service closes again only for a hard reason (a log that cannot be
-// applied, an administrator's order, a service below it that stopped): a node
+// applied, an administrator's order, a service below it that stopped, a withdrawal from service): a node
 // that loses its quorum keeps serving what it has. A service that fails or
 // panics is contained, shown with its reason and started again with a growing delay.
 package monitor
@@ -28,7 +28,7 @@ const (
 	GateLog     Gate = "log"     // this node's control log has caught up with the leader
 	GateSync    Gate = "sync"    // the sync agent has completed its first synchronisation, where there is one
 	GateVersion Gate = "version" // this binary can run the cluster's version
-	GateServing Gate = "serving" // this node is not a witness
+	GateServing Gate = "serving" // this node is neither a witness nor withdrawn from service
 )
 
 const servicePrefix = "service:"

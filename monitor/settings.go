@@ -11,7 +11,7 @@ var PublisherTimeout = config.Duration("monitor.publisher_timeout", 5*time.Minut
 	"Maximum time the publisher waits at startup for replication and the first CUCM synchronization. It then starts its services anyway.")
 
 // ReadyDelay keeps load balancers from flapping.
-var ReadyDelay = config.Duration("health.ready_delay", 5*time.Second, time.Second, 10*time.Minute, config.Node,
+var ReadyDelay = config.Duration("health.ready_delay", 3*time.Second, time.Second, 10*time.Minute, config.Node,
 	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum.").Since(2)
 
 // Settings of high availability, in the meaning that the reference product's service parameters have.

@@ -266,7 +266,7 @@ func (g *Group) start() error {
 	g.rpc.handle("release", g.serveRelease)
 	g.rpc.handle("known", g.serveKnown)
 	g.rpc.handle("put-back", g.servePutBack)
-	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn} {
+	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn, g.probeDisk} {
 		g.done.Add(1)
 		go func() {
 			defer g.done.Done()
@@ -393,15 +393,6 @@ func (g *Group) WaitIndex(ctx context.Context, index uint64) error {
 			Text: "this node has not caught up in time", Err: err}
 	}
 	return nil
-}
-
-// TransferLeadership asks a caught-up voter to take over, for an orderly stop.
-func (g *Group) TransferLeadership(ctx context.Context) error {
-	if g.raft.State() != raft.Leader {
-		return nil
-	}
-	f := g.raft.LeadershipTransfer()
-	return fault.Wrap(g.within(g.remaining(ctx, g.cfg.Timing.NoQuorum), f), fault.Unavailable, "replication.transfer", g.cfg.Name)
 }
 
 // Snapshot takes a snapshot now and cuts the log behind it.

@@ -31,7 +31,6 @@ func (g *Group) followLeadership() {
 			return
 		}
 		g.leadOnce()
-		g.yieldAsWitness()
 	}
 }
 
@@ -108,4 +107,11 @@ func (g *Group) untilLeaderChanges(most time.Duration) (context.Context, context
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return context.WithTimeout(g.leaderCtx, most)
+}
+
+// leaderChanged returns a channel that is closed when another leader is known, or none.
+func (g *Group) leaderChanged() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leaderCtx.Done()
 }

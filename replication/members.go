@@ -32,7 +32,6 @@ const HoldTime = time.Minute
 type peerState struct {
 	seen   time.Time // last answer; zero: none yet
 	since  time.Time // since when it has not answered; zero while it does
-	room   Room      // as it last said
 	steady int       // looks in a row at which it was caught up
 	serves int       // looks in a row at which its services ran as well
 }
@@ -208,7 +207,6 @@ func (g *Group) reconcileLoop() {
 		if now := time.Now(); now.Sub(looked) >= lookInterval {
 			looked = now
 			g.lookAround()
-			g.makeRoom()
 		}
 		s := g.situation()
 		if step := plan(s); step.do != keepAll {
@@ -338,7 +336,7 @@ func (g *Group) lookAround() {
 				l, s := g.cfg.Elsewhere(ctx, m.ID)
 				level, serves = l, serves && s
 			}
-			g.notePeer(m.ID, err == nil, level, serves, h.Status.Room)
+			g.notePeer(m.ID, err == nil, level, serves)
 		}()
 	}
 	wg.Wait()
@@ -372,11 +370,10 @@ func (d *Directory) Elsewhere(log string) func(ctx context.Context, node uint32)
 	}
 }
 
-func (g *Group) notePeer(node uint32, answered, level, serves bool, room Room) {
+func (g *Group) notePeer(node uint32, answered, level, serves bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.peers[node]
-	p.room = room
 	now := time.Now()
 	switch {
 	case !answered:

@@ -21,11 +21,12 @@ import (
 
 // Limits of proposing.
 const (
-	maxInFlight = 4           // records of this node on their way at a time; meanwhile proposals gather
-	maxQueued   = 4096        // proposals that wait; more wait outside, under their own contexts
-	enqueueTime = time.Second // for Raft's main loop to take a record
-	maxBackoff  = 250 * time.Millisecond
-	keyBytes    = 12 // of a random idempotency key
+	maxInFlight  = 4           // records of this node on their way at a time; meanwhile proposals gather
+	maxQueued    = 4096        // proposals that wait; more wait outside, under their own contexts
+	enqueueTime  = time.Second // for Raft's main loop to take a record
+	firstBackoff = 10 * time.Millisecond
+	maxBackoff   = 250 * time.Millisecond
+	keyBytes     = 12 // of a random idempotency key
 )
 
 // errNotLeader makes a proposer look for another leader. It never leaves the package.
@@ -158,7 +159,8 @@ const electionPatience = 3 * time.Second
 // leader has been heard for the NoQuorum time, or since electionPatience where there was one meanwhile.
 func (g *Group) persist(ctx context.Context, op string, try func(context.Context) error) error {
 	giveUp := time.Now().Add(g.cfg.Timing.NoQuorum)
-	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		newLeader := g.leaderChanged()
 		step, cancel := context.WithTimeout(ctx, max(time.Until(giveUp), g.cfg.Timing.NoQuorum/4))
 		err := try(step)
 		cancel()
@@ -182,6 +184,8 @@ func (g *Group) persist(ctx context.Context, op string, try func(context.Context
 		t := time.NewTimer(backoff)
 		select {
 		case <-t.C:
+		case <-newLeader:
+			backoff = firstBackoff / 2
 		case <-ctx.Done():
 		case <-g.ctx.Done():
 		}

@@ -3,7 +3,6 @@ package replication
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"syscall"
 	"time"
 
@@ -64,35 +63,6 @@ func (g *Group) setPatience() error {
 	}
 	rc.HeartbeatTimeout, rc.ElectionTimeout = heartbeat, election
 	return g.raft.ReloadConfig(rc)
-}
-
-// makeRoom has another node lead if this one's disk lacks room and another's has more.
-func (g *Group) makeRoom() {
-	room, why := g.cfg.room()
-	if room == RoomForAll {
-		return
-	}
-	to := g.roomier(room)
-	if to == 0 {
-		return
-	}
-	id := serverID(to)
-	err := g.within(changeTime, g.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
-	g.cfg.Logger.Warn("leadership_handed_on", "log", g.cfg.Name, "to", to, "reason", why, "err", err)
-}
-
-// roomier is a voter that is well, is level with this leader and has more room than that; 0: none.
-func (g *Group) roomier(than Room) (best uint32) {
-	voters, _ := g.servers()
-	voters = slices.DeleteFunc(voters, g.isWitness)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, n := range voters {
-		if p, ok := g.peers[n]; ok && n != g.cfg.NodeID && p.steady > 0 && p.room < than {
-			best, than = n, p.room
-		}
-	}
-	return best
 }
 
 // lacks is what Status says of a lack of room; since is kept here, as the caller of Room keeps none.

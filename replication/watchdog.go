@@ -78,6 +78,7 @@ type watchdog struct {
 	warn, limit time.Duration
 	trouble     *trouble
 	exit        func(reason string)
+	speed       diskSpeed
 
 	mu     sync.Mutex
 	recent [latencies]time.Duration // a ring of write times
@@ -163,6 +164,7 @@ func (o *watched) heal() {
 }
 
 func (w *watchdog) note(d time.Duration) {
+	w.speed.note(d)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.recent[w.next] = d

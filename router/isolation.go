@@ -28,6 +28,7 @@ func (r *Router) selfChanged(n cluster.Node) {
 		for id := range r.homes.Nodes() {
 			if id != r.node {
 				r.links.Reset(id)
+				r.links.Expect(id) // they refused this node's links while it was down
 			}
 		}
 		r.fenced.Store(0)

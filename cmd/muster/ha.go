@@ -39,6 +39,13 @@ func (a *app) ha() (got adminapi.HA, err error) {
 }
 
 func printHA(a *app, got adminapi.HA) error {
+	notReady := got.Reason != "" && got.Reason != monitor.ReasonWitness
+	if notReady {
+		fmt.Fprintf(a.out, "%s is not ready: %s\n", got.Node, got.Reason)
+	}
+	if printFaults(a.out, got.Faults); notReady || len(got.Faults) > 0 {
+		fmt.Fprintln(a.out)
+	}
 	if got.Unheard != "" {
 		fmt.Fprintf(a.out, "This may be outdated: %s\n\n", got.Unheard)
 	}

@@ -12,11 +12,13 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/plural"
+	"muster/monitor"
 	"muster/replication"
 )
 
 type statusCmd struct {
-	JSON bool `help:"Print JSON."`
+	Check bool `help:"Exit with status 22 unless this node is ready for clients, as /health/ready reports it, or is a healthy witness."`
+	JSON  bool `help:"Print JSON."`
 }
 
 // Run shows the cluster's summary.
@@ -25,15 +27,33 @@ func (c *statusCmd) Run(a *app) error {
 	if err := a.node.Call(a.ctx, http.MethodGet, "/status", nil, &s); err != nil {
 		return err
 	}
+	var err error
 	if c.JSON {
-		return printJSON(a.out, s)
+		err = printJSON(a.out, s)
+	} else {
+		err = printStatus(a, s)
 	}
+	if err == nil && c.Check && !s.Ready && s.Reason != monitor.ReasonWitness {
+		return &outcome{failedStatus, s.Node + " is not ready: " + s.Reason}
+	}
+	return err
+}
+
+// printFaults lists the failed nodes, links and disks.
+func printFaults(out io.Writer, faults []monitor.Fault) {
+	for _, f := range faults {
+		fmt.Fprintln(out, "Fault:", f.Text)
+	}
+}
+
+func printStatus(a *app, s adminapi.Status) error {
 	ready := "ready"
 	if !s.Ready {
 		ready = "not ready: " + s.Reason
 	}
 	fmt.Fprintf(a.out, "Cluster %s (%s), seen from %s (muster %s), which is %s\n", s.Cluster, s.ClusterID, s.Node, s.Version, ready)
 	fmt.Fprintf(a.out, "Domains %s; %s, %s available; assignment %s\n", orDash(strings.Join(s.Domains, ", ")), plural.Count(s.Users, "user", "users"), plural.Count(s.Sessions, "session", "sessions"), s.Mode)
+	printFaults(a.out, s.Faults)
 	if !s.Complete {
 		fmt.Fprintln(a.out, "Installation is not complete:", s.Missing)
 	}

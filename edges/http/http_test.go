@@ -21,6 +21,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/operation"
+	"muster/monitor"
 )
 
 func TestEveryFaultHasAStatus(t *testing.T) {
@@ -67,11 +68,11 @@ type pages struct {
 }
 
 func (p *pages) Live() error { return p.live }
-func (p *pages) Ready() (bool, string) {
+func (p *pages) Verdict() monitor.NodeVerdict {
 	if p.panics {
 		panic("secret")
 	}
-	return p.ready == "", p.ready
+	return monitor.NodeVerdict{Ready: p.ready == "", Reason: p.ready}
 }
 func (p *pages) Replication(context.Context) (adminapi.Replication, error) {
 	return adminapi.Replication{Node: "n1", State: 2, Problems: p.problems}, p.replication

@@ -15,14 +15,15 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/metric"
+	"muster/monitor"
 )
 
 // Health is what the health pages show.
 type Health interface {
 	// Live returns nil while the process works at all, even if it waits.
 	Live() error
-	// Ready reports whether this node serves clients; if not, why.
-	Ready() (ok bool, reason string)
+	// Verdict reports whether this node serves clients, and what is wrong in the cluster.
+	Verdict() monitor.NodeVerdict
 	// Replication asks the nodes for their state.
 	Replication(ctx context.Context) (adminapi.Replication, error)
 }
@@ -60,25 +61,27 @@ func secured(h nethttp.Handler) nethttp.Handler {
 
 // state is the answer of the live and ready pages.
 type state struct {
-	Status string `json:"status"` // "ok" or "unavailable"
-	Reason string `json:"reason,omitempty"`
+	Status string          `json:"status"` // "ok" or "unavailable"
+	Reason string          `json:"reason,omitempty"`
+	Faults []monitor.Fault `json:"faults,omitempty"`
 }
 
 func live(w nethttp.ResponseWriter, h Health) {
 	if err := h.Live(); err != nil {
-		writeJSON(w, nethttp.StatusServiceUnavailable, state{"unavailable", fault.Public(err)})
+		writeJSON(w, nethttp.StatusServiceUnavailable, state{Status: "unavailable", Reason: fault.Public(err)})
 		return
 	}
 	writeJSON(w, nethttp.StatusOK, state{Status: "ok"})
 }
 
 func ready(w nethttp.ResponseWriter, h Health) {
-	if ok, reason := h.Ready(); !ok {
+	v := h.Verdict()
+	if !v.Ready {
 		w.Header().Set("Retry-After", retryAfter)
-		writeJSON(w, nethttp.StatusServiceUnavailable, state{"unavailable", reason})
+		writeJSON(w, nethttp.StatusServiceUnavailable, state{"unavailable", v.Reason, v.Faults})
 		return
 	}
-	writeJSON(w, nethttp.StatusOK, state{Status: "ok"})
+	writeJSON(w, nethttp.StatusOK, state{Status: "ok", Faults: v.Faults})
 }
 
 // replication answers 200 whatever the nodes report; with the parameter strict, 503 if this node has a problem.

@@ -47,8 +47,17 @@ var (
 		"Replication of messages (the message log) is failing or too slow on this node, often because of its disk.",
 		"Check the disk and `muster replication runtimestate`.")
 	alarmDown = monitor.DeclareAlarm("node-down/NODE", monitor.Critical,
-		"The node has missed its heartbeats. Its users fail over if they have a backup node.",
-		"Start `musterd` on it, or remove it with `muster node remove`.")
+		"The node has missed its heartbeats, or is running but withdrawn from service. Its users fail over if they have a backup node.",
+		"Start `musterd` on it, or remove it with `muster node remove`. If it is withdrawn, fix the reported cause; it then returns automatically.")
+	alarmLink = monitor.DeclareAlarm(monitor.FaultLink+"/NODE+NODE", monitor.Critical,
+		"Two running nodes cannot reach each other's cluster port, in one or both directions. One of them withdraws from service, unless it is a witness that the leader reaches.",
+		"Repair the network or the firewall rules between the two nodes. Recovery is automatic.")
+	alarmSlowDisk = monitor.DeclareAlarm(monitor.FaultDisk+"/NODE", monitor.Critical,
+		"Three of the node's last eight log writes took half a second or more. If another node's disk is healthy, the node transfers Raft leadership, is not ready, and its users fail over.",
+		"Check the node's storage. The alarm clears 30 seconds after writes are fast again.")
+	alarmBehind = monitor.DeclareAlarm(monitor.FaultBehind+"/NODE", monitor.Warning,
+		"The node is at least 10 seconds behind in a Raft log. It serves no users until it has caught up.",
+		"Follow progress with `muster node wait` on that node. If there is none, check its disk and its link to the leader.")
 	alarmRemoved = monitor.DeclareAlarm("node-removed", monitor.Critical,
 		"This node was removed from the cluster and serves no clients.",
 		"Shut it down, or empty its data directory and join it with a new token.")

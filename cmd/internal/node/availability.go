@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/heartbeat"
 	"muster/internal/pause"
 	"muster/log"
 	"muster/monitor"
@@ -73,18 +75,17 @@ func (s *services) get(now time.Time, node uint32) operate.NodeLiveness {
 // liveness is what this node knows of the others beyond the log.
 func (n *Node) liveness() operate.Liveness {
 	now := time.Now()
-	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: router.SilentAfter, Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorums()}
+	l := operate.Liveness{Now: now, Observer: n.identity.NodeID, SilentAfter: heartbeat.SilentAfter, Nodes: map[uint32]operate.NodeLiveness{}, Logs: n.quorums()}
 	if d := n.group.LeaderContact(); d > router.IsolationAfter {
 		l.Unheard = n.identity.Name + " has no contact with a leader"
 	}
-	heard := map[uint32]time.Time{}
-	for _, p := range n.router.Status().Links {
-		heard[p.Node] = p.Heard
-	}
+	reports := n.detector.Reports()
 	for _, peer := range cluster.Nodes(n.machine) {
 		w := n.services.get(now, peer.ID)
-		if at, ok := heard[peer.ID]; ok && peer.ID != n.identity.NodeID && now.Sub(peer.Since) > router.SilentAfter {
-			w.Silent = max(now.Sub(at), 0)
+		report, running := reports[peer.ID]
+		w.Outage = report.State.Outage
+		if !running || l.Unheard != "" { // else only the link from here is broken
+			w.Silent = reports[n.identity.NodeID].Links[peer.ID].Silent
 		}
 		l.Nodes[peer.ID] = w
 	}
@@ -92,12 +93,16 @@ func (n *Node) liveness() operate.Liveness {
 }
 
 // criticalDown is what this node tells the others of its services.
-// Users of a node whose disk is full are better off with their backups, which can keep their messages.
+// Users of a node that is behind, or whose disk is full or slow, are better off with their backups.
 func (n *Node) criticalDown() string {
 	if why := n.diskFull(); why != "" {
 		return why
 	}
-	return monitor.CriticalDown(n.runner.Report())
+	why := cmp.Or(textOf(&n.standing.behind), monitor.CriticalDown(n.runner.Report()))
+	if why == "" && n.opened.Load() && n.slowDisk() > 0 {
+		return n.slowerThanOthers(n.topology())
+	}
+	return why
 }
 
 // leading tells whether this node may act for the cluster: it leads the control
@@ -114,11 +119,11 @@ func (n *Node) leading() *leading { return &leading{n, time.Now(), time.Now()} }
 // now is to be called at least every dutyStep.
 func (l *leading) now() bool {
 	now := time.Now()
-	if now.Sub(l.looked) > 2*dutyStep || !l.n.group.IsLeader() || l.n.group.LeaderContact() != 0 {
+	if now.Sub(l.looked) > 2*dutyStep || !l.n.group.IsLeader() || l.n.group.LeaderContact() != 0 || !l.n.fresh.Load() {
 		l.awake = now
 	}
 	l.looked = now
-	return now.Sub(l.awake) >= 2*dutyStep && l.n.fresh.Load()
+	return now.Sub(l.awake) >= 2*dutyStep
 }
 
 // keepAvailable has the control log's leader fail nodes over whose critical

@@ -79,15 +79,6 @@ func (n *Node) incarnation() uint64 {
 	return me.Incarnation
 }
 
-// onFenced is told by the router that the log declared this node down while it lives.
-func (n *Node) onFenced() {
-	n.fresh.Store(false)
-	select {
-	case n.fenced <- struct{}{}:
-	default:
-	}
-}
-
 // proposeStart writes this node's start to the log: from then on it is a home again, with a new incarnation.
 func (n *Node) proposeStart(ctx context.Context) error {
 	e := cluster.StartEntry(n.identity.NodeID, n.o.Release, log.NewestVersion)
@@ -113,25 +104,6 @@ func (n *Node) announceAddresses(ctx context.Context) {
 	}
 }
 
-// renewStart starts the node anew in the log each time that it was fenced.
-func (n *Node) renewStart() {
-	for {
-		select {
-		case <-n.fenced:
-		case <-n.ctx.Done():
-			return
-		}
-		for n.ctx.Err() == nil {
-			err := n.proposeStart(n.ctx)
-			if err == nil {
-				break
-			}
-			n.logger.Warn("start_not_committed", "error", err)
-			_ = pause.For(n.ctx, retryStep)
-		}
-	}
-}
-
 // tick waits for the next round of a periodic duty, and reports whether the node is still running.
 func (n *Node) tick(period time.Duration) bool { return pause.UntilTick(n.ctx, period) == nil }
 
@@ -154,31 +126,6 @@ func (n *Node) keepMembers() {
 		}
 		if err := n.state.Flush(); err != nil {
 			n.logger.Error("members_not_kept", "error", err)
-		}
-	}
-}
-
-// reportContact tells the router how long ago the leader was heard, so that an isolated node stops acting as a home.
-func (n *Node) reportContact() {
-	for n.tick(contactStep) {
-		n.router.LeaderContact(n.group.LeaderContact())
-	}
-}
-
-// declareSilent has the control log's leader declare nodes down that it does not hear.
-func (n *Node) declareSilent() {
-	leads := n.leading()
-	for n.tick(contactStep) {
-		if !leads.now() {
-			continue
-		}
-		for _, id := range n.router.Silent() {
-			peer, ok := cluster.NodeByID(n.machine, id)
-			if !ok || !peer.Up {
-				continue
-			}
-			_, err := n.order(cluster.DownEntry(id, peer.Incarnation))
-			n.logger.Warn("node_silent", "peer", peer.Name, "incarnation", peer.Incarnation, "declared_down", err == nil, "error", err)
 		}
 	}
 }
@@ -219,6 +166,7 @@ func (n *Node) pollHealth() {
 		n.health.mu.Unlock()
 		n.services.update(time.Now(), logs[0])
 		n.nodeAlarms()
+		n.faultAlarms()
 		n.haAlarms()
 		n.majorityAlarms()
 		n.noticeAlarms(logs[0])
@@ -232,12 +180,16 @@ func (n *Node) pollHealth() {
 
 // nodeAlarms raises an alarm for each node that the log says is down.
 func (n *Node) nodeAlarms() {
-	down := map[string]monitor.Alarm{}
+	down, reports := map[string]monitor.Alarm{}, n.detector.Reports()
 	for _, peer := range cluster.Nodes(n.machine) {
-		if !peer.Up && peer.Incarnation > 0 && peer.ID != n.identity.NodeID {
-			down[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.Since,
-				Reason: textNodeDown.Text(peer.Name)}
+		if peer.Up || peer.Incarnation == 0 || peer.ID == n.identity.NodeID {
+			continue
 		}
+		reason := textNodeDown.Text(peer.Name)
+		if why := reports[peer.ID].State.Outage; why != "" {
+			reason = textNodeWithdrawn.Text(peer.Name, why)
+		}
+		down[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.Since, Reason: reason}
 	}
 	n.keepAlarms(alarmDown, down)
 }

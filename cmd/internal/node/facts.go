@@ -53,6 +53,9 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 			f.OverrideBy += " (" + o.Reason + ")"
 		}
 	}
+	if since := s.n.standing.suspended.Load(); since != nil {
+		f.Withdrawn, f.WithdrawnSince = s.n.withdrawn(), *since
+	}
 	f.Nodes = operate.NodeFacts(m, s.n.health.get()...)
 	return f
 }

@@ -87,13 +87,14 @@ func messageTiming(t replication.Timing) replication.Timing {
 	return t
 }
 
-// progress is how far this node is on its way to what one log's leader had committed when it was first heard.
+// progress is how far this node is from what one log's leader has committed, at startup and before each return to service.
 type progress struct {
 	name string
 
 	mu        sync.Mutex
 	wanted    uint64
-	done      bool
+	done      bool // it has caught up at least once
+	behind    bool // it is catching up now
 	problem   string
 	unhealthy atomic.Pointer[string] // what the group says is wrong with this node
 }
@@ -101,7 +102,7 @@ type progress struct {
 func (p *progress) set(wanted uint64, done bool, problem string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.wanted, p.done, p.problem = max(p.wanted, wanted), done, problem
+	p.wanted, p.done, p.behind, p.problem = max(p.wanted, wanted), p.done || done, !done, problem
 }
 
 func (p *progress) caughtUp() bool {
@@ -114,7 +115,7 @@ func (p *progress) caughtUp() bool {
 func (p *progress) facts(m *fsm.Machine) monitor.LogFacts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f := monitor.LogFacts{Name: p.name, Applied: m.Applied(), Wanted: p.wanted, CaughtUp: p.done, Problem: p.problem}
+	f := monitor.LogFacts{Name: p.name, Applied: m.Applied(), Wanted: p.wanted, CaughtUp: p.done, Behind: p.behind, Problem: p.problem}
 	if err := m.Halted(); err != nil {
 		f.Halted = err.Error()
 	}
@@ -193,32 +194,43 @@ func (n *Node) checkSeed() error {
 
 // trackCatchUp learns from a log's leader what is committed and waits until it is applied here.
 func (n *Node) trackCatchUp(g *replication.Group, p *progress) {
-	for n.ctx.Err() == nil {
-		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
-		index, err := g.ReadIndex(ctx)
-		cancel()
-		if err == nil {
-			err = n.awaitIndex(g, p, index)
-		}
-		if err == nil {
-			p.set(index, true, "")
-			n.logger.Info("caught_up", "log", p.name, "index", index)
-			n.runner.Poke()
-			return
-		}
-		p.set(0, false, fault.Public(err))
+	for n.ctx.Err() == nil && n.catchUp(g, p, func(uint64) bool { return true }) != nil {
 		_ = pause.For(n.ctx, retryStep)
 	}
 }
 
+// catchUp returns when this node has applied what the leader had committed a moment ago. While it waits, it passes the
+// index that it waits for to waiting, which ends the wait by returning false.
+func (n *Node) catchUp(g *replication.Group, p *progress, waiting func(wanted uint64) bool) error {
+	for {
+		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
+		index, err := g.ReadIndex(ctx)
+		cancel()
+		read := time.Now()
+		if err == nil {
+			err = n.awaitIndex(g, p, index, waiting)
+		}
+		if err != nil {
+			p.set(0, false, fault.Public(err))
+			return err
+		}
+		if time.Since(read) < monitor.BehindLag/2 { // else the log has moved on meanwhile
+			p.set(index, true, "")
+			n.logger.Info("caught_up", "log", p.name, "index", index)
+			n.runner.Poke()
+			return nil
+		}
+	}
+}
+
 // awaitIndex waits until index is applied, and says meanwhile how far a copy of the state is.
-func (n *Node) awaitIndex(g *replication.Group, p *progress, index uint64) error {
+func (n *Node) awaitIndex(g *replication.Group, p *progress, index uint64, waiting func(wanted uint64) bool) error {
 	for {
 		p.set(index, false, g.Status().Copying())
 		ctx, cancel := context.WithTimeout(n.ctx, copyStep)
 		err := g.WaitIndex(ctx, index)
 		cancel()
-		if err == nil || n.ctx.Err() != nil {
+		if err == nil || n.ctx.Err() != nil || !waiting(index) {
 			return err
 		}
 	}
@@ -242,16 +254,4 @@ func (n *Node) onMessagesReplaced(index uint64) {
 		n.router.ReloadMessages()
 	}
 	n.logger.Info("state_replaced", "log", replication.MessageLog, "index", index)
-}
-
-// handOn has another node take over the logs that this one leads, as far as that works at once.
-func (n *Node) handOn(ctx context.Context) {
-	for _, g := range []*replication.Group{n.messages, n.group} {
-		if !g.IsLeader() || len(g.Status().Voters) < 2 {
-			continue
-		}
-		if err := g.TransferLeadership(ctx); err != nil {
-			n.logger.Info("leadership_not_handed_on", "log", g.Name(), "error", err)
-		}
-	}
 }

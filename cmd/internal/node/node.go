@@ -33,6 +33,7 @@ import (
 	"muster/internal/certs"
 	"muster/internal/disk"
 	"muster/internal/fault"
+	"muster/internal/heartbeat"
 	"muster/internal/outside"
 	"muster/internal/store"
 	"muster/log"
@@ -93,11 +94,18 @@ type Node struct {
 
 	controlProgress, messageProgress progress
 
+	detector  *heartbeat.Detector[monitor.NodeState]
+	standing  standing
+	starts    starts
+	transfers transfers
+	outage    atomic.Pointer[string] // why the node stays out of service after it was declared down
+
 	health    healthCache
 	services  services
 	fenced    chan struct{} // a word that this node was declared down
 	moved     chan struct{} // a word that a member came, went or has another address
 	given     chan struct{} // a word that a certificate was given to this node, or taken away
+	opened    atomic.Bool   // both logs are open
 	fresh     atomic.Bool   // this process's own start stands in the log
 	routing   atomic.Bool   // the router takes changes
 	removed   atomic.Bool   // this node is no member any more
@@ -169,8 +177,9 @@ func (n *Node) openState() (err error) {
 	n.setLogLevels()
 	n.machine.OnApply(n.applied)
 	n.directory = replication.NewDirectory(n.machine, n.identity.Peers)
+	n.detector = n.newDetector()
 	n.mesh = mesh.New(mesh.Config{Identity: n.identity, Listen: n.o.Config.ClusterListen, Network: n.o.Network,
-		AddrOf: n.directory.AddrOf, Member: n.directory.Member, Logger: n.logger, Plain: n.o.Plain})
+		AddrOf: n.directory.AddrOf, Member: n.directory.Member, Logger: n.logger, Plain: n.o.Plain, OnReset: n.detector.Probe})
 	n.links = n.mesh.Listen("link")
 	if err = n.openPresence(fs.PathJoin(data, hotDir)); err != nil {
 		return err
@@ -253,6 +262,12 @@ func (n *Node) start() (err error) {
 	if err = n.openGroups(); err != nil {
 		return err
 	}
+	n.opened.Store(true)
+	for _, g := range n.logs() {
+		g.OnLeadership(func(bool) { n.detector.Announce() })
+	}
+	n.group.Handle(heartbeatRPC, n.detector.Serve)
+	n.background.Go(func() { n.detector.Run(n.ctx) })
 	n.group.Handle(askLogins, n.serveLogins)
 	n.group.Handle(askTrace, n.serveTrace)
 	n.group.Handle(askFigures, n.serveFigures)
@@ -267,7 +282,7 @@ func (n *Node) start() (err error) {
 	}
 	n.background.Go(func() { n.trackCatchUp(n.group, &n.controlProgress) })
 	n.background.Go(func() { n.trackCatchUp(n.messages, &n.messageProgress) })
-	for _, duty := range []func(){n.reportContact, n.watchReady, n.declareSilent, n.keepAvailable, n.pollHealth, n.renewStart, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
+	for _, duty := range []func(){n.watchPeers, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
 		n.background.Go(duty)
 	}
 	n.background.Go(n.sizeCaches)
@@ -313,13 +328,15 @@ func (n *Node) ReloadCertificates() error {
 	return nil
 }
 
-// Stop ends the services in reverse order, tells the cluster that this node
-// leaves, hands on the logs' leadership and closes everything.
+// Stop transfers the logs' leadership, ends the services in reverse order, tells the cluster that this node
+// leaves and closes everything.
 func (n *Node) Stop(ctx context.Context) error {
 	var err error
 	n.stopped.Do(func() {
 		n.logger.Info("node_stopping")
 		n.stopping.Store(true)
+		n.detector.Announce()
+		n.resign(ctx)
 		n.router.Depart()
 		late := n.runner.Stop(ctx)
 		n.leave(ctx)
@@ -347,7 +364,7 @@ func (n *Node) leave(ctx context.Context) {
 			n.logger.Info("departure_not_told", "error", err) // the others will notice the silence
 		}
 	}
-	n.handOn(ctx)
+	n.resign(ctx)
 }
 
 // Kill drops the node without any farewell: connections and listeners break,

@@ -53,12 +53,11 @@ type Options struct {
 
 // Timing of a node's own duties.
 const (
-	contactStep = 200 * time.Millisecond // between reports of the leader's contact to the router, which needs two a second, and between checks for silent nodes
-	dutyStep    = 500 * time.Millisecond // between rounds of periodic duties such as fallback steps
-	healthStep  = 2 * time.Second        // between questions to the other nodes about their health
-	retryStep   = 500 * time.Millisecond // between attempts of what the cluster cannot take just now
-	killTime    = 10 * time.Second       // for the parts of a killed node to end
-	farewell    = 3 * time.Second        // for the log to take this node's own departure
+	dutyStep   = 500 * time.Millisecond // between rounds of periodic duties such as fallback steps
+	healthStep = 2 * time.Second        // between questions to the other nodes about their health
+	retryStep  = 500 * time.Millisecond // between attempts of what the cluster cannot take just now
+	killTime   = 10 * time.Second       // for the parts of a killed node to end
+	farewell   = 3 * time.Second        // for the log to take this node's own departure
 )
 
 func (o *Options) complete() {

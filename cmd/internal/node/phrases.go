@@ -7,6 +7,12 @@ import (
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
+	textBehindCopying             = phrase.New("behind.copying", "the %s log is being resynchronized (%s)")
+	textBehindIndex               = phrase.New("behind.index", "the %s log is catching up (index %d of %d)")
+	textNodeWithdrawn             = phrase.New("alarm.node-down.withdrawn", "node %s is running but withdrawn from service: %s")
+	textOutageChecking            = phrase.New("outage.checking", "it was declared down and is checking its logs")
+	textOutageNoLeader            = phrase.New("outage.no-leader", "it has no contact with the leader of the %s log")
+	textWithdrawn                 = phrase.New("withdrawn", "this node is withdrawn from service: %s")
 	textBeganAnew                 = phrase.New("alarm.began-anew", "this node's %s log was cleared and is being resynchronized from the other nodes: %s. The old log remains in %s.replaced until you delete it")
 	textCertificateExpiresOn      = phrase.New("certificate.expires-on", "expires on %s")
 	textClusterAuthority          = phrase.New("alarm.cluster-authority", "CA certificate %s (%s) %s; after that the nodes reject each other. Before then, run muster backup and restore it into a new cluster, which gets a new CA")

@@ -1,23 +1,25 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
+	"muster/internal/heartbeat"
 	"muster/internal/metric"
 	"muster/monitor"
 	"muster/replication"
-	"muster/router"
 )
 
-// ready reports whether people should be sent to this node; if not, why.
-func (n *Node) ready() (bool, string) {
-	now := time.Now()
-	f := monitor.ReadyFacts{Now: now, Stopping: n.stopping.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Services: n.runner.Report(),
-		Entrance: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorums(), MessagesElsewhere: n.messagesElsewhere()}
+// ready reports whether clients should be sent to this node; if not, why.
+func (n *Node) ready() (bool, string) { return n.readyIn(n.topology()) }
+
+func (n *Node) readyIn(t monitor.Topology) (bool, string) {
+	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Services: n.runner.Report(),
+		Entrance: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorums(), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if why := n.refused.Load(); why != nil && *why != "" {
 		f.Certificate = *why
 		f.BetterElsewhere = betterElsewhere(n.identity.NodeID, n.health.control())
@@ -25,11 +27,23 @@ func (n *Node) ready() (bool, string) {
 	return n.readiness.Ready(f)
 }
 
-// watchReady looks at the node's readiness also while nobody asks, so that it knows how long contact has lasted.
-func (n *Node) watchReady() {
-	for n.tick(dutyStep) {
-		n.ready()
+// unfit says why a link, the disk or replication keeps this node from serving; "" if none does.
+func (n *Node) unfit(t monitor.Topology) string {
+	why := cmp.Or(n.withdrawn(), textOf(&n.standing.behind), n.slowerThanOthers(t))
+	if why == "" && n.fresh.Load() && n.group.LeaderContact() < heartbeat.SilentAfter { // without a leader, health.ready_delay applies
+		if peer, ok := t.Disconnected(); ok {
+			return monitor.LinkDownText(n.identity.Name, peer.Name)
+		}
 	}
+	return why
+}
+
+// Verdict is this node's health as the health pages, the CLI and the console show it.
+func (n *Node) Verdict() monitor.NodeVerdict {
+	t := n.topology()
+	v := monitor.NodeVerdict{Faults: t.Faults(), Unfit: n.unfit(t)}
+	v.Ready, v.Reason = n.readyIn(t)
+	return v
 }
 
 // served is the runner as operators see it.
@@ -38,8 +52,8 @@ type served struct {
 	n *Node
 }
 
-// Ready implements operate.Services.
-func (s served) Ready() (bool, string) { return s.n.ready() }
+// Verdict implements operate.Services.
+func (s served) Verdict() monitor.NodeVerdict { return s.n.Verdict() }
 
 // quorums is what this node knows of those that vote in its logs, the control log first.
 func (n *Node) quorums() []monitor.Quorum {
@@ -79,16 +93,7 @@ func (n *Node) quorumSamples() (out []metric.Sample) {
 		log := metric.Label{Name: "log", Value: []string{replication.ControlLog, replication.MessageLog}[i]}
 		out = append(out, metric.Gauge("muster_log_spare_voters", "Voters that can fail before the log loses quorum. Negative: quorum is lost.", float64(q.Spare()), log))
 	}
-	out = append(out, n.toleranceSamples()...)
-	return out
-}
-
-// messagesElsewhere reports whether another node hears a leader of the message log.
-func (n *Node) messagesElsewhere() bool {
-	health := n.health.get()
-	return len(health) > 1 && slices.ContainsFunc(health[1], func(h replication.NodeHealth) bool {
-		return h.Node != n.identity.NodeID && h.Reachable && h.Status.Leader != 0 && h.Status.LastContact <= router.IsolationAfter
-	})
+	return slices.Concat(out, n.toleranceSamples(), n.heartbeatSamples())
 }
 
 // majorityAlarms says that the cluster has no majority, or would have none without one more node.

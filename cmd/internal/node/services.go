@@ -151,8 +151,8 @@ var _ http.Health = pages{}
 // Live implements http.Health.
 func (p pages) Live() error { return errors.Join(p.n.machine.Halted(), p.n.messageMachine.Halted()) }
 
-// Ready implements http.Health.
-func (p pages) Ready() (bool, string) { return p.n.ready() }
+// Verdict implements http.Health.
+func (p pages) Verdict() monitor.NodeVerdict { return p.n.Verdict() }
 
 // Replication implements http.Health.
 func (p pages) Replication(ctx context.Context) (adminapi.Replication, error) {

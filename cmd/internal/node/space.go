@@ -99,8 +99,10 @@ var _ http.Health = waiting{}
 // Live implements http.Health: the process works, and would do no better after a restart.
 func (waiting) Live() error { return nil }
 
-// Ready implements http.Health.
-func (w waiting) Ready() (bool, string) { return false, w.n.space.State().Reason() }
+// Verdict implements http.Health.
+func (w waiting) Verdict() monitor.NodeVerdict {
+	return monitor.NodeVerdict{Reason: w.n.space.State().Reason()}
+}
 
 // Replication implements http.Health.
 func (w waiting) Replication(context.Context) (adminapi.Replication, error) {

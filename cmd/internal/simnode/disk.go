@@ -3,6 +3,8 @@ package simnode
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,6 +15,7 @@ type disk struct {
 	mu    sync.Mutex
 	clear *sync.Cond // on mu: the stall is over
 	stall bool
+	delay atomic.Int64 // nanoseconds that each write takes
 	logs  map[uint64]raft.Log
 	first uint64
 	last  uint64
@@ -60,6 +63,7 @@ func (d *disk) stop(fn func()) (copied *disk) {
 
 // write runs fn when the disk is not stalled.
 func (d *disk) write(fn func()) error {
+	time.Sleep(time.Duration(d.delay.Load()))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for d.stall {

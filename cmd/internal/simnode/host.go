@@ -232,6 +232,14 @@ func (h *Host) Stall(on bool) {
 	h.messages.setStall(on)
 }
 
+// SlowDisk makes each write to either log take that long.
+func (h *Host) SlowDisk(write time.Duration) {
+	h.c.Trace.Notef("disk of %s: %v per write", h.Name, write)
+	h.c.touch()
+	h.log.delay.Store(int64(write))
+	h.messages.delay.Store(int64(write))
+}
+
 // Propose writes to the log through this node, within the time that a client would wait.
 func (h *Host) Propose(entries ...*log.Entry) ([]fsm.Result, error) {
 	p := h.proc.Load()
@@ -275,10 +283,10 @@ func (h *Host) describe() string {
 	if n == nil {
 		return h.Name + ": off"
 	}
-	ready, why := n.Runner().Ready()
+	v := n.Verdict()
 	r := n.Router().Status()
 	return fmt.Sprintf("%s: ready %v %s; %s; %s; sessions %d rows %d isolated %v fenced %v inc %d",
-		h.Name, ready, why, describeLog(n.Group()), describeLog(n.Messages()), r.Sessions, r.Rows, r.Isolated, r.Fenced, r.Incarnation)
+		h.Name, v.Ready, v.Reason, describeLog(n.Group()), describeLog(n.Messages()), r.Sessions, r.Rows, r.Isolated, r.Fenced, r.Incarnation)
 }
 
 func describeLog(g *replication.Group) string {

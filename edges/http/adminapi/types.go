@@ -225,24 +225,23 @@ type Sessions struct {
 
 // Status is a summary of the cluster as one node sees it.
 type Status struct {
-	Node      string            `json:"node"`
-	Version   string            `json:"version"`
-	Cluster   string            `json:"cluster"`
-	ClusterID string            `json:"cluster_id"`
-	Ready     bool              `json:"ready"`
-	Reason    string            `json:"reason,omitempty"` // why it is not ready
-	Complete  bool              `json:"complete"`         // all nodes run one release and have caught up
-	Missing   string            `json:"missing,omitempty"`
-	Restored  bool              `json:"restore_unconfirmed,omitempty"` // restored from a backup and not confirmed yet
-	Domains   []string          `json:"domains"`
-	Users     int               `json:"users"`
-	Sessions  int               `json:"sessions"` // available, in the cluster
-	Mode      string            `json:"mode"`     // of user assignment
-	Groups    []Group           `json:"groups"`
-	Nodes     []ReplicationNode `json:"nodes"` // as to the control log
-	Logs      []LogReplication  `json:"logs"`  // the logs beside the control log
-	Certs     []Certificate     `json:"certificates"`
-	Alarms    []monitor.Alarm   `json:"alarms"`
+	Node      string `json:"node"`
+	Version   string `json:"version"`
+	Cluster   string `json:"cluster"`
+	ClusterID string `json:"cluster_id"`
+	monitor.NodeVerdict
+	Complete bool              `json:"complete"` // all nodes run one release and have caught up
+	Missing  string            `json:"missing,omitempty"`
+	Restored bool              `json:"restore_unconfirmed,omitempty"` // restored from a backup and not confirmed yet
+	Domains  []string          `json:"domains"`
+	Users    int               `json:"users"`
+	Sessions int               `json:"sessions"` // available, in the cluster
+	Mode     string            `json:"mode"`     // of user assignment
+	Groups   []Group           `json:"groups"`
+	Nodes    []ReplicationNode `json:"nodes"` // as to the control log
+	Logs     []LogReplication  `json:"logs"`  // the logs beside the control log
+	Certs    []Certificate     `json:"certificates"`
+	Alarms   []monitor.Alarm   `json:"alarms"`
 }
 
 // Certificate is a certificate in use.
@@ -334,7 +333,8 @@ type Replication struct {
 	Nodes   []ReplicationNode `json:"nodes"` // as to the control log, as are leader and tables
 	Logs    []LogReplication  `json:"logs"`  // the logs beside the control log
 
-	Problems []string `json:"problems,omitempty"` // per log, why the answering node has no quorum, lags or diverges
+	monitor.NodeVerdict          // of the answering node
+	Problems            []string `json:"problems,omitempty"` // why the answering node has no quorum, lags, diverges or cannot serve
 }
 
 // Unreachable returns the names of the nodes that did not answer, so that their tables were not compared.
@@ -385,6 +385,8 @@ type HA struct {
 	Nodes     []monitor.NodeAvailability  `json:"nodes"`
 	Rebalance *Rebalance                  `json:"rebalance,omitempty"` // the standing order; nil: there is none
 	History   []HATransition              `json:"history"`             // the latest transitions, oldest first
+
+	monitor.NodeVerdict // of the answering node
 }
 
 // HATransition is a line of the history of failovers.

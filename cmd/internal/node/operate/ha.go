@@ -7,6 +7,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/monitor"
 )
 
@@ -23,7 +24,7 @@ type Liveness struct {
 // NodeLiveness is what was heard of one node; see monitor.HANode.
 type NodeLiveness struct {
 	Silent              time.Duration
-	Bad                 string
+	Bad, Outage         string
 	BadSince, GoodSince time.Time
 }
 
@@ -47,7 +48,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	for _, n := range cluster.Nodes(r) {
 		heard := l.Nodes[n.ID]
 		node := monitor.HANode{Node: n, HA: ha[n.Group], Users: counts[n.ID], Settled: settled[n.ID].At, SettledBy: settled[n.ID].By,
-			Silent: heard.Silent, Bad: heard.Bad, BadSince: heard.BadSince, GoodSince: heard.GoodSince}
+			Silent: heard.Silent, Bad: heard.Bad, Outage: heard.Outage, BadSince: heard.BadSince, GoodSince: heard.GoodSince}
 		for _, b := range cluster.Reserves(r, n) {
 			node.Reserves = append(node.Reserves, b.ID)
 		}
@@ -60,7 +61,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 func (o *Operator) HA(ctx context.Context) (adminapi.HA, error) {
 	o.current(ctx)
 	f := HAFacts(o.p.State, o.p.Liveness())
-	out := adminapi.HA{Time: f.Now, Node: o.p.Name, Unheard: f.Unheard, OneMore: monitor.OneMore(f.Logs), History: []adminapi.HATransition{}}
+	out := adminapi.HA{Time: f.Now, Node: o.p.Name, NodeVerdict: o.p.Runner.Verdict(), Unheard: f.Unheard, OneMore: monitor.OneMore(f.Logs), History: []adminapi.HATransition{}}
 	out.Nodes, out.Groups = monitor.Availability(f)
 	out.Tolerance = monitor.FaultTolerance(f)
 	for _, t := range cluster.History(o.p.State) {
@@ -79,5 +80,10 @@ func (o *Operator) Failover(ctx context.Context, node string) (adminapi.Done, er
 
 // Fallback implements http.Availability.
 func (o *Operator) Fallback(ctx context.Context, node string) (adminapi.Done, error) {
+	if id, err := o.nodeID(node); err == nil {
+		if why := o.p.Liveness().Nodes[id].Outage; why != "" {
+			return adminapi.Done{}, fault.New(fault.Unavailable, "ha.fallback", node, node+" is withdrawn from service: "+why)
+		}
+	}
 	return o.changeNode(ctx, node, cluster.FallbackEntry)
 }

@@ -71,7 +71,7 @@ type Presence interface {
 // Services is what the data monitor tells of the services.
 type Services interface {
 	Report() []monitor.ServiceStatus
-	Ready() (bool, string)
+	Verdict() monitor.NodeVerdict
 }
 
 // Parts is what an Operator works with.

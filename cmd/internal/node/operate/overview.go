@@ -135,6 +135,9 @@ func NodeFacts(r fsm.Reader, logs ...[]replication.NodeHealth) []monitor.NodeFac
 					f.Release = h.Version
 				}
 				state, why := classify(h, commit, first, false)
+				if n.Incarnation > 0 && (!h.Reachable || state == stateNotStarted) {
+					continue // a failure of the node or of the quorum, after its installation
+				}
 				if !h.Reachable {
 					why = "not reached"
 				}
@@ -175,6 +178,9 @@ func (o *Operator) Replication(ctx context.Context) (adminapi.Replication, error
 				out.State = n.State
 			}
 		}
+	}
+	if out.NodeVerdict = o.p.Runner.Verdict(); out.Unfit != "" {
+		out.Problems = append(out.Problems, out.Unfit)
 	}
 	return out, nil
 }
@@ -295,7 +301,7 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 		Domains: config.Domains(o.p.State), Users: user.Count(o.p.State), Sessions: o.p.Presence.Count(), Mode: cluster.Mode(o.p.State),
 		Groups: o.groups(), Nodes: o.nodes(healths[0], info), Logs: o.others(healths, info), Certs: o.p.Certificates(), Alarms: o.p.Alarms.Active()}
 	s.Restored = restore.Pending(o.p.State)
-	s.Ready, s.Reason = o.p.Runner.Ready()
+	s.NodeVerdict = o.p.Runner.Verdict()
 	s.Complete, s.Missing = monitor.Complete(NodeFacts(o.p.State, healths...))
 	return s, nil
 }

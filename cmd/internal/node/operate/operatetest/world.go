@@ -35,6 +35,7 @@ const Domain = "example.test"
 
 // World is a cluster of the nodes node1 (publisher, the one that answers) and node2.
 type World struct {
+	Faults   []monitor.Fault
 	Rig      *fsmtest.Rig
 	Operator *operate.Operator
 	Alarms   *monitor.Alarms
@@ -244,14 +245,14 @@ func (w *World) EndSessions(user jid.JID, resource string, _ stanza.StreamCondit
 	w.Ended = append(w.Ended, user.WithResource(resource).String())
 }
 
-// Ready implements operate.Services.
-func (w *World) Ready() (bool, string) {
+// Verdict implements operate.Services.
+func (w *World) Verdict() monitor.NodeVerdict {
 	for _, s := range w.Services {
 		if s.State != monitor.Started {
-			return false, s.Name + ": " + s.Reason
+			return monitor.NodeVerdict{Reason: s.Name + ": " + s.Reason, Faults: w.Faults}
 		}
 	}
-	return true, ""
+	return monitor.NodeVerdict{Ready: true, Faults: w.Faults}
 }
 
 // world's own lists stand behind these methods, whose names are taken by fields.

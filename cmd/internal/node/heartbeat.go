@@ -1,0 +1,245 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/heartbeat"
+	"muster/internal/metric"
+	"muster/monitor"
+	"muster/replication"
+)
+
+const heartbeatRPC = "heartbeat"
+
+// standing is what the node derives from the heartbeats about itself. watchPeers writes it.
+type standing struct {
+	lag       atomic.Int64           // monitor.NodeState.Lag
+	behind    atomic.Pointer[string] // monitor.NodeState.Behind
+	ready     atomic.Bool
+	suspended atomic.Pointer[time.Time] // since when the edges are stopped because the node is withdrawn; nil: they are not
+}
+
+// starts remembers when this node first saw each node's incarnation.
+type starts struct {
+	mu   sync.Mutex
+	seen map[uint32]start
+}
+
+type start struct {
+	incarnation uint64
+	at          time.Time
+}
+
+// recent returns the nodes whose start is newer than the oldest valid report.
+func (s *starts) recent(nodes []cluster.Node) (ids []uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := make(map[uint32]start, len(nodes))
+	for _, n := range nodes {
+		st, known := s.seen[n.ID]
+		if !known || st.incarnation != n.Incarnation {
+			st = start{n.Incarnation, time.Now()}
+		}
+		if seen[n.ID] = st; time.Since(st.at) < heartbeat.MaxAge {
+			ids = append(ids, n.ID)
+		}
+	}
+	s.seen = seen
+	return ids
+}
+
+func textOf(p *atomic.Pointer[string]) string {
+	if s := p.Load(); s != nil {
+		return *s
+	}
+	return ""
+}
+
+// newDetector returns the failure detector. It may run once both logs are open.
+func (n *Node) newDetector() *heartbeat.Detector[monitor.NodeState] {
+	return heartbeat.New(heartbeat.Config[monitor.NodeState]{
+		Self: n.identity.NodeID, State: n.nodeState,
+		Peers: func() (ids []uint32) {
+			for _, peer := range cluster.Nodes(n.machine) {
+				ids = append(ids, peer.ID)
+			}
+			return ids
+		},
+		Call: func(ctx context.Context, peer uint32, request []byte) ([]byte, error) {
+			return n.group.Call(ctx, peer, heartbeatRPC, request)
+		},
+		Received: func(peer uint32) uint64 { return n.mesh.Received(peer) },
+	})
+}
+
+// logs returns the groups by monitor.LogID.
+func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.group, n.messages} }
+
+// nodeState is this node's part of its heartbeats.
+func (n *Node) nodeState() monitor.NodeState {
+	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
+		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Outage: textOf(&n.outage)}
+	for i, g := range n.logs() {
+		p := g.Position()
+		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied}
+		s.Pressure += int(p.Room)
+		s.Leaving = s.Leaving || g.Releasing()
+	}
+	return s
+}
+
+// slowDisk returns the duration of a recent write if either log's disk is slow, and otherwise 0.
+func (n *Node) slowDisk() time.Duration { return max(n.group.SlowDisk(), n.messages.SlowDisk()) }
+
+// slowerThanOthers says that this node's disk is slow while another node could serve its users better; otherwise "".
+func (n *Node) slowerThanOthers(t monitor.Topology) string {
+	if write := n.slowDisk(); write > 0 && t.FasterElsewhere() {
+		return monitor.SlowDiskText(n.identity.Name, write)
+	}
+	return ""
+}
+
+func (n *Node) topology() monitor.Topology {
+	nodes := cluster.Nodes(n.machine)
+	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: n.starts.recent(nodes), Reports: n.detector.Reports(),
+		Voters: [2][]uint32{n.group.Voters(), n.messages.Voters()}, Stranded: n.strandedCounter(nodes)}
+}
+
+// strandedCounter returns monitor.Topology.Stranded. It reads the state at its first call.
+func (n *Node) strandedCounter(nodes []cluster.Node) func(serving []uint32) int {
+	type homed struct {
+		users   int
+		servers []uint32 // nil: any node
+	}
+	homes := sync.OnceValue(func() (out []homed) {
+		counts, crossGroup := cluster.Counts(n.machine), cluster.CrossGroup(n.machine)
+		for _, home := range nodes {
+			h := homed{counts[home.ID], []uint32{home.ID}}
+			for _, backup := range cluster.Reserves(n.machine, home) {
+				h.servers = append(h.servers, backup.ID)
+			}
+			if crossGroup && len(h.servers) > 1 {
+				h.servers = nil
+			}
+			out = append(out, h)
+		}
+		return out
+	})
+	return func(serving []uint32) (users int) {
+		for _, h := range homes() {
+			if !slices.ContainsFunc(serving, func(id uint32) bool { return h.servers == nil || slices.Contains(h.servers, id) }) {
+				users += h.users
+			}
+		}
+		return users
+	}
+}
+
+// eachHeartbeat calls fn at every heartbeat interval, and at once when a peer is lost or a leader is elected.
+func (n *Node) eachHeartbeat(fn func()) {
+	for n.ctx.Err() == nil {
+		changed := n.detector.Changed()
+		fn()
+		select {
+		case <-changed:
+		case <-n.ctx.Done():
+		}
+	}
+}
+
+// watchPeers keeps this node's standing current. It never waits for a log.
+func (n *Node) watchPeers() {
+	var meters [2]monitor.LagMeter
+	var excluded time.Time // since when the node is out of service although it hears the leader
+	n.eachHeartbeat(func() {
+		contact := n.group.LeaderContact()
+		n.router.LeaderContact(contact)
+		t := n.topology()
+		n.measureLag(t, &meters)
+		ready, _ := n.readyIn(t)
+		n.standing.ready.Store(ready)
+		if n.withdrawn() == "" || contact > heartbeat.SilentAfter {
+			excluded = time.Now()
+		}
+		switch {
+		case n.withdrawn() == "" || !t.ReadyElsewhere():
+			n.standing.suspended.Store(nil)
+		case time.Since(excluded) >= suspendAfter && n.standing.suspended.Load() == nil:
+			since := excluded
+			n.standing.suspended.Store(&since)
+		}
+	})
+}
+
+// measureLag compares this node's logs with those of the others.
+func (n *Node) measureLag(t monitor.Topology, meters *[2]monitor.LagMeter) {
+	var worst time.Duration
+	behind, polled := "", n.health.get()
+	for i, g := range n.logs() {
+		var highest uint64
+		for _, r := range t.Reports {
+			highest = max(highest, r.State.Logs[i].Applied)
+		}
+		if i < len(polled) { // an earlier release sends no heartbeats
+			for _, h := range polled[i] {
+				highest = max(highest, h.Status.Applied)
+			}
+		}
+		lag := meters[i].Observe(time.Now(), highest, g.Applied())
+		worst = max(worst, lag)
+		if lag >= monitor.BehindLag && behind == "" && !n.overridden() {
+			behind = behindText(g, highest)
+		}
+	}
+	n.standing.lag.Store(int64(worst))
+	n.standing.behind.Store(&behind)
+}
+
+// behindText says how far a log is from an index.
+func behindText(g *replication.Group, wanted uint64) string {
+	if copying := g.Status().Copying(); copying != "" {
+		return textBehindCopying.Text(g.Name(), copying)
+	}
+	return textBehindIndex.Text(g.Name(), g.Applied(), wanted)
+}
+
+// faultAlarms raises an alarm for each broken link, slow disk and node that is behind. nodeAlarms covers nodes that are down.
+func (n *Node) faultAlarms() {
+	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}}
+	for _, f := range n.topology().Faults() {
+		subject := f.Nodes[0]
+		if len(f.Nodes) > 1 {
+			subject += "+" + f.Nodes[1]
+		}
+		if alarms := want[f.Kind+"/"]; alarms != nil {
+			a := monitor.Alarm{Severity: monitor.Critical, Reason: f.Text}
+			if f.Kind == monitor.FaultBehind {
+				a.Severity = monitor.Warning
+			}
+			alarms[subject] = a
+		}
+	}
+	for prefix, alarms := range want {
+		n.keepAlarms(prefix, alarms)
+	}
+}
+
+func (n *Node) heartbeatSamples() []metric.Sample {
+	out := []metric.Sample{
+		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", time.Duration(n.standing.lag.Load()).Seconds()),
+		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),
+	}
+	links := n.detector.Links()
+	for _, peer := range cluster.Nodes(n.machine) {
+		if l, ok := links[peer.ID]; ok {
+			out = append(out, metric.Gauge("muster_heartbeat_age_seconds", "Time since the node answered a heartbeat of this node.",
+				l.Unanswered.Seconds(), metric.Label{Name: "peer", Value: peer.Name}))
+		}
+	}
+	return out
+}

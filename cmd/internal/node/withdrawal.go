@@ -1,0 +1,119 @@
+package node
+
+import (
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/heartbeat"
+	"muster/internal/pause"
+	"muster/monitor"
+)
+
+// suspendAfter is how long a withdrawn node keeps its clients. A node that returns to service within it costs them no reconnection.
+const suspendAfter = 3 * time.Second
+
+// declareDown has the control log's leader declare down the nodes that have failed or cannot serve.
+func (n *Node) declareDown() {
+	leads := n.leading()
+	n.eachHeartbeat(func() {
+		settled := leads.now()
+		if !n.group.IsLeader() || n.group.LeaderContact() != 0 {
+			return
+		}
+		t := n.topology()
+		down := t.Failed()
+		if len(down) == 0 && t.ControlTransfer(n.transfers.avoided()).To == 0 { // another leader may keep more nodes
+			down = t.Withdrawals()
+		}
+		if len(down) == 0 && settled { // a process can answer heartbeats while its router does not run
+			for _, id := range n.router.Silent() {
+				if peer, ok := cluster.NodeByID(n.machine, id); ok && peer.Up {
+					down = append(down, monitor.Withdrawal{Node: peer, Cause: monitor.CauseSilent})
+				}
+			}
+		}
+		for _, w := range down {
+			_, err := n.order(cluster.DownEntry(w.Node.ID, w.Node.Incarnation))
+			n.logger.Warn("node_silent", "peer", w.Node.Name, "incarnation", w.Node.Incarnation, "cause", w.Cause, "declared_down", err == nil, "error", err)
+		}
+	})
+}
+
+// onFenced is called by the router when the log has declared this running node down.
+func (n *Node) onFenced() {
+	n.fresh.Store(false)
+	select {
+	case n.fenced <- struct{}{}:
+	default:
+	}
+}
+
+// withdrawn says why this running node is declared down; "" if it is not.
+func (n *Node) withdrawn() string {
+	if !n.routing.Load() || n.fresh.Load() {
+		return ""
+	}
+	if why := textOf(&n.outage); why != "" {
+		return textWithdrawn.Text(why)
+	}
+	return textWithdrawn.Text(textOutageChecking.Text())
+}
+
+// rejoin returns the node to service each time that it was declared down, as soon as it can serve.
+func (n *Node) rejoin() {
+	for {
+		select {
+		case <-n.fenced:
+		case <-n.ctx.Done():
+			return
+		}
+		for n.ctx.Err() == nil && !n.stopping.Load() && !n.tryRejoin() {
+			_ = pause.UntilTick(n.ctx, heartbeat.Interval)
+		}
+		n.outage.Store(nil)
+	}
+}
+
+func (n *Node) tryRejoin() bool {
+	if !n.reachesAll() {
+		return false
+	}
+	for i, p := range []*progress{&n.controlProgress, &n.messageProgress} {
+		g := n.logs()[i]
+		err := n.catchUp(g, p, func(wanted uint64) bool {
+			why := behindText(g, wanted)
+			n.outage.Store(&why)
+			return !n.overridden()
+		})
+		if err != nil && !n.overridden() {
+			why := textOutageNoLeader.Text(g.Name())
+			n.outage.Store(&why)
+			return false
+		}
+	}
+	if !n.reachesAll() || n.stopping.Load() { // catching up can take hours
+		return false
+	}
+	err := n.proposeStart(n.ctx)
+	if err != nil {
+		n.logger.Warn("start_not_committed", "error", err)
+		_ = pause.For(n.ctx, retryStep)
+	}
+	return err == nil
+}
+
+// reachesAll reports whether this node reaches every node in service. If not, it records that as the outage's reason.
+func (n *Node) reachesAll() bool {
+	unreached := n.topology().Unreached()
+	if len(unreached) > 0 {
+		why := monitor.LinkDownText(n.identity.Name, unreached[0].Name)
+		n.outage.Store(&why)
+	}
+	return len(unreached) == 0
+}
+
+// overridden reports whether an administrator has forced this node's gates open.
+func (n *Node) overridden() bool {
+	o, ok := cluster.Override(n.machine, n.identity.NodeID)
+	return ok && time.Now().Before(o.Until)
+}

@@ -1,0 +1,146 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Both logs belong on one node: every node in service must reach both leaders, which only then follows from reaching one.
+// The control log's leader picks that node, and the message log's leader follows it.
+
+// Transfer orders this node to transfer a log's leadership. The zero value orders nothing.
+type Transfer struct {
+	To     uint32
+	Reason string
+}
+
+// handicaps are the reasons against a node as the leader, the gravest first; 0 where one does not apply.
+type handicaps [6]int
+
+var handicapReasons = [len(handicaps{})]string{
+	"this node is leaving", "this node is a witness", "", "this node is behind in replication", "this node lacks disk space or its data differs", "this node's disk is slow"}
+
+func flag(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (t Topology) handicaps(id uint32) handicaps {
+	n, member := t.node(id)
+	r, reports := t.Reports[id]
+	s := r.State
+	return handicaps{flag(s.Leaving || !member), flag(n.Witness), flag(!reports), flag(s.Behind != ""), s.Pressure, flag(s.SlowDisk > 0)}
+}
+
+func (h handicaps) compare(o handicaps) int { return slices.Compare(h[:], o[:]) }
+
+// against returns the gravest handicap of h that o does not share; "" if there is none.
+func (h handicaps) against(o handicaps) string {
+	for i := range h {
+		if h[i] > o[i] {
+			return handicapReasons[i]
+		}
+	}
+	return ""
+}
+
+// canLead reports whether a node is a voter of a log and reaches a quorum of it.
+func (t Topology) canLead(log LogID, id uint32) bool {
+	return slices.Contains(t.Voters[log], id) && t.isQuorum(log, func(v uint32) bool { return t.linked(id, v) })
+}
+
+// successors returns the nodes to which this one can transfer a log's leadership now.
+func (t Topology) successors(log LogID, avoid []uint32) (out []uint32) {
+	for _, n := range t.Nodes {
+		s := t.Reports[n.ID].State
+		if n.ID != t.Self && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && t.canLead(log, n.ID) && !s.Leaving && s.Lag < LevelLag {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// ControlTransfer decides for the control log's leader. It avoids the nodes to which a transfer has just failed.
+func (t Topology) ControlTransfer(avoid []uint32) Transfer {
+	impaired := t.impaired()
+	rank := func(id uint32) []int {
+		h := t.handicaps(id)
+		r := append(h[:], flag(!slices.Contains(t.Voters[MessageLog], id)))
+		if impaired {
+			s := t.bestSet(id)
+			r = append(r, flag(!t.canLead(MessageLog, id)), s.stranded, -len(s.nodes))
+		}
+		return r
+	}
+	best, bestRank := t.Self, rank(t.Self)
+	for _, id := range t.successors(ControlLog, avoid) {
+		if r := rank(id); slices.Compare(r, bestRank) < 0 {
+			best, bestRank = id, r
+		}
+	}
+	switch reason := t.handicaps(t.Self).against(t.handicaps(best)); {
+	case best == t.Self:
+		return Transfer{}
+	case reason != "":
+		return Transfer{best, reason}
+	case !slices.Contains(t.Voters[MessageLog], t.Self):
+		return Transfer{best, "this node has no vote in the message log"}
+	}
+	return Transfer{best, "the other node reaches more nodes"}
+}
+
+// ControlLeader returns the control log's leader in the latest term that any node reports; 0 if there is none.
+func (t Topology) ControlLeader() uint32 {
+	var latest LogState
+	for _, n := range t.Nodes {
+		if l := t.Reports[n.ID].State.Logs[ControlLog]; l.Term > latest.Term || l.Term == latest.Term && latest.Leader == 0 {
+			latest = l
+		}
+	}
+	return latest.Leader
+}
+
+// MessageTransfer decides for the message log's leader, given the leader of the control log (0: none).
+func (t Topology) MessageTransfer(control uint32, avoid []uint32) Transfer {
+	const follow = "the control log is led there"
+	own, successors := t.handicaps(t.Self), t.successors(MessageLog, avoid)
+	leader, reports := t.Reports[control]
+	if control != t.Self && reports && leader.State.Lag < LevelLag && t.canLead(MessageLog, control) && t.handicaps(control).compare(own) <= 0 {
+		if slices.Contains(successors, control) {
+			return Transfer{control, follow}
+		}
+		// Without a link there, a voter that reaches both passes the leadership on.
+		via := slices.IndexFunc(successors, func(id uint32) bool { _, ok := t.Reports[id]; return ok && t.linked(id, control) })
+		if via >= 0 && t.broken(t.Self, control) {
+			return Transfer{successors[via], "it reaches the control log's leader, and this node does not"}
+		}
+	}
+	if len(successors) == 0 || control == t.Self && t.ControlTransfer(avoid).To != 0 {
+		return Transfer{} // the control log moves first
+	}
+	best := slices.MinFunc(successors, func(a, b uint32) int { return t.handicaps(a).compare(t.handicaps(b)) })
+	if t.handicaps(best).compare(own) >= 0 {
+		return Transfer{}
+	}
+	return Transfer{best, own.against(t.handicaps(best))}
+}
+
+// ShouldCampaign reports whether this node should start an election now instead of waiting for Raft's timeout: a quorum
+// has lost the log's leader, no node hears it, and this node has the most complete log of them.
+func (t Topology) ShouldCampaign(log LogID) bool {
+	own := t.Reports[t.Self].State.Logs[log]
+	voters := slices.DeleteFunc(t.lostBy(own.Leader), func(id uint32) bool { return !slices.Contains(t.Voters[log], id) })
+	if !t.isQuorum(log, func(v uint32) bool { return slices.Contains(voters, v) }) ||
+		slices.ContainsFunc(voters, func(v uint32) bool { return t.Reports[v].State.Logs[log].Term != own.Term }) {
+		return false
+	}
+	ahead := func(log LogID, a, b uint32) int {
+		x, y := t.Reports[a].State.Logs[log], t.Reports[b].State.Logs[log]
+		return cmp.Or(cmp.Compare(y.LastTerm, x.LastTerm), cmp.Compare(y.LastIndex, x.LastIndex))
+	}
+	return t.Self == slices.MinFunc(voters, func(a, b uint32) int {
+		return cmp.Or(ahead(log, a, b), t.handicaps(a).compare(t.handicaps(b)), ahead(1-log, a, b)) // so that one node wins both logs
+	})
+}

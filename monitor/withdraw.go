@@ -1,0 +1,153 @@
+package monitor
+
+import (
+	"slices"
+
+	"muster/fsm/cluster"
+)
+
+// Nodes in service forward stanzas to each other directly, so they must all reach each other and the leader, and be caught up.
+// The control log's leader declares the others down, and each stays down until it meets these conditions again (Unreached).
+
+// Reasons of a Withdrawal, as the log event node_silent has them.
+const (
+	CauseRefused = "connection refused"
+	CauseSilent  = "no heartbeat"
+	CauseLink    = "broken link"
+	CauseBehind  = "behind in replication"
+)
+
+// Withdrawal orders a node to be declared down.
+type Withdrawal struct {
+	Node  cluster.Node
+	Cause string
+}
+
+// Failed returns the nodes in service that no node hears any more, if a second voter confirms that.
+func (t Topology) Failed() (out []Withdrawal) {
+	for _, n := range t.Nodes {
+		confirms := func(id uint32) bool { return id != t.Self && slices.Contains(t.Voters[ControlLog], id) }
+		if !n.Up || !slices.ContainsFunc(t.lostBy(n.ID), confirms) {
+			continue
+		}
+		cause := CauseSilent
+		if t.Reports[t.Self].Links[n.ID].Refused {
+			cause = CauseRefused
+		}
+		out = append(out, Withdrawal{n, cause})
+	}
+	return out
+}
+
+// Withdrawals returns the nodes in service that cannot serve while this node leads.
+func (t Topology) Withdrawals() (out []Withdrawal) {
+	if !t.impaired() {
+		return nil
+	}
+	keep := t.bestSet(t.Self).nodes
+	for _, n := range t.Nodes {
+		switch {
+		case !n.Up || slices.Contains(keep, n.ID):
+		case t.broken(t.Self, n.ID):
+			out = append(out, Withdrawal{n, CauseLink})
+		case n.Witness:
+		case t.behind(n.ID) && len(keep) > 0:
+			out = append(out, Withdrawal{n, CauseBehind})
+		case slices.ContainsFunc(keep, func(id uint32) bool { return t.broken(id, n.ID) }):
+			out = append(out, Withdrawal{n, CauseLink})
+		}
+	}
+	return out
+}
+
+// Unreached returns the nodes in service that have not answered this node within the last second.
+func (t Topology) Unreached() (out []cluster.Node) {
+	if me, _ := t.node(t.Self); me.Witness {
+		return nil // it only needs the leader
+	}
+	for _, n := range t.Nodes {
+		if n.ID != t.Self && n.Up && !n.Witness && !t.linked(t.Self, n.ID) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+func (t Topology) behind(id uint32) bool {
+	return t.Reports[id].State.Behind != "" && !slices.Contains(t.Started, id)
+}
+
+// impaired reports whether a node in service is behind, or has a broken link to another one or to this node.
+func (t Topology) impaired() bool {
+	for _, a := range t.Nodes {
+		conflicts := func(b cluster.Node) bool { return (b.Up || b.ID == t.Self) && t.broken(a.ID, b.ID) }
+		if a.Up && (t.behind(a.ID) || slices.ContainsFunc(t.Nodes, conflicts)) {
+			return true
+		}
+	}
+	return false
+}
+
+// servingSet is a choice of nodes to keep in service.
+type servingSet struct {
+	nodes    []uint32
+	stranded int // users without a home
+	legacy   int // nodes that send no reports: an earlier release returns to service at once, whatever its links
+	homes    int // nodes whose own users are at home
+}
+
+func (s servingSet) rank() []int { return []int{s.stranded, -len(s.nodes), -s.legacy, -s.homes} }
+
+// bestSet returns the nodes that should stay in service under a leader: the best fully connected set of those it reaches.
+// If every such set leaves users without a home, they all stay, and those with a broken link report that they are not ready.
+func (t Topology) bestSet(leader uint32) servingSet {
+	var able []cluster.Node
+	for _, n := range t.Nodes {
+		if n.Up && !n.Witness && !t.behind(n.ID) && (t.linked(leader, n.ID) || slices.Contains(t.Started, n.ID)) {
+			able = append(able, n)
+		}
+	}
+	all := t.setOf(able, 1<<len(able)-1)
+	var best servingSet
+	for mask := 1; mask < 1<<len(able); mask++ { // at most cluster.MaxNodes; lower IDs win a tie
+		if !t.connected(able, mask) {
+			continue
+		}
+		if s := t.setOf(able, mask); best.nodes == nil || slices.Compare(s.rank(), best.rank()) < 0 {
+			best = s
+		}
+	}
+	if best.nodes == nil || best.stranded > all.stranded {
+		return all
+	}
+	return best
+}
+
+func (t Topology) connected(nodes []cluster.Node, mask int) bool {
+	for i, a := range nodes {
+		for j, b := range nodes[:i] {
+			started := slices.Contains(t.Started, a.ID) || slices.Contains(t.Started, b.ID)
+			if mask>>i&1 == 1 && mask>>j&1 == 1 && !started && !t.linked(a.ID, b.ID) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (t Topology) setOf(nodes []cluster.Node, mask int) (s servingSet) {
+	for i, n := range nodes {
+		if mask>>i&1 == 0 {
+			continue
+		}
+		s.nodes = append(s.nodes, n.ID)
+		if _, reports := t.Reports[n.ID]; !reports {
+			s.legacy++
+		}
+		if n.Failover == nil {
+			s.homes++
+		}
+	}
+	s.stranded = t.Stranded(s.nodes)
+	return s
+}

@@ -1,0 +1,63 @@
+package replication
+
+import (
+	"math/bits"
+	"sync"
+	"time"
+
+	"muster/internal/pause"
+)
+
+// A disk is slow when three of its last eight log writes each took SlowWrite. It has recovered when
+// that is slowHold ago and the last three writes were fast.
+const (
+	SlowWrite  = 500 * time.Millisecond
+	slowWrites = 3
+	slowHold   = 30 * time.Second
+	probeEvery = 5 * time.Second // while the disk is slow and the log idle
+)
+
+// diskSpeed judges a disk by its latest writes.
+type diskSpeed struct {
+	mu        sync.Mutex
+	recent    uint8         // one bit per write, the latest lowest: it was slow
+	last      time.Time     // end of the latest write
+	confirmed time.Time     // when a write last showed the disk to be slow
+	took      time.Duration // by that write; 0: the disk is not slow
+}
+
+func (s *diskSpeed) note(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last = time.Now()
+	s.recent <<= 1
+	if took >= SlowWrite {
+		s.recent |= 1
+		if bits.OnesCount8(s.recent) >= slowWrites {
+			s.confirmed, s.took = s.last, took
+		}
+	} else if s.recent&(1<<slowWrites-1) == 0 && s.last.Sub(s.confirmed) >= slowHold {
+		s.took = 0
+	}
+}
+
+// SlowDisk returns how long a recent write to the log took if the disk is slow, and otherwise 0.
+func (g *Group) SlowDisk() time.Duration {
+	s := &g.watch.speed
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.took
+}
+
+// probeDisk writes an empty record whenever a slow disk has been idle, so that its recovery is measured, not assumed.
+func (g *Group) probeDisk() {
+	s := &g.watch.speed
+	for pause.UntilTick(g.ctx, probeEvery) == nil {
+		s.mu.Lock()
+		due := s.took > 0 && time.Since(s.last) >= probeEvery/2
+		s.mu.Unlock()
+		if due {
+			_, _ = g.propose(g.ctx, nil) // a failure is repeated at the next tick
+		}
+	}
+}
