@@ -70,7 +70,11 @@ func (l *link) carry(c net.Conn, from string) net.Conn {
 		for {
 			select {
 			case p := <-f.parts:
-				time.Sleep(time.Until(p.at))
+				select {
+				case <-time.After(time.Until(p.at)):
+				case <-f.done:
+					return
+				}
 				if _, err := f.Conn.Write(p.data); err != nil {
 					_ = f.Close()
 				}

@@ -40,6 +40,7 @@ func (a adapter) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0]
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a adapter) ApplyBatch(logs []*raft.Log) []any {
+	a.g.trans.announceCommit()
 	out := make([]any, len(logs))
 	done := a.g.watch.start("the state", a.g.cfg.Machine.Writes)
 	for i, l := range logs {

@@ -470,21 +470,14 @@ func (g *Group) ReadIndex(ctx context.Context) (index uint64, err error) {
 	return index, err
 }
 
-// leaderIndex returns an index that covers all that any node has applied, once a majority has confirmed that this node leads.
+// leaderIndex returns the commit index, once a majority has confirmed that this node leads.
 func (g *Group) leaderIndex(ctx context.Context) (uint64, error) {
 	if !g.IsLeader() {
 		return 0, errNotLeader
 	}
-	index := max(g.raft.CommitIndex(), min(g.trans.earlyIndex(), g.raft.LastIndex()))
+	index := g.raft.CommitIndex()
 	if err := g.verify(g.remaining(ctx, g.cfg.Timing.NoQuorum)); err != nil {
 		return 0, err
-	}
-	if index > g.raft.CommitIndex() { // the follower may never get it, and the caller would wait for it in vain
-		until, cancel := g.untilLeaderChanges(g.remaining(ctx, g.cfg.Timing.NoQuorum))
-		defer cancel()
-		if g.progress.wait(until, index) != nil {
-			return 0, errNotLeader
-		}
 	}
 	return index, nil
 }

@@ -9,7 +9,7 @@ import (
 // defaults of Timing; see there.
 var defaultTiming = Timing{
 	Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 400 * time.Millisecond,
-	Commit: 10 * time.Millisecond, RPC: 5 * time.Second, // a change made at a follower waits for one to two of these, unless it commits on arrival
+	Commit: 10 * time.Millisecond, RPC: 5 * time.Second,
 	NoQuorum: 4500 * time.Millisecond, Propose: 15 * time.Second,
 	StallWarn: 3 * time.Second, StallExit: 5 * time.Second,
 	Reconcile: 500 * time.Millisecond, DeadVoter: 5 * time.Minute, VerifyStep: 500 * time.Millisecond,

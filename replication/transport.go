@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,7 +32,8 @@ func nodeOf[S ~string](id S) uint32 {
 
 // heardTransport notes when each follower last took what this node sent it as the leader.
 //
-// It also commits records on their arrival where it can (earlycommit.go), and keeps an idle log quiet (idle.go).
+// It also announces commits without delay (commit.go) and keeps an idle log quiet (idle.go).
+// DESIGN.md lists every change to the library's RPCs.
 //
 // And it waits for a follower that cannot be reached: the library tries again
 // after a time that doubles up to ten seconds, with no event that would end it. Its
@@ -52,7 +54,8 @@ type heardTransport struct {
 	carry    map[uint32]int           // bytes of records that a request to a follower may have
 	accepted map[uint32]accepted
 	appended uint64 // index of the last record that was passed to the log
-	early    uint64 // see earlyIndex
+
+	announcing map[uint32]bool // followers with a commit notice in flight
 
 	idlers     sleepers // requests without records
 	heartbeats sleepers
@@ -62,7 +65,15 @@ type heardTransport struct {
 func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing <-chan struct{}, t *raft.NetworkTransport) *heardTransport {
 	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
 		interval: heartbeatTimeout / heartbeatsPerTimeout,
-		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{}}
+		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{},
+		announcing: map[uint32]bool{}}
+}
+
+func (t *heardTransport) localID() raft.ServerID { return raft.ServerID(t.LocalAddr()) }
+
+// header returns the header of an RPC from a node.
+func (t *heardTransport) header(from raft.ServerID) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from), Addr: t.EncodePeer(from, raft.ServerAddress(from))}
 }
 
 // SetHeartbeatHandler implements raft.Transport.
@@ -89,6 +100,9 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	if err != nil && !heartbeat && t.awaitBeat(id, req.Term) {
 		sent, err = t.send(id, target, req, resp)
 	}
+	if !heartbeat {
+		defer t.announceCommit() // other followers may have completed the quorum meanwhile
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if heartbeat && err == nil {
@@ -113,7 +127,6 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 func (t *heardTransport) send(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (sent time.Duration, err error) {
 	node := nodeOf(id)
 	size := t.fit(node, req)
-	t.commitEarly(id, req)
 	sent = time.Since(t.opened)
 	err = t.NetworkTransport.AppendEntries(id, target, req, resp)
 	t.learn(node, size, time.Since(t.opened)-sent, err)
@@ -217,7 +230,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := s.mesh.Dial(ctx, nodeOf(to), s.stream)
+	c, err := s.mesh.Dial(ctx, nodeOf(strings.TrimSuffix(string(to), noticeSuffix)), s.stream)
 	if err != nil {
 		s.gone(err)
 		return nil, err

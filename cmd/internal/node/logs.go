@@ -71,8 +71,8 @@ func controlTiming(t replication.Timing) replication.Timing {
 	return t
 }
 
-// messageCommit is how soon followers learn of a commit that they cannot infer from the record's arrival: non-voters,
-// and all of them with five voters. Most recipients are at home on a follower.
+// messageCommit is how soon followers learn of a commit whose commit notice was lost or not sent.
+// Most recipients are at home on a follower.
 const messageCommit = 5 * time.Millisecond
 
 // messageTiming is the timing of the message log, where t, which the control log has, says nothing else.
