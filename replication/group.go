@@ -266,7 +266,7 @@ func (g *Group) start() error {
 	g.rpc.handle("release", g.serveRelease)
 	g.rpc.handle("known", g.serveKnown)
 	g.rpc.handle("put-back", g.servePutBack)
-	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn} {
+	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn, g.receive} {
 		g.done.Add(1)
 		go func() {
 			defer g.done.Done()
@@ -377,7 +377,7 @@ func (g *Group) IsLeader() bool { return g.ready.Load() && g.raft.State() == raf
 // was just elected, or is one no more, counts from whichever came last.
 func (g *Group) LeaderContact() time.Duration {
 	age := time.Since(g.opened) - time.Duration(g.verified.Load())
-	if last := g.raft.LastContact(); !last.IsZero() {
+	if last := g.trans.lastContact(); !last.IsZero() {
 		age = min(age, time.Since(last))
 	}
 	if g.raft.State() == raft.Leader && age <= 2*g.cfg.Timing.VerifyStep {

@@ -86,11 +86,9 @@ func (g *Group) giveWay(index, term uint64) error {
 	return errors.Join(err, g.cached.DeleteRange(index, index)) // what the library keeps in memory goes with it
 }
 
-// endTries is how often the library is told, since a leader of a later term may be heard at that very moment.
-const endTries = 10
-
 // endLogWith has the library take the record at index for its last one, by a request as a leader makes it.
 // guardedLog.void keeps the record, which has no contents, from being stored.
+// It bypasses the main loop, which waits for the snapshot to be restored, so term and leader cannot change.
 func (t *heardTransport) endLogWith(ctx context.Context, index, term uint64) error {
 	select {
 	case <-t.running:
@@ -98,19 +96,19 @@ func (t *heardTransport) endLogWith(ctx context.Context, index, term uint64) err
 		return ctx.Err()
 	}
 	t.mu.Lock()
-	take := t.take
+	direct := t.direct
 	t.mu.Unlock()
 	r := t.raft.Load()
-	for range endTries {
-		now := r.CurrentTerm() // before the leader: one of a later term is not taken for that of this one
-		addr, id := r.LeaderWithID()
-		done := make(chan raft.RPCResponse, 1)
-		take(raft.RPC{RespChan: done, Command: &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: t.EncodePeer(id, addr)},
-			Term:      now, Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}}}})
-		if answer, ok := (<-done).Response.(*raft.AppendEntriesResponse); ok && answer.Success {
+	_, leader := r.LeaderWithID()
+	done := make(chan raft.RPCResponse, 1)
+	direct(raft.RPC{RespChan: done, Command: &raft.AppendEntriesRequest{
+		RPCHeader: t.header(leader), Term: r.CurrentTerm(), Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}}}})
+	select {
+	case out := <-done:
+		if answer, ok := out.Response.(*raft.AppendEntriesResponse); ok && answer.Success {
 			return nil
 		}
+	default: // the library does not answer after its shutdown
 	}
-	return fault.New(fault.Unavailable, "replication.restore", fmt.Sprint(index), "the leader changed while a snapshot was taken over")
+	return fault.New(fault.Unavailable, "replication.restore", fmt.Sprint(index), "the Raft log could not be reset to the received snapshot; the leader will send it again")
 }

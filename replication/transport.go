@@ -32,7 +32,7 @@ func nodeOf[S ~string](id S) uint32 {
 
 // heardTransport notes when each follower last took what this node sent it as the leader.
 //
-// It also announces commits without delay (commit.go) and keeps an idle log quiet (idle.go).
+// It also receives the RPCs (inbox.go), announces commits without delay (commit.go) and keeps an idle log quiet (idle.go).
 // DESIGN.md lists every change to the library's RPCs.
 //
 // And it waits for a follower that cannot be reached: the library tries again
@@ -47,10 +47,14 @@ type heardTransport struct {
 	closing  <-chan struct{} // closed when the group closes
 	interval time.Duration   // between heartbeats
 
+	inbox         chan raft.RPC                   // to the library's main loop; unbuffered
+	answered      chan *raft.AppendEntriesRequest // a heartbeat that receiveHeartbeat has answered, for the main loop
+	lastHeartbeat atomic.Pointer[time.Time]       // when it last answered one
+
 	mu       sync.Mutex
 	heard    map[uint32]time.Duration // since opened, when the request was sent that the follower took
 	beats    map[uint32]chan struct{} // closed when the next heartbeat arrives there
-	take     func(raft.RPC)           // the library's handler of heartbeats
+	direct   func(raft.RPC)           // the library's handler of AppendEntries, which bypasses its main loop
 	carry    map[uint32]int           // bytes of records that a request to a follower may have
 	accepted map[uint32]accepted
 	appended uint64 // index of the last record that was passed to the log
@@ -64,9 +68,9 @@ type heardTransport struct {
 
 func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing <-chan struct{}, t *raft.NetworkTransport) *heardTransport {
 	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
-		interval: heartbeatTimeout / heartbeatsPerTimeout,
+		interval: min(heartbeatTimeout, defaultTiming.Heartbeat) / heartbeatsPerTimeout, // a follower may have the default timeout
 		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{},
-		announcing: map[uint32]bool{}}
+		announcing: map[uint32]bool{}, inbox: make(chan raft.RPC), answered: make(chan *raft.AppendEntriesRequest, 1)}
 }
 
 func (t *heardTransport) localID() raft.ServerID { return raft.ServerID(t.LocalAddr()) }
@@ -74,14 +78,6 @@ func (t *heardTransport) localID() raft.ServerID { return raft.ServerID(t.LocalA
 // header returns the header of an RPC from a node.
 func (t *heardTransport) header(from raft.ServerID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from), Addr: t.EncodePeer(from, raft.ServerAddress(from))}
-}
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t *heardTransport) SetHeartbeatHandler(take func(raft.RPC)) {
-	t.mu.Lock()
-	t.take = take
-	t.mu.Unlock()
-	t.NetworkTransport.SetHeartbeatHandler(take)
 }
 
 // AppendEntries implements raft.Transport; heartbeats come here too.

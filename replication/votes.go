@@ -52,11 +52,7 @@ func (t voteTransport) renounce() {
 	if addr == "" || id == t.self { // the latter: the election was won without this vote
 		return
 	}
-	t.mu.Lock()
-	take := t.take
-	t.mu.Unlock()
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: t.EncodePeer(id, addr)}
-	take(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, RespChan: make(chan raft.RPCResponse, 1)})
+	t.take(unanswered(&raft.AppendEntriesRequest{RPCHeader: t.header(id), Term: term}))
 }
 
 // ask sends a request in the name of each voter until one is granted, or the

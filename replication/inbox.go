@@ -1,0 +1,77 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// The library (v1.7.3) handles heartbeats on the connection's goroutine, so that a follower with a slow disk still
+// answers them. That handler changes term and role while the main loop uses them: a deposed leader can append records
+// under its successor's term, and a term can decrease (hashicorp/raft issue 695). The transport therefore passes every
+// RPC to the main loop, and itself answers the heartbeats that change no term.
+
+// Consumer implements raft.Transport.
+func (t *heardTransport) Consumer() <-chan raft.RPC { return t.inbox }
+
+// SetHeartbeatHandler implements raft.Transport. The library's handler gets no heartbeats; only endLogWith calls it.
+func (t *heardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.mu.Lock()
+	t.direct = handle
+	t.mu.Unlock()
+	t.NetworkTransport.SetHeartbeatHandler(t.receiveHeartbeat)
+}
+
+// take passes an RPC to the library's main loop. It returns when the loop has begun to handle it, or the group closes.
+func (t *heardTransport) take(rpc raft.RPC) {
+	select {
+	case t.inbox <- rpc:
+	case <-t.closing:
+	}
+}
+
+// unanswered returns an RPC whose response nobody reads.
+func unanswered(command any) raft.RPC {
+	return raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}
+}
+
+// receiveHeartbeat answers a heartbeat of the current term without waiting for the main loop, which gets a copy.
+func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	r := t.raft.Load()
+	if !ok || r == nil || req.Term != r.CurrentTerm() {
+		t.take(rpc)
+		return
+	}
+	now := time.Now()
+	t.lastHeartbeat.Store(&now)
+	select {
+	case t.answered <- req:
+	default: // the main loop has yet to take the previous one
+	}
+	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: t.header(t.localID()), Term: req.Term, LastLog: r.LastIndex(), Success: true}, nil)
+}
+
+// lastContact is the library's LastContact, including the heartbeats that a busy main loop has not seen.
+func (t *heardTransport) lastContact() time.Time {
+	last := t.raft.Load().LastContact()
+	if beat := t.lastHeartbeat.Load(); beat != nil && beat.After(last) {
+		return *beat
+	}
+	return last
+}
+
+// receive passes incoming RPCs to the main loop until the group closes.
+func (g *Group) receive() {
+	t := g.trans
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			t.take(rpc)
+		case req := <-t.answered:
+			t.take(unanswered(req))
+		case <-t.closing:
+			return
+		}
+	}
+}
