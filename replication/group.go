@@ -400,8 +400,7 @@ func (g *Group) TransferLeadership(ctx context.Context) error {
 	if g.raft.State() != raft.Leader {
 		return nil
 	}
-	f := g.raft.LeadershipTransfer()
-	return fault.Wrap(g.within(g.remaining(ctx, g.cfg.Timing.NoQuorum), f), fault.Unavailable, "replication.transfer", g.cfg.Name)
+	return g.transfer(g.remaining(ctx, g.cfg.Timing.NoQuorum), 0)
 }
 
 // Snapshot takes a snapshot now and cuts the log behind it.

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -67,11 +68,27 @@ func (g *Group) receive() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			t.take(rpc)
+			if !g.intercept(rpc) {
+				t.take(rpc)
+			}
 		case req := <-t.answered:
 			t.take(unanswered(req))
 		case <-t.closing:
 			return
 		}
 	}
+}
+
+var errNotFromLeader = errors.New("leadership transfer rejected: the sender is no longer the leader")
+
+// intercept adjusts or answers an RPC that the library would mishandle, and reports whether it answered.
+func (g *Group) intercept(rpc raft.RPC) bool {
+	switch req := rpc.Command.(type) {
+	case *raft.TimeoutNowRequest: // it has no term, so a delayed one would depose a later leader
+		if leader := g.Leader(); leader != 0 && leader != nodeOf(string(req.ID)) {
+			rpc.Respond(&raft.TimeoutNowResponse{}, errNotFromLeader)
+			return true
+		}
+	}
+	return false
 }

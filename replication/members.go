@@ -400,6 +400,7 @@ func (g *Group) notePeer(node uint32, answered, level, serves bool, room Room) {
 func (g *Group) carryOut(c change) {
 	id := serverID(c.node)
 	var f raft.Future
+	var err error
 	switch c.do {
 	case addNonVoter:
 		f = g.raft.AddNonvoter(id, raft.ServerAddress(id), 0, changeTime)
@@ -410,8 +411,10 @@ func (g *Group) carryOut(c change) {
 	case remove:
 		f = g.raft.RemoveServer(id, 0, changeTime)
 	case handOver:
-		f = g.raft.LeadershipTransfer()
+		err = g.transfer(changeTime, 0)
 	}
-	err := g.within(changeTime, f)
+	if f != nil {
+		err = g.within(changeTime, f)
+	}
 	g.cfg.Logger.Info("membership_changed", "log", g.cfg.Name, "step", c.do.String(), "node", c.node, "err", err)
 }

@@ -76,8 +76,7 @@ func (g *Group) makeRoom() {
 	if to == 0 {
 		return
 	}
-	id := serverID(to)
-	err := g.within(changeTime, g.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
+	err := g.transfer(changeTime, to)
 	g.cfg.Logger.Warn("leadership_handed_on", "log", g.cfg.Name, "to", to, "reason", why, "err", err)
 }
 

@@ -53,7 +53,7 @@ func (c *testCluster) lead(id uint32) *node {
 	c.t.Helper()
 	c.until(fmt.Sprint("node ", id, " to lead"), 120*time.Second, func() bool {
 		if l := c.leader(); l != nil && l.id != id {
-			_ = l.raft.LeadershipTransferToServer(serverID(id), raft.ServerAddress(serverID(id))).Error()
+			_ = l.transfer(changeTime, id)
 			time.Sleep(time.Second)
 		}
 		return c.leader() == c.nodes[id]

@@ -51,6 +51,8 @@ type heardTransport struct {
 	answered      chan *raft.AppendEntriesRequest // a heartbeat that receiveHeartbeat has answered, for the main loop
 	lastHeartbeat atomic.Pointer[time.Time]       // when it last answered one
 
+	transferring atomic.Bool // Group.transfer is running
+
 	mu       sync.Mutex
 	heard    map[uint32]time.Duration // since opened, when the request was sent that the follower took
 	beats    map[uint32]chan struct{} // closed when the next heartbeat arrives there
@@ -74,6 +76,12 @@ func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing
 }
 
 func (t *heardTransport) localID() raft.ServerID { return raft.ServerID(t.LocalAddr()) }
+
+// leads reports whether this node is the leader of a term.
+func (t *heardTransport) leads(term uint64) bool {
+	r := t.raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+}
 
 // header returns the header of an RPC from a node.
 func (t *heardTransport) header(from raft.ServerID) raft.RPCHeader {

@@ -18,6 +18,6 @@ func (g *Group) yieldAsWitness() {
 	if voters, _ := g.servers(); len(voters) < 2 {
 		return
 	}
-	err := g.within(changeTime, g.raft.LeadershipTransfer())
+	err := g.transfer(changeTime, 0)
 	g.cfg.Logger.Info("leadership_handed_on", "log", g.cfg.Name, "reason", "this node is a witness", "err", err)
 }

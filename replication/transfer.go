@@ -1,0 +1,122 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"muster/internal/fault"
+)
+
+// The library's LeadershipTransfer (v1.7.3) is not used. It rejects all writes until its goroutine ends, and that
+// goroutine can block for good on a follower that is unreachable, even across terms (hashicorp/raft issue 696).
+// It also picks its target without regard to whether that responds.
+
+const transferPoll = 2 * time.Millisecond // between checks of the target's log and of this node's role
+
+// transfer transfers leadership to a voter; with 0, to the most suitable one. It returns nil once this node is no longer
+// the leader. Meanwhile proposals wait in the queue, so none fails and the target can catch up.
+func (g *Group) transfer(most time.Duration, to uint32) error {
+	failed := func(text string) error { return fault.New(fault.Unavailable, "replication.transfer", g.cfg.Name, text) }
+	term := g.raft.CurrentTerm()
+	if !g.trans.leads(term) {
+		return errNotLeader
+	}
+	if !g.trans.transferring.CompareAndSwap(false, true) {
+		return failed("another leadership transfer is in progress")
+	}
+	defer g.trans.transferring.Store(false)
+	if len(g.transferTargets(to)) == 0 {
+		return failed("leadership cannot be transferred: no eligible voter is responding")
+	}
+	ctx, cancel := context.WithTimeout(g.ctx, most)
+	defer cancel()
+	defer g.holdProposals(most / 2)()
+	for _, node := range g.transferTargets(to) {
+		if g.transferOnce(ctx, term, node) {
+			return nil
+		}
+	}
+	return failed("leadership cannot be transferred: no voter took over in time; this node remains the leader")
+}
+
+// transferTargets returns the responding voters, or only the given one: witnesses last, otherwise the most advanced first.
+func (g *Group) transferTargets(only uint32) []uint32 {
+	voters, _ := g.servers()
+	t := g.trans
+	last := map[uint32]uint64{}
+	t.mu.Lock()
+	voters = slices.DeleteFunc(voters, func(v uint32) bool {
+		heard, ok := t.heard[v]
+		last[v] = t.accepted[v].end.last
+		return v == g.cfg.NodeID || only != 0 && v != only || !ok || time.Since(t.opened)-heard > 2*g.cfg.Timing.Heartbeat
+	})
+	t.mu.Unlock()
+	slices.SortStableFunc(voters, func(a, b uint32) int { return cmp.Compare(last[b], last[a]) })
+	witnesses := slices.DeleteFunc(slices.Clone(voters), func(v uint32) bool { return !g.isWitness(v) })
+	return append(slices.DeleteFunc(voters, g.isWitness), witnesses...)
+}
+
+// holdProposals keeps new records from starting until release is called, and waits for those in flight.
+func (g *Group) holdProposals(most time.Duration) (release func()) {
+	ctx, cancel := context.WithTimeout(g.ctx, most)
+	defer cancel()
+	held := 0
+	for held < cap(g.slots) && ctx.Err() == nil {
+		select {
+		case g.slots <- struct{}{}:
+			held++
+		case <-ctx.Done():
+		}
+	}
+	return func() {
+		for range held {
+			<-g.slots
+		}
+	}
+}
+
+// transferOnce waits until a voter has the whole log and asks it to campaign. It reports whether the leadership of term has ended.
+func (g *Group) transferOnce(ctx context.Context, term uint64, node uint32) bool {
+	t, id := g.trans, serverID(node)
+	ended := func() bool { return !t.leads(term) }
+	if !pollUntil(ctx, g.cfg.Timing.Election, func() bool { return ended() || t.hasWholeLog(node, term) }) || ended() {
+		return ended()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // the RPC's own timeout is longer than an election's
+		req := raft.TimeoutNowRequest{RPCHeader: t.header(t.localID())}
+		if t.TimeoutNow(id, raft.ServerAddress(id), &req, &raft.TimeoutNowResponse{}) != nil {
+			cancel()
+		}
+	}()
+	return pollUntil(ctx, g.cfg.Timing.Election, ended)
+}
+
+// hasWholeLog reports whether a follower has accepted every record that this node has begun to store.
+func (t *heardTransport) hasWholeLog(node uint32, term uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	end := t.accepted[node].end
+	return end.term == term && end.last >= t.appended
+}
+
+// pollUntil reports whether done became true within most.
+func pollUntil(ctx context.Context, most time.Duration, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	tick := time.NewTicker(transferPoll)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return done()
+		}
+	}
+	return true
+}
