@@ -51,7 +51,7 @@ func (w *writers) run(c *testCluster, name int) {
 		w.tried++
 		w.mu.Unlock()
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-		res, err := c.current(uint32((name+i)%5+1)).Propose(ctx, put(key, "v"))
+		res, err := c.current(uint32((name+i)%len(c.nodes)+1)).Propose(ctx, put(key, "v"))
 		cancel()
 		if err == nil && res[0].Err == nil {
 			w.mu.Lock()
@@ -98,9 +98,15 @@ func chaos(t *testing.T, name string, rnd *rand.Rand) {
 		c.isolate(id, false)
 	}
 	time.Sleep(10 * time.Second) // healed, the cluster must work again
+	w.verify(c, 100)
+}
+
+// verify stops the writers and checks that all nodes are equal, with every confirmed write and no duplicate.
+func (w *writers) verify(c *testCluster, leastConfirmed int) {
+	t := c.t
 	close(w.stop)
 	w.wg.Wait()
-	lead := c.settle(5)
+	lead := c.settle(len(c.nodes))
 	c.equal(lead)
 	for _, n := range c.nodes {
 		for _, key := range w.confirmed {
@@ -115,7 +121,7 @@ func chaos(t *testing.T, name string, rnd *rand.Rand) {
 			t.Errorf("node %d: %v", n.id, err)
 		}
 	}
-	if len(w.confirmed) < 100 {
+	if len(w.confirmed) < leastConfirmed {
 		t.Errorf("only %d writes were confirmed", len(w.confirmed))
 	}
 }

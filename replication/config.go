@@ -65,6 +65,8 @@ type Config struct {
 	// OnReplaced hears that the whole state was replaced by a snapshot: rows
 	// may have changed without having been in the change feed.
 	OnReplaced func(index uint64)
+
+	observer recordObserver // nil outside of tests
 }
 
 // Room is what a node's disk has room for. A node that led, and whose disk is

@@ -146,7 +146,7 @@ func (g *Group) openStores() error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: dir, Text: "the data folder cannot be written", Err: err}
 	}
-	g.log = &guardedLog{logs: g.cfg.LogStore, stable: g.cfg.StableStore, watch: g.watch, exit: g.exit, where: dir, room: g.cfg.room, relieve: g.cfg.Relieve}
+	g.log = &guardedLog{logs: g.cfg.LogStore, stable: g.cfg.StableStore, watch: g.watch, exit: g.exit, where: dir, room: g.cfg.room, relieve: g.cfg.Relieve, observer: g.cfg.observer}
 	if g.cfg.LogStore == nil {
 		own, err := openLogStore(fs, dir, g.cfg.Name, g.cfg.Logger, g.storeFailed)
 		if err != nil {

@@ -63,8 +63,9 @@ type memNet struct {
 	ports map[string]*memPort
 	cut   map[[2]string]bool
 	conns map[[2]string]map[net.Conn]struct{}
-	slow  *link         // not nil: new connections go over links like this one
-	hush  chan struct{} // not nil: nothing gets through until it is closed, and nobody is told
+	slow  *link                                      // not nil: new connections go over links like this one
+	hush  chan struct{}                              // not nil: nothing gets through until it is closed, and nobody is told
+	wrap  func(c net.Conn, from, to string) net.Conn // not nil: wraps both ends of new connections
 }
 
 func newMemNet() *memNet {
@@ -132,6 +133,11 @@ func (e memEnd) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l := e.net.link(); l != nil {
 		a, b = l.carry(a, e.addr), l.carry(b, addr)
 	}
+	e.net.mu.Lock()
+	if wrap := e.net.wrap; wrap != nil {
+		a, b = wrap(a, e.addr, addr), wrap(b, addr, e.addr)
+	}
+	e.net.mu.Unlock()
 	select {
 	case p.conns <- b:
 	case <-p.closed:
@@ -147,6 +153,12 @@ func (e memEnd) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	e.net.conns[k][a], e.net.conns[k][b] = struct{}{}, struct{}{}
 	return a, nil
+}
+
+func (n *memNet) setWrap(wrap func(c net.Conn, from, to string) net.Conn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.wrap = wrap
 }
 
 type memConn struct {
@@ -215,13 +227,14 @@ type node struct {
 }
 
 type testCluster struct {
-	t      *testing.T
-	net    *memNet
-	nodes  map[uint32]*node
-	timing Timing
-	adjust func(*Config)
-	bolt   string // folder of the nodes' bolt files; "": their logs are in memory, or journals
-	name   string // the log's; the message log is kept in the nodes' file systems, of which a crash takes what was not synced
+	t       *testing.T
+	net     *memNet
+	nodes   map[uint32]*node
+	timing  Timing
+	adjust  func(*Config)
+	checker *safetyChecker
+	bolt    string // folder of the nodes' bolt files; "": their logs are in memory, or journals
+	name    string // the log's; the message log is kept in the nodes' file systems, of which a crash takes what was not synced
 
 	mu      sync.Mutex
 	members []Member
@@ -253,6 +266,8 @@ func newClusterWith(t *testing.T, name string, n int, timing Timing, adjust func
 // newClusterIn keeps the logs in bolt files in a folder, if one is named.
 func newClusterIn(t *testing.T, bolt, name string, n int, timing Timing, adjust func(*Config)) *testCluster {
 	c := &testCluster{bolt: bolt, t: t, name: name, adjust: adjust, net: newMemNet(), nodes: map[uint32]*node{}, timing: timing, gone: map[uint32]bool{}, groups: map[uint32]*Group{}}
+	c.checker = newSafetyChecker()
+	t.Cleanup(func() { c.checker.report(t) })
 	for i := 1; i <= n; i++ {
 		c.add(uint32(i))
 	}
@@ -375,12 +390,18 @@ func (n *node) open() error {
 	if n.wrapLog != nil {
 		logs = n.wrapLog(logs)
 	}
-	cfg := Config{Name: n.c.name, NodeID: n.id, FS: n.fs, Dir: "data", Store: n.store, Machine: n.machine, Mesh: n.mesh,
+	checked := n.c.checker.node(n.id)
+	cfg := Config{observer: checked, Name: n.c.name, NodeID: n.id, FS: n.fs, Dir: "data", Store: n.store, Machine: n.machine, Mesh: n.mesh,
 		Logger: testLogger().With("on", n.id), Version: "test", LogStore: logs, StableStore: votes, Members: n.c.table, Timing: n.c.timing,
 		Exit:        func(s string) { n.note(&n.exits, s) },
 		OnUnhealthy: func(s string) { n.note(&n.troubles, s) },
 		OnRemoved:   func(s string) { n.note(&n.removals, s) },
-		OnReplaced:  func(i uint64) { n.mu.Lock(); n.replaced = append(n.replaced, i); n.mu.Unlock() },
+		OnReplaced: func(i uint64) {
+			checked.restored()
+			n.mu.Lock()
+			n.replaced = append(n.replaced, i)
+			n.mu.Unlock()
+		},
 	}
 	n.c.adjust(&cfg)
 	n.Group, err = Open(cfg)

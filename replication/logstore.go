@@ -45,18 +45,25 @@ func openLogStore(files vfs.FS, dir, name string, logger *slog.Logger, fatal fun
 	return openJournal(files, files.PathJoin(dir, journalDir), logger, fatal)
 }
 
+// recordObserver sees every record that a node stores or applies. The simulations check Raft's safety properties with it.
+type recordObserver interface {
+	stored(logs []*raft.Log)
+	applying(l *raft.Log)
+}
+
 // guardedLog is the log and vote store that Raft sees. It seals each record and
 // vote with a checksum of its own (bbolt checks no value), refuses to give out a
 // damaged one, times every write, and ends the process when a write fails:
 // after a failed fsync nobody knows what is on the disk, so a retry could
 // acknowledge what is not there.
 type guardedLog struct {
-	logs   raft.LogStore
-	stable raft.StableStore
-	watch  *watchdog
-	exit   func(reason string) // nil: failures are only returned
-	broken atomic.Pointer[fault.Error]
-	sizes  logSizes
+	logs     raft.LogStore
+	stable   raft.StableStore
+	watch    *watchdog
+	exit     func(reason string) // nil: failures are only returned
+	broken   atomic.Pointer[fault.Error]
+	sizes    logSizes
+	observer recordObserver // may be nil
 
 	where   string                // folder, for people
 	room    func() (Room, string) // nil: there is room
@@ -261,6 +268,9 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	if err == nil {
 		for _, l := range logs {
 			g.sizes.add(l.Index, len(l.Data))
+		}
+		if g.observer != nil {
+			g.observer.stored(logs)
 		}
 	}
 	return err

@@ -59,6 +59,9 @@ func (g *Group) applyLog(l *raft.Log) (out applied) {
 			g.exit(fmt.Sprintf("applying record %d: %v", l.Index, p))
 		}
 	}()
+	if g.cfg.observer != nil {
+		g.cfg.observer.applying(l)
+	}
 	m := g.cfg.Machine
 	if l.Type == raft.LogCommand {
 		out.results = m.Apply(l.Index, l.Data)
