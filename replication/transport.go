@@ -2,6 +2,8 @@ package replication
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -100,6 +102,9 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 			return nil
 		}
 	}
+	if !heartbeat && t.outdated(req.Term) {
+		return errTermEnded
+	}
 	sent, err := t.send(id, target, req, resp)
 	if err != nil && !heartbeat && t.awaitBeat(id, req.Term) {
 		sent, err = t.send(id, target, req, resp)
@@ -125,6 +130,23 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	}
 	t.heard[node] = max(t.heard[node], sent) // a heartbeat may have overtaken the request
 	return nil
+}
+
+var errTermEnded = errors.New("the request was not sent: its term has ended")
+
+// outdated reports whether this node has left a term. The library's replication goroutines outlive their term, and can
+// build a request from a log that the next leader is rewriting.
+func (t *heardTransport) outdated(term uint64) bool {
+	r := t.raft.Load()
+	return r != nil && r.CurrentTerm() != term
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *heardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.outdated(req.Term) {
+		return errTermEnded
+	}
+	return t.NetworkTransport.InstallSnapshot(id, target, req, resp, data)
 }
 
 // send makes one attempt, and returns when it began.

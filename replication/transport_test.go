@@ -133,3 +133,29 @@ func TestBackAfterLong(t *testing.T) {
 		})
 	}
 }
+
+// TestFormerLeaderSendsNoRecords: a replication goroutine of an ended term reads a record of the next leader. A follower
+// that is still in the old term would store it, and then refuse to start because its term is below that of its log.
+func TestFormerLeaderSendsNoRecords(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		old, behind := c.settle(3), c.follower()
+		time.Sleep(2 * time.Second)
+		term, last := old.raft.CurrentTerm(), behind.raft.LastIndex()
+		c.isolate(behind.id, true)
+		c.lead(6-old.id-behind.id).must("a", "1")
+		var record raft.Log
+		if err := old.cached.GetLog(last+1, &record); err != nil || record.Term <= term {
+			t.Fatalf("the record after the transfer: %+v, %v", record, err)
+		}
+		c.net.split(old.addr(), behind.addr(), false)
+		id := serverID(behind.id)
+		req := raft.AppendEntriesRequest{RPCHeader: old.trans.header(serverID(old.id)), Term: term, PrevLogEntry: last, PrevLogTerm: term, Entries: []*raft.Log{&record}}
+		for range maxPool + 1 { // the pooled connections are broken
+			_ = old.trans.AppendEntries(id, raft.ServerAddress(id), &req, &raft.AppendEntriesResponse{})
+		}
+		if behind.raft.LastIndex() != last {
+			t.Errorf("a node in term %d stored a record of term %d", behind.raft.CurrentTerm(), record.Term)
+		}
+	})
+}
