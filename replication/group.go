@@ -249,7 +249,7 @@ func (g *Group) start() error {
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
 	g.rpc = newRPCPeers(g.cfg.Mesh, "rpc/"+g.cfg.Name) // before Raft, whose first election asks through it
-	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, g.log, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
+	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, &orderedVotes{StableStore: g.log}, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
 		g.rpc.close()
 		_ = g.trans.Close()
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: g.cfg.Name, Text: "the log cannot be started", Err: err}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"math/rand/v2"
 
 	"github.com/hashicorp/raft"
@@ -86,4 +87,35 @@ func (t voteTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 		err = t.NetworkTransport.RequestPreVote(id, target, &asked, resp)
 		return resp.Granted, resp.Term > args.Term, err
 	})
+}
+
+// The library's keys for its last vote.
+var (
+	keyVoteTerm      = []byte("LastVoteTerm")
+	keyVoteCandidate = []byte("LastVoteCand")
+)
+
+// orderedVotes stores a vote's candidate before its term. The library (v1.7.3) writes the term first. After a crash
+// between the two, the candidate of an earlier term would hold the new term's vote, and receive it without a comparison
+// of the logs (hashicorp/raft issue 661). In this order, the crash only changes the vote of a term that has ended.
+type orderedVotes struct {
+	raft.StableStore
+	term uint64 // of the vote being stored; only the library's main loop votes
+}
+
+// SetUint64 implements raft.StableStore.
+func (v *orderedVotes) SetUint64(key []byte, val uint64) error {
+	if bytes.Equal(key, keyVoteTerm) {
+		v.term = val
+		return nil
+	}
+	return v.StableStore.SetUint64(key, val)
+}
+
+// Set implements raft.StableStore.
+func (v *orderedVotes) Set(key, val []byte) error {
+	if err := v.StableStore.Set(key, val); err != nil || !bytes.Equal(key, keyVoteCandidate) {
+		return err
+	}
+	return v.StableStore.SetUint64(keyVoteTerm, v.term)
 }

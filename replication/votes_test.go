@@ -3,6 +3,7 @@ package replication
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -105,4 +106,50 @@ func TestLateRequestOfALeader(t *testing.T) {
 			t.Errorf("node %d follows in term %d, and led in term %d", lead.id, lead.raft.CurrentTerm(), term)
 		}
 	})
+}
+
+// fullAtKey is a vote store on a disk that is full when a key is written.
+type fullAtKey struct {
+	raft.StableStore
+	key *atomic.Value
+}
+
+func (s fullAtKey) Set(key, val []byte) error {
+	if s.key.Load() == string(key) {
+		return errNoSpace
+	}
+	return s.StableStore.Set(key, val)
+}
+
+// TestInterruptedVote is hashicorp/raft issue 661: half of a vote must not grant it to an earlier candidate with an
+// outdated log. A complete vote is remembered.
+func TestInterruptedVote(t *testing.T) {
+	for _, key := range [][]byte{keyVoteTerm, keyVoteCandidate} {
+		bubble(t, func(t *testing.T) {
+			var failing atomic.Value
+			c := newClusterWith(t, ControlLog, 3, Timing{}, func(cfg *Config) { cfg.StableStore = fullAtKey{cfg.StableStore, &failing} })
+			voter := c.nodes[3]
+			c.isolate(voter.id, true)
+			term := voter.raft.CurrentTerm()
+			granted := func(candidate uint32, term, lastLogTerm uint64) bool {
+				done := make(chan raft.RPCResponse, 1)
+				voter.trans.take(raft.RPC{RespChan: done, Command: &raft.RequestVoteRequest{
+					RPCHeader: voter.trans.header(serverID(candidate)), Term: term, LastLogTerm: lastLogTerm, LastLogIndex: 1000, LeadershipTransfer: true}})
+				return (<-done).Response.(*raft.RequestVoteResponse).Granted
+			}
+			if !granted(1, term+1, term) || granted(2, term+1, term) {
+				t.Fatal("the first candidate of a term must get the vote, and no other")
+			}
+			failing.Store(string(key))
+			if granted(2, term+2, term) {
+				t.Errorf("a vote was granted without storing %s", key)
+			}
+			failing.Store("")
+			voter.crash()
+			voter.start()
+			if granted(1, term+2, 1) {
+				t.Errorf("after a failed write of %s, a candidate with an outdated log got the vote", key)
+			}
+		})
+	}
 }
