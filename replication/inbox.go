@@ -89,6 +89,10 @@ func (g *Group) intercept(rpc raft.RPC) bool {
 			rpc.Respond(&raft.TimeoutNowResponse{}, errNotFromLeader)
 			return true
 		}
+	case *raft.AppendEntriesRequest:
+		g.skipCompacted(req)
+	case *raft.InstallSnapshotRequest:
+		return g.confirmRedundant(rpc, req)
 	}
 	return false
 }

@@ -84,7 +84,7 @@ func TestCandidateWithALeader(t *testing.T) {
 		c.isolate(lagging.id, false)
 		to := serverID(lagging.id)
 		_ = next.trans.InstallSnapshot(to, raft.ServerAddress(to), &raft.InstallSnapshotRequest{
-			RPCHeader: header, SnapshotVersion: raft.SnapshotVersionMax, Term: lagging.raft.CurrentTerm(), Configuration: configuration, ConfigurationIndex: 1, Size: 1,
+			RPCHeader: header, SnapshotVersion: raft.SnapshotVersionMax, Term: lagging.raft.CurrentTerm(), Configuration: configuration, ConfigurationIndex: 1, LastLogIndex: 1000, Size: 1,
 		}, &raft.InstallSnapshotResponse{}, strings.NewReader(""))
 		if addr, _ := lagging.raft.LeaderWithID(); addr != raft.ServerAddress(from) || lagging.raft.State() != raft.Candidate {
 			t.Fatalf("the library is another one: leader %q, %v", addr, lagging.raft.State())
