@@ -96,3 +96,34 @@ func TestFollowerWaitsForTheLeadersCommit(t *testing.T) {
 		})
 	})
 }
+
+// TestReadIndexNeedsACommitOfThisTerm: a node has lost and regained leadership before followLeadership has noticed.
+// Its commit index may lack records that the leader in between has confirmed.
+func TestReadIndexNeedsACommitOfThisTerm(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var fast atomic.Uint32 // not 0: the other nodes sync slowly
+		c := newClusterWith(t, ControlLog, 3, Timing{}, func(cfg *Config) {
+			id := cfg.NodeID
+			cfg.LogStore = storeHook{cfg.LogStore, func() {
+				if f := fast.Load(); f != 0 && f != id {
+					time.Sleep(time.Second)
+				}
+			}}
+		})
+		lead, next := c.settle(3), c.follower()
+		time.Sleep(2 * time.Second)
+		fast.Store(next.id)
+		if err := lead.transfer(changeTime, next.id); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(200 * time.Millisecond)
+		next.ready.Store(true)
+		if index, err := next.leaderIndex(t.Context()); err == nil || next.raft.State() != raft.Leader {
+			t.Errorf("read index %d, %v; the node is %v", index, err, next.raft.State())
+		}
+		fast.Store(0)
+		if _, err := next.ReadIndex(t.Context()); err != nil {
+			t.Errorf("after the commit: %v", err)
+		}
+	})
+}

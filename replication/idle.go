@@ -120,12 +120,24 @@ func (t *heardTransport) sleep(s *sleepers, d time.Duration) {
 	}
 }
 
-// appending notes that the log is about to end at index.
-func (t *heardTransport) appending(index uint64) {
+// appending notes records that are about to be stored.
+func (t *heardTransport) appending(logs []*raft.Log) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.appended = index
+	for _, l := range logs {
+		if l.Term > t.termStart.Term {
+			t.termStart = logEnd{l.Term, l.Index}
+		}
+		t.appended = l.Index
+	}
 	t.idlers.wake()
+}
+
+// reachesTerm reports whether a leader's log up to index includes the first record of its term.
+func (t *heardTransport) reachesTerm(index, term uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.termStart.Term == term && index >= t.termStart.Index
 }
 
 // wakingLog tells the transport of every append before it is synced, so that replication is ready when it is.
@@ -139,8 +151,6 @@ func (w wakingLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{
 
 // StoreLogs implements raft.LogStore.
 func (w wakingLog) StoreLogs(logs []*raft.Log) error {
-	if n := len(logs); n > 0 {
-		w.trans.appending(logs[n-1].Index)
-	}
+	w.trans.appending(logs)
 	return w.LogStore.StoreLogs(logs)
 }

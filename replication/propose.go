@@ -472,12 +472,15 @@ func (g *Group) ReadIndex(ctx context.Context) (index uint64, err error) {
 
 // leaderIndex returns the commit index, once a majority has confirmed that this node leads.
 func (g *Group) leaderIndex(ctx context.Context) (uint64, error) {
-	if !g.IsLeader() {
+	term, index := g.raft.CurrentTerm(), g.raft.CommitIndex()
+	if !g.IsLeader() || !g.trans.reachesTerm(index, term) { // ready may still be that of an earlier term
 		return 0, errNotLeader
 	}
-	index := g.raft.CommitIndex()
 	if err := g.verify(g.remaining(ctx, g.cfg.Timing.NoQuorum)); err != nil {
 		return 0, err
+	}
+	if !g.trans.leads(term) {
+		return 0, errNotLeader
 	}
 	return index, nil
 }

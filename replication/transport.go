@@ -55,13 +55,14 @@ type heardTransport struct {
 
 	transferring atomic.Bool // Group.transfer is running
 
-	mu       sync.Mutex
-	heard    map[uint32]time.Duration // since opened, when the request was sent that the follower took
-	beats    map[uint32]chan struct{} // closed when the next heartbeat arrives there
-	direct   func(raft.RPC)           // the library's handler of AppendEntries, which bypasses its main loop
-	carry    map[uint32]int           // bytes of records that a request to a follower may have
-	accepted map[uint32]accepted
-	appended uint64 // index of the last record that was passed to the log
+	mu        sync.Mutex
+	heard     map[uint32]time.Duration // since opened, when the request was sent that the follower took
+	beats     map[uint32]chan struct{} // closed when the next heartbeat arrives there
+	direct    func(raft.RPC)           // the library's handler of AppendEntries, which bypasses its main loop
+	carry     map[uint32]int           // bytes of records that a request to a follower may have
+	accepted  map[uint32]accepted
+	appended  uint64 // index of the last record that was passed to the log
+	termStart logEnd // the first record of the latest term among them
 
 	announcing map[uint32]bool // followers with a commit notice in flight
 
