@@ -53,6 +53,11 @@ func (t Topology) canLead(log LogID, id uint32) bool {
 
 // successors returns the nodes to which this one can transfer a log's leadership now.
 func (t Topology) successors(log LogID, avoid []uint32) (out []uint32) {
+	for _, r := range t.Reports {
+		if r.State.Logs[log].Term > t.Reports[t.Self].State.Logs[log].Term {
+			return nil // this node is deposed and does not know it yet
+		}
+	}
 	for _, n := range t.Nodes {
 		s := t.Reports[n.ID].State
 		if n.ID != t.Self && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && t.canLead(log, n.ID) && !s.Leaving && s.Lag < LevelLag {

@@ -146,7 +146,10 @@ func (g *Group) openStores() error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: dir, Text: "the data folder cannot be written", Err: err}
 	}
-	g.log = &guardedLog{logs: g.cfg.LogStore, stable: g.cfg.StableStore, watch: g.watch, exit: g.exit, where: dir, room: g.cfg.room, relieve: g.cfg.Relieve}
+	g.log = &guardedLog{logs: g.cfg.LogStore, stable: g.cfg.StableStore, watch: g.watch, exit: g.exit, where: dir, room: g.cfg.room, relieve: g.cfg.Relieve, observer: g.cfg.observer}
+	if g.cfg.Name == ControlLog { // bbolt
+		g.log.turn = make(chan struct{}, 1)
+	}
 	if g.cfg.LogStore == nil {
 		own, err := openLogStore(fs, dir, g.cfg.Name, g.cfg.Logger, g.storeFailed)
 		if err != nil {
@@ -249,7 +252,7 @@ func (g *Group) start() error {
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
 	g.rpc = newRPCPeers(g.cfg.Mesh, "rpc/"+g.cfg.Name) // before Raft, whose first election asks through it
-	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, g.log, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
+	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, &orderedVotes{StableStore: g.log}, g.snaps, soundVotes{voteTransport{g.trans, rc.LocalID}, g}); err != nil {
 		g.rpc.close()
 		_ = g.trans.Close()
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: g.cfg.Name, Text: "the log cannot be started", Err: err}
@@ -266,7 +269,7 @@ func (g *Group) start() error {
 	g.rpc.handle("release", g.serveRelease)
 	g.rpc.handle("known", g.serveKnown)
 	g.rpc.handle("put-back", g.servePutBack)
-	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn, g.probeDisk} {
+	for _, loop := range []func(){g.dispatch, g.followLeadership, g.followLeaders, g.rpcServe, g.reconcileLoop, g.housekeep, g.keepMarks, g.learn, g.receive, g.probeDisk} {
 		g.done.Add(1)
 		go func() {
 			defer g.done.Done()
@@ -377,7 +380,7 @@ func (g *Group) IsLeader() bool { return g.ready.Load() && g.raft.State() == raf
 // was just elected, or is one no more, counts from whichever came last.
 func (g *Group) LeaderContact() time.Duration {
 	age := time.Since(g.opened) - time.Duration(g.verified.Load())
-	if last := g.raft.LastContact(); !last.IsZero() {
+	if last := g.trans.lastContact(); !last.IsZero() {
 		age = min(age, time.Since(last))
 	}
 	if g.raft.State() == raft.Leader && age <= 2*g.cfg.Timing.VerifyStep {

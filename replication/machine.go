@@ -40,6 +40,7 @@ func (a adapter) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0]
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a adapter) ApplyBatch(logs []*raft.Log) []any {
+	a.g.trans.announceCommit()
 	out := make([]any, len(logs))
 	done := a.g.watch.start("the state", a.g.cfg.Machine.Writes)
 	for i, l := range logs {
@@ -58,6 +59,9 @@ func (g *Group) applyLog(l *raft.Log) (out applied) {
 			g.exit(fmt.Sprintf("applying record %d: %v", l.Index, p))
 		}
 	}()
+	if g.cfg.observer != nil {
+		g.cfg.observer.applying(l)
+	}
 	m := g.cfg.Machine
 	if l.Type == raft.LogCommand {
 		out.results = m.Apply(l.Index, l.Data)

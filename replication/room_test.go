@@ -34,15 +34,17 @@ func newRoomCluster(t *testing.T, d *disks) *testCluster {
 	return c
 }
 
-// TestFullLeaderHandsOn: a leader whose disk lacks room has another one lead,
-// and leads again only if it has to.
-func TestFullLeaderHandsOn(t *testing.T) {
+// TestFullNodeDelaysItsCandidacy: a node whose disk lacks room leads again only if it has to.
+func TestFullNodeDelaysItsCandidacy(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var d disks
 		c := newRoomCluster(t, &d)
 		old := c.settle(3)
 		old.must("a", "1")
 		d.set(old.id, RoomToFollow)
+		if err := old.TransferLeadership(t.Context()); err != nil || old.Position().Room != RoomToFollow {
+			t.Fatalf("transfer: %v; position %+v", err, old.Position())
+		}
 		c.until("another leader", 30*time.Second, func() bool { n := c.leader(); return n != nil && n.id != old.id })
 		if st := old.Status(); st.Room != RoomToFollow || !strings.Contains(st.Reason, "disk full") || st.Since.IsZero() {
 			t.Errorf("its status: %+v", st)

@@ -2,9 +2,12 @@ package replication
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,7 +34,8 @@ func nodeOf[S ~string](id S) uint32 {
 
 // heardTransport notes when each follower last took what this node sent it as the leader.
 //
-// It also commits records on their arrival where it can (earlycommit.go), and keeps an idle log quiet (idle.go).
+// It also receives the RPCs (inbox.go), announces commits without delay (commit.go) and keeps an idle log quiet (idle.go).
+// DESIGN.md lists every change to the library's RPCs.
 //
 // And it waits for a follower that cannot be reached: the library tries again
 // after a time that doubles up to ten seconds, with no event that would end it. Its
@@ -45,14 +49,22 @@ type heardTransport struct {
 	closing  <-chan struct{} // closed when the group closes
 	interval time.Duration   // between heartbeats
 
-	mu       sync.Mutex
-	heard    map[uint32]time.Duration // since opened, when the request was sent that the follower took
-	beats    map[uint32]chan struct{} // closed when the next heartbeat arrives there
-	take     func(raft.RPC)           // the library's handler of heartbeats
-	carry    map[uint32]int           // bytes of records that a request to a follower may have
-	accepted map[uint32]accepted
-	appended uint64 // index of the last record that was passed to the log
-	early    uint64 // see earlyIndex
+	inbox         chan raft.RPC                   // to the library's main loop; unbuffered
+	answered      chan *raft.AppendEntriesRequest // a heartbeat that receiveHeartbeat has answered, for the main loop
+	lastHeartbeat atomic.Pointer[time.Time]       // when it last answered one
+
+	transferring atomic.Bool // Group.transfer is running
+
+	mu        sync.Mutex
+	heard     map[uint32]time.Duration // since opened, when the request was sent that the follower took
+	beats     map[uint32]chan struct{} // closed when the next heartbeat arrives there
+	direct    func(raft.RPC)           // the library's handler of AppendEntries, which bypasses its main loop
+	carry     map[uint32]int           // bytes of records that a request to a follower may have
+	accepted  map[uint32]accepted
+	appended  uint64 // index of the last record that was passed to the log
+	termStart logEnd // the first record of the latest term among them
+
+	announcing map[uint32]bool // followers with a commit notice in flight
 
 	idlers     sleepers // requests without records
 	heartbeats sleepers
@@ -61,16 +73,22 @@ type heardTransport struct {
 
 func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing <-chan struct{}, t *raft.NetworkTransport) *heardTransport {
 	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
-		interval: heartbeatTimeout / heartbeatsPerTimeout,
-		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{}}
+		interval: min(heartbeatTimeout, defaultTiming.Heartbeat) / heartbeatsPerTimeout, // a follower may have the default timeout
+		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{},
+		announcing: map[uint32]bool{}, inbox: make(chan raft.RPC), answered: make(chan *raft.AppendEntriesRequest, 1)}
 }
 
-// SetHeartbeatHandler implements raft.Transport.
-func (t *heardTransport) SetHeartbeatHandler(take func(raft.RPC)) {
-	t.mu.Lock()
-	t.take = take
-	t.mu.Unlock()
-	t.NetworkTransport.SetHeartbeatHandler(take)
+func (t *heardTransport) localID() raft.ServerID { return raft.ServerID(t.LocalAddr()) }
+
+// leads reports whether this node is the leader of a term.
+func (t *heardTransport) leads(term uint64) bool {
+	r := t.raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+}
+
+// header returns the header of an RPC from a node.
+func (t *heardTransport) header(from raft.ServerID) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from), Addr: t.EncodePeer(from, raft.ServerAddress(from))}
 }
 
 // AppendEntries implements raft.Transport; heartbeats come here too.
@@ -85,9 +103,15 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 			return nil
 		}
 	}
+	if !heartbeat && t.outdated(req.Term) {
+		return errTermEnded
+	}
 	sent, err := t.send(id, target, req, resp)
 	if err != nil && !heartbeat && t.awaitBeat(id, req.Term) {
 		sent, err = t.send(id, target, req, resp)
+	}
+	if !heartbeat {
+		defer t.announceCommit() // other followers may have completed the quorum meanwhile
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -109,11 +133,27 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	return nil
 }
 
+var errTermEnded = errors.New("the request was not sent: its term has ended")
+
+// outdated reports whether this node has left a term. The library's replication goroutines outlive their term, and can
+// build a request from a log that the next leader is rewriting.
+func (t *heardTransport) outdated(term uint64) bool {
+	r := t.raft.Load()
+	return r != nil && r.CurrentTerm() != term
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *heardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.outdated(req.Term) {
+		return errTermEnded
+	}
+	return t.NetworkTransport.InstallSnapshot(id, target, req, resp, data)
+}
+
 // send makes one attempt, and returns when it began.
 func (t *heardTransport) send(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (sent time.Duration, err error) {
 	node := nodeOf(id)
 	size := t.fit(node, req)
-	t.commitEarly(id, req)
 	sent = time.Since(t.opened)
 	err = t.NetworkTransport.AppendEntries(id, target, req, resp)
 	t.learn(node, size, time.Since(t.opened)-sent, err)
@@ -217,7 +257,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := s.mesh.Dial(ctx, nodeOf(to), s.stream)
+	c, err := s.mesh.Dial(ctx, nodeOf(strings.TrimSuffix(string(to), noticeSuffix)), s.stream)
 	if err != nil {
 		s.gone(err)
 		return nil, err

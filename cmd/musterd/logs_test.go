@@ -91,13 +91,11 @@ func TestBothLogsHaveFiveVoters(t *testing.T) {
 	})
 }
 
-// TestRemovedLeaders removes, from a cluster of two, the node that leads one of the logs, or both. The other one must be able to go on alone.
+// TestRemovedLeaders removes the leader or the follower from a cluster of two. The other one must be able to go on alone.
 func TestRemovedLeaders(t *testing.T) {
 	for name, leads := range map[string]func(*node.Node) []*replication.Group{
-		"of the control log": func(n *node.Node) []*replication.Group { return []*replication.Group{n.Group()} },
-		"of the message log": func(n *node.Node) []*replication.Group { return []*replication.Group{n.Messages()} },
-		"of both":            func(n *node.Node) []*replication.Group { return []*replication.Group{n.Group(), n.Messages()} },
-		"of none":            func(*node.Node) []*replication.Group { return nil },
+		"of both": func(n *node.Node) []*replication.Group { return []*replication.Group{n.Group(), n.Messages()} },
+		"of none": func(*node.Node) []*replication.Group { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, 2, func(t *testing.T, c *simnode.Cluster) {

@@ -302,9 +302,6 @@ func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, 
 	if m.Isolated() {
 		return nil, fault.New(fault.Gone, "mesh.dial", fmt.Sprint(node), Excluded)
 	}
-	if node == m.Identity().NodeID {
-		return m.loopback(node, stream)
-	}
 	addr, ok, err := m.addrOf(node)
 	if err != nil {
 		return nil, err
@@ -331,19 +328,6 @@ func (m *Mesh) Dial(ctx context.Context, node uint32, stream string) (net.Conn, 
 		return nil, net.ErrClosed
 	}
 	return c, nil
-}
-
-// loopback connects this node to one of its own streams in memory: its advertised address may not be reachable from inside.
-func (m *Mesh) loopback(self uint32, stream string) (net.Conn, error) {
-	m.mu.Lock()
-	l := m.streams[stream]
-	m.mu.Unlock()
-	if l == nil {
-		return nil, net.ErrClosed
-	}
-	near, far := net.Pipe()
-	l.deliver(far, self)
-	return near, nil
 }
 
 // addrOf looks up where a member is. After Close it asks nobody: the state may be closed too.

@@ -64,7 +64,8 @@ func (n *Node) placeLeadership() {
 			t, log := n.topology(), monitor.LogID(i)
 			if term := t.Reports[t.Self].State.Logs[log].Term; term > campaigned[log] && t.ShouldCampaign(log) {
 				campaigned[log] = term
-				n.logger.Info("election_started", "log", g.Name(), "term", term+1, "error", g.Campaign(term))
+				n.logger.Info("election_started", "log", g.Name(), "term", term+1)
+				g.Campaign(term)
 			}
 		}
 		n.moveLeadership(n.ctx)

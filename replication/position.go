@@ -1,0 +1,28 @@
+package replication
+
+import "time"
+
+// Position is the part of Status that is cheap enough for every heartbeat.
+type Position struct {
+	Leader    uint32 // 0: none known
+	Term      uint64
+	LastTerm  uint64
+	LastIndex uint64
+	Applied   uint64
+	Room      Room
+}
+
+// Position returns where this node stands in the log.
+func (g *Group) Position() Position {
+	end := g.end()
+	room, _ := g.cfg.room()
+	return Position{Leader: g.Leader(), Term: g.raft.CurrentTerm(), LastTerm: end.Term, LastIndex: end.Index,
+		Applied: g.Applied(), Room: room}
+}
+
+// Releasing reports whether this node is giving up its vote before its removal (Release).
+func (g *Group) Releasing() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return time.Now().Before(g.leaving[g.cfg.NodeID])
+}
