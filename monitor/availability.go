@@ -145,7 +145,7 @@ func (v haView) own(n *HANode) NodeAvailability {
 		return set(HAInitializing, "Initialization", n.Joined, "", "it has joined the cluster but has never started", textHaStartNode.Text(n.Name))
 	case n.Witness && !n.Up:
 		if n.Outage != "" {
-			return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is running but its votes are missing", textHaWithdrawnNext.Text(n.Outage))
+			return set(HADown, cluster.PeerDown.String(), n.Since, "", textHaWitnessWithdrawn.Text(), textHaWithdrawnNext.Text(n.Outage))
 		}
 		return set(HADown, cluster.PeerDown.String(), n.Since, "", "the witness is down and its votes are missing", textHaStartNode.Text(n.Name))
 	case n.Witness:
@@ -191,13 +191,13 @@ func (v haView) down(n *HANode, a NodeAvailability) NodeAvailability {
 	case len(a.helper) == 0:
 		a.Text = textHaNoService.Text(textHaBackupDown.Text(v.names(n.Reserves)))
 		a.Next = textHaStartNode.Text(n.Name + " or " + v.names(n.Reserves))
-	case n.Outage != "":
-		a.State, a.Text = HAFailedServices, textHaWithdrawn.Text(v.serving(a.helper))
 	default:
 		a.State, a.Text = HAFailedServices, textHaDown.Text(v.serving(a.helper))
 	}
 	if n.Outage != "" {
-		a.Next = textHaWithdrawnNext.Text(n.Outage)
+		if a.Next = textHaWithdrawnNext.Text(n.Outage); a.State == HAFailedServices {
+			a.Text = textHaWithdrawn.Text(v.serving(a.helper))
+		}
 	}
 	return a
 }

@@ -58,9 +58,12 @@ func (t Topology) successors(log LogID, avoid []uint32) (out []uint32) {
 			return nil // this node is deposed and does not know it yet
 		}
 	}
+	quick := func(id uint32) bool { return t.Reports[id].State.Write <= electableWrite }
 	for _, n := range t.Nodes {
 		s := t.Reports[n.ID].State
-		if n.ID != t.Self && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && t.canLead(log, n.ID) && !s.Leaving && s.Lag < LevelLag {
+		// With slow disks, for example on shared storage, the election could take far longer than the present leader's writes.
+		electable := quick(n.ID) && t.isQuorum(log, func(v uint32) bool { return quick(v) && t.linked(n.ID, v) })
+		if n.ID != t.Self && electable && slices.Contains(t.Voters[log], n.ID) && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && !s.Leaving && s.Lag < LevelLag {
 			out = append(out, n.ID)
 		}
 	}
@@ -111,8 +114,8 @@ func (t Topology) ControlLeader() uint32 {
 func (t Topology) MessageTransfer(control uint32, avoid []uint32) Transfer {
 	const follow = "the control log is led there"
 	own, successors := t.handicaps(t.Self), t.successors(MessageLog, avoid)
-	leader, reports := t.Reports[control]
-	if control != t.Self && reports && leader.State.Lag < LevelLag && t.canLead(MessageLog, control) && t.handicaps(control).compare(own) <= 0 {
+	_, reports := t.Reports[control]
+	if control != t.Self && reports && t.canLead(MessageLog, control) && t.handicaps(control).compare(own) <= 0 {
 		if slices.Contains(successors, control) {
 			return Transfer{control, follow}
 		}
@@ -122,6 +125,7 @@ func (t Topology) MessageTransfer(control uint32, avoid []uint32) Transfer {
 			return Transfer{successors[via], "it reaches the control log's leader, and this node does not"}
 		}
 	}
+	successors = slices.DeleteFunc(successors, func(id uint32) bool { return !t.linked(id, control) })
 	if len(successors) == 0 || control == t.Self && t.ControlTransfer(avoid).To != 0 {
 		return Transfer{} // the control log moves first
 	}

@@ -23,12 +23,16 @@ const (
 	BehindLag = 10 * time.Second // from here on, a node withdraws from service
 )
 
+// electableWrite is the longest log write with which a node can vote within an election timeout.
+const electableWrite = 150 * time.Millisecond
+
 // NodeState is what a node reports about itself in its heartbeats.
 type NodeState struct {
 	Logs     [2]LogState   `json:"logs"`
 	Lag      time.Duration `json:"lag,omitempty"`       // since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why it is too far behind to serve
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
+	Write    time.Duration `json:"write,omitempty"`     // duration of its latest log write, if that is recent
 	Pressure int           `json:"pressure,omitempty"`  // 0, or higher the less disk space it has
 	Leaving  bool          `json:"leaving,omitempty"`   // it is shutting down or being removed
 	Ready    bool          `json:"ready,omitempty"`

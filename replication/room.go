@@ -48,12 +48,18 @@ func (g *guardedLog) admit(logs []*raft.Log) error {
 // patience is by how much a node that lacks room waits longer than others for a leader before it stands for election itself.
 const patience = 4
 
-// setPatience has the Raft library wait as long as the node's room says, and as a sole voter does that has to ask the others first.
+// electionWrites is the election timeout of a node with a slow disk, in writes: candidate and voter each store a term and a vote.
+const electionWrites = 8
+
+// setPatience has the Raft library wait as long as the node's disk says, and as a sole voter does that has to ask the others first.
 func (g *Group) setPatience() error {
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
 	if room, _ := g.cfg.room(); room != RoomForAll {
 		heartbeat, election = patience*heartbeat, patience*election
+	}
+	if write := g.SlowDisk(); write > 0 {
+		heartbeat, election = patience*t.Heartbeat, max(patience*t.Election, electionWrites*write.Round(SlowWrite))
 	}
 	if g.asking.Load() {
 		heartbeat, election = max(heartbeat, aloneWait), max(election, aloneWait)

@@ -22,6 +22,7 @@ type diskSpeed struct {
 	mu        sync.Mutex
 	recent    uint8         // one bit per write, the latest lowest: it was slow
 	last      time.Time     // end of the latest write
+	latest    time.Duration // its duration
 	confirmed time.Time     // when a write last showed the disk to be slow
 	took      time.Duration // by that write; 0: the disk is not slow
 }
@@ -29,7 +30,7 @@ type diskSpeed struct {
 func (s *diskSpeed) note(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last = time.Now()
+	s.last, s.latest = time.Now(), took
 	s.recent <<= 1
 	if took >= SlowWrite {
 		s.recent |= 1
@@ -47,6 +48,17 @@ func (g *Group) SlowDisk() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.took
+}
+
+// LatestWrite returns how long the latest write to the log took; 0 if that was more than ten seconds ago.
+func (g *Group) LatestWrite() time.Duration {
+	s := &g.watch.speed
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.last) > 2*probeEvery {
+		return 0
+	}
+	return s.latest
 }
 
 // probeDisk writes an empty record whenever a slow disk has been idle, so that its recovery is measured, not assumed.

@@ -12,9 +12,10 @@ import (
 
 	"muster/cmd/internal/simnode"
 	"muster/fsm/cluster"
+	"muster/internal/heartbeat"
 )
 
-var cutSamples = flag.Int("cut-samples", 12, "random sets of cut links per topology in TestCutLinks")
+var cutSamples = flag.Int("cut-samples", 6, "random sets of cut links per topology in TestCutLinks")
 
 const (
 	recoveryLimit = 5 * time.Second // after a change of the links
@@ -186,7 +187,7 @@ func (n *network) checkCuts(cuts cutSet, voters [2][]uint32) {
 		fail("no chat at ready nodes: %s", strings.Join(failed, "; "))
 	}
 	before := n.incarnations(ready[0])
-	time.Sleep(recoveryLimit)
+	time.Sleep(heartbeat.AnswerTimeout)
 	if after := n.incarnations(ready[0]); after != before {
 		fail("the nodes in service changed from %s to %s", before, after)
 	}

@@ -426,6 +426,7 @@ func TestPeerNodesAreKilled(t *testing.T) {
 			alice.Expect(fmt.Sprint("room ", round))
 			a.StartAll()
 			b.StartAll()
+			time.Sleep(time.Second) // a room that has moved copies its remote occupants to its new backup after 200 ms
 		}
 		chatTo(alice, "bob", "last")
 		bob.Expect("<body>last")

@@ -123,7 +123,7 @@ func (h *half) push(b []byte) {
 	if n := len(h.chunks); n > 0 && h.chunks[n-1].at.After(at) {
 		at = h.chunks[n-1].at
 	}
-	h.chunks = append(h.chunks, chunk{append([]byte(nil), b...), at})
+	h.chunks = append(h.chunks, chunk{append([]byte(nil), b...), at.Add(h.net.transmission(h.to, len(b)))})
 	h.size += len(b)
 	h.wake()
 }

@@ -33,7 +33,8 @@ type Net struct {
 	conns     map[*conn]struct{}
 	cut       map[[2]string]bool // directed: from host, to host
 	delay     func(from, to string) (base, jitter time.Duration)
-	changed   chan struct{} // closed and replaced when cut changes
+	rates     map[string]int // by receiving host; see SetRate
+	changed   chan struct{}  // closed and replaced when cut changes
 	nextPort  int
 }
 
@@ -43,6 +44,7 @@ func New(seed uint64) *Net {
 		rng:       rand.New(rand.NewPCG(seed, 0x6d7573746572)),
 		listeners: map[string]*listener{}, conns: map[*conn]struct{}{}, cut: map[[2]string]bool{},
 		delay:    func(string, string) (time.Duration, time.Duration) { return 0, 0 },
+		rates:    map[string]int{},
 		changed:  make(chan struct{}),
 		nextPort: 40000,
 	}
@@ -53,6 +55,23 @@ func (n *Net) SetDelay(f func(from, to string) (base, jitter time.Duration)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = f
+}
+
+// SetRate limits each connection towards a host, in bytes per second; 0 removes the limit.
+func (n *Net) SetRate(to string, rate int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rates[to] = rate
+}
+
+// transmission returns how long it takes to send size bytes to a host.
+func (n *Net) transmission(to string, size int) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.rates[to] == 0 {
+		return 0
+	}
+	return time.Duration(size) * time.Second / time.Duration(n.rates[to])
 }
 
 // Cut holds back everything from host a to host b (one direction).

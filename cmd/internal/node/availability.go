@@ -83,7 +83,9 @@ func (n *Node) liveness() operate.Liveness {
 	for _, peer := range cluster.Nodes(n.machine) {
 		w := n.services.get(now, peer.ID)
 		report, running := reports[peer.ID]
-		w.Outage = report.State.Outage
+		if !peer.Up {
+			w.Outage = report.State.Outage
+		}
 		if !running || l.Unheard != "" { // else only the link from here is broken
 			w.Silent = reports[n.identity.NodeID].Links[peer.ID].Silent
 		}

@@ -83,10 +83,11 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
-		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Outage: textOf(&n.outage)}
+		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Outage: n.outageReason()}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied}
+		s.Write = max(s.Write, g.LatestWrite())
 		s.Pressure += int(p.Room)
 		s.Leaving = s.Leaving || g.Releasing()
 	}

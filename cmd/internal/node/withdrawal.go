@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"muster/fsm/cluster"
@@ -48,15 +49,23 @@ func (n *Node) onFenced() {
 	}
 }
 
-// withdrawn says why this running node is declared down; "" if it is not.
-func (n *Node) withdrawn() string {
-	if !n.routing.Load() || n.fresh.Load() {
+// outageReason says why this running node is not in service; "" if it is.
+func (n *Node) outageReason() string {
+	switch {
+	case n.fresh.Load():
 		return ""
+	case !n.routing.Load():
+		return textOutageStarting.Text()
 	}
-	if why := textOf(&n.outage); why != "" {
+	return cmp.Or(textOf(&n.outage), textOutageChecking.Text())
+}
+
+// withdrawn says why this node is declared down after its services have started; "" if it is not.
+func (n *Node) withdrawn() string {
+	if why := n.outageReason(); why != "" && n.routing.Load() {
 		return textWithdrawn.Text(why)
 	}
-	return textWithdrawn.Text(textOutageChecking.Text())
+	return ""
 }
 
 // rejoin returns the node to service each time that it was declared down, as soon as it can serve.

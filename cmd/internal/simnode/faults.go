@@ -74,6 +74,13 @@ func (c *Cluster) SetDelay(base, jitter time.Duration) {
 	c.Net.SetDelay(func(from, to string) (time.Duration, time.Duration) { return base + c.wanDelay(from, to), jitter })
 }
 
+// SetBandwidth limits each connection towards a host, in bytes per second; 0 removes the limit.
+func (c *Cluster) SetBandwidth(to *Host, rate int) {
+	c.Trace.Notef("bandwidth to %s: %d", to.Name, rate)
+	c.Net.SetRate(to.Name, rate)
+	c.touch()
+}
+
 // Join invites a node through a host that serves and starts it. It reports whether the log took it.
 func (c *Cluster) Join() bool {
 	c.mu.Lock()
