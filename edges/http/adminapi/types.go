@@ -181,6 +181,7 @@ type Node struct {
 	Users     int               `json:"users"` // whose home it is
 	Site      string            `json:"site,omitempty"`
 	Witness   bool              `json:"witness,omitempty"`
+	Withdrawn string            `json:"withdrawn,omitempty"` // why it is not up although it is running
 }
 
 // Service is the state of one service of the node that answers.

@@ -98,11 +98,15 @@ func (o *Operator) RemoveDomain(ctx context.Context, domain string) (adminapi.Do
 func (o *Operator) Nodes(ctx context.Context) ([]adminapi.Node, error) {
 	o.current(ctx)
 	info, _ := cluster.Get(o.p.State)
-	counts := cluster.Counts(o.p.State)
+	counts, heard := cluster.Counts(o.p.State), o.p.Liveness().Nodes
 	var out []adminapi.Node
 	for _, n := range cluster.Nodes(o.p.State) {
-		out = append(out, adminapi.Node{ID: n.ID, Name: n.Name, Address: n.ClusterAddr, Listeners: n.Addrs, Publisher: n.ID == info.Publisher,
-			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID], Site: n.Site, Witness: n.Witness})
+		row := adminapi.Node{ID: n.ID, Name: n.Name, Address: n.ClusterAddr, Listeners: n.Addrs, Publisher: n.ID == info.Publisher,
+			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID], Site: n.Site, Witness: n.Witness}
+		if !n.Up {
+			row.Withdrawn = heard[n.ID].Outage
+		}
+		out = append(out, row)
 	}
 	return out, nil
 }

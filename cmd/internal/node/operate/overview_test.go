@@ -128,3 +128,36 @@ func TestNodeFacts(t *testing.T) {
 		t.Errorf("with a message log that is behind: %+v", got)
 	}
 }
+
+// TestFailureIsNotAnIncompleteInstallation: only a node that never started, or a mix of releases, makes it incomplete.
+func TestFailureIsNotAnIncompleteInstallation(t *testing.T) {
+	type nodes = []replication.NodeHealth
+	leaderless := func(h *replication.NodeHealth) { h.Status.Leader, h.Status.Role = 0, "candidate" }
+	for _, tc := range []struct {
+		name    string
+		started bool // n2
+		health  nodes
+		missing string
+	}{
+		{"unreachable after it has started", true, nodes{healthy(1), {Node: 2}}, ""},
+		{"quorum lost", true, nodes{healthy(1, leaderless), {Node: 2}}, ""},
+		{"never started", false, nodes{healthy(1), {Node: 2}}, "n2"},
+		{"different releases", true, nodes{healthy(1), healthy(2, func(h *replication.NodeHealth) { h.Version = "1.1" })}, "1.1"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			rig, hash := fsmtest.New(t, modules.Control()...), cluster.HashToken([]byte("t"))
+			member := func(name string) cluster.Member {
+				return cluster.Member{Name: name, ClusterAddr: name + ":1", Software: "1.0", NewestVersion: log.NewestVersion}
+			}
+			rig.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: 1, Node: member("n1")}), cluster.TokenEntry(hash, fsmtest.Start.AddDate(1, 0, 0)),
+				cluster.JoinEntry(hash, member("n2")), cluster.StartEntry(1, "1.0", log.NewestVersion))
+			if tc.started {
+				rig.Must(cluster.StartEntry(2, "1.0", log.NewestVersion))
+			}
+			complete, missing := monitor.Complete(NodeFacts(rig.M, tc.health, tc.health))
+			if complete != (tc.missing == "") || !strings.Contains(missing, tc.missing) {
+				t.Errorf("complete: %t, missing %q; want missing %q", complete, missing, tc.missing)
+			}
+		})
+	}
+}

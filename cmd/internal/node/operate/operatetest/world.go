@@ -36,6 +36,8 @@ const Domain = "example.test"
 // World is a cluster of the nodes node1 (publisher, the one that answers) and node2.
 type World struct {
 	Faults   []monitor.Fault
+	Unfit    string // why a link, the disk or replication keeps node1 from serving
+	Witness  bool   // node1 reports the verdict of a witness
 	Rig      *fsmtest.Rig
 	Operator *operate.Operator
 	Alarms   *monitor.Alarms
@@ -247,6 +249,12 @@ func (w *World) EndSessions(user jid.JID, resource string, _ stanza.StreamCondit
 
 // Verdict implements operate.Services.
 func (w *World) Verdict() monitor.NodeVerdict {
+	switch {
+	case w.Unfit != "":
+		return monitor.NodeVerdict{Reason: w.Unfit, Unfit: w.Unfit, Faults: w.Faults}
+	case w.Witness:
+		return monitor.NodeVerdict{Reason: monitor.ReasonWitness, Faults: w.Faults}
+	}
 	for _, s := range w.Services {
 		if s.State != monitor.Started {
 			return monitor.NodeVerdict{Reason: s.Name + ": " + s.Reason, Faults: w.Faults}
