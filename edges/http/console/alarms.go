@@ -26,7 +26,7 @@ func showAlarms(q *request) error {
 	if err != nil {
 		return err
 	}
-	page := alarmsPage{Tasks: tasks(a.Active, q.texts), Count: len(a.Active)}
+	page := alarmsPage{Tasks: tasks(a.Active, q.picture(), q.texts), Count: len(a.Active)}
 	for _, e := range slices.Backward(a.History) {
 		if !e.Raised && len(page.Ended) < 50 {
 			page.Ended = append(page.Ended, endedAlarm{taskOf(e.Alarm, q.texts), q.texts.span(e.At.Sub(e.Alarm.Since)), e})

@@ -83,7 +83,7 @@ func showChecks(q *request) error {
 
 func (q *request) findings(p *picture) []finding {
 	say := q.texts.say
-	var all []finding
+	all := q.faultFindings(p)
 	check := func(group string, ok bool, l level, f finding) {
 		good, bad, _ := strings.Cut(f.Title, " | ")
 		if f.Group, f.Title = group, cmp.Or(bad, good); ok {
@@ -94,15 +94,28 @@ func (q *request) findings(p *picture) []finding {
 	}
 	for _, r := range rowsOf(p) {
 		url, link := Root+"nodes/"+r.Name, say("todo.showit", r.Name)
-		if !r.Up || !r.Control.Reachable {
+		if !r.Running {
 			check("nodes", false, serious, finding{Title: q.texts.both("check.unreached", r.Name), Problem: say("check.unreachedproblem"), Cause: r.Control.Reason, Fix: say("todo.nodedown", r.Name), URL: url, Link: link})
 			continue
 		}
+		switch why := p.outOfService(r.Node); {
+		case !r.Up:
+			check("nodes", false, serious, finding{Title: say("alarm.node-withdrawn", r.Name), Problem: say("check.withdrawnproblem"), Cause: why, Fix: say("todo.withdrawn"), URL: url, Link: link})
+		case why != "" || r.Figures != nil && !r.Witness:
+			check("nodes", why == "", serious, finding{Title: q.texts.both("check.ready", r.Name), Problem: say("check.readyproblem"), Cause: why, Fix: say("check.readyfix"), URL: url, Link: link})
+		}
+		if !r.Control.Reachable {
+			continue // running, so a fault explains it
+		}
 		check("nodes", true, serious, finding{Title: q.texts.both("check.reached", r.Name)})
 		lag := max(r.Control.Lag, r.Messages.Lag)
-		check("nodes", lag <= behindMost, warning, finding{Title: q.texts.both("check.lag", r.Name, int(lag)), Problem: say("check.lagproblem"), Cause: say("check.lagcause"), Fix: say("check.lagfix"), URL: url, Link: link})
+		if !p.hasFault(r.Name, monitor.FaultBehind) {
+			check("nodes", lag <= behindMost, warning, finding{Title: q.texts.both("check.lag", r.Name, int(lag)), Problem: say("check.lagproblem"), Cause: say("check.lagcause"), Fix: say("check.lagfix"), URL: url, Link: link})
+		}
 		disk := max(r.Control.DiskP99MS, r.Messages.DiskP99MS)
-		check("nodes", disk < slowDisk, warning, finding{Title: q.texts.both("check.disk", r.Name, fmt.Sprintf("%.0f ms", disk)), Problem: say("check.diskproblem"), Cause: say("check.diskcause"), Fix: say("check.diskfix"), URL: url, Link: link})
+		if !p.hasFault(r.Name, monitor.FaultDisk) {
+			check("nodes", disk < slowDisk, warning, finding{Title: q.texts.both("check.disk", r.Name, fmt.Sprintf("%.0f ms", disk)), Problem: say("check.diskproblem"), Cause: say("check.diskcause"), Fix: say("check.diskfix"), URL: url, Link: link})
+		}
 		ping := max(r.Control.PingMS, r.Messages.PingMS)
 		check("nodes", ping < slowLink, warning, finding{Title: q.texts.both("check.link", r.Name, fmt.Sprintf("%.1f ms", ping)), Problem: say("check.linkproblem"), Cause: say("check.linkcause"), Fix: say("check.linkfix"), URL: url, Link: link})
 		if r.Figures == nil {
@@ -128,7 +141,11 @@ func (q *request) findings(p *picture) []finding {
 	}
 	for _, g := range p.HA.Groups {
 		if g.HA {
-			check("data", g.Protected, warning, finding{Title: q.texts.both("check.spare", g.Group), Problem: g.Text, Cause: say("check.sparecause"), Fix: say("check.sparefix"), URL: Root + "nodes", Link: say("nav.nodes")})
+			cause, fix := say("check.sparecause"), say("check.sparefix")
+			if slices.ContainsFunc(p.Nodes, p.withdrawn) {
+				cause, fix = say("check.sparewithdrawn"), say("check.sparewithdrawnfix")
+			}
+			check("data", g.Protected, warning, finding{Title: q.texts.both("check.spare", g.Group), Problem: g.Text, Cause: cause, Fix: fix, URL: Root + "nodes", Link: say("nav.nodes")})
 		}
 	}
 	for _, c := range p.Status.Certs {

@@ -25,6 +25,9 @@ type nodeView struct {
 	Next  string // and what to do
 	HA    monitor.NodeAvailability
 	place
+
+	Running  bool     // its process is known to run, even if it is not Up
+	Problems []string // faults and the reason for not serving, in the server's words
 }
 
 // Served is how many people the node serves.
@@ -52,14 +55,27 @@ func ceiling(n int) int { return int(round(max(float64(n)*1.25, 10))) }
 func nodesOf(p *picture) []nodeView {
 	var out []nodeView
 	for _, n := range p.Nodes {
-		v := nodeView{Node: n, Icon: "ok", place: p.Places[n.ID]}
+		v := nodeView{Node: n, Icon: "ok", place: p.Places[n.ID], Running: p.running(n.Name), Problems: p.problemsOf(n)}
 		if i := slices.IndexFunc(p.HA.Nodes, func(a monitor.NodeAvailability) bool { return a.Node == n.Name }); i >= 0 {
 			v.HA = p.HA.Nodes[i]
 			v.State, v.Text, v.Next = string(v.HA.State), v.HA.Text, v.HA.Next
 		}
 		switch {
+		case p.withdrawn(n):
+			v.Icon, v.State = "warn", "Withdrawn"
+			if n.Withdrawn == "" {
+				v.Text = "" // it would say that the node is down
+			}
 		case !n.Up:
 			v.Icon = "bad"
+		case len(v.Problems) > 0:
+			v.Icon = "warn"
+			if v.HA.State == monitor.HANormal {
+				v.State = "Degraded"
+				if p.notReady(n.Name) != "" {
+					v.State = "Not ready"
+				}
+			}
 		case v.HA.State == monitor.HABackupMode || v.HA.State == monitor.HATakingOver:
 			v.Icon = "info"
 		case v.HA.State == monitor.HANormal || v.HA.State == "":

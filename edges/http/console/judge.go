@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
+	"muster/internal/phrase"
 	"muster/monitor"
 )
 
@@ -29,18 +31,42 @@ type verdict struct {
 	Down   []string
 	People int    // who cannot work
 	Spare  string // what the loss of one more node would cost, in the server's words
+
+	Withdrawn []string // nodes that are running but out of service
+	Faults    []string // in the server's words; without the nodes in Down
+	NotReady  []unready
 }
+
+// unready is a node that does not accept clients.
+type unready struct{ Node, Reason string }
 
 // judge looks at a picture as an administrator would. It is pure.
 func judge(p *picture) verdict {
 	v := verdict{Title: "well", Detail: "well", Spare: p.HA.OneMore}
+	ready := 0
 	for _, n := range p.Nodes {
-		if !n.Up {
+		why := p.outOfService(n)
+		switch {
+		case p.withdrawn(n):
+			v.Withdrawn = append(v.Withdrawn, n.Name)
+		case !n.Up:
 			v.Down = append(v.Down, n.Name)
+			continue
+		case why == "" && !n.Witness:
+			ready++
+		}
+		if why != "" && !slices.ContainsFunc(p.Status.Faults, func(f monitor.Fault) bool { return f.Text == why }) {
+			v.NotReady = append(v.NotReady, unready{n.Name, why})
 		}
 	}
+	for _, f := range p.Status.Faults {
+		if f.Kind != monitor.FaultNode || !slices.Contains(v.Down, f.Nodes[0]) {
+			v.Faults = append(v.Faults, f.Text)
+		}
+	}
+	impaired := len(p.Status.Faults)+len(v.NotReady)+len(v.Withdrawn) > 0
 	lost := p.Places[0].Guest
-	if p.Status.Users == 0 { // nobody is kept from anything
+	if p.Status.Users == 0 && !impaired { // nobody is kept from anything
 		return v
 	}
 	unprotected := slices.ContainsFunc(p.HA.Groups, func(g monitor.GroupAvailability) bool { return !g.Protected })
@@ -50,12 +76,17 @@ func judge(p *picture) verdict {
 		v.Level, v.Title, v.Detail = serious, "cut", "cut"
 	case !p.Status.Ready && len(p.HA.Nodes) == 1:
 		v.Level, v.Title, v.Detail = serious, "closed", "closed"
+		v.NotReady = nil // the detail is this node's reason
 	case lost > 0 && lost >= p.Status.Users:
 		v.Level, v.Title, v.Detail, v.People = serious, "nobody", "lost", lost
 	case lost > 0:
 		v.Level, v.Title, v.Detail, v.People = serious, "some", "lost", lost
+	case impaired && ready == 0:
+		v.Level, v.Title, v.Detail = serious, "closed", "noneready"
 	case len(v.Down) > 0:
 		v.Level, v.Title, v.Detail = warning, "less", "down"
+	case impaired:
+		v.Level, v.Title, v.Detail = warning, "degraded", "degraded"
 	case critical:
 		v.Level, v.Title, v.Detail = warning, "but", "but"
 	case len(p.HA.Nodes) == 1:
@@ -64,6 +95,9 @@ func judge(p *picture) verdict {
 		v.Level, v.Title, v.Detail = warning, "less", "spare"
 	case len(p.Status.Alarms) > 0:
 		v.Detail = "minor"
+	}
+	if v.Detail == "lost" && len(v.Withdrawn) > 0 {
+		v.Detail = "lostwithdrawn"
 	}
 	return v
 }
@@ -74,6 +108,7 @@ type task struct {
 	Alarm   string   // its whole name
 	Kind    string   // the text's name in the section "alarm"; "" where there is none
 	Subject string   // a node, a service, an address
+	Peer    string   // the other end of a link
 	On      string   // the node that says it, if that is another one
 	Reason  string   // in the server's own words
 	Nodes   []string // that cause it
@@ -85,7 +120,7 @@ type task struct {
 // URL is where something can be done about a task; "" where no page helps.
 func (t task) URL() string {
 	switch kind := t.Kind; {
-	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down":
+	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down" || kind == monitor.FaultDisk:
 		if t.Subject != "" {
 			return Root + "nodes/" + t.Subject
 		}
@@ -94,7 +129,7 @@ func (t task) URL() string {
 		return Root + "certificates"
 	case strings.HasPrefix(kind, "logins-") || kind == "password-guessed":
 		return Root + "logins"
-	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == "disk-space", kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":
+	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == "disk-space", kind == monitor.FaultLink, kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":
 		return Root + "nodes"
 	}
 	for _, in := range integrations {
@@ -105,40 +140,78 @@ func (t task) URL() string {
 	return ""
 }
 
-// tasks makes a list of what needs somebody, the worst first. What follows from a node that is down stands under it.
-func tasks(alarms []monitor.Alarm, t *texts) []task {
+// kindWithdrawn is the task for a node-down alarm about a node that is running.
+const kindWithdrawn = "node-withdrawn"
+
+// causeKinds are the tasks under which others are grouped. Of several possible causes, the first in this list is chosen.
+var causeKinds = []string{monitor.FaultNode, monitor.FaultLink, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
+
+// tasks lists the alarms, the most severe first, with each consequence under its cause.
+func tasks(alarms []monitor.Alarm, p *picture, t *texts) []task {
 	var all []task
 	for _, a := range alarms {
-		all = append(all, taskOf(a, t))
+		one := taskOf(a, t)
+		if one.Kind == monitor.FaultNode && p.running(one.Subject) {
+			one.Kind, one.Reason = kindWithdrawn, t.say("todo.withdrawn")
+		}
+		all = append(all, one)
 	}
-	slices.SortStableFunc(all, func(a, b task) int { return int(b.Level) - int(a.Level) })
-	cause := slices.IndexFunc(all, func(one task) bool { return one.Kind == "node-down" })
-	if cause < 0 {
-		return all
+	causes := make([]int, len(all))
+	for i := range all {
+		causes[i] = causeOf(all[i], all, p.Status.Node)
 	}
-	out := slices.DeleteFunc(slices.Clone(all), func(one task) bool { return follows(one, all[cause]) })
-	for i := range out {
-		if out[i].Alarm != all[cause].Alarm {
+	var out []task
+	for i, root := range all {
+		if causes[i] >= 0 {
 			continue
 		}
-		for _, one := range all {
-			if follows(one, all[cause]) {
-				out[i].Follows = append(out[i].Follows, one)
+		for j, one := range all {
+			if causes[j] != i {
+				continue
 			}
+			if root.Kind == monitor.FaultLink && one.Kind == monitor.AlarmMajorityAtRisk {
+				one.Reason = t.say("todo.quorumlink") // the alarm itself suggests starting musterd
+			}
+			root.Follows, root.Level = append(root.Follows, one), max(root.Level, one.Level)
 		}
+		out = append(out, root)
 	}
+	slices.SortStableFunc(out, func(a, b task) int { return int(b.Level) - int(a.Level) })
 	return out
 }
 
-func follows(t, down task) bool {
+// causeOf returns the index of the task that causes t, or -1. A cause has no cause of its own.
+func causeOf(t task, all []task, self string) int {
+	for _, kind := range causeKinds {
+		for i, cause := range all {
+			if cause.Kind == kind && follows(t, cause, self) && causeOf(cause, all, self) < 0 {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// follows reports whether t is a consequence of cause. self is the node whose alarms they are.
+func follows(t, cause task, self string) bool {
+	running, raisedOn := cause.Kind != monitor.FaultNode, cmp.Or(t.On, self)
 	switch t.Kind {
-	case "installation-incomplete":
-		return slices.Contains(t.Nodes, down.Subject)
-	case "majority-at-risk", "majority-lost":
-		return true
+	case monitor.AlarmIncomplete:
+		return slices.ContainsFunc(t.Nodes, cause.names)
+	case monitor.AlarmMajorityAtRisk, monitor.AlarmMajority:
+		return !running || cause.Kind == monitor.FaultLink && cause.names(raisedOn)
+	case monitor.AlarmWaiting:
+		return running && cause.names(raisedOn)
+	case kindWithdrawn:
+		return running && cause.Kind != kindWithdrawn && cause.names(t.Subject)
+	case "node-failed-over", "critical-service-down":
+		return running && cause.names(t.Subject)
 	}
 	return false
 }
+
+// names reports whether the task is about a node.
+func (t task) names(node string) bool { return node != "" && (t.Subject == node || t.Peer == node) }
 
 func taskOf(a monitor.Alarm, t *texts) task {
 	one := task{Alarm: a.Name, Reason: t.forConsole(a.Reason), Since: a.Since, Level: warning, Nodes: a.Nodes, Heals: a.Clearing}
@@ -152,6 +225,12 @@ func taskOf(a monitor.Alarm, t *texts) task {
 	}
 	if kind == "directory-away" && a.Severity == monitor.Critical {
 		kind = "directory"
+	}
+	if kind == monitor.FaultLink {
+		subject, one.Peer, _ = strings.Cut(subject, "+")
+	}
+	if kind == monitor.FaultNode && slices.ContainsFunc(phrase.Find(a.Reason), func(p phrase.Phrase) bool { return p.Key == "alarm.node-down.withdrawn" }) {
+		kind = kindWithdrawn
 	}
 	one.On, one.Subject = on, subject
 	if _, ok := t.lines["alarm."+kind]; ok {

@@ -37,6 +37,17 @@ func TestJudge(t *testing.T) {
 		{"this node is partitioned from the cluster", func(p *picture) { p.HA.Unheard = "no contact" }, serious, "cut", 0},
 		{"something critical", func(p *picture) { p.Status.Alarms = []monitor.Alarm{{Severity: monitor.Critical}} }, warning, "but", 0},
 		{"something small", func(p *picture) { p.Status.Alarms = []monitor.Alarm{{Severity: monitor.Warning}} }, well, "well", 0},
+		{"a broken link", func(p *picture) {
+			p.Status.Faults = []monitor.Fault{{Kind: monitor.FaultLink, Nodes: []string{"a", "b"}}}
+		}, warning, "degraded", 0},
+		{"another node is not ready", func(p *picture) { p.Figures = []adminapi.Figures{{Node: "b", Reason: "disk full"}} }, warning, "degraded", 0},
+		{"no node is ready", func(p *picture) {
+			p.Figures = []adminapi.Figures{{Node: "a", Reason: "disk full"}, {Node: "b", Reason: "disk full"}}
+		}, serious, "closed", 0},
+		{"a healthy witness", func(p *picture) {
+			p.Nodes[1].Witness, p.Figures = true, []adminapi.Figures{{Node: "b", Reason: monitor.ReasonWitness}}
+		}, well, "well", 0},
+		{"a withdrawn node", func(p *picture) { down(p); p.Nodes[1].Withdrawn = "catching up" }, warning, "degraded", 0},
 		{"nobody is there yet", func(p *picture) { p.Status.Users, p.Status.Ready = 0, false }, well, "well", 0},
 	} {
 		v := judge(seen(tt.change))
@@ -58,9 +69,41 @@ func TestTasks(t *testing.T) {
 		{Name: "disk-space@a", Severity: monitor.Warning},
 		{Name: "node-down/b", Severity: monitor.Critical},
 		{Name: "something-new", Severity: monitor.Warning},
-	}, languages["en"])
+	}, seen(), languages["en"])
 	if len(all) != 3 || all[0].Subject != "b" || len(all[0].Follows) != 1 || all[1].On != "a" || all[2].Kind != "" {
 		t.Errorf("%+v", all)
+	}
+}
+
+func TestFaultsAreCauses(t *testing.T) {
+	for _, tc := range []struct {
+		name, alarms string
+		running      bool // b, which is declared down
+		want         string
+	}{
+		{"link", "node-down/b majority-at-risk services-waiting link-down/a+b", true, "link-down/a+b nodes: node-down/b majority-at-risk services-waiting"},
+		{"link elsewhere", "node-down/b services-waiting link-down/b+c", true, "services-waiting nodes:; link-down/b+c nodes: node-down/b"},
+		{"behind", "node-down/b services-waiting@b node-behind/b", true, "node-behind/b nodes/b: node-down/b services-waiting@b"},
+		{"disk", "critical-service-down/b node-failed-over/b disk-slow/b", true, "disk-slow/b nodes/b: critical-service-down/b node-failed-over/b"},
+		{"a stopped node is its own cause", "link-down/a+c node-down/b majority-at-risk", false, "link-down/a+c nodes:; node-down/b nodes/b: majority-at-risk"},
+	} {
+		p := seen(func(p *picture) { p.Status.Node, p.Nodes[1].Up = "a", false })
+		p.Status.Nodes = []adminapi.ReplicationNode{{Name: "b", Reachable: tc.running}}
+		var alarms []monitor.Alarm
+		for name := range strings.FieldsSeq(tc.alarms) {
+			alarms = append(alarms, monitor.Alarm{Name: name})
+		}
+		var got []string
+		for _, root := range tasks(alarms, p, languages["en"]) {
+			line := root.Alarm + " " + strings.TrimPrefix(root.URL(), Root) + ":"
+			for _, one := range root.Follows {
+				line += " " + one.Alarm
+			}
+			got = append(got, line)
+		}
+		if got := strings.Join(got, "; "); got != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
 	}
 }
 

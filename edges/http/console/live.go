@@ -49,6 +49,10 @@ func snapshot(page func(*request) error) func(*request) error {
 func (p *picture) mark(index uint64) uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, index, p.Status.Sessions, p.Status.Ready, p.At.Truncate(liveAtMost).Unix())
+	fmt.Fprint(h, p.Status.Reason, p.Status.Faults)
+	for _, n := range p.Nodes {
+		fmt.Fprint(h, n.Withdrawn)
+	}
 	for _, a := range p.Status.Alarms {
 		fmt.Fprint(h, a.Name, a.Severity, a.Reason)
 	}

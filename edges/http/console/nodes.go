@@ -21,6 +21,7 @@ type nodesPage struct {
 	Groups   []groupView
 	Full     int
 	Rows     []nodeRow
+	Problems []string // faults and nodes that are not ready, translated
 	Plan     *plan
 	Mode     string
 	Modes    []string
@@ -40,6 +41,13 @@ func showNodes(q *request) error {
 	p := q.picture()
 	page := nodesPage{picture: p, Mode: p.Status.Mode, Modes: modes, GroupSet: p.Status.Groups, Rows: rowsOf(p)}
 	page.Groups, page.Full = groupsOf(p)
+	v := judge(p)
+	for _, text := range v.Faults {
+		page.Problems = append(page.Problems, capital(q.texts.server(text)))
+	}
+	for _, n := range v.NotReady {
+		page.Problems = append(page.Problems, q.texts.say("detail.notready", n.Node, q.texts.server(n.Reason)))
+	}
 	page.Plan = q.plan(p, q.FormValue("plan"))
 	page.Version, _ = execute(q, http.ClusterVersions, adminapi.None{}) // without it the page says nothing of versions
 	return q.page("nodes", page)
@@ -96,6 +104,8 @@ func (q *request) plan(p *picture, node string) *plan {
 		}
 		c := choice{Name: n.Name}
 		switch {
+		case n.Running && !n.Up:
+			c.Why = "plan.iswithdrawn"
 		case !n.Up:
 			c.Why = "plan.isdown"
 		case n.HA.State == monitor.HAFailedOver || n.HA.State == monitor.HAFailedServices:
@@ -149,11 +159,11 @@ func showNode(q *request) error {
 		return fault.New(fault.NotFound, "console.node", name, q.texts.say("node.none", name))
 	}
 	page := nodePage{nodeRow: rows[i], Last: len(rows) == 1}
-	for _, t := range tasks(p.Status.Alarms, q.texts) {
+	for _, t := range tasks(p.Status.Alarms, p, q.texts) {
 		if t.Kind == "node-down" && t.Subject == name {
 			continue // the page says so itself
 		}
-		if t.Subject == name || t.On == name || t.On == "" && t.Subject == "" && name == q.c.o.Node {
+		if t.names(name) || t.On == name || t.On == "" && t.Subject == "" && name == q.c.o.Node {
 			page.Tasks = append(page.Tasks, t)
 		}
 	}

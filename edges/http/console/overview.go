@@ -35,7 +35,7 @@ type system struct {
 func overview(q *request) error {
 	p := q.picture()
 	now, day24 := q.c.now(), q.c.watch.since(sampleKeep)
-	page := overviewPage{picture: p, Verdict: judge(p), Tasks: tasks(p.Status.Alarms, q.texts), Users: p.Status.Users, Sessions: p.Status.Sessions}
+	page := overviewPage{picture: p, Verdict: judge(p), Tasks: tasks(p.Status.Alarms, p, q.texts), Users: p.Status.Users, Sessions: p.Status.Sessions}
 	for _, t := range page.Tasks {
 		if !t.Heals {
 			page.Need++

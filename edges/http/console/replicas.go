@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/edges/http/adminapi"
+	"muster/monitor"
 )
 
 // nodesWhere names the nodes for which the condition holds in any log.
@@ -34,7 +35,9 @@ func diverged(nodes []adminapi.ReplicationNode) bool {
 func (q *request) replicas(p *picture) system {
 	line := system{Name: "copies", Icon: "ok", Text: q.texts.say("system.equal"), URL: Root + "nodes"}
 	unreachable := unreachableNodes(p)
-	lagging := nodesWhere(p, func(n adminapi.ReplicationNode) bool { return n.Lag > behindMost })
+	lagging := nodesWhere(p, func(n adminapi.ReplicationNode) bool {
+		return n.Lag > behindMost || p.hasFault(n.Name, monitor.FaultBehind)
+	})
 	switch {
 	case diverged(p.Status.Nodes) || diverged(messageNodes(p)):
 		line.Icon, line.Text = "bad", q.texts.say("system.differ")
