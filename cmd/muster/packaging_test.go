@@ -79,3 +79,14 @@ func TestCompletion(t *testing.T) {
 	}
 	contains(t, s.must("completion", "bash"), "complete -F _muster muster")
 }
+
+// TestContainerHealthCheck: without --check, muster status succeeds on a node that cannot serve.
+func TestContainerHealthCheck(t *testing.T) {
+	file, err := os.ReadFile("../../packaging/Containerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(file), "\nHEALTHCHECK ")
+	command, _, _ := strings.Cut(rest, "\n")
+	contains(t, command, " status --check")
+}

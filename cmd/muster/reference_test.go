@@ -297,7 +297,7 @@ func exitCodesPage(t *testing.T, p *page) {
 	}
 	p.row(fmt.Sprint(differStatus), "", "", "A comparison found differences, or a node did not respond to it.")
 	p.row(fmt.Sprint(partStatus), "", "", "Partial result: an import rejected some rows, or a fallback is still running.")
-	p.row(fmt.Sprint(failedStatus), "", "", "A test, such as `muster directory test`, failed.")
+	p.row(fmt.Sprint(failedStatus), "", "", "A test, such as `muster directory test`, failed, or `muster status --check` found the node not ready.")
 	p.paragraph("## musterd")
 	p.table("Exit code", "Meaning")
 	p.row("0", "Graceful shutdown.")

@@ -46,6 +46,17 @@ func printFaults(out io.Writer, faults []monitor.Fault) {
 	}
 }
 
+// explainBrokenLinks replaces the polling error of each node that is running behind a broken link.
+func explainBrokenLinks(s adminapi.Status, nodes []adminapi.ReplicationNode) {
+	for i, n := range nodes {
+		for _, f := range s.Faults {
+			if !n.Reachable && f.Kind == monitor.FaultLink && slices.Contains(f.Nodes, s.Node) && slices.Contains(f.Nodes, n.Name) {
+				nodes[i].Reason = "running, but its link to " + s.Node + " is down"
+			}
+		}
+	}
+}
+
 func printStatus(a *app, s adminapi.Status) error {
 	ready := "ready"
 	if !s.Ready {
@@ -58,6 +69,10 @@ func printStatus(a *app, s adminapi.Status) error {
 		fmt.Fprintln(a.out, "Installation is not complete:", s.Missing)
 	}
 	fmt.Fprintln(a.out)
+	explainBrokenLinks(s, s.Nodes)
+	for _, l := range s.Logs {
+		explainBrokenLinks(s, l.Nodes)
+	}
 	if err := printNodes(a.out, s.Nodes); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/monitor"
 	"muster/replication"
 )
 
@@ -189,5 +190,57 @@ func TestOutcomeFaultKeepsTheCode(t *testing.T) {
 	}
 	if got := outcomeFault(adminapi.Outcome{Code: "of a newer release"}); !fault.Is(got, fault.Internal) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestStatusCheck(t *testing.T) {
+	link := monitor.Fault{Kind: monitor.FaultLink, Nodes: []string{"node1", "node2"}, Text: monitor.LinkDownText("node1", "node2")}
+	for _, tc := range []struct {
+		name    string
+		witness bool
+		unfit   string
+		faults  []monitor.Fault
+		want    int
+	}{
+		{name: "ready"},
+		{name: "ready despite a fault", faults: []monitor.Fault{link}},
+		{name: "not ready", unfit: link.Text, faults: []monitor.Fault{link}, want: failedStatus},
+		{name: "healthy witness", witness: true},
+		{name: "unhealthy witness", witness: true, unfit: link.Text, want: failedStatus},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s := newShell(t)
+			s.w.Health, s.w.Services = clusterHealth(), nil
+			s.w.Witness, s.w.Unfit, s.w.Faults = tc.witness, tc.unfit, tc.faults
+			s.must("status")
+			s.must("status", "--json")
+			if _, errs, status := s.run("status", "--check"); status != tc.want || !strings.Contains(errs, tc.unfit) {
+				t.Errorf("--check exits with %d, want %d: %s", status, tc.want, errs)
+			}
+			out, _, status := s.run("status", "--check", "--json")
+			var got adminapi.Status
+			if err := json.Unmarshal([]byte(out), &got); err != nil || status != tc.want || len(got.Faults) != len(tc.faults) {
+				t.Errorf("--check --json exits with %d, want %d; %v:\n%s", status, tc.want, err, out)
+			}
+		})
+	}
+}
+
+func TestStatusAndHAStatusNameFaults(t *testing.T) {
+	s := newShell(t)
+	s.w.Health, s.w.Services = clusterHealth(), nil
+	if out := s.must("status") + s.must("ha", "status"); strings.Contains(out, "Fault:") || strings.Contains(out, "not ready") {
+		t.Errorf("a healthy cluster:\n%s", out)
+	}
+	link, disk := monitor.LinkDownText("node1", "node2"), monitor.SlowDiskText("node1", 2*time.Second)
+	s.w.Faults = []monitor.Fault{{Kind: monitor.FaultLink, Nodes: []string{"node1", "node2"}, Text: link}, {Kind: monitor.FaultDisk, Nodes: []string{"node1"}, Text: disk}}
+	s.w.Unfit, s.w.Health[1] = disk, replication.NodeHealth{Node: 2, Name: "node2", Reason: "connection refused"}
+	status := s.must("status")
+	for _, out := range []string{status, s.must("ha", "status")} {
+		contains(t, out, "Fault: "+link+"\n", "Fault: "+disk+"\n", "is not ready: "+disk)
+	}
+	contains(t, status, "running, but its link to node1 is down")
+	if strings.Contains(status, "Installation is not complete") {
+		t.Errorf("a broken link:\n%s", status)
 	}
 }
