@@ -52,6 +52,27 @@ groups:
         annotations:
           summary: "Writes to the {{ $labels.log }} log of {{ $labels.instance }} take {{ $value | humanizeDuration }}"
           description: "Messages wait for the disks of a majority."
+      - alert: MusterDiskStalls
+        expr: muster_disk_slow == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Recent log writes on {{ $labels.instance }} took half a second or more"
+          description: "Its users fail over if another node's disk is healthy. Check the node's storage."
+      - alert: MusterReplicationLag
+        expr: muster_replication_lag_seconds >= 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind in replication"
+          description: "It serves no users until it has caught up. Follow progress with muster node wait on that node."
+      - alert: MusterHeartbeatsUnanswered
+        expr: muster_heartbeat_age_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} does not answer heartbeats from {{ $labels.instance }}"
+          description: "muster status shows whether the node or the link is down."
       - alert: MusterCertificateExpires
         expr: muster_certificate_valid_until_seconds - time() < 14 * 86400
         for: 1h
