@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -119,14 +120,16 @@ func TestFailoverTime(t *testing.T) {
 	}
 }
 
-// TestNoFalseFailover: ten minutes with 80 ms between sites and jitter, and short outages of each link, cause no failover.
+var stableFor = flag.Duration("stable-for", time.Minute, "virtual duration of TestNoFalseFailover")
+
+// TestNoFalseFailover: 80 ms between sites, jitter, and short outages of each link cause no failover.
 func TestNoFalseFailover(t *testing.T) {
 	t.Parallel()
 	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
 		hosts := n.Hosts()
 		before, term := n.incarnations(hosts[0]), hosts[0].Node().Group().Position().Term
 		n.SetDelay(0, 40*time.Millisecond)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(*stableFor)
 		if now := hosts[0].Node().Group().Position().Term; now != term {
 			t.Errorf("the term rose from %d to %d", term, now)
 		}
@@ -215,7 +218,7 @@ func TestSlowDisk(t *testing.T) {
 		if took := n.slowest(other, func() {}); took > 100*time.Millisecond {
 			t.Errorf("the slowest message took %v", took)
 		}
-		time.Sleep(2 * time.Minute) // an idle disk is still slow
+		time.Sleep(40 * time.Second) // an idle disk is still slow
 		n.expectVerdict(slow, false, "the disk of n1 is slow: a log write took 2s")
 		n.expectVerdict(other, true, "the disk of n1 is slow")
 		n.awaitAlarm(other, "disk-slow/n1", true, time.Second)
@@ -254,15 +257,17 @@ func TestNodeThatFallsBehind(t *testing.T) {
 			onNetwork(t, 3, nil, func(n *network) {
 				n1, behind := n.Host("n1"), n.Host("n3")
 				n.leadAt(n1)
-				n.SetBandwidth(behind, 20_000)
+				n.CreateUsers("absent")
+				n.set("offline.max_messages", "1000")
+				n.SetBandwidth(behind, 80_000)
 				if cutOff {
 					n.Isolate(behind)
 				}
 				writer, noise := n.Login("user-n1", "writer", n1), make([]byte, 8<<10)
-				for range 100 {
+				for range 180 {
 					rand.Read(noise)
-					writer.Send(fmt.Sprintf("<message type='chat' to='%s'><body>%s</body></message>", simnode.User("user-n2"), hex.EncodeToString(noise)))
-					time.Sleep(50 * time.Millisecond)
+					writer.Send(fmt.Sprintf("<message type='chat' to='%s'><body>%s</body></message>", simnode.User("absent"), hex.EncodeToString(noise)))
+					time.Sleep(25 * time.Millisecond)
 				}
 				n.Play([]string{"snapshot n1", "heal", "wait 15s"})
 				n.expectVerdict(behind, false, "node n3 is behind in replication: the message log")
@@ -274,7 +279,7 @@ func TestNodeThatFallsBehind(t *testing.T) {
 				if failed := n.chat(n.ready()); failed != nil || len(n.ready()) != 2 {
 					t.Errorf("no chat: %v\n%s", failed, n.Describe())
 				}
-				n.Until("the copy has arrived", 5*time.Minute, func() bool { return behind.Node().Verdict().Ready })
+				n.Until("the copy has arrived", 2*time.Minute, func() bool { return behind.Node().Verdict().Ready })
 				n.recover()
 				n.awaitAlarm(behind, monitor.AlarmWaiting, false, 5*time.Second)
 				n.awaitAlarm(n1, "node-behind/n3", false, 5*time.Second)

@@ -17,7 +17,7 @@ const (
 
 // transfers is the state of this node's leadership transfers.
 type transfers struct {
-	running sync.Mutex // one at a time
+	turn chan struct{} // held during a transfer
 
 	mu     sync.Mutex
 	failed map[uint32]avoidance // by target
@@ -74,8 +74,12 @@ func (n *Node) placeLeadership() {
 
 // moveLeadership transfers the logs that this node leads, if another node should.
 func (n *Node) moveLeadership(ctx context.Context) {
-	n.transfers.running.Lock()
-	defer n.transfers.running.Unlock()
+	select {
+	case n.transfers.turn <- struct{}{}:
+		defer func() { <-n.transfers.turn }()
+	case <-ctx.Done():
+		return
+	}
 	if !n.group.IsLeader() && !n.messages.IsLeader() {
 		return
 	}

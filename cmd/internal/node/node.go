@@ -131,6 +131,7 @@ type Node struct {
 func Open(o Options) (*Node, error) {
 	o.complete()
 	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1)}
+	n.transfers.turn = make(chan struct{}, 1)
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openOutside, n.openRouter, n.openRetention, n.openServices} {
