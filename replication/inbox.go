@@ -40,7 +40,7 @@ func unanswered(command any) raft.RPC {
 func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
-	if !ok || r == nil || req.Term != r.CurrentTerm() {
+	if !ok || r == nil || r.State() == raft.Shutdown || req.Term != r.CurrentTerm() {
 		t.take(rpc)
 		return
 	}
