@@ -10,24 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// compactPast writes records and compacts a follower's log, so that it holds none of the earlier ones.
-func compactPast(t *testing.T, lead, follower *node) {
-	for i := range 10 {
-		follower.must("a", strconv.Itoa(i))
-	}
-	if err := follower.Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	lead.must("b", "1")
-	time.Sleep(time.Second)
-}
-
-// TestDelayedSnapshot: a copy of a snapshot arrives after the follower has acknowledged later records.
+// TestDelayedSnapshot: a second copy of a snapshot arrives after the follower has acknowledged later records.
 func TestDelayedSnapshot(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, Timing{TrailingLogs: 2})
 		lead, follower := c.settle(3), c.follower()
-		lead.must("a", "old")
+		c.isolate(follower.id, true)
+		for i := range 10 {
+			lead.must("a", strconv.Itoa(i))
+		}
 		if err := lead.Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -40,13 +31,15 @@ func TestDelayedSnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		compactPast(t, lead, follower)
+		c.isolate(follower.id, false)
+		c.until("the first copy", 5*time.Second, func() bool { return len(follower.took()) == 1 })
+		follower.must("b", "1")
 		id, last := serverID(follower.id), follower.raft.LastIndex()
 		var resp raft.InstallSnapshotResponse
 		err = lead.trans.InstallSnapshot(id, raft.ServerAddress(id), &raft.InstallSnapshotRequest{
 			RPCHeader: lead.trans.header(serverID(lead.id)), SnapshotVersion: meta.Version, Term: lead.raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 			Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size}, &resp, bytes.NewReader(data))
-		if err != nil || !resp.Success || follower.raft.LastIndex() != last || len(follower.took()) > 0 {
+		if err != nil || !resp.Success || follower.raft.LastIndex() != last || len(follower.took()) != 1 {
 			t.Errorf("%+v, %v; the log went from %d to %d, installed snapshots: %v", resp, err, last, follower.raft.LastIndex(), follower.took())
 		}
 	})
@@ -59,7 +52,13 @@ func TestRepeatedRequestAfterCompaction(t *testing.T) {
 		c := newCluster(t, 3, Timing{TrailingLogs: 2})
 		lead, follower := c.settle(3), c.follower()
 		term, early := lead.raft.CurrentTerm(), lead.must("a", "old")
-		compactPast(t, lead, follower)
+		for i := range 10 {
+			follower.must("a", strconv.Itoa(i))
+		}
+		if err := follower.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		follower.must("b", "1")
 		c.isolate(follower.id, true)
 		snapshot, last := follower.snaps.covered(), follower.raft.LastIndex()
 		if err := follower.cached.DeleteRange(1, snapshot); err != nil { // as after a received snapshot
