@@ -42,6 +42,7 @@ func TestPartialFailures(t *testing.T) {
 type faults struct {
 	ctx   context.Context // ends with the test
 	nodes int
+	slow  uint32 // a node whose timers run late, as after a pause: it can still lead when its successor's requests arrive
 
 	mu      sync.Mutex
 	rnd     *rand.Rand
@@ -82,6 +83,20 @@ func (f *faults) isolate(kind map[[2]string]time.Time, node uint32, d time.Durat
 	f.fail(kind, 0, node, d)
 }
 
+// movePartition ends all link failures and isolates one node.
+func (f *faults) movePartition(node uint32) {
+	for _, kind := range []map[[2]string]time.Time{f.stalled, f.broken, f.lossy} {
+		f.fail(kind, 0, 0, 0)
+	}
+	f.isolate(f.stalled, node, 3*time.Second)
+}
+
+func (f *faults) active(kind map[[2]string]time.Time, link [2]string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return time.Now().Before(kind[link])
+}
+
 // pause stops a node's network, and its goroutines at their next stored or applied record. Its timers keep running.
 func (f *faults) pause(node uint32, d time.Duration) {
 	f.isolate(f.stalled, node, d)
@@ -115,13 +130,13 @@ func (f *faults) onRecord(c *testCluster, node uint32, logs []*raft.Log, created
 	case !armed || len(logs) == 0:
 	case created && logs[0].Type == raft.LogNoop:
 		if f.intn(2) == 0 {
-			f.isolate(f.broken, node, f.millis(4000))
+			f.movePartition(node)
 		} else {
 			f.isolate(f.lossy, node, time.Second)
 		}
 	case !created:
-		if g := c.current(node); g.Leader() != 0 && logs[len(logs)-1].Term < g.raft.CurrentTerm() && f.intn(2) == 0 {
-			f.isolate(f.broken, g.Leader(), f.millis(4000))
+		if g := c.current(node); g.Leader() != 0 && logs[len(logs)-1].Term < g.raft.CurrentTerm() {
+			f.movePartition(g.Leader())
 		}
 	}
 	f.awaitResume(node)
@@ -161,13 +176,10 @@ func (f *faults) wrap(conn net.Conn, from, to string) net.Conn {
 func (c *faultyConn) deliver(b []byte) bool {
 	f := c.faults
 	f.sleepUntil(time.Now().Add(f.millis(4)))
-	f.mu.Lock()
-	now, stalled := time.Now(), f.stalled[c.link]
-	breaks := now.Before(f.broken[c.link]) || now.Before(f.lossy[c.link]) && f.rnd.Intn(12) == 0
-	f.mu.Unlock()
-	if now.Before(stalled) {
-		f.sleepUntil(stalled.Add(f.millis(100))) // each connection retransmits at its own time
+	for f.ctx.Err() == nil && f.active(f.stalled, c.link) {
+		f.sleepUntil(time.Now().Add(time.Millisecond + f.millis(200))) // each connection retransmits at its own time
 	}
+	breaks := f.active(f.broken, c.link) || f.active(f.lossy, c.link) && f.intn(100<<10) < 2<<10+len(b)
 	if breaks {
 		b = b[:len(b)/2]
 	}
@@ -208,12 +220,14 @@ func (f *faults) lateWriter(c *testCluster, w *writers, node uint32) {
 		select {
 		case <-w.stop:
 			return
-		case <-time.After(f.millis(60)):
+		case <-time.After(f.millis(10)):
 		}
 		g := c.current(node)
 		if g.raft.State() == raft.Leader {
-			led = time.Now()
-		} else if time.Since(led) > time.Second {
+			if led = time.Now(); f.intn(6) > 0 {
+				continue
+			}
+		} else if time.Since(led) > 100*time.Millisecond {
 			continue
 		}
 		size := 1
@@ -242,7 +256,7 @@ func (f *faults) strike(c *testCluster, w *writers) {
 	}
 	d := f.millis(3000)
 	kind := []map[[2]string]time.Time{f.stalled, f.broken, f.lossy}[f.intn(3)]
-	switch f.intn(10) {
+	switch f.intn(12) {
 	case 0:
 		f.fail(kind, node, other, d)
 	case 1:
@@ -254,16 +268,21 @@ func (f *faults) strike(c *testCluster, w *writers) {
 	case 4:
 		f.isolate(kind, node, d)
 	case 5, 6:
-		f.pause(node, d)
-	case 7:
+		f.pause(node, time.Second+d/3) // about as long as an election
+		time.Sleep(time.Second)
+	case 7, 8:
+		if f.slow != 0 && f.slow != node {
+			other = f.slow // it rarely wins an election
+		}
 		g := c.current(node)
 		w.wg.Go(func() { _ = g.transfer(time.Second, other) })
-	case 8:
+	case 9, 10:
 		f.mu.Lock()
 		f.traps = time.Now().Add(5 * time.Second)
 		f.mu.Unlock()
-		f.isolate(f.broken, node, d)
-	case 9:
+		f.movePartition(node)
+		time.Sleep(4 * time.Second)
+	case 11:
 		f.awaitResume(node)
 		synctest.Wait() // nothing is acknowledged between the copy of the disk and the stop
 		c.nodes[node].crash()
@@ -279,9 +298,11 @@ func partialFailures(t *testing.T, seed int64) {
 	if f.intn(2) == 0 {
 		timing = Timing{SnapshotInterval: time.Second, SnapshotThreshold: 20, TrailingLogs: uint64(1 + f.intn(40))}
 	}
-	slow := f.anyNode() // its timers run late, as after a pause, so it can still lead when its successor's requests arrive
+	if seed%2 == 0 {
+		f.slow = 1
+	}
 	c := newClusterWith(t, name, f.nodes, timing, func(cfg *Config) {
-		if cfg.NodeID == slow && seed%2 == 0 {
+		if cfg.NodeID == f.slow {
 			cfg.Timing.Heartbeat, cfg.Timing.Election, cfg.Timing.Lease = 2*time.Second, 2*time.Second, 2*time.Second
 		}
 	})
@@ -296,7 +317,7 @@ func partialFailures(t *testing.T, seed int64) {
 		w.wg.Go(func() { f.lateWriter(c, w, id) })
 	}
 	w.wg.Go(func() { w.run(c, 0) })
-	for range 40 {
+	for range 30 {
 		f.strike(c, w)
 		time.Sleep(f.millis(1500))
 	}
