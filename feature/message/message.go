@@ -28,10 +28,6 @@ import (
 	"muster/router/stanza"
 )
 
-// MaxWaiting is the setting for the size of the offline queue.
-var MaxWaiting = config.Int("offline.max_messages", 1000, 1, 10_000, config.Cluster,
-	"Maximum offline messages per user. Further messages bounce.")
-
 // Archiving says whether an account's archive keeps a message that is from or to another address.
 type Archiving func(live *config.Live, control fsm.Reader, owner, other jid.JID) bool
 
@@ -104,7 +100,7 @@ func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
 	if f.r.Resolve(to).Class == router.ServiceJID {
 		return 1 // the service writes them, and must receive them in order
 	}
-	room := int(f.r.Live().Int(MaxWaiting)) - len(state.Inbox(c.Messages(), to.String()))
+	room := f.inboxLimit(to) - len(state.Inbox(c.Messages(), to.String()))
 	return (room + 1) / 2
 }
 
@@ -136,7 +132,7 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	put := state.Put{
 		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), ForPeer: f.r.IsPeer(to),
 		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
-		Limit: int(f.r.Live().Int(MaxWaiting)),
+		Limit: f.entryLimit(c, p.To),
 	}
 	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
 		put.TransferTime, put.TransferID = id.Time, id.ID
@@ -148,9 +144,6 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	}
 	if enters {
 		put.Record = f.records.Attachment(c, p)
-	}
-	if c.Session != nil {
-		put.Limit = max(put.Limit-c.Session.Behind(), 1)
 	}
 	if c.Session != nil && !c.IsCopy() {
 		put.Session, put.Input, put.Claims = c.Session.ID, c.Session.Input(), c.Session.Claims()
