@@ -14,7 +14,9 @@ import (
 const (
 	collectFor  = 50 * time.Millisecond // what nobody waits for gathers so long into one record
 	collectSoon = 2 * time.Millisecond  // what a client waits for
-	collectMost = 4096                  // messages, or sessions, of one record; of session records a sixteenth
+	collectMost = 4096                  // messages, or ended sessions, of one record
+	recordsMost = 1024                  // session records of one log record
+	recordBytes = 2 << 20               // after which no further session record is added
 	collectMax  = 1 << 16               // messages that wait; beyond it some are given up, and will be offered again
 	collectTry  = 10 * time.Second      // for one record to be written
 	collectRest = time.Second           // before the next try
@@ -31,6 +33,7 @@ type collector struct {
 	timer   *time.Timer // nil: nothing is to be written
 	due     time.Time
 	writing bool
+	waiters []*waiter
 	stopped bool
 }
 
@@ -44,6 +47,7 @@ type gathered struct {
 	sessions map[uint64]*log.Entry
 	order    []uint64 // of sessions
 	ended    []state.Ended
+	barrier  bool // write a record even if there is nothing else
 }
 
 // inbox is where messages are that a session's client has.
@@ -57,7 +61,7 @@ func newGathered() gathered {
 }
 
 func (g *gathered) empty() bool {
-	return len(g.arrivals) == 0 && len(g.steps) == 0 && len(g.order) == 0 && len(g.ended) == 0
+	return len(g.arrivals) == 0 && len(g.steps) == 0 && len(g.order) == 0 && len(g.ended) == 0 && !g.barrier
 }
 
 func newCollector(propose proposeFunc) *collector {
@@ -171,6 +175,7 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	}
 	t.writing = true
 	batch := t.now.part()
+	t.beginWrite(&batch)
 	t.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), most)
 	defer cancel()
@@ -184,11 +189,13 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	defer t.mu.Unlock()
 	t.writing = false
 	if err == nil {
+		t.endWrite()
 		return true
 	}
 	t.now.putBack(&batch)
+	t.restartWaiters()
 	if t.timer = nil; !t.stopped {
-		t.schedule(collectRest)
+		t.schedule(t.retryAfter())
 	}
 	return false
 }
@@ -207,7 +214,7 @@ func (g *gathered) part() gathered {
 			break
 		}
 	}
-	if most := collectMost / 16; len(out.order) > most {
+	if most := out.recordsThatFit(); len(out.order) > most {
 		for _, id := range out.order[most:] {
 			g.sessions[id] = out.sessions[id]
 			if step, ok := out.steps[id]; ok && step.Confirmed == 0 && !step.Told { // nobody waits for it, and it is nothing before the record
@@ -223,12 +230,20 @@ func (g *gathered) part() gathered {
 	return out
 }
 
+// recordsThatFit returns how many of the session records go into the next log record.
+func (g *gathered) recordsThatFit() (n int) {
+	for size := 0; n < min(len(g.order), recordsMost) && size < recordBytes; n++ {
+		size += len(g.sessions[g.order[n]].Body)
+	}
+	return n
+}
+
 // entries is what is gathered as a record: states of sessions first, since steps are only of sessions on record.
 func (g *gathered) entries() (out []*log.Entry) {
 	for _, id := range g.order {
 		out = append(out, g.sessions[id])
 	}
-	if len(g.arrivals) > 0 || len(g.steps) > 0 {
+	if len(g.arrivals) > 0 || len(g.steps) > 0 || g.barrier {
 		taken := make([]state.Taken, 0, len(g.arrivals))
 		for _, in := range g.arrivals {
 			taken = append(taken, state.Taken{Owner: in.owner, Session: in.session, Claims: in.claims, Numbers: g.inboxes[in]})
