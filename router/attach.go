@@ -112,12 +112,14 @@ func (a *Actor) attachmentOf(id uint64) *Attached {
 
 // add puts a session on the actor's list.
 func (a *Actor) add(req *attachment, resource string) *Attached {
+	copies := session.ParseCopies(req.Marks[session.CopiesMark], req.Generation)
+	delete(req.Marks, session.CopiesMark)
 	at := &Attached{
 		JID: a.user.WithResource(resource), Node: req.node, ID: req.Session, Transport: req.Transport, Remote: req.Remote,
 		actor: a, session: req.session, generation: req.Generation, legacy: req.Legacy, incarnation: req.Incarnation,
 		reattached: req.Reattached, tracksView: req.TracksView, claims: req.Claims, done: req.Done, credited: req.Done, sent: req.Sent,
 		Presence: req.Presence, published: req.Published, row: req.Row, offered: req.Offered, marks: session.NewMarks(req.Marks),
-		began: time.Now().Add(-req.Age),
+		began: time.Now().Add(-req.Age), copies: copies,
 	}
 	at.refusals.Set(req.Refusals)
 	if at.Presence != nil {

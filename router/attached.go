@@ -68,6 +68,9 @@ type Attached struct {
 	given      map[uint64]bool  // kept messages that it got although it was not ready
 	single     singles          // kept messages to one resource that it got
 	refusals   session.Refusals // of its messages, that its client is not known to have
+
+	copies         *Copies // from the attach request; nil: unknown
+	copiesReplayed bool
 }
 
 // Available reports whether the session has published presence.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"muster/fsm"
+	"muster/router/hot"
 	"muster/router/stanza"
 )
 
@@ -94,7 +95,7 @@ func (g *singles) has(number uint64) bool { return slices.Contains(g.ring, numbe
 // there. Those that found it in the inbox have it: the client may have come back before its earlier session gave it back.
 func (a *Actor) lostStored(p *stanza.Packet) {
 	a.handed.forget(p.Number)
-	if p.To.Resource == "" {
+	if p.To.Resource == "" || a.resumes(p) {
 		return
 	}
 	var to []*Attached
@@ -106,6 +107,17 @@ func (a *Actor) lostStored(p *stanza.Packet) {
 	if len(to) > 0 {
 		a.deliver(&a.self, p, to)
 	}
+}
+
+// resumes reports whether the addressee of a persisted message gets it by resuming its session: it has done so, or its
+// node is down and its presence is retained. The other sessions may have a carbon copy already.
+func (a *Actor) resumes(p *stanza.Packet) bool {
+	if at := a.SessionByResource(p.To.Resource); at != nil && at.claims > 0 && !at.ending && at.single.has(p.Number) {
+		return true
+	}
+	return slices.ContainsFunc(a.r.hot.Heads(a.user), func(row hot.Row) bool {
+		return row.Resource == p.To.Resource && row.Lingers && a.r.isOver(row.Node, row.Incarnation)
+	})
 }
 
 // offerMissed has the sessions offered what the feed did not show.

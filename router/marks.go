@@ -1,6 +1,7 @@
 package router
 
 import (
+	"muster/internal/jid"
 	"muster/router/frame"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -22,6 +23,11 @@ const DirectedMark = "directed/"
 // Mark returns a mark of the session; "" if it is not set. Marks are what a
 // session carries to a new home: "carbons", "interested", "directed/bob@example.com".
 func (at *Attached) Mark(key string) string { return at.marks.Get(key) }
+
+// Confirmed returns the number of the last message of a room that the client had confirmed when the session attached; 0 if it is unknown.
+func (at *Attached) Confirmed(room jid.JID) uint64 {
+	return session.PositionIn(at.Mark(session.PositionsMark), room.Bare().String())
+}
 
 // Marks calls fn for the marks whose key begins with prefix, in order of key.
 func (at *Attached) Marks(prefix string, fn func(key, value string)) {

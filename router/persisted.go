@@ -194,6 +194,8 @@ func (a *Actor) receiveStored(p *stanza.Packet) {
 			to = a.giveEarly(at, p)
 		} else if at.due(p.Number) {
 			to = []*Attached{at}
+		} else if at.single.has(p.Number) {
+			a.copyOffered(at, p)
 		}
 	case doAll:
 		for _, at := range a.sessions {

@@ -107,6 +107,7 @@ type Registry struct {
 	screenStored []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
 	recorder     Recorder
 	keeper       Keeper
+	copier       Copier
 	takeIQ       []func(*Ctx, *stanza.Packet) bool
 	onRow        []func(hot.Change)
 	watches      map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name

@@ -63,11 +63,13 @@ func (a *Actor) takeUp(req *attachment, got *Recorded) error {
 	if old := a.attachmentOf(req.Session); old != nil {
 		a.replaceBy(old, req, got)
 	}
+	marks := map[string]string{}
+	maps.Copy(marks, got.Marks)
+	maps.Copy(marks, req.Marks) // what the client has, as its new node found it
+	got.Marks = marks
 	if got.Waits != 0 && got.Waits <= got.Offered {
-		marks := map[string]string{}
-		maps.Copy(marks, got.Marks)
 		marks[HadMark] = strconv.FormatUint(got.Offered, 16)
-		got.Marks, got.Offered = marks, got.Waits-1
+		got.Offered = got.Waits - 1
 	}
 	if a.SessionByResource(got.Resource) != nil {
 		return session.Lapsed{Err: fault.New(fault.NotFound, "session.resume", a.user.String(), "the resource has a newer session"), Handled: got.Handled - got.Base}

@@ -22,7 +22,9 @@ type shelf struct {
 func (s shelf) Name() string            { return "shelf" }
 func (s shelf) Setup(g *Registry) error { g.SetRecorder(s); return nil }
 func (s shelf) Record(Recorded)         {}
-func (s shelf) Holder(uint64) uint32    { return 0 }
+
+func (s shelf) Flush(context.Context) error    { return nil }
+func (s shelf) Lookup(uint64) (Recorded, bool) { return Recorded{}, false }
 
 func (s shelf) Confirm(_ Progress, done func()) { go done() }
 

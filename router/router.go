@@ -204,6 +204,10 @@ func (r *Router) Start() error {
 // Depart says that this node is about to stop: from now on its sessions on record may be left to the other nodes (Session.Suspend).
 func (r *Router) Depart() { r.sessions.Depart() }
 
+// SuspendSessions hands the resumable sessions over to the other nodes and breaks their connections, if Depart was
+// called. It needs the message log, and waits at most two seconds for one that has no quorum.
+func (r *Router) SuspendSessions(ctx context.Context) { r.sessions.SuspendAll(ctx) }
+
 // Stop ends all local sessions with system-shutdown, waits until ctx ends for them to leave, and closes the links.
 // The hot store is closed too; its database may be closed after that. Whoever calls it while it is under way
 // waits for its end as well, which comes at once when the first of their contexts ends.
@@ -217,7 +221,7 @@ func (r *Router) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.hurried, cancel)()
-	r.sessions.Shutdown()
+	r.sessions.Shutdown(ctx)
 	tick := time.NewTicker(stopPoll)
 	defer tick.Stop()
 	for r.sessions.Count() > 0 && ctx.Err() == nil {

@@ -22,6 +22,8 @@ type (
 	Sink          = session.Sink
 	Counter       = session.Counter
 	Suspender     = session.Suspender
+	Freezer       = session.Freezer
+	Unacked       = session.Unacked
 	Disconnecter  = session.Disconnecter
 	Sleeper       = session.Sleeper
 	Returner      = session.Returner

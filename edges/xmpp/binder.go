@@ -21,7 +21,7 @@ var (
 	_ Sink    = (*session)(nil)
 
 	_ router.Counter      = (*session)(nil)
-	_ router.Suspender    = (*session)(nil)
+	_ router.Freezer      = (*session)(nil)
 	_ router.Disconnecter = (*session)(nil)
 	_ router.Returner     = (*session)(nil)
 )
@@ -46,6 +46,8 @@ func (b routerBinder) Resume(ctx context.Context, q router.ResumeRequest) (Sessi
 	}
 	return s, at, nil
 }
+
+func (b routerBinder) SuspendSessions(ctx context.Context) { b.r.SuspendSessions(ctx) }
 
 func (b routerBinder) StreamFeatures() []byte { return b.r.StreamFeatures() }
 

@@ -40,20 +40,21 @@ var testKey = []byte("a key of the cluster, for tests only")
 
 // fakeRouter stands in for the router: it delivers messages between its own sessions and records the rest.
 type fakeRouter struct {
-	mu       sync.Mutex
-	sessions map[jid.JID]*fakeSession
-	bound    []*fakeSession
-	bindErr  error
-	told     []byte                                       // to who binds with the login
-	silent   bool                                         // sessions do not hear what is handled
-	bindWait func(context.Context)                        // nil: does not wait
-	receive  func(s *fakeSession, p *stanza.Packet) error // nil: route
-	received []*stanza.Packet
-	wishes   [][]Wish                                                                     // of each binding
-	resume   func(context.Context, router.ResumeRequest) (Session, router.Resumed, error) // nil: there is no session
-	location string                                                                       // where clients are to resume
-	direct   string                                                                       // and those with direct TLS
-	onBind   func(*fakeSession)                                                           // nil: nothing; called before the edge knows
+	onSuspend func()
+	mu        sync.Mutex
+	sessions  map[jid.JID]*fakeSession
+	bound     []*fakeSession
+	bindErr   error
+	told      []byte                                       // to who binds with the login
+	silent    bool                                         // sessions do not hear what is handled
+	bindWait  func(context.Context)                        // nil: does not wait
+	receive   func(s *fakeSession, p *stanza.Packet) error // nil: route
+	received  []*stanza.Packet
+	wishes    [][]Wish                                                                     // of each binding
+	resume    func(context.Context, router.ResumeRequest) (Session, router.Resumed, error) // nil: there is no session
+	location  string                                                                       // where clients are to resume
+	direct    string                                                                       // and those with direct TLS
+	onBind    func(*fakeSession)                                                           // nil: nothing; called before the edge knows
 
 	departing bool // sessions are left to other nodes
 }
@@ -110,6 +111,15 @@ func (r *fakeRouter) Resume(ctx context.Context, q router.ResumeRequest) (Sessio
 
 func (r *fakeRouter) StreamFeatures() []byte {
 	return []byte(`<ver xmlns="urn:xmpp:features:rosterver"/>`)
+}
+
+func (r *fakeRouter) SuspendSessions(context.Context) {
+	r.mu.Lock()
+	fn := r.onSuspend
+	r.mu.Unlock()
+	if fn != nil {
+		fn()
+	}
 }
 
 func (r *fakeRouter) BindFeatures() []string { return []string{stanza.NSCarbons} }

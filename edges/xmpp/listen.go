@@ -130,6 +130,8 @@ func (r *run) shutdown(ctx context.Context) {
 	r.stopping.Store(true)
 	r.closeListeners()
 	r.turns.stop()
+	r.srv.o.Router.SuspendSessions(ctx)
+	r.handedOver.Store(true)
 	for _, s := range r.resumable.all() {
 		s.leaveToOthers()
 	}

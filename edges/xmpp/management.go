@@ -152,23 +152,10 @@ func (s *session) record() {
 	}
 }
 
-// Suspend implements router.Suspender: this node stops, and the client goes on at another.
-func (s *session) Suspend() {
-	s.mu.Lock()
-	st := s.st
-	s.st, s.over, s.ended = nil, true, true
-	if s.sm != nil && !s.sm.until.IsZero() {
-		s.run.srv.counters.hibernated.Add(-1)
-	}
-	s.mu.Unlock()
-	s.run.srv.counters.sessions.Add(-1)
-	if st != nil {
-		st.kill()
-	}
-}
-
 // Returned implements router.Returner.
 func (s *session) Returned(handled uint32) {
+	s.confirming.Lock()
+	defer s.confirming.Unlock()
 	s.mu.Lock()
 	var taken []*stanza.Packet
 	if s.sm != nil && !s.sm.unseen && !s.over {
@@ -257,6 +244,7 @@ func (st *stream) acknowledged(s *session, h string) {
 		st.end(stanza.StreamBadFormat, "h must be a number", nil)
 		return
 	}
+	s.confirming.Lock()
 	s.mu.Lock()
 	taken, ok := s.acknowledge(uint32(n))
 	sent := s.sm.sent()
@@ -264,6 +252,7 @@ func (st *stream) acknowledged(s *session, h string) {
 	if len(taken) > 0 {
 		s.bound.Taken(taken)
 	}
+	s.confirming.Unlock()
 	if !ok {
 		st.end(stanza.StreamUndefinedCondition, "you acknowledged more than was sent", countTooHigh(uint32(n), sent))
 	}
@@ -371,10 +360,12 @@ func (st *stream) resumeHere(s *session, h uint32, say func(*session, []byte) []
 		st.notNow()
 		return true
 	}
+	s.confirming.Lock()
 	old, sent, taken, outcome := s.takeOver(st, h, say)
 	if len(taken) > 0 {
 		s.bound.Taken(taken)
 	}
+	s.confirming.Unlock()
 	switch {
 	case outcome == resumeTooHigh:
 		st.end(stanza.StreamUndefinedCondition, "you acknowledged more than was sent", countTooHigh(h, sent))

@@ -69,6 +69,8 @@ type Binder interface {
 	Bind(ctx context.Context, b BindRequest) (Session, error)
 	// Resume makes a session that is on record in the cluster one whose stanzas go to q.Sink.
 	Resume(ctx context.Context, q router.ResumeRequest) (Session, router.Resumed, error)
+	// SuspendSessions hands the resumable sessions over to the other nodes, if this node stops as a whole.
+	SuspendSessions(ctx context.Context)
 	// StreamFeatures returns what the features add to the stream features after login, canonical.
 	StreamFeatures() []byte
 	// BindFeatures returns the namespaces of the features that a client can turn on while it binds.
@@ -128,19 +130,20 @@ var _ monitor.Service = (*Server)(nil)
 
 // run is one life of the server, between Start and Stop.
 type run struct {
-	srv       *Server
-	ctx       context.Context
-	cancel    context.CancelFunc
-	listeners []net.Listener
-	gate      *gate
-	turns     turns
-	streams   *streamSet
-	resumable *resumables
-	bound     bindings
-	web       []*http.Server // that answer on Options.BOSH
-	poller    *poller        // nil where connections cannot be parked
-	done      sync.WaitGroup
-	stopping  atomic.Bool
+	srv        *Server
+	ctx        context.Context
+	cancel     context.CancelFunc
+	listeners  []net.Listener
+	gate       *gate
+	turns      turns
+	streams    *streamSet
+	resumable  *resumables
+	bound      bindings
+	web        []*http.Server // that answer on Options.BOSH
+	poller     *poller        // nil where connections cannot be parked
+	done       sync.WaitGroup
+	stopping   atomic.Bool
+	handedOver atomic.Bool // while stopping: a session that loses its connection now ends
 }
 
 // New returns a server that is not started. The error is a fault with code BadRequest that says what is missing.

@@ -33,24 +33,27 @@ type session struct {
 
 	input sync.Mutex // held while a stanza of the client is handed to the router
 
-	mu      sync.Mutex
-	st      *stream                // nil: before attach, and while the connection is lost
-	pending []item                 // to be written
-	bytes   int                    // of stanzas in pending, or with stream management of those not acknowledged
-	sm      *management            // nil: stream management is off
-	given   uint64                 // stanzas of the client that the router was given, or told of
-	done    uint64                 // of them: those that it has finished with
-	lasting uint64                 // of them: those that another node knows to be finished with
-	strays  []*stanza.Packet       // failed to be written just when stream management began
-	proof   *unproven              // what was written without stream management; nil: nothing yet
-	held    []*stanza.Packet       // what an inactive client need not see yet
-	quiet   bool                   // the client says that nobody looks (XEP-0352)
-	clean   bool                   // the client ended the stream itself
-	gone    bool                   // the client closed the connection, which one that sleeps does not
-	over    bool                   // takes no stanzas any more
-	ended   bool                   // the router has been told
-	cond    stanza.StreamCondition // why the router ended it before it was attached
-	text    string
+	confirming sync.Mutex // held from taking an acknowledgement until the router has it; before mu
+
+	mu       sync.Mutex
+	detached *stream                // of a frozen session, until it is suspended
+	st       *stream                // nil: before attach, and while the connection is lost
+	pending  []item                 // to be written
+	bytes    int                    // of stanzas in pending, or with stream management of those not acknowledged
+	sm       *management            // nil: stream management is off
+	given    uint64                 // stanzas of the client that the router was given, or told of
+	done     uint64                 // of them: those that it has finished with
+	lasting  uint64                 // of them: those that another node knows to be finished with
+	strays   []*stanza.Packet       // failed to be written just when stream management began
+	proof    *unproven              // what was written without stream management; nil: nothing yet
+	held     []*stanza.Packet       // what an inactive client need not see yet
+	quiet    bool                   // the client says that nobody looks (XEP-0352)
+	clean    bool                   // the client ended the stream itself
+	gone     bool                   // the client closed the connection, which one that sleeps does not
+	over     bool                   // takes no stanzas any more
+	ended    bool                   // the router has been told
+	cond     stanza.StreamCondition // why the router ended it before it was attached
+	text     string
 }
 
 func newSession(st *stream) *session {
@@ -293,7 +296,7 @@ func (s *session) lost(st *stream) {
 		return
 	}
 	s.st = nil
-	if !s.over && !s.run.stopping.Load() && s.hibernate() {
+	if !s.over && !s.run.handedOver.Load() && s.hibernate() {
 		s.mu.Unlock()
 		return
 	}

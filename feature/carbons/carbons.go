@@ -17,7 +17,10 @@ import (
 // Feature is the XEP-0280 server.
 type Feature struct{}
 
-var _ router.Feature = (*Feature)(nil)
+var (
+	_ router.Feature = (*Feature)(nil)
+	_ router.Copier  = (*Feature)(nil)
+)
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
@@ -26,7 +29,7 @@ func New() *Feature { return &Feature{} }
 func (*Feature) Name() string { return "carbons" }
 
 // Setup implements router.Feature.
-func (*Feature) Setup(reg *router.Registry) error {
+func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSCarbons, "enable", turn(true))
 	reg.HandleIQ(router.Account, stanza.NSCarbons, "disable", turn(false))
 	reg.Advertise(router.Domain, stanza.NSCarbons)
@@ -34,6 +37,7 @@ func (*Feature) Setup(reg *router.Registry) error {
 	reg.EnableAtBind(router.Wish{Space: stanza.NSCarbons, Local: "enable"}, router.Mark{Key: mark, Value: "on"})
 	reg.OnMessageOut(sent)
 	reg.OnMessageIn(received)
+	reg.SetCopier(f)
 	return nil
 }
 
@@ -77,9 +81,25 @@ func received(c *router.Ctx, p *stanza.Packet, delivered []*router.Attached) {
 	if len(delivered) == 0 || !eligible(p, true) && !(p.IsRefusal() && copiedBy(c).has(p)) {
 		return
 	}
+	// Every available session gets the original of such a message, though perhaps from the log, as it attaches.
+	forAll := p.Number != 0 && c.Addressee(p.To) == nil
 	copyTo(c, "received", p, func(at *router.Attached) bool {
-		return at.JID != p.From && !slices.Contains(delivered, at)
+		return at.JID != p.From && !slices.Contains(delivered, at) && !(forAll && at.Able())
 	})
+}
+
+// Wants implements router.Copier.
+func (*Feature) Wants(at *router.Attached) bool { return at.Mark(mark) != "" }
+
+// Copy implements router.Copier.
+func (*Feature) Copy(c *router.Ctx, p *stanza.Packet, sent bool) {
+	direction := "received"
+	if sent {
+		direction = "sent"
+	}
+	if eligible(p, !sent) {
+		copyTo(c, direction, p, func(at *router.Attached) bool { return at == c.Session })
+	}
 }
 
 func copyTo(c *router.Ctx, direction string, p *stanza.Packet, wanted func(*router.Attached) bool) {

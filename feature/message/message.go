@@ -72,6 +72,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.taken = newCollector(f.r.MessageLog().Propose)
 	reg.KeepMessages(f)
 	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
+	reg.NumberCopies(copyNumber)
 	reg.OnAsk(askUndeliverable, f.onUndeliverable)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
@@ -296,7 +297,11 @@ func ofArchive(p *stanza.Packet, m *state.Message, owner jid.JID) *stanza.Packet
 
 // withID adds the archive's id (XEP-0359 section 3).
 func withID(p *stanza.Packet, by jid.JID, id string) *stanza.Packet {
-	return p.With(stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes())
+	return p.With(idElement(by, id))
+}
+
+func idElement(by jid.JID, id string) []byte {
+	return stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes()
 }
 
 // delayed adds when the server got the message (XEP-0203). An imported message has that stamp already; senders cannot forge it.

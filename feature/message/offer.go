@@ -43,6 +43,7 @@ func (f *Feature) Missed(c *router.Ctx) {
 	if mode == "" {
 		mode = backlogAll
 	}
+	f.replayCopies(c)
 	f.offer(c, mode)
 }
 
@@ -80,7 +81,7 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		}
 		at.SetOffered(n)
 		if m, ok := state.ByNumber(r, n); ok {
-			if p := packet(&m, c.User()); p != nil && forSession(c, p) && c.Wants(p) {
+			if p := packet(&m, c.User()); p != nil && forSession(c, p) && !hasCopy(c, p) && c.Wants(p) {
 				if mode == backlogInbox {
 					p = delayed(p, &m, c.User().Domain)
 				}

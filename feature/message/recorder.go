@@ -1,11 +1,13 @@
 package message
 
 import (
+	"context"
 	"maps"
 	"slices"
 
 	"muster/feature/message/state"
 	"muster/fsm"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -41,10 +43,13 @@ func written(ps []*stanza.Packet) (out [][]byte) {
 	return out
 }
 
-// Holder implements router.Recorder.
-func (r recorder) Holder(session uint64) uint32 {
-	row, _, _ := state.SessionByID(r.messages, session)
-	return row.Node
+// Flush implements router.Recorder.
+func (r recorder) Flush(ctx context.Context) error { return r.c.flush(ctx) }
+
+// Lookup implements router.Recorder.
+func (r recorder) Lookup(session uint64) (router.Recorded, bool) {
+	got, err := recorded(r.messages, session)
+	return got, err == nil && got.ID != 0
 }
 
 // Claim implements router.Recorder. The entry is applied here when it is
@@ -55,18 +60,20 @@ func (r recorder) Claim(c *router.Ctx, session uint64, key []byte, node uint32, 
 			done(router.Recorded{}, res.Err)
 			return
 		}
-		done(recorded(c, session))
+		got, err := recorded(c.Messages(), session)
+		if waiting := state.Inbox(c.Messages(), c.User().String()); len(waiting) > 0 {
+			got.Waits = waiting[0]
+		}
+		done(got, err)
 	}, state.ClaimEntry(session, c.User().String(), key, node, incarnation))
 }
 
-func recorded(c *router.Ctx, session uint64) (got router.Recorded, err error) {
-	row, at, _ := state.SessionByID(c.Messages(), session)
-	got = router.Recorded{ID: row.ID, User: c.User(), Resource: row.Resource, Node: row.Node, Incarnation: row.Incarnation,
+func recorded(r fsm.Reader, session uint64) (got router.Recorded, err error) {
+	row, at, _ := state.SessionByID(r, session)
+	user, _ := jid.Parse(row.User) // valid if there is a row
+	got = router.Recorded{ID: row.ID, User: user, Resource: row.Resource, Node: row.Node, Incarnation: row.Incarnation,
 		Claims: row.Claims, Published: row.Published, Marks: row.Marks, Handled: at.Handled, Offered: at.Cursor}
 	got.Key, got.Base, got.Timeout = row.Key, row.Base, row.Timeout
-	if waiting := state.Inbox(c.Messages(), c.User().String()); len(waiting) > 0 {
-		got.Waits = waiting[0]
-	}
 	for _, xml := range at.Refusals {
 		if p, err := stanza.ParsePacket(xml); err == nil {
 			got.Refusals = append(got.Refusals, p)

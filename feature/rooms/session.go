@@ -101,6 +101,7 @@ func nowCertain(c *router.Ctx, at *router.Attached, room jid.JID, answer []byte)
 	if !in || size <= 0 || at.Gone() {
 		return 0, false
 	}
+	since = max(since, at.Confirmed(room)) // the room forgets confirmations when it loses its node
 	if m.how == certain && m.since >= since {
 		return since, true
 	}

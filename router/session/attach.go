@@ -39,6 +39,9 @@ func (t *Table) Bind(ctx context.Context, l Login) (*Session, error) {
 
 // attachFirst attaches a new or resumed session and waits for the answer.
 func (s *Session) attachFirst(ctx context.Context, bound <-chan error, op string) error {
+	s.mu.Lock()
+	s.preparing = false
+	s.mu.Unlock()
 	s.attachIf(func() bool { return s.state == waiting })
 	select {
 	case err := <-bound:
@@ -58,7 +61,7 @@ func (s *Session) attachIf(needed func() bool) {
 	defer s.applying.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if needed() {
+	if !s.preparing && needed() {
 		s.attach()
 	}
 }
@@ -70,6 +73,9 @@ func (s *Session) attach() {
 	}
 	t := s.t
 	s.fence.advance(t.newGeneration(), s.state == attached)
+	if s.bound == nil {
+		s.overlap = overlap{until: time.Now().Add(overlapFor)}
+	}
 	s.state, s.home = attaching, nil
 	home, up, exists := t.node.Locate(s.user)
 	switch {
@@ -83,7 +89,7 @@ func (s *Session) attach() {
 		Epoch: home.Epoch, Session: s.id, Generation: s.fence.current, Incarnation: t.node.Incarnation(), User: s.user,
 		Resource: s.resource, Transport: s.transport, Remote: s.remote, Reattached: s.bound == nil, TracksView: !s.view.partial.Load(),
 		Claims: s.claims, Done: s.seq, Sent: s.seq, Presence: s.presence, Published: s.published, Row: s.row, Offered: s.offered.Load(),
-		Age: time.Since(s.since), Marks: s.marks.m, Refusals: s.refusals.List(), ResumeKey: s.resumeKey,
+		Age: time.Since(s.since), Marks: s.requestMarks(), Refusals: s.refusals.List(), ResumeKey: s.resumeKey,
 	}
 	if len(s.inflight) > 0 {
 		req.Done = s.inflight[0].seq - 1
@@ -94,7 +100,6 @@ func (s *Session) attach() {
 	case !up:
 		s.state = waiting
 	case home.Node == t.self:
-		req.Marks = maps.Clone(req.Marks)
 		if err := t.node.Attach(s, req); err != nil {
 			s.refused(err)
 		}
@@ -103,6 +108,23 @@ func (s *Session) attach() {
 			s.refused(fault.Wrap(err, fault.Stale, "session.attach", s.user.String()))
 		}
 	}
+}
+
+// requestMarks returns the attributes for an attach request: the session's, and those that say what its client has.
+// The caller holds mu.
+func (s *Session) requestMarks() map[string]string {
+	marks := make(map[string]string, len(s.marks.m)+2)
+	maps.Copy(marks, s.marks.m)
+	if len(s.marks.m)+2 > MaxMarks || s.marks.bytes+2*maxRecordBytes > MaxMarkBytes {
+		return marks // they must not displace others
+	}
+	if len(s.positions) > 0 {
+		marks[PositionsMark] = s.positions.encode(maxRecordBytes)
+	}
+	if s.t.CopyNumber != nil && (s.bound == nil || !s.copies.Since.IsZero()) { // it is not new, or has a ledger's state
+		marks[CopiesMark] = s.copies.interrupted().mark(s.fence.current)
+	}
+	return marks
 }
 
 // attachedTo notes that the home took the session, and replays the unfinished input. The caller holds mu.

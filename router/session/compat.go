@@ -14,7 +14,7 @@ func (t *Table) takeLegacyUpdate(peer uint32, kind byte, payload []byte) error {
 	}
 	s := t.Get(u.Session)
 	if s == nil {
-		t.returnStanzas(u.Items)
+		t.returnStanzas(u.Session, u.Items)
 		return nil
 	}
 	if u.Generation != 0 {

@@ -31,12 +31,19 @@ func (s *Session) Deliver(p *stanza.Packet, batch Batch) {
 
 // hand gives a stanza to the sink, or holds it for the session's end; false if it can do neither. The caller holds out.
 func (s *Session) hand(p *stanza.Packet, batch Batch) bool {
+	copied, sent := s.copyOf(p)
+	if copied != 0 && p.Number == 0 && s.hasCopy(copied) || !s.closed && s.repeats(p) {
+		return true
+	}
+	if p.IsRefusal() && s.lingers() { // also if the session is frozen: its input may still be recorded as handled
+		s.refusals.Add(p)
+	}
 	if s.write(p, batch) {
 		if p.Number > s.offered.Load() {
 			s.offered.Store(p.Number)
 		}
-		if p.IsRefusal() && s.lingers() {
-			s.refusals.Add(p)
+		if copied != 0 {
+			s.noteCopy(copied, sent)
 		}
 		return true
 	}

@@ -150,15 +150,6 @@ func (t *Table) Expire() {
 	}
 }
 
-// Shutdown suspends the resumable sessions and ends the others with system-shutdown.
-func (t *Table) Shutdown() {
-	for _, s := range t.All() {
-		if !s.suspend() {
-			s.Terminate(stanza.StreamSystemShutdown, "")
-		}
-	}
-}
-
 // EndIsolated closes the sessions that were bound before this node became isolated, so that their clients try the
 // other nodes. Clients that reconnected reach no other node: they stay.
 func (t *Table) EndIsolated() {

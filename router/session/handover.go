@@ -3,19 +3,23 @@ package session
 import (
 	"context"
 	"crypto/subtle"
+	"slices"
 	"sync"
 	"time"
 
+	"muster/internal/fault"
 	"muster/log"
 	"muster/router/frame"
+	"muster/router/stanza"
 )
 
 // A client that resumes at another node says how many stanzas it has handled (XEP-0198 section 5). Only its previous
 // node knows which ones they were. If that node is up, it confirms them before the session is claimed, so that they
-// are not delivered again.
+// are not delivered again. If it has stopped, the new node does so in its place, from the ledger that it left.
 
 const (
 	handoverTimeout = 500 * time.Millisecond // longer than a log record takes on healthy disks
+	settleTimeout   = 2 * time.Second        // for each of the two log records that reading and settling a ledger takes
 	sinceHandover   = log.ClusterVersion(2)
 )
 
@@ -25,12 +29,64 @@ type handovers struct {
 	m  map[uint64]chan struct{}
 }
 
-// requestHandover tells a session's previous node what the client has, and waits briefly for its confirmation.
-func (t *Table) requestHandover(ctx context.Context, q ResumeRequest) {
+// takeHandedOver has what a resuming client has received confirmed under the session's present claim, and loads it.
+func (s *Session) takeHandedOver(ctx context.Context, q ResumeRequest) error {
+	t := s.t
 	if t.Recorder == nil {
-		return
+		return nil
 	}
-	node := t.Recorder.Holder(q.ID)
+	if rec, ok := t.Recorder.Lookup(q.ID); ok {
+		t.requestHandover(ctx, rec.Node, q)
+	}
+	if t.node.IsIsolated() || t.flush(ctx, settleTimeout) != nil {
+		return nil // without the log, the claim fails too
+	}
+	rec, ok := t.Recorder.Lookup(q.ID)
+	if !ok || rec.User != s.user || subtle.ConstantTimeCompare(rec.Key, q.Key) != 1 {
+		return nil // the home rejects the claim
+	}
+	var rooms positions
+	rooms.merge(rec.Marks[PositionsMark])
+	l, ok := parseLedger(rec.Marks[ledgerMark])
+	if ok && l.count > 0 && l.claims == rec.Claims {
+		if err := t.settleLedger(ctx, rec, l, &rooms, q.Handled); err != nil {
+			return fault.Wrap(err, fault.Unavailable, "session.resume", s.user.String())
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.positions, s.copies.Floor = rooms, t.node.LastStored()
+	if ok && l.count == 0 && l.acked == q.Handled { // under any claim: the client has received nothing since
+		s.copies = l.copies
+	}
+	return nil
+}
+
+// settleLedger confirms the messages of a ledger that the client's count covers, and waits until that is committed.
+// The log ignores all of it if the session is claimed first.
+func (t *Table) settleLedger(ctx context.Context, rec Recorded, l *ledger, rooms *positions, handled uint32) error {
+	got, ok := l.settle(handled)
+	if !ok {
+		return nil
+	}
+	if len(got.stored) > 0 {
+		t.node.Taken(Taken{User: rec.User, Session: rec.ID, Claims: rec.Claims, Numbers: got.stored})
+	}
+	if len(got.refusals) > 0 {
+		left := slices.DeleteFunc(rec.Refusals, func(p *stanza.Packet) bool { return slices.Contains(got.refusals, refusalKey(p)) })
+		t.Recorder.Confirm(Progress{Session: rec.ID, Claims: rec.Claims, Refusals: left}, func() {})
+	}
+	for room, n := range got.rooms {
+		rooms.raise(room, n)
+	}
+	rec.Offered = 0 // unchanged
+	rec.setDeliveryState(*rooms, l)
+	t.Recorder.Record(rec)
+	return t.flush(ctx, settleTimeout)
+}
+
+// requestHandover tells a session's previous node what the client has, and waits briefly for its confirmation.
+func (t *Table) requestHandover(ctx context.Context, node uint32, q ResumeRequest) {
 	if n, ok := t.node.Member(node); !ok || node == t.self || !n.Up || n.NewestVersion < sinceHandover {
 		return
 	}
@@ -82,6 +138,9 @@ func (t *Table) takeHandover(peer uint32, payload []byte) error {
 		return nil
 	}
 	sink.Returned(f.Handled)
+	s.mu.Lock()
+	s.recordPositions()
+	s.mu.Unlock()
 	go t.node.Guard("handover", func() {
 		ctx, cancel := context.WithTimeout(t.ctx, handoverTimeout/2)
 		defer cancel()

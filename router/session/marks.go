@@ -93,5 +93,8 @@ func (s *Session) mark(key, value string) {
 	defer s.mu.Unlock()
 	_ = s.marks.Set(key, value) // the home has checked the bounds
 	s.t.marked.update(s, key, value)
+	if name, ok := strings.CutPrefix(key, PlaceMark); ok && value == "" {
+		delete(s.positions, name)
+	}
 	s.tellRecord(0)
 }

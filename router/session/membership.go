@@ -77,7 +77,7 @@ func (s *Session) current(p *stanza.Packet) bool {
 
 // belongs reports whether the session is in a place or joining it. The caller holds out.
 func (s *Session) belongs(h *heard) bool {
-	name := h.place.String()
+	name := h.name
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h.member = s.marks.m[PlaceMark+name] != ""; h.member || s.marks.m[JoinMark+name] != "" {

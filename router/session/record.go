@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -14,8 +15,11 @@ type Recorder interface {
 	Record(s Recorded)
 	// Confirm keeps how far a session has come, and calls done then. It never blocks.
 	Confirm(p Progress, done func())
-	// Holder returns the node that a session on record is at; 0 if there is none.
-	Holder(session uint64) uint32
+	// Flush returns when all that was recorded or confirmed before is committed, and this node has applied all that was
+	// committed before the call.
+	Flush(ctx context.Context) error
+	// Lookup returns a session's record as this node has applied it.
+	Lookup(session uint64) (Recorded, bool)
 }
 
 // Record says how a session can be resumed at another node.
@@ -87,7 +91,34 @@ func (s *Session) tellRecord(before uint64) {
 			rec.Marks[k] = v
 		}
 	}
+	rec.setDeliveryState(s.positions, s.ledger)
+	s.unrecorded = false
 	s.t.Recorder.Record(rec)
+}
+
+// setDeliveryState replaces the attributes that say what the client has, as far as the others leave space. l may be nil.
+func (rec *Recorded) setDeliveryState(ps positions, l *ledger) {
+	delete(rec.Marks, PositionsMark)
+	delete(rec.Marks, ledgerMark)
+	if len(ps) == 0 && l == nil {
+		return
+	}
+	space := maxRecordBytes - len(PositionsMark) - len(ledgerMark)
+	if rec.Presence != nil {
+		space -= rec.Presence.Size()
+	}
+	for k, v := range rec.Marks {
+		space -= len(k) + len(v)
+	}
+	if mark := ps.encode(space); mark != "" {
+		rec.Marks[PositionsMark], space = mark, space-len(mark)
+	}
+	if l == nil {
+		return
+	}
+	if mark := l.encode(min(space, maxLedgerBytes)); mark != "" {
+		rec.Marks[ledgerMark] = mark
+	}
 }
 
 // Confirm has it kept that the session's input up to n is finished with, so that

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -45,7 +46,7 @@ func (l Lapsed) Unwrap() error { return l.Err }
 // Resume takes over a recorded session, wherever it was.
 func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
 	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
-	s.resumeKey = q.Key
+	s.resumeKey, s.preparing = q.Key, true
 	s.assumeView()
 	bound := s.bound
 	if existing := t.add(s); existing != nil {
@@ -54,7 +55,10 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 		}
 		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the session is on its way to or from this node")
 	}
-	t.requestHandover(ctx, q)
+	if err := s.takeHandedOver(ctx, q); err != nil {
+		t.remove(s)
+		return nil, Resumed{}, err
+	}
 	if err := s.attachFirst(ctx, bound, "session.resume"); err != nil {
 		l, known := errors.AsType[Lapsed](err)
 		return nil, Resumed{Handled: l.Handled, Known: known}, err
@@ -78,11 +82,16 @@ func (s *Session) resumed(home Home, answer string) {
 	s.seq, s.settled, s.lasting = was.Done, was.Done, was.Done
 	s.record, s.claims = &Record{Key: got.Key, Base: got.Base, Timeout: got.Timeout}, was.Claims
 	s.presence, s.published = was.Presence, was.Published
+	s.positions.merge(was.Marks[PositionsMark])
 	for k, v := range was.Marks {
+		if k == PositionsMark || k == CopiesMark || k == ledgerMark {
+			continue
+		}
 		_ = s.marks.Set(k, v) // within the bounds that the earlier node held
 		s.t.marked.update(s, k, v)
 	}
 	s.offered.Store(was.Offered)
+	s.copies.Since, s.copies.Missing = time.Time{}, 0 // the home replays them now
 	ended := s.ending != nil
 	if ended {
 		s.home.End(s.ending)
@@ -103,23 +112,6 @@ func (s *Session) resumed(home Home, answer string) {
 
 // Moved reports whether the session continues at another node, or on another connection to this one.
 func (s *Session) Moved() bool { return s.moved.Load() }
-
-// Depart says that this node is about to stop, which enables Session.Suspend.
-func (t *Table) Depart() { t.departing.Store(true) }
-
-// Suspend leaves a recorded session to the other nodes when this one departs: it calls the sink's Suspend and drops the
-// session. It returns false for a session that cannot be resumed elsewhere, which the edge must end.
-func (s *Session) Suspend() bool { return s.t.departing.Load() && s.suspend() }
-
-func (s *Session) suspend() bool {
-	sink, ok := s.sink.(Suspender)
-	if !ok || !s.lingers() || s.hasEnded() {
-		return false
-	}
-	sink.Suspend()
-	s.t.remove(s)
-	return true
-}
 
 // Location returns the host:port at which the client should resume if this node fails (XEP-0198 section 5): the user's
 // other node, for STARTTLS or direct TLS. It is "" if that node is down or has no such address.

@@ -34,6 +34,7 @@ type Position struct {
 // heard is what a client has of a place: numbers of kept messages.
 type heard struct {
 	place     jid.JID
+	name      string // place as text
 	sent      Position
 	confirmed uint64 // by stream management
 
@@ -125,7 +126,7 @@ func (s *Session) heardOf(place jid.JID) *heard {
 		if s.heardAt == nil || len(s.heardAt) >= maxHeard {
 			s.heardAt = map[jid.JID]*heard{}
 		}
-		h = &heard{place: place}
+		h = &heard{place: place, name: place.String()}
 		s.heardAt[place] = h
 	}
 	s.heardLast = h
@@ -173,6 +174,7 @@ func (s *Session) noteConfirmed(ps []*stanza.Packet) {
 		h := s.heardOf(place)
 		h.confirmed = max(h.confirmed, n)
 		s.out.Unlock()
+		s.advancePosition(h.name, n)
 		s.t.Heard(place, s.full, n)
 	}
 }

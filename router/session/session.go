@@ -49,12 +49,20 @@ type Session struct {
 	record     *Record   // nil: the session ends with its node
 	claims     uint64    // resumptions at another node
 	resumeKey  []byte    // while the session is being resumed
+	preparing  bool      // to be resumed: it must not attach, and so claim its record, before the handover is committed
 	presence   *stanza.Packet
 	published  uint64       // presence changes so far
 	row        hot.Position // of the last one
 	marks      Marks
 	ending     *Ending // End was called
 	ended      time.Time
+
+	positions        positions // of the rooms that it is in
+	unrecorded       bool      // the record lacks one of them
+	checkpointQueued bool
+	copies           Copies
+	overlap          overlap
+	ledger           *ledger // nil until the session is frozen
 
 	moved    atomic.Bool   // resumed elsewhere
 	offered  atomic.Uint64 // number of the last persisted message that was delivered
@@ -84,6 +92,7 @@ func (t *Table) newSession(id uint64, user jid.JID, sink Sink, transport, remote
 	s := &Session{t: t, id: id, user: user.Bare(), sink: sink, transport: transport, remote: remote, since: time.Now(),
 		bound: make(chan error, 1), exempt: t.node.IsIsolated()}
 	s.counter, _ = sink.(Counter)
+	s.copies.Floor = t.node.LastStored()
 	return s
 }
 

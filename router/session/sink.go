@@ -26,6 +26,21 @@ type Suspender interface {
 	Suspend()
 }
 
+// Freezer is a Suspender that can say what its client has not acknowledged.
+type Freezer interface {
+	Suspender
+	// Freeze stops the session's traffic in both directions, and leaves the connection open until Suspend. All earlier
+	// acknowledgements have reached Session.Taken when it returns. It returns false if the session is ending or frozen.
+	Freeze() (Unacked, bool)
+}
+
+// Unacked is the outbound state of stream management (XEP-0198 section 4).
+type Unacked struct {
+	Acked     uint32           // stanzas that the client has acknowledged, modulo 2^32
+	Stanzas   []*stanza.Packet // all that follow those, in order, whether written or not
+	Ambiguous bool             // the client has acknowledged nothing since it resumed here, so it may be counting on another connection
+}
+
 // Disconnecter is a Sink whose connection the router can break.
 type Disconnecter interface {
 	// Disconnect breaks the connection as a network failure would: a resumable session continues. It never blocks.

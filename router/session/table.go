@@ -62,6 +62,7 @@ type Table struct {
 	Places   PlaceOrder
 	OnHeard  []func(place jid.JID, last map[jid.JID]uint64)
 
+	CopyNumber func(p *stanza.Packet) (n uint64, sent bool) // of the persisted message that p is a carbon copy of; 0: none
 	OnUnmarked func(place jid.JID, m Member)
 	OnRemoval  func(place, client jid.JID)
 
@@ -81,11 +82,13 @@ type Table struct {
 	byID   map[uint64]*Session
 	byUser map[jid.JID][]*Session
 
-	marked    marked
-	confirmed confirmed
-	handovers handovers
-	watched   watched
-	lastKey   atomic.Pointer[resourceKey]
+	marked      marked
+	confirmed   confirmed
+	handovers   handovers
+	checkpoints checkpoints
+	suspended   sync.Map // IDs of the sessions that were left to other nodes
+	watched     watched
+	lastKey     atomic.Pointer[resourceKey]
 }
 
 // NewTable returns an empty table for the node with ID self. ctx ends when the router stops.

@@ -80,15 +80,17 @@ func (t *Table) takeUpdate(payload []byte) error {
 	if s := t.Get(u.Session); s != nil {
 		s.Apply((*remoteHome)(s), u.Generation, nil, u.Items...)
 	} else {
-		t.returnStanzas(u.Items)
+		t.returnStanzas(u.Session, u.Items)
 	}
 	return nil
 }
 
-// returnStanzas passes the stanzas of an update whose session has ended to their user's actor.
-func (t *Table) returnStanzas(items []frame.Item) {
+// returnStanzas passes the stanzas of an update whose session has ended to their user's actor. A suspended session
+// gets its persisted messages where it resumes, so they are not redirected to other resources.
+func (t *Table) returnStanzas(session uint64, items []frame.Item) {
+	_, suspended := t.suspended.Load(session)
 	for _, it := range items {
-		if it.Op == frame.OpDeliver && it.Packet.To.Local != "" {
+		if it.Op == frame.OpDeliver && it.Packet.To.Local != "" && (!suspended || it.Packet.Number == 0) {
 			t.node.Return(it.Packet.To.Bare(), it.Packet)
 		}
 	}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -205,7 +206,8 @@ func TestLegacyHome(t *testing.T) {
 type progress struct{ handled uint64 }
 
 func (*progress) Record(Recorded)                {}
-func (*progress) Holder(uint64) uint32           { return 0 }
+func (*progress) Flush(context.Context) error    { return nil }
+func (*progress) Lookup(uint64) (Recorded, bool) { return Recorded{}, false }
 func (r *progress) Confirm(p Progress, _ func()) { r.handled = p.Handled }
 
 // TestUnrepeatableInputIsReplicated: a client that resumes elsewhere must not resend what would undo later changes.

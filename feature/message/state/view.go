@@ -242,6 +242,13 @@ func ReceivedSince(r fsm.Reader, owner string, after uint64, limit int) []uint64
 	return out[:min(len(out), limit)]
 }
 
+// EachNewest calls fn for the messages of an owner's archive on the nodes that follow a number, newest first, until fn returns false.
+func EachNewest(r fsm.Reader, owner string, after uint64, fn func(n uint64, d Direction) bool) {
+	r.ScanBack(archives, fsm.Prefix(owner), nil, func(k, v []byte) bool {
+		return numberOf(k) > after && len(v) > 0 && fn(numberOf(k), Direction(v[0]))
+	})
+}
+
 // Archived reports whether an owner's archive has a message.
 func Archived(r fsm.Reader, owner string, n uint64) bool {
 	_, ok := r.Get(archives, archiveKey(owner, n))

@@ -1,0 +1,140 @@
+package session
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// Carbon copies (XEP-0280) are not persisted, but most are copies of archived messages. The session's node tracks which
+// of those its client was sent. A new home rebuilds the missing ones from the archive, and the node drops duplicates.
+
+// CopiesMark is the attribute of an attach request that holds the session's Copies. It is never recorded.
+const CopiesMark = "copies"
+
+const (
+	recentCopies = 64               // numbers that are remembered one by one: more than can be in flight in an actor
+	copyWindow   = 10 * time.Second // before an interruption, in which a copy may have been lost: longer than a failover
+)
+
+// Copies says which messages of the user's other resources a client was sent, by their numbers in the message log.
+type Copies struct {
+	Floor    uint64    // the last message before tracking began
+	Sent     uint64    // the client has the messages that other resources sent up to this one
+	Received uint64    // it has the messages to other resources up to this one, as copies or originals
+	Recent   []uint64  // the latest ones that it has
+	Since    time.Time // no copy of an older message is owed,
+	Missing  uint64    // unless this is not 0: then copies are owed from this message on
+}
+
+// Has reports whether a message is among the latest that the client has.
+func (c *Copies) Has(n uint64) bool { return slices.Contains(c.Recent, n) }
+
+func (c *Copies) position(sent bool) *uint64 {
+	if sent {
+		return &c.Sent
+	}
+	return &c.Received
+}
+
+// add notes a message that the client was sent.
+func (c *Copies) add(n uint64, sent bool) {
+	*c.position(sent) = max(*c.position(sent), n)
+	if len(c.Recent) >= recentCopies {
+		c.Recent = slices.Delete(c.Recent, 0, 1)
+	}
+	c.Recent = append(c.Recent, n)
+}
+
+// retract undoes add for a message that did not reach the client.
+func (c *Copies) retract(n uint64, sent bool) {
+	*c.position(sent) = min(*c.position(sent), n-1)
+	c.Recent = slices.DeleteFunc(c.Recent, func(have uint64) bool { return have == n })
+	if c.Missing == 0 || n < c.Missing {
+		c.Missing = n
+	}
+}
+
+// interrupted returns the state for an interruption that begins now.
+func (c Copies) interrupted() Copies {
+	c.Recent = slices.Clone(c.Recent)
+	if c.Since.IsZero() {
+		c.Since = time.Now().Add(-copyWindow)
+	}
+	return c
+}
+
+func (c *Copies) appendTo(b []byte) []byte {
+	for _, n := range []uint64{c.Floor, c.Sent, c.Received, c.Missing, uint64(c.Since.UnixMilli()), uint64(len(c.Recent))} {
+		b = binary.AppendUvarint(b, n)
+	}
+	last := uint64(0)
+	for _, n := range slices.Sorted(slices.Values(c.Recent)) {
+		b, last = binary.AppendUvarint(b, n-last), n
+	}
+	return b
+}
+
+func readCopies(r *wire.Reader) Copies {
+	c := Copies{Floor: r.Uvarint(), Sent: r.Uvarint(), Received: r.Uvarint(), Missing: r.Uvarint(), Since: time.UnixMilli(int64(r.Uvarint()))}
+	count, last := r.Uvarint(), uint64(0)
+	for r.Bad = r.Bad || count > recentCopies; count > 0 && !r.Bad; count-- {
+		last += r.Uvarint()
+		c.Recent = append(c.Recent, last)
+	}
+	return c
+}
+
+// mark returns the CopiesMark of an attach request. It names the request's generation, because a node of an older
+// release may keep the attribute and send it again when it is outdated.
+func (c Copies) mark(generation uint32) string {
+	return encodeMark(c.appendTo(binary.AppendUvarint(nil, uint64(generation))))
+}
+
+// ParseCopies decodes the CopiesMark of an attach request; nil if it is missing or was made for another request.
+func ParseCopies(mark string, generation uint32) *Copies {
+	r := decodeMark(mark)
+	madeFor, c := r.Uvarint(), readCopies(r)
+	if r.Bad || madeFor != uint64(generation) {
+		return nil
+	}
+	return &c
+}
+
+// encodeMark returns bytes as an attribute, which must be text.
+func encodeMark(b []byte) string { return base64.RawStdEncoding.EncodeToString(b) }
+
+func decodeMark(mark string) *wire.Reader {
+	b, err := base64.RawStdEncoding.DecodeString(mark)
+	return &wire.Reader{B: b, Bad: err != nil}
+}
+
+// copyOf returns the number of the message that p is a carbon copy of, or of p itself if it is addressed to another
+// resource; 0 for any other stanza.
+func (s *Session) copyOf(p *stanza.Packet) (n uint64, sent bool) {
+	switch {
+	case p.Kind != stanza.KindMessage || s.t.CopyNumber == nil:
+	case p.Number == 0 && p.From == s.user:
+		return s.t.CopyNumber(p)
+	case p.To.Resource != "" && p.To.Resource != s.full.Resource:
+		return p.Number, false
+	}
+	return 0, false
+}
+
+// noteCopy records a message that the sink has taken.
+func (s *Session) noteCopy(n uint64, sent bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.copies.add(n, sent)
+}
+
+func (s *Session) hasCopy(n uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.copies.Has(n)
+}

@@ -1,0 +1,165 @@
+package session
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+
+	"muster/router/stanza"
+	"muster/router/wire"
+)
+
+// ledgerMark is the attribute of a session's record that holds its ledger.
+const ledgerMark = "ledger"
+
+// maxLedgerBytes bounds that attribute: about 1,000 unacknowledged messages. Later ones may be delivered twice.
+const maxLedgerBytes = 16 << 10
+
+// ledger maps the stanza counts of a connection (XEP-0198 section 4) to the messages that its client has not
+// acknowledged. A stopping node leaves it in the session's record.
+type ledger struct {
+	claims  uint64 // of the session on that connection; under a later claim, a count means other stanzas
+	acked   uint32 // stanzas that the client has acknowledged
+	count   uint32 // stanzas that follow those
+	copies  Copies // as if all of them had arrived
+	entries []ledgerEntry
+}
+
+// ledgerEntry is one unacknowledged message.
+type ledgerEntry struct {
+	index  uint32 // among the unacknowledged stanzas
+	kind   entryKind
+	number uint64 // in the message log; of a bounce, its refusalKey
+	room   string // bare JID, for entryRoom
+}
+
+// entryKind values are stored.
+type entryKind byte
+
+const (
+	entryStored       entryKind = 1 // a persisted message
+	entryRedirected   entryKind = 2 // a persisted message that is addressed to another resource
+	entryRoom         entryKind = 3
+	entrySentCopy     entryKind = 4
+	entryReceivedCopy entryKind = 5
+	entryRefusal      entryKind = 6
+)
+
+// refusalKey identifies a bounce as sameRefusal does.
+func refusalKey(p *stanza.Packet) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(p.From.String() + "\x00" + p.ID)) // never fails
+	return h.Sum64()
+}
+
+// ledgerEntries describes the messages among stanzas that a resumption could deliver again.
+func (s *Session) ledgerEntries(unacked []*stanza.Packet) (entries []ledgerEntry) {
+	for i, p := range unacked {
+		e := ledgerEntry{index: uint32(i)}
+		switch n, sent := s.copyOf(p); {
+		case n != 0 && p.Number != 0:
+			e.kind, e.number = entryRedirected, n
+		case n != 0 && sent:
+			e.kind, e.number = entrySentCopy, n
+		case n != 0:
+			e.kind, e.number = entryReceivedCopy, n
+		case p.Number != 0:
+			e.kind, e.number = entryStored, p.Number
+		case p.IsRefusal():
+			e.kind, e.number = entryRefusal, refusalKey(p)
+		case p.Kind == stanza.KindMessage && p.Type == stanza.TypeGroupchat && s.t.Places != nil:
+			e.kind, e.number, e.room = entryRoom, s.t.Places.Number(p), p.From.Bare().String()
+		}
+		if e.number != 0 {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// received is what a client's count confirms.
+type received struct {
+	stored   []uint64
+	rooms    positions
+	refusals []uint64 // keys
+}
+
+// settle applies the client's count, and leaves a ledger that is valid for this count only. It returns false, and
+// changes nothing, if the count cannot be one of this connection.
+func (l *ledger) settle(handled uint32) (got received, ok bool) {
+	arrived := handled - l.acked // modulo 2^32
+	if arrived > l.count {
+		return got, false
+	}
+	for _, e := range l.entries {
+		switch {
+		case e.index >= arrived:
+			e.retract(&l.copies)
+		case e.kind == entryStored || e.kind == entryRedirected:
+			got.stored = append(got.stored, e.number)
+		case e.kind == entryRoom:
+			got.rooms.raise(e.room, e.number)
+		case e.kind == entryRefusal:
+			got.refusals = append(got.refusals, e.number)
+		}
+	}
+	l.acked, l.count, l.entries = handled, 0, nil
+	return got, true
+}
+
+// retract notes in c that the message did not arrive.
+func (e ledgerEntry) retract(c *Copies) {
+	if e.kind == entryRedirected || e.kind == entrySentCopy || e.kind == entryReceivedCopy {
+		c.retract(e.number, e.kind == entrySentCopy)
+	}
+}
+
+// encode returns the attribute, or "" if limit bytes are too few. Entries that do not fit count as not arrived.
+func (l *ledger) encode(limit int) string {
+	const headerBytes = (9 + recentCopies) * binary.MaxVarintLen64
+	space := limit/4*3 - headerBytes // Base64
+	if space < 0 {
+		return ""
+	}
+	copies := l.copies
+	copies.Recent = slices.Clone(copies.Recent)
+	var entries []byte
+	room, full := "", false
+	for _, e := range l.entries {
+		b := binary.AppendUvarint(append(binary.AppendUvarint(entries, uint64(e.index)), byte(e.kind)), e.number)
+		switch {
+		case e.kind != entryRoom:
+		case e.room == room:
+			b = wire.AppendText(b, "") // as in the previous entry of a room
+		default:
+			b, room = wire.AppendText(b, e.room), e.room
+		}
+		if full = full || len(b) > space; full {
+			e.retract(&copies)
+		} else {
+			entries = b
+		}
+	}
+	var b []byte
+	for _, n := range []uint64{l.claims, uint64(l.acked), uint64(l.count)} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return encodeMark(append(copies.appendTo(b), entries...))
+}
+
+// parseLedger decodes the attribute; false if it is missing or malformed.
+func parseLedger(mark string) (*ledger, bool) {
+	r := decodeMark(mark)
+	l := &ledger{claims: r.Uvarint(), acked: uint32(r.Uvarint()), count: uint32(r.Uvarint()), copies: readCopies(r)}
+	for room := ""; len(r.B) > 0 && !r.Bad; {
+		e := ledgerEntry{index: uint32(r.Uvarint()), kind: entryKind(r.Byte()), number: r.Uvarint()}
+		if e.kind == entryRoom {
+			if name := r.Text(); name != "" {
+				room = name
+			}
+			e.room = room
+		}
+		l.entries = append(l.entries, e)
+	}
+	return l, !r.Bad
+}

@@ -1,0 +1,141 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A room knows what its occupants have confirmed only in memory. So that this survives a crash, the session's record
+// holds the number of the last confirmed message of each room. Records are rewritten for it at a bounded rate.
+
+// PositionsMark is the attribute, in session records and attach requests, that holds those numbers.
+const PositionsMark = "room-positions"
+
+const (
+	checkpointDelay = 5 * time.Second // from a confirmation to the record: one write covers all confirmations of that time
+	checkpointEvery = time.Second     // between two batches
+	checkpointBatch = 1024            // sessions per batch, which is one log record
+)
+
+// positions maps a room's bare JID to the number of the last message that the client has confirmed.
+type positions map[string]uint64
+
+// raise moves a room's position forward, and reports whether it changed.
+func (ps *positions) raise(room string, n uint64) bool {
+	if n <= (*ps)[room] {
+		return false
+	}
+	if *ps == nil {
+		*ps = positions{}
+	}
+	(*ps)[room] = n
+	return true
+}
+
+// merge raises the positions to those of an attribute.
+func (ps *positions) merge(mark string) {
+	for line := range strings.SplitSeq(mark, "\n") {
+		room, number, _ := strings.Cut(line, " ")
+		if n, err := strconv.ParseUint(number, 36, 64); err == nil {
+			ps.raise(room, n)
+		}
+	}
+}
+
+// encode returns the attribute. Rooms that do not fit into limit bytes are left out.
+func (ps positions) encode(limit int) string {
+	var b []byte
+	for _, room := range slices.Sorted(maps.Keys(ps)) {
+		line := "\n" + room + " " + strconv.FormatUint(ps[room], 36)
+		if len(b)+len(line) <= limit {
+			b = append(b, line...)
+		}
+	}
+	return string(b)
+}
+
+// PositionIn returns a room's position in the value of a PositionsMark; 0 if it has none.
+func PositionIn(mark, room string) uint64 {
+	_, rest, _ := strings.Cut(mark, "\n"+room+" ")
+	number, _, _ := strings.Cut(rest, "\n")
+	n, err := strconv.ParseUint(number, 36, 64)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// advancePosition notes that the client has confirmed a room's messages up to number n.
+func (s *Session) advancePosition(room string, n uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.marks.m[PlaceMark+room] == "" || !s.positions.raise(room, n) {
+		return
+	}
+	s.unrecorded = true
+	if !s.checkpointQueued {
+		s.checkpointQueued = true
+		s.t.queueCheckpoint(s)
+	}
+}
+
+// recordPositions rewrites the session's record if it lacks a position. The caller holds mu.
+func (s *Session) recordPositions() {
+	if s.unrecorded && s.ledger == nil && !s.Moved() {
+		s.tellRecord(0)
+	}
+}
+
+// checkpoints are the sessions whose records lack a position, oldest first. A timer is pending while there are any.
+type checkpoints struct {
+	mu    sync.Mutex
+	queue []checkpoint
+}
+
+type checkpoint struct {
+	s   *Session
+	due time.Time
+}
+
+func (t *Table) queueCheckpoint(s *Session) {
+	c := &t.checkpoints
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.queue) == 0 {
+		time.AfterFunc(checkpointDelay, t.writeCheckpoints)
+	}
+	c.queue = append(c.queue, checkpoint{s, time.Now().Add(checkpointDelay)})
+}
+
+func (t *Table) writeCheckpoints() {
+	if t.ctx.Err() != nil {
+		return
+	}
+	for _, c := range t.dueCheckpoints() {
+		c.s.mu.Lock()
+		c.s.checkpointQueued = false
+		c.s.recordPositions()
+		c.s.mu.Unlock()
+	}
+}
+
+// dueCheckpoints removes the next batch from the queue. An isolated node writes none: by the time the log takes them,
+// the sessions may have ended at other nodes.
+func (t *Table) dueCheckpoints() []checkpoint {
+	c := &t.checkpoints
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n, now := 0, time.Now()
+	for n < min(len(c.queue), checkpointBatch) && !c.queue[n].due.After(now) && !t.node.IsIsolated() {
+		n++
+	}
+	batch := slices.Clone(c.queue[:n])
+	if c.queue = slices.Delete(c.queue, 0, n); len(c.queue) > 0 {
+		time.AfterFunc(checkpointEvery, t.writeCheckpoints)
+	}
+	return batch
+}

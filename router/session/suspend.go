@@ -1,0 +1,115 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/router/stanza"
+)
+
+// A node that stops leaves its resumable sessions to the other nodes. It freezes each one, writes its ledger to the
+// session's record, and only then breaks the connection. The node that the client resumes at settles the ledger (handover.go).
+
+const (
+	suspendBatch   = 1024            // sessions that are frozen and written together: a client waits for one log record
+	suspendTimeout = 2 * time.Second // for one batch; longer than an election
+)
+
+// Depart says that this node is about to stop, which enables SuspendAll and Session.Suspend.
+func (t *Table) Depart() { t.departing.Store(true) }
+
+// SuspendAll hands over and suspends the resumable sessions, if this node departs. It needs the message log. Once a
+// batch has timed out or ctx has ended, it suspends the remaining sessions without waiting.
+func (t *Table) SuspendAll(ctx context.Context) {
+	if t.departing.Load() {
+		t.suspendAll(ctx)
+	}
+}
+
+func (t *Table) suspendAll(ctx context.Context) {
+	var err error
+	for more := true; more; { // clients may have enabled resumption meanwhile
+		more = false
+		for batch := range slices.Chunk(t.All(), suspendBatch) {
+			batch = slices.DeleteFunc(batch, func(s *Session) bool { return !s.freeze(ctx) })
+			if len(batch) == 0 {
+				continue
+			}
+			if more = true; err == nil {
+				err = t.flush(ctx, suspendTimeout)
+			}
+			for _, s := range batch {
+				s.release()
+			}
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		t.logger.Warn("session_handover_failed", "error", err, "effect", "clients that resume may receive messages twice")
+	}
+}
+
+// flush waits until what the Recorder was given is committed.
+func (t *Table) flush(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return t.Recorder.Flush(ctx)
+}
+
+// freeze stops a resumable session's traffic and has its ledger recorded; false if it is not resumable or has ended.
+func (s *Session) freeze(ctx context.Context) bool {
+	sink, ok := s.sink.(Freezer)
+	if !ok || !s.lingers() || s.hasEnded() {
+		return false
+	}
+	u, ok := sink.Freeze()
+	if !ok {
+		return false
+	}
+	s.out.Lock() // waits for a delivery that the sink has taken
+	s.closed = true
+	s.out.Unlock()
+	if ctx.Err() != nil {
+		return true
+	}
+	entries := s.ledgerEntries(u.Stanzas)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !u.Ambiguous {
+		s.ledger = &ledger{claims: s.claims, acked: u.Acked, count: uint32(len(u.Stanzas)), copies: s.copies.interrupted(), entries: entries}
+	}
+	s.tellRecord(0)
+	if s.settled > s.lasting || len(s.refusals.List()) > 0 { // else the client sends that input again
+		s.Confirm(s.settled)
+	}
+	return true
+}
+
+// Suspend leaves a recorded session to the other nodes when this one departs, without a ledger: it calls the sink's
+// Suspend and drops the session. It returns false for a session that cannot be resumed elsewhere, which the edge must end.
+func (s *Session) Suspend() bool { return s.t.departing.Load() && s.suspend() }
+
+func (s *Session) suspend() bool {
+	if _, ok := s.sink.(Suspender); !ok || !s.lingers() || s.hasEnded() {
+		return false
+	}
+	s.release()
+	return true
+}
+
+// release breaks the connection of a session whose sink is a Suspender, and drops the session.
+func (s *Session) release() {
+	s.t.suspended.Store(s.id, true)
+	s.t.remove(s)
+	s.sink.(Suspender).Suspend()
+}
+
+// Shutdown suspends the resumable sessions and ends the others with system-shutdown.
+func (t *Table) Shutdown(ctx context.Context) {
+	t.suspendAll(ctx)
+	for _, s := range t.All() {
+		if !s.suspend() {
+			s.Terminate(stanza.StreamSystemShutdown, "")
+		}
+	}
+}
