@@ -28,10 +28,6 @@ import (
 	"muster/router/stanza"
 )
 
-// MaxWaiting is the setting for the size of the offline queue.
-var MaxWaiting = config.Int("offline.max_messages", 1000, 1, 10_000, config.Cluster,
-	"Maximum offline messages per user. Further messages bounce.")
-
 // Archiving says whether an account's archive keeps a message that is from or to another address.
 type Archiving func(live *config.Live, control fsm.Reader, owner, other jid.JID) bool
 
@@ -76,6 +72,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.taken = newCollector(f.r.MessageLog().Propose)
 	reg.KeepMessages(f)
 	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
+	reg.NumberCopies(copyNumber)
 	reg.OnAsk(askUndeliverable, f.onUndeliverable)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
@@ -104,7 +101,7 @@ func (f *Feature) Together(c *router.Ctx, to jid.JID) int {
 	if f.r.Resolve(to).Class == router.ServiceJID {
 		return 1 // the service writes them, and must receive them in order
 	}
-	room := int(f.r.Live().Int(MaxWaiting)) - len(state.Inbox(c.Messages(), to.String()))
+	room := f.inboxLimit(to) - len(state.Inbox(c.Messages(), to.String()))
 	return (room + 1) / 2
 }
 
@@ -136,7 +133,7 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	put := state.Put{
 		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), ForPeer: f.r.IsPeer(to),
 		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
-		Limit: int(f.r.Live().Int(MaxWaiting)),
+		Limit: f.entryLimit(c, p.To),
 	}
 	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
 		put.TransferTime, put.TransferID = id.Time, id.ID
@@ -148,9 +145,6 @@ func (f *Feature) entry(c *router.Ctx, p *stanza.Packet, archive, enters bool) *
 	}
 	if enters {
 		put.Record = f.records.Attachment(c, p)
-	}
-	if c.Session != nil {
-		put.Limit = max(put.Limit-c.Session.Behind(), 1)
 	}
 	if c.Session != nil && !c.IsCopy() {
 		put.Session, put.Input, put.Claims = c.Session.ID, c.Session.Input(), c.Session.Claims()
@@ -303,7 +297,11 @@ func ofArchive(p *stanza.Packet, m *state.Message, owner jid.JID) *stanza.Packet
 
 // withID adds the archive's id (XEP-0359 section 3).
 func withID(p *stanza.Packet, by jid.JID, id string) *stanza.Packet {
-	return p.With(stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes())
+	return p.With(idElement(by, id))
+}
+
+func idElement(by jid.JID, id string) []byte {
+	return stanza.NewBuilder("").Leaf("stanza-id", stanza.NSStanzaID, "by", by.String(), "id", id).Bytes()
 }
 
 // delayed adds when the server got the message (XEP-0203). An imported message has that stamp already; senders cannot forge it.
