@@ -15,6 +15,7 @@ import (
 	"muster/cmd/internal/node"
 	blocking "muster/feature/blocking/state"
 	calendar "muster/feature/calendar/state"
+	compliance "muster/feature/compliance/state"
 	files "muster/feature/files/state"
 	messagestate "muster/feature/message/state"
 	phones "muster/feature/phones/state"
@@ -39,7 +40,7 @@ const release = "../../testdata/release"
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
 	t.Parallel()
-	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat} {
+	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat} {
 		folder := filepath.Join(release, format)
 		t.Run(format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
 		t.Run(format+"/backup", func(t *testing.T) {
@@ -197,4 +198,17 @@ func checkFourthFormat(t *testing.T, r *rig) {
 		t.Errorf("bob's item in alice's node is %+v", item)
 	}
 	checkThirdFormat(t, r)
+}
+
+// checkFifthFormat also checks the data of cluster version 5.
+func checkFifthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s := r.nodes[0].State()
+	if got, _, _ := config.Effective(s, "cache.size", 0); got != "128" {
+		t.Errorf("cache.size is %s", got)
+	}
+	if holds := compliance.Holds(s); len(holds) != 1 || holds[0].Name != "case-5" || holds[0].Reason != "Release test" {
+		t.Errorf("the legal holds are %+v", holds)
+	}
+	checkFourthFormat(t, r)
 }

@@ -120,6 +120,12 @@ def fill_fourth(port: int, muster: Callable[..., str]) -> None:
     bob.leave()
 
 
+def fill_fifth(muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 5: a setting and a legal hold."""
+    muster('settings', 'set', 'cache.size', '128')
+    muster('compliance', 'hold', 'case-5', 'bob@example.test', '--reason', 'Release test')
+
+
 def main():
     home = tempfile.mkdtemp(prefix='release-')
     os.chdir(home)
@@ -148,6 +154,8 @@ def main():
             fill_third(port, muster)
         if 'pubsub.max_contributor_bytes' in muster('settings', 'list', '--json'):
             fill_fourth(port, muster)
+        if 'ha.cross_group_failover' in muster('settings', 'list', '--json'):
+            fill_fifth(muster)
         os.makedirs(TARGET, exist_ok=True)
         muster('backup', '-q', 'backup.mbk')
         shutil.move('backup.mbk', TARGET + '/backup.mbk')
