@@ -184,14 +184,34 @@ type account struct {
 	unknown           int           // neither acknowledged nor bounced at the end
 	p99, wait         time.Duration // 99th percentile and the longest from sending to acknowledgement or bounce
 	gap               time.Duration // the longest without any acknowledgement while messages were under way
+	slowest           time.Duration // from sending to delivery, between clients that never lost their connection
 	reasons           map[string]int
 	problems          []string
 }
 
+// slowest returns the longest delivery between two clients that kept their connections.
+func (b *books) slowest() (worst time.Duration) {
+	byRoute := map[route]time.Duration{}
+	b.mu.Lock()
+	for _, p := range b.parcels {
+		if r := (route{p.from, p.to}); p.to != nil && !p.arrived.IsZero() {
+			byRoute[r] = max(byRoute[r], p.arrived.Sub(p.sent))
+		}
+	}
+	b.mu.Unlock()
+	for r, took := range byRoute {
+		if comebacks([]*device{r.from, r.to}, time.Time{}).lost == 0 {
+			worst = max(worst, took)
+		}
+	}
+	return worst
+}
+
 func (b *books) sum() account {
+	slowest := b.slowest()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a := account{reordered: len(b.reordered), problems: slices.Clone(b.reordered), reasons: map[string]int{}}
+	a := account{slowest: slowest, reordered: len(b.reordered), problems: slices.Clone(b.reordered), reasons: map[string]int{}}
 	var acks []time.Time
 	var waits []time.Duration
 	for _, p := range b.parcels {

@@ -73,6 +73,21 @@ func cutPair(c *trial) {
 	c.remark("%.0f terms", c.term()-term)
 }
 
+// cutFollowers cuts the link between the two followers. Exactly one of them must withdraw.
+func cutFollowers(c *trial) {
+	followers := c.others(c.leader("control"))
+	c.at = time.Now()
+	c.links.set(followers[0], followers[1], weather{cut: true})
+	time.Sleep(2 * cutTime)
+	a, _, whyA := followers[0].ready()
+	b, _, whyB := followers[1].ready()
+	if a == b || !strings.Contains(whyA+whyB, "the link between") {
+		c.t.Errorf("ready: %v %q and %v %q; want one, and the link as the other's reason", a, whyA, b, whyB)
+	}
+	c.links.setAll(weather{})
+	c.converge()
+}
+
 // deafLeader lets the leader be heard by nobody, though it hears all.
 func deafLeader(c *trial) {
 	n := c.leader("message")

@@ -3,14 +3,20 @@
 package crashtest
 
 import (
+	"context"
 	"net"
+	"net/http"
 	"os"
+	"os/exec"
+	"runtime"
 	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/edges/http/adminapi"
 )
 
 // downTime is how long a killed node stays away.
@@ -64,6 +70,37 @@ func killAll(c *trial) {
 		n.awaitReady(readyTime)
 	}
 	c.remark("serving after %.1f s", time.Since(c.at).Seconds())
+}
+
+// stopLeader shuts the leader down gracefully, and starts it again.
+func stopLeader(c *trial) {
+	n := c.leader("message")
+	c.during(n, func() {
+		n.stop()
+		time.Sleep(downTime)
+	})
+	c.revive(n)
+}
+
+// saturate keeps four busy processes per core running beside the cluster. No node may be declared down.
+func saturate(c *trial) {
+	c.at = time.Now()
+	term := c.term()
+	ctx, cancel := context.WithTimeout(c.t.Context(), longer(time.Minute, 10*time.Minute))
+	defer cancel()
+	var busy sync.WaitGroup
+	for range 4 * runtime.NumCPU() {
+		busy.Go(func() { _ = exec.CommandContext(ctx, "sh", "-c", "while :; do :; done").Run() }) // killed at the timeout
+	}
+	busy.Wait()
+	var ha adminapi.HA
+	c.nodes[0].must(http.MethodGet, "/ha", nil, &ha)
+	for _, h := range ha.History {
+		if h.At.After(c.at) && h.Event == "failed over" {
+			c.t.Errorf("false failover: %+v", h)
+		}
+	}
+	c.remark("%.0f terms", c.term()-term)
 }
 
 // restartInTurn stops each node in good order and starts it again.

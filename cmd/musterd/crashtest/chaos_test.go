@@ -23,6 +23,7 @@ type chaos struct {
 	prepare  func(c *trial) // before the load; nil: nothing
 	rooms    bool           // people talk in rooms
 	home     bool           // a home node is killed: its clients must resume
+	byHand   bool           // runs only if CHAOS_ONLY names it
 	needs    string         // a program
 }
 
@@ -50,9 +51,11 @@ var matrix = []chaos{
 	{id: "F15", name: "each node alone, 12 s", stage: onLinks, strike: isolateAll},
 	{id: "F16", name: "leader and follower apart, 24 s", stage: onLinks, strike: cutPair},
 	{id: "F16", name: "leader hears, is not heard, 12 s", stage: onLinks, strike: deafLeader},
+	{id: "F16", name: "followers apart, 24 s", stage: onLinks, strike: cutFollowers},
 	{id: "F17", name: "links cut and mended at random", stage: onLinks, strike: swizzle},
 	{id: "F18", name: "50 ms delay, 5 % loss", stage: onLinks, strike: badWeather(weather{delay: 50 * time.Millisecond, loss: 0.05})},
 	{id: "F18", name: "100±100 ms delay, 30 % loss", stage: onLinks, strike: badWeather(weather{delay: 50 * time.Millisecond, jitter: 100 * time.Millisecond, loss: 0.3})},
+	{id: "F19", name: "SIGTERM of the leader", strike: stopLeader, home: true},
 	{id: "F19", name: "restart in turn", short: true, strike: restartInTurn, home: true},
 	{id: "F20", name: "node removed, wiped, joined again", strike: removeAndRejoin},
 	{id: "F21", name: "follower behind a snapshot", strike: behindSnapshot},
@@ -62,6 +65,7 @@ var matrix = []chaos{
 	{id: "F32", name: "a node starts and hears no other", stage: onLinks, strike: neverSynced(false)},
 	{id: "F32", name: "the publisher starts and hears no other", stage: onLinks, strike: neverSynced(true)},
 	{id: "F33", name: "leader killed, slow lossy links, then SIGSTOP of another", stage: onLinks, strike: killInBadWeather},
+	{id: "F36", name: "all cores saturated, 10 min", byHand: true, strike: saturate},
 }
 
 // notHere are faults of the matrix that no case injects, and why.
@@ -72,12 +76,13 @@ var notHere = []string{
 	"F23-F29: not run: certificates are in make crash; there is no DNS, LDAP, archive database, IdP or Exchange to break yet",
 	"F31: not run for memory: a limit by cgroup needs delegation; only file descriptors are",
 	"F34: not run: a soak of 24 hours",
+	"F36: runs only with CHAOS_ONLY=F36: it takes ten minutes",
 }
 
 // newReport is the table of what the faults cost.
 func newReport(title string) *table {
 	return newTable(title, "", "fault", "sent", "acknowledged", "lost", "repeated", "kept twice", "reordered", "bounced", "and delivered", "bounced, sent again, delivered",
-		"connections lost", "resumed/tried", "stuck", "noticed", "first back", "last back", "ack p99", "longest wait", "no ack for", "remarks")
+		"connections lost", "resumed/tried", "stuck", "noticed", "first back", "last back", "ack p99", "longest wait", "no ack for", "slowest between connected", "remarks")
 }
 
 // TestChaos breaks clusters in every way that this machine can, under load from clients that resume.
@@ -91,7 +96,7 @@ func TestChaos(t *testing.T) {
 	only := os.Getenv("CHAOS_ONLY") // comma-separated ids
 	stages := map[string]*arena{}
 	for i, f := range matrix {
-		if testing.Short() && !f.short && only == "" || only != "" && !slices.Contains(strings.Split(only, ","), f.id) {
+		if (testing.Short() && !f.short || f.byHand) && only == "" || only != "" && !slices.Contains(strings.Split(only, ","), f.id) {
 			continue
 		}
 		a, err := stages[f.stage], f.possible()
@@ -199,5 +204,5 @@ func addChaosRow(report *table, id, name string, a account, back comeback, stuck
 		first, last = fmt.Sprintf("%.2f s", back.first.Seconds()), fmt.Sprintf("%.2f s", back.last.Seconds())
 	}
 	report.row(id, name, a.sent, a.acked, a.lost, a.repeated, a.twice, a.reordered, a.bounced, a.both, a.again, back.lost,
-		fmt.Sprintf("%d/%d", back.resumed, back.tried), stuck, noticed, first, last, a.p99, a.wait, a.gap, strings.Join(c.remarks, "; "))
+		fmt.Sprintf("%d/%d", back.resumed, back.tried), stuck, noticed, first, last, a.p99, a.wait, a.gap, a.slowest, strings.Join(c.remarks, "; "))
 }
