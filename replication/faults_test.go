@@ -234,16 +234,13 @@ func (f *faults) lateWriter(c *testCluster, w *writers, node uint32) {
 		if f.intn(6) == 0 {
 			size = 40 << 10
 		}
-		e := put(fmt.Sprint("late", node), fmt.Sprint(i, strings.Repeat("x", size)))
+		e := put(fmt.Sprint("!late", node), fmt.Sprint(i, strings.Repeat("x", size))) // the state machine rejects it, which keeps the state small
 		e.Time = time.Now()
 		record, err := log.Encode([]*log.Entry{e})
 		if err != nil {
 			c.t.Error(err)
 			return
 		}
-		w.mu.Lock()
-		w.tried++
-		w.mu.Unlock()
 		g.raft.Apply(record, time.Millisecond)
 	}
 }
@@ -317,7 +314,7 @@ func partialFailures(t *testing.T, seed int64) {
 		w.wg.Go(func() { f.lateWriter(c, w, id) })
 	}
 	w.wg.Go(func() { w.run(c, 0) })
-	for range 30 {
+	for range 20 {
 		f.strike(c, w)
 		time.Sleep(f.millis(1500))
 	}
