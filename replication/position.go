@@ -6,7 +6,7 @@ import "time"
 type Position struct {
 	Leader    uint32 // 0: none known
 	Term      uint64
-	LastTerm  uint64
+	LastTerm  uint64 // the latest term of which this node has stored a record
 	LastIndex uint64
 	Applied   uint64
 	Room      Room
@@ -14,7 +14,12 @@ type Position struct {
 
 // Position returns where this node stands in the log.
 func (g *Group) Position() Position {
-	end := g.end()
+	g.trans.mu.Lock()
+	end := logEnd{g.trans.termStart.Term, g.raft.LastIndex()}
+	g.trans.mu.Unlock()
+	if end.Term == 0 { // nothing was stored since the start; the library's statistics are too costly otherwise
+		end = g.end()
+	}
 	room, _ := g.cfg.room()
 	return Position{Leader: g.Leader(), Term: g.raft.CurrentTerm(), LastTerm: end.Term, LastIndex: end.Index,
 		Applied: g.Applied(), Room: room}

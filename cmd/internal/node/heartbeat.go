@@ -65,7 +65,7 @@ func (n *Node) newDetector() *heartbeat.Detector[monitor.NodeState] {
 	return heartbeat.New(heartbeat.Config[monitor.NodeState]{
 		Self: n.identity.NodeID, State: n.nodeState,
 		Peers: func() (ids []uint32) {
-			for _, peer := range cluster.Nodes(n.machine) {
+			for _, peer := range n.nodes() {
 				ids = append(ids, peer.ID)
 			}
 			return ids
@@ -106,7 +106,7 @@ func (n *Node) slowerThanOthers(t monitor.Topology) string {
 }
 
 func (n *Node) topology() monitor.Topology {
-	nodes := cluster.Nodes(n.machine)
+	nodes := n.nodes()
 	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: n.starts.recent(nodes), Reports: n.detector.Reports(),
 		Voters: [2][]uint32{n.group.Voters(), n.messages.Voters()}, Stranded: n.strandedCounter(nodes)}
 }
@@ -236,7 +236,7 @@ func (n *Node) heartbeatSamples() []metric.Sample {
 		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),
 	}
 	links := n.detector.Links()
-	for _, peer := range cluster.Nodes(n.machine) {
+	for _, peer := range n.nodes() {
 		if l, ok := links[peer.ID]; ok {
 			out = append(out, metric.Gauge("muster_heartbeat_age_seconds", "Time since the node answered a heartbeat of this node.",
 				l.Unanswered.Seconds(), metric.Label{Name: "peer", Value: peer.Name}))

@@ -95,6 +95,7 @@ type Node struct {
 	controlProgress, messageProgress progress
 
 	detector  *heartbeat.Detector[monitor.NodeState]
+	table     atomic.Pointer[nodeTable]
 	standing  standing
 	starts    starts
 	transfers transfers

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/edges/xmpp"
-	"muster/fsm/cluster"
 	"muster/internal/heartbeat"
 	"muster/internal/metric"
 	"muster/monitor"
@@ -58,7 +57,7 @@ func (s served) Verdict() monitor.NodeVerdict { return s.n.Verdict() }
 // quorums is what this node knows of those that vote in its logs, the control log first.
 func (n *Node) quorums() []monitor.Quorum {
 	names, health := map[uint32]string{}, n.health.get()
-	for _, peer := range cluster.Nodes(n.machine) {
+	for _, peer := range n.nodes() {
 		names[peer.ID] = peer.Name
 	}
 	out := make([]monitor.Quorum, 0, 2)
