@@ -76,6 +76,7 @@ func (r *Router) nodesChanged(before map[uint32]cluster.Node) {
 			r.births.started(id)
 			r.nodeOver(id, lastOver(n))
 		case old.Up && !n.Up:
+			r.lastFailover.Store(new(time.Now()))
 			r.nodeOver(id, n.Incarnation)
 		}
 		if n.Up && (!old.Up || n.Incarnation != old.Incarnation) {

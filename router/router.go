@@ -105,16 +105,17 @@ type Router struct {
 	tokens     order.Tokens[*Actor]
 	count      counters
 
-	incarnation atomic.Uint64
-	applied     atomic.Uint64 // log index up to which homes are current
-	handed      atomic.Uint64 // message log index up to which messages were handed to actors
-	stopping    atomic.Bool
-	hurried     context.Context // ends when somebody who waits for the end of Stop has no more time
-	hurry       context.CancelFunc
-	ended       chan struct{} // closed at the end of Stop
-	leaderless  atomic.Bool   // the control leader was not heard for IsolationAfter
-	fenced      atomic.Uint64 // incarnation of this node that the log says is down, and that no later start has followed; 0: none
-	isolated    atomic.Bool   // one of the two
+	incarnation  atomic.Uint64
+	applied      atomic.Uint64 // log index up to which homes are current
+	handed       atomic.Uint64 // message log index up to which messages were handed to actors
+	stopping     atomic.Bool
+	lastFailover atomic.Pointer[time.Time] // when a node was last declared down; nil: none was
+	hurried      context.Context           // ends when somebody who waits for the end of Stop has no more time
+	hurry        context.CancelFunc
+	ended        chan struct{} // closed at the end of Stop
+	leaderless   atomic.Bool   // the control leader was not heard for IsolationAfter
+	fenced       atomic.Uint64 // incarnation of this node that the log says is down, and that no later start has followed; 0: none
+	isolated     atomic.Bool   // one of the two
 
 	graceMu       sync.Mutex
 	grace         *time.Timer

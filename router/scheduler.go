@@ -23,6 +23,11 @@ const (
 	// live frames. It never stops, since one unresponsive peer must not hold up presence for everyone.
 	congestionPause  = time.Millisecond
 	congestionPauses = 5 // before each task, at most
+
+	// Right after a node fails, its clients reconnect, and those that wait for a message are the ones that users notice.
+	// Taking over idle users would compete with them, so background work rests after each slice for that long.
+	failoverGrace = 2500 * time.Millisecond
+	failoverRest  = 9 * backgroundSlice
 )
 
 // runner is an actor, a fan-out, or blocking work outside an actor.
@@ -167,7 +172,11 @@ func (r *Router) runBackground(v *Volley) bool {
 	if v.yielded.IsZero() {
 		v.yielded = time.Now()
 	} else if time.Since(v.yielded) > backgroundSlice {
-		runtime.Gosched()
+		if failed := r.lastFailover.Load(); failed != nil && time.Since(*failed) < failoverGrace {
+			time.Sleep(failoverRest)
+		} else {
+			runtime.Gosched()
+		}
 		v.yielded = time.Now()
 	}
 	for i := 0; i < congestionPauses && r.links.Congested(); i++ {
