@@ -15,6 +15,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/replication/pki"
 )
@@ -228,6 +229,8 @@ func (g *Group) dispatch() {
 		case first = <-g.queue:
 		case <-g.ctx.Done():
 			return
+		}
+		for g.trans.transferring.Load() && pause.For(g.ctx, transferPoll) == nil { // else it competes with the transfer for slots
 		}
 		select {
 		case g.slots <- struct{}{}:

@@ -15,7 +15,10 @@ import (
 // goroutine can block for good on a follower that is unreachable, even across terms (hashicorp/raft issue 696).
 // It also picks its target without regard to whether that responds.
 
-const transferPoll = 2 * time.Millisecond // between checks of the target's log and of this node's role
+const (
+	transferPoll   = 2 * time.Millisecond // between checks of the target's log and of this node's role
+	transferWrites = 6                    // of a slow disk, added to a transfer's time: half of it is for the records in flight
+)
 
 // TransferLeadership has the most suitable voter take over, if this node leads.
 func (g *Group) TransferLeadership(ctx context.Context) error { return g.TransferLeadershipTo(ctx, 0) }
@@ -26,7 +29,7 @@ func (g *Group) TransferLeadershipTo(ctx context.Context, node uint32) error {
 	if g.raft.State() != raft.Leader {
 		return nil
 	}
-	return g.transfer(g.remaining(ctx, g.cfg.Timing.NoQuorum), node)
+	return g.transfer(g.remaining(ctx, g.cfg.Timing.NoQuorum+transferWrites*g.SlowDisk()), node)
 }
 
 // Campaign starts an election now, without pre-vote, if this node is still a follower in that term. It is for a voter
