@@ -87,3 +87,15 @@ func (r *Router) Isolated() (bool, time.Time) {
 	defer r.graceMu.Unlock()
 	return r.isolated.Load(), r.isolatedSince
 }
+
+// forget detaches a session of this node that goes on elsewhere. The features are not told, since it has not ended.
+func (r *Router) forget(s *Session) {
+	if at := r.attached.get(s.ID()); at != nil {
+		at.actor.post(event{call: func(a *Actor) {
+			if at.session == s && !at.gone {
+				a.displace(at)
+				r.attached.remove(at)
+			}
+		}})
+	}
+}

@@ -206,8 +206,13 @@ func (r *Router) Start() error {
 func (r *Router) Depart() { r.sessions.Depart() }
 
 // SuspendSessions hands the resumable sessions over to the other nodes and breaks their connections, if Depart was
-// called. It needs the message log, and waits at most two seconds for one that has no quorum.
-func (r *Router) SuspendSessions(ctx context.Context) { r.sessions.SuspendAll(ctx) }
+// called or this node is isolated. It waits at most two seconds for a message log that has no quorum.
+func (r *Router) SuspendSessions(ctx context.Context) {
+	r.sessions.SuspendAll(ctx)
+	if r.isolated.Load() {
+		r.sessions.Evacuate(ctx, !r.leaderless.Load(), r.forget)
+	}
+}
 
 // Stop ends all local sessions with system-shutdown, waits until ctx ends for them to leave, and closes the links.
 // The hot store is closed too; its database may be closed after that. Whoever calls it while it is under way

@@ -23,11 +23,35 @@ func (t *Table) Depart() { t.departing.Store(true) }
 // batch has timed out or ctx has ended, it suspends the remaining sessions without waiting.
 func (t *Table) SuspendAll(ctx context.Context) {
 	if t.departing.Load() {
-		t.suspendAll(ctx)
+		t.suspendAll(ctx, (*Session).release)
 	}
 }
 
-func (t *Table) suspendAll(ctx context.Context) {
+// Evacuate is SuspendAll for an isolated node that keeps running. For the cluster, its sessions were lost with it and can be
+// resumed, so it must drop them without ending them: forget removes each from the actor that this node runs for it.
+// Ledgers are written only if record is true: a write that the log takes much later could revive a session that has ended.
+func (t *Table) Evacuate(ctx context.Context, record bool, forget func(*Session)) {
+	if !record {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
+	t.suspendAll(ctx, func(s *Session) {
+		s.sink.(Suspender).Suspend()
+		if !t.node.IsIsolated() { // the node has rejoined meanwhile, and a home holds the session again
+			s.End(false, nil)
+			return
+		}
+		s.moved.Store(true)
+		s.mu.Lock()
+		s.left = 0
+		s.mu.Unlock()
+		s.finish()
+		forget(s)
+	})
+}
+
+func (t *Table) suspendAll(ctx context.Context, release func(*Session)) {
 	var err error
 	for more := true; more; { // clients may have enabled resumption meanwhile
 		more = false
@@ -40,7 +64,7 @@ func (t *Table) suspendAll(ctx context.Context) {
 				err = t.flush(ctx, suspendTimeout)
 			}
 			for _, s := range batch {
-				s.release()
+				release(s)
 			}
 		}
 	}
@@ -106,7 +130,7 @@ func (s *Session) release() {
 
 // Shutdown suspends the resumable sessions and ends the others with system-shutdown.
 func (t *Table) Shutdown(ctx context.Context) {
-	t.suspendAll(ctx)
+	t.suspendAll(ctx, (*Session).release)
 	for _, s := range t.All() {
 		if !s.suspend() {
 			s.Terminate(stanza.StreamSystemShutdown, "")

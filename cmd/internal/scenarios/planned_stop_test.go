@@ -137,6 +137,43 @@ func (w *world) finishStop(id uint32) {
 	w.die(id)
 }
 
+// TestSessionOfAWithdrawnNodeResumes: a node that is declared down closes its clients but keeps running. They resume
+// elsewhere, are still in their rooms, and leave no presence behind.
+func TestSessionOfAWithdrawnNodeResumes(t *testing.T) {
+	for _, home := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newCluster(t, 3)
+			defer w.close()
+			w.settle()
+			room := roomAt(t, w, 1)
+			for _, step := range []string{"users alice bob", "home alice 1", fmt.Sprint("home bob ", home)} {
+				w.step(step)
+			}
+			alice, bob := w.managedAt(1, "alice", "pad"), w.managedAt(3, "bob", "desk")
+			alice.join(room)
+			bob.join(room)
+			chat := func(when string) {
+				alice.send("<message type='chat' to='bob@example.com'><body>chat " + when + "</body></message>")
+				alice.send(fmt.Sprintf("<message type='groupchat' to='%s'><body>room %s</body></message>", room, when))
+				time.Sleep(time.Second)
+			}
+			chat("before")
+			bob.receive(0)
+			w.down(3)
+			chat("during")
+			withdrawn := w.nodes[3].router
+			withdrawn.SuspendSessions(t.Context())
+			time.Sleep(time.Second)
+			if s := withdrawn.Status(); s.Sessions != 0 || len(withdrawn.Hot().Rows(bob.conn.s.User())) != 0 {
+				t.Errorf("the withdrawn node still has the session or its presence: %+v", s)
+			}
+			bob.resume(2)
+			chat("after")
+			bob.wantOnce("chat before", "room before", "chat during", "room during", "chat after", "room after")
+		})
+	}
+}
+
 // TestPlannedStopDeliversOnce: clients of a stopping node get every chat message, room message and carbon copy exactly
 // once, wherever the home and the room are, and whether they resume before or after the node is down.
 func TestPlannedStopDeliversOnce(t *testing.T) {
