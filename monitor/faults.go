@@ -64,6 +64,12 @@ func (t Topology) Faults() (out []Fault) {
 	return out
 }
 
+// Split returns a node if it is withdrawn because of a broken link to a node in service.
+func (t Topology) Split(id uint32) (cluster.Node, bool) {
+	n, _ := t.node(id)
+	return n, !n.Up && t.running(id) && slices.ContainsFunc(t.Nodes, func(o cluster.Node) bool { return o.Up && t.running(o.ID) && t.broken(id, o.ID) })
+}
+
 // SlowDiskText describes a slow disk by the duration of a recent write.
 func SlowDiskText(node string, write time.Duration) string {
 	return textFaultDisk.Text(node, write.Round(100*time.Millisecond).String())

@@ -3,6 +3,8 @@ package monitor
 import (
 	"cmp"
 	"slices"
+
+	"muster/fsm/cluster"
 )
 
 // Both logs belong on one node: every node in service must reach both leaders, which only then follows from reaching one.
@@ -78,7 +80,7 @@ func (t Topology) ControlTransfer(avoid []uint32) Transfer {
 		r := append(h[:], flag(!slices.Contains(t.Voters[MessageLog], id)))
 		if impaired {
 			s := t.bestSet(id)
-			r = append(r, flag(!t.canLead(MessageLog, id)), s.stranded, -len(s.nodes))
+			r = append(r, flag(!t.canLead(MessageLog, id)), s.stranded, -s.open, -len(s.nodes))
 		}
 		return r
 	}
@@ -88,6 +90,9 @@ func (t Topology) ControlTransfer(avoid []uint32) Transfer {
 			best, bestRank = id, r
 		}
 	}
+	if best == t.Self && impaired && t.bestSet(t.Self).open == 0 { // no node would be ready
+		return t.viaWitness(avoid)
+	}
 	switch reason := t.handicaps(t.Self).against(t.handicaps(best)); {
 	case best == t.Self:
 		return Transfer{}
@@ -96,7 +101,20 @@ func (t Topology) ControlTransfer(avoid []uint32) Transfer {
 	case !slices.Contains(t.Voters[MessageLog], t.Self):
 		return Transfer{best, "this node has no vote in the message log"}
 	}
-	return Transfer{best, "the other node reaches more nodes"}
+	return Transfer{best, "more nodes can serve clients with the other node as the leader"}
+}
+
+// viaWitness transfers to a witness that reaches a node in service which takes clients. The witness passes the leadership on.
+func (t Topology) viaWitness(avoid []uint32) Transfer {
+	for _, id := range t.successors(ControlLog, avoid) {
+		takesClients := func(n cluster.Node) bool {
+			return n.Up && !n.Witness && t.linked(id, n.ID) && !t.Reports[n.ID].State.Closed && t.handicaps(n.ID).compare(t.handicaps(t.Self)) <= 0
+		}
+		if witness, _ := t.node(id); witness.Witness && slices.ContainsFunc(t.Nodes, takesClients) {
+			return Transfer{id, "this node takes no clients, and only the witness reaches one that does"}
+		}
+	}
+	return Transfer{}
 }
 
 // ControlLeader returns the control log's leader in the latest term that any node reports; 0 if there is none.

@@ -49,6 +49,7 @@ var (
 	textQuorumSingle                   = phrase.New("quorum.single", "there is only one voter: %s stop with %s")
 	textQuorumNoSpare                  = phrase.New("quorum.no-spare", "one more node failure stops %s: the quorum needs %s")
 	textAlarmMajorityAtRisk            = phrase.New("alarm.majority-at-risk", "%s; unreachable: %s. Start musterd there, or repair the network")
+	textLeaderUnreachable              = phrase.New("alarm.majority-lost.unreachable", "%s has no contact with the leader; %s are rejected here, and other nodes serve the users. Check the link-down alarms and the disk of this node")
 	textNoLeader                       = phrase.New("alarm.majority-lost.no-leader", "%s reaches all voters (%s) but no leader; %s are rejected here. If this persists, check their disks and logs: muster replication runtimestate")
 	textElectionPending                = phrase.New("alarm.majority-lost.election", "%s reaches %d of %d voters, and the quorum is %d; %s are rejected here. Unreachable: %s. The others have no leader yet; if this persists, check their logs")
 	textQuorumLost                     = phrase.New("alarm.majority-lost", "%s reaches %d of %d voters, and the quorum is %d; %s are rejected here. Unreachable: %s. If they are down, start musterd there; if they are running, repair the network of %s. Service then resumes automatically. Only if they are lost permanently, run muster cluster recover")

@@ -15,6 +15,7 @@ type Quorum struct {
 	Missing      []string      `json:"missing,omitempty"` // voters that it does not reach
 	MissingSince time.Time     `json:"missing_since,omitzero"`
 	Unheard      time.Duration `json:"unheard_ns,omitempty"` // since it heard the log's leader
+	LedElsewhere bool          `json:"-"`                    // another node is ready, so the log has a leader
 }
 
 // Needed is how many voters are a majority.
@@ -71,6 +72,9 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 
 // lostText tells an administrator who was woken what is wrong, what it means and what to do.
 func (q Quorum) lostText(self string) string {
+	if q.LedElsewhere {
+		return textLeaderUnreachable.Text(self, q.stops())
+	}
 	if len(q.Missing) == 0 {
 		return textNoLeader.Text(self, strings.Join(q.Reached, ", "), q.stops())
 	}

@@ -36,6 +36,7 @@ type NodeState struct {
 	Pressure int           `json:"pressure,omitempty"`  // 0, or higher the less disk space it has
 	Leaving  bool          `json:"leaving,omitempty"`   // it is shutting down or being removed
 	Ready    bool          `json:"ready,omitempty"`
+	Closed   bool          `json:"closed,omitempty"` // it takes no clients, whatever its links: it is drained, or its disk or client service has failed
 	Outage   string        `json:"outage,omitempty"` // why it stays out of service after it was declared down
 }
 
@@ -121,6 +122,14 @@ func (t Topology) isQuorum(log LogID, member func(uint32) bool) bool {
 		}
 	}
 	return 2*count > len(t.Voters[log])
+}
+
+// Leaderless reports whether no running node knows a leader of a log. A node that sends no reports might.
+func (t Topology) Leaderless(log LogID) bool {
+	return !slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool {
+		r, reports := t.Reports[n.ID]
+		return r.State.Logs[log].Leader != 0 || !reports && t.running(n.ID)
+	})
 }
 
 // ReadyElsewhere reports whether another node is ready.

@@ -92,11 +92,14 @@ func (t Topology) impaired() bool {
 type servingSet struct {
 	nodes    []uint32
 	stranded int // users without a home
+	open     int // nodes that take clients
 	legacy   int // nodes that send no reports: an earlier release returns to service at once, whatever its links
 	homes    int // nodes whose own users are at home
 }
 
-func (s servingSet) rank() []int { return []int{s.stranded, -len(s.nodes), -s.legacy, -s.homes} }
+func (s servingSet) rank() []int {
+	return []int{s.stranded, -s.open, -len(s.nodes), -s.legacy, -s.homes}
+}
 
 // bestSet returns the nodes that should stay in service under a leader: the best fully connected set of those it reaches.
 // If every such set leaves users without a home, they all stay, and those with a broken link report that they are not ready.
@@ -143,6 +146,9 @@ func (t Topology) setOf(nodes []cluster.Node, mask int) (s servingSet) {
 		s.nodes = append(s.nodes, n.ID)
 		if _, reports := t.Reports[n.ID]; !reports {
 			s.legacy++
+		}
+		if !t.Reports[n.ID].State.Closed {
+			s.open++
 		}
 		if n.Failover == nil {
 			s.homes++

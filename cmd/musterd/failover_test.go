@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/simnode"
+	notify "muster/feature/notify/state"
 	"muster/fsm/cluster"
 	"muster/monitor"
 )
@@ -155,6 +156,9 @@ func TestLinkBetweenFollowers(t *testing.T) {
 		if state := n.state("n3"); !strings.Contains(state.Text, "running but withdrawn") || !strings.Contains(state.Next, "link between n3 and n2") {
 			t.Errorf("ha status: %+v", state)
 		}
+		if got := n.tolerance().Nodes; got != 0 {
+			t.Errorf("the leader reports that %d nodes may fail, but its own failure would cost the quorum", got)
+		}
 		if _, err := n1.Node().Operator().Fallback(n.t.Context(), "n3"); err == nil || !strings.Contains(err.Error(), "withdrawn") {
 			t.Errorf("manual fallback: %v", err)
 		}
@@ -164,6 +168,63 @@ func TestLinkBetweenFollowers(t *testing.T) {
 		}
 		n.recover()
 		n.Until("no alarms", 10*time.Second, func() bool { return len(slices.Concat(n.alarmsOf(n1), n.alarmsOf(n2), n.alarmsOf(n3))) == 0 })
+	})
+}
+
+// TestLinkToTheLeader: a follower that cannot learn of revocations takes no logins while other nodes are ready, and nobody is advised to start it.
+func TestLinkToTheLeader(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, nil, func(n *network) {
+		n1 := n.Host("n1")
+		n.leadAt(n1)
+		n.Play([]string{"cut n1 n3", "wait 8s"})
+		if n.Host("n3").Ready() {
+			t.Error("the services of n3 are running")
+		}
+		if state := n.state("n3"); !strings.Contains(state.Next, "no contact with the leader") {
+			t.Errorf("ha status: %+v", state)
+		}
+	})
+}
+
+// TestSilentNodeIsNotified: the leader records the alarm for notification although each poll of the silent node times out.
+func TestSilentNodeIsNotified(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, nil, func(n *network) {
+		n1 := n.Host("n1")
+		n.leadAt(n1)
+		n.Isolate(n.Host("n3"))
+		n.Until("the alarm is recorded", 40*time.Second, func() bool { _, open := notify.Open(n1.Node().State())["node-down/n3"]; return open })
+	})
+}
+
+// TestFlappingLink: after its second withdrawal, the node stays out of service until the link is stable.
+func TestFlappingLink(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, nil, func(n *network) {
+		n.leadAt(n.Host("n1"))
+		for cycle := range 4 {
+			n.Play([]string{"cut n2 n3", "wait 6s", "heal", "wait 5s"})
+			if ready := n.Host("n3").Node().Verdict().Ready; ready != (cycle == 0) {
+				t.Errorf("after outage %d, ready is %v", cycle+1, ready)
+			}
+		}
+		n.recover()
+	})
+}
+
+// TestDrainedLeaderYields: of two sites that lose their link, the one that takes clients stays in service.
+func TestDrainedLeaderYields(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+		n.leadAt(n.Host("n1"))
+		n.Must(cluster.ServiceEntry(1, "client-connections", true))
+		n.Play([]string{"wait 1s", "cut n1 n2", "wait 5s"})
+		if ready := n.ready(); !slices.Equal(ready, n.Hosts()[1:2]) {
+			t.Fatalf("want n2 ready\n%s", n.Describe())
+		} else if failed := n.chat(ready); failed != nil {
+			t.Errorf("no chat: %v", failed)
+		}
 	})
 }
 
@@ -203,6 +264,26 @@ func TestSplitLeadersAreJoined(t *testing.T) {
 			t.Fatalf("want one node ready\n%s", n.Describe())
 		} else if failed := n.chat(ready); failed != nil {
 			t.Errorf("no chat: %v", failed)
+		}
+	})
+}
+
+// TestReturnWithoutMessageQuorum: a node returns to service while the message log has no quorum, and no node is ready.
+func TestReturnWithoutMessageQuorum(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, nil, func(n *network) {
+		n1, n3 := n.Host("n1"), n.Host("n3")
+		n.leadAt(n1)
+		n.Play([]string{"isolate n3", "wait 5s"})
+		for _, h := range n.Hosts()[:2] {
+			if err := h.Node().Messages().Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.Heal()
+		n.Until("n3 is in service", 15*time.Second, func() bool { node, _ := cluster.NodeByID(n1.Node().State(), n3.ID); return node.Up })
+		if len(n.ready()) != 0 {
+			t.Errorf("want no node ready\n%s", n.Describe())
 		}
 	})
 }

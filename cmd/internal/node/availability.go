@@ -107,34 +107,19 @@ func (n *Node) criticalDown() string {
 	return why
 }
 
-// leading tells whether this node may act for the cluster: it leads the control
-// log, a majority has just confirmed it, and its own start stands. A leader that
-// was itself asleep (stopped, swapped out, starved) hears nobody when it wakes,
-// and may lead no more: it listens for a while before it judges.
-type leading struct {
-	n             *Node
-	looked, awake time.Time
-}
+// leads reports whether this node may act for the cluster: it leads the control log, a quorum has just confirmed
+// that, and it has been in service as the leader for a second (watchPeers).
+func (n *Node) leads() bool { return n.standing.settled.Load() && n.confirmedLeader() }
 
-func (n *Node) leading() *leading { return &leading{n, time.Now(), time.Now()} }
-
-// now is to be called at least every dutyStep.
-func (l *leading) now() bool {
-	now := time.Now()
-	if now.Sub(l.looked) > 2*dutyStep || !l.n.group.IsLeader() || l.n.group.LeaderContact() != 0 || !l.n.fresh.Load() {
-		l.awake = now
-	}
-	l.looked = now
-	return now.Sub(l.awake) >= 2*dutyStep
-}
+func (n *Node) confirmedLeader() bool { return n.group.IsLeader() && n.group.LeaderContact() == 0 }
 
 // keepAvailable has the control log's leader fail nodes over whose critical
 // services are down, bring users home step by step, and rebalance where that was ordered.
 func (n *Node) keepAvailable() {
-	leads, stepped := n.leading(), map[uint32]time.Time{}
+	stepped := map[uint32]time.Time{}
 	var balanced time.Time
 	for pause.For(n.ctx, dutyStep) == nil { // not on ticks: a step that is due a moment after one would wait for the next
-		if !leads.now() {
+		if !n.leads() {
 			clear(stepped)
 			balanced = time.Time{}
 			continue

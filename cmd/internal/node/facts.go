@@ -54,7 +54,9 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 		}
 	}
 	if since := s.n.standing.suspended.Load(); since != nil {
-		f.Withdrawn, f.WithdrawnSince = s.n.withdrawn(), *since
+		if why := s.n.outageReason(); why != "" {
+			f.Withdrawn, f.WithdrawnSince = textWithdrawn.Text(why), *since
+		}
 	}
 	f.Nodes = operate.NodeFacts(m, s.n.health.get()...)
 	return f

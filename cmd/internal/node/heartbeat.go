@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/edges/xmpp"
 	"muster/fsm/cluster"
 	"muster/internal/heartbeat"
 	"muster/internal/metric"
@@ -21,6 +22,8 @@ type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
 	ready     atomic.Bool
+	closed    atomic.Bool               // monitor.NodeState.Closed
+	settled   atomic.Bool               // see Node.leads
 	suspended atomic.Pointer[time.Time] // since when the edges are stopped because the node is withdrawn; nil: they are not
 }
 
@@ -83,7 +86,7 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
-		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Outage: n.outageReason()}
+		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason()}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied}
@@ -156,24 +159,36 @@ func (n *Node) eachHeartbeat(fn func()) {
 // watchPeers keeps this node's standing current. It never waits for a log.
 func (n *Node) watchPeers() {
 	var meters [2]monitor.LagMeter
-	var excluded time.Time // since when the node is out of service although it hears the leader
+	// A leader that was paused hears nobody when it wakes, and may be deposed: it listens before it acts.
+	looked, unsettled := time.Now(), time.Now()
+	var included time.Time // when the node was last in service, or no other node was ready
 	n.eachHeartbeat(func() {
-		contact := n.group.LeaderContact()
-		n.router.LeaderContact(contact)
+		now := time.Now()
+		if now.Sub(looked) > heartbeat.SilentAfter || !n.confirmedLeader() || !n.fresh.Load() {
+			unsettled = now
+		}
+		looked = now
+		n.standing.settled.Store(now.Sub(unsettled) >= heartbeat.SilentAfter)
+		n.router.LeaderContact(n.group.LeaderContact())
 		t := n.topology()
 		n.measureLag(t, &meters)
 		ready, _ := n.readyIn(t)
 		n.standing.ready.Store(ready)
-		if n.withdrawn() == "" || contact > heartbeat.SilentAfter {
-			excluded = time.Now()
-		}
+		n.standing.closed.Store(n.clientsRefused())
 		switch {
-		case n.withdrawn() == "" || !t.ReadyElsewhere():
+		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere():
+			included = now
 			n.standing.suspended.Store(nil)
-		case time.Since(excluded) >= suspendAfter && n.standing.suspended.Load() == nil:
-			since := excluded
-			n.standing.suspended.Store(&since)
+		case now.Sub(included) >= suspendAfter:
+			n.standing.suspended.Store(new(included))
 		}
+	})
+}
+
+// clientsRefused reports whether this node would not be ready even with all links up: it is drained, or its disk or client service has failed.
+func (n *Node) clientsRefused() bool {
+	return n.diskFull() != "" || n.slowDisk() > 0 || slices.ContainsFunc(n.runner.Report(), func(s monitor.ServiceStatus) bool {
+		return s.Name == xmpp.ServiceName && s.State != monitor.Started
 	})
 }
 
@@ -212,7 +227,7 @@ func behindText(g *replication.Group, wanted uint64) string {
 // faultAlarms raises an alarm for each broken link, slow disk and node that is behind. nodeAlarms covers nodes that are down.
 func (n *Node) faultAlarms() {
 	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}}
-	for _, f := range n.topology().Faults() {
+	for _, f := range n.Verdict().Faults {
 		subject := f.Nodes[0]
 		if len(f.Nodes) > 1 {
 			subject += "+" + f.Nodes[1]

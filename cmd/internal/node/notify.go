@@ -38,10 +38,7 @@ func (n *Node) tellAlarms() {
 }
 
 // teller is the node as the feature sees it.
-type teller struct {
-	vault
-	leads *leading
-}
+type teller struct{ vault }
 
 var _ notify.Host = (*teller)(nil)
 
@@ -49,7 +46,7 @@ var _ notify.Host = (*teller)(nil)
 func (t *teller) Name() string { return t.n.identity.Name }
 
 // Leads implements notify.Host.
-func (t *teller) Leads() bool { return t.leads.now() }
+func (t *teller) Leads() bool { return t.n.leads() }
 
 // Alarms implements notify.Host.
 func (t *teller) Alarms(ctx context.Context) ([]state.Alarm, []string) {

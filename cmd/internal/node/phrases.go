@@ -12,6 +12,7 @@ var (
 	textNodeWithdrawn             = phrase.New("alarm.node-down.withdrawn", "node %s is running but withdrawn from service: %s")
 	textOutageChecking            = phrase.New("outage.checking", "it was declared down and is checking its logs")
 	textOutageStarting            = phrase.New("outage.starting", "it has restarted and its services are waiting to start")
+	textOutageUnstable            = phrase.New("outage.unstable", "its links have failed repeatedly and must work for 10 seconds first")
 	textOutageNoLeader            = phrase.New("outage.no-leader", "it has no contact with the leader of the %s log")
 	textWithdrawn                 = phrase.New("withdrawn", "this node is withdrawn from service: %s")
 	textBeganAnew                 = phrase.New("alarm.began-anew", "this node's %s log was cleared and is being resynchronized from the other nodes: %s. The old log remains in %s.replaced until you delete it")

@@ -18,7 +18,7 @@ func (n *Node) ready() (bool, string) { return n.readyIn(n.topology()) }
 
 func (n *Node) readyIn(t monitor.Topology) (bool, string) {
 	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Services: n.runner.Report(),
-		Entrance: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorums(), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
+		Entrance: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if why := n.refused.Load(); why != nil && *why != "" {
 		f.Certificate = *why
 		f.BetterElsewhere = betterElsewhere(n.identity.NodeID, n.health.control())
@@ -40,7 +40,10 @@ func (n *Node) unfit(t monitor.Topology) string {
 // Verdict is this node's health as the health pages, the CLI and the console show it.
 func (n *Node) Verdict() monitor.NodeVerdict {
 	t := n.topology()
-	v := monitor.NodeVerdict{Faults: t.Faults(), Unfit: n.unfit(t)}
+	v := monitor.NodeVerdict{Unfit: n.unfit(t)}
+	if !n.removed.Load() { // no member answers it any more
+		v.Faults = t.Faults()
+	}
 	v.Ready, v.Reason = n.readyIn(t)
 	return v
 }
@@ -55,14 +58,16 @@ type served struct {
 func (s served) Verdict() monitor.NodeVerdict { return s.n.Verdict() }
 
 // quorums is what this node knows of those that vote in its logs, the control log first.
-func (n *Node) quorums() []monitor.Quorum {
+func (n *Node) quorums() []monitor.Quorum { return n.quorumsIn(n.topology()) }
+
+func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 	names, health := map[uint32]string{}, n.health.get()
 	for _, peer := range n.nodes() {
 		names[peer.ID] = peer.Name
 	}
 	out := make([]monitor.Quorum, 0, 2)
 	for i, g := range []*replication.Group{n.group, n.messages} {
-		q := monitor.Quorum{Messages: i == 1, Unheard: g.LeaderContact()}
+		q := monitor.Quorum{Messages: i == 1, Unheard: g.LeaderContact(), LedElsewhere: t.ReadyElsewhere()}
 		var said []replication.NodeHealth
 		if i < len(health) {
 			said = health[i]
@@ -73,6 +78,13 @@ func (n *Node) quorums() []monitor.Quorum {
 				name = fmt.Sprint("node ", id) // removed, and still with a vote
 			}
 			at := slices.IndexFunc(said, func(h replication.NodeHealth) bool { return h.Node == id })
+			if split, ok := t.Split(id); ok && id != n.identity.NodeID { // its vote may be missing after the next failure
+				q.Missing = append(q.Missing, name)
+				if q.MissingSince.IsZero() || split.Since.Before(q.MissingSince) {
+					q.MissingSince = split.Since
+				}
+				continue
+			}
 			if id == n.identity.NodeID || at < 0 || said[at].Reachable { // nobody is missed before the first look
 				q.Reached = append(q.Reached, name)
 				continue

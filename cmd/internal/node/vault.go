@@ -31,7 +31,7 @@ func (n *Node) openVault() {
 		case *calls.Feature:
 			f.Use(vault{n})
 		case *notify.Feature:
-			f.Use(&teller{vault{n}, n.leading()})
+			f.Use(&teller{vault{n}})
 		case *postgres.Feature:
 			f.UseVault(vault{n})
 		case *reports.Feature:

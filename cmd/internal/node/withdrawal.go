@@ -8,17 +8,21 @@ import (
 	"muster/internal/heartbeat"
 	"muster/internal/pause"
 	"muster/monitor"
+	"muster/router"
 )
 
-// suspendAfter is how long a withdrawn node keeps its clients. A node that returns to service within it costs them no reconnection.
-const suspendAfter = 3 * time.Second
+const (
+	// suspendAfter is how long a withdrawn node keeps its clients. A node that returns to service within it costs them no reconnection.
+	suspendAfter = 3 * time.Second
+	// A node that closes its client ports again within flapWindow of its last return waits until its links have worked for flapHold.
+	flapWindow = 5 * time.Minute
+	flapHold   = 10 * time.Second
+)
 
 // declareDown has the control log's leader declare down the nodes that have failed or cannot serve.
 func (n *Node) declareDown() {
-	leads := n.leading()
 	n.eachHeartbeat(func() {
-		settled := leads.now()
-		if !n.group.IsLeader() || n.group.LeaderContact() != 0 {
+		if !n.confirmedLeader() {
 			return
 		}
 		t := n.topology()
@@ -26,7 +30,7 @@ func (n *Node) declareDown() {
 		if len(down) == 0 && t.ControlTransfer(n.transfers.avoided()).To == 0 { // another leader may keep more nodes
 			down = t.Withdrawals()
 		}
-		if len(down) == 0 && settled { // a process can answer heartbeats while its router does not run
+		if len(down) == 0 && n.leads() { // a process can answer heartbeats while its router does not run
 			for _, id := range n.router.Silent() {
 				if peer, ok := cluster.NodeByID(n.machine, id); ok && peer.Up {
 					down = append(down, monitor.Withdrawal{Node: peer, Cause: monitor.CauseSilent})
@@ -52,17 +56,19 @@ func (n *Node) onFenced() {
 // outageReason says why this running node is not in service; "" if it is.
 func (n *Node) outageReason() string {
 	switch {
-	case n.fresh.Load():
-		return ""
 	case !n.routing.Load():
 		return textOutageStarting.Text()
+	case n.fresh.Load() && n.group.LeaderContact() > router.IsolationAfter: // it cannot learn that it is declared down
+		return textOutageNoLeader.Text(n.group.Name())
+	case n.fresh.Load():
+		return ""
 	}
 	return cmp.Or(textOf(&n.outage), textOutageChecking.Text())
 }
 
 // withdrawn says why this node is declared down after its services have started; "" if it is not.
 func (n *Node) withdrawn() string {
-	if why := n.outageReason(); why != "" && n.routing.Load() {
+	if why := n.outageReason(); why != "" && n.routing.Load() && !n.fresh.Load() {
 		return textWithdrawn.Text(why)
 	}
 	return ""
@@ -70,23 +76,31 @@ func (n *Node) withdrawn() string {
 
 // rejoin returns the node to service each time that it was declared down, as soon as it can serve.
 func (n *Node) rejoin() {
+	var returned time.Time
 	for {
 		select {
 		case <-n.fenced:
 		case <-n.ctx.Done():
 			return
 		}
-		for n.ctx.Err() == nil && !n.stopping.Load() && !n.tryRejoin() {
-			_ = pause.UntilTick(n.ctx, heartbeat.Interval)
+		flapping := !returned.IsZero() && time.Since(returned) < flapWindow
+		var broken time.Time // when a link was last seen broken
+		for ; n.ctx.Err() == nil && !n.stopping.Load(); _ = pause.UntilTick(n.ctx, heartbeat.Interval) {
+			if !n.reachesAll() {
+				broken = time.Now()
+			} else if flapping && time.Since(broken) < flapHold && n.standing.suspended.Load() != nil {
+				why := textOutageUnstable.Text()
+				n.outage.Store(&why)
+			} else if n.tryRejoin() {
+				break
+			}
 		}
+		returned = time.Now()
 		n.outage.Store(nil)
 	}
 }
 
 func (n *Node) tryRejoin() bool {
-	if !n.reachesAll() {
-		return false
-	}
 	for i, p := range []*progress{&n.controlProgress, &n.messageProgress} {
 		g := n.logs()[i]
 		err := n.catchUp(g, p, func(wanted uint64) bool {
@@ -94,7 +108,8 @@ func (n *Node) tryRejoin() bool {
 			n.outage.Store(&why)
 			return !n.overridden()
 		})
-		if err != nil && !n.overridden() {
+		// Without a quorum of the message log no node is better off, and the leader's duties need nodes in service.
+		if err != nil && !n.overridden() && !(g == n.messages && n.topology().Leaderless(monitor.MessageLog)) {
 			why := textOutageNoLeader.Text(g.Name())
 			n.outage.Store(&why)
 			return false
