@@ -96,7 +96,7 @@ func (s *logSizes) newest(limit int64) int {
 }
 
 // housekeep bounds the log by bytes where Timing says so, measures its folder, and
-// has the node stand back from leading while its disk lacks room.
+// adapts the Raft timeouts to the disk's speed.
 func (g *Group) housekeep() {
 	tick := time.NewTicker(houseStep)
 	defer tick.Stop()

@@ -45,7 +45,8 @@ func (g *guardedLog) admit(logs []*raft.Log) error {
 	return nil
 }
 
-// patience is by how much a node that lacks room waits longer than others for a leader before it stands for election itself.
+// patience multiplies the timeouts of a node with a slow disk, whose own writes delay the leader's heartbeats.
+// It does not keep the node from leading: until its timeout it rejects the others' pre-votes.
 const patience = 4
 
 // electionWrites is the election timeout of a node with a slow disk, in writes: candidate and voter each store a term and a vote.
@@ -55,9 +56,6 @@ const electionWrites = 8
 func (g *Group) setPatience() error {
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
-	if room, _ := g.cfg.room(); room != RoomForAll {
-		heartbeat, election = patience*heartbeat, patience*election
-	}
 	if write := g.SlowDisk(); write > 0 {
 		heartbeat, election = patience*t.Heartbeat, max(patience*t.Election, electionWrites*write.Round(SlowWrite))
 	}

@@ -34,8 +34,8 @@ func newRoomCluster(t *testing.T, d *disks) *testCluster {
 	return c
 }
 
-// TestFullNodeDelaysItsCandidacy: a node whose disk lacks room leads again only if it has to.
-func TestFullNodeDelaysItsCandidacy(t *testing.T) {
+// TestLowSpaceDoesNotDelayElections: a node that is low on disk space reports it, still proposes, and votes without delay.
+func TestLowSpaceDoesNotDelayElections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var d disks
 		c := newRoomCluster(t, &d)
@@ -51,11 +51,11 @@ func TestFullNodeDelaysItsCandidacy(t *testing.T) {
 		}
 		old.must("b", "2") // it still has room to follow, and may propose
 		lead := c.settle(3)
+		time.Sleep(3 * houseStep) // housekeep has seen the disk
 		lead.stop()
-		c.until("the third one leads, since the full one is slow to stand", 30*time.Second, func() bool {
-			n := c.leader()
-			return n != nil && n.id != old.id
-		})
+		// A follower's timer expires within three timeouts; from then on it is a candidate and grants pre-votes.
+		c.until("the node gives up on the old leader", 3*old.cfg.Timing.Heartbeat+50*time.Millisecond, func() bool { return old.Status().Leader != lead.id })
+		c.until("a new leader", 30*time.Second, func() bool { return c.leader() != nil })
 		lead.start()
 		d.set(old.id, RoomForAll)
 		c.until("it is well", 30*time.Second, func() bool { return old.Status().Reason == "" })
