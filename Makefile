@@ -103,7 +103,7 @@ bench-postgres: ## Text searches in 1,000,000 messages in PostgreSQL (installs i
 	$(GO) test -vet=off -tags crash -run '^$$' -bench Search -benchtime 1x -timeout 30m ./feature/postgres
 
 chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that resume; SHORT=1, PEERS=1 for ejabberd beside it
-	$(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+	$(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
 wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
 	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest

@@ -3,15 +3,19 @@
 package crashtest
 
 import (
+	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"muster/internal/freeport"
 )
@@ -193,26 +197,53 @@ func (w *network) lag(from, to string) time.Duration {
 
 // dialer returns the name of the node whose process opened a connection, "" for a tool.
 func (w *network) dialer(in net.Conn) string {
-	b, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
+	inode := socketInode(in.RemoteAddr().(*net.TCPAddr), in.LocalAddr().(*net.TCPAddr))
+	if inode == 0 {
 		return ""
 	}
-	theirs, ours := in.RemoteAddr().(*net.TCPAddr).Port, in.LocalAddr().(*net.TCPAddr).Port
-	for line := range strings.Lines(string(b)) {
-		f := strings.Fields(line)
-		if len(f) < 10 || !strings.HasSuffix(f[1], fmt.Sprintf(":%04X", theirs)) || !strings.HasSuffix(f[2], fmt.Sprintf(":%04X", ours)) {
-			continue
+	w.c.mu.Lock()
+	procs := slices.Clone(w.c.procs)
+	w.c.mu.Unlock()
+	for _, p := range procs {
+		if holds(p.cmd.Process.Pid, fmt.Sprintf("socket:[%d]", inode)) {
+			return p.node
 		}
-		w.c.mu.Lock()
-		defer w.c.mu.Unlock()
-		for _, p := range w.c.procs {
-			if holds(p.cmd.Process.Pid, "socket:["+f[9]+"]") {
-				return p.node
-			}
-		}
-		return ""
 	}
 	return ""
+}
+
+// socketInode returns the inode of an IPv4 TCP socket, or 0 if it is closed. It asks for that one socket (sock_diag(7)):
+// reading /proc/net/tcp on a busy machine takes longer than the nodes' dial timeout, and their retries then pile up.
+func socketInode(local, remote *net.TCPAddr) uint32 {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		panic(err)
+	}
+	defer unix.Close(fd)
+	const requestSize, inodeOffset = 56, 68 // of inet_diag_req_v2, and in inet_diag_msg
+	host := binary.NativeEndian
+	msg := make([]byte, unix.NLMSG_HDRLEN+requestSize)
+	host.PutUint32(msg, uint32(len(msg)))
+	host.PutUint16(msg[4:], unix.SOCK_DIAG_BY_FAMILY)
+	host.PutUint16(msg[6:], unix.NLM_F_REQUEST)
+	req := msg[unix.NLMSG_HDRLEN:]
+	req[0], req[1] = unix.AF_INET, unix.IPPROTO_TCP
+	binary.BigEndian.PutUint16(req[8:], uint16(local.Port))
+	binary.BigEndian.PutUint16(req[10:], uint16(remote.Port))
+	copy(req[12:], local.IP.To4())
+	copy(req[28:], remote.IP.To4())
+	host.PutUint64(req[48:], math.MaxUint64) // INET_DIAG_NOCOOKIE
+	if _, err := unix.Write(fd, msg); err != nil {
+		panic(err)
+	}
+	reply := make([]byte, 1024)
+	if _, err := unix.Read(fd, reply); err != nil {
+		panic(err)
+	}
+	if host.Uint16(reply[4:]) != unix.SOCK_DIAG_BY_FAMILY {
+		return 0
+	}
+	return host.Uint32(reply[unix.NLMSG_HDRLEN+inodeOffset:])
 }
 
 // holds reports whether a process has that file open.
@@ -228,4 +259,22 @@ func holds(pid int, file string) bool {
 		}
 	}
 	return false
+}
+
+// TestChaosSocketOwner: if the lookup failed, every node would count as a tool and no link would ever be cut.
+func TestChaosSocketOwner(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	c, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	inode := socketInode(c.LocalAddr().(*net.TCPAddr), c.RemoteAddr().(*net.TCPAddr))
+	if !holds(os.Getpid(), fmt.Sprintf("socket:[%d]", inode)) {
+		t.Errorf("this process does not hold the socket with inode %d", inode)
+	}
 }
