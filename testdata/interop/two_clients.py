@@ -242,8 +242,8 @@ async def through(cluster, victim, *pairs):
     talking = [asyncio.create_task(talk.run()) for talk in talks]
     try:
         await asyncio.sleep(2)
+        died = time.monotonic()  # first: contacts can be notified before kill returns
         await asyncio.to_thread(cluster.kill, victim)
-        died = time.monotonic()
         await asyncio.sleep(FAILOVER + 5)
     finally:
         for talk in talks:
