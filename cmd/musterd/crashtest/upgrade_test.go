@@ -58,7 +58,10 @@ func upgradeFrom(t *testing.T, from released) {
 			u.secondVersion(false)
 		}
 		u.newerSetting(from, false)
-		c.nodes[1].mustMuster("cluster", "version", "raise")
+		// The latest release may already have this build's cluster version.
+		if !strings.Contains(c.nodes[1].mustMuster("cluster", "version"), "the newest that this release supports") {
+			c.nodes[1].mustMuster("cluster", "version", "raise")
+		}
 		u.check("3, version raised")
 		u.secondVersion(true)
 		u.newerSetting(from, true)
