@@ -172,8 +172,7 @@ func (n *Node) watchPeers() {
 		n.router.LeaderContact(n.group.LeaderContact())
 		t := n.topology()
 		n.measureLag(t, &meters)
-		ready, _ := n.readyIn(t)
-		n.standing.ready.Store(ready)
+		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
 		switch {
 		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere():
@@ -227,7 +226,7 @@ func behindText(g *replication.Group, wanted uint64) string {
 // faultAlarms raises an alarm for each broken link, slow disk and node that is behind. nodeAlarms covers nodes that are down.
 func (n *Node) faultAlarms() {
 	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}}
-	for _, f := range n.Verdict().Faults {
+	for _, f := range n.faults(n.topology()) {
 		subject := f.Nodes[0]
 		if len(f.Nodes) > 1 {
 			subject += "+" + f.Nodes[1]

@@ -119,8 +119,8 @@ func (p *progress) facts(m *fsm.Machine) monitor.LogFacts {
 	if err := m.Halted(); err != nil {
 		f.Halted = err.Error()
 	}
-	if s := p.unhealthy.Load(); s != nil && *s != "" {
-		f.Problem = *s
+	if why := textOf(&p.unhealthy); why != "" {
+		f.Problem = why
 	}
 	return f
 }

@@ -49,7 +49,7 @@ func (n *Node) peers() (out []pki.Peer) {
 // putBackAlarms tells of nodes that came back with older data than they had.
 func (n *Node) putBackAlarms() {
 	nodes, lost := map[string]monitor.Alarm{}, map[string]monitor.Alarm{}
-	for _, g := range []*replication.Group{n.group, n.messages} {
+	for _, g := range n.logs() {
 		for _, p := range g.PutBack() {
 			if p.Node == 0 {
 				lost[g.Name()] = monitor.Alarm{Severity: monitor.Critical, Since: p.Since, Reason: textRecordsLost.Text(p.Has, g.Name(), p.Had)}

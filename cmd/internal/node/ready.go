@@ -14,16 +14,20 @@ import (
 )
 
 // ready reports whether clients should be sent to this node; if not, why.
-func (n *Node) ready() (bool, string) { return n.readyIn(n.topology()) }
+func (n *Node) ready() (bool, string) {
+	v := n.readyIn(n.topology())
+	return v.Ready, v.Reason
+}
 
-func (n *Node) readyIn(t monitor.Topology) (bool, string) {
+// readyIn returns this node's verdict without the cluster's faults.
+func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
 	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Services: n.runner.Report(),
 		Entrance: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
-	if why := n.refused.Load(); why != nil && *why != "" {
-		f.Certificate = *why
+	if f.Certificate = textOf(&n.refused); f.Certificate != "" {
 		f.BetterElsewhere = betterElsewhere(n.identity.NodeID, n.health.control())
 	}
-	return n.readiness.Ready(f)
+	ready, reason := n.readiness.Ready(f)
+	return monitor.NodeVerdict{Ready: ready, Reason: reason, Unfit: f.Unfit}
 }
 
 // unfit says why a link, the disk or replication keeps this node from serving; "" if none does.
@@ -40,12 +44,17 @@ func (n *Node) unfit(t monitor.Topology) string {
 // Verdict is this node's health as the health pages, the CLI and the console show it.
 func (n *Node) Verdict() monitor.NodeVerdict {
 	t := n.topology()
-	v := monitor.NodeVerdict{Unfit: n.unfit(t)}
-	if !n.removed.Load() { // no member answers it any more
-		v.Faults = t.Faults()
-	}
-	v.Ready, v.Reason = n.readyIn(t)
+	v := n.readyIn(t)
+	v.Faults = n.faults(t)
 	return v
+}
+
+// faults lists the cluster's faults. A removed node reports none, because no member answers it any more.
+func (n *Node) faults(t monitor.Topology) []monitor.Fault {
+	if n.removed.Load() {
+		return nil
+	}
+	return t.Faults()
 }
 
 // served is the runner as operators see it.
@@ -66,7 +75,7 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 		names[peer.ID] = peer.Name
 	}
 	out := make([]monitor.Quorum, 0, 2)
-	for i, g := range []*replication.Group{n.group, n.messages} {
+	for i, g := range n.logs() {
 		q := monitor.Quorum{Messages: i == 1, Unheard: g.LeaderContact(), LedElsewhere: t.ReadyElsewhere()}
 		var said []replication.NodeHealth
 		if i < len(health) {

@@ -20,7 +20,7 @@ func (n *Node) samples() []metric.Sample {
 }
 
 func (n *Node) logSamples() (out []metric.Sample) {
-	for _, g := range []*replication.Group{n.group, n.messages} {
+	for _, g := range n.logs() {
 		out = append(out, samplesOf(g)...)
 	}
 	return out
