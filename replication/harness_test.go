@@ -64,7 +64,7 @@ type memNet struct {
 	cut   map[[2]string]bool
 	conns map[[2]string]map[net.Conn]struct{}
 	slow  *link                                      // not nil: new connections go over links like this one
-	hush  chan struct{}                              // not nil: nothing gets through until it is closed, and nobody is told
+	hush  chan struct{}                              // not nil: all traffic blocks, without an error, until it is closed
 	wrap  func(c net.Conn, from, to string) net.Conn // not nil: wraps both ends of new connections
 }
 

@@ -40,8 +40,14 @@ func (g *Group) keepMarks() {
 
 // end is where this node's log ends.
 func (g *Group) end() logEnd {
-	term, _ := strconv.ParseUint(g.raft.Stats()["last_log_term"], 10, 64) // 0 with an empty log
-	return logEnd{term, g.raft.LastIndex()}
+	return logEnd{endIn(g.raft.Stats(), "last_log").Term, g.raft.LastIndex()}
+}
+
+// endIn reads the end of the log or of the latest snapshot from the library's statistics. It is zero if that is empty.
+func endIn(stats map[string]string, name string) logEnd {
+	term, _ := strconv.ParseUint(stats[name+"_term"], 10, 64)
+	index, _ := strconv.ParseUint(stats[name+"_index"], 10, 64)
+	return logEnd{term, index}
 }
 
 // judge compares a node's answer with its mark from before the question.

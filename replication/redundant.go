@@ -3,7 +3,6 @@ package replication
 import (
 	"io"
 	"slices"
-	"strconv"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,12 +15,7 @@ import (
 func (g *Group) settledEnds() (last, snapshot logEnd) {
 	g.trans.take(unanswered(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(g.trans.localID())})) // term 0: rejected without effect
 	stats := g.raft.Stats()
-	end := func(name string) logEnd {
-		term, _ := strconv.ParseUint(stats[name+"_term"], 10, 64) // 0 if there is none
-		index, _ := strconv.ParseUint(stats[name+"_index"], 10, 64)
-		return logEnd{term, index}
-	}
-	last, snapshot = end("last_log"), end("last_snapshot")
+	last, snapshot = endIn(stats, "last_log"), endIn(stats, "last_snapshot")
 	if last.Index < snapshot.Index {
 		last = snapshot
 	}
