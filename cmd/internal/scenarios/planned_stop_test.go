@@ -177,11 +177,7 @@ func TestSessionOfAWithdrawnNodeResumes(t *testing.T) {
 // TestPlannedStopDeliversOnce: clients of a stopping node get every chat message, room message and carbon copy exactly
 // once, wherever the home and the room are, and whether they resume before or after the node is down.
 func TestPlannedStopDeliversOnce(t *testing.T) {
-	for seed := range uint64(40) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { chatThroughStop(t, rand.New(rand.NewPCG(seed, 0))) })
-		})
-	}
+	eachSeed(t, 40, chatThroughStop)
 }
 
 func chatThroughStop(t *testing.T, rng *rand.Rand) {

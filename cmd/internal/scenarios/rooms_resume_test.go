@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"muster/internal/jid"
@@ -134,11 +133,7 @@ func (d *device) move(node uint32) error {
 // TestEverybodyHearsTheSame: people talk in a room while clients go from node to node and a node dies.
 // All hear all of it in the log's order, and once, but for clients of the dead node: only that knew what they had.
 func TestEverybodyHearsTheSame(t *testing.T) {
-	for seed := range uint64(30) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { talkAndMove(t, rand.New(rand.NewPCG(seed, 0))) })
-		})
-	}
+	eachSeed(t, 30, talkAndMove)
 }
 
 func talkAndMove(t *testing.T, rng *rand.Rand) {
