@@ -66,6 +66,7 @@ func TestMigration(t *testing.T) {
 				if _, err := (keeper{w}).Propose(t.Context(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
 					t.Fatal(err)
 				}
+				w.settle() // the MUC service learns of the domain from the change feed
 				anna, ben := jid.MustParse("anna."+server+"@example.test"), jid.MustParse("ben."+server+"@example.test")
 				room, messages := "office."+server+"@conference.example.test", w.router.Messages()
 
