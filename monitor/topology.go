@@ -132,6 +132,14 @@ func (t Topology) Leaderless(log LogID) bool {
 	})
 }
 
+// QuorumElsewhere reports whether the control log may have a quorum without this node: enough other voters know a leader or send no reports.
+func (t Topology) QuorumElsewhere() bool {
+	return t.isQuorum(ControlLog, func(id uint32) bool {
+		r, reports := t.Reports[id]
+		return id != t.Self && (!reports || r.State.Logs[ControlLog].Leader != 0)
+	})
+}
+
 // ReadyElsewhere reports whether another node is ready.
 func (t Topology) ReadyElsewhere() bool {
 	for id, r := range t.Reports {

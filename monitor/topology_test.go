@@ -191,3 +191,23 @@ func TestLagMeter(t *testing.T) {
 		}
 	}
 }
+
+func TestQuorumElsewhere(t *testing.T) {
+	led := Report{State: NodeState{Logs: [2]LogState{{Leader: 3}}}}
+	for name, tc := range map[string]struct {
+		voters  []uint32
+		reports map[uint32]Report
+		want    bool
+	}{
+		"the only voter":           {voters: []uint32{1}},
+		"no voter":                 {voters: []uint32{2}, want: true},
+		"partitioned":              {voters: []uint32{1, 2, 3}, want: true},
+		"a leaderless majority":    {voters: []uint32{1, 2, 3}, reports: map[uint32]Report{2: {}}},
+		"a peer follows a leader":  {voters: []uint32{1, 2, 3}, reports: map[uint32]Report{2: led}, want: true},
+		"a minority of two voters": {voters: []uint32{1, 2, 3, 4, 5}, reports: map[uint32]Report{2: {}}, want: true},
+	} {
+		if got := (Topology{Self: 1, Voters: [2][]uint32{tc.voters}, Reports: tc.reports}).QuorumElsewhere(); got != tc.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

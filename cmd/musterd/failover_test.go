@@ -187,6 +187,28 @@ func TestLinkToTheLeader(t *testing.T) {
 	})
 }
 
+// partitionLimit replaces the product's hour, which takes too long to simulate.
+const partitionLimit = 90 * time.Second
+
+// TestPartitionLimit: a partitioned node stops its services after the limit, and starts them again when it rejoins.
+func TestPartitionLimit(t *testing.T) {
+	t.Parallel()
+	onNetwork(t, 3, nil, func(n *network) {
+		n.leadAt(n.Host("n1"))
+		n.Play([]string{"isolate n2", fmt.Sprint("wait ", partitionLimit-5*time.Second)})
+		if !n.Host("n2").Ready() {
+			t.Error("the services have stopped before the limit")
+		}
+		if n.Play([]string{"wait 10s"}); n.Host("n2").Ready() {
+			t.Errorf("the services run after the limit\n%s", n.Describe())
+		}
+		n.recover()
+		if failed := n.chat(n.ready()); failed != nil {
+			t.Errorf("no chat after the partition: %v", failed)
+		}
+	})
+}
+
 // TestSilentNodeIsNotified: the leader records the alarm for notification although each poll of the silent node times out.
 func TestSilentNodeIsNotified(t *testing.T) {
 	t.Parallel()

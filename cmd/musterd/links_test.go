@@ -31,7 +31,8 @@ type network struct {
 
 func onNetwork(t *testing.T, nodes int, sites []string, scenario func(*network)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 11, Features: features, Cert: simCert(t), Raft: simTiming, Record: true})
+		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 11, Features: features, Cert: simCert(t), Raft: simTiming, Record: true,
+			PartitionLimit: partitionLimit})
 		defer c.Close()
 		n := &network{stage: stage{c, t}}
 		n.set("ha.fallback_delay", "0s")

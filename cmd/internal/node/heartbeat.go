@@ -23,6 +23,7 @@ type standing struct {
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
 	ready     atomic.Bool
 	closed    atomic.Bool               // monitor.NodeState.Closed
+	outdated  atomic.Bool               // see Node.outdated
 	settled   atomic.Bool               // see Node.leads
 	suspended atomic.Pointer[time.Time] // since when the edges are stopped because the node is withdrawn; nil: they are not
 }
@@ -161,7 +162,7 @@ func (n *Node) watchPeers() {
 	var meters [2]monitor.LagMeter
 	// A leader that was paused hears nobody when it wakes, and may be deposed: it listens before it acts.
 	looked, unsettled := time.Now(), time.Now()
-	var included time.Time // when the node was last in service, or no other node was ready
+	var included time.Time // when the node was last in service, or had no reason to send its clients away
 	n.eachHeartbeat(func() {
 		now := time.Now()
 		if now.Sub(looked) > heartbeat.SilentAfter || !n.confirmedLeader() || !n.fresh.Load() {
@@ -174,8 +175,9 @@ func (n *Node) watchPeers() {
 		n.measureLag(t, &meters)
 		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
+		n.standing.outdated.Store(n.outdated(t))
 		switch {
-		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere():
+		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere() && !n.standing.outdated.Load():
 			included = now
 			n.standing.suspended.Store(nil)
 		case now.Sub(included) >= suspendAfter:

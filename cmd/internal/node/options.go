@@ -43,6 +43,8 @@ type Options struct {
 	Raft        replication.Timing
 	Monitor     monitor.Timing
 
+	PartitionLimit time.Duration // 0: partitionLimit
+
 	MessageLogStore    raft.LogStore // of the message log; nil: files; both or none
 	MessageStableStore raft.StableStore
 

@@ -29,6 +29,7 @@ type machine struct {
 	t     *testing.T
 	conf  bootstrap.Config
 	exits chan string
+	limit time.Duration // Options.PartitionLimit
 }
 
 func newMachine(t *testing.T, name string) *machine {
@@ -57,7 +58,7 @@ func (m *machine) member() cluster.Member {
 
 func (m *machine) boot() {
 	m.t.Helper()
-	n, err := Open(Options{Config: m.conf, Logger: quiet(), NoAdmin: true, Exit: func(reason string) { m.exits <- reason }})
+	n, err := Open(Options{Config: m.conf, Logger: quiet(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(reason string) { m.exits <- reason }})
 	if err == nil {
 		err = n.Start(m.t.Context())
 	}

@@ -1,15 +1,24 @@
 package node
 
 import (
+	"cmp"
 	"net/http"
+	"time"
 
 	"muster/edges"
+	"muster/monitor"
+	"muster/router"
 )
+
+// partitionLimit is how long a node that reaches no ready node trusts its copy of the credentials.
+// It cannot tell a partition, during which the others may revoke access, from their failure.
+const partitionLimit = time.Hour
 
 // Reasons why the console and the REST API are closed. The local socket stays open.
 const (
-	closedRemoved = "this node is no longer a member of the cluster; use another node"
-	closedStale   = "this node has restarted and has not caught up with the cluster, so it cannot verify credentials; use another node, or muster on this host"
+	closedRemoved  = "this node is no longer a member of the cluster; use another node"
+	closedStale    = "this node has restarted and has not caught up with the cluster, so it cannot verify credentials; use another node, or muster on this host"
+	closedOutdated = "this node has no contact with the cluster's leader, so it cannot verify credentials; use another node, or muster on this host"
 )
 
 // stale reports whether the node has log entries from before its start that it has not applied again.
@@ -22,6 +31,12 @@ func (n *Node) stale() bool {
 	return s.Applied < s.LastLog
 }
 
+// outdated reports whether the node must accept no credentials, because it has lost the leader and others can revoke them.
+func (n *Node) outdated(t monitor.Topology) bool {
+	unheard := n.group.LeaderContact()
+	return unheard > router.IsolationAfter+suspendAfter && t.ReadyElsewhere() || unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
+}
+
 // administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.
 func (n *Node) administrationClosed() string {
 	switch {
@@ -29,6 +44,8 @@ func (n *Node) administrationClosed() string {
 		return closedRemoved
 	case n.stale():
 		return closedStale
+	case n.standing.outdated.Load():
+		return closedOutdated
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/fsm/config"
 	"muster/internal/store"
@@ -67,4 +68,22 @@ func TestStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
 	if a.onRemoved("test"); a.refusal() != closedRemoved {
 		t.Errorf("after removal: %q", a.refusal())
 	}
+}
+
+func TestPartitionedNodeRefusesAdministration(t *testing.T) {
+	t.Parallel()
+	all := machines(t, 3)
+	a := all[0]
+	a.kill()
+	a.conf.HTTPSListen, a.limit = "127.0.0.1:0", 2*time.Second
+	a.boot()
+	eventually(t, "n1 does not catch up", a.serves)
+	all[1].kill()
+	all[2].kill()
+	eventually(t, "n1 still accepts credentials", func() bool { return a.clientsClosed() == closedOutdated })
+	if got := a.refusal(); got != closedOutdated {
+		t.Errorf("without a leader: %q", got)
+	}
+	all[1].boot()
+	eventually(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
 }

@@ -14,8 +14,11 @@ func (n *Node) witness() bool {
 
 // clientsClosed says why the client routes of the HTTPS port are closed; "" if they are not.
 func (n *Node) clientsClosed() string {
-	if n.witness() {
+	switch {
+	case n.witness():
 		return monitor.ReasonWitness
+	case n.standing.outdated.Load():
+		return closedOutdated
 	}
 	return ""
 }

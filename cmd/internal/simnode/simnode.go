@@ -54,6 +54,8 @@ type Options struct {
 	Raft     replication.Timing
 	Live     func(line string) // gets the trace while it grows; may be nil
 
+	PartitionLimit time.Duration // node.Options.PartitionLimit
+
 	// For one of several clusters; see Mesh.
 	Name    string      // its nodes are n1.NAME.test and so on; "": n1 and so on
 	Net     *simnet.Net // nil: one of its own
