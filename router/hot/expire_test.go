@@ -68,3 +68,24 @@ func TestResumptionAfterTheGracePeriodIsAnnounced(t *testing.T) {
 		})
 	}
 }
+
+func TestLingerWhileLoginsAreQueued(t *testing.T) {
+	const grace = 30 * time.Second
+	for queued, want := range map[time.Duration]time.Duration{0: grace, 2 * grace: 2 * grace, time.Hour: maxLinger} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := Open(Options{Self: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			row := Row{User: user("u"), Resource: "desk", Node: 2, Incarnation: 7, Session: 1, Lingers: true, Presence: []byte("<presence/>")}
+			s.shard(row.User).insert(s, &row)
+			start, offline := time.Now(), make(chan time.Duration, 1)
+			s.LingerWhile(func() bool { return time.Since(start) < queued })
+			s.OnChange(func(Change) { offline <- time.Since(start) })
+			s.DropNode(2, 7, grace)
+			if got := <-offline; got != want {
+				t.Errorf("with logins queued for %v, the user went offline after %v, want %v", queued, got, want)
+			}
+		})
+	}
+}

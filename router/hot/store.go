@@ -31,7 +31,8 @@ type Store struct {
 	gate     sync.RWMutex // held for reading while the database is used
 	closed   bool         // under gate
 
-	graceOver sync.Map // node ID → the last incarnation whose rows no longer linger
+	waiting   func() bool // see LingerWhile
+	graceOver sync.Map    // node ID → the last incarnation whose rows no longer linger
 }
 
 // Options say how to open a store.

@@ -99,11 +99,29 @@ func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) 
 	s.origins.drop(node, incarnation)
 	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && (!sl.Lingers || linger == 0) })
 	if linger > 0 {
-		time.AfterFunc(linger, func() {
-			s.graceOver.Store(node, incarnation)
-			s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
-		})
+		limit := time.Now().Add(max(linger, maxLinger))
+		time.AfterFunc(linger, func() { s.endLinger(node, incarnation, limit) })
 	}
+}
+
+// maxLinger bounds what LingerWhile adds, so that a login flood cannot keep users online for ever.
+const maxLinger = 5 * time.Minute
+
+// LingerWhile extends the time for which the rows of a dropped node linger while waiting returns true. Call it before the first write.
+func (s *Store) LingerWhile(waiting func() bool) { s.waiting = waiting }
+
+func (s *Store) endLinger(node uint32, incarnation uint64, limit time.Time) {
+	if s.waiting != nil && s.waiting() && time.Now().Before(limit) {
+		time.AfterFunc(time.Second, func() { s.endLinger(node, incarnation, limit) })
+		return
+	}
+	for { // the lingering of two incarnations can end in either order
+		old, loaded := s.graceOver.LoadOrStore(node, incarnation)
+		if !loaded || old.(uint64) >= incarnation || s.graceOver.CompareAndSwap(node, old, incarnation) {
+			break
+		}
+	}
+	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation })
 }
 
 // maxInlineExpiry is about how many rows expire handles before it returns. Notifying the watchers of a whole node's
