@@ -70,6 +70,9 @@ type Node struct {
 // Hears is a service that wants to know of changes in the control log's tables. It is called in the applying goroutine.
 type Hears interface{ Changes([]fsm.Change) }
 
+// Drainable is a service that can direct its peers to other nodes while it keeps running. The state outlasts a restart of the service.
+type Drainable interface{ SetDraining(on bool) }
+
 // Routed is a service that answers on the HTTPS port, from the node's start to its end.
 type Routed interface{ Routes() []Route }
 

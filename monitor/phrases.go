@@ -4,6 +4,12 @@ import "muster/internal/phrase"
 
 // Alarm reasons and status messages. The console translates them by key.
 var (
+	textDraining                       = phrase.New("drain.not-ready", "this node is draining and accepts no new clients")
+	textNoOtherNode                    = phrase.New("drain.no-other-node", "no other node is ready to take the clients")
+	textUnsafeDraining                 = phrase.New("upgrade.draining", "%s is still draining")
+	textUnsafeFallback                 = phrase.New("upgrade.fallback", "the users of %s have not fallen back yet")
+	textUnsafeQuorum                   = phrase.New("upgrade.quorum", "the cluster would have no quorum")
+	textUnsafeUsers                    = phrase.New("upgrade.users", "no node would serve the users of %s")
 	textCertificateBrokenChain         = phrase.New("certificate.broken-chain", "is followed in the file by the certificate of %s, which is not its issuer: append the certificate of %s")
 	textCertificateCurve               = phrase.New("certificate.curve", "has a key on the curve %s, which many clients do not support: %s")
 	textCertificateEd25519             = phrase.New("certificate.ed25519", "has an Ed25519 key, which many clients do not support: %s")

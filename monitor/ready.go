@@ -12,6 +12,7 @@ import (
 type ReadyFacts struct {
 	Now      time.Time
 	Stopping bool            // the process is being stopped
+	Draining bool            // its clients are being moved to other nodes
 	Removed  bool            // the node is no member any more
 	Disk     string          // why it takes no messages for want of room; "" if it does
 	Services []ServiceStatus // in start order
@@ -75,6 +76,8 @@ func certain(f ReadyFacts) string {
 		return "this node was removed from the cluster: empty its data directory, except for files/, and rejoin with a new join token"
 	case f.Disk != "":
 		return f.Disk
+	case f.Draining:
+		return textDraining.Text()
 	}
 	for _, s := range f.Services {
 		if s.State == Started || s.Harm == HarmsNobody || s.Reason == ReasonWitness || s.Reason == ReasonCommanded && s.Name != f.Entrance {

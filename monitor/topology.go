@@ -38,6 +38,9 @@ type NodeState struct {
 	Ready    bool          `json:"ready,omitempty"`
 	Closed   bool          `json:"closed,omitempty"` // it takes no clients, whatever its links: it is drained, or its disk or client service has failed
 	Outage   string        `json:"outage,omitempty"` // why it stays out of service after it was declared down
+	Draining bool          `json:"draining,omitempty"`
+	Clients  int           `json:"clients,omitempty"` // connected, or on their way to another node
+	Backlog  int           `json:"backlog,omitempty"` // connections that wait for their login
 }
 
 // LogState is a node's position in one log.

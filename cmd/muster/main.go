@@ -36,7 +36,8 @@ type cli struct {
 
 	Setup       setupCmd       `cmd:"" help:"Set up this node interactively: create or join a cluster, and print the DNS records."`
 	Cluster     clusterCmd     `cmd:"" help:"Create, upgrade or recover a cluster."`
-	Node        nodeCmd        `cmd:"" help:"Join, list and remove nodes."`
+	Node        nodeCmd        `cmd:"" help:"Join, list, drain and remove nodes."`
+	Upgrade     upgradeCmd     `cmd:"" help:"Plan a rolling upgrade."`
 	Publisher   publisherCmd   `cmd:"" help:"Move the publisher role."`
 	Status      statusCmd      `cmd:"" help:"Show the cluster status as seen by this node."`
 	Replication replicationCmd `cmd:"" help:"Show and compare the nodes' replicated state."`

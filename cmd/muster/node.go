@@ -66,6 +66,7 @@ type nodeCmd struct {
 	Token  nodeTokenCmd  `cmd:"" help:"Create a join token for one new node."`
 	Join   nodeJoinCmd   `cmd:"" help:"Join this node to a cluster. Start musterd afterwards."`
 	Wait   nodeWaitCmd   `cmd:"" help:"Wait until this node serves clients, and show its catch-up progress."`
+	Drain  nodeDrainCmd  `cmd:"" help:"Move a node's XMPP clients to other nodes, at the pace that those can take. It accepts no new ones until it restarts."`
 	Site   nodeSiteCmd   `cmd:"" help:"Set a node's site (data center). Raft voters, backup nodes and file replicas are spread over the sites."`
 	Remove nodeRemoveCmd `cmd:"" help:"Remove a node permanently. Its uploaded files and users move to the other nodes."`
 }

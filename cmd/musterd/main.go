@@ -34,9 +34,10 @@ const stopTime = 15 * time.Second
 const recentLog = 1 << 20
 
 type cli struct {
-	Config  string           `short:"c" required:"" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Configuration file (musterd.yaml). muster cluster example prints a template."`
-	Version kong.VersionFlag `help:"Show the release."`
-	Man     manFlag          `hidden:"" help:"Print the manual page."`
+	Config       string           `short:"c" required:"" env:"MUSTER_CONFIG" placeholder:"FILE" help:"Configuration file (musterd.yaml). muster cluster example prints a template."`
+	DrainTimeout time.Duration    `default:"5s" env:"MUSTER_DRAIN_TIMEOUT" placeholder:"DURATION" help:"Maximum time after SIGTERM for moving clients to other nodes gradually. The rest are then disconnected at once. The service manager must allow 15 seconds more. 0: no drain."`
+	Version      kong.VersionFlag `help:"Show the release."`
+	Man          manFlag          `hidden:"" help:"Print the manual page."`
 }
 
 // manFlag prints the manual page, for packages.
@@ -52,7 +53,7 @@ func (manFlag) BeforeReset(k *kong.Kong, vars kong.Vars) error {
 func main() {
 	var c cli
 	kong.Parse(&c, kong.Name("musterd"), kong.Description("Run one node of a Muster cluster."), kong.Vars{"version": "musterd " + version})
-	if err := run(c.Config); err != nil {
+	if err := run(c.Config, c.DrainTimeout); err != nil {
 		os.Exit(report(os.Stderr, err))
 	}
 }
@@ -69,7 +70,7 @@ func report(w io.Writer, err error) int {
 }
 
 // run is the life of the process's node.
-func run(file string) error {
+func run(file string, drainTimeout time.Duration) error {
 	conf, err := bootstrap.Load(file)
 	if err != nil {
 		return err
@@ -95,6 +96,9 @@ func run(file string) error {
 		_ = n.ReloadCertificates() // it logs and raises an alarm itself
 	}
 	signal.Reset() // a second signal ends the process at once
+	draining, endDrain := context.WithTimeout(context.Background(), drainTimeout)
+	defer endDrain()
+	n.Drain(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	return n.Stop(ctx)

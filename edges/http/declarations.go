@@ -8,6 +8,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/monitor"
 )
 
 // Operations on users, sessions and logins.
@@ -98,6 +99,18 @@ var (
 			}
 			return op.SetSite(ctx, in.Name, *in.Body.Site)
 		}, changes)
+	NodeDrain = declare("node.drain", "POST /nodes/{name}/drain", operation.Administrator, "Start moving a node's XMPP clients to other nodes. GET /upgrade shows the progress.",
+		func(ctx context.Context, op Operator, in *adminapi.ByName) (adminapi.Done, error) {
+			return op.Drain(ctx, in.Name, true)
+		}, changes)
+	NodeDrainCancel = declare("node.drain-cancel", "DELETE /nodes/{name}/drain", operation.Administrator, "End a node's drain, so that it accepts clients again.",
+		func(ctx context.Context, op Operator, in *adminapi.ByName) (adminapi.Done, error) {
+			return op.Drain(ctx, in.Name, false)
+		}, changes)
+	UpgradeStatus = declare("upgrade.status", "GET /upgrade", operation.Reader, "Show which node to upgrade next, and which nodes are safe to stop now.",
+		func(ctx context.Context, op Operator, in *adminapi.UpgradeTo) (monitor.UpgradePlan, error) {
+			return op.Upgrade(ctx, in.To)
+		})
 	PublisherMove = declare("publisher.move", "PUT /publisher/{name}", operation.Administrator, "Make a node the publisher.", byName(Operator.MovePublisher), changes)
 	GroupList     = declare("group.list", "GET /groups", operation.Reader, "List the redundancy groups.", plain(Operator.Groups))
 	GroupShow     = declare("group.show", "GET /groups/{name}", operation.Reader, "Show a redundancy group.", showGroup)

@@ -206,6 +206,12 @@ func (o *operator) RemoveNode(_ context.Context, n string, acceptFileLoss bool) 
 func (o *operator) SetSite(_ context.Context, n, site string) (adminapi.Done, error) {
 	return o.call("site %s %s", n, site)
 }
+func (o *operator) Drain(_ context.Context, n string, on bool) (adminapi.Done, error) {
+	return o.call("drain %s %v", n, on)
+}
+func (o *operator) Upgrade(context.Context, string) (monitor.UpgradePlan, error) {
+	return monitor.UpgradePlan{}, o.err
+}
 func (o *operator) MovePublisher(_ context.Context, n string) (adminapi.Done, error) {
 	return o.call("publisher %s", n)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/monitor"
 )
 
 // Users manages users and their contacts.
@@ -71,6 +72,10 @@ type Availability interface {
 	HA(ctx context.Context) (adminapi.HA, error)
 	Failover(ctx context.Context, node string) (adminapi.Done, error)
 	Fallback(ctx context.Context, node string) (adminapi.Done, error)
+	// Drain begins or ends moving a node's clients to other nodes.
+	Drain(ctx context.Context, node string, on bool) (adminapi.Done, error)
+	// Upgrade plans an upgrade to a release, or to the one that is being rolled out if target is "".
+	Upgrade(ctx context.Context, target string) (monitor.UpgradePlan, error)
 }
 
 // Control manages what runs on this node.

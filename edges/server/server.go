@@ -72,6 +72,7 @@ type Server struct {
 	ctx       context.Context // of the service while it runs
 	cancel    context.CancelFunc
 	listeners []net.Listener
+	draining  bool
 	trouble   string // why it does not listen though it should
 	links     map[pair]*link
 	incoming  map[*incoming]struct{}
@@ -105,6 +106,7 @@ func open(n *edges.Node) (*Server, error) {
 var (
 	_ monitor.Service = (*Server)(nil)
 	_ edges.Hears     = (*Server)(nil)
+	_ edges.Drainable = (*Server)(nil)
 	_ metric.Source   = (*Server)(nil)
 
 	_ monitor.Reporter = (*Server)(nil)
@@ -131,10 +133,7 @@ func (s *Server) Start(context.Context) error {
 func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
 	s.cancel()
-	s.closeListeners()
-	for in := range s.incoming {
-		in.leave(stanza.StreamSystemShutdown, "")
-	}
+	s.closeInbound()
 	s.mu.Unlock()
 	done := make(chan struct{})
 	go func() { s.work.Wait(); close(done) }()
@@ -143,6 +142,24 @@ func (s *Server) Stop(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return fault.Wrap(ctx.Err(), fault.Timeout, "server.stop", "")
+	}
+}
+
+// SetDraining implements edges.Drainable. Remote servers reconnect to the domain's next SRV target.
+func (s *Server) SetDraining(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining = on; on {
+		s.closeInbound()
+	}
+	s.poke()
+}
+
+// closeInbound closes the ports and ends the streams that remote servers have opened. The caller holds mu.
+func (s *Server) closeInbound() {
+	s.closeListeners()
+	for in := range s.incoming {
+		in.leave(stanza.StreamSystemShutdown, "")
 	}
 }
 
@@ -179,7 +196,7 @@ func (s *Server) tend(ctx context.Context) {
 		case <-tick.C:
 		}
 		s.mu.Lock()
-		switch wanted := s.fed.Open() && ctx.Err() == nil; {
+		switch wanted := s.fed.Open() && !s.draining && ctx.Err() == nil; {
 		case wanted && len(s.listeners) == 0:
 			s.listen(ctx)
 		case !wanted && len(s.listeners) > 0:

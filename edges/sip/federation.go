@@ -87,6 +87,7 @@ type fedPair struct{ user, remote jid.JID }
 // federation is the edge on one node.
 type federation struct {
 	*edges.Node
+	drainState
 	feature  Federation
 	presence Presence
 	mark     string // ends the Via branches of this cluster

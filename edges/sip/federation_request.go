@@ -127,6 +127,9 @@ func (r *fedRun) screen(c *fedConn, req *sip.Request) (pair fedPair, res *sip.Re
 	}
 	switch hops := req.MaxForwards(); {
 	case req.Method == sip.OPTIONS:
+		if res := r.drainRefusal(req); res != nil {
+			return pair, res
+		}
 		return pair, with(with(respond(req, sip.StatusOK, "OK"), "Allow", federationAllow), "Allow-Events", "presence")
 	case req.Method == sip.CANCEL: // an INVITE is answered at once
 		return pair, unknownDialog(req)

@@ -197,6 +197,9 @@ func (s *service) refuse(r *sip.Request, err error) *sip.Response {
 }
 
 func (s *service) options(q *request) (*sip.Response, func()) {
+	if res := s.drainRefusal(q.Request); res != nil {
+		return res, nil
+	}
 	res := with(respond(q.Request, sip.StatusOK, "OK"), "Allow", allow)
 	with(res, "Accept", documents+", "+writings+", application/sdp, "+listsType+", "+pidf.DialogContentType)
 	with(res, "Accept-Encoding", encodings)

@@ -74,6 +74,9 @@ func (s *service) register(q *request) (*sip.Response, func()) {
 			here.Contacts, elsewhere.Contacts = append(here.Contacts, names...), append(elsewhere.Contacts, names...)
 			continue
 		}
+		if res := s.drainRefusal(r); res != nil {
+			return res, nil
+		}
 		elsewhere.Contacts = append(elsewhere.Contacts, names[0])
 		one, err := s.enrol(q, u, c, path, min(expires, maxRegistration))
 		if fault.Is(err, fault.Conflict) { // session.conflict is reject, and another node has the binding

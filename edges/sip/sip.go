@@ -101,6 +101,7 @@ type Passwords interface {
 // service is the edge on one node.
 type service struct {
 	*edges.Node
+	drainState
 	presence Presence
 	contacts Contacts
 	messages Messages

@@ -71,7 +71,7 @@ func (st *stream) bind(p *stanza.Packet, c stanza.Child) {
 		resource = full.Resource
 	}
 	st.neg.client = resource
-	defer st.acquireBindSlot()()
+	defer st.acquireBindSlot(false)()
 	ctx, cancel := context.WithTimeout(st.run.ctx, bindTimeout)
 	defer cancel()
 	s := newSession(st)

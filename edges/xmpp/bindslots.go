@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -15,20 +16,26 @@ const (
 )
 
 // acquireBindSlot gives up the stream's turn and waits until it may bind or resume a session.
-func (st *stream) acquireBindSlot() (release func()) {
+func (st *stream) acquireBindSlot(resuming bool) (release func()) {
 	st.yield()
-	return st.run.turns.acquireSlot(st.run.turnLimits().turns)
+	return st.run.turns.acquireSlot(st.run.turnLimits().turns, resuming)
 }
 
-// acquireSlot waits for a bind slot. most is the number of turns. release may be called more than once.
-func (t *turns) acquireSlot(most int) (release func()) {
+// acquireSlot waits for a bind slot. Resumptions go before new sessions, because their sessions expire.
+// most is the number of turns. release may be called more than once.
+func (t *turns) acquireSlot(most int, resuming bool) (release func()) {
 	t.mu.Lock()
 	if t.slots < most*bindSlotsPerTurn || t.stopped {
 		t.slots++
 		t.mu.Unlock()
 	} else {
 		granted := make(chan struct{})
-		t.slotQueue = append(t.slotQueue, granted)
+		at := len(t.slotQueue)
+		if resuming {
+			at = t.resuming
+			t.resuming++
+		}
+		t.slotQueue = slices.Insert(t.slotQueue, at, granted)
 		t.mu.Unlock()
 		<-granted
 	}
@@ -40,7 +47,7 @@ func (t *turns) acquireSlot(most int) (release func()) {
 	}
 }
 
-// releaseSlot passes a slot to the stream that has waited longest.
+// releaseSlot passes a slot to the first stream in the queue.
 func (t *turns) releaseSlot(most int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,6 +56,6 @@ func (t *turns) releaseSlot(most int) {
 		return
 	}
 	close(t.slotQueue[0])
-	t.slotQueue = t.slotQueue[1:]
+	t.slotQueue, t.resuming = t.slotQueue[1:], max(t.resuming-1, 0)
 	t.grant(most)
 }

@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,10 +21,10 @@ func TestHandshakesWaitForBindSlots(t *testing.T) {
 				p := &people{l: turnLimits{turns: 1, queue: 3, wait: time.Minute}}
 				var release func()
 				for range bindSlotsPerTurn {
-					release = p.t.acquireSlot(1)
+					release = p.t.acquireSlot(1, false)
 				}
 				granted := make(chan func(), 1)
-				go func() { granted <- p.t.acquireSlot(1) }()
+				go func() { granted <- p.t.acquireSlot(1, false) }()
 				synctest.Wait()
 				p.come("new", true)
 				p.come("authenticating", false)
@@ -40,4 +41,30 @@ func TestHandshakesWaitForBindSlots(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestResumptionsGetBindSlotsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var queue turns
+		var release func()
+		for range bindSlotsPerTurn {
+			release = queue.acquireSlot(1, false)
+		}
+		order := ""
+		for _, name := range []string{"login1", "resume1", "login2", "resume2"} {
+			go func() {
+				defer queue.acquireSlot(1, strings.HasPrefix(name, "resume"))()
+				order += " " + name
+			}()
+			synctest.Wait()
+		}
+		if got := queue.backlog(); got != 4 {
+			t.Errorf("the backlog is %d", got)
+		}
+		release()
+		synctest.Wait()
+		if order != " resume1 resume2 login1 login2" {
+			t.Errorf("order:%s", order)
+		}
+	})
 }

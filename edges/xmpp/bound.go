@@ -237,7 +237,9 @@ func (r *run) beginBosh(q *http.Request, head bosh.Head, body []byte) (bosh.Answ
 	}
 	st := boundStream(r, head)
 	st.addr, st.bosh.Remote = requestAddress(q)
-	if err := r.letIn(st); err != nil {
+	if err := r.letIn(st); fault.Is(err, fault.Unavailable) {
+		return bosh.Terminate(bosh.Shutdown), true
+	} else if err != nil {
 		return bosh.Terminate(bosh.Policy), true
 	}
 	r.srv.counters.bosh.Add(1)

@@ -42,7 +42,7 @@ func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []b
 	if !ok {
 		return nil, fault.New(fault.NotFound, "xmpp.resume", st.user.String(), "the resumption ID does not belong to this user")
 	}
-	defer st.acquireBindSlot()()
+	defer st.acquireBindSlot(true)()
 	c := &comeback{st: st, h: h, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{}), q: router.ResumeRequest{
 		User: st.user, ID: id, Key: key, Handled: h, Transport: st.transport(), Remote: st.remote()}}
 	go c.run(previd)
@@ -124,6 +124,7 @@ func (c *comeback) settle() {
 func (c *comeback) begin(say func(*session, []byte) []byte) {
 	st, s := c.st, c.s
 	st.run.srv.counters.resumed.Add(1)
+	st.displaced.Store(true)
 	st.live(s)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,14 +22,9 @@ func listenTCP(address string) (net.Listener, error) { return net.Listen("tcp", 
 
 // listen opens all listeners and begins to accept.
 func (r *run) listen() error {
-	for i, addresses := range [][]string{r.srv.o.StartTLS, r.srv.o.DirectTLS} {
-		for _, a := range addresses {
-			l, err := r.srv.o.Listen(a)
-			if err != nil {
-				return cannotListen(a, err)
-			}
-			r.listeners = append(r.listeners, l)
-			r.done.Go(func() { r.accept(l, i == 1) })
+	if !r.srv.refusing.Load() {
+		if err := r.openPorts(); err != nil {
+			return err
 		}
 	}
 	for _, a := range r.srv.o.BOSH {
@@ -37,7 +32,7 @@ func (r *run) listen() error {
 		if err != nil {
 			return cannotListen(a, err)
 		}
-		r.listeners = append(r.listeners, l)
+		r.boshPorts = append(r.boshPorts, l)
 		r.serveBosh(l)
 	}
 	return nil
@@ -187,9 +182,8 @@ func (s *session) endIfLost() {
 }
 
 func (r *run) closeListeners() {
-	for _, l := range r.listeners {
-		l.Close()
-	}
+	r.closePorts()
+	closeAll(r.boshPorts)
 }
 
 func (r *run) close() {

@@ -48,7 +48,7 @@ func (s *session) ack() []byte {
 // sure returns how many inputs may be acknowledged: those that the server is
 // done with and, where the session can be resumed at another node, those that it will know of. s.mu is held.
 func (s *session) sure() uint64 {
-	if s.sm != nil && s.sm.id != "" {
+	if s.resumable() {
 		return min(s.done, s.lasting)
 	}
 	return s.done
@@ -313,10 +313,13 @@ func (s *session) manageFrom(m *management) {
 	}
 }
 
+// resumable reports whether the client has enabled resumption. s.mu is held.
+func (s *session) resumable() bool { return s.sm != nil && s.sm.id != "" }
+
 // hibernate lets the session wait for its client; false if it cannot. s.mu is held.
 func (s *session) hibernate() bool {
 	timeout := s.run.srv.o.Live.Duration(setResumeTimeout)
-	if s.sm == nil || s.sm.id == "" || timeout <= 0 {
+	if !s.resumable() || timeout <= 0 {
 		return false
 	}
 	s.pending = nil // its stanzas are in unacked

@@ -16,7 +16,7 @@ type counters struct {
 	tokensIssued                                      atomic.Int64
 	registrations, registrationsRefused               atomic.Int64
 	sessions, hibernated, webSockets, bosh            atomic.Int64
-	resumed, resumeFailed, resumePut                  atomic.Int64
+	resumed, resumeFailed, resumePut, moved           atomic.Int64
 	stanzasIn, stanzasOut                             atomic.Int64
 
 	mu      sync.Mutex
@@ -122,6 +122,7 @@ func (s *Server) Metrics() []metric.Sample {
 		metric.Counter("muster_client_resumed_total", "Sessions resumed.", float64(m.Resumed)),
 		metric.Counter("muster_client_resume_failed_total", "Rejected session resumptions.", float64(m.ResumeFailed)),
 		metric.Counter("muster_client_resume_put_off_total", "Session resumptions deferred with a temporary error.", float64(m.ResumePutOff)),
+		metric.Counter("muster_client_moved_total", "Clients disconnected by a drain or a rebalancing.", float64(s.counters.moved.Load())),
 		metric.Counter("muster_client_stanzas_in_total", "Stanzas from clients.", float64(m.StanzasIn)),
 		metric.Counter("muster_client_stanzas_out_total", "Stanzas to clients.", float64(m.StanzasOut)),
 		metric.Counter("muster_client_throttled_total", "Reads delayed by a client's rate limit.", float64(m.Throttled)),

@@ -58,11 +58,6 @@ func (st *stream) open(item *xmltok.Item) {
 		st.end(cond, text, nil)
 		return
 	}
-	if host := st.run.srv.redirect.Load(); st.secure && st.phase == phaseHeader && st.user.IsZero() && host != nil && *host != "" {
-		st.write(head)
-		st.end(stanza.StreamSeeOtherHost, *host, nil)
-		return
-	}
 	st.write(st.features(head))
 	st.deadline.Store(st.began.Add(st.run.srv.o.Live.Duration(setLoginTimeout)).UnixNano())
 }

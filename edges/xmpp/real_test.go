@@ -217,17 +217,3 @@ func TestStartAgain(t *testing.T) {
 		t.Errorf("health %+v", h)
 	}
 }
-
-func TestDrain(t *testing.T) {
-	f := start(t)
-	a, b := f.online("alice", "desk"), f.online("bob", "desk")
-	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
-	defer cancel()
-	if err := f.srv.Drain(ctx, "node2.example.com", time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []*client{a, b} {
-		c.expect(`<stream:error><see-other-host [^>]*>node2.example.com</see-other-host></stream:error>`)
-		c.closed()
-	}
-}

@@ -22,6 +22,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,6 +86,7 @@ type Options struct {
 	StartTLS   []string                                   // addresses for STARTTLS, usually ":5222"
 	DirectTLS  []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
 	BOSH       []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
+	Redirect   bool                                       // clients can reach the nodes directly, so Move may send <see-other-host/>
 	Certs      Certificates                               //
 	Router     Binder                                     //
 	State      fsm.Reader                                 // served domains
@@ -114,7 +116,7 @@ type Server struct {
 	webAfter   *xmltok.Options
 	boshBefore *xmltok.Options // and over BOSH
 	boshAfter  *xmltok.Options
-	redirect   atomic.Pointer[string]
+	refusing   atomic.Bool // see AcceptClients
 
 	resumeWait  time.Duration // resumeWait, but in tests
 	partingTime time.Duration // partingTime, but in tests
@@ -133,7 +135,9 @@ type run struct {
 	srv        *Server
 	ctx        context.Context
 	cancel     context.CancelFunc
-	listeners  []net.Listener
+	ports      ports
+	boshPorts  []net.Listener
+	moves      moves
 	gate       *gate
 	turns      turns
 	streams    *streamSet
@@ -210,36 +214,6 @@ func (s *Server) Start(context.Context) error {
 	return nil
 }
 
-// Redirect sends new streams to another host from now on ("" ends it): they get <see-other-host/> after TLS.
-// host is a name or address, with a port if it is not the usual one; an IPv6 address stands in brackets.
-func (s *Server) Redirect(host string) { s.redirect.Store(&host) }
-
-// Drain redirects new streams to host ("" means none) and closes the present ones
-// with <see-other-host/> (or <system-shutdown/>) evenly over the time given. It returns when all have been told or ctx ends.
-func (s *Server) Drain(ctx context.Context, host string, over time.Duration) error {
-	r := s.running()
-	if r == nil {
-		return nil
-	}
-	s.Redirect(host)
-	all := r.streams.all()
-	pause := time.NewTicker(max(over/time.Duration(max(len(all), 1)), time.Microsecond))
-	defer pause.Stop()
-	for _, st := range all {
-		if host != "" {
-			st.end(stanza.StreamSeeOtherHost, host, nil)
-		} else {
-			st.end(stanza.StreamSystemShutdown, "this node is being drained", nil)
-		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
 // Stop closes the listeners, tells every client <system-shutdown/>, ends all sessions and waits until they are gone or ctx ends.
 func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
@@ -265,9 +239,11 @@ func (s *Server) Addresses() []net.Addr {
 	if r == nil {
 		return nil
 	}
-	out := make([]net.Addr, len(r.listeners))
-	for i, l := range r.listeners {
-		out[i] = l.Addr()
+	r.ports.mu.Lock()
+	defer r.ports.mu.Unlock()
+	var out []net.Addr
+	for _, l := range slices.Concat(r.ports.listeners, r.boshPorts) {
+		out = append(out, l.Addr())
 	}
 	return out
 }

@@ -98,30 +98,6 @@ func (r *fakeRouter) everyone() []*fakeSession {
 	return append([]*fakeSession(nil), r.bound...)
 }
 
-func TestDrainWithoutAnotherHost(t *testing.T) {
-	f := start(t)
-	c := f.online("alice", "desk")
-	if err := f.srv.Drain(t.Context(), "", time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
-	c.expect(`<stream:error><system-shutdown .*drained`)
-	f.stop()
-	if err := f.srv.Drain(t.Context(), "", time.Millisecond); err != nil {
-		t.Errorf("draining a stopped server: %v", err)
-	}
-}
-
-func TestDrainGivesUpWithItsContext(t *testing.T) {
-	f := start(t)
-	f.online("alice", "desk")
-	f.online("bob", "desk")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if err := f.srv.Drain(ctx, "node2.example.com", time.Hour); err == nil {
-		t.Error("an hour passed in no time")
-	}
-}
-
 // TestRecordsAreWeighed: bytes that come one to a TLS record count as what they cost on the wire.
 func TestRecordsAreWeighed(t *testing.T) {
 	f := start(t, "c2s.byte_rate", "10000", "c2s.byte_burst", "4096")

@@ -70,6 +70,8 @@ type stream struct {
 	counted   bool // by the gate
 	torn      bool // teardown has run
 
+	displaced atomic.Bool // it resumed the session of another node
+
 	input    atomic.Uint32
 	closed   atomic.Bool  // the connection is closed
 	ending   atomic.Bool  // the last word is said, or being said: input is dropped

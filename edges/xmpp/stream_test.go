@@ -325,25 +325,6 @@ func TestCommandInjection(t *testing.T) {
 	}
 }
 
-func TestSeeOtherHost(t *testing.T) {
-	f := start(t)
-	f.srv.Redirect("node2.example.com:5222")
-	c := f.dial()
-	c.send(openStream)
-	c.expect(`<required/></starttls></stream:features>`) // no redirection in clear
-	c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-	c.expect(`<proceed [^>]*/>`)
-	tc := tls.Client(c.conn, f.tlsConfig())
-	if err := tc.Handshake(); err != nil {
-		t.Fatal(err)
-	}
-	c.conn = tc
-	c.send(openStream)
-	c.expect(`<stream:stream [^>]*><stream:error><see-other-host xmlns="urn:ietf:params:xml:ns:xmpp-streams">node2.example.com:5222</see-other-host></stream:error></stream:stream>`)
-	f.srv.Redirect("")
-	f.online("alice", "desk")
-}
-
 func TestKeepAlive(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")

@@ -25,6 +25,7 @@ type turns struct {
 
 	slots     int             // bind slots in use
 	slotQueue []chan struct{} // streams that wait for one
+	resuming  int             // of those, the first so many resume a session
 }
 
 // waiting is a stream that waits for its turn.
@@ -150,7 +151,7 @@ func (t *turns) stop() {
 	for _, granted := range t.slotQueue {
 		close(granted)
 	}
-	t.slotQueue = nil
+	t.slotQueue, t.resuming = nil, 0
 	for w := t.next(); w != nil; w = t.next() {
 		close(w.granted)
 	}
@@ -161,6 +162,13 @@ func (t *turns) waitingNow() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.queued
+}
+
+// backlog returns how many streams wait for a turn or a bind slot.
+func (t *turns) backlog() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.queued + len(t.begun) + len(t.slotQueue)
 }
 
 // busyNow returns how many turns are taken.

@@ -109,6 +109,9 @@ func (r *run) upgrade(w http.ResponseWriter, q *http.Request) error {
 
 // letIn holds a new stream from the HTTPS port to the limits of every other one. The gate has let it in if the error is nil.
 func (r *run) letIn(st *stream) error {
+	if r.srv.refusing.Load() {
+		return fault.New(fault.Unavailable, "xmpp.web", "", "this node is being drained; connect to another node")
+	}
 	st.unlimited = !st.addr.IsValid() || r.srv.o.Auth.Unlimited(st.addr)
 	why := r.refuse(st.addr, st.unlimited, st.began)
 	if why == "" && r.turns.full(r.turnLimits()) {

@@ -58,6 +58,9 @@ var (
 	alarmBehind = monitor.DeclareAlarm(monitor.FaultBehind+"/NODE", monitor.Warning,
 		"The node is at least 10 seconds behind in a Raft log. It serves no users until it has caught up.",
 		"Follow progress with `muster node wait` on that node. If there is none, check its disk and its link to the leader.")
+	alarmDraining = monitor.DeclareAlarm("node-draining/NODE", monitor.Warning,
+		"The node accepts no new XMPP clients and moves its clients to other nodes, after `muster node drain` or SIGTERM.",
+		"Restart the node, or run `muster node drain --cancel NODE`.")
 	alarmRemoved = monitor.DeclareAlarm("node-removed", monitor.Critical,
 		"This node was removed from the cluster and serves no clients.",
 		"Shut it down, or empty its data directory and join it with a new token.")

@@ -167,6 +167,7 @@ func (n *Node) pollHealth() {
 		n.services.update(time.Now(), logs[0])
 		n.nodeAlarms()
 		n.faultAlarms()
+		n.drainAlarms()
 		n.haAlarms()
 		n.majorityAlarms()
 		n.noticeAlarms(logs[0])

@@ -87,7 +87,8 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
-		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason()}
+		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
+		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Backlog: int(n.drain.backlog.Load())}
 	for i, g := range n.logs() {
 		p := g.Position()
 		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied}
@@ -188,7 +189,7 @@ func (n *Node) watchPeers() {
 
 // clientsRefused reports whether this node would not be ready even with all links up: it is drained, or its disk or client service has failed.
 func (n *Node) clientsRefused() bool {
-	return n.diskFull() != "" || n.slowDisk() > 0 || slices.ContainsFunc(n.runner.Report(), func(s monitor.ServiceStatus) bool {
+	return n.drain.active.Load() || n.diskFull() != "" || n.slowDisk() > 0 || slices.ContainsFunc(n.runner.Report(), func(s monitor.ServiceStatus) bool {
 		return s.Name == xmpp.ServiceName && s.State != monitor.Started
 	})
 }

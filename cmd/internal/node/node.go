@@ -96,6 +96,7 @@ type Node struct {
 
 	detector  *heartbeat.Detector[monitor.NodeState]
 	table     atomic.Pointer[nodeTable]
+	drain     drain
 	standing  standing
 	starts    starts
 	transfers transfers
@@ -234,6 +235,7 @@ func (n *Node) openCertificates() (err error) {
 }
 
 func (n *Node) openRouter() (err error) {
+	n.hot.LingerWhile(n.loginsQueued)
 	n.router, err = router.New(router.Options{
 		NodeID: n.identity.NodeID, State: n.machine, Live: n.live, Proposer: proposer{n}, Mesh: links{n}, Hot: n.hot,
 		Messages: n.messageMachine, MessageLog: keeper{n},
@@ -270,6 +272,7 @@ func (n *Node) start() (err error) {
 	}
 	n.group.Handle(heartbeatRPC, n.detector.Serve)
 	n.background.Go(func() { n.detector.Run(n.ctx) })
+	n.group.Handle(drainRPC, n.serveDrain)
 	n.group.Handle(askLogins, n.serveLogins)
 	n.group.Handle(askTrace, n.serveTrace)
 	n.group.Handle(askFigures, n.serveFigures)
@@ -284,7 +287,7 @@ func (n *Node) start() (err error) {
 	}
 	n.background.Go(func() { n.trackCatchUp(n.group, &n.controlProgress) })
 	n.background.Go(func() { n.trackCatchUp(n.messages, &n.messageProgress) })
-	for _, duty := range []func(){n.watchPeers, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
+	for _, duty := range []func(){n.watchPeers, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
 		n.background.Go(duty)
 	}
 	n.background.Go(n.sizeCaches)

@@ -10,6 +10,7 @@ var (
 	textBehindCopying             = phrase.New("behind.copying", "the %s log is being resynchronized (%s)")
 	textBehindIndex               = phrase.New("behind.index", "the %s log is catching up (index %d of %d)")
 	textNodeWithdrawn             = phrase.New("alarm.node-down.withdrawn", "node %s is running but withdrawn from service: %s")
+	textDraining                  = phrase.New("alarm.node-draining", "node %s is draining and accepts no new clients: restart it, or run muster node drain --cancel %s")
 	textOutageChecking            = phrase.New("outage.checking", "it was declared down and is checking its logs")
 	textOutageStarting            = phrase.New("outage.starting", "it has restarted and its services are waiting to start")
 	textOutageUnstable            = phrase.New("outage.unstable", "its links have failed repeatedly and must work for 10 seconds first")

@@ -138,6 +138,8 @@ func (n *Node) Operator() *operate.Operator {
 		Trace: n.traceMessages, Logger: n.logger,
 		MessageVersion: n.messageMachine.Version,
 		DrainFiles:     n.drainFiles,
+		Topology:       n.topology,
+		Drain:          n.requestDrain,
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -107,6 +108,20 @@ func saturate(c *trial) {
 func restartInTurn(c *trial) {
 	c.at = time.Now()
 	for _, n := range c.nodes {
+		n.stop()
+		n.start()
+		n.awaitReady(readyTime)
+		c.awaitVoters()
+	}
+}
+
+// drainInTurn is restartInTurn with a drain before each stop.
+func drainInTurn(c *trial) {
+	c.at = time.Now()
+	for _, n := range c.nodes {
+		if out := n.mustMuster("node", "drain", n.name); !strings.Contains(out, n.name+" is drained") {
+			c.t.Errorf("node drain: %s", out)
+		}
 		n.stop()
 		n.start()
 		n.awaitReady(readyTime)

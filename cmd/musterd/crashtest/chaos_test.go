@@ -57,6 +57,7 @@ var matrix = []chaos{
 	{id: "F18", name: "100±100 ms delay, 30 % loss", stage: onLinks, strike: badWeather(weather{delay: 50 * time.Millisecond, jitter: 100 * time.Millisecond, loss: 0.3})},
 	{id: "F19", name: "SIGTERM of the leader", strike: stopLeader, home: true},
 	{id: "F19", name: "restart in turn", short: true, strike: restartInTurn, home: true},
+	{id: "F19", name: "drain and restart in turn", short: true, strike: drainInTurn, home: true},
 	{id: "F20", name: "node removed, wiped, joined again", strike: removeAndRejoin},
 	{id: "F21", name: "follower behind a snapshot", strike: behindSnapshot},
 	{id: "F22", name: "backup, restored elsewhere", strike: backupAndRestore},

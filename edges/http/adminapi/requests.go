@@ -29,6 +29,11 @@ type (
 		Node string `path:"node"`
 	}
 
+	// UpgradeTo names the release of an upgrade.
+	UpgradeTo struct {
+		To string `query:"to" help:"Release to upgrade to. Default: if the nodes differ, that of the node that started last."`
+	}
+
 	// ByUser selects an account.
 	ByUser struct {
 		User string `json:"user" path:"user" account:""`

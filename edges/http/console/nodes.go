@@ -27,6 +27,7 @@ type nodesPage struct {
 	Modes    []string
 	GroupSet []adminapi.Group
 	Version  adminapi.ClusterVersion
+	Upgrade  monitor.UpgradePlan
 }
 
 // nodeRow compares a node with the others.
@@ -49,7 +50,8 @@ func showNodes(q *request) error {
 		page.Problems = append(page.Problems, q.texts.say("detail.notready", n.Node, q.texts.server(n.Reason)))
 	}
 	page.Plan = q.plan(p, q.FormValue("plan"))
-	page.Version, _ = execute(q, http.ClusterVersions, adminapi.None{}) // without it the page says nothing of versions
+	page.Version, _ = execute(q, http.ClusterVersions, adminapi.None{})    // without it the page says nothing of versions
+	page.Upgrade, _ = execute(q, http.UpgradeStatus, adminapi.UpgradeTo{}) // likewise
 	return q.page("nodes", page)
 }
 
@@ -149,6 +151,7 @@ type nodePage struct {
 	History []adminapi.HATransition
 	Last    bool // it is the only one
 	Waits   bool // a service of it stands at a closed gate
+	Stop    *monitor.UpgradeNode
 }
 
 func showNode(q *request) error {
@@ -159,6 +162,10 @@ func showNode(q *request) error {
 		return fault.New(fault.NotFound, "console.node", name, q.texts.say("node.none", name))
 	}
 	page := nodePage{nodeRow: rows[i], Last: len(rows) == 1}
+	upgrade, _ := execute(q, http.UpgradeStatus, adminapi.UpgradeTo{}) // without it the page offers no drain
+	if i := slices.IndexFunc(upgrade.Nodes, func(n monitor.UpgradeNode) bool { return n.Node == name }); i >= 0 {
+		page.Stop = &upgrade.Nodes[i]
+	}
 	for _, t := range tasks(p.Status.Alarms, p, q.texts) {
 		if t.Kind == "node-down" && t.Subject == name {
 			continue // the page says so itself
@@ -205,6 +212,16 @@ func failover(q *request, node string) error {
 
 func fallback(q *request, node string) error {
 	_, err := execute(q, http.HAFallback, adminapi.ByNode{Node: node})
+	return err
+}
+
+func drainNode(q *request, node string) error {
+	_, err := execute(q, http.NodeDrain, adminapi.ByName{Name: node})
+	return err
+}
+
+func cancelDrain(q *request, node string) error {
+	_, err := execute(q, http.NodeDrainCancel, adminapi.ByName{Name: node})
 	return err
 }
 

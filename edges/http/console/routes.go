@@ -91,6 +91,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "failover", "ha.failover", nodeChange("ha.failover", "node.failedover", failover)},
 		{"POST " + Root + "nodes/{node}/failover", "ha.failover", nodeChange("ha.failover", "node.failedover", failover)},
 		{"POST " + Root + "nodes/{node}/fallback", "ha.fallback", nodeChange("ha.fallback", "node.back", fallback)},
+		{"POST " + Root + "nodes/{node}/drain", "node.drain", nodeChange("node.drain", "upgrade.started", drainNode)},
+		{"POST " + Root + "nodes/{node}/drain-cancel", "node.drain-cancel", nodeChange("node.drain-cancel", "upgrade.canceled", cancelDrain)},
 		{"POST " + Root + "nodes/{node}/site", "node.site", nodeChange("node.site", "node.sitesaved", setSite)},
 		{"POST " + Root + "nodes/{node}/publisher", "publisher.move", nodeChange("publisher.move", "node.published", movePublisher)},
 		{"POST " + Root + "nodes/{node}/remove", "node.remove", nodeChange("node.remove", "node.removed", removeNode)},

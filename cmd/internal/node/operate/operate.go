@@ -104,6 +104,8 @@ type Parts struct {
 	MessageVersion func() log.ClusterVersion // in force in the message log
 
 	DrainFiles func(ctx context.Context, node uint32, acceptLoss bool) error // nil error: the node can be removed
+	Topology   func() monitor.Topology
+	Drain      func(ctx context.Context, node uint32, on bool) error // begins or ends the drain of a node's clients
 }
 
 // Operator carries out administrators' requests on one node.

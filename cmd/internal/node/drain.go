@@ -1,0 +1,140 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/edges"
+	"muster/internal/fault"
+	"muster/internal/heartbeat"
+	"muster/internal/pause"
+	"muster/monitor"
+)
+
+const (
+	drainRPC     = "drain"
+	drainTimeout = 3 * time.Second // for a node's answer
+	// drainAlone is how long a drain outlasts the last other ready node. Then this node takes clients again.
+	drainAlone = 2 * time.Second
+	// backlogMemory spans the pauses of clients between their attempts to connect.
+	backlogMemory = 5 * time.Second
+)
+
+// drain is this node's part in moving clients. It is not replicated, so a restart ends a drain.
+type drain struct {
+	mu     sync.Mutex // held while a drain begins or ends
+	active atomic.Bool
+
+	clients, backlog atomic.Int64 // monitor.NodeState.Clients and Backlog
+	backlogSeen      atomic.Pointer[time.Time]
+}
+
+// setDrain begins or ends this node's drain.
+func (n *Node) setDrain(on bool) error {
+	n.drain.mu.Lock()
+	defer n.drain.mu.Unlock()
+	switch {
+	case on == n.drain.active.Load():
+		return nil
+	case on && n.witness():
+		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, n.identity.Name+" is a witness and has no clients")
+	case on && !n.topology().ReadyElsewhere():
+		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, monitor.NoOtherNodeText())
+	}
+	n.drain.active.Store(true) // not ready before the ports close, and until they are open
+	if err := n.clients.AcceptClients(!on); err != nil {
+		return err
+	}
+	for _, e := range partsAs[edges.Drainable](n) {
+		e.SetDraining(on)
+	}
+	n.drain.active.Store(on)
+	n.logger.Info("drain_changed", "draining", on, "clients", n.clients.Load().Connected)
+	n.detector.Announce()
+	return nil
+}
+
+// serveDrain answers another node, or this one.
+func (n *Node) serveDrain(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+	var on bool
+	if err := json.Unmarshal(request, &on); err != nil {
+		return nil, fault.Wrap(err, fault.BadRequest, "node.drain", "")
+	}
+	return nil, n.setDrain(on)
+}
+
+// requestDrain begins or ends the drain of any node.
+func (n *Node) requestDrain(ctx context.Context, node uint32, on bool) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	request, _ := json.Marshal(on) // cannot fail
+	_, err := n.group.Call(ctx, node, drainRPC, request)
+	return err
+}
+
+// Drain moves this node's clients to other nodes before Stop. It returns when Stop can hand over the rest at once,
+// when no other node takes them, or when ctx ends.
+func (n *Node) Drain(ctx context.Context) {
+	crowded := func() bool { return n.clients.Load().Connected > monitor.DrainWindow }
+	if ctx.Err() != nil || !crowded() || n.setDrain(true) != nil {
+		return
+	}
+	for logged := time.Now(); crowded() && n.drain.active.Load(); {
+		if pause.For(ctx, heartbeat.Interval) != nil {
+			n.logger.Warn("drain_timed_out", "clients", n.clients.Load().Connected, "effect", "they are disconnected at once", "remedy", "raise --drain-timeout, or run muster node drain first")
+			return
+		}
+		if time.Since(logged) >= 5*time.Second {
+			logged = time.Now()
+			n.logger.Info("drain_progress", "clients", n.clients.Load().Connected)
+		}
+	}
+}
+
+// moveClients publishes this node's load, and disconnects clients for a drain or a rebalancing.
+func (n *Node) moveClients() {
+	var rebalancer monitor.Rebalancer
+	accompanied := time.Now() // when another node was last ready, or this one was not draining
+	n.eachHeartbeat(func() {
+		now, load := time.Now(), n.clients.Load()
+		n.drain.clients.Store(int64(load.Connected + load.Moving))
+		n.drain.backlog.Store(int64(load.Backlog))
+		t, draining := n.topology(), n.drain.active.Load()
+		if t.Backlog() > 0 {
+			n.drain.backlogSeen.Store(&now)
+		}
+		if !draining || t.ReadyElsewhere() {
+			accompanied = now
+		}
+		switch {
+		case n.stopping.Load():
+		case now.Sub(accompanied) >= drainAlone:
+			accompanied = now
+			n.logger.Warn("drain_abandoned", "reason", monitor.NoOtherNodeText(), "error", n.setDrain(false))
+		case draining:
+			n.clients.Move(t.DrainQuota(load.Moving), false)
+		default:
+			rebalancer.Step(t, load.Moving, now, func(limit int) int { return n.clients.Move(limit, true) })
+		}
+	})
+}
+
+// loginsQueued reports whether clients have recently had to wait for their login on any node.
+func (n *Node) loginsQueued() bool {
+	seen := n.drain.backlogSeen.Load()
+	return seen != nil && time.Since(*seen) < backlogMemory
+}
+
+// drainAlarms raises an alarm for each node that is draining, so that a forgotten drain is noticed.
+func (n *Node) drainAlarms() {
+	t, want := n.topology(), map[string]monitor.Alarm{}
+	for _, peer := range t.Nodes {
+		if t.Reports[peer.ID].State.Draining {
+			want[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: textDraining.Text(peer.Name, peer.Name)}
+		}
+	}
+	n.keepAlarms(alarmDraining, want)
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/pause"
+	"muster/internal/plural"
+	"muster/monitor"
+)
+
+type upgradeCmd struct {
+	Status upgradeStatusCmd `cmd:"" default:"withargs" help:"Show which node to upgrade next and whether it is safe to stop it now."`
+}
+
+type upgradeStatusCmd struct {
+	To    string `placeholder:"RELEASE" help:"Release to upgrade to (default: if the nodes differ, that of the node that started last)."`
+	Check bool   `help:"Exit with status 22 unless it is safe to stop the next node."`
+	JSON  bool   `help:"Print JSON."`
+}
+
+// Run shows the plan.
+func (c *upgradeStatusCmd) Run(a *app) error {
+	plan, err := a.upgradePlan(c.To)
+	if err != nil {
+		return err
+	}
+	next, found := planned(plan, plan.Next)
+	if c.JSON {
+		err = printJSON(a.out, plan)
+	} else {
+		err = printUpgrade(a, plan, next)
+	}
+	if err == nil && c.Check && found && !next.Safe {
+		return &outcome{failedStatus, "it is not safe to stop " + next.Node + ": " + next.Reason}
+	}
+	return err
+}
+
+func (a *app) upgradePlan(target string) (plan monitor.UpgradePlan, err error) {
+	return plan, a.node.Call(a.ctx, http.MethodGet, "/upgrade?to="+url.QueryEscape(target), nil, &plan)
+}
+
+func planned(plan monitor.UpgradePlan, node string) (monitor.UpgradeNode, bool) {
+	i := slices.IndexFunc(plan.Nodes, func(n monitor.UpgradeNode) bool { return n.Node == node })
+	if i < 0 {
+		return monitor.UpgradeNode{}, false
+	}
+	return plan.Nodes[i], true
+}
+
+func printUpgrade(a *app, plan monitor.UpgradePlan, next monitor.UpgradeNode) error {
+	switch {
+	case plan.Next == "":
+		fmt.Fprintf(a.out, "All nodes run release %s.\n", plan.Target)
+	case plan.Target == "":
+		fmt.Fprintf(a.out, "All nodes run the same release. Begin an upgrade with %s: %s.\n", next.Node, stopAdvice(next))
+	default:
+		fmt.Fprintf(a.out, "Upgrading to release %s. Next is %s: %s.\n", plan.Target, next.Node, stopAdvice(next))
+	}
+	t := newTable(a.out, "NODE", "RELEASE", "CLIENTS", "DRAINING", "SAFE TO STOP")
+	for _, n := range plan.Nodes {
+		clients, safe := "-", yes(n.Safe)
+		if n.Clients != nil {
+			clients = fmt.Sprint(*n.Clients)
+		}
+		if !n.Safe {
+			safe += ": " + n.Reason
+		}
+		t.row(n.Node, orDash(n.Release), clients, yes(n.Draining), safe)
+	}
+	return t.flush()
+}
+
+func stopAdvice(n monitor.UpgradeNode) string {
+	switch {
+	case !n.Safe:
+		return "do not stop it now, because " + n.Reason
+	case n.ClientCount() == 0:
+		return "it is safe to stop it now"
+	case n.Draining:
+		return "it is safe to stop it when its drain has finished"
+	}
+	return "it is safe to stop it after muster node drain " + n.Node
+}
+
+type nodeDrainCmd struct {
+	Node   string `arg:"" help:"Name of the node."`
+	Cancel bool   `help:"End the drain, so that the node accepts clients again."`
+	NoWait bool   `help:"Return immediately instead of waiting until all clients have moved."`
+}
+
+// drainReportStep is the least time between two lines of progress.
+const drainReportStep = 2 * time.Second
+
+// Run starts the drain and shows its progress. An interrupt ends the watching, not the drain.
+func (c *nodeDrainCmd) Run(a *app) error {
+	path := "/nodes/" + url.PathEscape(c.Node) + "/drain"
+	if c.Cancel {
+		return a.change(http.MethodDelete, path, nil, c.Node+" is not draining")
+	}
+	if err := a.change(http.MethodPost, path, nil, c.Node+" is draining and accepts no new clients"); err != nil || c.NoWait {
+		return err
+	}
+	var shown time.Time
+	for confirmed := time.Now(); ; { // another node's state arrives with its heartbeats
+		if pause.For(a.ctx, progressStep) != nil {
+			return &outcome{partStatus, "the drain continues; see muster upgrade status"}
+		}
+		plan, err := a.upgradePlan("")
+		if err != nil {
+			return err
+		}
+		switch n, _ := planned(plan, c.Node); {
+		case n.Draining && n.ClientCount() == 0:
+			fmt.Fprintf(a.out, "%s is drained: %s\n", c.Node, stopAdvice(n))
+			return nil
+		case n.Draining:
+			if confirmed = time.Now(); time.Since(shown) >= drainReportStep {
+				shown = confirmed
+				fmt.Fprintf(a.errs, "%s: %s left\n", c.Node, plural.Count(n.ClientCount(), "client", "clients"))
+			}
+		case time.Since(confirmed) > 5*time.Second:
+			return fault.New(fault.Unavailable, "node.drain", c.Node, "the drain of "+c.Node+" has ended early: it was canceled, the node has stopped, or no other node is ready")
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+
+	"muster/fsm/cluster"
+)
+
+// UpgradePlan says which node to upgrade next, and which nodes can be stopped now.
+type UpgradePlan struct {
+	Target string        `json:"target,omitempty"` // the release to upgrade to; empty if none was given and all nodes run the same one
+	Next   string        `json:"next,omitempty"`   // the node to upgrade next; empty if all run the target
+	Nodes  []UpgradeNode `json:"nodes"`
+}
+
+// UpgradeNode is one node of an UpgradePlan.
+type UpgradeNode struct {
+	Node     string `json:"node"`
+	Release  string `json:"release"`
+	Clients  *int   `json:"clients,omitempty"` // connected, or on their way to another node; absent if the node does not report them
+	Draining bool   `json:"draining"`
+	Safe     bool   `json:"safe"`             // stopping it now interrupts no service
+	Reason   string `json:"reason,omitempty"` // why not
+}
+
+// ClientCount returns Clients, or 0 if that is unknown.
+func (n UpgradeNode) ClientCount() int {
+	if n.Clients == nil {
+		return 0
+	}
+	return *n.Clients
+}
+
+// PlanUpgrade plans an upgrade to target. Without one, it is the release of the node that supports the newest
+// cluster version and started last, if the nodes' releases differ.
+func (t Topology) PlanUpgrade(target string, tolerance Tolerance) UpgradePlan {
+	plan := UpgradePlan{Target: cmp.Or(target, t.newestRelease()), Nodes: []UpgradeNode{}}
+	var best []int
+	for _, n := range t.Nodes {
+		r, reports := t.Reports[n.ID]
+		row := UpgradeNode{Node: n.Name, Release: n.Software, Draining: r.State.Draining, Reason: t.unsafeToStop(n, tolerance)}
+		if row.Safe = row.Reason == ""; reports {
+			row.Clients = &r.State.Clients
+		}
+		plan.Nodes = append(plan.Nodes, row)
+		// The leader goes last, so that leadership moves once.
+		rank := []int{flag(t.running(n.ID)), flag(!row.Draining), flag(!row.Safe), flag(n.ID == t.ControlLeader()), flag(!n.Witness)}
+		if (plan.Target == "" || n.Software != plan.Target) && (best == nil || slices.Compare(rank, best) < 0) {
+			plan.Next, best = n.Name, rank
+		}
+	}
+	return plan
+}
+
+func (t Topology) newestRelease() string {
+	started := slices.DeleteFunc(slices.Clone(t.Nodes), func(n cluster.Node) bool { return n.Software == "" })
+	if !slices.ContainsFunc(started, func(n cluster.Node) bool { return n.Software != started[0].Software }) {
+		return ""
+	}
+	return slices.MaxFunc(started, func(a, b cluster.Node) int {
+		return cmp.Or(cmp.Compare(a.NewestVersion, b.NewestVersion), cmp.Compare(a.Incarnation, b.Incarnation))
+	}).Software
+}
+
+// unsafeToStop says why stopping a node now would interrupt service; "" if it would not.
+func (t Topology) unsafeToStop(node cluster.Node, tolerance Tolerance) string {
+	var effect Outage
+	for _, o := range tolerance.Outages {
+		if o.causedBy([]string{node.Name}) {
+			effect.add(o)
+		}
+	}
+	switch {
+	case len(effect.Logs) > 0:
+		return textUnsafeQuorum.Text()
+	case len(effect.Users) > 0:
+		return textUnsafeUsers.Text(effect.Users[0])
+	}
+	for _, f := range t.Faults() {
+		if !slices.Contains(f.Nodes, node.Name) {
+			return f.Text
+		}
+	}
+	takers := 0
+	for _, n := range cluster.Serving(t.Nodes) {
+		r, reports := t.Reports[n.ID]
+		switch {
+		case n.ID == node.ID:
+		case r.State.Draining && r.State.Clients > 0:
+			return textUnsafeDraining.Text(n.Name)
+		case n.Failover != nil && n.Failover.Cause != cluster.OnRequest:
+			return textUnsafeFallback.Text(n.Name)
+		case r.State.Ready || !reports && n.Up: // an earlier release sends no reports
+			takers++
+		}
+	}
+	if takers == 0 && !node.Witness {
+		return NoOtherNodeText()
+	}
+	return ""
+}
+
+// NoOtherNodeText says that a node's clients have nowhere to go.
+func NoOtherNodeText() string { return textNoOtherNode.Text() }

@@ -1,0 +1,52 @@
+package monitor
+
+import (
+	"testing"
+
+	"muster/fsm/cluster"
+)
+
+func TestPlanUpgrade(t *testing.T) {
+	healthy := Tolerance{Outages: []Outage{{Count: 2, Nodes: []string{"a", "b", "c"}, Logs: []string{"control"}}}}
+	upgraded := func(t Topology) { t.Nodes[1].Software, t.Nodes[1].Incarnation = "new", 9 }
+	for name, tc := range map[string]struct {
+		change       func(Topology)
+		to           string
+		outages      []Outage
+		target, next string
+		reason       string
+	}{
+		"the leader goes last": {next: "b"},
+		"a witness goes first": {change: func(t Topology) { t.Nodes[2].Witness = true }, next: "c"},
+		"under way":            {change: upgraded, target: "new", next: "c"},
+		"rollback":             {change: upgraded, to: "old", target: "old", next: "b"},
+		"complete":             {to: "old", target: "old"},
+		"an old node restarted": {change: func(t Topology) { upgraded(t); t.Nodes[1].NewestVersion, t.Nodes[0].Incarnation = 6, 10 },
+			target: "new", next: "c"},
+		"a draining node is next": {change: func(t Topology) { t.change(1, func(s *NodeState) { s.Draining, s.Ready = true, false }) }, next: "a"},
+		"fallback pending": {change: func(t Topology) { upgraded(t); t.Nodes[1].Failover = &cluster.Failover{Cause: cluster.PeerShutdown} },
+			target: "new", next: "c", reason: "the users of b have not fallen back yet"},
+		"an upgraded node is behind": {change: func(t Topology) { upgraded(t); t.change(2, func(s *NodeState) { s.Behind = "copying" }) },
+			target: "new", next: "c", reason: "node b is behind in replication: copying"},
+		"no spare voter": {outages: []Outage{{Count: 1, Nodes: []string{"a", "b", "c"}, Logs: []string{"message"}}}, next: "b", reason: "the cluster would have no quorum"},
+		"no backup": {change: upgraded, outages: []Outage{{Count: 1, Nodes: []string{"a", "c"}, Users: []string{"c"}}},
+			target: "new", next: "c", reason: "no node would serve the users of c"},
+	} {
+		topology := loaded(10, 10, 10)
+		for _, n := range topology.Nodes {
+			topology.change(n.ID, func(s *NodeState) { s.Logs[ControlLog] = LogState{Leader: 1, Term: 2} })
+		}
+		if tc.change != nil {
+			tc.change(topology)
+		}
+		plan := topology.PlanUpgrade(tc.to, Tolerance{Outages: append(tc.outages, healthy.Outages...)})
+		if plan.Target != tc.target || plan.Next != tc.next {
+			t.Errorf("%s: %+v", name, plan)
+		}
+		for _, n := range plan.Nodes {
+			if n.Node == plan.Next && (n.Reason != tc.reason || n.Safe != (tc.reason == "")) {
+				t.Errorf("%s: %+v", name, n)
+			}
+		}
+	}
+}
