@@ -108,7 +108,7 @@ chaos: build ## Kill, stop, cut off and spoil nodes under load from clients that
 wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
 	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
 
-scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),300,37500))
+scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)
 scale: ROSTERS ?= $(if $(SHORT),scattered,ring)
 scale: DATA ?= $(if $(SHORT),,.cache/scale/$(NODES)-$(USERS)-$(CONTACTS)-$(ROSTERS))

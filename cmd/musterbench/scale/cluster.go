@@ -35,8 +35,8 @@ type node struct {
 
 func (n *node) log() string { return filepath.Join(n.dir, "musterd.log") }
 
-func (n *node) start(bin string) error {
-	p, err := startProcess(n.log(), filepath.Join(bin, "musterd"), "--config", filepath.Join(n.dir, "musterd.yaml"))
+func (n *node) start(bin string, drainTimeout time.Duration) error {
+	p, err := startProcess(n.log(), []string{"MUSTER_DRAIN_TIMEOUT=" + drainTimeout.String()}, filepath.Join(bin, "musterd"), "--config", filepath.Join(n.dir, "musterd.yaml"))
 	if err != nil {
 		return err
 	}

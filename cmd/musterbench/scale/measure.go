@@ -25,7 +25,7 @@ func (r *run) read(ctx context.Context) (reading, error) {
 	if termErr != nil {
 		r.logf("cannot read the Raft terms; changes may be counted late or not at all: %v", termErr)
 	}
-	err := r.poll(request{})
+	err := r.poll(request{Reset: true})
 	now := reading{time: time.Now(), messages: r.chatters.ledger.count(), clients: r.clients,
 		controlTerm: r.cluster.controlTerm, messageTerm: r.cluster.messageTerm}
 	for _, n := range r.cluster.nodes {
@@ -54,8 +54,8 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	p := between(name, before, after)
 	r.report.Phases = append(r.report.Phases, p)
 	m := r.chatters.ledger.summarize(before.messages, after.messages)
-	r.logf("%s: %.1f s, clients back after %.1f s, slowest message %.0f ms, %d bounced, terms +%d/+%d, %.1f CPU s",
-		name, p.Seconds, p.ClientsBack, m.Slowest, m.Bounced, p.ControlTerms, p.MessageTerms, p.CPU)
+	r.logf("%s: %.1f s, clients back after %.1f s, longest offline %.1f s, slowest message %.0f ms, %d bounced, terms +%d/+%d, %.1f CPU s",
+		name, p.Seconds, p.ClientsBack, p.LongestOffline, m.Slowest, m.Bounced, p.ControlTerms, p.MessageTerms, p.CPU)
 	if p.FailedAttempts > 0 {
 		r.logf("%d connection attempts failed, for example: %s", p.FailedAttempts, after.clients.LastError)
 	}
@@ -71,6 +71,7 @@ func between(name string, before, after reading) Phase {
 		ControlTerms:   after.controlTerm - before.controlTerm,
 		MessageTerms:   after.messageTerm - before.messageTerm,
 		ClientsBack:    max(0, after.clients.LastOnline.Sub(before.time).Seconds()),
+		LongestOffline: after.clients.LongestOffline.Seconds(),
 		Resumed:        after.clients.Resumed - before.clients.Resumed,
 		Logins:         after.clients.Logins - before.clients.Logins,
 		FailedAttempts: after.clients.Failed - before.clients.Failed,
@@ -78,7 +79,7 @@ func between(name string, before, after reading) Phase {
 		GeneratorRSS:   after.clients.RSS / mebibyte,
 	}
 	for i, n := range after.nodes {
-		n.CPU -= before.nodes[i].CPU
+		n.CPU, n.Clients = n.CPU-before.nodes[i].CPU, after.clients.ByNode[i]
 		p.CPU += n.CPU
 		p.Nodes = append(p.Nodes, n)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"syscall"
+	"time"
 )
 
 // phases runs the selected phases until one fails.
@@ -20,7 +21,6 @@ func (r *run) phases(ctx context.Context) error {
 	if err == nil && r.selected("fallback") {
 		err = r.measure(ctx, "fallback", r.Settle, r.restartNode)
 	}
-	// The killed node has no clients, so it restarts last.
 	for turn := 1; err == nil && r.selected("rolling") && turn <= r.Nodes; turn++ {
 		i := (killed + turn) % r.Nodes
 		stop := func(ctx context.Context) error { return r.stopNode(ctx, i, syscall.SIGTERM) }
@@ -87,11 +87,32 @@ func (r *run) stopNode(ctx context.Context, i int, signal os.Signal) error {
 	return r.awaitHealthy(ctx)
 }
 
-// restartNode starts the node that is down and waits for the automatic fallback.
+// restartNode starts the node that is down and waits for the automatic fallback and the rebalancing of the clients.
 func (r *run) restartNode(ctx context.Context) error {
 	if err := r.startNode(r.cluster.nodes[r.cluster.down]); err != nil {
 		return err
 	}
+	returned := r.cluster.down
 	r.cluster.down = noNode
-	return r.awaitHealthy(ctx)
+	if err := r.awaitHealthy(ctx); err != nil {
+		return err
+	}
+	return r.awaitRebalancing(ctx, returned)
+}
+
+// rebalancingPause is the time without a new client after which the rebalancing counts as finished.
+const rebalancingPause = 2 * time.Second
+
+// awaitRebalancing waits until a node gains no more clients.
+func (r *run) awaitRebalancing(ctx context.Context, node int) error {
+	had, gained := 0, time.Now()
+	return r.await(ctx, r.Timeout, func() (string, error) {
+		if err := r.poll(request{}); err != nil {
+			return "", err
+		}
+		if has := r.clients.ByNode[node]; has > had {
+			had, gained = has, time.Now()
+		}
+		return unless(time.Since(gained) > rebalancingPause, "clients by node: %v", r.clients.ByNode), nil
+	})
 }

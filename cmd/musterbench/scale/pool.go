@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -32,13 +33,16 @@ type request struct {
 	Down   int          // the node to avoid, or noNode
 	Ping   bool         // send the final ping from every client
 	Verify *expectation // check every client
+	Reset  bool         // begin a new period for LongestOffline
 }
 
 // poolStatus is the state of one pool, or the sum of several. Counters are cumulative.
 type poolStatus struct {
 	Online                  int // excluding clients still connected to the node that is down
 	Resumed, Logins, Failed int
+	ByNode                  []int // connected clients
 	LastOnline              time.Time
+	LongestOffline          time.Duration // from a client's disconnection until it was back
 	LastError, Violation    string
 	CPU                     time.Duration
 	RSS                     int64
@@ -52,6 +56,10 @@ func (s *poolStatus) add(o poolStatus) {
 	s.Failed += o.Failed
 	s.CPU += o.CPU
 	s.RSS += o.RSS
+	s.LongestOffline = max(s.LongestOffline, o.LongestOffline)
+	for node, n := range o.ByNode {
+		s.ByNode[node] += n
+	}
 	if o.LastOnline.After(s.LastOnline) {
 		s.LastOnline = o.LastOnline
 	}
@@ -130,11 +138,15 @@ func (p *pool) reserve() int {
 	return best
 }
 
-func (p *pool) connected(node int, resumed bool) {
+// connected counts a client that is online, after it was disconnected at lost; that is zero for its first login.
+func (p *pool) connected(node int, resumed bool, lost time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.online[node]++
 	p.status.LastOnline = time.Now()
+	if !lost.IsZero() {
+		p.status.LongestOffline = max(p.status.LongestOffline, time.Since(lost))
+	}
 	if resumed {
 		p.status.Resumed++
 	} else {
@@ -166,6 +178,10 @@ func (p *pool) poll(q request) poolStatus {
 	p.mu.Lock()
 	p.down = q.Down
 	status := p.status
+	status.ByNode = slices.Clone(p.online)
+	if q.Reset {
+		p.status.LongestOffline = 0
+	}
 	for node, n := range p.online {
 		if node != p.down {
 			status.Online += n

@@ -103,7 +103,7 @@ func (r *run) prepare(ctx context.Context, dir string) error {
 	}
 	r.logf("creating a cluster in %s", dir)
 	log := filepath.Join(r.Data, "prepare.log")
-	demo, err := startProcess(log, filepath.Join(r.Bin, "muster"), "demo", "run", "--dir", dir, "--domain", domain,
+	demo, err := startProcess(log, nil, filepath.Join(r.Bin, "muster"), "demo", "run", "--dir", dir, "--domain", domain,
 		"--users", "1", "--nodes", strconv.Itoa(r.Nodes), "--ports", strconv.Itoa(r.Ports))
 	if err != nil {
 		return err

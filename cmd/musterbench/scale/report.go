@@ -28,7 +28,8 @@ type Phase struct {
 	Messages       Messages    `json:"messages"`
 	ControlTerms   uint64      `json:"control_term_changes"`
 	MessageTerms   uint64      `json:"message_term_changes"`
-	ClientsBack    float64     `json:"clients_back_seconds"` // from Start to the last login or resumption
+	ClientsBack    float64     `json:"clients_back_seconds"`    // from Start to the last login or resumption
+	LongestOffline float64     `json:"longest_offline_seconds"` // of one client
 	Resumed        int         `json:"resumed"`
 	Logins         int         `json:"logins"`
 	FailedAttempts int         `json:"failed_attempts"`
@@ -45,6 +46,7 @@ type NodeUsage struct {
 	Name    string  `json:"name"`
 	CPU     float64 `json:"cpu_seconds"`
 	PeakRSS int64   `json:"peak_rss_mib"`
+	Clients int     `json:"clients"` // at the end
 }
 
 // finish assigns every message to a phase and lists the failures.
@@ -104,6 +106,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("control log term", "+%d", func(p Phase) any { return p.ControlTerms })
 	row("message log term", "+%d", func(p Phase) any { return p.MessageTerms })
 	row("all clients back (s)", "%.1f", func(p Phase) any { return p.ClientsBack })
+	row("longest offline (s)", "%.1f", func(p Phase) any { return p.LongestOffline })
 	row("resumed", "%d", func(p Phase) any { return p.Resumed })
 	row("new logins", "%d", func(p Phase) any { return p.Logins })
 	row("failed attempts", "%d", func(p Phase) any { return p.FailedAttempts })
@@ -113,6 +116,9 @@ func (r *Report) WriteTable(w io.Writer) error {
 	}
 	for i, n := range r.Startup {
 		row("peak RSS, "+n.Name+" (MiB)", "%d", func(p Phase) any { return p.Nodes[i].PeakRSS })
+	}
+	for i, n := range r.Startup {
+		row("clients, "+n.Name, "%d", func(p Phase) any { return p.Nodes[i].Clients })
 	}
 	row("generator CPU (s)", "%.1f", func(p Phase) any { return p.GeneratorCPU })
 	row("generator RSS (MiB)", "%d", func(p Phase) any { return p.GeneratorRSS })

@@ -144,7 +144,7 @@ func (r *run) start(ctx context.Context) (err error) {
 }
 
 func (r *run) startNode(n *node) error {
-	if err := n.start(r.Bin); err != nil {
+	if err := n.start(r.Bin, r.Timeout); err != nil {
 		return err
 	}
 	r.logf("started %s (PID %d)", n.name, n.process.cmd.Process.Pid)

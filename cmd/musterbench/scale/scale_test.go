@@ -98,12 +98,12 @@ func TestVerification(t *testing.T) {
 func TestRollingRestartKeepsNodesAtTheirShare(t *testing.T) {
 	p := testPool(t)
 	for range 37500 {
-		p.connected(p.reserve(), false)
+		p.connected(p.reserve(), false, time.Time{})
 	}
 	for _, down := range []int{0, 1, 2, 0} {
 		for range 37500 - p.poll(request{Down: down}).Online {
 			p.disconnected(down, true, nil)
-			p.connected(p.reserve(), true)
+			p.connected(p.reserve(), true, time.Time{})
 		}
 		if p.online[down] != 0 || slices.Max(p.online) != 18750 {
 			t.Fatalf("node %d down: %v", down, p.online)

@@ -34,6 +34,7 @@ type session struct {
 	mu        sync.Mutex
 	conn      *client.Conn // nil while disconnected
 	online    bool         // connected, and initial presence is acknowledged
+	lost      time.Time    // when it was last online
 	loggedOut bool
 	id        string            // for resumption
 	handled   uint32            // inbound stanzas
@@ -84,7 +85,7 @@ func (s *session) attempt(ctx context.Context, release func()) bool {
 		if !s.online && s.acked >= loginStanzas {
 			s.online = true
 			_ = conn.SetReadDeadline(time.Time{})
-			s.pool.connected(node, resumed)
+			s.pool.connected(node, resumed, s.lost)
 			release()
 		}
 	}
@@ -94,6 +95,9 @@ func (s *session) attempt(ctx context.Context, release func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	wasOnline := s.online
+	if wasOnline {
+		s.lost = time.Now()
+	}
 	s.conn, s.online = nil, false
 	s.pool.disconnected(node, wasOnline, err)
 	return wasOnline
