@@ -20,7 +20,7 @@ type Transfer struct {
 type handicaps [6]int
 
 var handicapReasons = [len(handicaps{})]string{
-	"this node is leaving", "this node is a witness", "", "this node is behind in replication", "this node lacks disk space or its data differs", "this node's disk is slow"}
+	"this node is leaving", "this node is a witness", "this node is behind in replication", "this node lacks disk space or its data differs", "this node's disk is slow", ""}
 
 func flag(b bool) int {
 	if b {
@@ -33,7 +33,7 @@ func (t Topology) handicaps(id uint32) handicaps {
 	n, member := t.node(id)
 	r, reports := t.Reports[id]
 	s := r.State
-	return handicaps{flag(s.Leaving || !member), flag(n.Witness), flag(!reports), flag(s.Behind != ""), s.Pressure, flag(s.SlowDisk > 0)}
+	return handicaps{flag(s.Leaving || !member), flag(n.Witness), flag(s.Behind != ""), s.Pressure, flag(s.SlowDisk > 0), flag(!reports)}
 }
 
 func (h handicaps) compare(o handicaps) int { return slices.Compare(h[:], o[:]) }
