@@ -63,6 +63,7 @@ type Topology struct {
 	Voters  [2][]uint32       // by log
 	Reports map[uint32]Report // recent ones only; none from a node that runs a release without heartbeats
 	Started []uint32          // nodes that started so recently that reports may predate their start
+	Rollout string            // the release to which this node last saw any node change; "" if it saw no change
 
 	// Stranded counts the users who have no home while only these nodes serve. It is called only while a link is broken.
 	Stranded func(serving []uint32) int
@@ -147,6 +148,16 @@ func (t Topology) QuorumElsewhere() bool {
 func (t Topology) ReadyElsewhere() bool {
 	for id, r := range t.Reports {
 		if id != t.Self && r.State.Ready {
+			return true
+		}
+	}
+	return false
+}
+
+// LedElsewhere reports whether another node is ready and knows the control log's leader. Readiness alone lags by health.ready_delay.
+func (t Topology) LedElsewhere() bool {
+	for id, r := range t.Reports {
+		if id != t.Self && r.State.Ready && r.State.Logs[ControlLog].Leader != 0 {
 			return true
 		}
 	}

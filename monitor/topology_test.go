@@ -211,3 +211,14 @@ func TestQuorumElsewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestFullLeaderYieldsToAnEarlierRelease(t *testing.T) {
+	for pressure, moves := range []bool{false, true} {
+		voters := []uint32{1, 2, 3}
+		topology := Topology{Self: 1, Nodes: []cluster.Node{{ID: 1, Up: true}, {ID: 2, Up: true}, {ID: 3, Up: true}}, Voters: [2][]uint32{voters, voters},
+			Reports: map[uint32]Report{1: {Node: 1, Links: map[uint32]heartbeat.Link{2: {Answers: true}, 3: {Answers: true}}, State: NodeState{Pressure: pressure}}}}
+		if got := topology.ControlTransfer(nil); (got.To != 0) != moves {
+			t.Errorf("with pressure %d: %+v", pressure, got)
+		}
+	}
+}

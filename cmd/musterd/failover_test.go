@@ -195,7 +195,8 @@ func TestPartitionLimit(t *testing.T) {
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		n.leadAt(n.Host("n1"))
-		n.Play([]string{"isolate n2", fmt.Sprint("wait ", partitionLimit-5*time.Second)})
+		n.Must(cluster.OverrideEntry(2, time.Now().Add(time.Hour), "an override does not keep it open"))
+		n.Play([]string{"wait 1s", "isolate n2", fmt.Sprint("wait ", partitionLimit-5*time.Second)})
 		if !n.Host("n2").Ready() {
 			t.Error("the services have stopped before the limit")
 		}

@@ -39,7 +39,7 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 		f.Removed = true
 		f.Stopped[xmpp.ServiceName] = "the cluster, which removed this node"
 	}
-	if s.n.mesh.Isolated() { // trunks, components and remote servers must not reach the old side either
+	if f.Removed || s.n.mesh.Isolated() { // trunks, components and remote servers must not reach it either
 		for _, edge := range s.n.edges {
 			f.Stopped[edge.Name()] = f.Stopped[xmpp.ServiceName]
 		}
@@ -47,7 +47,7 @@ func (s source) ClusterFacts() monitor.ClusterFacts {
 	if why := s.n.odd.Load(); why != nil { // what it would show people may be wrong
 		f.Stopped[xmpp.ServiceName] = "the cluster, since " + *why
 	}
-	if o, ok := cluster.Override(m, self); ok && time.Now().Before(o.Until) {
+	if o, ok := cluster.Override(m, self); ok && time.Now().Before(o.Until) && !s.n.standing.outdated.Load() {
 		f.OverrideUntil, f.OverrideBy = o.Until, "an administrator"
 		if o.Reason != "" {
 			f.OverrideBy += " (" + o.Reason + ")"

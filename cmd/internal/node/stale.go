@@ -2,10 +2,12 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"time"
 
 	"muster/edges"
+	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
 )
@@ -34,7 +36,7 @@ func (n *Node) stale() bool {
 // outdated reports whether the node must accept no credentials, because it has lost the leader and others can revoke them.
 func (n *Node) outdated(t monitor.Topology) bool {
 	unheard := n.group.LeaderContact()
-	return unheard > router.IsolationAfter+suspendAfter && t.ReadyElsewhere() || unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
+	return unheard > router.IsolationAfter+suspendAfter && t.LedElsewhere() || unheard > cmp.Or(n.o.PartitionLimit, partitionLimit) && t.QuorumElsewhere()
 }
 
 // administrationClosed says why the node may still accept credentials that the cluster has revoked; "" if it has no reason to.
@@ -50,7 +52,7 @@ func (n *Node) administrationClosed() string {
 	return ""
 }
 
-// closedWhile makes routes answer 503 while reason returns a text.
+// closedWhile makes routes answer 503 while reason returns a text. Running requests, such as event streams, end when the node is outdated.
 func closedWhile(reason func() string, routes []edges.Route) []edges.Route {
 	for i, route := range routes {
 		routes[i].Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -58,7 +60,15 @@ func closedWhile(reason func() string, routes []edges.Route) []edges.Route {
 				http.Error(w, why, http.StatusServiceUnavailable)
 				return
 			}
-			route.Handler.ServeHTTP(w, r)
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			recheck := time.AfterFunc(time.Second, func() {
+				for reason() != closedOutdated && pause.For(ctx, time.Second) == nil {
+				}
+				cancel()
+			})
+			defer recheck.Stop()
+			route.Handler.ServeHTTP(w, r.WithContext(ctx))
 		})
 	}
 	return routes

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"muster/edges"
 	"muster/fsm/config"
 	"muster/internal/store"
 	"muster/replication"
@@ -86,4 +89,21 @@ func TestPartitionedNodeRefusesAdministration(t *testing.T) {
 	}
 	all[1].boot()
 	eventually(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
+}
+
+func TestOutdatedNodeEndsRunningRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		reason := func() string {
+			if time.Since(start) < time.Minute {
+				return ""
+			}
+			return closedOutdated
+		}
+		stream := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		closedWhile(reason, []edges.Route{{Handler: stream}})[0].Handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		if took := time.Since(start); took != time.Minute {
+			t.Errorf("the request ended after %v", took)
+		}
+	})
 }

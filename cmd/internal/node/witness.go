@@ -17,6 +17,8 @@ func (n *Node) clientsClosed() string {
 	switch {
 	case n.witness():
 		return monitor.ReasonWitness
+	case n.removed.Load():
+		return closedRemoved
 	case n.standing.outdated.Load():
 		return closedOutdated
 	}
