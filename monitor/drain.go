@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"slices"
 	"time"
 
 	"muster/fsm/cluster"
@@ -30,11 +31,19 @@ func (t Topology) Backlog() (longest int) {
 	return longest
 }
 
+// CanTakeClientsOf reports whether another node can take a node's clients. One of an earlier release sends no reports; it can if it runs.
+func (t Topology) CanTakeClientsOf(id uint32) bool {
+	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool {
+		r, reports := t.Reports[n.ID]
+		return n.ID != id && (r.State.Ready || !reports && n.Up && !n.Witness && t.running(n.ID))
+	})
+}
+
 // DrainQuota returns how many more clients this node may disconnect for a drain, while so many are moving.
 func (t Topology) DrainQuota(moving int) int { return t.quota(DrainWindow, moving) }
 
 func (t Topology) quota(window, moving int) int {
-	if !t.ReadyElsewhere() || t.Backlog() >= backlogLimit {
+	if !t.CanTakeClientsOf(t.Self) || t.Backlog() >= backlogLimit {
 		return 0
 	}
 	return max(window-moving, 0)
@@ -43,7 +52,7 @@ func (t Topology) quota(window, moving int) int {
 // Rebalancer decides when this node sends displaced clients away, so that a node that has returned gets its share.
 // The zero value is ready for use.
 type Rebalancer struct {
-	away    map[uint32]bool   // nodes that were down, failed over or draining, and have not returned
+	away    map[uint32]bool      // nodes that were down, failed over or draining, and have not returned
 	targets map[uint32]*arrivals // nodes that have returned and lack clients
 }
 

@@ -32,8 +32,8 @@ func (n UpgradeNode) ClientCount() int {
 	return *n.Clients
 }
 
-// PlanUpgrade plans an upgrade to target. Without one, it is the release of the node that supports the newest
-// cluster version and started last, if the nodes' releases differ.
+// PlanUpgrade plans an upgrade to target. Without one, and if the nodes' releases differ, it is Rollout,
+// or else the release of the node that supports the newest cluster version and started last.
 func (t Topology) PlanUpgrade(target string, tolerance Tolerance) UpgradePlan {
 	plan := UpgradePlan{Target: cmp.Or(target, t.newestRelease()), Nodes: []UpgradeNode{}}
 	var best []int
@@ -57,6 +57,9 @@ func (t Topology) newestRelease() string {
 	started := slices.DeleteFunc(slices.Clone(t.Nodes), func(n cluster.Node) bool { return n.Software == "" })
 	if !slices.ContainsFunc(started, func(n cluster.Node) bool { return n.Software != started[0].Software }) {
 		return ""
+	}
+	if slices.ContainsFunc(started, func(n cluster.Node) bool { return n.Software == t.Rollout }) {
+		return t.Rollout
 	}
 	return slices.MaxFunc(started, func(a, b cluster.Node) int {
 		return cmp.Or(cmp.Compare(a.NewestVersion, b.NewestVersion), cmp.Compare(a.Incarnation, b.Incarnation))
@@ -82,20 +85,18 @@ func (t Topology) unsafeToStop(node cluster.Node, tolerance Tolerance) string {
 			return f.Text
 		}
 	}
-	takers := 0
-	for _, n := range cluster.Serving(t.Nodes) {
-		r, reports := t.Reports[n.ID]
-		switch {
+	for _, n := range t.Nodes {
+		switch s := t.Reports[n.ID].State; {
 		case n.ID == node.ID:
-		case r.State.Draining && r.State.Clients > 0:
+		case t.running(n.ID) && (!n.Up || s.Lag >= LevelLag): // it counts as a voter, but would stall commits
+			return textUnsafeCatchingUp.Text(n.Name)
+		case s.Draining && s.Clients > 0:
 			return textUnsafeDraining.Text(n.Name)
-		case n.Failover != nil && n.Failover.Cause != cluster.OnRequest:
+		case !n.Witness && n.Failover != nil && n.Failover.Cause != cluster.OnRequest:
 			return textUnsafeFallback.Text(n.Name)
-		case r.State.Ready || !reports && n.Up: // an earlier release sends no reports
-			takers++
 		}
 	}
-	if takers == 0 && !node.Witness {
+	if !node.Witness && !t.CanTakeClientsOf(node.ID) {
 		return NoOtherNodeText()
 	}
 	return ""

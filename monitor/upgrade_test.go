@@ -11,7 +11,7 @@ func TestPlanUpgrade(t *testing.T) {
 	upgraded := func(t Topology) { t.Nodes[1].Software, t.Nodes[1].Incarnation = "new", 9 }
 	for name, tc := range map[string]struct {
 		change       func(Topology)
-		to           string
+		to, rollout  string
 		outages      []Outage
 		target, next string
 		reason       string
@@ -28,6 +28,9 @@ func TestPlanUpgrade(t *testing.T) {
 			target: "new", next: "c", reason: "the users of b have not fallen back yet"},
 		"an upgraded node is behind": {change: func(t Topology) { upgraded(t); t.change(2, func(s *NodeState) { s.Behind = "copying" }) },
 			target: "new", next: "c", reason: "node b is behind in replication: copying"},
+		"an old node rejoined": {change: func(t Topology) { upgraded(t); t.Nodes[2].Incarnation = 10 }, rollout: "new", target: "new", next: "c"},
+		"a witness is catching up": {change: func(t Topology) { upgraded(t); t.Nodes[1].Witness, t.Nodes[1].Up = true, false },
+			target: "new", next: "c", reason: "b has not caught up yet"},
 		"no spare voter": {outages: []Outage{{Count: 1, Nodes: []string{"a", "b", "c"}, Logs: []string{"message"}}}, next: "b", reason: "the cluster would have no quorum"},
 		"no backup": {change: upgraded, outages: []Outage{{Count: 1, Nodes: []string{"a", "c"}, Users: []string{"c"}}},
 			target: "new", next: "c", reason: "no node would serve the users of c"},
@@ -36,7 +39,7 @@ func TestPlanUpgrade(t *testing.T) {
 		for _, n := range topology.Nodes {
 			topology.change(n.ID, func(s *NodeState) { s.Logs[ControlLog] = LogState{Leader: 1, Term: 2} })
 		}
-		if tc.change != nil {
+		if topology.Rollout = tc.rollout; tc.change != nil {
 			tc.change(topology)
 		}
 		plan := topology.PlanUpgrade(tc.to, Tolerance{Outages: append(tc.outages, healthy.Outages...)})

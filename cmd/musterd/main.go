@@ -95,7 +95,7 @@ func run(file string, drainTimeout time.Duration) error {
 		}
 		_ = n.ReloadCertificates() // it logs and raises an alarm itself
 	}
-	signal.Reset() // a second signal ends the process at once
+	signal.Reset(syscall.SIGTERM, os.Interrupt) // a second one ends the process at once
 	draining, endDrain := context.WithTimeout(context.Background(), drainTimeout)
 	defer endDrain()
 	n.Drain(draining)

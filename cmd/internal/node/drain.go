@@ -27,6 +27,7 @@ const (
 type drain struct {
 	mu     sync.Mutex // held while a drain begins or ends
 	active atomic.Bool
+	final  atomic.Bool // it precedes Stop
 
 	clients, backlog atomic.Int64 // monitor.NodeState.Clients and Backlog
 	backlogSeen      atomic.Pointer[time.Time]
@@ -41,7 +42,7 @@ func (n *Node) setDrain(on bool) error {
 		return nil
 	case on && n.witness():
 		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, n.identity.Name+" is a witness and has no clients")
-	case on && !n.topology().ReadyElsewhere():
+	case on && !n.topology().CanTakeClientsOf(n.identity.NodeID):
 		return fault.New(fault.NotAllowed, "node.drain", n.identity.Name, monitor.NoOtherNodeText())
 	}
 	n.drain.active.Store(true) // not ready before the ports close, and until they are open
@@ -63,6 +64,9 @@ func (n *Node) serveDrain(_ context.Context, _ uint32, request []byte) ([]byte, 
 	if err := json.Unmarshal(request, &on); err != nil {
 		return nil, fault.Wrap(err, fault.BadRequest, "node.drain", "")
 	}
+	if !on && n.drain.final.Load() {
+		return nil, fault.New(fault.Conflict, "node.drain", n.identity.Name, n.identity.Name+" is draining because it is being stopped; start it again afterwards")
+	}
 	return nil, n.setDrain(on)
 }
 
@@ -78,6 +82,7 @@ func (n *Node) requestDrain(ctx context.Context, node uint32, on bool) error {
 // Drain moves this node's clients to other nodes before Stop. It returns when Stop can hand over the rest at once,
 // when no other node takes them, or when ctx ends.
 func (n *Node) Drain(ctx context.Context) {
+	n.drain.final.Store(true)
 	crowded := func() bool { return n.clients.Load().Connected > monitor.DrainWindow }
 	if ctx.Err() != nil || !crowded() || n.setDrain(true) != nil {
 		return
@@ -106,7 +111,7 @@ func (n *Node) moveClients() {
 		if t.Backlog() > 0 {
 			n.drain.backlogSeen.Store(&now)
 		}
-		if !draining || t.ReadyElsewhere() {
+		if !draining || t.CanTakeClientsOf(t.Self) {
 			accompanied = now
 		}
 		switch {

@@ -30,31 +30,36 @@ type standing struct {
 
 // starts remembers when this node first saw each node's incarnation.
 type starts struct {
-	mu   sync.Mutex
-	seen map[uint32]start
+	mu      sync.Mutex
+	seen    map[uint32]start
+	rollout string // monitor.Topology.Rollout
 }
 
 type start struct {
 	incarnation uint64
+	release     string
 	at          time.Time
 }
 
-// recent returns the nodes whose start is newer than the oldest valid report.
-func (s *starts) recent(nodes []cluster.Node) (ids []uint32) {
+// recent returns the nodes whose start is newer than the oldest valid report, and the release to which a node changed last.
+func (s *starts) recent(nodes []cluster.Node) (ids []uint32, rollout string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := make(map[uint32]start, len(nodes))
 	for _, n := range nodes {
 		st, known := s.seen[n.ID]
 		if !known || st.incarnation != n.Incarnation {
-			st = start{n.Incarnation, time.Now()}
+			if st.release != "" && st.release != n.Software {
+				s.rollout = n.Software
+			}
+			st = start{n.Incarnation, n.Software, time.Now()}
 		}
 		if seen[n.ID] = st; time.Since(st.at) < heartbeat.MaxAge {
 			ids = append(ids, n.ID)
 		}
 	}
 	s.seen = seen
-	return ids
+	return ids, s.rollout
 }
 
 func textOf(p *atomic.Pointer[string]) string {
@@ -112,7 +117,8 @@ func (n *Node) slowerThanOthers(t monitor.Topology) string {
 
 func (n *Node) topology() monitor.Topology {
 	nodes := n.nodes()
-	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: n.starts.recent(nodes), Reports: n.detector.Reports(),
+	started, rollout := n.starts.recent(nodes)
+	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: started, Rollout: rollout, Reports: n.detector.Reports(),
 		Voters: [2][]uint32{n.group.Voters(), n.messages.Voters()}, Stranded: n.strandedCounter(nodes)}
 }
 
