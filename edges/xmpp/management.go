@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"time"
 
@@ -153,18 +154,20 @@ func (s *session) record() {
 }
 
 // Returned implements router.Returner.
-func (s *session) Returned(handled uint32) {
+func (s *session) Returned(handled uint32) (rest router.Unacked, ok bool) {
 	s.confirming.Lock()
 	defer s.confirming.Unlock()
 	s.mu.Lock()
 	var taken []*stanza.Packet
 	if s.sm != nil && !s.sm.unseen && !s.over {
-		taken, _ = s.acknowledge(handled)
+		taken, ok = s.acknowledge(handled)
+		rest = router.Unacked{Acked: s.sm.acked, Stanzas: slices.Clone(s.sm.unacked)}
 	}
 	s.mu.Unlock()
 	if len(taken) > 0 {
 		s.bound.Taken(taken)
 	}
+	return rest, ok
 }
 
 // Disconnect implements router.Disconnecter.

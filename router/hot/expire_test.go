@@ -89,3 +89,27 @@ func TestLingerWhileLoginsAreQueued(t *testing.T) {
 		})
 	}
 }
+
+func TestRetire(t *testing.T) {
+	for _, returns := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := Open(Options{Self: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			row := Row{User: user("u"), Resource: "desk", Session: 1, Presence: []byte("<presence/>")}
+			_, _ = s.Put(row)
+			s.Retire(row.User, row.Resource, row.Session, time.Minute)
+			s.Begin(2)
+			if time.Sleep(time.Second); !s.Online(row.User) {
+				t.Error("the row is gone before its time")
+			}
+			if returns {
+				_, _ = s.Put(row)
+			}
+			if time.Sleep(time.Hour); s.Online(row.User) != returns {
+				t.Errorf("the session has returned: %v; the user is online: %v", returns, !returns)
+			}
+		})
+	}
+}

@@ -32,6 +32,7 @@ type Store struct {
 	closed   bool         // under gate
 
 	waiting   func() bool // see LingerWhile
+	retiring  sync.Map    // session ID → the token of its pending Retire
 	graceOver sync.Map    // node ID → the last incarnation whose rows no longer linger
 }
 

@@ -17,6 +17,7 @@ func (s *Store) Put(r Row) (Position, error) {
 	sh.emit.Lock()
 	defer sh.emit.Unlock()
 
+	s.retiring.Delete(r.Session)
 	s.own.mu.Lock()
 	s.own.seq++
 	r.Node, r.Incarnation, r.Version = s.self, s.own.inc, s.own.seq
@@ -63,13 +64,27 @@ func (s *Store) Linger(user jid.JID, resource string, session uint64) {
 // is the client's own unavailable presence and status its text; both may be
 // empty. It returns the operation's position; the zero one if there was no such row.
 func (s *Store) Delete(user jid.JID, resource string, session uint64, farewell []byte, status string) Position {
+	return s.deleteIf(func() bool { return true }, user, resource, session, farewell, status)
+}
+
+// Retire is Delete after a delay, unless the session has a newer row by then, here or at another node.
+func (s *Store) Retire(user jid.JID, resource string, session uint64, delay time.Duration) {
+	token := new(session)
+	s.retiring.Store(session, token)
+	time.AfterFunc(delay, func() {
+		s.deleteIf(func() bool { return s.retiring.CompareAndDelete(session, token) }, user, resource, session, nil, "")
+	})
+}
+
+// deleteIf is Delete if wanted returns true. No Put runs meanwhile.
+func (s *Store) deleteIf(wanted func() bool, user jid.JID, resource string, session uint64, farewell []byte, status string) Position {
 	sh := s.shard(user)
 	sh.emit.Lock()
 	defer sh.emit.Unlock()
 
 	s.own.mu.Lock()
 	victim := sh.find(user, resource, s.self)
-	if victim == nil || victim.Session != session {
+	if !wanted() || victim == nil || victim.Session != session {
 		s.own.mu.Unlock()
 		return Position{}
 	}

@@ -69,7 +69,11 @@ func (s *Session) finish() {
 		s.left = 0
 	}
 	s.mu.Unlock()
-	s.dropRow(nil)
+	if s.succeeded.Load() {
+		s.retireRow()
+	} else {
+		s.dropRow(nil)
+	}
 	s.t.remove(s)
 }
 

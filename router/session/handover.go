@@ -131,14 +131,21 @@ func (t *Table) takeHandover(peer uint32, payload []byte) error {
 	s.mu.Lock()
 	known := s.record != nil && subtle.ConstantTimeCompare(s.record.Key, f.Key) == 1
 	p := Progress{Session: s.id, Claims: s.claims}
+	copies := s.copies.interrupted() // before the sink's state, so that every copy in it is confirmed or retracted below
 	s.mu.Unlock()
 	sink, ok := s.sink.(Returner)
 	if !known || !ok || t.Recorder == nil {
 		answer()
 		return nil
 	}
-	sink.Returned(f.Handled)
+	rest, counted := sink.Returned(f.Handled)
+	entries := s.ledgerEntries(rest.Stanzas)
 	s.mu.Lock()
+	if counted && !s.frozen { // a settled ledger confirms nothing more, and tells the next node which carbon copies the client lacks
+		s.ledger = &ledger{claims: p.Claims, acked: rest.Acked, count: uint32(len(rest.Stanzas)), copies: copies, entries: entries}
+		s.ledger.settle(f.Handled)
+		s.unrecorded = true
+	}
 	s.recordPositions()
 	s.mu.Unlock()
 	go t.node.Guard("handover", func() {

@@ -85,7 +85,7 @@ func (s *Session) advancePosition(room string, n uint64) {
 
 // recordPositions rewrites the session's record if it lacks a position. The caller holds mu.
 func (s *Session) recordPositions() {
-	if s.unrecorded && s.ledger == nil && !s.Moved() {
+	if s.unrecorded && !s.frozen && !s.Moved() {
 		s.tellRecord(0)
 	}
 }

@@ -83,5 +83,18 @@ func (s *Session) dropRow(farewell *stanza.Packet) hot.Position {
 	return s.t.hot.Delete(s.user, s.full.Resource, s.id, xml, status)
 }
 
+// successorTimeout is how long the row of a session that was resumed elsewhere waits for the row of its new node.
+const successorTimeout = 10 * time.Second
+
+// retireRow leaves the row for the session's new node to replace. Removing it first would show contacts an absence.
+func (s *Session) retireRow() {
+	s.rowLock.Lock()
+	defer s.rowLock.Unlock()
+	s.mu.Lock()
+	s.over = true
+	s.mu.Unlock()
+	s.t.hot.Retire(s.user, s.full.Resource, s.id, successorTimeout)
+}
+
 // TagMark is the attribute that holds the hot.Tag of the session's next rows.
 const TagMark = "tag"

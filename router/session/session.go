@@ -62,11 +62,13 @@ type Session struct {
 	checkpointQueued bool
 	copies           Copies
 	overlap          overlap
+	frozen           bool    // the ledger is final, and the record is not rewritten
 	ledger           *ledger // nil until the session is frozen
 
-	moved    atomic.Bool   // resumed elsewhere
-	offered  atomic.Uint64 // number of the last persisted message that was delivered
-	refusals Refusals
+	moved     atomic.Bool   // resumed elsewhere
+	succeeded atomic.Bool   // the home has attached its resumption, whose row is about to replace this one
+	offered   atomic.Uint64 // number of the last persisted message that was delivered
+	refusals  Refusals
 
 	out       sync.Mutex // held while the sink is called
 	closed    bool       // the sink was told to end

@@ -57,7 +57,8 @@ type Sleeper interface {
 type Returner interface {
 	// Returned says that the client is elsewhere and has handled that many
 	// stanzas, modulo 2^32: the sink calls Session.Taken with them. It never blocks.
-	Returned(handled uint32)
+	// It returns what the client lacks; false if the count is not one of this connection.
+	Returned(handled uint32) (Unacked, bool)
 }
 
 // Batch passes stanzas to sinks and decides when their clients are written to.

@@ -100,6 +100,7 @@ func (s *Session) freeze(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !u.Ambiguous {
+		s.frozen = true
 		s.ledger = &ledger{claims: s.claims, acked: u.Acked, count: uint32(len(u.Stanzas)), copies: s.copies.interrupted(), entries: entries}
 	}
 	s.tellRecord(0)

@@ -137,6 +137,7 @@ func (s *Session) apply(from Home, generation uint32, has standing, batch Batch,
 	case frame.OpEnd:
 		if it.Key == "" {
 			s.moved.Store(true)
+			s.succeeded.Store(true)
 			s.Terminate(stanza.StreamConflict, "the session was resumed elsewhere")
 		} else {
 			s.Terminate(stanza.StreamCondition(it.Key), it.Value)

@@ -353,3 +353,54 @@ func TestOfflineLimitDuringTakeover(t *testing.T) {
 		}
 	})
 }
+
+// Returned implements router.Returner.
+func (c *managedConn) Returned(handled uint32) (router.Unacked, bool) {
+	c.mu.Lock()
+	if c.frozen || c.ambiguous {
+		c.mu.Unlock()
+		return router.Unacked{}, false
+	}
+	taken := c.unacked[:handled-c.acked]
+	c.acked, c.unacked = handled, c.unacked[len(taken):]
+	rest := router.Unacked{Acked: handled, Stanzas: slices.Clone(c.unacked)}
+	c.mu.Unlock()
+	c.s.Taken(taken)
+	return rest, true
+}
+
+// TestResumingAwayFromARunningNode: as in a drain, the client gets the carbon copies that it missed, and no node sees it go offline.
+func TestResumingAwayFromARunningNode(t *testing.T) {
+	eachSeed(t, 12, func(t *testing.T, rng *rand.Rand) {
+		w := newCluster(t, 3)
+		defer w.close()
+		w.settle()
+		w.addUser("alice", false)
+		w.addUser("bob", false)
+		w.step(fmt.Sprint("home bob ", 1+rng.IntN(3)))
+		alice, desk := w.managedAt(1, "alice", "pad"), w.managedAt(3, "bob", "desk")
+		w.managedAt(2, "bob", "phone")
+		w.settle()
+		chat := func(text string) {
+			alice.send("<message type='chat' to='bob@example.com/phone'><body>" + text + "</body></message>")
+			w.settle()
+		}
+		chat("read")
+		desk.receive(0)
+		chat("missed")
+		time.Sleep(time.Duration(rng.IntN(30)) * time.Second)
+		old := desk.conn.s
+		desk.resume(1 + rng.Uint32N(2))
+		old.End(false, nil) // the edge's answer to the end of the old stream
+		for range 20 {
+			for id, n := range w.nodes {
+				if rows := n.router.Hot().Rows(old.User()); len(rows) != 2 {
+					t.Fatalf("node %d has the rows %+v", id, rows)
+				}
+			}
+			time.Sleep(time.Second)
+		}
+		chat("after")
+		desk.wantOnce("read", "missed", "after")
+	})
+}

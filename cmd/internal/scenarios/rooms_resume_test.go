@@ -59,13 +59,15 @@ func (c *wire) End(stanza.StreamCondition, string) {
 func (c *wire) Suspend() {}
 
 // Returned implements router.Returner.
-func (c *wire) Returned(handled uint32) {
+func (c *wire) Returned(handled uint32) (router.Unacked, bool) {
 	c.mu.Lock()
 	n := int(handled - c.base)
 	taken := slices.Clone(c.sent[c.acked:n])
 	c.acked = n
+	rest := router.Unacked{Acked: handled, Stanzas: slices.Clone(c.sent[n:])}
 	c.mu.Unlock()
 	c.s.Taken(taken)
+	return rest, true
 }
 
 // deviceAt logs a client in whose session outlives its node.
