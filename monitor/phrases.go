@@ -7,6 +7,7 @@ var (
 	textDraining                       = phrase.New("drain.not-ready", "this node is draining and accepts no new clients")
 	textNoOtherNode                    = phrase.New("drain.no-other-node", "no other node is ready to take the clients")
 	textUnsafeCatchingUp               = phrase.New("upgrade.catching-up", "%s has not caught up yet")
+	textUnsafeOtherDrain               = phrase.New("upgrade.other-drain", "%s must be restarted first, or its drain canceled")
 	textUnsafeDraining                 = phrase.New("upgrade.draining", "%s is still draining")
 	textUnsafeFallback                 = phrase.New("upgrade.fallback", "the users of %s have not fallen back yet")
 	textUnsafeQuorum                   = phrase.New("upgrade.quorum", "the cluster would have no quorum")

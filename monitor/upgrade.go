@@ -88,10 +88,13 @@ func (t Topology) unsafeToStop(node cluster.Node, tolerance Tolerance) string {
 	for _, n := range t.Nodes {
 		switch s := t.Reports[n.ID].State; {
 		case n.ID == node.ID:
+			if s.Draining && s.Clients > 0 {
+				return textUnsafeDraining.Text(n.Name)
+			}
 		case t.running(n.ID) && (!n.Up || s.Lag >= LevelLag): // it counts as a voter, but would stall commits
 			return textUnsafeCatchingUp.Text(n.Name)
-		case s.Draining && s.Clients > 0:
-			return textUnsafeDraining.Text(n.Name)
+		case s.Draining && (!t.Reports[node.ID].State.Draining || n.ID < node.ID): // two answers of "safe" could cost the quorum
+			return textUnsafeOtherDrain.Text(n.Name)
 		case !n.Witness && n.Failover != nil && n.Failover.Cause != cluster.OnRequest:
 			return textUnsafeFallback.Text(n.Name)
 		}

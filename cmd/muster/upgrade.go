@@ -82,8 +82,6 @@ func stopAdvice(n monitor.UpgradeNode) string {
 		return "do not stop it now, because " + n.Reason
 	case n.ClientCount() == 0:
 		return "it is safe to stop it now"
-	case n.Draining:
-		return "it is safe to stop it when its drain has finished"
 	}
 	return "it is safe to stop it after muster node drain " + n.Node
 }

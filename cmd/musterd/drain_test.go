@@ -31,7 +31,7 @@ func TestDrain(t *testing.T) {
 		if err := n.drain(n2, "n1", true); !fault.Is(err, fault.NotAllowed) {
 			t.Errorf("draining the last node: %v", err)
 		}
-		if plan, _ := n3.Node().Operator().Upgrade(n.t.Context(), ""); plan.Nodes[0].Safe || !plan.Nodes[1].Safe || !plan.Nodes[1].Draining {
+		if plan, _ := n3.Node().Operator().Upgrade(n.t.Context(), ""); plan.Nodes[0].Safe || !plan.Nodes[1].Safe || !plan.Nodes[1].Draining || plan.Nodes[2].Safe {
 			t.Errorf("plan: %+v", plan)
 		}
 

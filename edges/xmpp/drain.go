@@ -85,13 +85,13 @@ func (st *stream) sendAway() {
 	bound, resumable := s.bound, s.resumable()
 	s.mu.Unlock()
 	var other string
-	if st.run.srv.o.Redirect && bound != nil && !resumable && !s.web && !s.direct { // see-other-host cannot announce direct TLS
+	if st.run.srv.o.Redirect != nil && bound != nil && !resumable && !s.web && !s.direct { // see-other-host cannot announce direct TLS
 		other = bound.Location(false)
 	}
 	switch {
 	case resumable:
 		st.kill()
-	case other != "":
+	case other != "" && st.run.srv.o.Redirect(other):
 		st.end(stanza.StreamSeeOtherHost, other, nil)
 	default:
 		st.end(stanza.StreamSystemShutdown, "this node is being drained; connect to another node", nil)

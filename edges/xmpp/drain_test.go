@@ -15,7 +15,7 @@ func TestMoveEndsSessionsThatCannotResume(t *testing.T) {
 		true:  `<stream:error><see-other-host [^>]*>node2.example.com:5222</see-other-host></stream:error>`,
 		false: `<stream:error><system-shutdown .*drained`,
 	} {
-		f := startWith(t, func(o *Options) { o.Redirect = redirect })
+		f := startWith(t, func(o *Options) { o.Redirect = func(string) bool { return redirect } })
 		f.router.location = "node2.example.com:5222"
 		clients := []*client{f.online("alice", "desk"), f.online("bob", "desk")}
 		if first, rest := f.srv.Move(1, false), f.srv.Move(5, false); first != 1 || rest != 1 {

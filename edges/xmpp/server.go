@@ -86,7 +86,7 @@ type Options struct {
 	StartTLS   []string                                   // addresses for STARTTLS, usually ":5222"
 	DirectTLS  []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
 	BOSH       []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
-	Redirect   bool                                       // clients can reach the nodes directly, so Move may send <see-other-host/>
+	Redirect   func(location string) bool                 // whether Move may name another node's address in <see-other-host/>; nil: never
 	Certs      Certificates                               //
 	Router     Binder                                     //
 	State      fsm.Reader                                 // served domains

@@ -3,11 +3,14 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"muster/cmd/internal/bootstrap"
 	"muster/edges"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/heartbeat"
 	"muster/internal/pause"
@@ -124,6 +127,18 @@ func (n *Node) moveClients() {
 		default:
 			rebalancer.Step(t, load.Moving, now, func(limit int) int { return n.clients.Move(limit, true) })
 		}
+	})
+}
+
+// mayRedirect reports whether clients may be sent to a node's client address. That node must be ready, and the
+// administrator must have advertised addresses: a derived one may be hidden behind a load balancer.
+func (n *Node) mayRedirect(address string) bool {
+	if own := n.o.Config.ClientAdvertise; own == "" || own == bootstrap.Off {
+		return false
+	}
+	t := n.topology()
+	return slices.ContainsFunc(t.Nodes, func(peer cluster.Node) bool {
+		return peer.Addrs[cluster.ClientListener] == address && t.Reports[peer.ID].State.Ready
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 
-	"muster/cmd/internal/bootstrap"
 	"muster/edges"
 	"muster/edges/xmpp"
 	"muster/feature/register"
@@ -45,7 +44,7 @@ func (n *Node) openClients() (monitor.Service, error) {
 	}
 	n.clients, err = xmpp.Open(parts, xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
-		Redirect: n.o.Config.ClientAdvertise != "" && n.o.Config.ClientAdvertise != bootstrap.Off, // a derived address may be hidden behind a load balancer
+		Redirect: n.mayRedirect,
 		WrapHTTP: n.proxies.Handler, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
 		Closed: func() string {
 			_, why := n.ready()
