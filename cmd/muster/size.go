@@ -18,10 +18,10 @@ const (
 const (
 	scaleClients     = 12_500 // per node before the failure
 	scaleContacts    = 50     // online, per user
-	scaleMessageCPU  = 1.1    // ms per message sent anywhere in the cluster
-	scaleFailoverCPU = 53     // s until the failed node's clients have resumed
-	scaleSteadyMiB   = 901
-	scalePeakMiB     = 1457
+	scaleMessageCPU  = 1.5    // ms per message sent anywhere in the cluster
+	scaleFailoverCPU = 39     // s until the failed node's clients have resumed
+	scaleSteadyMiB   = 1035
+	scalePeakMiB     = 1554
 )
 
 // What is assumed where nobody says otherwise.
