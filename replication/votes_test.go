@@ -23,6 +23,7 @@ func TestVoteForAnUnknownVoter(t *testing.T) {
 			_, others := lead.Group.servers()
 			return slices.Contains(others, 3) && third.get("a") == "1"
 		})
+		lead.must("a", "2") // commits the addition of the third node, which needs both voters
 		c.isolate(lagging.id, true)
 		if err := lead.raft.AddVoter(serverID(3), raft.ServerAddress(serverID(3)), 0, time.Second).Error(); err != nil {
 			t.Fatal(err)
