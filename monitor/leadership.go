@@ -61,11 +61,16 @@ func (t Topology) successors(log LogID, avoid []uint32) (out []uint32) {
 		}
 	}
 	quick := func(id uint32) bool { return t.Reports[id].State.Write <= electableWrite }
+	maxLag := LevelLag
+	if self, _ := t.node(t.Self); self.Witness && log == ControlLog && t.impaired() {
+		// A node without a link to the message log's leader lags until both logs have moved to it.
+		maxLag = BehindLag
+	}
 	for _, n := range t.Nodes {
 		s := t.Reports[n.ID].State
 		// With slow disks, for example on shared storage, the election could take far longer than the present leader's writes.
 		electable := quick(n.ID) && t.isQuorum(log, func(v uint32) bool { return quick(v) && t.linked(n.ID, v) })
-		if n.ID != t.Self && electable && slices.Contains(t.Voters[log], n.ID) && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && !s.Leaving && s.Lag < LevelLag {
+		if n.ID != t.Self && electable && slices.Contains(t.Voters[log], n.ID) && !slices.Contains(avoid, n.ID) && t.linked(t.Self, n.ID) && !s.Leaving && s.Lag < maxLag {
 			out = append(out, n.ID)
 		}
 	}

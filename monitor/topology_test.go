@@ -106,6 +106,12 @@ func TestWhereTheControlLogIsLed(t *testing.T) {
 		{"already deposed", 3, func(m *mesh) { m.state(1, slow); m.state(2, func(s *NodeState) { s.Logs[ControlLog].Term++ }) }, 0},
 		{"no vote in the message log", 4, func(m *mesh) { m.Voters[MessageLog] = []uint32{2, 3, 4} }, 2},
 		{"one broken link, no better leader", 3, func(m *mesh) { m.cut(1, 2, time.Minute) }, 0},
+		{"from a witness to the node that takes clients, although the broken link makes it lag", 3, func(m *mesh) {
+			m.Nodes[0].Witness = true
+			m.cut(2, 3, time.Minute)
+			m.state(2, func(s *NodeState) { s.Closed = true })
+			m.state(3, func(s *NodeState) { s.Lag = 2 * LevelLag })
+		}, 3},
 		{"the others keep more nodes", 5, func(m *mesh) { m.cut(1, 2, time.Minute); m.cut(1, 3, time.Minute) }, 4},
 	} {
 		m := healthyMesh(tc.nodes)

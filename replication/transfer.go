@@ -62,11 +62,13 @@ func (g *Group) transfer(most time.Duration, to uint32) error {
 		return failed("another leadership transfer is in progress")
 	}
 	defer g.trans.transferring.Store(false)
-	if len(g.transferTargets(to)) == 0 {
-		return failed("leadership cannot be transferred: no eligible voter is responding")
-	}
 	ctx, cancel := context.WithTimeout(g.ctx, most)
 	defer cancel()
+	responding := func() bool { return len(g.transferTargets(to)) > 0 }
+	// A leader that was just elected has not heard from every voter yet.
+	if !responding() && (to == 0 || !pollUntil(ctx, g.cfg.Timing.Heartbeat, responding)) {
+		return failed("leadership cannot be transferred: no eligible voter is responding")
+	}
 	defer g.holdProposals(most / 2)()
 	for _, node := range g.transferTargets(to) {
 		if g.transferOnce(ctx, term, node) {

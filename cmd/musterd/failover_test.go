@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"flag"
@@ -13,6 +14,7 @@ import (
 	"muster/cmd/internal/simnode"
 	notify "muster/feature/notify/state"
 	"muster/fsm/cluster"
+	"muster/log"
 	"muster/monitor"
 )
 
@@ -239,16 +241,27 @@ func TestFlappingLink(t *testing.T) {
 // TestDrainedLeaderYields: of two sites that lose their link, the one that takes clients stays in service.
 func TestDrainedLeaderYields(t *testing.T) {
 	t.Parallel()
-	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
-		n.leadAt(n.Host("n1"))
-		n.Must(cluster.ServiceEntry(1, "client-connections", true))
-		n.Play([]string{"wait 1s", "cut n1 n2", "wait 5s"})
-		if ready := n.ready(); !slices.Equal(ready, n.Hosts()[1:2]) {
-			t.Fatalf("want n2 ready\n%s", n.Describe())
-		} else if failed := n.chat(ready); failed != nil {
-			t.Errorf("no chat: %v", failed)
-		}
-	})
+	for _, lagging := range []bool{false, true} {
+		t.Run(fmt.Sprint("lagging=", lagging), func(t *testing.T) {
+			onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+				n.leadAt(n.Host("n1"))
+				n.Must(cluster.ServiceEntry(1, "client-connections", true))
+				n.Play([]string{"wait 1s", "cut n1 n2"})
+				cut := time.Now()
+				if lagging { // n2 misses an entry of the message log
+					if _, err := n.Host("n1").Node().Messages().Propose(context.Background(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(time.Until(cut.Add(5 * time.Second)))
+				if ready := n.ready(); !slices.Equal(ready, n.Hosts()[1:2]) {
+					t.Fatalf("want n2 ready\n%s", n.Describe())
+				} else if failed := n.chat(ready); failed != nil {
+					t.Errorf("no chat: %v", failed)
+				}
+			})
+		})
+	}
 }
 
 // TestLinkBetweenNodesWithoutBackups: a withdrawal would cost users their home, so both stay in service and neither is ready.
