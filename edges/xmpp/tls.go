@@ -1,10 +1,12 @@
 package xmpp
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/tls"
 	"crypto/x509"
+	"sync"
 
 	"muster/internal/auth/sasl"
 )
@@ -20,23 +22,33 @@ const exporterSize = 32                          // bytes
 
 // tlsConfig returns the configuration of the listeners; protocols are for ALPN.
 func (s *Server) tlsConfig(protocols ...string) *tls.Config {
-	return &tls.Config{
-		MinVersion: tls.VersionTLS12,
-		NextProtos: protocols,
-		GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			w, ok := h.Conn.(*wire)
-			if ok && w.domain != "" && w.domain != h.ServerName { // what the stream said counts, and clients compare it with that
-				named := *h
-				named.ServerName, h = w.domain, &named
-			}
-			c, err := s.o.Certs.GetCertificate(h)
-			if ok && err == nil {
-				w.leaf = leafOf(c)
-			}
-			return c, err
-		},
+	base := &tls.Config{
+		MinVersion:                  tls.VersionTLS12,
+		NextProtos:                  protocols,
 		DynamicRecordSizingDisabled: true, // a batch of stanzas is one record
 	}
+	var byCertificate sync.Map // by SHA-256 of the chain; it grows only when a certificate is replaced
+	base.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+		w, ok := h.Conn.(*wire)
+		if ok && w.domain != "" && w.domain != h.ServerName { // what the stream said counts, and clients compare it with that
+			named := *h
+			named.ServerName, h = w.domain, &named
+		}
+		c, err := s.o.Certs.GetCertificate(h)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			w.leaf = leafOf(c)
+		}
+		id := sha256.Sum256(bytes.Join(c.Certificate, nil))
+		conf, known := byCertificate.Load(id)
+		if !known {
+			conf, _ = byCertificate.LoadOrStore(id, certificateConfig(base, c))
+		}
+		return conf.(*tls.Config), nil
+	}
+	return base
 }
 
 func leafOf(c *tls.Certificate) *x509.Certificate {
