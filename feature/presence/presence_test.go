@@ -256,8 +256,12 @@ func TestCurrent(t *testing.T) {
 		Presence: []byte(`<presence from="alice@example.com/phone" id="x" xml:lang="de"><status>hi</status></presence>`)}
 	want := `<presence from="alice@example.com/phone" to="bob@example.com/pad" id="x" xml:lang="de"><status>hi</status>` +
 		`<delay xmlns="urn:xmpp:delay" from="alice@example.com" stamp="2026-02-03T04:05:06Z"/></presence>`
-	if got := string(current(row, bob.WithResource("pad")).AppendTo(nil)); got != want {
+	p := current(row, bob.WithResource("pad"))
+	if got := string(p.AppendTo(nil)); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
+	}
+	if parsed := parse(t, want); !slices.Equal(p.Children, parsed.Children) {
+		t.Errorf("children %v, want %v", p.Children, parsed.Children)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"muster/router"
 	"muster/router/hot"
 	"muster/router/stanza"
+	"muster/router/xmltok"
 )
 
 // rosterChanged shows or hides the roster owner's presence to a contact that
@@ -185,11 +186,14 @@ func hide(c *router.Ctx, at *router.Attached, subject jid.JID, resource string) 
 // current is a row's presence as an answer to who asks for it: the stanza as
 // it was sent, with the time when it was (XEP-0203).
 func current(row *hot.Row, to jid.JID) *stanza.Packet {
-	n := newNotice(row.User, row.Resource, row, nil)
-	p := n.stanza
-	b := stanza.NewBuilder("").Raw(p.Inner)
-	b.Leaf("delay", stanza.NSDelay, "from", row.User.String(), "stamp", row.Since.UTC().Format(time.RFC3339))
-	answer := stanza.WithInner(stanza.KindPresence, "", p.ID, p.From, to, b.Bytes())
-	answer.Lang = p.Lang
-	return answer
+	p := newNotice(row.User, row.Resource, row, nil).stanza
+	// A login or resumption calls this for every contact, so the new child is not parsed again.
+	const tagBytes = 80
+	from := row.User.String()
+	inner := append(make([]byte, 0, len(p.Inner)+len(from)+tagBytes), p.Inner...)
+	inner = xmltok.AppendAttr(append(inner, `<delay xmlns="`+stanza.NSDelay+`" from="`...), from)
+	inner = append(row.Since.UTC().AppendFormat(append(inner, `" stamp="`...), time.RFC3339), `"/>`...)
+	p.Children = append(p.Children, stanza.Child{Space: stanza.NSDelay, Local: "delay", Start: len(p.Inner), End: len(inner)})
+	p.Type, p.To, p.Inner = "", to, inner
+	return p
 }
