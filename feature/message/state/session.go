@@ -109,16 +109,29 @@ func session(row *messagepb.Session) Session {
 // Lost returns at most limit sessions whose node is gone, and whose clients' time was over at now. It counts from when the node went, or from
 // when the session came to it if that is later.
 func Lost(r fsm.Reader, now time.Time, limit int, gone func(node uint32, incarnation uint64) (since time.Time, ok bool)) []Ended {
+	type incarnation struct {
+		node   uint32
+		number uint64
+	}
+	type end struct {
+		since time.Time
+		gone  bool
+	}
 	var out []Ended
+	ends := map[incarnation]end{} // each has thousands of sessions
 	r.Scan(Sessions, nil, nil, func(_, v []byte) bool {
 		var row messagepb.Session
 		fsm.Decode(Sessions, v, &row)
-		lost := time.Unix(0, row.Time)
-		since, ok := gone(row.Node, row.Incarnation)
-		if since.After(lost) {
-			lost = since
+		e, known := ends[incarnation{row.Node, row.Incarnation}]
+		if !known {
+			e.since, e.gone = gone(row.Node, row.Incarnation)
+			ends[incarnation{row.Node, row.Incarnation}] = e
 		}
-		if ok && lost.Add(time.Duration(row.Timeout)*time.Second).Before(now) {
+		lost := time.Unix(0, row.Time)
+		if e.since.After(lost) {
+			lost = e.since
+		}
+		if e.gone && lost.Add(time.Duration(row.Timeout)*time.Second).Before(now) {
 			out = append(out, Ended{row.Id, row.Claims})
 		}
 		return len(out) < limit
