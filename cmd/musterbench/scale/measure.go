@@ -42,7 +42,7 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	steps = append(steps,
 		func(ctx context.Context) error { return pause.For(ctx, hold) },
 		func(ctx context.Context) error { return r.drain(ctx, before.messages) },
-		func(ctx context.Context) error { return r.awaitOnline(ctx, r.Users) },
+		func(ctx context.Context) error { return r.awaitOnline(ctx, r.started) },
 		r.awaitHealthy)
 	for _, step := range steps {
 		if err = step(ctx); err != nil {

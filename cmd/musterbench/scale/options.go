@@ -38,14 +38,14 @@ type Options struct {
 	Data          string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
 	Bin           string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
 	Ports         int               `help:"Add this offset to all ports when preparing the data."`
-	Phases        []string          `help:"Select phases; logins always runs." enum:"logins,steady,failover,fallback,rolling" default:"steady,failover,fallback,rolling"`
+	Phases        []string          `help:"Select phases; logins always runs." enum:"baseline,logins,steady,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
 	Set           map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`
 	Chatters      int               `help:"Let this many users chat." default:"400"`
 	Rate          float64           `help:"Send this many messages per second in total." default:"200"`
 	PresenceRate  float64           `help:"Send this many presence updates per second in total." default:"5"`
 	Logins        int               `help:"Limit concurrent initial logins." default:"40"`
 	Reconnects    int               `help:"Limit concurrent reconnections of idle clients. 0: no limit."`
-	Steady        time.Duration     `help:"Measure the steady state for this long." default:"20s"`
+	Steady        time.Duration     `help:"Measure the baseline and the steady state for this long." default:"20s"`
 	Settle        time.Duration     `help:"Extend the other phases by this long to include background work." default:"5s"`
 	FallbackDelay time.Duration     `help:"Set ha.fallback_delay." default:"3s"`
 	Timeout       time.Duration     `help:"Fail if a condition of a phase is not met within this time." default:"10m"`

@@ -6,11 +6,19 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"muster/internal/pause"
 )
 
 // phases runs the selected phases until one fails.
 func (r *run) phases(ctx context.Context) error {
-	err := r.measure(ctx, "logins", r.Settle, r.logins)
+	err := r.startChatters(ctx)
+	if err == nil && r.selected("baseline") {
+		err = r.measure(ctx, "baseline", r.Steady)
+	}
+	if err == nil {
+		err = r.measure(ctx, "logins", r.Settle, r.logins)
+	}
 	if err == nil && r.selected("steady") {
 		err = r.measure(ctx, "steady", r.Steady)
 	}
@@ -29,13 +37,25 @@ func (r *run) phases(ctx context.Context) error {
 	return err
 }
 
-// logins starts the chatting clients and their traffic, then the idle clients.
-func (r *run) logins(ctx context.Context) error {
+// startChatters logs in the chatting clients and starts their traffic. The first phase begins with the traffic.
+func (r *run) startChatters(ctx context.Context) (err error) {
+	r.started = r.Chatters
 	go r.chatters.login(ctx)
-	if err := r.awaitOnline(ctx, r.Chatters); err != nil {
+	if err := r.awaitOnline(ctx, r.started); err != nil {
 		return err
 	}
-	r.stopTraffic = r.chatters.startTraffic(ctx, r.Rate, r.PresenceRate)
+	if err := pause.For(ctx, r.Settle); err != nil {
+		return err
+	}
+	if r.last, err = r.read(ctx); err == nil {
+		r.stopTraffic = r.chatters.startTraffic(ctx, r.Rate, r.PresenceRate)
+	}
+	return err
+}
+
+// logins starts the idle clients.
+func (r *run) logins(ctx context.Context) error {
+	r.started = r.Users
 	// At least two workers, so that small runs exercise the same code as large ones.
 	workers := max(2, divideUp(len(r.idle), clientsPerWorker))
 	for i := range workers {

@@ -111,6 +111,7 @@ func (r *Report) WriteTable(w io.Writer) error {
 	row("new logins", "%d", func(p Phase) any { return p.Logins })
 	row("failed attempts", "%d", func(p Phase) any { return p.FailedAttempts })
 	row("CPU, all nodes (s)", "%.1f", func(p Phase) any { return p.CPU })
+	row("CPU per message (ms)", "%.2f", func(p Phase) any { return 1000 * p.CPU / float64(max(1, p.Messages.Sent)) })
 	for i, n := range r.Startup {
 		row("CPU, "+n.Name+" (s)", "%.1f", func(p Phase) any { return p.Nodes[i].CPU })
 	}

@@ -25,6 +25,7 @@ type run struct {
 	chatters    *pool
 	idle        []int // user numbers
 	workers     []*worker
+	started     int        // clients that should be online
 	clients     poolStatus // of all pools, at the last poll
 	stopTraffic func()
 	last        reading // at the end of the previous phase
