@@ -79,8 +79,8 @@ func (f *Feature) unmute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 	}
 	if c.Router().IsRemote(contact) {
 		c.Route(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", c.User(), contact, nil))
-	} else if rules, ok := f.audience.shows(contact, c.User()); ok {
-		introduce(c, at, rules, c.Router().Hot().Rows(contact))
+	} else {
+		showRows(c, at, f.visibleRows(contact, at.JID))
 	}
 }
 

@@ -133,7 +133,6 @@ func (f *Feature) showOwn(c *router.Ctx) {
 }
 
 func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
-	store := c.Router().Hot()
 	for _, item := range roster {
 		if c.Router().IsRemote(item.Contact) {
 			askAbroad(c, item)
@@ -142,11 +141,8 @@ func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 		if item.Ask {
 			f.askAgain(c, item.Contact)
 		}
-		if !item.Sub.HasTo() || !store.Online(item.Contact) {
-			continue
-		}
-		if rules, ok := f.audience.shows(item.Contact, c.User()); ok {
-			introduce(c, c.Session, rules, store.Rows(item.Contact))
+		if item.Sub.HasTo() {
+			showRows(c, c.Session, f.visibleRows(item.Contact, c.Session.JID))
 		}
 	}
 }

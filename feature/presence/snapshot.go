@@ -65,8 +65,8 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 		if !item.Sub.HasTo() {
 			continue
 		}
-		for _, row := range r.Hot().Heads(item.Contact) {
-			if resource := item.Contact.WithResource(row.Resource); f.permitted(user, resource, blocked) {
+		for _, row := range f.visibleRows(item.Contact, user) {
+			if resource := item.Contact.WithResource(row.Resource); !state.Blocked(blocked, resource) {
 				resources = append(resources, resource)
 			}
 		}
@@ -77,17 +77,25 @@ func (f *Feature) Candidates(user jid.JID) []jid.JID {
 // Visible implements session.Presence.
 func (f *Feature) Visible(client, resource jid.JID) bool {
 	r := f.reg.Router()
-	_, available := r.Hot().Row(resource.Bare(), resource.Resource)
-	return available && (resource.Bare() == client.Bare() || f.permitted(client, resource, reach.Load(r.State(), client).Blocked))
+	if resource.Bare() == client.Bare() {
+		_, available := r.Hot().Row(resource.Bare(), resource.Resource)
+		return available
+	}
+	return slices.ContainsFunc(f.visibleRows(resource.Bare(), client), func(row hot.Row) bool { return row.Resource == resource.Resource }) &&
+		!state.Blocked(reach.Load(r.State(), client).Blocked, resource)
 }
 
-// permitted reports whether subscriptions, walls and the contact's lists let a watcher see a contact's resource. blocked is the watcher's blocklist.
-func (f *Feature) permitted(watcher, resource jid.JID, blocked []jid.JID) bool {
-	rules, ok := f.audience.shows(resource.Bare(), watcher.Bare())
-	if !ok || state.Blocked(blocked, resource) {
-		return false
-	}
+// visibleRows returns the rows of a contact that subscriptions, walls and the contact's lists let a watcher see.
+func (f *Feature) visibleRows(contact, watcher jid.JID) []hot.Row {
 	r := f.reg.Router()
-	rows, _ := rules.Visible(r, r.Hot().Rows(resource.Bare()), watcher)
-	return slices.ContainsFunc(rows, func(row hot.Row) bool { return row.Resource == resource.Resource })
+	rows := r.Hot().Rows(contact)
+	if len(rows) == 0 {
+		return nil
+	}
+	rules, ok := f.audience.shows(contact, watcher.Bare())
+	if !ok {
+		return nil
+	}
+	rows, _ = rules.Visible(r, rows, watcher)
+	return rows
 }

@@ -142,14 +142,12 @@ func (f *Feature) userChanged(ch fsm.Change) {
 // row that ended while the watcher had lost its right, and the change feed had
 // not come to that yet, counts as gone too.
 func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
-	store := c.Router().Hot()
-	rows := store.Rows(subject)
 	if shown {
-		if rules, ok := f.audience.shows(subject, c.User()); ok {
-			forAvailable(c, func(at *router.Attached) { introduce(c, at, rules, rows) })
-		}
+		forAvailable(c, func(at *router.Attached) { showRows(c, at, f.visibleRows(subject, at.JID)) })
 		return
 	}
+	store := c.Router().Hot()
+	rows := store.Rows(subject)
 	gone := f.audience.unheard(subject, c.User(), store.Recent(subject))
 	for i := range rows {
 		if !slices.Contains(gone, rows[i].Resource) {
@@ -169,9 +167,8 @@ func forAvailable(c *router.Ctx, fn func(at *router.Attached)) {
 	}
 }
 
-// introduce gives one client the present rows of a subject that shows itself to it.
-func introduce(c *router.Ctx, at *router.Attached, rules *reach.Rules, rows []hot.Row) {
-	rows, _ = rules.Visible(c.Router(), rows, at.JID)
+// showRows sends one client the rows that its own rules let it receive.
+func showRows(c *router.Ctx, at *router.Attached, rows []hot.Row) {
 	for i := range rows {
 		if accepts(c, at, rows[i].User.WithResource(rows[i].Resource)) {
 			c.ShowPresence(at, current(&rows[i], at.JID), version(&rows[i]))

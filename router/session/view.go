@@ -27,8 +27,12 @@ type Presence interface {
 // resourceKey is an interned full JID: the sessions that see a resource share one copy.
 type resourceKey = unique.Handle[jid.JID]
 
-// keyOf interns a JID. A fan-out asks for the same one once per watcher, so the last result is cached.
-func (t *Table) keyOf(resource jid.JID) resourceKey {
+// keyOf interns the sender of a presence. A fan-out asks for the same one once per watcher, so the last result is cached.
+func (t *Table) keyOf(it *frame.Item) resourceKey {
+	resource := it.Packet.From
+	if it.Op == frame.OpSnapshot { // a different contact each time
+		return unique.Make(resource)
+	}
 	if last := t.lastKey.Load(); last != nil && last.Value() == resource {
 		return *last
 	}
@@ -50,7 +54,7 @@ type seen struct {
 
 // show passes a contact's presence to the client unless it repeats what the client knows.
 func (s *Session) show(it *frame.Item, generation uint32, batch Batch) {
-	p, key := it.Packet, s.t.keyOf(it.Packet.From)
+	p, key := it.Packet, s.t.keyOf(it)
 	s.out.Lock()
 	defer s.out.Unlock()
 	old, known := s.view.seen[key]
