@@ -97,6 +97,9 @@ const drainReportStep = 2 * time.Second
 
 // Run starts the drain and shows its progress. An interrupt ends the watching, not the drain.
 func (c *nodeDrainCmd) Run(a *app) error {
+	if c.Node == "" {
+		return fault.New(fault.BadRequest, "node.drain", "", "the node's name is empty; see muster node list")
+	}
 	path := "/nodes/" + url.PathEscape(c.Node) + "/drain"
 	if c.Cancel {
 		return a.change(http.MethodDelete, path, nil, c.Node+" is not draining")
