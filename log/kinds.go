@@ -21,7 +21,7 @@ type ClusterVersion uint32
 // The cluster versions that this binary can run.
 const (
 	OldestVersion ClusterVersion = 1
-	NewestVersion ClusterVersion = 5
+	NewestVersion ClusterVersion = 6
 )
 
 // Change is something that a cluster version changes besides its kinds and settings:

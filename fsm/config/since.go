@@ -50,6 +50,26 @@ var thirdSettings = strings.Fields(`
 
 var fourthSettings = strings.Fields(`pubsub.max_contributed_bytes pubsub.max_contributor_bytes register.passwords sip.gateway_tls`)
 
+var fifthSettings = strings.Fields(`
+	account.min_password_length backup.destination backup.files backup.s3_authorities backup.s3_key backup.s3_region
+	backup.sftp_host_key cache.size callcontrol.allowed_numbers callcontrol.blocked_numbers callcontrol.calls_per_hour
+	callcontrol.dialog_events callcontrol.enabled callcontrol.inbound callcontrol.line_prefix callcontrol.ring_timeout
+	callcontrol.trunks callmanager.deletion_window callmanager.use_groups callmanager.use_ldap_hosts callmanager.write_dnd
+	cluster.primary_site compliance.enabled compliance.export_approval compliance.retention directory.accounts_interval
+	directory.match_by_name directory.uri_attribute files.orphan_retention files.scrub_interval files.scrub_rate
+	ha.cross_group_failover im.address_scheme jabber.default_profile jabber.enabled jabber.min_versions jabber.session_lifetime
+	offline.enabled outbound.credentials_pause outbound.proxy outbound.proxy_bypass outbound.proxy_user peering.accept_moves_from
+	peering.address policy.decide policy.notify policy.on_failure policy.servers policy.timeout postgresql.authorities
+	postgresql.blocking postgresql.database postgresql.local_retention postgresql.max_lag postgresql.servers postgresql.tls
+	postgresql.user presence.auto_approve privacy.max_items privacy.max_lists proxy.forwarded_from proxy.protocol_from
+	proxy.protocol_ports pubsub.service_create pubsub.service_enabled pubsub.service_federated pubsub.service_max_bytes
+	pubsub.service_max_nodes pubsub.service_max_subscribers push.gateways push.tell_recipient pws.callback_authorities
+	pws.callback_networks pws.enabled pws.request_rate pws.session_lifetime rooms.remote_join sip.host_names sipfederation.authorities
+	sipfederation.domains sipfederation.fqdn sipfederation.intradomain sipfederation.max_subscriptions sipfederation.peer_names
+	sipfederation.peer_networks sipfederation.routes sso.administrator_groups sso.auditor_groups sso.authorities sso.compliance_groups
+	sso.domain sso.entity_id sso.help_desk_groups sso.oidc_audience sso.oidc_issuer sso.oidc_scope sso.oidc_user_claim
+	sso.reader_groups sso.role_attribute sso.session_lifetime sso.upn_suffixes sso.urls sso.user_attribute`)
+
 // since returns the lowest cluster version that knows a setting. Those whose name begins with "test." are tests' own.
 func since(name string) log.ClusterVersion {
 	switch {
@@ -61,6 +81,8 @@ func since(name string) log.ClusterVersion {
 		return 3
 	case slices.Contains(fourthSettings, name):
 		return 4
+	case slices.Contains(fifthSettings, name):
+		return 5
 	}
-	return 5
+	return 6
 }

@@ -108,6 +108,8 @@ func script() []goldentest.Step {
 		goldentest.Record(user.AdmitEntry("mo@"+alice.Domain, user.Portable(user.User{IM: true, DisplayName: "Mo"}))),
 		goldentest.Record(user.DepartEntry(user.User{Name: "mo@" + alice.Domain})),
 		goldentest.Setup(config.SetEntry("rooms.administrators", alice.String(), 0)),
+		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 6)),
+		goldentest.Setup(cluster.VersionEntry(6)),
 	}
 }
 
