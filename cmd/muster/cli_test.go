@@ -213,7 +213,11 @@ func scramOf(v user.Verifier) scram.Verifier {
 func TestSettings(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("settings"), "SETTING", "monitor.publisher_timeout", "default")
-	contains(t, s.must("settings", "set", "monitor.publisher_timeout", "90s"), "monitor.publisher_timeout = 90s")
+	contains(t, s.must("settings", "set", "monitor.publisher_timeout", "90s"), "monitor.publisher_timeout = 90s = 1 minute 30 seconds")
+	contains(t, s.must("settings", "set", "files.quota", "2GB"), "files.quota = 2GB = 1908 MiB")
+	contains(t, s.must("settings", "get", "files.quota"), "1908")
+	contains(t, s.must("settings", "list", "files.quota", "--json"), `"in_words": "1908 MiB"`)
+	s.must("settings", "reset", "files.quota")
 	if out := s.must("settings", "get", "monitor.publisher_timeout"); out != "90s\n" {
 		t.Errorf("get prints %q", out)
 	}

@@ -145,7 +145,9 @@ func settingsPage(_ *testing.T, p *page) {
 	p.line("# Settings reference")
 	p.paragraph("Settings are replicated and take effect without a restart. Change one with `muster settings set NAME VALUE` or in the console.\n" +
 		"For a value that starts with a hyphen, such as a PEM certificate, write `muster settings set NAME -- \"$(cat ca.pem)\"`.")
-	p.paragraph("Durations are written as `90s`, `10m`, `1h30m` or `90d`. The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
+	p.paragraph("Durations take the units `ms`, `s`, `m` (minutes), `h`, `d`, `w`, `mo` (30 days) and `y` (365 days), or their names: `1h30m`, `90d`, `\"7 years\"`.\n" +
+		"Sizes take `kB`, `MB`, `GB` and `TB` (powers of 1000) or `KiB`, `MiB`, `GiB` and `TiB` (powers of 1024). A bare number is in the setting's own unit, to which a size is rounded up.")
+	p.paragraph("The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
 		"A setting marked *per node* can be overridden with `--node`. Addresses and file paths are in [`musterd.yaml`](configuration.md).")
 	section := ""
 	for _, d := range config.All() {
@@ -303,4 +305,20 @@ func exitCodesPage(t *testing.T, p *page) {
 	p.row("0", "Graceful shutdown.")
 	p.row("1", "Startup or shutdown failed, for example because of an invalid configuration file.")
 	p.row(fmt.Sprint(replication.ExitStatus), "The node's data is damaged or its disk has failed. A restart does not help, and the systemd unit does not attempt one.")
+}
+
+func TestSizeSettingsDeclareTheirUnit(t *testing.T) {
+	for _, d := range config.All() {
+		var want config.SizeUnit
+		switch {
+		case d.Type != "int":
+		case strings.Contains(d.Doc, "in MiB"):
+			want = config.MiB
+		case strings.Contains(d.Doc, " bytes"):
+			want = config.Bytes
+		}
+		if d.Unit != want {
+			t.Errorf("%s has the unit %q, but its description says %q", d.Name, d.Unit, want)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/plural"
 )
@@ -52,9 +53,9 @@ func (c *settingsListCmd) Run(a *app) error {
 		}
 		return nil
 	}
-	t := newTable(a.out, "SETTING", "VALUE", "SOURCE", "DEFAULT")
+	t := newTable(a.out, "SETTING", "VALUE", "SOURCE", "DEFAULT", "IN WORDS")
 	for _, s := range kept {
-		t.row(s.Name, orDash(s.Display(s.Value)), s.Source, orDash(s.Display(s.Default)))
+		t.row(s.Name, orDash(s.Display(s.Value)), s.Source, orDash(s.Display(s.Default)), orDash(s.Words(s.Value)))
 	}
 	return t.flush()
 }
@@ -67,7 +68,7 @@ func describeSetting(a *app, s adminapi.Setting) {
 	case s.Min != "":
 		bounds += fmt.Sprintf(" from %s to %s", s.Display(s.Min), s.Display(s.Max))
 	}
-	fmt.Fprintf(a.out, "%s = %s (%s)\n  %s\n  %s; default %s; for each %s\n", s.Name, orDash(s.Display(s.Value)), s.Source, s.Doc, bounds, orDash(s.Display(s.Default)), s.Scope)
+	fmt.Fprintf(a.out, "%s = %s (%s)\n  %s\n  %s; default %s; for each %s\n", s.Name, orDash(s.Display(s.Value))+inWords(s.Declaration, s.Value), s.Source, s.Doc, bounds, orDash(s.Display(s.Default)), s.Scope)
 }
 
 type settingsGetCmd struct {
@@ -98,13 +99,31 @@ func (c *settingsGetCmd) Run(a *app) error {
 
 type settingsSetCmd struct {
 	Name  string `arg:"" help:"Name of the setting."`
-	Value string `arg:"" help:"New value."`
+	Value string `arg:"" help:"New value. Durations take s, m (minutes), h, d, w, mo and y; sizes take units such as MB and GiB."`
 	Node  string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
 }
 
 // Run sets a setting.
 func (c *settingsSetCmd) Run(a *app) error {
-	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: c.Value, Node: c.Node}, c.Name+" = "+briefly(c.Value))
+	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: c.Value, Node: c.Node}, c.Name+" = "+briefly(c.Value)+inWords(declaration(c.Name), c.Value))
+}
+
+// inWords repeats a duration or size, so that a mistaken unit shows; "" for other values.
+func inWords(d config.Declaration, value string) string {
+	if words := d.Words(value); words != "" && words != value {
+		return " = " + words
+	}
+	return ""
+}
+
+// declaration returns the zero value for a setting that this release does not know.
+func declaration(name string) config.Declaration {
+	for _, d := range config.All() {
+		if d.Name == name {
+			return d
+		}
+	}
+	return config.Declaration{}
 }
 
 // briefly is a value's first line: who sets a certificate has no use for all of it.

@@ -17,13 +17,13 @@ var (
 	setPeerStanzas = config.Int("federation.peer_stanza_rate", 500, 1, 1_000_000, config.Cluster,
 		"Inbound s2s rate limit per remote domain and node, in stanzas per second. Burst: ten times this value.")
 	setPeerBytes = config.Int("federation.peer_byte_rate", 1<<20, 10<<10, 1<<30, config.Cluster,
-		"Inbound s2s rate limit per remote domain and node, in bytes per second. Burst: ten times this value.")
+		"Inbound s2s rate limit per remote domain and node, in bytes per second. Burst: ten times this value.").Size(config.Bytes)
 	setPeerStreams = config.Int("federation.peer_streams", 50, 1, 100_000, config.Cluster,
 		"Maximum inbound s2s streams per remote domain and node. A remote cluster opens one from each of its nodes to each local domain.")
 	setPeerOverrun = config.Duration("federation.peer_overrun", 30*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time for which a remote server may continuously exceed its s2s rate limits before its stream is closed. 0: rate-limit it without closing.")
 	setStanzaBytes = config.Int("federation.max_stanza_bytes", maxStanza, 10_000, maxStanza, config.Cluster,
-		"Maximum size of an inbound s2s stanza, in bytes. A larger one closes the stream.")
+		"Maximum size of an inbound s2s stanza, in bytes. A larger one closes the stream.").Size(config.Bytes)
 )
 
 // Times of limits.

@@ -55,21 +55,21 @@ var (
 	setQueueStanzas = config.Int("c2s.queue_stanzas", 50_000, 100, 1_000_000, config.Cluster,
 		"Maximum stanzas in a connected client's outbound queue. Set it higher than the number of contacts in the largest roster.")
 	setQueueBytes = config.Int("c2s.queue_bytes", 16<<20, 512<<10, 1<<30, config.Cluster,
-		"Maximum size of a connected client's outbound queue, in bytes.")
+		"Maximum size of a connected client's outbound queue, in bytes.").Size(config.Bytes)
 	setResumeTimeout = config.Duration("c2s.resume_timeout", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time in which a disconnected client can resume its session (XEP-0198). 0: resumption is off.")
 	setResumeStanzas = config.Int("c2s.resume_queue_stanzas", 1_000, 10, 100_000, config.Cluster,
 		"Maximum stanzas queued for a session awaiting resumption. If it is exceeded, the session ends and queued messages become offline messages.")
 	setResumeBytes = config.Int("c2s.resume_queue_bytes", 1<<20, 512<<10, 1<<30, config.Cluster,
-		"Maximum size of the queue for a session awaiting resumption, in bytes.")
+		"Maximum size of the queue for a session awaiting resumption, in bytes.").Size(config.Bytes)
 	setTokenLifetime = config.Duration("c2s.token_lifetime", 21*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
 		"Lifetime of a FAST login token (XEP-0484), counted from the end of the day (UTC) it was issued. 0: tokens are off.")
 	setTokenRenewal = config.Duration("c2s.token_renewal", 14*24*time.Hour, 0, token.MaxDays*24*time.Hour, config.Cluster,
 		"Remaining lifetime below which a FAST login token is renewed at login.")
 	setByteRate = config.Int("c2s.byte_rate", 20<<10, 1<<10, 1<<30, config.Cluster,
-		"Inbound rate limit per client connection, in bytes per second. Administrators are exempt.")
+		"Inbound rate limit per client connection, in bytes per second. Administrators are exempt.").Size(config.Bytes)
 	setByteBurst = config.Int("c2s.byte_burst", 128<<10, 4<<10, 1<<30, config.Cluster,
-		"Number of bytes that a client may send at once before the rate limit c2s.byte_rate applies.")
+		"Number of bytes that a client may send at once before the rate limit c2s.byte_rate applies.").Size(config.Bytes)
 	setStanzaRate = config.Int("c2s.stanza_rate", 50, 1, 1_000_000, config.Cluster,
 		"Inbound rate limit per client connection, in stanzas per second. Administrators are exempt.")
 	setStanzaBurst = config.Int("c2s.stanza_burst", 200, 1, 1_000_000, config.Cluster,

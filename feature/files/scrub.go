@@ -19,7 +19,7 @@ const defaultScrubRate = 8 // MiB per second
 
 var (
 	scrubRate = config.Int("files.scrub_rate", defaultScrubRate, 0, 10_000, config.Cluster,
-		"Read rate of the background scrub that verifies the checksums of stored files, in MiB per second and node. 0: no scheduled scrub.")
+		"Read rate of the background scrub that verifies the checksums of stored files, in MiB per second and node. 0: no scheduled scrub.").Size(config.MiB)
 	scrubInterval = config.Duration("files.scrub_interval", 7*24*time.Hour, time.Hour, 365*24*time.Hour, config.Cluster,
 		"Pause between two background checksum verifications (scrubs) of the uploaded files on a node.")
 )

@@ -22,7 +22,7 @@ var (
 	MaxAge = config.Duration("archive.max_age", 0, 0, 100*365*24*time.Hour, config.Cluster,
 		"Message retention period, such as 365d. Older messages are deleted from all archives and offline storage. 0: retain forever.")
 	MaxBytes = config.Int("archive.max_bytes", 0, 0, math.MaxInt64, config.Cluster,
-		"Maximum size of stored messages on each node, in bytes. The oldest are deleted from all archives first. 0: no limit.")
+		"Maximum size of stored messages on each node, in bytes. The oldest are deleted from all archives first. 0: no limit.").Size(config.Bytes)
 )
 
 // Bounds of retention's work. It goes on beside the messages' own traffic, which must not notice it.

@@ -27,16 +27,24 @@ func (s *StringSetting) List(sep Separator) *StringSetting {
 // IsList reports whether the setting was declared with List.
 func IsList(name string) bool { return registry[name] != nil && registry[name].separator != "" }
 
-// Normalize converts what an administrator typed to the stored form: days to hours, and a list to its
-// declared separator. It runs before a change is proposed, so nodes of older releases accept the result.
+// Normalize converts what an administrator typed to the stored form: a duration to hours, a size to the setting's
+// unit, and a list to its declared separator. It runs before a change is proposed, so nodes of older releases accept the result.
 // A value that it cannot convert is returned unchanged, for ValidateSetting to explain.
 func Normalize(name, value string) string {
-	switch d := registry[name]; {
-	case d == nil:
-		return value
+	if d := registry[name]; d != nil {
+		return d.normalize(value)
+	}
+	return value
+}
+
+func (d *Declaration) normalize(value string) string {
+	switch {
 	case d.Type == "duration":
-		return daysToHours(strings.ToLower(value))
+		return normalDuration(value)
 	case d.Type == "int":
+		if n, ok := quantity(value, sizeUnits, d.Unit.bytes()); ok && d.Unit != "" {
+			return strconv.FormatInt(n, 10)
+		}
 		if f, err := strconv.ParseFloat(value, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 && strings.ContainsAny(value, ".eE") {
 			return strconv.FormatInt(int64(f), 10) // JSON encoders write 700.0
 		}
@@ -72,22 +80,6 @@ func (d *Declaration) splitCommas(word string) []string {
 }
 
 var urlScheme = regexp.MustCompile(`[A-Za-z]+://`)
-
-const day = 24 * time.Hour
-
-// daysToHours converts "90d" or "1d12h". A day is 24 hours.
-func daysToHours(value string) string {
-	number, rest, ok := strings.Cut(value, "d")
-	if !ok || strings.Trim(number, "0123456789.") != "" || strings.ContainsAny(rest, "+-") {
-		return value
-	}
-	hours, err := time.ParseDuration(number + "h")
-	extra, restErr := time.ParseDuration("0s" + rest)
-	if err != nil || restErr != nil || hours > (math.MaxInt64-extra)/24 {
-		return value
-	}
-	return (24*hours + extra).String()
-}
 
 // Display returns a value as an administrator would type it: 5m for 5m0s, 90d for 2160h.
 func (d Declaration) Display(value string) string {

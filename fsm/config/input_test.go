@@ -28,6 +28,9 @@ var (
 	_ = config.String("test.commas", "", nil, config.Cluster, "A list.").List(config.Commas)
 	_ = config.String("test.prose", "", nil, config.Cluster, "A text.")
 	_ = config.Duration("test.age", 0, 0, 1000*24*time.Hour, config.Cluster, "A duration.")
+	_ = config.Int("test.bytes", 0, 0, 1<<50, config.Cluster, "A size.").Size(config.Bytes)
+	_ = config.Int("test.mebibytes", 0, 0, 1<<30, config.Cluster, "A size.").Size(config.MiB)
+	_ = config.Int("test.count", 0, 0, 1<<50, config.Cluster, "A number.")
 )
 
 func TestNormalize(t *testing.T) {
@@ -47,6 +50,26 @@ func TestNormalize(t *testing.T) {
 		{"test.age", "d", "d"},
 		{"test.age", "1d-2h", "1d-2h"},
 		{"test.age", "999999d", "999999d"},
+		{"test.age", "6m", "6m"},
+		{"test.age", "6M", "6m"},
+		{"test.age", "6mo", "4320h0m0s"},
+		{"test.age", "2w", "336h0m0s"},
+		{"test.age", "1 Year 2 days", "8808h0m0s"},
+		{"test.age", "1.5y", "13140h0m0s"},
+		{"test.age", "1y2", "1y2"},
+		{"test.age", "-1y", "-1y"},
+		{"test.bytes", "2GB", "2000000000"},
+		{"test.bytes", "2 gib", "2147483648"},
+		{"test.bytes", "1.5KiB", "1536"},
+		{"test.bytes", "1e3", "1000"},
+		{"test.bytes", "2G", "2G"},
+		{"test.bytes", "99999PiB", "99999PiB"},
+		{"test.mebibytes", "2048", "2048"},
+		{"test.mebibytes", "2GiB", "2048"},
+		{"test.mebibytes", "2GB", "1908"},
+		{"test.mebibytes", "1kB", "1"},
+		{"test.mebibytes", "0GB", "0"},
+		{"test.count", "2GB", "2GB"},
 	} {
 		if got := config.Normalize(c.name, c.typed); got != c.want {
 			t.Errorf("%s: %q became %q, want %q", c.name, c.typed, got, c.want)
@@ -54,13 +77,31 @@ func TestNormalize(t *testing.T) {
 	}
 }
 
+func TestWords(t *testing.T) {
+	duration, size, large := config.Declaration{Type: "duration"}, config.Declaration{Type: "int", Unit: config.Bytes}, config.Declaration{Type: "int", Unit: config.MiB}
+	for _, c := range []struct {
+		d           config.Declaration
+		value, want string
+	}{
+		{duration, "6m", "6 minutes"}, {duration, "6mo", "180 days"}, {duration, "2557d", "7 years 2 days"},
+		{duration, "1.5s", "1 second 500 milliseconds"}, {duration, "0s", ""}, {duration, "soon", ""},
+		{size, "2000000000", "2 GB"}, {size, "2GiB", "2 GiB"}, {size, "1536", "1.5 KiB"}, {size, "500", "500 bytes"}, {size, "0", ""},
+		{large, "4096", "4 GiB"}, {large, "1099511627776", "1024 PiB"},
+		{config.Declaration{Type: "int"}, "4096", ""}, {config.Declaration{Type: "string"}, "6m", ""},
+	} {
+		if got := c.d.Words(c.value); got != c.want {
+			t.Errorf("%s %q reads %q, want %q", c.d.Type, c.value, got, c.want)
+		}
+	}
+}
+
 // FuzzNormalize: what was valid stays valid, and a displayed duration reads back unchanged.
 func FuzzNormalize(f *testing.F) {
-	for _, seed := range []string{"90d", "1d12h", "2160h", "1m30s", "a:b,c:d", "a:b,c"} {
+	for _, seed := range []string{"90d", "1d12h", "2160h", "1m30s", "a:b,c:d", "a:b,c", "1y 6mo", "2.GiB", ".5w", "010d"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, typed string) {
-		for _, name := range []string{"test.words", "test.urls", "test.commas", "test.age"} {
+		for _, name := range []string{"test.words", "test.urls", "test.commas", "test.age", "test.bytes", "test.mebibytes"} {
 			if stored := config.Normalize(name, typed); config.ValidateSetting(name, typed) == nil && config.ValidateSetting(name, stored) != nil {
 				t.Errorf("%s: %q became the invalid %q", name, typed, stored)
 			}

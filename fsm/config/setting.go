@@ -38,6 +38,7 @@ type Declaration struct {
 	Default string             `json:"default"`
 	Min     string             `json:"min,omitempty"`    // lowest value of an int or a duration
 	Max     string             `json:"max,omitempty"`    // highest value of an int or a duration, or greatest length of a string
+	Unit    SizeUnit           `json:"unit,omitempty"`   // of an int that is a size: "bytes" or "MiB"
 	Values  []string           `json:"values,omitempty"` // the values of an enum
 	Scope   Scope              `json:"scope"`
 	Since   log.ClusterVersion `json:"since"` // lowest cluster version that knows it
@@ -65,7 +66,10 @@ func All() []Declaration {
 	return out
 }
 
-var textDuration = phrase.New("settings.duration", "must be a duration from %s to %s; write a number with the unit ms, s, m, h or d, such as 90s or 30d")
+var (
+	textDuration = phrase.New("settings.duration", "must be a duration from %s to %s; write a number with the unit ms, s, m (minutes), h, d, w, mo (months) or y, such as 90s or 30d")
+	textSize     = phrase.New("settings.size", "must be a whole number from %s to %s (%s), or a size in that range with a unit, such as 500MB or 2GiB")
+)
 
 // ValidateSetting checks a value as the machine will: NotFound for an unknown
 // name, NotAcceptable for a value outside the declared bounds.
@@ -77,6 +81,9 @@ func ValidateSetting(name, value string) error {
 	err := d.check(value, log.NewestVersion)
 	if err != nil && d.Type == "duration" { // the handler's text is replicated state
 		return fault.New(fault.NotAcceptable, "setting.set", name, textDuration.Text(d.Display(d.Min), d.Display(d.Max)))
+	}
+	if err != nil && d.Unit != "" {
+		return fault.New(fault.NotAcceptable, "setting.set", name, textSize.Text(d.Min, d.Max, string(d.Unit)))
 	}
 	return fault.Reword(err)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 var cacheSize = config.Int("cache.size", 0, 0, maxCacheBytes>>20, config.Node,
-	"Memory for a node's database and presence caches, in MiB (at least 96 are used). 0: automatic, which is 96 MiB plus 4 KiB per user, up to one eighth of the host's memory.")
+	"Memory for a node's database and presence caches, in MiB (at least 96 are used). 0: automatic, which is 96 MiB plus 4 KiB per user, up to one eighth of the host's memory.").Size(config.MiB)
 
 // The cache budget, in bytes.
 const (

@@ -138,6 +138,8 @@ type Setting struct {
 	config.Declaration
 	Value  string `json:"value"`
 	Source string `json:"source"` // "default", "cluster" or "node"
+
+	InWords string `json:"in_words,omitempty"` // a duration or size other than 0, such as "6 minutes"
 }
 
 // SettingChange sets a setting's value, for one node or (Node "") the cluster.

@@ -13,6 +13,7 @@ import (
 	nethttp "net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
@@ -40,6 +41,7 @@ type settingView struct {
 	Lowest   string
 	Highest  string
 	Edited   string // the content of the field; Shown unless it was edited
+	InWords  string // Edited, if it is a duration or size
 	Wrong    string
 	Conflict bool           // it was edited here and changed elsewhere
 	Later    string         // why it cannot be changed yet
@@ -118,10 +120,24 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 			v.Wrong = q.texts.say("settings.privatekey")
 		}
 	}
+	v.InWords = q.texts.inWords(s.Declaration, v.Edited)
 	if err := fault.Reword(config.Known(s.Name, q.version())); err != nil {
 		v.Later = fault.Public(err)
 	}
 	return v
+}
+
+// inWords is config.Declaration.Words in this language.
+func (t *texts) inWords(d config.Declaration, value string) string {
+	span, err := time.ParseDuration(config.Normalize(d.Name, value))
+	if err != nil || d.Type != "duration" {
+		return d.Words(value)
+	}
+	var words []string
+	for _, a := range config.Amounts(span) {
+		words = append(words, t.count("time."+a.Unit+"s", a.Count))
+	}
+	return strings.Join(words, " ")
 }
 
 // unknownDomain returns a domain that is not the cluster's, if the setting names IM domains.

@@ -37,9 +37,9 @@ const (
 // The settings that bound what is kept. They count for the next file.
 var (
 	Quota = config.Int("files.quota", 4096, 0, 1<<40, config.Cluster,
-		"Storage quota for uploaded files per user, in MiB. 0: no limit.")
+		"Storage quota for uploaded files per user, in MiB. 0: no limit.").Size(config.MiB)
 	Space = config.Int("files.space", 0, 0, 1<<40, config.Cluster,
-		"Storage limit for the uploaded files of all users, in MiB, not counting replicas. 0: limited by disk space only.")
+		"Storage limit for the uploaded files of all users, in MiB, not counting replicas. 0: limited by disk space only.").Size(config.MiB)
 )
 
 var (

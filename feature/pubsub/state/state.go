@@ -27,13 +27,13 @@ var (
 	MaxItemsPerNode = config.Int("pubsub.max_items", 10_000, 10, 100_000, config.Cluster,
 		"Maximum items per PEP or pubsub service node, such as a user's bookmarks.")
 	MaxItemBytes = config.Int("pubsub.max_item_bytes", 200<<10, 1<<10, 250<<10, config.Cluster,
-		"Maximum size of one PEP or pubsub service item, in bytes. Avatars are usually the largest.")
+		"Maximum size of one PEP or pubsub service item, in bytes. Avatars are usually the largest.").Size(config.Bytes)
 	MaxAccountBytes = config.Int("pubsub.max_account_bytes", 10<<20, 100<<10, 1<<30, config.Cluster,
-		"Maximum total size of a user's PEP items, in bytes.")
+		"Maximum total size of a user's PEP items, in bytes.").Size(config.Bytes)
 	MaxContributedBytes = config.Int("pubsub.max_contributed_bytes", 5<<20, 0, 1<<30, config.Cluster,
-		"Maximum total size of the items that others publish to a user's PEP nodes, in bytes, in addition to the user's own quota. 0: others cannot publish.")
+		"Maximum total size of the items that others publish to a user's PEP nodes, in bytes, in addition to the user's own quota. 0: others cannot publish.").Size(config.Bytes)
 	MaxContributorBytes = config.Int("pubsub.max_contributor_bytes", 256<<10, 1<<10, 1<<30, config.Cluster,
-		"Maximum total size of the items that one JID publishes to another user's PEP nodes or to one pubsub service node, in bytes. JIDs with the publisher or owner affiliation are exempt.")
+		"Maximum total size of the items that one JID publishes to another user's PEP nodes or to one pubsub service node, in bytes. JIDs with the publisher or owner affiliation are exempt.").Size(config.Bytes)
 )
 
 // Limits that are fixed.

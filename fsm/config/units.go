@@ -1,0 +1,160 @@
+package config
+
+import (
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/internal/plural"
+)
+
+// SizeUnit is the unit in which a size setting is stored, and in which a bare number is read.
+type SizeUnit string
+
+// The units of size settings.
+const (
+	Bytes SizeUnit = "bytes"
+	MiB   SizeUnit = "MiB"
+)
+
+func (u SizeUnit) bytes() int64 {
+	if u == MiB {
+		return 1 << 20
+	}
+	return 1
+}
+
+// Size declares that the number is a size, or a size per second. Administrators may then type 2GB or 2GiB.
+func (s *IntSetting) Size(unit SizeUnit) *IntSetting {
+	s.d.Unit = unit
+	return s
+}
+
+// A setting is a fixed span, so months and years do not follow the calendar.
+const (
+	day   = 24 * time.Hour
+	week  = 7 * day
+	month = 30 * day
+	year  = 365 * day
+)
+
+// timeUnits are in nanoseconds. "m" is a minute in either case.
+var timeUnits = func() map[string]int64 {
+	all := map[string]int64{}
+	for _, unit := range []struct {
+		span  time.Duration
+		names string
+	}{
+		{time.Nanosecond, "ns"}, {time.Microsecond, "us µs μs"}, {time.Millisecond, "ms millisecond milliseconds"},
+		{time.Second, "s sec second seconds"}, {time.Minute, "m min minute minutes"}, {time.Hour, "h hour hours"},
+		{day, "d day days"}, {week, "w week weeks"}, {month, "mo month months"}, {year, "y year years"},
+	} {
+		for name := range strings.FieldsSeq(unit.names) {
+			all[name] = int64(unit.span)
+		}
+	}
+	return all
+}()
+
+var sizeUnits = map[string]int64{
+	"b": 1, "byte": 1, "bytes": 1,
+	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "pb": 1e15,
+	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40, "pib": 1 << 50,
+}
+
+const maxQuantity = 100 // bytes of a typed duration or size
+
+var term = regexp.MustCompile(`^ *(\d+\.?\d*|\.\d+) *(\pL+) *`)
+
+// quantity adds up terms such as "1y 6mo", as a multiple of per. It rounds up, because 0 often means no limit.
+func quantity(text string, units map[string]int64, per int64) (n int64, ok bool) {
+	if text == "" || len(text) > maxQuantity {
+		return 0, false
+	}
+	sum := new(big.Rat)
+	for text = strings.ToLower(text); text != ""; {
+		m := term.FindStringSubmatch(text)
+		if m == nil || units[m[2]] == 0 {
+			return 0, false
+		}
+		number, _ := new(big.Rat).SetString(m[1]) // a decimal number
+		sum.Add(sum, number.Mul(number, big.NewRat(units[m[2]], per)))
+		text = text[len(m[0]):]
+	}
+	whole := new(big.Int).Quo(sum.Num(), sum.Denom())
+	if !sum.IsInt() {
+		whole.Add(whole, big.NewInt(1))
+	}
+	return whole.Int64(), whole.IsInt64()
+}
+
+// normalDuration converts to the syntax of time.ParseDuration, which is what log entries hold.
+func normalDuration(value string) string {
+	value = strings.ToLower(value)
+	if _, err := time.ParseDuration(value); err == nil {
+		return value
+	}
+	if n, ok := quantity(value, timeUnits, 1); ok {
+		return time.Duration(n).String()
+	}
+	return value
+}
+
+// Amount is a part of a duration in words.
+type Amount struct {
+	Count int
+	Unit  string // singular: "year", "day", "hour", "minute", "second" or "millisecond"
+}
+
+// Amounts splits a duration into its units, the largest first. Less than a millisecond is omitted.
+func Amounts(span time.Duration) (all []Amount) {
+	for _, unit := range []string{"year", "day", "hour", "minute", "second", "millisecond"} {
+		size := time.Duration(timeUnits[unit])
+		if span >= size {
+			all, span = append(all, Amount{int(span / size), unit}), span%size
+		}
+	}
+	return all
+}
+
+// DurationInWords returns "7 years" or "1 hour 30 minutes"; "" for less than a millisecond.
+func DurationInWords(span time.Duration) string {
+	var words []string
+	for _, a := range Amounts(span) {
+		words = append(words, plural.Count(a.Count, a.Unit, a.Unit+"s"))
+	}
+	return strings.Join(words, " ")
+}
+
+// sizeInWords prefers a unit in which the size is a whole number.
+func sizeInWords(size float64) string {
+	rounded := ""
+	for _, unit := range []string{"PiB", "PB", "TiB", "TB", "GiB", "GB", "MiB", "MB", "KiB", "kB"} {
+		switch n := size / float64(sizeUnits[strings.ToLower(unit)]); {
+		case n < 1:
+		case n < 10_000 && n == float64(int64(n)):
+			return strconv.FormatFloat(n, 'f', 0, 64) + " " + unit
+		case rounded == "" && strings.Contains(unit, "i"):
+			rounded = strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(n, 'f', 2, 64), "0"), ".") + " " + unit
+		}
+	}
+	if rounded == "" {
+		return plural.Count(int64(size), "byte", "bytes")
+	}
+	return rounded
+}
+
+// Words returns a duration or size, as stored or as typed, in words: "6 minutes" for 6m, "2 GiB" for 2147483648.
+// It returns "" for other settings, for an invalid value, and for 0, whose meaning depends on the setting.
+func (d Declaration) Words(value string) string {
+	value = d.normalize(value)
+	if span, err := time.ParseDuration(value); err == nil && d.Type == "duration" {
+		return DurationInWords(span)
+	}
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil && n > 0 && d.Unit != "" {
+		return sizeInWords(float64(n) * float64(d.Unit.bytes()))
+	}
+	return ""
+}
