@@ -22,7 +22,9 @@ import (
 
 const (
 	systemName     = "postgresql"
-	connectTimeout = 2 * time.Second // leaves blocking mode the time to try a second server
+	connectTimeout = 2 * time.Second  // leaves blocking mode the time to try a second server
+	acquireTimeout = 15 * time.Second // for a free connection, including those that turn out to be dead
+	workTimeout    = 15 * time.Minute // a rename or purge can update millions of rows; the watchdog finds a dead server earlier
 	minVersion     = 13
 )
 
@@ -43,6 +45,9 @@ type client struct {
 	password func() string
 	system   *outside.System
 
+	watchEvery time.Duration
+	rejections rejections
+
 	mu      sync.Mutex
 	account account
 	pools   map[poolKey]*pgxpool.Pool
@@ -55,7 +60,7 @@ type poolKey struct {
 }
 
 func newClient(hub *outside.Hub, live *config.Live, password func() string) *client {
-	c := &client{live: live, password: password, pools: map[poolKey]*pgxpool.Pool{}}
+	c := &client{live: live, password: password, watchEvery: watchEvery, pools: map[poolKey]*pgxpool.Pool{}}
 	c.system = hub.System(outside.Spec{Name: systemName, Test: "muster postgresql test", Eager: true, OwnAlarm: true,
 		Backoff: outside.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second},
 		Config: func() outside.Config {
@@ -81,37 +86,59 @@ func (c *client) lastServer() string {
 func (c *client) do(ctx context.Context, l lane, work func(ctx context.Context, conn *pgx.Conn) error) error {
 	var found error // the primary's own failure says more than that another server is a standby
 	err := c.system.Do(outside.Prefer(ctx, c.lastServer()), func(ctx context.Context, server string) error {
-		pool, err := c.pool(poolKey{server, l})
+		now := accountOf(c.live, c.password())
+		err := c.rejections.recent(now, server)
 		if err != nil {
 			return err
 		}
-		conn, err := pool.Acquire(ctx)
-		if err != nil {
-			if !errors.Is(err, errStandby) && found == nil {
-				found = err
-			}
-			return classify(err)
+		reached, err := c.exchange(ctx, now, poolKey{server, l}, work)
+		if err = classify(err); reached || found == nil && !errors.Is(err, errStandby) {
+			found = err
 		}
-		defer conn.Release()
-		if err = work(ctx, conn.Conn()); err == nil {
-			c.mu.Lock()
-			c.primary = server
-			c.mu.Unlock()
-			return nil
+		if sqlState(err) == stateBadPassword {
+			return c.rejections.add(now, server, c.servers(), err)
 		}
-		if found = err; conn.Conn().IsClosed() && ctx.Err() == nil || sqlState(err) == stateReadOnly {
-			pool.Reset() // the server restarted or was demoted, so the other connections are useless too
-		}
-		return classify(err)
+		return err
 	})
-	if errors.Is(err, errStandby) && found != nil {
-		return classify(found)
+	if outside.ClassOf(err) == outside.Temporary && found != nil {
+		return found
 	}
 	return err
 }
 
-func (c *client) pool(key poolKey) (*pgxpool.Pool, error) {
-	now := accountOf(c.live, c.password())
+// exchange runs work on one server. reached says that the server is a usable primary.
+func (c *client) exchange(ctx context.Context, a account, key poolKey, work func(context.Context, *pgx.Conn) error) (reached bool, err error) {
+	pool, err := c.pool(a, key)
+	if err != nil {
+		return false, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, acquireTimeout)
+	defer cancel()
+	conn, err := pool.Acquire(waiting)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Release()
+	working, cancel := context.WithTimeout(ctx, workTimeout)
+	defer cancel()
+	working, stop := c.watch(working, key.server, conn.Conn())
+	defer stop()
+	if err = work(working, conn.Conn()); err == nil {
+		c.mu.Lock()
+		c.primary = key.server
+		c.mu.Unlock()
+		return true, nil
+	}
+	if conn.Conn().IsClosed() && ctx.Err() == nil || sqlState(err) == stateReadOnly {
+		pool.Reset() // the server restarted, went silent or was demoted, so the other connections are useless too
+	}
+	if errors.Is(context.Cause(working), errSilent) {
+		return true, errSilent
+	}
+	return true, err
+}
+
+func (c *client) pool(now account, key poolKey) (*pgxpool.Pool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if pool := c.pools[key]; pool != nil && now == c.account {
@@ -162,7 +189,7 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	conf.MaxConnIdleTime = 5 * time.Minute
+	conf.MaxConnIdleTime, conf.PingTimeout = 5*time.Minute, connectTimeout
 	c := conf.ConnConfig
 	c.Host, c.Port, c.Database, c.User, c.Password, c.Fallbacks = host, port, a.database, a.user, a.password, nil
 	c.ConnectTimeout = connectTimeout
@@ -182,13 +209,16 @@ var errStandby = errors.New("the server is a read-only standby")
 
 // checkServer refuses a server that cannot store the archive, and prepares the session.
 func checkServer(ctx context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout) // the pool's context has no deadline
+	defer cancel()
 	var (
+		backend  int
 		version  int
 		encoding string
 		readOnly bool
 	)
 	err := conn.QueryRow(ctx, `SELECT current_setting('server_version_num')::int / 10000, current_setting('server_encoding'),
-		current_setting('transaction_read_only')::bool`).Scan(&version, &encoding, &readOnly)
+		current_setting('transaction_read_only')::bool, pg_backend_pid()`).Scan(&version, &encoding, &readOnly, &backend)
 	switch {
 	case err != nil:
 		return err
@@ -199,6 +229,7 @@ func checkServer(ctx context.Context, conn *pgx.Conn) error {
 	case encoding != "UTF8":
 		return unusable(textEncoding.Text(encoding))
 	}
+	conn.PgConn().CustomData()[backendKey] = backend // a pooler reports another in the handshake
 	// A commit must be durable, and a node that is cut off in a transaction must not keep the cursor locked.
 	_, err = conn.Exec(ctx, `SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off';
 		SET idle_in_transaction_session_timeout = '15s'; SET statement_timeout = '10min'; SET jit = off;
@@ -241,16 +272,14 @@ func rejectsData(err error) bool {
 	return strings.HasPrefix(state, classDataException) || strings.HasPrefix(state, classLimitExceeded) || state == stateCheckFailed || state == stateRaised
 }
 
-// classify gives an error its class of package outside, and a text of one line.
+// classify gives an error its class of package outside, and a text of one line. Whether a rejected password
+// suspends the system is up to rejections.
 func classify(err error) error {
 	if err == nil || isUnusable(err) || errors.Is(err, errStandby) {
 		return err
 	}
 	short := &failure{err, describe(err)}
-	switch {
-	case sqlState(err) == stateBadPassword:
-		return outside.Rejected.Mark(short)
-	case rejectsData(err):
+	if rejectsData(err) {
 		return outside.Refused.Mark(short)
 	}
 	return short

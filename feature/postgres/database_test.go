@@ -54,6 +54,10 @@ func TestDatabase(t *testing.T) {
 		{"blocking mode", testBlocking},
 		{"hold on private messages", testHoldOnPrivateMessages},
 		{"refusals", testRefusals},
+		{"one server rejects the password", testOneServerRejects},
+		{"silent server", testSilentServer},
+		{"Cisco's queries", testCiscoQueries},
+		{"views of the previous release", testViewsUpgrade},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, newRig(t, server)) })
 	}
@@ -77,7 +81,7 @@ func testViews(t *testing.T, r *rig) {
 	r.wantSQL(`SELECT msg_type || from_jid FROM muster.jm ORDER BY sent_at`, "calice@example.com/desk gbob@example.com/desk calice@example.com/desk")
 	r.wantSQL(`SELECT to_jid || body_string FROM muster.tc_msgarchive`, lobby+"a & b")
 	r.wantSQL(`SELECT direction || real_jid FROM muster.tc_timelog`, "Ebob@example.com/desk")
-	r.wantSQL(`SELECT concat(method, jid, real_filename, bytes_transferred) FROM muster.aft_log`, "POST"+alice+"a.pdf7")
+	r.wantSQL(`SELECT concat(method, jid, real_filename, bytes_transferred) FROM muster.aft_log`, "Post"+alice+"a.pdf7")
 	r.wantSQL(`SELECT concat(room_jid, creator_jid, config LIKE '%sesame%') FROM muster.tc_rooms`, lobby+alice+"f")
 	r.wantSQL(`SELECT real_jid || affiliation FROM muster.tc_users`, alice+"owner")
 	r.wantSQL(`SELECT count(DISTINCT tableoid) FROM muster.messages`, "2")

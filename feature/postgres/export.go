@@ -19,7 +19,6 @@ const (
 
 	exportEvery  = 500 * time.Millisecond // messages gather this long into one transaction
 	checkEvery   = 5 * time.Second        // an idle exporter still notices a database that was restored
-	writeTimeout = 15 * time.Minute       // a rename or purge can update millions of rows; TCP keepalive finds a dead server earlier
 	proposeLimit = 10 * time.Second
 )
 
@@ -33,6 +32,8 @@ type exporter struct {
 	checked    time.Time // of the last transaction
 	maintained time.Time // when maintenance last had nothing left to do
 	roomsIndex uint64    // of the control log when the rooms were last copied
+
+	viewsProblem string // that was logged last
 }
 
 func (f *Feature) newExporter() *exporter {
@@ -93,6 +94,9 @@ func (e *exporter) round(ctx context.Context) (more bool, err error) {
 	if more, err = e.maintain(ctx); !more {
 		e.maintained = time.Now()
 	}
+	if err == nil && !more {
+		err = e.client.do(ctx, writeLane, e.updateViews)
+	}
 	return more || moreToMove, err
 }
 
@@ -122,8 +126,6 @@ func (e *exporter) propose(ctx context.Context, entries ...*log.Entry) error {
 // write runs work in a transaction that holds the lock on this cluster's muster.export, and saves the progress.
 // It sets up a database that is empty, and takes over that of the cluster's predecessor.
 func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
 	self := identityOf(e.control)
 	return e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
 		attempt := func() error {
@@ -151,6 +153,9 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 			return err
 		}
 		if err := initialize(ctx, conn, self); err != nil {
+			return err
+		}
+		if err := e.updateViews(ctx, conn); err != nil {
 			return err
 		}
 		e.roomsIndex = 0

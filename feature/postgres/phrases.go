@@ -6,6 +6,7 @@ var (
 	textOldServer     = phrase.New("postgresql.old-server", "PostgreSQL %d is not supported; upgrade to version %d or later")
 	textEncoding      = phrase.New("postgresql.encoding", "the database uses the encoding %s, which cannot store all messages; create it with ENCODING 'UTF8'")
 	textCertificate   = phrase.New("postgresql.certificate", "the server's certificate is not trusted: %s; check postgresql.authorities and the host name")
+	textSilent        = phrase.New("postgresql.silent", "the server stopped responding during an exchange; check its host and the network")
 	textNewerSchema   = phrase.New("postgresql.newer-schema", "the database has schema version %d, but this release supports only version %d; upgrade this node")
 	textUninitialized = phrase.New("postgresql.uninitialized", "the export has not set up the database yet")
 	textOtherCluster  = phrase.New("postgresql.other-cluster", "the database belongs to another cluster, %s (ID %s); give each cluster a database of its own")

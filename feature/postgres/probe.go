@@ -31,7 +31,7 @@ type Step struct {
 	Result       string `json:"result"`
 }
 
-// test changes nothing in the database.
+// test changes nothing in the database, and its failures are not held against a server.
 func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
 	live := f.live.With(draft.Settings(ctx))
 	password, err := draft.Secret(ctx, secretName, f.openSecret)

@@ -1,0 +1,97 @@
+-- The tables of Cisco IM and Presence (Database Setup Guide, chapter "Database Tables") as views. Times are UTC.
+-- This file replaces the views of every earlier revision in place, so add columns only at the end, and raise viewsRevision.
+
+CREATE OR REPLACE VIEW muster.jm AS
+SELECT to_jid, coalesce(real_from, from_jid) AS from_jid, sent_at AT TIME ZONE 'UTC' AS sent_date, subject, thread AS thread_id,
+       CASE WHEN room = recipient AND to_jid NOT LIKE '%/%' THEN 'g'
+            ELSE coalesce(substring(xml FROM '^<message[^>]* type=["'']([cegh])'), 'n') END COLLATE "default" AS msg_type, 'I'::text AS direction,
+       coalesce(length(body), 0) AS body_len, length(xml) AS message_len,
+       CASE WHEN length(body) <= 4000 THEN body END AS body_string, CASE WHEN length(xml) <= 4000 THEN xml END AS message_string,
+       CASE WHEN length(body) > 4000 THEN body END AS body_text, CASE WHEN length(xml) > 4000 THEN xml END AS message_text,
+       'N'::text AS history_flag, sent_at
+  FROM muster.all_messages;
+
+-- Cisco stores a message twice, as outgoing and as incoming. jm has it once.
+CREATE OR REPLACE VIEW muster.jm_directions AS
+SELECT to_jid, from_jid, sent_date, subject, thread_id, msg_type, d.direction, body_len, message_len,
+       body_string, message_string, body_text, message_text, history_flag, sent_at
+  FROM muster.jm, (VALUES ('O'), ('I')) d(direction);
+
+CREATE OR REPLACE VIEW muster.tc_msgarchive AS
+SELECT number AS msg_id, room AS to_jid, coalesce(real_from, from_jid) AS from_jid, sent_at AT TIME ZONE 'UTC' AS sent_date,
+       'g'::text AS msg_type, subject, coalesce(length(body), 0) AS body_len, length(xml) AS message_len,
+       CASE WHEN length(body) <= 4000 THEN body END AS body_string, CASE WHEN length(xml) <= 4000 THEN xml END AS message_string,
+       CASE WHEN length(body) > 4000 THEN body END AS body_text, CASE WHEN length(xml) > 4000 THEN xml END AS message_text, sent_at,
+       from_jid AS nick_jid
+  FROM muster.all_messages
+ WHERE room = recipient AND type <> 'private';
+
+CREATE OR REPLACE VIEW muster.tc_messages AS
+SELECT msg_id, to_jid AS room_jid, sent_date AS stamp, coalesce(message_string, message_text) AS msg, sent_at
+  FROM muster.tc_msgarchive;
+
+CREATE OR REPLACE VIEW muster.tc_rooms AS
+SELECT jid AS room_jid, (SELECT min(a.jid) FROM muster.affiliations a WHERE a.room = r.jid AND a.affiliation = 'owner') AS creator_jid,
+       subject, 'persistent'::text AS type, config, created,
+       CASE subject WHEN '' THEN '' ELSE '<message type="groupchat"><subject>' ||
+            replace(replace(replace(subject, '&', '&amp;'), '<', '&lt;'), '>', '&gt;') || '</subject></message>' END AS spacket,
+       coalesce((SELECT number FROM muster.messages m WHERE m.recipient = r.jid ORDER BY sent_at, number LIMIT 1), 0) AS start_msg_id,
+       coalesce((SELECT number + 1 FROM muster.messages m WHERE m.recipient = r.jid ORDER BY sent_at DESC, number DESC LIMIT 1), 0) AS next_msg_id
+  FROM muster.rooms r;
+
+CREATE OR REPLACE VIEW muster.tc_users AS
+SELECT room AS room_jid, jid AS real_jid,
+       CASE affiliation WHEN 'owner' THEN 'moderator' WHEN 'admin' THEN 'moderator' WHEN 'member' THEN 'participant' ELSE 'none' END AS role,
+       affiliation, room || '/' || nullif(nickname, '') AS nick_jid, ''::text AS reason, ''::text AS initiator_jid
+  FROM muster.affiliations;
+
+-- Only partitions that are created from now on get this index, because building it would stop the export of a large archive.
+CREATE INDEX IF NOT EXISTS messages_with_files ON ONLY muster.messages (sent_at) WHERE files IS NOT NULL;
+
+-- Cisco's guides spell the methods both Post and POST, so the column ignores case. That requires a server with ICU.
+DO $$ BEGIN
+    CREATE COLLATION IF NOT EXISTS muster.any_case (provider = icu, locale = '@colStrength=secondary', deterministic = false);
+EXCEPTION WHEN feature_not_supported THEN
+    CREATE COLLATION muster.any_case FROM "C";
+END $$;
+
+-- A column's collation cannot be replaced, so the first aft_log makes way.
+DO $$ BEGIN
+    IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('muster.aft_log') AND attname = 'to_jid') THEN
+        ALTER VIEW IF EXISTS muster.aft_log RENAME TO aft_log_previous;
+    END IF;
+END $$;
+
+-- A file has no recipient until a message links to it.
+CREATE OR REPLACE VIEW muster.aft_log AS
+SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid END AS jid, files->'ids'->>0 AS filename,
+       files->'transfer'->>'name' AS real_filename, CASE type WHEN 'upload' THEN 'Post' ELSE 'Get' END COLLATE muster.any_case AS method,
+       (files->'transfer'->>'size')::bigint AS bytes_transferred, files->'transfer'->>'sha256' AS sha256,
+       files->'transfer'->>'ip' AS ip_address, sent_at AT TIME ZONE 'UTC' AS timestampvalue, sent_at,
+       coalesce(link.recipients[coalesce(array_position(link.recipients, recipient), 1)], '') AS to_jid,
+       coalesce(link.chat_types[coalesce(array_position(link.recipients, recipient), 1)], '') AS chat_type,
+       coalesce(substring(files->'transfer'->>'name' FROM '\.([^.]{1,10})$'), '') AS file_type,
+       ''::text AS file_server, files->'ids'->>0 AS file_path, (files->'transfer'->>'size')::bigint AS file_size
+  FROM muster.messages
+  LEFT JOIN (
+        SELECT id, array_agg(m.recipient ORDER BY m.sent_at, m.number) AS recipients,
+               array_agg(CASE WHEN r.jid IS NOT NULL THEN 'persistent' WHEN m.room = m.recipient THEN 'groupchat' ELSE 'im' END ORDER BY m.sent_at, m.number) AS chat_types
+          FROM muster.messages m LEFT JOIN muster.rooms r ON r.jid = m.recipient, jsonb_array_elements_text(m.files->'ids') id
+         WHERE m.files IS NOT NULL AND m.type NOT IN ('upload', 'download')
+         GROUP BY id) link ON link.id = files->'ids'->>0
+ WHERE files IS NOT NULL AND type IN ('upload', 'download');
+
+-- Its readers keep their access, and it stays if views of their own depend on it.
+DO $$ DECLARE reader text; BEGIN
+    IF to_regclass('muster.aft_log_previous') IS NULL OR obj_description('muster.jm_directions'::regclass, 'pg_class') IS NOT NULL THEN -- done by an earlier revision
+        RETURN;
+    END IF;
+    FOR reader IN SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
+                    FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = 'muster.aft_log_previous'::regclass AND a.privilege_type = 'SELECT' LOOP
+        EXECUTE 'GRANT SELECT ON muster.aft_log TO ' || reader;
+    END LOOP;
+    BEGIN
+        DROP VIEW muster.aft_log_previous;
+    EXCEPTION WHEN dependent_objects_still_exist THEN NULL;
+    END;
+END $$;
