@@ -186,6 +186,7 @@ const (
 	WallPut           Kind = 292
 	WallGroup         Kind = 293
 
+	ComplianceGap     Kind = 299
 	ComplianceRecord  Kind = 300
 	ComplianceCursor  Kind = 301
 	ComplianceExpire  Kind = 302
@@ -346,6 +347,7 @@ var kinds = []KindInfo{
 	{PrivacyDefault, "privacy.default", "feature/blocking/state", Control, 5, false, false},
 	{WallPut, "wall.put", "feature/blocking/state", Control, 5, false, false},
 	{WallGroup, "wall.group", "feature/blocking/state", Control, 5, false, false},
+	{ComplianceGap, "compliance.gap", "feature/compliance/state", Control, 6, false, true},
 	{ComplianceRecord, "compliance.record", "feature/compliance/state", Message, 5, false, true},
 	{ComplianceCursor, "compliance.cursor", "feature/compliance/state", Message, 5, false, true},
 	{ComplianceExpire, "compliance.expire", "feature/compliance/state", Message, 5, false, true},

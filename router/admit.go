@@ -88,7 +88,9 @@ func (c *Ctx) Admit(s Submission, done func(c *Ctx, p *stanza.Packet, rejection 
 		}
 		c.r.count.screened.Add(1)
 		rejection, ok := errors.AsType[*stanza.Error](err)
-		if !ok {
+		if ok {
+			c.Stopped(s.Message, ByFilter)
+		} else {
 			rejection = stanza.FromFault(err)
 		}
 		done(c, nil, rejection)

@@ -94,6 +94,7 @@ type Registry struct {
 	filters         []Filter
 	screenSession   func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls         []func(Walls)
+	onStopped       func(*Ctx, *stanza.Packet, Stopper)
 	presenceFilters []Filter
 	screenIn        []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut     []func(*Ctx, *stanza.Packet) bool

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -33,7 +34,11 @@ const exportProgressEvery = 2 * time.Second
 // Run writes the archive. An incomplete file is deleted.
 func (c *complianceDownloadCmd) Run(a *app) error {
 	if c.File == pipe {
-		return c.copy(a, a.out)
+		err := c.copy(a, a.out)
+		if err == nil {
+			c.warn(a)
+		}
+		return err
 	}
 	if c.File == "" {
 		c.File = fmt.Sprintf("muster-export-%d.zip", c.ID)
@@ -50,12 +55,21 @@ func (c *complianceDownloadCmd) Run(a *app) error {
 		_ = os.Remove(c.File)
 		return err
 	}
+	x := c.warn(a)
+	fmt.Fprintf(a.out, "Wrote %s with %d records. SHA-256 of its SHA256SUMS: %s\n", c.File, x.Records, x.Checksum)
+	return nil
+}
+
+// warn says what the downloaded export lacks, and returns its line.
+func (c *complianceDownloadCmd) warn(a *app) compliance.ExportLine {
 	x, warning := c.look(a.ctx, a)
 	if warning != "" {
 		fmt.Fprintln(a.errs, warning)
 	}
-	fmt.Fprintf(a.out, "Wrote %s with %d records. SHA-256 of its SHA256SUMS: %s\n", c.File, x.Records, x.Checksum)
-	return nil
+	if len(x.Gaps) > 0 {
+		fmt.Fprintf(a.errs, "Incomplete: the time range includes known gaps (%s). manifest.json lists them.\n", strings.Join(x.Gaps, ", "))
+	}
+	return x
 }
 
 func (c *complianceDownloadCmd) copy(a *app, to io.Writer) error {

@@ -16,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/text"
+	"muster/internal/timetext"
 )
 
 // addOperations gives each declared operation a command: "room.create" is
@@ -190,6 +191,8 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 				return &fault.Error{Code: fault.BadRequest, Op: o.Name, Text: "cannot read the file: " + err.Error(), Err: err}
 			}
 			in.Elem().Field(i).SetString(content)
+		} else if edge := o.Input().Field(i).Tag.Get("time"); edge != "" { // read in the zone in which times are printed
+			in.Elem().Field(i).SetString(timetext.Resolve(flags.Field(i).String(), time.Local, edge == "end"))
 		} else if !f.Secret {
 			in.Elem().Field(i).Set(flags.Field(i))
 		} else if !f.Optional || flags.Field(i).Bool() {
@@ -242,7 +245,9 @@ func (a *app) printResult(v reflect.Value) error {
 		value := v.FieldByIndex(f.Index)
 		switch {
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
-			lists = append(lists, value)
+			if !value.IsNil() || !strings.HasSuffix(f.Tag.Get("json"), ",omitzero") {
+				lists = append(lists, value)
+			}
 		case f.Name == "Text":
 			if explained = value.String() != ""; explained {
 				t.row(value.String())
@@ -302,7 +307,10 @@ func label(f reflect.StructField) string {
 func cell(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case time.Time:
-		return clock(x)
+		if x.IsZero() {
+			return "-"
+		}
+		return timetext.Format(x.Local())
 	case bool:
 		return yes(x)
 	case []string:

@@ -84,6 +84,9 @@ type refusalKey struct {
 func (r *fedRun) screenMessage(q *fedIncoming, p *stanza.Packet) *sip.Response {
 	switch {
 	case r.Router.Separated(q.remote, q.user):
+		if r.Router.Summon(q.remote, func(c *router.Ctx) { c.Stopped(p, router.ByWall) }) != nil {
+			return q.refused(stanza.ResourceConstraint)
+		}
 		return q.refused(stanza.PolicyViolation)
 	case !r.Router.ScreenStored(q.user, p).Passes():
 		return q.refused(stanza.ServiceUnavailable)

@@ -87,11 +87,9 @@ func (s *service) message(q *request) (*sip.Response, func()) {
 	}
 	p := written(r, to, what)
 	p.From = c.session.JID()
-	if !s.Router.ScreenStored(to, p).Passes() { // it would be handled, and its error come later
+	// A blocked message would be handled, and its error come later. A wall rejects it at once, and has it recorded.
+	if !s.Router.Separated(p.From, to) && !s.Router.ScreenStored(to, p).Passes() {
 		out := outcomes[stanza.ServiceUnavailable]
-		if s.Router.Separated(p.From, to) {
-			out = outcomes[stanza.PolicyViolation]
-		}
 		return respond(r, out.code, out.reason), nil
 	}
 	cond, err := c.submit(ctx, p)

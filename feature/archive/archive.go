@@ -102,14 +102,14 @@ func ownOnly(h router.IQHandler) router.IQHandler {
 type Authors func(m *message.Message) bool
 
 // Serve answers a request for the archive of a place, in its actor: a room's. The
-// caller has seen to it that the sender may read it. False: it is no such request.
-func (f *Feature) Serve(c *router.Ctx, iq *stanza.Packet, authors Authors) bool {
+// caller has seen to it that the sender may read it. False: it is no such request. sent is called with each page.
+func (f *Feature) Serve(c *router.Ctx, iq *stanza.Packet, authors Authors, sent func(*router.Ctx, []message.Message)) bool {
 	payload, _ := iq.Payload()
 	switch {
 	case payload.Space != stanza.NSMAM || !iq.IsRequest():
 		return false
 	case payload.Local == "query":
-		f.serveQuery(c, iq, authors)
+		f.serveQuery(c, iq, authors, sent)
 	case payload.Local == "metadata":
 		f.metadata(c, iq)
 	default:
@@ -118,10 +118,10 @@ func (f *Feature) Serve(c *router.Ctx, iq *stanza.Packet, authors Authors) bool 
 	return true
 }
 
-func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) { f.serveQuery(c, iq, nil) }
+func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) { f.serveQuery(c, iq, nil, nil) }
 
-// serveQuery answers a query. authors is nil for a user's archive.
-func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) {
+// serveQuery answers a query. authors and sent are nil for a user's archive.
+func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors, sent func(*router.Ctx, []message.Message)) {
 	payload, _ := iq.Payload()
 	el := iq.Element(payload)
 	if iq.Type == stanza.TypeGet {
@@ -159,6 +159,9 @@ func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors) 
 			} else {
 				c.Route(p)
 			}
+		}
+		if sent != nil {
+			sent(c, page.Messages)
 		}
 		c.Reply(iq.Result(fin(&page, req.Last, c.ReadOnly())))
 	})

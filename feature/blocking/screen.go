@@ -40,6 +40,7 @@ func (f *Feature) screenOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	switch cause := reach.Of(c).Check(f.r, reach.TagOf(c.Session).Active, p.To, traffic); {
 	case cause == reach.Wall:
 		f.walled.Add(1)
+		c.Stopped(p, router.ByWall)
 		if p.Kind == stanza.KindPresence && (p.Type == stanza.TypeSubscribe || p.Has(stanza.NSMUC, "x")) {
 			c.Reply(p.ErrorReply(wallError())) // the router drops rejected presence silently, and these await an answer
 		}

@@ -35,7 +35,7 @@ type AuditLine struct {
 func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, error) {
 	out, last := &AuditList{Entries: []AuditLine{}}, uint64(0)
 	audit.Back(f.r.State(), uint64(max(in.Before, 0)), func(n audit.Note) bool {
-		if !strings.HasPrefix(n.Operation, "compliance.") && !(strings.HasPrefix(n.Operation, "settings.") && strings.HasPrefix(n.Subject, "compliance.")) {
+		if !concernsOfficers(&n) {
 			return true
 		}
 		if out.More = len(out.Entries) == auditPage; out.More {
@@ -46,4 +46,16 @@ func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, erro
 		return true
 	})
 	return out, nil
+}
+
+// concernsOfficers reports whether an entry is about the record, its storage, ethical walls or the compliance server.
+func concernsOfficers(n *audit.Note) bool {
+	switch group, _, _ := strings.Cut(n.Operation, "."); group {
+	case "compliance", "wall":
+		return true
+	case "settings":
+		group, _, _ = strings.Cut(n.Subject, ".")
+		return group == "compliance" || group == "policy" || group == "postgresql"
+	}
+	return n.Operation == "postgresql.accept-loss"
 }

@@ -64,7 +64,11 @@ func BenchmarkRecord(b *testing.B) {
 		for range 100 {
 			since, began := fsmtest.Start.Add(time.Duration(rng.IntN(90))*day), time.Now()
 			q := state.Query{Participant: []state.Party{{JID: someone()}}, Start: since, End: since.Add(7 * day), Reverse: true, Max: defaultLimit}
-			if page, err := s.page(b.Context(), q, func() bool { return false }); err != nil || len(page.Records) == 0 {
+			sel, err := s.withRooms(b.Context(), q)
+			if err != nil {
+				b.Fatal(err)
+			}
+			if page, err := s.page(b.Context(), sel, func() bool { return false }); err != nil || len(page.Records) == 0 {
 				b.Fatal(len(page.Records), err)
 			}
 			slowest = max(slowest, time.Since(began))

@@ -75,6 +75,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.RecordTransient(f.recorder.Transient)
 	reg.ScreenOut(f.recorder.ObserveOffer)
+	reg.OnStopped(f.recorder.Stopped)
+	reg.Once(router.Job{Name: "compliance-gaps", Run: f.keepGaps})
 	reg.Watch(state.Records, func(c fsm.Change) {
 		if c.Before == nil {
 			f.recorded.Add(1)
@@ -114,6 +116,6 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("compliance.approve", officer, "Approve another officer's export request.", f.approve),
 		operation.Change("compliance.reject", officer, "Reject or withdraw an export request.", f.reject),
 		download,
-		operation.New("compliance.audit", officer, "List the audit entries of compliance searches, exports, holds and settings.", f.listAudit),
+		operation.New("compliance.audit", officer, "List the audit entries of compliance searches, exports, holds, ethical walls and settings.", f.listAudit),
 	}
 }

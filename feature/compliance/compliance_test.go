@@ -42,7 +42,7 @@ func newRecord(t *testing.T, texts ...string) *fsmtest.Rig {
 }
 
 func export(tb testing.TB, s source, format string, q state.Query, to io.Writer) (records int64, checksum string) {
-	e := &exporter{source: s, request: state.Export{Format: format}, query: q, progress: &progress{}, permitted: func() error { return nil }}
+	e := &exporter{control: newControl(tb).M, source: s, request: state.Export{Format: format}, query: q, progress: &progress{}, permitted: func() error { return nil }}
 	checksum, err := e.write(context.Background(), to, func(string) error { return nil })
 	if err != nil {
 		tb.Fatal(err)
@@ -162,7 +162,7 @@ func TestSearchContinuesInExternalStore(t *testing.T) {
 	}
 	for _, reverse := range []bool{false, true} {
 		var got []string
-		for q := (state.Query{With: bob, Reverse: reverse, Max: 4}); ; {
+		for q := (selection{Query: state.Query{With: bob, Reverse: reverse, Max: 4}}); ; {
 			page, err := s.page(t.Context(), q, func() bool { return false })
 			if err != nil {
 				t.Fatal(err)
@@ -190,7 +190,7 @@ func FuzzInput(f *testing.F) {
 	}
 	control := fsmtest.New(f, cluster.Module(), config.Module(), state.Module()).M
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, c := range []criteria{{Participant: text}, {Room: text}, {Until: text}, {Text: text}, {Types: []string{text}}} {
+		for _, c := range []criteria{{Participant: text}, {Domain: text}, {Room: text}, {Until: text}, {Text: text}, {Types: []string{text}}} {
 			_, _ = c.query(control)
 		}
 		if d, err := parsePeriod(text); err == nil && (d < 0 || d == 0 != (text == forever)) {

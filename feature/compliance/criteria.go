@@ -9,8 +9,10 @@ import (
 	"muster/feature/compliance/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/timetext"
 )
 
 // maxText is the length of a search text in bytes; an audit entry holds it in full.
@@ -20,6 +22,7 @@ const maxText = 300
 type criteria struct {
 	Participant string   `json:"participant,omitempty"`
 	With        string   `json:"with,omitempty"`
+	Domain      string   `json:"domain,omitempty"`
 	Room        string   `json:"room,omitempty"`
 	Since       string   `json:"since,omitempty"`
 	Until       string   `json:"until,omitempty"`
@@ -30,7 +33,7 @@ type criteria struct {
 
 func (c criteria) String() string {
 	var parts []string
-	for _, f := range [][2]string{{"participant", c.Participant}, {"with", c.With}, {"room", c.Room}, {"since", c.Since}, {"until", c.Until},
+	for _, f := range [][2]string{{"participant", c.Participant}, {"with", c.With}, {"domain", c.Domain}, {"room", c.Room}, {"since", c.Since}, {"until", c.Until},
 		{"types", strings.Join(c.Types, ",")}, {"text", c.Text}} {
 		if f[1] != "" {
 			parts = append(parts, f[0]+"="+f[1])
@@ -46,24 +49,42 @@ func invalid(field, text string) error {
 	return fault.New(fault.BadRequest, "compliance.search", field, field+": "+text)
 }
 
+// resolved returns the criteria with full JIDs, which keep their meaning when users are created or deleted.
+func (c criteria) resolved(control fsm.Reader) (_ criteria, err error) {
+	if c.Participant, err = parseUser(control, "participant", c.Participant); err != nil {
+		return c, err
+	}
+	if c.With, err = parseUser(control, "with", c.With); err != nil {
+		return c, err
+	}
+	if c.Room, err = parseJID(control, "room", c.Room); err != nil {
+		return c, err
+	}
+	if c.Domain = strings.TrimSpace(c.Domain); c.Domain != "" {
+		j, err := jid.Parse(strings.TrimPrefix(c.Domain, "@"))
+		if err != nil || !j.IsDomain() {
+			return c, invalid("domain", strconv.Quote(c.Domain)+" is not a domain such as example.com")
+		}
+		c.Domain = j.Domain
+	}
+	return c, nil
+}
+
 // query validates the criteria.
 func (c criteria) query(control fsm.Reader) (q state.Query, err error) {
-	var participant string
-	for _, f := range []struct {
-		name, text string
-		to         *string
-	}{{"participant", c.Participant, &participant}, {"with", c.With, &q.With}, {"room", c.Room, &q.Room}} {
-		if *f.to, err = parseJID(control, f.name, f.text); err != nil {
-			return q, err
-		}
-	}
-	if participant != "" {
-		q.Participant = state.Names(control, participant)
-	}
-	if q.Start, err = parseTime("since", c.Since, 0); err != nil {
+	if c, err = c.resolved(control); err != nil {
 		return q, err
 	}
-	if q.End, err = parseTime("until", c.Until, 1); err != nil {
+	q.Participant, q.Domain, q.Room = namesOf(control, c.Participant), c.Domain, c.Room
+	if others := namesOf(control, c.With); len(q.Participant) == 0 {
+		q.Participant = others
+	} else if len(others) > 0 {
+		q.With, q.WithNames = c.With, others[1:]
+	}
+	if q.Start, err = parseTime("since", c.Since, false); err != nil {
+		return q, err
+	}
+	if q.End, err = parseTime("until", c.Until, true); err != nil {
 		return q, err
 	}
 	if !q.End.IsZero() && !q.Start.Before(q.End) {
@@ -77,13 +98,54 @@ func (c criteria) query(control fsm.Reader) (q state.Query, err error) {
 	return q, err
 }
 
-// parseJID returns a bare JID. A user's domain may be omitted if the cluster has only one.
+// namesOf returns j and every other JID that its account has had. A JID that no account has now may be a former one.
+func namesOf(control fsm.Reader, j string) []state.Party {
+	if j == "" {
+		return nil
+	}
+	all := state.Names(control, j)
+	if user.Exists(control, j) {
+		return all
+	}
+	for _, present := range state.PresentNames(control, j) {
+		for _, name := range state.Names(control, present) {
+			if name.JID != j && !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	return all
+}
+
+// parseUser is parseJID for a criterion that cannot be a domain.
+func parseUser(control fsm.Reader, field, text string) (string, error) {
+	j, err := parseJID(control, field, text)
+	if err == nil && j != "" && !strings.Contains(j, "@") {
+		return "", invalid(field, "no user has the ID "+strconv.Quote(j)+"; give the full JID of a deleted or federated user, or search by domain")
+	}
+	return j, err
+}
+
+// parseJID returns a bare JID. The domain may be omitted from the ID of a present or renamed user, and from any ID
+// without a dot if the cluster has only one domain.
 func parseJID(control fsm.Reader, field, text string) (string, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return "", nil
 	}
-	if domains := config.Domains(control); !strings.ContainsAny(text, "@.") && len(domains) == 1 && field != "room" {
-		text += "@" + domains[0]
+	if !strings.Contains(text, "@") && field != "room" {
+		var found []string
+		domains := config.Domains(control)
+		for _, domain := range domains {
+			j, err := jid.Parse(text + "@" + domain)
+			if err == nil && (user.Exists(control, j.String()) || len(state.PresentNames(control, j.String())) > 0 || len(domains) == 1 && !strings.Contains(text, ".")) {
+				found = append(found, j.String())
+			}
+		}
+		if len(found) > 1 {
+			return "", invalid(field, strconv.Quote(text)+" is a user in several domains; give one of "+strings.Join(found, ", "))
+		} else if len(found) == 1 {
+			text = found[0]
+		}
 	}
 	j, err := jid.Parse(text)
 	if err != nil || j.Local == "" && (field == "room" || !strings.Contains(text, ".")) {
@@ -92,19 +154,13 @@ func parseJID(control fsm.Reader, field, text string) (string, error) {
 	return j.Bare().String(), nil
 }
 
-// parseTime reads a time, in UTC unless it has an offset. days is added to a date without a time of day.
-func parseTime(field, text string, days int) (time.Time, error) {
-	if text = strings.TrimSpace(text); text == "" {
+// parseTime reads a time, in UTC unless it has an offset. With end, a date stands for the end of that day.
+func parseTime(field, text string, end bool) (time.Time, error) {
+	if strings.TrimSpace(text) == "" {
 		return time.Time{}, nil
 	}
-	for i, layout := range []string{time.DateOnly, time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1))
-		if i == 0 {
-			t = t.AddDate(0, 0, days)
-		}
-		if err == nil && t.Year() >= 1970 {
-			return t.UTC(), nil
-		}
+	if t, ok := timetext.Parse(text, time.UTC, end); ok && t.Year() >= 1970 {
+		return t.UTC(), nil
 	}
 	return time.Time{}, invalid(field, "must be a date such as 2026-03-31, or a time such as 2026-03-31T14:00:00+08:00")
 }
@@ -121,24 +177,27 @@ func words(text string) (all []string) {
 	return all
 }
 
-// parseTypes returns the types that are asked for; by default, all but receipts.
+// parseTypes returns the types that are asked for; by default, all but receipts and retrievals of history.
 func parseTypes(names []string) (all []state.Type, err error) {
 	for _, name := range strings.FieldsFunc(strings.ToLower(strings.Join(names, ",")), func(r rune) bool { return r == ',' || r == ' ' }) {
 		switch {
 		case name == "all":
 			return nil, nil
+		case name == "stopped":
+			all = append(all, state.StoppedByWall, state.StoppedByPolicy)
+			continue
 		case !slices.Contains(state.Types, state.Type(name)):
 			return nil, invalid("types", "unknown type "+strconv.Quote(name)+"; use "+typeNames)
 		}
 		all = append(all, state.Type(name))
 	}
 	if all == nil {
-		all = slices.DeleteFunc(slices.Clone(state.Types), func(t state.Type) bool { return t == state.Receipt })
+		all = slices.DeleteFunc(slices.Clone(state.Types), func(t state.Type) bool { return t == state.Receipt || t == state.History })
 	}
 	return all, nil
 }
 
-const typeNames = "chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, upload, download or all"
+const typeNames = "chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, stopped, stopped-wall, stopped-policy or all"
 
 // idOf names a record by its position, by which every store can find it.
 func idOf(p state.Position) string {
@@ -148,8 +207,8 @@ func idOf(p state.Position) string {
 func parseID(field, id string) (state.Position, error) {
 	a, b, _ := strings.Cut(id, "-")
 	micros, err := strconv.ParseUint(a, 36, 56)
-	number, err2 := strconv.ParseUint(b, 36, 62)
-	if err != nil || err2 != nil || micros == 0 || number == 0 {
+	number, err2 := strconv.ParseUint(b, 36, 63)
+	if err != nil || err2 != nil || micros == 0 {
 		return state.Position{}, invalid(field, "must be a record ID from a search result")
 	}
 	return state.Position{Time: time.UnixMicro(int64(micros)).UTC(), Number: number}, nil

@@ -3,6 +3,7 @@ package compliance
 import (
 	"archive/zip"
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
+	"muster/fsm"
 	"muster/internal/blob"
 	"muster/internal/fault"
 	"muster/internal/fileid"
@@ -26,6 +28,7 @@ const (
 
 // exporter streams one download of an export.
 type exporter struct {
+	control   fsm.Reader
 	source    source
 	request   state.Export
 	query     state.Query
@@ -55,6 +58,7 @@ type manifest struct {
 	Files        int               `json:"files"`
 	MissingFiles map[string]string `json:"missing_files,omitempty"` // public ID → why
 	Warning      string            `json:"warning,omitempty"`
+	Gaps         []GapLine         `json:"gaps,omitempty"`
 }
 
 // write streams the archive. commit gets the checksum of SHA256SUMS before the archive is complete: without it there is no valid ZIP.
@@ -62,9 +66,6 @@ func (e *exporter) write(ctx context.Context, to io.Writer, commit func(checksum
 	x, out := &e.request, bufio.NewWriterSize(to, exportBuffer)
 	m := manifest{Export: x.ID, Format: x.Format, Criteria: criteriaOf(x), Reason: x.Reason, Requester: x.Requester, Requested: x.Time,
 		Approver: x.Decider, Approved: x.Decided, DownloadedBy: e.by, Downloaded: time.Now().UTC().Truncate(time.Second)}
-	if e.source.partial() {
-		m.Warning = textNoStore.Text()
-	}
 	b := &bundle{volume: newVolume(out, m.Downloaded)}
 	for _, step := range []func(context.Context, *bundle, *manifest) error{e.writeRecords, e.writeFiles, writeManifest} {
 		if err := step(ctx, b, &m); err != nil {
@@ -86,7 +87,11 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 	if err != nil {
 		return err
 	}
-	q := e.query
+	q, err := e.source.withRooms(ctx, e.query)
+	if err != nil {
+		return err
+	}
+	var lost state.Gap
 	q.Max, e.linked = exportPage, map[string]bool{}
 	for more := true; more; {
 		if err := e.permitted(); err != nil {
@@ -96,6 +101,7 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 		if err != nil {
 			return err
 		}
+		lost = cmp.Or(lost, page.Lost)
 		for i := range page.Records {
 			r := &page.Records[i]
 			if err := format.write(r); err != nil {
@@ -115,6 +121,12 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 		if q.After, more = page.Next, !page.Next.IsZero(); more && !m.First.IsZero() {
 			e.progress.percent.Store(min(int64(100*q.After.Time.Sub(m.First).Seconds()/q.End.Sub(m.First).Seconds()), 99))
 		}
+	}
+	// After reading, because records may have expired meanwhile.
+	if m.Gaps = gapsOf(e.control, e.source, lost).within(&e.query); e.source.partial() {
+		m.Warning = textNoStore.Text()
+	} else if len(m.Gaps) > 0 {
+		m.Warning = textGaps.Text()
 	}
 	return format.end()
 }

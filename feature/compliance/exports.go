@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -40,27 +41,33 @@ var (
 // NewExport is the input of compliance.export.
 type NewExport struct {
 	Format      string   `json:"format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
-	Participant string   `json:"participant" help:"JID of a sender or recipient, also of a deleted or federated user. Former JIDs of a renamed user are included."`
-	With        string   `json:"with" help:"JID of the other party."`
+	Participant string   `json:"participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" help:"User ID or JID of the other party."`
+	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" help:"JID of a MUC room."`
-	Since       string   `json:"since" help:"First day, such as 2026-03-01, or a time in RFC 3339 form. UTC unless it has an offset."`
-	Until       string   `json:"until" help:"Last day, or the time before which the range ends."`
+	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
+	Until       string   `json:"until" time:"end" help:"Last day, or the time before which the range ends."`
 	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, upload, download or all (default: all except receipt)."`
+	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, stopped or all (default: all except receipt and history)."`
 	Files       bool     `json:"files" help:"Include the uploaded files that the records refer to."`
 	Reason      string   `json:"reason" help:"Reason for the export, shown to the approver."`
 }
 
 // Requested is the result of compliance.export.
 type Requested struct {
-	Text   string `json:"text"`
-	ID     uint64 `json:"id"`
-	Status string `json:"status"`
+	Text   string    `json:"text"`
+	ID     uint64    `json:"id"`
+	Status string    `json:"status"`
+	Gaps   []GapLine `json:"gaps,omitzero"`
 }
 
 func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested, error) {
-	c := criteria{in.Participant, in.With, in.Room, in.Since, in.Until, in.Text, in.Types, in.Files}
-	if _, err := c.query(f.r.State()); err != nil {
+	c, err := criteria{in.Participant, in.With, in.Domain, in.Room, in.Since, in.Until, in.Text, in.Types, in.Files}.resolved(f.r.State())
+	if err != nil {
+		return nil, err
+	}
+	q, err := c.query(f.r.State())
+	if err != nil {
 		return nil, err
 	}
 	x, text := state.Export{Format: in.Format, Reason: in.Reason, Status: state.Ready}, textReady
@@ -76,7 +83,17 @@ func (f *Feature) requestExport(ctx context.Context, in *NewExport) (*Requested,
 		return nil, err
 	}
 	id := state.RequestID(results[0].Value)
-	return &Requested{text.Text(id), id, x.Status}, nil
+	return &Requested{text.Text(id), id, x.Status, f.knownGaps(ctx).within(&q)}, nil
+}
+
+// rangeOf returns the time range of an export. An approval does not cover later messages.
+func rangeOf(x *state.Export) (start, end time.Time) {
+	c := criteriaOf(x)
+	start, _ = parseTime("since", c.Since, false) // requestExport has checked both
+	if end, _ = parseTime("until", c.Until, true); end.IsZero() || end.After(x.Time) {
+		end = x.Time
+	}
+	return start, end
 }
 
 func criteriaOf(x *state.Export) (c criteria) {
@@ -149,15 +166,25 @@ type ExportLine struct {
 	Created   time.Time `json:"created"`
 	Approver  string    `json:"approver"` // or who rejected it
 	Checksum  string    `json:"checksum"` // SHA-256 of SHA256SUMS in the last download
+
+	Gaps []string `json:"gaps,omitempty"` // kinds of the known gaps in its time range
 }
 
-func (f *Feature) listExports(context.Context, *None) (*ExportList, error) {
+func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error) {
 	out := &ExportList{Exports: []ExportLine{}}
 	if f.source().partial() {
 		out.Text = textNoStore.Text()
 	}
+	gaps := f.knownGaps(ctx)
 	for _, x := range state.Exports(f.r.State()) {
-		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum}
+		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum, nil}
+		var q state.Query
+		q.Start, q.End = rangeOf(&x)
+		for _, g := range gaps.within(&q) {
+			if !slices.Contains(l.Gaps, g.Kind) {
+				l.Gaps = append(l.Gaps, g.Kind)
+			}
+		}
 		if p, ok := f.running.Load(x.ID); ok {
 			l.Status, l.Records, l.Percent = running, p.(*progress).records.Load(), p.(*progress).percent.Load()
 		} else if x.Checksum != "" {
@@ -211,10 +238,8 @@ func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.End.IsZero() || q.End.After(x.Time) { // an approval does not cover later messages
-		q.End = x.Time
-	}
-	e := &exporter{source: f.source(), request: x, query: q, by: operation.CallerOf(ctx).Name, progress: &progress{},
+	q.Start, q.End = rangeOf(&x)
+	e := &exporter{control: f.r.State(), source: f.source(), request: x, query: q, by: operation.CallerOf(ctx).Name, progress: &progress{},
 		permitted: func() error { _, err := f.downloadable(in.ID); return err }}
 	if c.Files {
 		e.files = f.files

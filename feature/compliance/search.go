@@ -31,13 +31,14 @@ var (
 
 // Search is the input of compliance.search.
 type Search struct {
-	Participant string   `json:"participant" help:"JID of a sender or recipient, also of a deleted or federated user. Former JIDs of a renamed user are included."`
-	With        string   `json:"with" help:"JID of the other party."`
+	Participant string   `json:"participant" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
+	With        string   `json:"with" help:"User ID or JID of the other party."`
+	Domain      string   `json:"domain" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" help:"JID of a MUC room."`
-	Since       string   `json:"since" help:"First day, such as 2026-03-01, or a time in RFC 3339 form. UTC unless it has an offset."`
-	Until       string   `json:"until" help:"Last day, or the time before which the range ends."`
+	Since       string   `json:"since" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
+	Until       string   `json:"until" time:"end" help:"Last day, or the time before which the range ends."`
 	Text        string   `json:"text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, upload, download or all (default: all except receipt)."`
+	Types       []string `json:"types" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, stopped or all (default: all except receipt and history)."`
 	Limit       int      `json:"limit" help:"Maximum number of records, up to 1000 (default: 50)."`
 	After       string   `json:"after" help:"Value of next from the previous page."`
 }
@@ -82,10 +83,11 @@ func linesOf(records []state.Record) []Line {
 
 // Found is a page of a search.
 type Found struct {
-	Text    string `json:"text"`
-	Records []Line `json:"records"`
-	Next    string `json:"next,omitempty"`
-	More    bool   `json:"more,omitempty"`
+	Text    string    `json:"text"`
+	Gaps    []GapLine `json:"gaps,omitzero"`
+	Records []Line    `json:"records"`
+	Next    string    `json:"next,omitempty"`
+	More    bool      `json:"more,omitempty"`
 }
 
 // AuditOutcome implements operation.Batch.
@@ -94,7 +96,7 @@ func (f *Found) AuditOutcome() (string, error) {
 }
 
 func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
-	q, err := criteria{in.Participant, in.With, in.Room, in.Since, in.Until, in.Text, in.Types, false}.query(f.r.State())
+	q, err := criteria{in.Participant, in.With, in.Domain, in.Room, in.Since, in.Until, in.Text, in.Types, false}.query(f.r.State())
 	if err == nil && in.After != "" {
 		q.After, err = parseID("after", in.After)
 	}
@@ -106,39 +108,63 @@ func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
 	}
 	q.Max, q.Reverse = cmp.Or(in.Limit, defaultLimit), true
 	f.searches.Add(1)
-	page, warning, err := f.read(ctx, q)
+	page, err := f.read(ctx, q, true)
 	if err != nil {
 		return nil, err
 	}
-	out := &Found{Text: warning, Records: linesOf(page.Records), More: !page.Next.IsZero()}
+	out := &Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
 	if out.More {
 		out.Next = idOf(page.Next)
 	}
 	switch {
-	case warning != "" || len(out.Records) > 0:
-	case !f.r.Live().Bool(state.Enabled):
+	case page.warning != "":
+	case len(out.Records) == 0 && !f.r.Live().Bool(state.Enabled):
 		out.Text = textOff.Text()
-	default:
+	case len(page.gaps) > 0:
+		out.Text = textGaps.Text()
+	case len(out.Records) == 0:
 		out.Text = textNoRecords.Text()
 	}
 	return out, nil
 }
 
-// read returns a page within searchTime, and a warning if it is incomplete. Without the external store it uses the node's records.
-func (f *Feature) read(ctx context.Context, q state.Query) (page state.Page, warning string, err error) {
-	s, end, late := f.source(), time.Now().Add(searchTime), false
-	enough := func() bool { late = time.Now().After(end); return late }
-	page, err = s.page(ctx, q, enough)
-	switch {
-	case err != nil && s.external != nil && ctx.Err() == nil:
-		warning, s.external = textStoreDown.Text(fault.Public(err)), nil
-		page, err = s.page(ctx, q, enough)
-	case s.partial():
-		warning = textNoStore.Text()
-	case late:
-		warning = textCutShort.Text(page.Next.Time.Format(time.RFC3339))
+// result is a page, and what it lacks.
+type result struct {
+	state.Page
+	warning string
+	gaps    []GapLine
+}
+
+// read returns a page within searchTime. Without the external store it uses the node's records. With rooms, participants
+// also match the room messages that they received.
+func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out result, err error) {
+	s, late := f.source(), false
+	attempt := func() (err error) {
+		sel := selection{Query: q}
+		if rooms {
+			if sel, err = s.withRooms(ctx, q); err != nil {
+				return err
+			}
+		}
+		end := time.Now().Add(searchTime)
+		out.Page, err = s.page(ctx, sel, func() bool { late = time.Now().After(end); return late })
+		return err
 	}
-	return page, warning, err
+	var unreachable state.Gap
+	switch err = attempt(); {
+	case err != nil && s.external != nil && ctx.Err() == nil:
+		out.warning, s.external, unreachable = textStoreDown.Text(fault.Public(err)), nil, s.movedGap(state.DatabaseUnreachable)
+		if !s.partial() {
+			unreachable.End = time.Time{} // after a restore, the store may have records of any time that the nodes lack
+		}
+		err = attempt()
+	case s.partial():
+		out.warning = textNoStore.Text()
+	case late:
+		out.warning = textCutShort.Text(out.Next.Time.Format(time.RFC3339))
+	}
+	out.gaps = gapsOf(f.r.State(), s, out.Lost, unreachable).within(&q)
+	return out, err
 }
 
 // Around is the input of compliance.context.
@@ -149,9 +175,10 @@ type Around struct {
 
 // Conversation is a record in its context, oldest first.
 type Conversation struct {
-	Text    string `json:"text"`
-	Stanza  string `json:"stanza"`
-	Records []Line `json:"records"`
+	Text    string    `json:"text"`
+	Stanza  string    `json:"stanza"`
+	Gaps    []GapLine `json:"gaps,omitzero"`
+	Records []Line    `json:"records"`
 
 	parties []string
 }
@@ -167,27 +194,33 @@ func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error
 	if in.Count < 0 || in.Count > maxAround {
 		return nil, invalid("count", "must be from 1 to 100")
 	}
-	page, warning, err := f.read(ctx, state.Query{After: state.Position{Time: at.Time, Number: at.Number - 1}, Start: at.Time, End: at.Time.Add(time.Microsecond), Max: 1})
+	page, err := f.read(ctx, state.Query{After: state.Position{Time: at.Time, Number: max(at.Number, 1) - 1}, Start: at.Time, End: at.Time.Add(time.Microsecond), Max: 1}, false)
 	if err != nil {
 		return nil, err
 	}
 	if len(page.Records) == 0 || page.Records[0].Number != at.Number {
-		return nil, fault.New(fault.NotFound, "compliance.context", in.ID, cmp.Or(warning, "there is no record with this ID; it may have expired"))
+		return nil, fault.New(fault.NotFound, "compliance.context", in.ID, cmp.Or(page.warning, "there is no record with this ID; it may have expired"))
 	}
 	r := page.Records[0]
 	q := conversationOf(&r)
 	q.After, q.Max = at, cmp.Or(in.Count, defaultAround)
-	later, _, err := f.read(ctx, q)
+	later, err := f.read(ctx, q, false)
 	if err != nil {
 		return nil, err
 	}
 	q.Reverse = true
-	earlier, _, err := f.read(ctx, q)
+	earlier, err := f.read(ctx, q, false)
 	if err != nil {
 		return nil, err
 	}
 	slices.Reverse(earlier.Records)
-	return &Conversation{warning, string(r.XML), linesOf(slices.Concat(earlier.Records, page.Records, later.Records)), r.Parties()}, nil
+	all := slices.Concat(earlier.Records, page.Records, later.Records)
+	out := &Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(all), parties: r.Parties()}
+	out.Gaps = gapsOf(f.r.State(), f.source(), page.Lost).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
+	if out.Text == "" && len(out.Gaps) > 0 {
+		out.Text = textGaps.Text()
+	}
+	return out, nil
 }
 
 // conversationOf selects the records of the same room, or between the same two parties.

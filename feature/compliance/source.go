@@ -31,7 +31,7 @@ func (s source) span(ctx context.Context) (oldest, newest time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for i, end := range []*time.Time{&oldest, &newest} {
-		page, err := s.page(ctx, state.Query{Reverse: i == 1, Max: 1}, func() bool { return false })
+		page, err := s.page(ctx, selection{Query: state.Query{Reverse: i == 1, Max: 1}}, func() bool { return false })
 		if err != nil || len(page.Records) == 0 {
 			return time.Time{}, time.Time{}
 		}
@@ -40,8 +40,8 @@ func (s source) span(ctx context.Context) (oldest, newest time.Time) {
 	return oldest, newest
 }
 
-// step returns the next page, which may be short.
-func (s source) step(ctx context.Context, q state.Query) (state.Page, error) {
+// read returns the next page of a query, which may be short.
+func (s source) read(ctx context.Context, q state.Query) (state.Page, error) {
 	if err := ctx.Err(); err != nil {
 		return state.Page{}, err
 	}
@@ -85,7 +85,7 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 		if !p.Next.IsZero() && (out.Next.IsZero() || q.Order(p.Next, out.Next) < 0) {
 			out.Next = p.Next
 		}
-		out.Records = append(out.Records, p.Records...)
+		out.Records, out.Lost = append(out.Records, p.Records...), cmp.Or(out.Lost, p.Lost)
 	}
 	slices.SortStableFunc(out.Records, func(a, b state.Record) int { return q.Order(a.Position(), b.Position()) })
 	type message struct { // a restored cluster gives out numbers again, so they need the time
@@ -106,7 +106,7 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 }
 
 // page returns q.Max records, or fewer at the end of the result or when enough reports true.
-func (s source) page(ctx context.Context, q state.Query, enough func() bool) (out state.Page, err error) {
+func (s source) page(ctx context.Context, q selection, enough func() bool) (out state.Page, err error) {
 	for size := 0; ; {
 		part, err := s.step(ctx, q)
 		if err != nil {
@@ -115,7 +115,7 @@ func (s source) page(ctx context.Context, q state.Query, enough func() bool) (ou
 		for i := range part.Records {
 			size += len(part.Records[i].XML)
 		}
-		out.Records, out.Next = append(out.Records, part.Records...), part.Next
+		out.Records, out.Next, out.Lost = append(out.Records, part.Records...), part.Next, part.Lost
 		if q.Max, q.After = q.Max-len(part.Records), part.Next; q.Max <= 0 || part.Next.IsZero() || size > state.MaxPageBytes || enough() {
 			return out, nil
 		}

@@ -43,6 +43,8 @@ func TestDatabase(t *testing.T) {
 		{"backfill and views", testViews},
 		{"archives read the same after moving", testArchives},
 		{"searches find the same", testSearches},
+		{"text searches read a part", testSearchReadsPart},
+		{"views omit stopped attempts", testStoppedAttempts},
 		{"two exporters", testTwoExporters},
 		{"rejected text", testRejectedText},
 		{"deleted and renamed users", testEdits},
@@ -195,7 +197,7 @@ func testSearches(t *testing.T, r *rig) {
 	r.drain()
 	r.wantSQL(`SELECT count(*) > 2 FROM muster.text_blocks`, "t")
 	words := append([]string{"合", "议室", "dge", "latecomer", "w1eef", "absent", "%", "ok x"}, vocabulary...)
-	for i := range 60 {
+	for i := range 200 {
 		q := compliance.Query{Reverse: random.IntN(2) == 0, Max: 40 + random.IntN(200), Words: []string{compliance.Fold(words[i%len(words)])}}
 		for _, restrict := range []func(){
 			func() { q.Words = nil }, func() { q.Words = append(q.Words, "budget") }, func() { q.Room = lobby }, func() { q.With = bob },
@@ -203,6 +205,15 @@ func testSearches(t *testing.T, r *rig) {
 				q.Participant = []compliance.Party{{JID: alice}, {JID: carol, Until: times[random.IntN(len(times))]}}
 			},
 			func() { q.Start = times[random.IntN(len(times))] }, func() { q.End = times[random.IntN(len(times))] },
+			func() {
+				q.With, q.WithNames = bob, []compliance.Party{{JID: carol, Until: times[random.IntN(len(times))]}}
+			},
+			func() { q.Domain = []string{"conference.example.com", "example.com", "ample.com"}[random.IntN(3)] },
+			func() {
+				for _, n := range random.Perm(len(times) / 20)[:5] {
+					q.Stays = append(q.Stays, compliance.Stay{Room: lobby, From: times[20*n], Until: times[20*n+15]})
+				}
+			},
 			func() { q.Types = []compliance.Type{compliance.Groupchat, compliance.Private} },
 		} {
 			if i >= len(words) && random.IntN(4) == 0 {
@@ -399,6 +410,11 @@ func testRestoredDatabase(t *testing.T, r *rig) {
 	r.drain()
 	r.wantRows("three")
 	r.wantArchive(bob, "three")
+	page, err := r.Search(t.Context(), compliance.Query{Max: 1})
+	stored := compliance.Gaps(r.control, compliance.AcceptedLoss)
+	if err != nil || len(stored) != 1 || !stored[0].End.Equal(page.Records[0].Time) || !page.Lost.End.Equal(stored[0].End) {
+		t.Errorf("stored gaps %v, in the database %v: %v", stored, page.Lost, err)
+	}
 }
 
 // restored returns the cluster that a backup of this moment becomes.

@@ -127,12 +127,14 @@ func (f *Feature) acceptLoss(ctx context.Context, _ *Nothing) (*Done, error) {
 		return nil, fault.New(fault.Conflict, op, "", textUnconfirmed.Text())
 	}
 	var lost bool
-	err := f.newExporter().write(ctx, func(_ context.Context, _ pgx.Tx, p *progress) error {
+	err := f.newExporter().write(ctx, func(ctx context.Context, tx pgx.Tx, p *progress) error {
 		below := removedBelow(f.messages)
-		if lost = p.checkComplete(below) != nil; lost {
-			p.lostBelow = below
+		if lost = p.checkComplete(below) != nil; !lost {
+			return nil
 		}
-		return nil
+		err := f.storeLoss(ctx, tx, p, below) // first: a loss is never accepted unnoticed
+		p.lostBelow = below
+		return err
 	})
 	switch {
 	case err != nil:

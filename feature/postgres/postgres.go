@@ -21,6 +21,7 @@ import (
 	"muster/internal/metric"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/log"
 	"muster/monitor"
 	"muster/router"
 )
@@ -38,7 +39,8 @@ type Feature struct {
 	vault  Vault
 
 	control, messages fsm.Reader
-	log               router.Proposer // of messages
+	log               router.Proposer                            // of messages
+	change            func(context.Context, ...*log.Entry) error // proposes to the control log
 	live              *config.Live
 	logger            *slog.Logger
 	client            *client
@@ -72,6 +74,7 @@ func (f *Feature) UseVault(v Vault) { f.vault = v }
 func (f *Feature) Setup(reg *router.Registry) error {
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
+	f.change = r.Propose
 	f.client = newClient(f.hub, f.live, f.password)
 	if f.messages == nil {
 		return nil

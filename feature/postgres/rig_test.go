@@ -76,6 +76,7 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 	r.journals = fsmtest.OverLog(t, messages, log.Message, cluster.MessageModule(), message.Module(), message.PastModule(), compliance.MessageModule())
 	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: r.controls.M, messages: r.journals.M, log: r,
 		live: config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
+	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error { r.change(entries...); return nil }
 	r.client = newClient(nil, r.live, r.password)
 	r.exporter = r.newExporter()
 	t.Cleanup(r.client.close)

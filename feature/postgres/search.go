@@ -2,8 +2,10 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +22,7 @@ const (
 	firstBlocks   = 2               // that the first statement reads; enough for a common word
 	maxBlocks     = 512             // that one statement reads
 	scannedBlocks = 20_000          // whose filters one statement tests
+	scannedRows   = 20_000          // of one index, whose text one statement tests
 )
 
 // The ends of the time axis.
@@ -63,10 +66,13 @@ func (f *Feature) Search(ctx context.Context, q compliance.Query) (page complian
 	defer cancel()
 	exported := compliance.ExportCursor(f.messages).Next
 	err = f.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		if _, err := f.checkReadable(ctx, conn, max(exported, removedBelow(f.messages))); err != nil {
+		p, err := f.checkReadable(ctx, conn, max(exported, removedBelow(f.messages)))
+		if err != nil {
 			return err
 		}
-		page, err = search(ctx, conn, q)
+		if page, err = search(ctx, conn, q); err == nil && p.lostBelow > 0 {
+			page.Lost, err = lostRange(ctx, conn, p)
+		}
 		return err
 	})
 	if err != nil {
@@ -97,18 +103,26 @@ func windowOf(q *compliance.Query) window {
 	return w
 }
 
+// search reads the index of the query's user or room if it has one, and otherwise the blocks that may contain its words.
 func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compliance.Page, err error) {
 	q.Max = max(q.Max, 1)
-	if len(q.Words) == 0 {
-		_, err := searchWindows(ctx, conn, &q, []window{windowOf(&q)}, &page)
+	switch {
+	case len(q.Words) == 0 && q.Domain == "":
+		_, err := searchRows(ctx, conn, &q, nil, &page)
 		return page, err
+	case len(q.Words) == 0 || len(q.Subjects())+len(q.Stays) > 0:
+		return searchInSteps(ctx, conn, q)
 	}
 	for began, blocks := time.Now(), firstBlocks; ; blocks = min(4*blocks, maxBlocks) {
 		windows, reached, err := candidates(ctx, conn, &q, blocks)
 		if err != nil {
 			return page, err
 		}
-		if full, err := searchWindows(ctx, conn, &q, windows, &page); err != nil || full || reached.IsZero() {
+		full := false
+		if len(windows) > 0 {
+			full, err = searchRows(ctx, conn, &q, windows, &page)
+		}
+		if err != nil || full || reached.IsZero() {
 			return page, err
 		}
 		if q.After = reached; time.Since(began) > searchBudget {
@@ -116,6 +130,45 @@ func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compl
 			return page, nil
 		}
 	}
+}
+
+// searchInSteps bounds each statement of a search whose conditions may reject most of the rows that it reads.
+func searchInSteps(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compliance.Page, err error) {
+	for began := time.Now(); ; {
+		var (
+			args    arguments
+			reached compliance.Position
+		)
+		source, indexes := indexesFor(&q, &args)
+		from := union(source, indexes, "sent_at, number", rangeCondition(&q, &args)+inOrder(q.Reverse, 1)+" OFFSET "+strconv.Itoa(scannedRows))
+		err := conn.QueryRow(ctx, "SELECT sent_at, number FROM "+from+inOrder(q.Reverse, 1), args...).Scan(&reached.Time, &reached.Number)
+		step := q
+		switch reached.Time = reached.Time.UTC(); {
+		case errors.Is(err, pgx.ErrNoRows):
+		case err != nil:
+			return page, err
+		case q.Reverse:
+			step.Start, reached.Number = reached.Time, 0
+		default:
+			step.End, reached.Number = reached.Time.Add(time.Microsecond), math.MaxInt64
+		}
+		if full, err := searchRows(ctx, conn, &step, nil, &page); err != nil || full || reached.IsZero() {
+			return page, err
+		}
+		if q.After = reached; time.Since(began) > searchBudget {
+			page.Next = reached
+			return page, nil
+		}
+	}
+}
+
+// union returns the FROM item m with the rows that each index has for the rest of a WHERE clause.
+func union(source string, indexes []string, columns, rest string) string {
+	branches := make([]string, len(indexes))
+	for i, by := range indexes {
+		branches[i] = "(SELECT " + columns + " FROM muster.messages WHERE " + by + " AND " + rest + ")"
+	}
+	return source + "(" + strings.Join(branches, " UNION ALL ") + ") m"
 }
 
 // candidates returns the next blocks that may contain the query's words, and the position behind the last block that it
@@ -158,15 +211,13 @@ func candidates(ctx context.Context, conn *pgx.Conn, q *compliance.Query, limit 
 
 const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_jid, room, real_from, real_to, sender_id, recipient_id, stanza, files`
 
-// searchWindows adds the records within windows to a page, and reports whether that is full.
-func searchWindows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
-	if len(windows) == 0 {
-		return false, nil
-	}
+// searchRows adds matching records to a page, and reports whether that is full. windows, if any, restrict a query without an index.
+func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
 	var args arguments
 	order := inOrder(q.Reverse, q.Max+1-len(page.Records))
-	condition, source := searchCondition(q, &args), ""
-	if len(q.Words) > 0 {
+	source, indexes := indexesFor(q, &args)
+	condition := searchCondition(q, &args)
+	if len(windows) > 0 {
 		firsts, lasts := make([]time.Time, len(windows)), make([]time.Time, len(windows))
 		for i, w := range windows {
 			firsts[i], lasts[i] = w.first, w.last
@@ -174,13 +225,9 @@ func searchWindows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, win
 		source = fmt.Sprintf("unnest(%s::timestamptz[], %s::timestamptz[]) w(first, last), LATERAL ", args.add(firsts), args.add(lasts))
 		condition += " AND sent_at BETWEEN w.first AND w.last"
 	}
-	var branches []string
-	for _, by := range indexesFor(q, &args) {
-		branches = append(branches, "(SELECT "+recordColumns+" FROM muster.messages WHERE "+by+" AND "+condition+order+")")
-	}
 	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
 		coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files
-		FROM `+source+"("+strings.Join(branches, " UNION ALL ")+") m"+order, args...)
+		FROM `+union(source, indexes, recordColumns, condition+order)+order, args...)
 	defer rows.Close()
 	size := 0
 	for i := range page.Records {
@@ -207,66 +254,91 @@ func searchWindows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, win
 	return false, rows.Err()
 }
 
-// indexesFor returns conditions that each select from one index in order. Together they cover the result.
-func indexesFor(q *compliance.Query, args *arguments) (all []string) {
-	var subjects []string
-	for _, p := range q.Participant {
-		subjects = append(subjects, p.JID)
-	}
-	switch {
-	case len(subjects) > 0:
-	case q.With != "":
-		subjects = []string{q.With}
-	case q.Room != "":
-		subjects = []string{q.Room}
-	default:
-		return []string{"true"}
-	}
-	for _, s := range subjects {
+// indexesFor returns conditions that each select from one index in order, and what they are joined to. Together they cover the result.
+func indexesFor(q *compliance.Query, args *arguments) (source string, all []string) {
+	for _, s := range q.Subjects() {
 		j := args.add(storable(s))
 		all = append(all, "sender = "+j, "recipient = "+j, "room = "+j+" AND room <> sender AND room <> recipient")
 	}
-	return all
+	switch {
+	case len(all) > 0:
+		return "", all
+	case len(q.Stays) > 0:
+		return staysOf(q, args) + ", LATERAL ", []string{inStay}
+	}
+	return "", []string{"true"}
 }
 
-// searchCondition is compliance.Query.Matches in SQL.
-func searchCondition(q *compliance.Query, args *arguments) string {
+const inStay = `recipient = s.jid COLLATE "C" AND sent_at >= s.since AND sent_at < s.until`
+
+// staysOf returns the FROM item s with a query's stays.
+func staysOf(q *compliance.Query, args *arguments) string {
+	var (
+		rooms       []string
+		from, until []time.Time
+	)
+	for _, s := range q.Stays {
+		rooms, from, until = append(rooms, storable(s.Room)), append(from, ceilMicro(s.From)), append(until, ceilMicro(s.Until))
+	}
+	return fmt.Sprintf("unnest(%s::text[], %s::timestamptz[], %s::timestamptz[]) s(jid, since, until)", args.add(rooms), args.add(from), args.add(until))
+}
+
+// rangeCondition selects the positions at which a query can still find records.
+func rangeCondition(q *compliance.Query, args *arguments) string {
 	w := windowOf(q)
-	parts := []string{"recorded", "sent_at BETWEEN " + args.add(ceilMicro(w.first)) + " AND " + args.add(w.last)}
-	isParty := func(j string) string { return args.add(storable(j)) + "::text IN (sender, recipient, room)" }
-	if len(q.Participant) > 0 {
-		var alternatives []string
-		for _, p := range q.Participant {
-			if took := isParty(p.JID); p.Until.IsZero() {
-				alternatives = append(alternatives, took)
-			} else {
-				alternatives = append(alternatives, took+" AND sent_at < "+args.add(ceilMicro(p.Until)))
-			}
-		}
-		parts = append(parts, "("+strings.Join(alternatives, " OR ")+") IS TRUE")
-	}
-	if q.With != "" {
-		parts = append(parts, isParty(q.With))
-	}
-	if q.Room != "" {
-		parts = append(parts, "room = "+args.add(storable(q.Room)))
-	}
+	condition := "sent_at BETWEEN " + args.add(ceilMicro(w.first)) + " AND " + args.add(w.last)
 	if !q.End.IsZero() {
-		parts = append(parts, "sent_at < "+args.add(ceilMicro(q.End)))
-	}
-	if len(q.Types) > 0 {
-		types := make([]string, len(q.Types))
-		for i, t := range q.Types {
-			types[i] = string(t)
-		}
-		parts = append(parts, "type = ANY("+args.add(types)+")")
+		condition += " AND sent_at < " + args.add(ceilMicro(q.End))
 	}
 	if !q.After.IsZero() {
 		behind := ">"
 		if q.Reverse {
 			behind = "<"
 		}
-		parts = append(parts, fmt.Sprintf("(sent_at, number) %s (%s, %s)", behind, args.add(q.After.Time), args.add(min(q.After.Number, math.MaxInt64))))
+		condition += fmt.Sprintf(" AND (sent_at, number) %s (%s, %s)", behind, args.add(q.After.Time), args.add(min(q.After.Number, math.MaxInt64)))
+	}
+	return condition
+}
+
+func typeCondition(types []compliance.Type, args *arguments) string {
+	names := make([]string, len(types))
+	for i, t := range types {
+		names[i] = string(t)
+	}
+	return "type = ANY(" + args.add(names) + ")"
+}
+
+// searchCondition is compliance.Query.Matches in SQL.
+func searchCondition(q *compliance.Query, args *arguments) string {
+	parts := []string{"recorded", rangeCondition(q, args)}
+	for _, names := range [][]compliance.Party{q.Participant, q.Others()} {
+		var alternatives []string
+		for _, p := range names {
+			took := args.add(storable(p.JID)) + "::text IN (sender, recipient, room)"
+			if !p.Until.IsZero() {
+				took += " AND sent_at < " + args.add(ceilMicro(p.Until))
+			}
+			alternatives = append(alternatives, took)
+		}
+		if len(names) > 0 {
+			parts = append(parts, "("+strings.Join(alternatives, " OR ")+") IS TRUE")
+		}
+	}
+	if q.Domain != "" {
+		pattern := args.add("(^|[@.])" + regexp.QuoteMeta(storable(q.Domain)) + "$")
+		parts = append(parts, fmt.Sprintf("(sender ~ %[1]s OR recipient ~ %[1]s OR room ~ %[1]s)", pattern))
+	}
+	if len(q.Stays) > 0 {
+		parts = append(parts, `room = recipient AND to_jid COLLATE "C" = room`, typeCondition(compliance.Broadcast, args))
+		if len(q.Subjects()) > 0 { // else they are the index
+			parts = append(parts, "EXISTS (SELECT FROM "+staysOf(q, args)+" WHERE "+inStay+" OFFSET 0)")
+		}
+	}
+	if q.Room != "" {
+		parts = append(parts, "room = "+args.add(storable(q.Room)))
+	}
+	if len(q.Types) > 0 {
+		parts = append(parts, typeCondition(q.Types, args))
 	}
 	for _, word := range q.Words {
 		parts = append(parts, "position("+args.add([]byte(word))+"::bytea IN coalesce(folded, convert_to(lower(body), 'UTF8'))) > 0")

@@ -1,6 +1,28 @@
 -- The tables of Cisco IM and Presence (Database Setup Guide, chapter "Database Tables") as views. Times are UTC.
 -- This file replaces the views of every earlier revision in place, so add columns only at the end, and raise viewsRevision.
 
+-- Each message once: exported or pending, without MAM's copies of a recorded private room message.
+CREATE OR REPLACE VIEW muster.all_messages AS
+SELECT sent_at, number, type, sender, recipient, room, from_jid, to_jid, real_from, message_id, subject, thread, body,
+       CASE WHEN raw_only THEN encode(stanza, 'escape') ELSE convert_from(stanza, 'UTF8') END AS xml
+  FROM muster.messages m
+ WHERE type NOT IN ('join', 'leave', 'upload', 'download', 'history', 'publish', 'stopped-wall', 'stopped-policy')
+   AND (recorded OR type <> 'private' OR NOT EXISTS (
+        SELECT FROM muster.messages r
+         WHERE r.sent_at BETWEEN m.sent_at - interval '10 s' AND m.sent_at + interval '10 s'
+           AND r.recorded AND r.room = m.room AND r.body IS NOT DISTINCT FROM m.body))
+UNION ALL
+SELECT sent_at, NULL, type, sender, recipient, CASE type WHEN 'groupchat' THEN recipient END, from_jid, to_jid, NULL, message_id, subject, thread, body,
+       CASE WHEN raw_only THEN encode(stanza, 'escape') ELSE convert_from(stanza, 'UTF8') END
+  FROM muster.pending p
+ WHERE NOT EXISTS (
+        SELECT FROM muster.messages m
+         WHERE m.sender = p.sender
+           AND m.sent_at >= p.sent_at - CASE WHEN p.message_id IS NULL THEN interval '0' ELSE interval '10 min' END
+           AND p.recipient IN (m.recipient, m.room)
+           AND m.message_id IS NOT DISTINCT FROM p.message_id AND m.body IS NOT DISTINCT FROM p.body
+        OFFSET 0);
+
 CREATE OR REPLACE VIEW muster.jm AS
 SELECT to_jid, coalesce(real_from, from_jid) AS from_jid, sent_at AT TIME ZONE 'UTC' AS sent_date, subject, thread AS thread_id,
        CASE WHEN room = recipient AND to_jid NOT LIKE '%/%' THEN 'g'
@@ -77,7 +99,7 @@ SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid EN
         SELECT id, array_agg(m.recipient ORDER BY m.sent_at, m.number) AS recipients,
                array_agg(CASE WHEN r.jid IS NOT NULL THEN 'persistent' WHEN m.room = m.recipient THEN 'groupchat' ELSE 'im' END ORDER BY m.sent_at, m.number) AS chat_types
           FROM muster.messages m LEFT JOIN muster.rooms r ON r.jid = m.recipient, jsonb_array_elements_text(m.files->'ids') id
-         WHERE m.files IS NOT NULL AND m.type NOT IN ('upload', 'download')
+         WHERE m.files IS NOT NULL AND m.type NOT IN ('upload', 'download', 'stopped-wall', 'stopped-policy')
          GROUP BY id) link ON link.id = files->'ids'->>0
  WHERE files IS NOT NULL AND type IN ('upload', 'download');
 

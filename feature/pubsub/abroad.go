@@ -137,7 +137,7 @@ func (f *Feature) greetAbroad(c *router.Ctx, resource string, client *foreigner,
 		if !fresh(n.Name) || n.Config.Get(state.SendLast) != "on_sub_and_presence" || refusalFor(r, owner, n, c.User()) != nil {
 			continue
 		}
-		if last, ok := state.Last(r, owner, n.Name); ok {
+		if last, ok := lastFor(c, owner, n, who); ok {
 			f.sendAbroad(who, notification(state.Event{User: owner, Node: n, Item: last}, true))
 		}
 	}

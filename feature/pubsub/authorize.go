@@ -112,8 +112,12 @@ func (f *Feature) decide(c *router.Ctx, p *stanza.Packet) bool {
 
 // tellSubscriber tells somebody what the owner made of their subscription (XEP-0060 section 13.14).
 func tellSubscriber(c *router.Ctx, node string, who jid.JID, subscription string) {
+	n, ok := state.GetNode(c.State(), c.User(), node)
+	if ok && barrierOf(c.Router(), c.User(), n).closes(who) {
+		return
+	}
 	c.Route(ofSubscription(c.User(), node, who, subscription))
-	if n, ok := state.GetNode(c.State(), c.User(), node); ok && n.Service && refusalFor(c.State(), c.User(), n, who.Bare()) == nil {
+	if ok && n.Service && refusalFor(c.State(), c.User(), n, who.Bare()) == nil {
 		if s := (watcher{subscribed: running(state.GetPerson(c.State(), c.User(), node, who))}).subscription(who); s != nil {
 			sendLastItem(c, n, s)
 		}

@@ -33,9 +33,9 @@ func (q *request) completed() bool {
 // readCompleted answers a request for the items of such a node: the last one, with what the server knows.
 func (q *request) readCompleted() *stanza.Error {
 	owner, last := q.c.User(), state.Item{ID: viewItem}
-	_, refusal := q.readable()
+	n, refusal := q.readable()
 	if refusal == nil {
-		if it, ok := state.Last(q.c.State(), owner, q.node); ok {
+		if it, ok := lastFor(q.c, owner, n, q.asker); ok {
 			last = it
 		}
 	}

@@ -84,7 +84,11 @@ func (f *Feature) notify(e state.Event, all []watcher) {
 	if e.Node.Service {
 		local = f.tellSessions
 	}
+	walls := barrierOf(r, e.User, e.Node)
 	for _, w := range all {
+		if walls.stops(w.jid, &e) {
+			continue
+		}
 		if r.IsLocal(w.jid) {
 			r.Active(w.jid, func(c *router.Ctx) { local(c, w, n) })
 		} else {
@@ -141,7 +145,7 @@ func (n *news) as(s *state.Subscription) *stanza.Packet {
 // tell gives a notification to the clients of a watcher that want it.
 func tell(c *router.Ctx, w watcher, n *news) {
 	from := n.plain.From
-	if blocks(c.State(), c.User(), from) || c.Router().Separated(c.User(), from) {
+	if blocks(c.State(), c.User(), from) {
 		return
 	}
 	told, whole := false, w.subscription(c.User())
@@ -362,14 +366,14 @@ func greetFrom(c *router.Ctx, at *router.Attached, contacts []jid.JID, nodes []s
 // sendLast sends a client the last items of some nodes of one user, if it may have them.
 func sendLast(c *router.Ctx, at *router.Attached, owner jid.JID, nodes []string, since time.Time) {
 	r := c.State()
-	if owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner) || c.Router().Separated(c.User(), owner)) {
+	if owner != c.User() && (!isContact(r, owner, c.User()) || blocks(r, owner, at.JID) || blocks(r, c.User(), owner)) {
 		return
 	}
 	for _, n := range state.List(r, owner) {
 		if !slices.Contains(nodes, n.Name) || n.Config.Get(state.SendLast) != "on_sub_and_presence" || refusalFor(r, owner, n, c.User()) != nil {
 			continue
 		}
-		if last, ok := state.Last(r, owner, n.Name); ok && last.Time.After(since) {
+		if last, ok := lastFor(c, owner, n, c.User()); ok && last.Time.After(since) {
 			deliver(c, at, notification(state.Event{User: owner, Node: n, Item: last}, true))
 		}
 	}

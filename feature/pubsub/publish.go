@@ -110,10 +110,12 @@ func (q *request) publish() *stanza.Error {
 		return q.write(v, payload[0], func([]byte) func(*stanza.Builder) { return q.published(viewItem) })
 	}
 	done := func(value []byte) func(*stanza.Builder) { return q.published(state.Published(value)...) }
-	if !q.own() {
-		return q.propose(done, state.ContributeEntry(q.c.User(), q.node, q.asker, options, items, false))
-	}
-	return q.propose(done, state.PublishEntries(q.c.State(), q.c.User(), q.node, options, items...)...)
+	return q.recordThen(func() *stanza.Error {
+		if !q.own() {
+			return q.propose(done, state.ContributeEntry(q.c.User(), q.node, q.asker, options, items, false))
+		}
+		return q.propose(done, state.PublishEntries(q.c.State(), q.c.User(), q.node, options, items...)...)
+	})
 }
 
 // publishes refuses somebody who may not publish in the node: others may if they can read it and its user lets them.

@@ -18,6 +18,7 @@ package pubsub
 import (
 	"time"
 
+	"muster/feature/compliance/capture"
 	company "muster/feature/directory/state"
 	"muster/feature/pubsub/state"
 	rosterstate "muster/feature/roster/state"
@@ -37,6 +38,7 @@ type Feature struct {
 	late  recent
 
 	completer Completer // nil: nobody
+	recorder  *capture.Recorder
 
 	serves     func(domain string) bool // whether a domain is a standalone service
 	components Components
@@ -151,8 +153,13 @@ func (q *request) refuse(refusal *stanza.Error) { q.f.refuse(q.c, q.iq, refusal)
 
 // commit writes entries to the control log and runs done with the result.
 func (q *request) commit(done func(c *router.Ctx, res fsm.Result), entries ...*log.Entry) {
+	q.c.Propose(q.pending(done), entries...)
+}
+
+// pending counts a proposal as in flight until the returned function has run done.
+func (q *request) pending(done func(c *router.Ctx, res fsm.Result)) func(*router.Ctx, fsm.Result) {
 	q.writes++
-	q.c.Propose(func(c *router.Ctx, res fsm.Result) {
+	return func(c *router.Ctx, res fsm.Result) {
 		q.c = c
 		defer func() {
 			if q.writes--; q.writes == 0 && q.finished != nil {
@@ -160,7 +167,7 @@ func (q *request) commit(done func(c *router.Ctx, res fsm.Result), entries ...*l
 			}
 		}()
 		done(c, res)
-	}, entries...)
+	}
 }
 
 func (q *request) serve(known map[action]handler) *stanza.Error {
@@ -170,6 +177,9 @@ func (q *request) serve(known map[action]handler) *stanza.Error {
 			continue
 		}
 		q.action, q.node = el, el.Attr("node")
+		if refusal := q.walled(); refusal != nil {
+			return refusal
+		}
 		if refusal := q.requireOwner(h.own); refusal != nil {
 			return refusal
 		}

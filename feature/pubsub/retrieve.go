@@ -90,6 +90,7 @@ func readPage(whole, items *stanza.Element) (page, *stanza.Error) {
 // find returns the items of a page, and how many come before it.
 func (q *request) find(n state.Node, want page) (found []state.Item, index int, refusal *stanza.Error) {
 	r, owner := q.c.State(), q.c.User()
+	walls := barrierOf(q.c.Router(), owner, n)
 	if want.ids != nil {
 		size := 0
 		for _, id := range want.ids {
@@ -97,7 +98,7 @@ func (q *request) find(n state.Node, want page) (found []state.Item, index int, 
 			if size += len(it.XML); size > maxAnswer && len(found) > 0 {
 				return nil, 0, stanza.NewError(stanza.ResourceConstraint, "the result is too large; request fewer items")
 			}
-			if ok {
+			if ok && !walls.hides(q.asker, it) {
 				found = append(found, it)
 			}
 		}
@@ -130,6 +131,12 @@ func (q *request) find(n state.Node, want page) (found []state.Item, index int, 
 	state.Newest(r, owner, n.Name, before, func(it state.Item) bool {
 		if want.max >= 0 && len(found) >= want.max {
 			return false
+		}
+		if walls.hides(q.asker, it) {
+			if want.before != "" || want.last { // the page ends at a fixed item
+				want.max--
+			}
+			return true
 		}
 		if size += len(it.XML) + len(it.ID); size > maxAnswer && len(found) > 0 {
 			return false
@@ -199,12 +206,16 @@ func describe(r fsm.Reader, n state.Node) router.Disco {
 // Items implements disco.Tree for the account's nodes.
 func (*Feature) Items(c *router.Ctx, node string) ([]router.Item, bool) {
 	n, ok := state.GetNode(c.State(), c.User(), node)
-	if !ok || refusalFor(c.State(), c.User(), n, c.From().Bare()) != nil {
+	walls := barrierOf(c.Router(), c.User(), n)
+	if !ok || walls.closes(c.From()) || refusalFor(c.State(), c.User(), n, c.From().Bare()) != nil {
 		return nil, false
 	}
 	var all []router.Item
 	size := 0
 	state.Newest(c.State(), c.User(), node, 0, func(it state.Item) bool {
+		if walls.hides(c.From(), it) {
+			return true
+		}
 		all = append(all, router.Item{JID: c.User(), Name: it.ID})
 		size += len(it.ID)
 		return len(all) < maxListed && size < maxAnswer

@@ -235,6 +235,10 @@ func (q *request) publishTo(n state.Node, options []state.Given, items []state.I
 	if refusal := checkItems(n.Config, items); refusal != nil {
 		return refusal
 	}
+	return q.recordThen(func() *stanza.Error { return q.contribute(options, items) })
+}
+
+func (q *request) contribute(options []state.Given, items []state.Item) *stanza.Error {
 	bare := len(items) == 0
 	if bare {
 		items = []state.Item{{}} // its row makes every cluster node send the notification
@@ -279,7 +283,11 @@ func checkItems(c state.Config, items []state.Item) *stanza.Error {
 }
 
 // discoverable reports whether service discovery shows a service node to a JID: one that it may read, or ask to subscribe to.
-func discoverable(r fsm.Reader, service jid.JID, n state.Node, who jid.JID) bool {
+func discoverable(c *router.Ctx, n state.Node, who jid.JID) bool {
+	r, service := c.State(), c.User()
+	if barrierOf(c.Router(), service, n).closes(who) {
+		return false
+	}
 	listed := state.GetPerson(r, service, n.Name, who)
 	return refusalOf(r, service, n, listed) == nil || n.Config.Get(state.AccessModel) == "authorize" && !isOutcast(r, service, n, listed)
 }
@@ -291,7 +299,7 @@ func (f *Feature) serviceNodes(c *router.Ctx, after string, limit int) (all []ro
 		return nil
 	}
 	state.ServiceNodes(r, service, state.ServiceNode{Service: service, Name: after}, func(at state.ServiceNode) bool {
-		if n, ok := state.GetNode(r, service, at.Name); ok && discoverable(r, service, n, asker) {
+		if n, ok := state.GetNode(r, service, at.Name); ok && discoverable(c, n, asker) {
 			all = append(all, router.Item{JID: service, Node: n.Name, Name: n.Config.Get(state.Title)})
 		}
 		return len(all) < limit
@@ -312,7 +320,7 @@ func (t ServiceTree) answers(c *router.Ctx) bool {
 // Info implements disco.Tree.
 func (t ServiceTree) Info(c *router.Ctx, node string) (router.Disco, bool) {
 	n, ok := state.GetNode(c.State(), c.User(), node)
-	if !ok || !t.answers(c) || !discoverable(c.State(), c.User(), n, c.From().Bare()) {
+	if !ok || !t.answers(c) || !discoverable(c, n, c.From().Bare()) {
 		return router.Disco{}, false
 	}
 	return describe(c.State(), n), true

@@ -155,8 +155,9 @@ func (f *Feature) greetSubscriber(c *router.Ctx, at *router.Attached, since time
 			continue
 		}
 		var items []state.Item
+		walls := barrierOf(c.Router(), node.Service, n)
 		state.Newest(r, node.Service, n.Name, 0, func(it state.Item) bool {
-			if it.Time.After(since) {
+			if it.Time.After(since) && !walls.stops(c.User(), &state.Event{Item: it}) {
 				items = append(items, it)
 			}
 			return !since.IsZero() && it.Time.After(since) && len(items) < maxReplayed
@@ -179,7 +180,7 @@ func delayedNotification(holder jid.JID, n state.Node, it state.Item, s *state.S
 
 // sendLastItem sends a new subscriber the last published item, if the node is configured for that (XEP-0060 section 6.1.7).
 func sendLastItem(c *router.Ctx, n state.Node, s *state.Subscription) {
-	last, ok := state.Last(c.State(), c.User(), n.Name)
+	last, ok := lastFor(c, c.User(), n, s.JID)
 	if ok && n.Config.Get(state.SendLast) != "never" && s.Options.Is(state.Deliver) {
 		p := delayedNotification(c.User(), n, last, s)
 		p.To = s.JID

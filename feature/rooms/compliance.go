@@ -3,10 +3,12 @@ package rooms
 import (
 	"cmp"
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"muster/feature/compliance/capture"
 	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -124,7 +126,7 @@ func (r *room) recordThen(c *router.Ctx, q *question, out *stanza.Packet, to jid
 
 // recordPresence records that an occupant joined or left, with the reason of a removal.
 func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type, e event) {
-	if !r.f.recorder.Covers(r.jid, o.user) {
+	if !r.f.recorder.Covers(r.jid, o.user) && !o.recorded { // a join without a leave would count as a stay without end
 		return
 	}
 	typ := ""
@@ -135,6 +137,28 @@ func (r *room) recordPresence(c *router.Ctx, o *occupant, what compliance.Type, 
 	p := stanza.WithInner(stanza.KindPresence, typ, "", r.jid.WithResource(o.nick), r.jid, r.x(o, o.address(), e))
 	rec := compliance.Record{Type: what, From: p.From.String(), To: r.jid.String(), Room: r.jid.String(), RealFrom: o.address().String(), XML: p.AppendTo(nil)}
 	r.recordAfter(c, rec)
+}
+
+// recordOccupants records the joins of those who came before recording began: searches derive the recipients of a message from joins.
+func (r *room) recordOccupants(c *router.Ctx) {
+	if !r.f.recorder.Active() {
+		return
+	}
+	for _, o := range r.occupants {
+		if !o.recorded && r.f.recorder.Covers(r.jid, o.user) {
+			o.recorded = true
+			r.recordPresence(c, o, compliance.Join, event{})
+		}
+	}
+}
+
+// recordHistory records that a reader was sent earlier messages.
+func (r *room) recordHistory(c *router.Ctx, reader jid.JID, sent []message.Message) {
+	if len(sent) == 0 || !r.f.recorder.Covers(r.jid, reader) || !compliance.Extended(c.State()) {
+		return
+	}
+	byTime := func(a, b message.Message) int { return a.Time.Compare(b.Time) }
+	r.recordAfter(c, compliance.HistoryRecord(r.jid.String(), reader.String(), slices.MinFunc(sent, byTime).Time, slices.MaxFunc(sent, byTime).Time))
 }
 
 // reasonRecords returns a record for each change of a role or affiliation that gives a reason, from the moderator to the user.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/rooms/state"
 	"muster/internal/jid"
 	"muster/router"
@@ -205,5 +206,9 @@ func (r *room) farewell(c *router.Ctx, who jid.JID, nick string) {
 	}
 	r.parted[who] = true
 	p := state.PersonOf(c.State(), r.jid, who)
-	r.gone(c, &occupant{nick: nick, user: who.Bare(), is: p.Affiliation, id: r.occupantID(c, who)}, nil, event{}, true)
+	o := &occupant{nick: nick, user: who.Bare(), is: p.Affiliation, id: r.occupantID(c, who)}
+	r.gone(c, o, nil, event{}, true)
+	if !slices.ContainsFunc(r.occupants, func(other *occupant) bool { return other.user == o.user }) {
+		r.recordPresence(c, o, compliance.Leave, event{})
+	}
 }

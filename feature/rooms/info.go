@@ -127,7 +127,7 @@ func (r *room) history(c *router.Ctx, iq *stanza.Packet) {
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 	case refusal != nil:
 		r.refuse(c, iq, refusal)
-	case !r.f.archive.Serve(c, iq, r.authors(c, who)):
+	case !r.f.archive.Serve(c, iq, r.authors(c, who), func(c *router.Ctx, sent []message.Message) { r.recordHistory(c, iq.From, sent) }):
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 }

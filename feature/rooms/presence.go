@@ -302,6 +302,9 @@ func (r *room) enter(c *router.Ctx, q *question) {
 	}
 	who := r.access(c, p.From)
 	if refusal := r.admit(c, p, who); refusal != nil {
+		if who.walled {
+			c.Stopped(p, router.ByWall)
+		}
 		r.refuse(c, p, refusal)
 		return
 	}

@@ -123,6 +123,9 @@ func (r *room) invite(c *router.Ctx, p *stanza.Packet, inv *stanza.Element) (fun
 	case r.person(c, to).Affiliation == state.Outcast: // the invitation would carry the password
 		return nil, stanza.NewError(stanza.Forbidden, "this user is banned from the room")
 	case !c.Router().ScreenStored(to.Bare(), p).Passes(): // whoever blocks somebody is not invited by them, either
+		if r.f.r.Separated(p.From, to) {
+			c.Stopped(addressed(p, to), router.ByWall)
+		}
 		return nil, stanza.NewError(stanza.ServiceUnavailable, "")
 	}
 	reason := inv.Find(stanza.NSMUCUser, "reason").Text()

@@ -144,6 +144,7 @@ type occupant struct {
 	avatarChanged bool   // since it joined
 
 	borrowed bool // owner only as a service administrator
+	recorded bool // the compliance record has its join
 }
 
 // seat is one client in the room.
@@ -208,6 +209,7 @@ func (r *room) add(c *router.Ctx, s *seat, nick string, is state.Affiliation, as
 	if o == nil {
 		o = &occupant{nick: nick, user: s.jid.Bare(), is: is, role: as, id: r.occupantID(c, s.jid), changed: change{After: r.delivered}}
 		o.borrowed = is == state.Owner && r.personal(c, s.jid) != state.Owner
+		o.recorded = r.f.recorder.Covers(r.jid, o.user) // if it was in the room before a failover, it was recorded there
 		r.nicks[nick], r.looks[alike(nick)] = o, o
 		r.occupants = append(r.occupants, o)
 		r.f.track(o.user, r.jid, true)

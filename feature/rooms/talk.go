@@ -85,6 +85,7 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 		return
 	}
 	out := r.said(s.who, p)
+	r.recordOccupants(c)
 	if !lasts(out) {
 		r.recordThen(c, q, out, jid.JID{}, func(c *router.Ctx) { r.spread(c, r.everybody(), out) }, done)
 		return
@@ -251,6 +252,7 @@ func (r *room) saidBefore(c *router.Ctx, p *stanza.Packet) (all []*stanza.Packet
 		}
 		list = list[1:]
 	}
+	r.recordHistory(c, p.From, list)
 	for i := range list {
 		if q := r.replay(&list[i]); q != nil {
 			all = append(all, q)

@@ -20,7 +20,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/heartbeat"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/timetext", "internal/heartbeat"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -92,6 +92,7 @@ feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/message -> feature/compliance/capture: messages are recorded where they enter
 feature/presence -> feature/compliance/capture: the text of a subscription request is recorded
+feature/pubsub -> feature/compliance/capture: published items are recorded
 feature/remote -> feature/compliance/capture: messages are recorded where they enter
 feature/remote -> feature/compliance/state: a retransmitted message is not recorded again
 feature/rooms -> feature/compliance/capture: rooms record their messages, joins and leaves

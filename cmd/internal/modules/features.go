@@ -83,7 +83,7 @@ func Features(release string) []router.Feature {
 	groups.UseArchive(history)
 	uploads := files.New()
 	records.UseFiles(uploads)
-	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads} {
+	for _, f := range []interface{ UseRecorder(*capture.Recorder) }{messages, groups, queue, uploads, nodes} {
 		f.UseRecorder(records.Recorder())
 	}
 	groups.UseAvatars(pictures)

@@ -136,7 +136,6 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 			}
 		}
 		w.wantRecorded(func() {
-			chatTo(alice, "bob@example.com", "secret") // rejected by the filter
 			alice.send("<message type='chat' to='bob@example.com'><composing xmlns='http://jabber.org/protocol/chatstates'/><thread>t-1</thread></message>")
 		})
 		w.addUser("carol", false)
@@ -191,7 +190,7 @@ func TestComplianceRecordsEveryMessageOnce(t *testing.T) {
 			w.fromPartner("<presence from='pat@partner.example/x' to='" + room.String() + "/pat'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 			w.fromPartner(fmt.Sprintf(inbound, "groupchat", room, ""))
 			w.fromPartner(fmt.Sprintf(inbound, "chat", room.String()+"/bob", noStoreHint))
-		}, "join pat>room", "groupchat pat>room **** it", "private pat>bob **** it")
+		}, "join pat>room", "history room>pat", "groupchat pat>room **** it", "private pat>bob **** it")
 
 		_, said, _ := message.Ends(w.messages, room.String())
 		w.wantRecorded(func() {

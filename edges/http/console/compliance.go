@@ -10,6 +10,7 @@ import (
 
 	"muster/edges/http"
 	"muster/internal/fault"
+	"muster/internal/timetext"
 )
 
 const complianceRoot = Root + "compliance"
@@ -29,6 +30,11 @@ type recordsPage struct {
 		Time                           time.Time
 	}
 
+	Gaps []struct {
+		Reason       string
+		Since, Until time.Time
+	}
+
 	Status   complianceStatus  `json:"-"`
 	Ran      bool              `json:"-"`
 	Criteria map[string]string `json:"-"`
@@ -39,30 +45,28 @@ type recordsPage struct {
 
 // Types are the choices of the search form.
 func (recordsPage) Types() []string {
-	return strings.Fields("all chat groupchat private correction retraction moderation receipt join leave upload download")
+	return strings.Fields("all chat groupchat private correction retraction moderation receipt join leave history upload download publish stopped")
 }
 
 // Exact says when something was, to the second, in the reader's zone.
-func (v *view) Exact(at time.Time) string { return at.In(v.q.zone).Format(time.DateTime) }
+func (v *view) Exact(at time.Time) string { return timetext.Format(at.In(v.q.zone)) }
 
 // criteria returns the search form as it was filled in, and as the input of an operation. Dates are in the reader's zone.
 func (q *request) criteria() (form map[string]string, in map[string]any) {
 	form, in = map[string]string{}, map[string]any{}
-	for _, name := range []string{"participant", "with", "room", "since", "until", "text", "types"} {
+	for _, name := range []string{"participant", "with", "domain", "room", "since", "until", "text", "types"} {
 		value := strings.TrimSpace(q.FormValue(name))
 		if value == "" {
 			continue
 		}
 		form[name], in[name] = value, value
-		switch day, err := time.ParseInLocation(time.DateOnly, value, q.zone); {
-		case name == "types":
+		switch name {
+		case "types":
 			in[name] = []string{value}
-		case name == "room":
+		case "room":
 			in[name] = withDomain(value, q.roomService())
-		case name == "since" && err == nil:
-			in[name] = day.Format(time.RFC3339)
-		case name == "until" && err == nil:
-			in[name] = day.AddDate(0, 0, 1).Format(time.RFC3339)
+		case "since", "until":
+			in[name] = timetext.Resolve(value, q.zone, name == "until")
 		}
 	}
 	return form, in
@@ -149,6 +153,7 @@ func showExports(q *request) error {
 		Exports []struct {
 			ID, Records, Percent                                            int
 			Status, Format, Criteria, Reason, Requester, Approver, Checksum string
+			Gaps                                                            []string
 			Created                                                         time.Time
 		}
 		Me string `json:"-"`

@@ -8,7 +8,6 @@ package capture
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"muster/feature/compliance/state"
 	"muster/fsm"
@@ -20,10 +19,9 @@ import (
 
 // Recorder knows whose messages are recorded.
 type Recorder struct {
-	r        *router.Router
-	held     atomic.Pointer[map[string]bool]
-	lost     atomic.Int64
-	lastLost atomic.Pointer[time.Time]
+	r      *router.Router
+	held   atomic.Pointer[map[string]bool]
+	losses losses
 }
 
 // Setup makes the recorder follow the legal holds.
@@ -36,6 +34,7 @@ func (rec *Recorder) Setup(reg *router.Registry) {
 	load()
 	reg.Watch(state.HoldTable, func(fsm.Change) { load() })
 	reg.OnReload(load)
+	reg.OnStop(rec.losses.stop)
 }
 
 // Active reports whether anybody's messages are recorded.
@@ -65,7 +64,7 @@ func (rec *Recorder) Attachment(c *router.Ctx, p *stanza.Packet) []byte {
 	if !rec.Covers(p.From, p.To) {
 		return nil
 	}
-	return state.Attachment(rec.describe(c, p))
+	return state.Attachment(rec.walled(rec.describe(c, p), p))
 }
 
 // Transient returns the entry that records a message that enters the cluster and is not stored; nil: none.
@@ -73,16 +72,20 @@ func (rec *Recorder) Transient(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	if !rec.Covers(p.From, p.To) || !HasContent(p) {
 		return nil
 	}
-	return inputEntry(c, rec.describe(c, p), p)
+	return inputEntry(c, rec.walled(rec.describe(c, p), p), p)
 }
 
 // Subscription returns the entry that records a subscription stanza with a status text, which clients display
 // like a message; nil: none.
 func (rec *Recorder) Subscription(c *router.Ctx, p *stanza.Packet) *log.Entry {
-	if !rec.Covers(p.From, p.To) || !slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Local == "status" && hasText(p.Element(ch)) }) {
+	if !rec.Covers(p.From, p.To) || !hasStatus(p) {
 		return nil
 	}
-	return inputEntry(c, state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String()}, p)
+	return inputEntry(c, rec.walled(state.Record{Type: state.Chat, From: p.From.String(), To: p.To.String()}, p), p)
+}
+
+func hasStatus(p *stanza.Packet) bool {
+	return slices.ContainsFunc(p.Children, func(ch stanza.Child) bool { return ch.Local == "status" && hasText(p.Element(ch)) })
 }
 
 func inputEntry(c *router.Ctx, r state.Record, p *stanza.Packet) *log.Entry {
@@ -104,20 +107,4 @@ func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {
 		r.Room = p.To.Bare().String()
 	}
 	return r
-}
-
-// Lose counts an event that took place although it could not be recorded.
-func (rec *Recorder) Lose(r *state.Record, err error) {
-	now := time.Now()
-	rec.lost.Add(1)
-	rec.lastLost.Store(&now)
-	rec.r.Logger().Error("compliance_record_lost", "type", r.Type, "from", r.Sender(), "to", r.Recipient(), "error", err)
-}
-
-// Lost returns how many events this node could not record, and when it last happened.
-func (rec *Recorder) Lost() (count int64, last time.Time) {
-	if at := rec.lastLost.Load(); at != nil {
-		last = *at
-	}
-	return rec.lost.Load(), last
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"muster/feature/compliance/state"
-	"muster/fsm"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -43,18 +42,13 @@ func (rec *Recorder) Offer(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	if !offersFile(p) || !rec.Covers(p.From, p.To) {
 		return nil
 	}
-	return inputEntry(c, offerRecord(p), p)
+	return inputEntry(c, rec.walled(offerRecord(p), p), p)
 }
 
 // ObserveOffer is an outbound screen that records a client's file offer while it is delivered. It rejects nothing.
 func (rec *Recorder) ObserveOffer(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	if e := rec.Offer(c, p); e != nil {
-		c.ProposeMessage(func(_ *router.Ctx, res fsm.Result) {
-			if res.Err != nil {
-				r := offerRecord(p)
-				rec.Lose(&r, res.Err)
-			}
-		}, e)
+		rec.after(c, new(offerRecord(p)), e)
 	}
 	return nil
 }

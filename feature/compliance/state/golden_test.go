@@ -23,6 +23,7 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.PlaceEntry("case 1", "litigation", bob, []string{alice})),
 		goldentest.Record(state.RuleEntry(state.Rule{Scope: state.Group, Name: "g1", Title: "Traders", Period: time.Hour})),
 		goldentest.Record(state.MembersEntry("g1", []string{alice}, []string{bob})),
+		goldentest.Record(state.GapEntry(state.Gap{Kind: state.AcceptedLoss, Start: time.Unix(1000, 0), End: time.Unix(2000, 0)})),
 		goldentest.Record(state.RequestEntry(state.Export{Criteria: []byte("{}"), Format: "csv", Requester: alice, Status: state.Pending})),
 	)
 }

@@ -20,6 +20,9 @@ type Party struct {
 type Query struct {
 	Participant []Party   // any of these is one of Record.Parties: a user's present and former JIDs
 	With        string    // this bare JID is one of Record.Parties, too
+	WithNames   []Party   // alternatives to With: that user's other JIDs
+	Domain      string    // one of Record.Parties is in this domain or a subdomain
+	Stays       []Stay    // any of these covers it: all occupants of the room received it then
 	Room        string    // equals Record.Room
 	Start, End  time.Time // Start is inclusive, End is not
 	Words       []string  // each is a substring of Record.SearchText; already folded
@@ -34,6 +37,7 @@ type Query struct {
 type Page struct {
 	Records []Record
 	Next    Position // Query.After of the next page; zero: this is the last. A page that is not the last may be short or empty
+	Lost    Gap      // records that an external store is known to have lost; zero: none
 }
 
 // Store is an external store that has all records below the export cursor. While there is one, searches read those
@@ -51,7 +55,9 @@ func (q *Query) Matches(r *Record) bool {
 	}
 	switch {
 	case len(q.Participant) > 0 && !slices.ContainsFunc(q.Participant, took),
-		q.With != "" && !slices.Contains(parties, q.With),
+		q.With != "" && !slices.Contains(parties, q.With) && !slices.ContainsFunc(q.WithNames, took),
+		q.Domain != "" && !slices.ContainsFunc(parties, q.inDomain),
+		len(q.Stays) > 0 && !slices.ContainsFunc(q.Stays, func(s Stay) bool { return s.covers(r) }),
 		q.Room != "" && q.Room != r.Room,
 		r.Time.Before(q.Start), !q.End.IsZero() && !r.Time.Before(q.End),
 		len(q.Types) > 0 && !slices.Contains(q.Types, r.Type),
@@ -62,6 +68,36 @@ func (q *Query) Matches(r *Record) bool {
 	}
 	text := r.SearchText()
 	return !slices.ContainsFunc(q.Words, func(w string) bool { return !strings.Contains(text, w) })
+}
+
+func (q *Query) inDomain(j string) bool {
+	rest, ok := strings.CutSuffix(j, q.Domain)
+	return ok && (rest == "" || strings.HasSuffix(rest, "@") || strings.HasSuffix(rest, "."))
+}
+
+// Others returns With and WithNames.
+func (q *Query) Others() []Party {
+	if q.With == "" {
+		return nil
+	}
+	return append([]Party{{JID: q.With}}, q.WithNames...)
+}
+
+// Subjects returns JIDs of which every matching record has one as a party. It returns none for a query that
+// is read by its Stays, or by time alone.
+func (q *Query) Subjects() (all []string) {
+	parties := q.Participant
+	if len(parties) == 0 {
+		parties = q.Others()
+	}
+	for _, p := range parties {
+		all = append(all, p.JID)
+	}
+	if len(all) == 0 && len(q.Stays) == 0 && q.Room != "" {
+		return []string{q.Room}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Order compares two positions in the direction of the search.
@@ -80,19 +116,19 @@ const (
 
 // Search returns a page of the records on this node. It examines about budget records at most.
 func Search(r fsm.Reader, q Query, budget int) (page Page) {
-	subjects := []string{q.Room}
-	if len(q.Participant) > 0 {
-		subjects = nil
-		for _, p := range q.Participant {
-			subjects = append(subjects, p.JID)
+	var ranges []Stay // of the index; Room is any subject
+	for _, s := range q.Subjects() {
+		ranges = append(ranges, Stay{Room: s})
+	}
+	if ranges == nil {
+		if ranges = q.Stays; len(ranges) == 0 {
+			ranges = []Stay{{}}
 		}
-	} else if q.Room == "" {
-		subjects[0] = q.With
 	}
 	for size := 0; ; {
 		var batch []Position
-		for _, s := range subjects {
-			batch = append(batch, positions(r, s, &q)...)
+		for _, s := range ranges {
+			batch = append(batch, positions(r, s.Room, q.within(s))...)
 		}
 		slices.SortFunc(batch, q.Order)
 		batch = slices.Compact(batch)
@@ -114,6 +150,17 @@ func Search(r fsm.Reader, q Query, budget int) (page Page) {
 			return page
 		}
 	}
+}
+
+// within returns the query with its time range narrowed to a stay.
+func (q Query) within(s Stay) *Query {
+	if s.From.After(q.Start) {
+		q.Start = s.From
+	}
+	if !s.Until.IsZero() && (q.End.IsZero() || s.Until.Before(q.End)) {
+		q.End = s.Until
+	}
+	return &q
 }
 
 // positions returns the next indexBatch positions of a subject within the query's time range.

@@ -80,9 +80,9 @@ func MessageModule() fsm.Module {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports},
+		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, gaps},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
-			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport},
+			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap},
 		UserRenamed:    renameUser,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}

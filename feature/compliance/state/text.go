@@ -1,11 +1,10 @@
 package state
 
 import (
-	"bytes"
 	"html"
-	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
@@ -21,36 +20,97 @@ func Fold(s string) string {
 	return strings.ToLower(s)
 }
 
-// SearchText returns the folded text of all elements of the stanza, a line each, or the name of the transferred file.
+// SearchText returns the folded text of all elements and attributes of the stanza, or the name of the transferred file.
+// Text with invisible characters, such as a soft hyphen, is repeated without them.
 func (r *Record) SearchText() string {
+	text := Fold(r.searched())
+	if visible := strings.Map(dropInvisible, text); len(visible) < len(text) {
+		return text + "\n" + visible
+	}
+	return text
+}
+
+func (r *Record) searched() string {
 	if r.Transfer != nil {
-		return Fold(r.Transfer.Name)
+		return r.Transfer.Name
 	}
-	return Fold(r.allText())
+	return strings.Join(r.lines(func(_, attribute string) bool { return !technical[attribute] }), "\n")
 }
 
-// allText returns the text of all elements and the reason of a direct invitation, a line each.
-func (r *Record) allText() string {
-	var lines []string
-	eachText(r.XML, func(_ []byte, _ int, text string) { lines = append(lines, text) })
-	if reason := invitationReason(r.XML); reason != "" && !slices.Contains(lines, reason) {
-		lines = append(lines, reason)
+func dropInvisible(r rune) rune {
+	if r >= 0x80 && unicode.Is(unicode.Cf, r) {
+		return -1
 	}
-	return strings.Join(lines, "\n")
+	return r
 }
 
-var reasonAttribute = regexp.MustCompile(`<x xmlns=["']jabber:x:conference["'](?: [^ =]+=(?:"[^"]*"|'[^']*'))*? reason=("[^"]*"|'[^']*')`)
+func set(names string) map[string]bool {
+	all := map[string]bool{}
+	for name := range strings.FieldsSeq(names) {
+		all[name] = true
+	}
+	return all
+}
 
-// invitationReason returns the reason of a direct invitation (XEP-0249), which is an attribute.
-func invitationReason(xml []byte) string {
-	if !bytes.Contains(xml, []byte("jabber:x:conference")) {
-		return ""
+var (
+	// technical attributes hold identifiers and keywords. All others are searched.
+	technical = set("xmlns id sid type from to by jid var code stamp lang affiliation role password namespace for start end style class")
+	// readable attributes hold text that clients display.
+	readable = set("reason alt title label desc")
+	// inline elements of XHTML can begin or end within a word.
+	inline = set("a abbr b big cite code del em font i ins mark q s small span strong sub sup tt u")
+)
+
+// lines returns the text of the stanza's descendants, a line for each element and for each attribute that is wanted.
+func (r *Record) lines(wanted func(element, attribute string) bool) (lines []string) {
+	var (
+		line       strings.Builder
+		attributes []string
+	)
+	flush := func() {
+		if strings.TrimSpace(line.String()) != "" {
+			lines = append(lines, line.String())
+		}
+		line.Reset()
 	}
-	match := reasonAttribute.FindSubmatch(xml)
-	if match == nil {
-		return ""
+	eachTag(r.XML, func(t tag) {
+		name := localName(t.name)
+		if !inline[name] {
+			flush()
+		}
+		line.WriteString(html.UnescapeString(t.text))
+		for rest := t.attributes; t.level > 1; {
+			var key, value string
+			if key, value, rest = nextAttribute(rest); key == "" {
+				break
+			}
+			if strings.TrimSpace(value) != "" && !strings.HasPrefix(key, "xmlns:") && wanted(name, localName(key)) {
+				attributes = append(attributes, html.UnescapeString(value))
+			}
+		}
+	})
+	flush()
+	for _, value := range attributes {
+		if !slices.Contains(lines[:min(len(lines), maxCompared)], value) {
+			lines = append(lines, value)
+		}
 	}
-	return html.UnescapeString(string(match[1][1 : len(match[1])-1]))
+	return lines
+}
+
+// maxCompared bounds the search for repeated lines.
+const maxCompared = 32
+
+func localName(name string) string { return name[strings.IndexByte(name, ':')+1:] }
+
+// nextAttribute returns the first attribute in a part of a tag; key is empty if there is none.
+func nextAttribute(s string) (key, value, rest string) {
+	key, rest, _ = strings.Cut(s, "=")
+	if rest == "" {
+		return "", "", ""
+	}
+	value, rest, _ = strings.Cut(rest[1:], rest[:1])
+	return strings.TrimSpace(key), value, rest
 }
 
 // Body returns the message's bodies, a line each: a message may have one for each language.
@@ -62,61 +122,73 @@ func (r *Record) Subject() string { return r.childText("subject") }
 // Thread returns the message's thread ID.
 func (r *Record) Thread() string { return r.childText("thread") }
 
-// Text returns what a reader is shown: the body, or else the text of all elements, or the name of the transferred file.
+// Text returns what a reader can be shown: subject and body, followed by the text of other elements that says something
+// else. Of a file transfer it returns the file's name.
 func (r *Record) Text() string {
 	if r.Transfer != nil {
 		return r.Transfer.Name
 	}
-	if body := r.Body(); body != "" {
-		return strings.TrimPrefix(r.Subject()+"\n"+body, "\n")
+	lines := r.lines(func(element, attribute string) bool {
+		return readable[attribute] || element == "file" && attribute == "name"
+	})
+	body := r.Body()
+	if body == "" {
+		return strings.Join(lines, "\n")
 	}
-	return r.allText()
+	text, thread := strings.TrimPrefix(r.Subject()+"\n"+body, "\n"), r.Thread()
+	all := []string{text}
+	for i, line := range lines {
+		if line != thread && (i >= maxCompared || !strings.Contains(text, strings.TrimSpace(line))) {
+			all = append(all, line)
+		}
+	}
+	return strings.Join(all, "\n")
 }
 
 func (r *Record) childText(name string) string {
 	var lines []string
-	eachText(r.XML, func(element []byte, depth int, text string) {
-		if depth == 2 && string(element) == name {
-			lines = append(lines, text)
+	eachTag(r.XML, func(t tag) {
+		if t.opens && t.level == 2 && t.name == name && strings.TrimSpace(t.text) != "" {
+			lines = append(lines, html.UnescapeString(t.text))
 		}
 	})
 	return strings.Join(lines, "\n")
 }
 
-// eachText calls fn for each run of character data in a canonical stanza, which has no comments or CDATA sections.
-// element is the name of the start tag before it, nil after an end tag. The stanza's own element has depth 1.
-func eachText(xml []byte, fn func(element []byte, depth int, text string)) {
-	depth := 0
-	for len(xml) > 1 && xml[0] == '<' {
+// tag is a start, end or empty-element tag, and the escaped character data behind it.
+type tag struct {
+	name, attributes, text string
+	level                  int  // of its element; the stanza's own is 1
+	opens                  bool // text is within its element
+}
+
+// eachTag calls fn for each tag of a canonical stanza, which has no comments or CDATA sections.
+func eachTag(stanza []byte, fn func(tag)) {
+	for xml, depth := string(stanza), 0; len(xml) > 1 && xml[0] == '<'; {
 		end := tagEnd(xml)
 		if end < 0 {
 			return
 		}
-		var element []byte
+		t := tag{level: depth + 1}
 		switch {
 		case xml[1] == '/':
-			depth--
+			t.level, depth = depth, depth-1
 		case xml[end-1] != '/':
-			depth++
-			element = xml[1:bytes.IndexAny(xml, " >")]
+			t.opens, depth = true, depth+1
 		}
+		t.name, t.attributes, _ = strings.Cut(strings.Trim(xml[1:end], "/"), " ")
 		xml = xml[end+1:]
-		size := bytes.IndexByte(xml, '<')
-		if size < 0 {
-			return
-		}
-		if len(bytes.TrimSpace(xml[:size])) > 0 {
-			fn(element, depth, html.UnescapeString(string(xml[:size])))
-		}
-		xml = xml[size:]
+		size := max(strings.IndexByte(xml, '<'), 0)
+		t.text, xml = xml[:size], xml[size:]
+		fn(t)
 	}
 }
 
 // tagEnd returns the offset of the '>' that ends the tag at the start of xml, or -1.
-func tagEnd(xml []byte) int {
+func tagEnd(xml string) int {
 	var quote byte
-	for i, c := range xml {
-		switch {
+	for i := range len(xml) {
+		switch c := xml[i]; {
 		case quote != 0:
 			if c == quote {
 				quote = 0

@@ -1,0 +1,226 @@
+package compliance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
+	"muster/fsm/restore"
+	"muster/fsm/user"
+	"muster/log"
+)
+
+func newControl(t testing.TB, users ...string) *fsmtest.Rig {
+	modules := []fsm.Module{state.Module(), restore.Module()}
+	r := fsmtest.New(t, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
+	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
+	r.Must(at(0, cluster.InitEntry(cluster.Init{ID: "c", Name: "acme", Version: log.NewestVersion, Node: node})), config.AddDomainEntry("example.com"))
+	for _, name := range users {
+		r.Must(user.CreateEntry(user.User{Name: name, IM: true}))
+	}
+	return r
+}
+
+func hour(n int) time.Time { return fsmtest.Start.Add(time.Duration(n) * time.Hour).UTC() }
+
+func at(n int, e *log.Entry) *log.Entry {
+	e.Time = hour(n)
+	return e
+}
+
+func TestUserIDs(t *testing.T) {
+	r := newControl(t, "marta.berg@example.com", "old.name@example.com", "both@example.com")
+	for i, names := range [][2]string{{"old.name", "middle"}, {"middle", "new"}} {
+		r.Must(at(i+1, user.RenameEntry(names[0]+"@example.com", names[1]+"@example.com")))
+		r.Must(user.RenamedEntry(user.PendingRenames(r.M)[0]))
+	}
+	check := func(text, want string) {
+		t.Helper()
+		q, err := criteria{Participant: text}.query(r.M)
+		got := strings.ReplaceAll(strings.Join(q.Subjects(), " "), "@example.com", "")
+		if err != nil {
+			got = "error"
+		}
+		if got != want {
+			t.Errorf("%s: %s (%v), want %s", text, got, err, want)
+		}
+	}
+	for text, want := range map[string]string{"Marta.Berg": "marta.berg", "deleted": "deleted", "example.com": "error", "no.body": "error",
+		"no.body@example.com": "no.body", "old.name": "middle new old.name", "middle": "middle new old.name", "new": "middle new old.name"} {
+		check(text, want)
+	}
+	r.Must(config.AddDomainEntry("example.org"), user.CreateEntry(user.User{Name: "both@example.org"}), user.CreateEntry(user.User{Name: "old.name@example.com"}))
+	check("marta.berg", "marta.berg")
+	check("both", "error")
+	check("old.name", "old.name") // another account
+}
+
+func TestReadableTextIsSearchable(t *testing.T) {
+	const xhtml = "<body>see below</body><html xmlns='http://jabber.org/protocol/xhtml-im'><body xmlns='http://www.w3.org/1999/xhtml'><p>%s</p></body></html>"
+	for inner, shown := range map[string]bool{
+		fmt.Sprintf(xhtml, "the <b>Of</b><i>fer</i> <i>is</i> 42"):                                   true,
+		fmt.Sprintf(xhtml, `<img src='cid:1' alt="the offer is 42"/>`):                               true,
+		"<body>hi</body><x xmlns='jabber:x:oob'><desc>the offer is 42</desc></x>":                    true,
+		"<x xmlns='jabber:x:data'><field var='a' label='the offer &#105;s 42'/></x>":                 true,
+		"<x xmlns='jabber:x:conference' jid='r@c' reason='the offer is 42'/>":                        true,
+		"<si xmlns='http://jabber.org/protocol/si'><file size='1' name='the offer is 42.pdf'/></si>": true,
+		"<card xmlns='urn:test' caption='the offer is 42'/>":                                         false,
+		"<body>the of\u00adfer\u200b is 42</body>":                                                   false,
+	} {
+		r := state.Record{XML: []byte("<message id='m1'>" + inner + "</message>")}
+		if q := (state.Query{Words: words(`"the offer is 42"`)}); !q.Matches(&r) {
+			t.Errorf("%s is searched as %q", inner, r.SearchText())
+		}
+		if shown && !strings.Contains(strings.ToLower(r.Text()), "the offer is 42") {
+			t.Errorf("%s is shown as %q", inner, r.Text())
+		}
+	}
+	plain := state.Record{XML: []byte("<message id='m1'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/><request xmlns='urn:xmpp:receipts'/></message>")}
+	if plain.SearchText() != "hi" || plain.Text() != "Hi" {
+		t.Errorf("a plain message is searched as %q and shown as %q", plain.SearchText(), plain.Text())
+	}
+}
+
+// The expected result comes from simulating the rooms, not from the records.
+func TestParticipantReceivesRoomMessages(t *testing.T) {
+	random, rig := rand.New(rand.NewPCG(1, 2)), newRecord(t)
+	users, present, want := []string{alice, bob, "carol@example.com"}, map[string]bool{}, map[[2]string][]string{}
+	for n := 1; n <= 3000; n++ {
+		who, room := users[random.IntN(3)], fmt.Sprintf("room%d@conference.example.com", random.IntN(3))
+		r := state.Record{Type: state.Groupchat, From: room + "/" + who[:1], To: room, Room: room, RealFrom: who, XML: fmt.Appendf(nil, "<message><body>%d</body></message>", n)}
+		switch {
+		case !present[who+room]:
+			r.Type, present[who+room] = state.Join, true
+		case random.IntN(3) == 0:
+			r.Type, present[who+room] = state.Leave, false
+		default:
+			if present[alice+room] {
+				want[[2]string{alice}] = append(want[[2]string{alice}], fmt.Sprint(n))
+			}
+			if present[alice+room] && present[bob+room] && who != users[2] {
+				want[[2]string{alice, bob}] = append(want[[2]string{alice, bob}], fmt.Sprint(n))
+			}
+		}
+		rig.Must(at(n, state.RecordEntry(r, fmt.Append(nil, n))))
+	}
+	s := source{messages: rig.M}
+	for names, want := range want {
+		for _, reverse := range []bool{false, true} {
+			q, err := s.withRooms(t.Context(), state.Query{Participant: []state.Party{{JID: names[0]}}, With: names[1], Types: []state.Type{state.Groupchat}, Reverse: reverse, Max: 300})
+			if err != nil || len(q.stays) <= 2*staysPerStep {
+				t.Fatal(len(q.stays), err)
+			}
+			var got []string
+			for more := true; more; {
+				page, err := s.step(t.Context(), q)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, r := range page.Records {
+					got = append(got, r.Text())
+				}
+				if more = !page.Next.IsZero(); more {
+					if q.After, err = parseID("after", idOf(page.Next)); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			if reverse {
+				slices.Reverse(got)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%v, reverse %v: %d records, want %d", names, reverse, len(got), len(want))
+			}
+		}
+	}
+}
+
+func TestStaysWithMissingRecords(t *testing.T) {
+	for events, want := range map[string]string{
+		"leave:a":                        "0-1",
+		"join:a leave:a leave:a":         "1-2 2-3", // the second join is lost
+		"join:a join:a leave:a":          "1-3",     // the first leave is lost
+		"join:a leave:b":                 "1-2",     // a new nickname
+		"join:a join:b leave:a leave:b":  "1-4",
+		"join:a leave:a join:b":          "1-2 3-9", // until the rename
+		"join:a join:b leave:c history:": "0-4 1-9",
+	} {
+		a := attendance{name: state.Party{JID: alice, Until: hour(9)}, rooms: map[string]*visit{}}
+		for i, event := range strings.Fields(events) {
+			kind, nick, _ := strings.Cut(event, ":")
+			r := state.Record{Type: state.Type(kind), From: "r@c/" + nick, Room: "r@c", Time: hour(i + 1)}
+			if r.Type == state.History {
+				r = state.HistoryRecord("r@c", alice, hour(0), hour(i+1))
+			}
+			a.add(&r)
+		}
+		var got []string
+		for _, s := range a.end() {
+			got = append(got, fmt.Sprintf("%.0f-%.0f", max(s.From.Sub(hour(0)).Hours(), 0), s.Until.Sub(hour(0)).Hours()))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %s", events, got, want)
+		}
+	}
+}
+
+func TestGapsOutliveTheirCauses(t *testing.T) {
+	r, s := newControl(t), source{messages: newRecord(t).M}
+	check := func(since, until int, want ...string) {
+		t.Helper()
+		var got []string
+		for _, g := range gapsOf(r.M, s).within(&state.Query{Start: hour(since), End: hour(until)}) {
+			got = append(got, g.Kind)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("hours %d to %d: %v, want %v", since, until, got, want)
+		}
+	}
+	var expired []state.Gap
+	store := func(now int) {
+		var all []state.Gap
+		all, expired = unstoredGaps(r.M, expired, hour(now))
+		for _, g := range all {
+			r.Must(at(now, state.GapEntry(g)), at(now, state.GapEntry(g))) // and its retry
+		}
+	}
+	check(0, 99, "recording-off")
+	r.Must(at(1, config.SetEntry("compliance.enabled", "true", 0)))
+	check(0, 99) // switched on during the installation
+	r.Must(at(10, config.SetEntry("compliance.enabled", "false", 0)))
+	store(11)
+	check(50, 99, "recording-off")
+	for i := range config.MaxHistory {
+		r.Must(at(12, config.SetEntry("compliance.export_approval", fmt.Sprint(i%2 == 0), 0)))
+	}
+	r.Must(at(20, config.SetEntry("compliance.enabled", "true", 0)))
+	for range 2 {
+		check(2, 10)
+		check(15, 16, "recording-off")
+		check(21, 99)
+		store(21)
+	}
+
+	r.Must(at(30, state.RuleEntry(state.Rule{Scope: state.Domain, Name: "example.com", Period: 25 * time.Hour})))
+	store(60)
+	store(70)
+	r.Must(at(70, state.RemoveRuleEntry(state.Domain, "example.com")))
+	store(70)
+	check(44, 99, "expired")
+	check(46, 99)
+	if again, _ := unstoredGaps(r.M, expired, hour(71)); len(again) > 0 {
+		t.Errorf("stored repeatedly: %v", again)
+	}
+
+	r.Must(at(90, restore.RecordEntry(restore.Source{ClusterID: "b", Taken: hour(80)})))
+	check(85, 99, "restored")
+	check(91, 99)
+}

@@ -1,0 +1,213 @@
+package compliance
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/restore"
+	"muster/internal/pause"
+	"muster/internal/phrase"
+)
+
+const (
+	installation = 24 * time.Hour   // after creating a cluster, in which switching recording on leaves no gap unless there are messages
+	gapsEvery    = 10 * time.Second // between two looks for gaps to store
+)
+
+var (
+	textGaps = phrase.New("compliance.gaps", "Incomplete: the time range includes known gaps in the record.")
+
+	gapReasons = map[state.GapKind]phrase.Phrase{
+		state.RecordingOff:        phrase.New("compliance.gap-off", "Recording was off. Only users and rooms under a legal hold were recorded."),
+		state.AcceptedLoss:        phrase.New("compliance.gap-loss", "The external database lost records, and an administrator accepted the loss."),
+		state.RecordingFailed:     phrase.New("compliance.gap-failed", "A node could not record some room joins, leaves, downloads or stopped attempts."),
+		state.RecordsExpired:      phrase.New("compliance.gap-expired", "Records past their retention period are deleted, unless a legal hold covers them."),
+		state.ClusterRestored:     phrase.New("compliance.gap-restored", "The cluster was restored from a backup that lacks these records."),
+		state.DatabaseUnreachable: phrase.New("compliance.gap-unreachable", "The external database could not be searched."),
+		state.DatabaseRemoved:     phrase.New("compliance.gap-removed", "Records were moved to an external database that is no longer configured."),
+	}
+)
+
+// GapLine is a time range in which the record is known to be incomplete.
+type GapLine struct {
+	Kind   string    `json:"kind"`
+	Since  time.Time `json:"since,omitzero"` // zero: from the beginning
+	Until  time.Time `json:"until,omitzero"` // zero: until now
+	Reason string    `json:"reason"`
+}
+
+// gaps is a list, oldest first.
+type gaps []state.Gap
+
+// knownGaps asks the external store for its losses too, if it answers quickly. A download fails while it is unreachable.
+func (f *Feature) knownGaps(ctx context.Context) gaps {
+	s, page := f.source(), state.Page{}
+	if s.external != nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		page, _ = s.external.Search(ctx, state.Query{Reverse: true, Max: 1})
+	}
+	return gapsOf(f.r.State(), s, page.Lost)
+}
+
+// gapsOf returns the known gaps. reported are those that reading has revealed, or zero.
+func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
+	off, accepted := offPeriods(control), state.Gaps(control, state.AcceptedLoss)
+	expired := expiredGap(control, off, time.Now())
+	if len(off) > 0 && wasInstallation(control, s.messages, off[0]) {
+		off = off[1:]
+	}
+	all := slices.Concat(off, accepted, expired, state.Gaps(control, state.RecordingFailed), restoreGaps(control, s))
+	for _, g := range reported {
+		if g.Kind != "" && !slices.Contains(all, g) && (g.Kind != state.AcceptedLoss || len(accepted) == 0) { // a stored gap is more exact
+			all = append(all, g)
+		}
+	}
+	if s.partial() && !slices.ContainsFunc(all, func(g state.Gap) bool { return g.Kind == state.DatabaseUnreachable }) {
+		all = append(all, s.movedGap(state.DatabaseRemoved))
+	}
+	slices.SortStableFunc(all, func(a, b state.Gap) int { return a.Start.Compare(b.Start) })
+	return all
+}
+
+// within returns the gaps that touch a query's time range.
+func (all gaps) within(q *state.Query) (lines []GapLine) {
+	for _, g := range all {
+		if g.Overlaps(q) {
+			lines = append(lines, GapLine{string(g.Kind), g.Start.UTC(), g.End.UTC(), gapReasons[g.Kind].Text()})
+		}
+	}
+	return lines
+}
+
+// movedGap returns the time range of the records that only the external store has.
+func (s source) movedGap(kind state.GapKind) state.Gap {
+	g := state.Gap{Kind: kind}
+	state.Each(s.messages, state.ExportCursor(s.messages).Dropped, func(r *state.Record) bool {
+		if !r.Preserved {
+			g.End = r.Time
+		}
+		return r.Preserved
+	})
+	return g
+}
+
+// offPeriods returns when recording was off: the stored gaps, continued from the settings history.
+func offPeriods(control fsm.Reader) []state.Gap {
+	all, known := state.Gaps(control, state.RecordingOff), time.Time{}
+	if n := len(all) - 1; n >= 0 {
+		if known = all[n].End; known.IsZero() {
+			known = all[n].Start
+		}
+	}
+	isOn := func(value *string) bool { return value != nil && *value == "true" }
+	for _, c := range slices.Backward(config.History(control)) {
+		switch n := len(all) - 1; {
+		case c.Name != "compliance.enabled" || !c.Time.After(known) || isOn(c.Before) == isOn(c.After):
+		case isOn(c.Before):
+			all = append(all, state.Gap{Kind: state.RecordingOff, Start: c.Time.UTC()})
+		case n >= 0 && all[n].End.IsZero():
+			all[n].End = c.Time.UTC()
+		default: // the history no longer has the start
+			all = append(all, state.Gap{Kind: state.RecordingOff, Start: known, End: c.Time.UTC()})
+		}
+	}
+	if n := len(all) - 1; !state.Enabled.Get(control, 0) && (n < 0 || !all[n].End.IsZero()) {
+		all = append(all, state.Gap{Kind: state.RecordingOff})
+		if n >= 0 {
+			all[n+1].Start = all[n].End
+		}
+	}
+	return all
+}
+
+// wasInstallation reports whether a period without recording ended before the cluster was used.
+func wasInstallation(control, messages fsm.Reader, g state.Gap) bool {
+	info, _ := cluster.Get(control)
+	unused := g.Start.IsZero() && !g.End.IsZero() && g.End.Sub(info.Created) < installation
+	message.EachStored(messages, message.Place{}, func(m *message.Message) bool {
+		unused = unused && !m.Time.Before(g.End)
+		return false
+	})
+	return unused
+}
+
+// expiredGap returns the time range that the shortest present or former retention period has passed, if it has records.
+func expiredGap(control fsm.Reader, off []state.Gap, now time.Time) []state.Gap {
+	var horizon, began time.Time
+	if periods := state.LoadPolicy(control).Periods; len(periods) > 0 {
+		horizon = now.Add(-periods[0])
+	}
+	if stored := state.Gaps(control, state.RecordsExpired); len(stored) > 0 && stored[0].End.After(horizon) {
+		horizon = stored[0].End
+	}
+	if info, _ := cluster.Get(control); len(restore.Get(control).Sources) == 0 {
+		began = info.Created
+	}
+	if len(off) > 0 && off[0].Start.IsZero() && !off[0].End.IsZero() {
+		began = off[0].End
+	}
+	if !horizon.After(began) {
+		return nil
+	}
+	return []state.Gap{{Kind: state.RecordsExpired, End: horizon}}
+}
+
+// restoreGaps returns the time from each restored backup to its restore. An external store keeps the records of that time.
+func restoreGaps(control fsm.Reader, s source) (all []state.Gap) {
+	info := restore.Get(control)
+	for i := 0; i < len(info.Sources) && s.external == nil; i++ {
+		g := state.Gap{Kind: state.ClusterRestored, Start: info.Sources[i].Taken, End: info.Restored}
+		if i+1 < len(info.Sources) {
+			g.End = info.Sources[i+1].Taken // it was restored before that
+		}
+		if len(state.Search(s.messages, state.Query{End: g.Start.Add(time.Second), Max: 1}, 1).Records) == 0 {
+			g.Start = time.Time{} // a backup without messages
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// keepGaps is the job that stores what the settings history and a longer retention period would forget.
+func (f *Feature) keepGaps(ctx context.Context) {
+	var expired []state.Gap
+	for pause.For(ctx, gapsEvery) == nil {
+		var unstored []state.Gap
+		unstored, expired = unstoredGaps(f.r.State(), expired, time.Now())
+		for _, g := range unstored {
+			if err := f.r.Propose(ctx, state.GapEntry(g)); err != nil && ctx.Err() == nil {
+				f.r.Logger().Warn("compliance_maintenance_interrupted", "error", err)
+			}
+		}
+	}
+}
+
+// unstoredGaps returns the gaps to store. expired is what retention has reached, for the next call: it is stored once a
+// day, and when a longer period takes effect.
+func unstoredGaps(control fsm.Reader, before []state.Gap, now time.Time) (all, expired []state.Gap) {
+	if !state.Extended(control) {
+		return nil, nil
+	}
+	off, stored := offPeriods(control), state.Gaps(control, state.RecordingOff)
+	for _, g := range off {
+		if g != (state.Gap{Kind: state.RecordingOff}) && !slices.Contains(stored, g) {
+			all = append(all, g)
+		}
+	}
+	expired, stored = expiredGap(control, off, now), state.Gaps(control, state.RecordsExpired)
+	switch {
+	case len(before) > 0 && (len(expired) == 0 || expired[0].End.Before(before[0].End)):
+		reached := state.Gap{Kind: state.RecordsExpired, End: before[0].End.Add(gapsEvery)}
+		return append(all, reached), before
+	case len(expired) > 0 && (len(stored) == 0 || expired[0].End.Sub(stored[0].End) > 24*time.Hour):
+		all = append(all, expired...)
+	}
+	return all, expired
+}

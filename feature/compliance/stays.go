@@ -1,0 +1,182 @@
+package compliance
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state"
+)
+
+// A room message has one record, which names no recipients. Who received it follows from the user's joins, leaves and
+// retrievals of history. Where one of those is missing, the result has too much rather than too little.
+
+const (
+	joinSlack      = time.Second // a message that is being committed during a join is delivered too
+	staysPerStep   = 64          // that begin within one step of a search
+	attendancePage = 2000
+)
+
+// The ends of the time axis.
+var (
+	beginning = time.UnixMicro(1).UTC()
+	never     = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+)
+
+// selection is a query whose participants also match the room messages that they received.
+type selection struct {
+	state.Query
+	stays, withStays []state.Stay // of Participant and of With
+}
+
+// withRooms looks up the participants' stays.
+func (s source) withRooms(ctx context.Context, q state.Query) (sel selection, err error) {
+	sel.Query = q
+	if len(q.Types) > 0 && !slices.ContainsFunc(state.Broadcast, func(t state.Type) bool { return slices.Contains(q.Types, t) }) {
+		return sel, nil
+	}
+	if sel.stays, err = s.staysOf(ctx, q.Participant, &q); err == nil && len(q.Participant) > 0 {
+		sel.withStays, err = s.staysOf(ctx, q.Others(), &q)
+	}
+	return sel, err
+}
+
+// staysOf returns a user's stays within a query's room and time range. Those of one room do not overlap.
+func (s source) staysOf(ctx context.Context, names []state.Party, within *state.Query) ([]state.Stay, error) {
+	var all []state.Stay
+	for _, name := range names {
+		a := attendance{name: name, rooms: map[string]*visit{}}
+		q := state.Query{Participant: []state.Party{name}, Room: within.Room, Types: []state.Type{state.Join, state.Leave, state.History}, Max: attendancePage}
+		for more := true; more; {
+			page, err := s.read(ctx, q)
+			if err != nil {
+				return nil, err
+			}
+			for i := range page.Records {
+				a.add(&page.Records[i])
+			}
+			q.After, more = page.Next, !page.Next.IsZero()
+		}
+		all = append(all, a.end()...)
+	}
+	slices.SortFunc(all, func(a, b state.Stay) int { return cmp.Or(strings.Compare(a.Room, b.Room), a.From.Compare(b.From)) })
+	var joined []state.Stay
+	for _, stay := range all {
+		switch n := len(joined) - 1; {
+		case !stay.Until.After(within.Start), !within.End.IsZero() && !stay.From.Before(within.End):
+		case n < 0 || joined[n].Room != stay.Room || joined[n].Until.Before(stay.From):
+			joined = append(joined, stay)
+		case stay.Until.After(joined[n].Until):
+			joined[n].Until = stay.Until
+		}
+	}
+	return joined, nil
+}
+
+// attendance turns the records of one JID, oldest first, into stays.
+type attendance struct {
+	name  state.Party
+	rooms map[string]*visit
+	stays []state.Stay
+}
+
+type visit struct {
+	occupants []string  // the JID's occupant JIDs; none: it is not in the room
+	since     time.Time // when it joined or last left
+}
+
+func (a *attendance) add(r *state.Record) {
+	if r.Room == a.name.JID {
+		return // the participant is the room
+	}
+	if stay, ok := r.Retrieved(); ok {
+		a.stays = append(a.stays, stay)
+		return
+	}
+	v := a.rooms[r.Room]
+	if v == nil {
+		v = &visit{since: beginning}
+		a.rooms[r.Room] = v
+	}
+	at := slices.Index(v.occupants, r.From)
+	switch {
+	case r.Type == state.Join && at < 0:
+		if v.occupants = append(v.occupants, r.From); len(v.occupants) == 1 {
+			v.since = r.Time.Add(-joinSlack)
+		}
+	case r.Type != state.Leave:
+	case len(v.occupants) > 1:
+		at = max(at, 0) // the nickname may have changed
+		v.occupants = slices.Delete(v.occupants, at, at+1)
+	default:
+		a.stays = append(a.stays, state.Stay{Room: r.Room, From: v.since, Until: r.Time.Add(time.Microsecond)})
+		v.occupants, v.since = nil, r.Time
+	}
+}
+
+func (a *attendance) end() []state.Stay {
+	for _, room := range slices.Sorted(maps.Keys(a.rooms)) {
+		if v := a.rooms[room]; len(v.occupants) > 0 {
+			a.stays = append(a.stays, state.Stay{Room: room, From: v.since, Until: cmp.Or(a.name.Until.Truncate(time.Microsecond), never)})
+		}
+	}
+	return a.stays
+}
+
+// nextStays returns the stays that the next step of a search reads, and the position up to which those are all; zero: the end.
+func nextStays(all []state.Stay, q *state.Query) (stays []state.Stay, reached state.Position) {
+	// The search enters and leaves a stay at these positions.
+	enters := func(s state.Stay) state.Position { return state.Position{Time: s.From} }
+	leaves := func(s state.Stay) state.Position { return state.Position{Time: s.Until} }
+	if q.Reverse {
+		enters, leaves = leaves, enters
+	}
+	var ahead []state.Stay
+	for _, s := range all {
+		if q.After.IsZero() || q.Order(enters(s), q.After) > 0 {
+			ahead = append(ahead, s)
+		} else if q.Order(leaves(s), q.After) > 0 {
+			stays = append(stays, s)
+		}
+	}
+	slices.SortFunc(ahead, func(a, b state.Stay) int { return q.Order(enters(a), enters(b)) })
+	if len(ahead) > staysPerStep {
+		ahead, reached = ahead[:staysPerStep], enters(ahead[staysPerStep])
+	}
+	return append(stays, ahead...), reached
+}
+
+// step returns the next page, which may be short.
+func (s source) step(ctx context.Context, sel selection) (state.Page, error) {
+	if len(sel.stays)+len(sel.withStays) == 0 {
+		return s.read(ctx, sel.Query)
+	}
+	q := sel.Query
+	stays, reached := nextStays(sel.stays, &q)
+	withStays, withReached := nextStays(sel.withStays, &q)
+	pages := []state.Page{merge(&q, state.Page{Next: reached}, state.Page{Next: withReached})}
+	switch limit := pages[0].Next; {
+	case limit.IsZero():
+	case q.Reverse && limit.Time.After(q.Start):
+		q.Start = limit.Time
+	case !q.Reverse && (q.End.IsZero() || limit.Time.Before(q.End)):
+		q.End = limit.Time
+	}
+	received, sent := q, q
+	received.Participant, received.Stays = nil, stays
+	sent.With, sent.WithNames, sent.Stays = "", nil, withStays
+	for i, part := range []state.Query{q, received, sent} {
+		if i > 0 && len(part.Stays) == 0 {
+			continue
+		}
+		page, err := s.read(ctx, part)
+		if err != nil {
+			return page, err
+		}
+		pages = append(pages, page)
+	}
+	return merge(&q, pages...), nil
+}

@@ -1,0 +1,31 @@
+package pubsub
+
+import (
+	"muster/feature/compliance/capture"
+	"muster/feature/pubsub/state"
+	"muster/fsm"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// UseRecorder has published items recorded for compliance. Call it before Setup.
+func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
+
+// recordThen records a publication, if that is required, and then carries it out. Private nodes have no other reader.
+func (q *request) recordThen(publish func() *stanza.Error) *stanza.Error {
+	if !q.service() && state.Private(q.node) {
+		return publish()
+	}
+	e := q.f.recorder.Publication(q.c, q.iq, q.c.User())
+	if e == nil {
+		return publish()
+	}
+	q.c.ProposeMessage(q.pending(func(_ *router.Ctx, res fsm.Result) {
+		if res.Err != nil {
+			q.refuse(stanza.FromFault(res.Err))
+		} else if refusal := publish(); refusal != nil {
+			q.refuse(refusal)
+		}
+	}), e)
+	return nil
+}

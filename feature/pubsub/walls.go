@@ -1,0 +1,72 @@
+package pubsub
+
+import (
+	"slices"
+
+	"muster/feature/pubsub/state"
+	"muster/internal/jid"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// barrier applies the ethical walls to one node.
+type barrier struct {
+	walls   router.Walls // nil: there are none
+	service bool
+	creator jid.JID // of a PEP node, its account; zero: deleted
+	owners  []jid.JID
+}
+
+func barrierOf(r *router.Router, holder jid.JID, n state.Node) barrier {
+	b := barrier{walls: r.Walls(), service: n.Service, creator: holder}
+	if b.walls != nil && n.Service {
+		b.creator, b.owners = n.Creator, state.Owners(r.State(), holder, n.Name)
+	}
+	return b
+}
+
+// closes reports whether a wall separates a JID from the node's creator or, unless it is an owner itself, from an owner.
+func (b barrier) closes(who jid.JID) bool {
+	if b.walls == nil {
+		return false
+	}
+	across := func(other jid.JID) bool {
+		return !other.IsZero() && other != who.Bare() && b.walls.Separates(who, other)
+	}
+	return across(b.creator) || !slices.Contains(b.owners, who.Bare()) && slices.ContainsFunc(b.owners, across)
+}
+
+// hides reports whether a wall separates a JID from an item's publisher. A deleted publisher may have been on either side.
+func (b barrier) hides(who jid.JID, it state.Item) bool {
+	if b.walls == nil {
+		return false
+	}
+	author, err := jid.Parse(it.Author)
+	if err != nil {
+		return b.service && b.walls.Covers(who)
+	}
+	return author != who.Bare() && b.walls.Separates(who, author)
+}
+
+// stops reports whether a JID may not be notified of an event.
+func (b barrier) stops(who jid.JID, e *state.Event) bool {
+	return b.closes(who) || e.What == state.IsPublished && b.hides(who, e.Item)
+}
+
+// lastFor returns a node's last item, unless a wall keeps it from a JID.
+func lastFor(c *router.Ctx, holder jid.JID, n state.Node, who jid.JID) (state.Item, bool) {
+	last, ok := state.Last(c.State(), holder, n.Name)
+	return last, ok && !barrierOf(c.Router(), holder, n).stops(who, &state.Event{Item: last})
+}
+
+// walled refuses a request for a service node on the other side of a wall. Requests to accounts pass the stanza filters.
+func (q *request) walled() *stanza.Error {
+	if q.c.Router().Walls() == nil || !q.service() || q.action.Local == "unsubscribe" {
+		return nil
+	}
+	if n, ok := state.GetNode(q.c.State(), q.c.User(), q.node); !ok || !barrierOf(q.c.Router(), q.c.User(), n).closes(q.asker) {
+		return nil
+	}
+	q.c.Stopped(q.iq, router.ByWall)
+	return stanza.NewError(stanza.Forbidden, router.WallText)
+}
