@@ -48,6 +48,7 @@ try {
   await page.type("#text", "合同 final");
   await press(page, "#criteria button.main");
   await says(page, TEXT);
+  await says(page, "Recording was off. Only users and rooms under a legal hold were recorded.");
   await inspectPage(page, "a compliance search", problems);
   const results = page.url();
   await press(page, "#records a");
@@ -56,6 +57,7 @@ try {
 
   await page.goto(results);
   await press(page, "#export button.main");
+  await says(page, "Incomplete: the manifest lists known gaps");
   await inspectPage(page, "exports", problems);
   await (await browser.target().createCDPSession()).send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: downloads });
   await page.locator("#exports button.main").click();

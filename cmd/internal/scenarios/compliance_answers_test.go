@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -175,5 +176,34 @@ func TestPubsubObeysWallsAndIsRecorded(t *testing.T) {
 			publish(alice, "alice@example.com", "mood", "happy")
 			publish(alice, "alice@example.com", "urn:xmpp:bookmarks:1", "private")
 		}, "publish alice>alice happy")
+	})
+}
+
+func TestStoppedSIPMessageIsRecorded(t *testing.T) {
+	o := newOffice(t, 1)
+	o.trust("127.0.0.1")
+	o.startRecording(true)
+	o.separate()
+	o.wantRecorded(func() {
+		if got := o.phone(1).ask("MESSAGE sip:bob@example.com", []string{"Content-Type: text/plain"}, "by SIP").status(); got != "403 Forbidden" {
+			t.Errorf("MESSAGE across the wall: %s", got)
+		}
+	}, "stopped-wall alice>bob by SIP")
+}
+
+func TestLostRecordIsAGap(t *testing.T) {
+	withPartner(t, func(w *world, _ *partner) {
+		w.startRecording(true)
+		time.Sleep(time.Second)
+		since := map[string]any{"since": time.Now().Format(time.RFC3339Nano)}
+		for _, f := range w.living().features {
+			if f, ok := f.(*compliance.Feature); ok {
+				f.Recorder().Lose(&record.Record{Type: record.Join}, context.DeadlineExceeded)
+			}
+		}
+		time.Sleep(time.Second)
+		if found := w.wantFound(since); len(found.Gaps) != 1 || found.Gaps[0].Kind != string(record.RecordingFailed) {
+			t.Errorf("found %+v", found)
+		}
 	})
 }

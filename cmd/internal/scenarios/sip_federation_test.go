@@ -386,8 +386,8 @@ func TestSIPFederationPolicy(t *testing.T) {
 	g.gets("NOTIFY", sipOpen)
 	g.gets("SUBSCRIBE sip:" + sipPat)
 	exchange("after")
-	want := []string{"chat pat>alice before", "chat alice>pat before", "chat pat>alice after", "chat alice>pat after"}
-	if got := slices.DeleteFunc(g.recorded(1), func(r string) bool { return !strings.HasPrefix(r, "chat ") }); !slices.Equal(got, want) {
+	want := []string{"chat pat>alice before", "chat alice>pat before", "stopped-wall pat>alice secret", "stopped-wall alice>pat secret", "chat pat>alice after", "chat alice>pat after"}
+	if got := slices.DeleteFunc(g.recorded(1), func(r string) bool { return !strings.HasPrefix(r, "chat ") && !strings.HasPrefix(r, "stopped") }); !slices.Equal(got, want) {
 		t.Errorf("recorded %q, want %q", got, want)
 	}
 }
