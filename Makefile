@@ -93,11 +93,14 @@ keycloak-test: build ## Single sign-on (SAML, OAUTHBEARER) against Keycloak; nee
 pictures: build ## The pictures of the operator guide, from a demo cluster
 	testdata/browser/run.sh docs/operator/console
 
-crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 for the short form (installs PostgreSQL)
-	$(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/postgres $(if $(SHORT),-short)
+crash: build ## Real clusters killed, stopped, restored and attacked; SHORT=1 for the short form (installs PostgreSQL and Exim)
+	$(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/postgres ./feature/journal $(if $(SHORT),-short)
 
 postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C: PGDIR= PGPORT=
 	testdata/postgres.sh $(or $(PGDIR),/tmp/muster-postgres) $(or $(PGPORT),15432)
+
+smtp: ## Install Exim from Debian and run it on loopback as an archiving service until Ctrl-C
+	testdata/smtp.sh /tmp/muster-smtp 12587 12465
 
 bench-postgres: ## Text searches in 1,000,000 messages in PostgreSQL (installs it)
 	$(GO) test -vet=off -tags crash -run '^$$' -bench Search -benchtime 1x -timeout 30m ./feature/postgres

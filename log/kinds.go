@@ -63,6 +63,7 @@ func Changes() []Change {
 		{5, "An account that reuses a deleted JID gets a new occupant ID and no hats in MUC rooms."},
 		{5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once."},
 		{5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval)."},
+		{6, "Compliance records can be mailed to an archiving service (journal.server), and then stay on the nodes until they are sent."},
 	}
 }
 
@@ -195,6 +196,7 @@ const (
 	ComplianceRule    Kind = 305
 	ComplianceMembers Kind = 306
 	ComplianceExport  Kind = 307
+	ComplianceJournal Kind = 308
 	MessageMove       Kind = 315
 	PeerInvite        Kind = 330
 	PeerAdd           Kind = 331
@@ -356,6 +358,7 @@ var kinds = []KindInfo{
 	{ComplianceRule, "compliance.rule", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceMembers, "compliance.members", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceExport, "compliance.export", "feature/compliance/state", Control, 5, false, false},
+	{ComplianceJournal, "compliance.journal", "feature/compliance/state", Message, 6, false, true},
 	{MessageMove, "message.move", "feature/message/state", Message, 5, false, true},
 	{PeerInvite, "peer.invite", "feature/peering/state", Control, 5, false, false},
 	{PeerAdd, "peer.add", "feature/peering/state", Control, 5, false, false},

@@ -192,6 +192,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sso.remove":     {{prepare: first("sso.import", idp)}},
 		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login", noop: true}},
 
+		"journal.password": {{in: password}},
+		"journal.send":     {{fails: "Journaling is off"}},
+		"journal.skip":     {{fails: "Journaling is off"}},
+
 		"postgresql.password":    {{in: password}},
 		"postgresql.accept-loss": {{fails: "No external database"}},
 

@@ -49,6 +49,7 @@ func (c *cli) addOperations(all []operation.Operation) {
 var groupHelp = map[string]string{
 	"application": "Manage the application users of the Presence Web Service.",
 	"audit":       "Read the audit log.",
+	"journal":     "Mail the compliance record to an archiving service over SMTP.",
 	"postgresql":  "Manage the external message archive in PostgreSQL.",
 	"calendar":    "Manage the calendar integration (Exchange, Microsoft 365, iCalendar).",
 	"calls":       "Manage the TURN secret for audio and video calls.",

@@ -25,6 +25,8 @@ import (
 	"muster/log"
 )
 
+const boundary = "=_muster_" // of internal/email
+
 const alice, bob = "alice@example.com", "bob@example.com"
 
 func chat(n int, from, to, text string) *log.Entry {

@@ -3,22 +3,18 @@ package compliance
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/csv"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
-	"mime"
-	"net/mail"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
-	"golang.org/x/net/idna"
-
 	"muster/feature/compliance/state"
+	"muster/internal/email"
 	"muster/internal/fileid"
 )
 
@@ -48,6 +44,9 @@ type exportedRecord struct {
 	IP       string   `json:"ip,omitempty"`
 	Stanza   string   `json:"stanza,omitempty"`
 }
+
+// Describe returns a record as a JSON export has it.
+func Describe(r *state.Record) any { return exported(r) }
 
 func exported(r *state.Record) exportedRecord {
 	x := exportedRecord{ID: idOf(r.Position()), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r),
@@ -135,56 +134,21 @@ func emlFormat(b *bundle) (format, error) {
 	}, nil
 }
 
-// boundary cannot occur in base64.
-const boundary = "=_muster_"
-
 func writeEML(w *bytes.Buffer, r *state.Record) {
 	x := exported(r)
-	raw := func(name, value string) {
-		if value != "" {
-			w.WriteString(name + ": " + value + "\r\n")
-		}
-	}
-	text := func(name, value string) {
-		raw(name, strings.ReplaceAll(mime.BEncoding.Encode("utf-8", value), "?= =?", "?=\r\n =?"))
-	}
-	raw("From", mailbox(r.Sender(), x.Nickname))
-	raw("To", mailbox(r.Recipient(), ""))
-	raw("Date", r.Time.Format(time.RFC1123Z))
-	text("Subject", fmt.Sprintf("[%s] %s", x.Type, cmp.Or(x.Room, strings.Join(r.Parties(), ", "))))
-	raw("Message-ID", "<"+x.ID+"@compliance.invalid>")
+	email.Header(w, "From", email.Mailbox(r.Sender(), x.Nickname))
+	email.Header(w, "To", email.Mailbox(r.Recipient(), ""))
+	email.Header(w, "Date", r.Time.Format(time.RFC1123Z))
+	email.TextHeader(w, "Subject", fmt.Sprintf("[%s] %s", x.Type, cmp.Or(x.Room, strings.Join(r.Parties(), ", "))))
+	email.Header(w, "Message-ID", "<"+x.ID+"@compliance.invalid>")
 	for _, h := range [][2]string{{"Type", x.Type}, {"Time", x.Time}, {"From", x.From}, {"To", x.To}, {"Room", x.Room}, {"File-SHA256", x.SHA256}, {"IP", x.IP}} {
-		text("X-Muster-"+h[0], h[1])
+		email.TextHeader(w, "X-Muster-"+h[0], h[1])
 	}
-	raw("X-Muster-Files", strings.Join(x.Files, "\r\n "))
-	raw("MIME-Version", "1.0")
-	raw("Content-Type", `multipart/mixed; boundary="`+boundary+`"`)
-	writePart(w, "Content-Type: text/plain; charset=utf-8", []byte(x.Text))
+	email.Header(w, "X-Muster-Files", strings.Join(x.Files, "\r\n "))
+	email.BeginParts(w)
+	email.Part(w, "Content-Type: text/plain; charset=utf-8", []byte(x.Text))
 	if len(r.XML) > 0 { // as text, so that no mail client renders markup in it
-		writePart(w, "Content-Type: text/plain; charset=utf-8\r\nContent-Disposition: attachment; filename=stanza.txt", r.XML)
+		email.Part(w, "Content-Type: text/plain; charset=utf-8\r\nContent-Disposition: attachment; filename=stanza.txt", r.XML)
 	}
-	w.WriteString("\r\n--" + boundary + "--\r\n")
-}
-
-func writePart(w *bytes.Buffer, headers string, content []byte) {
-	const lineBytes = 57 // 76 characters
-	w.WriteString("\r\n--" + boundary + "\r\n" + headers + "\r\nContent-Transfer-Encoding: base64\r\n\r\n")
-	for ; len(content) > 0; content = content[min(len(content), lineBytes):] {
-		w.Write(append(base64.StdEncoding.AppendEncode(w.AvailableBuffer(), content[:min(len(content), lineBytes)]), '\r', '\n'))
-	}
-}
-
-// mailbox renders a bare JID as a mail address. A domain JID gets the local part "service".
-func mailbox(bare, name string) string {
-	if bare == "" {
-		return ""
-	}
-	local, domain, ok := strings.Cut(bare, "@")
-	if !ok {
-		local, domain = "service", bare
-	}
-	if ascii, err := idna.ToASCII(domain); err == nil {
-		domain = ascii
-	}
-	return strings.ReplaceAll((&mail.Address{Name: name, Address: local + "@" + domain}).String(), "?= =?", "?=\r\n =?")
+	email.EndParts(w)
 }

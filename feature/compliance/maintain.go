@@ -148,7 +148,7 @@ func (x *expiry) next(messages fsm.Reader, now time.Time) (numbers []uint64, mor
 	if most := trusted.Add(clockTrust); now.After(most) {
 		now = most
 	}
-	limit, examined := state.ExportCursor(messages).Limit(), 0
+	limit, examined := min(state.ExportCursor(messages).Limit(), state.JournalOf(messages).Limit()), 0
 periods:
 	for _, period := range x.policy.Periods {
 		for {

@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"mime"
 	"mime/quotedprintable"
-	"net/smtp"
-	"net/textproto"
 	"strings"
 	"time"
 
-	"muster/internal/outside"
+	"muster/internal/email"
 )
 
 // mailer sends mails about alarms: what is to be told at one time is one mail.
@@ -37,105 +35,29 @@ func (s mailer) send(ctx context.Context, t *trail, all []Message) error {
 		return err
 	}
 	defer conn.Close()
-	c, err := smtp.NewClient(conn, s.server.host)
-	if err == nil {
-		_, domain, _ := strings.Cut(s.from, "@")
-		err = c.Hello(domain)
-	}
-	if err := t.did("greet the mail server", err); err != nil {
-		return err
-	}
-	if s.server.scheme == "smtp" {
-		err := errors.New("the server does not offer STARTTLS; smtp+plain:// sends without encryption")
-		if ok, _ := c.Extension("STARTTLS"); ok {
-			err = c.StartTLS(secure)
-		}
-		if err := t.did("encrypt with STARTTLS", err); err != nil {
-			return err
-		}
-	}
-	if s.user != "" {
-		if err := t.did("log in as "+s.user, markReply(c.Auth(s.login(c)), outside.Rejected, "534", "535")); err != nil {
-			return err
-		}
-	}
-	if err := t.did("send from "+s.from, c.Mail(s.from)); err != nil {
-		return err
-	}
-	var refused []error
-	for _, to := range s.to {
-		err := t.did("send to "+to, markReply(c.Rcpt(to), outside.Refused, "5", "450 4.2.2", "452 4.2.2")) // 4.2.2: mailbox full
-		if outside.ClassOf(err) == outside.Refused {
-			refused = append(refused, err)
-		} else if err != nil {
-			return err
-		}
-	}
-	if len(refused) == len(s.to) { // such as a relay restriction: the alarms stay queued
-		return outside.Temporary.Mark(refused[0])
-	}
-	w, err := c.Data()
-	if err == nil {
-		if _, err = w.Write(s.text(all)); err == nil {
-			err = markReply(w.Close(), outside.Refused, "552", "554", "550 5.6")
-		}
-	}
-	if err := t.did("send the message", err); err != nil {
-		return err
-	}
-	_ = c.Quit() // the mail is taken
-	if len(refused) > 0 {
-		return refused[0]
-	}
-	return nil
-}
-
-// markReply gives err a class if it is an SMTP reply that begins with one of the prefixes.
-func markReply(err error, class outside.Class, prefixes ...string) error {
-	if reply, ok := errors.AsType[*textproto.Error](err); ok {
-		for _, prefix := range prefixes {
-			if strings.HasPrefix(fmt.Sprint(reply.Code, " ", reply.Msg), prefix) {
-				return class.Mark(err)
+	o := email.Options{Host: s.server.host, From: s.from, User: s.user, Password: s.password, Refusals: []string{"552", "554", "550 5.6"},
+		Step: func(what string, err error) error {
+			if errors.Is(err, email.ErrNoStartTLS) {
+				err = fmt.Errorf("%w; smtp+plain:// sends without encryption", err)
 			}
-		}
+			return t.did(what, err)
+		}}
+	if s.server.scheme == "smtp" {
+		o.StartTLS = secure
 	}
-	return err
-}
-
-// login chooses what the server takes: Exchange offers LOGIN alone.
-func (s mailer) login(c *smtp.Client) smtp.Auth {
-	if _, offered := c.Extension("AUTH"); !strings.Contains(" "+offered+" ", " PLAIN ") && strings.Contains(" "+offered+" ", " LOGIN ") {
-		return &loginAuth{user: s.user, password: s.password}
+	session, err := email.Open(conn, o)
+	if err != nil {
+		return err
 	}
-	return smtp.PlainAuth("", s.user, s.password, s.server.host)
-}
-
-// loginAuth is the mechanism LOGIN, only where nobody can listen.
-type loginAuth struct {
-	user, password string
-	asked          int
-}
-
-// Start implements smtp.Auth.
-func (a *loginAuth) Start(s *smtp.ServerInfo) (string, []byte, error) {
-	if !s.TLS {
-		return "", nil, errors.New("the connection is not encrypted, so the password is not sent")
+	skipped, err := session.Envelope(s.to...)
+	if err == nil {
+		err = session.Data(s.text(all))
 	}
-	return "LOGIN", nil, nil
-}
-
-// Next implements smtp.Auth: the server asks for the name, then for the password.
-func (a *loginAuth) Next(_ []byte, more bool) ([]byte, error) {
-	a.asked++
-	switch {
-	case !more:
-		return nil, nil
-	case a.asked == 1:
-		return []byte(a.user), nil
-	case a.asked == 2:
-		return []byte(a.password), nil
+	if err != nil {
+		return err
 	}
-	return nil, errors.New("the server requires an unsupported authentication step")
+	session.Quit()
+	return skipped
 }
 
 // text is the mail: its id is that of the last message, so that one that comes twice is seen as such.

@@ -45,7 +45,8 @@ func (e *exporter) offload(ctx context.Context) (more bool, err error) {
 		moved, _ := message.Moved(e.messages)
 		messageDue, recordDue := due(&moveTo), due(&dropTo)
 		message.EachArchival(e.messages, moved.Number, func(a *message.Archival) bool { return messageDue(a.Number, a.Time) })
-		compliance.Each(e.messages, cursor.Dropped, func(r *compliance.Record) bool { return recordDue(r.Number, r.Time) })
+		journaled := compliance.JournalOf(e.messages).Limit()
+		compliance.Each(e.messages, cursor.Dropped, func(r *compliance.Record) bool { return r.Number < journaled && recordDue(r.Number, r.Time) })
 		if dropTo > 0 {
 			entries = append(entries, compliance.DropEntry(dropTo))
 		}

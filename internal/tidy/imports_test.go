@@ -20,7 +20,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/timetext", "internal/heartbeat"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/timetext", "internal/heartbeat", "internal/email"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -107,6 +107,7 @@ feature/compliance -> feature/roles/state: a token acts for its owner
 feature/compliance -> feature/rooms/state: a hold on an unknown room may be a typing error
 feature/archive -> feature/compliance/state: walls cover the room messages of renamed authors
 feature/archive -> feature/message/state: an archive is read from the message log
+feature/journal -> feature/compliance/state: records are mailed to an archiving service
 feature/postgres -> feature/compliance/capture: blocking mode stores what the record would
 feature/postgres -> feature/compliance/state: records are exported, searched and expired in PostgreSQL
 feature/postgres -> feature/message: archive.max_age applies in PostgreSQL

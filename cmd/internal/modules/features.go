@@ -26,6 +26,7 @@ import (
 	"muster/feature/files"
 	"muster/feature/integrations"
 	"muster/feature/jabber"
+	"muster/feature/journal"
 	"muster/feature/last"
 	"muster/feature/message"
 	"muster/feature/multicast"
@@ -121,6 +122,7 @@ func Features(release string) []router.Feature {
 		push.New().UseFederation(federated.Reaches),
 		calls.New(),
 		reports.New(),
+		journal.New(compliance.Describe, uploads),
 		people,
 		uploads,
 		bytestreams.New(),

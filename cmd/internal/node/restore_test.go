@@ -186,7 +186,7 @@ var growingTables = strings.Fields("audit.count files.trail notify.events messag
 // restoredSecrets has, for each stored secret, the operation that sets it.
 var restoredSecrets = map[string]string{
 	"backup.passphrase": "backup.passphrase", "backup.destination": "backup.secret", "calendar.password": "calendar.password", "calls.turn": "calls.secret",
-	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password",
+	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password", "journal.password": "journal.password",
 	"ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
 	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", pki.SecretFakeSalt: "",
@@ -199,7 +199,7 @@ var transientSecrets = strings.Fields("backup.check backup.write calendar.test d
 // a probe or an entry of restoredSecrets in this test before it is added here.
 var keyUsers = strings.Fields(`
 	edges/http/webservices/keys.go
-	feature/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation_request.go
+	feature/journal/operations.go feature/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation_request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
 	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go

@@ -7,6 +7,7 @@ import (
 	"muster/feature/backups"
 	"muster/feature/calendar"
 	"muster/feature/calls"
+	"muster/feature/journal"
 	"muster/feature/notify"
 	"muster/feature/postgres"
 	"muster/feature/reports"
@@ -30,6 +31,8 @@ func (n *Node) openVault() {
 			f.UseVault(vault{n})
 		case *calls.Feature:
 			f.Use(vault{n})
+		case *journal.Feature:
+			f.UseVault(vault{n})
 		case *notify.Feature:
 			f.Use(&teller{vault{n}})
 		case *postgres.Feature:

@@ -42,6 +42,7 @@ var secrets = map[string]secret{
 	"secret.calendar":     {"calendar.password", "calendar.password", "password", "", ""},
 	"secret.proxy":        {"outbound.proxy", "integration.proxy-password", "password", "", ""},
 	"secret.postgresql":   {"postgresql.password", "postgresql.password", "password", "", ""},
+	"secret.journal":      {"journal.password", "journal.password", "password", "", ""},
 	"secret.turn":         {"calls.turn", "calls.secret", "secret", "", ""},
 	"secret.bucket":       {"files.bucket", "file.secret", "secret", "bucket", "file.forget"},
 	"secret.copies":       {"files.copies", "file.secret", "secret", "copies", "file.forget"},
@@ -216,6 +217,19 @@ var integrations = []integration{
 		status: "postgresql.status", test: "postgresql.test", check: "postgresql.test",
 		tasks: []string{"postgresql.accept-loss"},
 		forms: []string{"features/postgresql", "do/postgresql."},
+	},
+	{
+		name: "journal", area: "journal", switches: []string{"journal.server"}, alarms: []string{"journal-"},
+		system: "journal",
+		sections: []section{
+			{"connection", []string{"journal.server", "journal.user", "secret.journal"}},
+			{"email", []string{"journal.to", "journal.from", "journal.max_size"}},
+			{"tls", []string{"journal.authorities"}},
+			{"advanced", []string{"journal.connections", "journal.max_lag"}},
+		},
+		status: "journal.status", test: "journal.test", check: "journal.test",
+		tasks: []string{"journal.send", "journal.skip"},
+		forms: []string{"features/journal", "do/journal."},
 	},
 	{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},

@@ -55,7 +55,7 @@ func moveCursor(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-// ExpireEntry removes up to MaxRemoved records whose retention period has ended, except those that are not exported yet.
+// ExpireEntry removes up to MaxRemoved records whose retention period has ended, except those that are not exported or journaled yet.
 // The proposer has applied Policy.Expired.
 func ExpireEntry(numbers []uint64) *log.Entry {
 	return log.New(log.ComplianceExpire, &compliancepb.Expire{Numbers: numbers})
@@ -69,7 +69,7 @@ func expire(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Numbers) > MaxRemoved {
 		return fault.New(fault.TooLarge, "compliance.expire", "", "too many records at once")
 	}
-	limit := ExportCursor(tx).Limit()
+	limit := min(ExportCursor(tx).Limit(), JournalOf(tx).Limit())
 	for _, n := range body.Numbers {
 		if n < limit {
 			remove(tx, n)
@@ -97,9 +97,9 @@ func drop(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.Conflict, "compliance.drop", "", "records cannot be dropped without an external store")
 	}
 	var numbers []uint64
-	seen, more := 0, false
+	seen, more, limit := 0, false, min(body.Before, c.Next, JournalOf(tx).Limit())
 	Each(tx, c.Dropped, func(r *Record) bool {
-		if r.Number >= min(body.Before, c.Next) {
+		if r.Number >= limit {
 			return false
 		}
 		if more = seen == MaxRemoved; more {

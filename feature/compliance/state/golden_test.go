@@ -18,6 +18,8 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.CursorEntry("archive", 3<<12)),
 		goldentest.Record(state.DropEntry(2<<12)),
 		goldentest.Record(state.ExpireEntry([]uint64{2 << 12})),
+		goldentest.Setup(cluster.MessageVersionEntry(6)),
+		goldentest.Record(state.SwitchJournalEntry(true)),
 	)
 	goldentest.Control(t, []fsm.Module{state.Module()},
 		goldentest.Record(state.PlaceEntry("case 1", "litigation", bob, []string{alice})),

@@ -52,7 +52,7 @@ var (
 	Records = fsm.NewTable("compliance.records").Since(Since) // number → Record
 	index   = fsm.NewTable("compliance.index").Since(Since)   // bare JID, file ID or "", position → empty
 	once    = fsm.NewTable("compliance.once").Since(Since)    // Record.once → number
-	Cursors = fsm.NewTable("compliance.cursor").Since(Since)  // one Cursor
+	Cursors = fsm.NewTable("compliance.cursor").Since(Since)  // the Cursor and the Journal
 )
 
 // Tables of the control log. They outlive the users that they name.
@@ -72,7 +72,7 @@ func MessageModule() fsm.Module {
 		Name:   moduleName,
 		Tables: []*fsm.Table{Records, index, once, Cursors},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: record, log.ComplianceCursor: moveCursor,
-			log.ComplianceExpire: expire, log.ComplianceDrop: drop},
+			log.ComplianceExpire: expire, log.ComplianceDrop: drop, log.ComplianceJournal: changeJournal},
 	}
 }
 

@@ -1,0 +1,257 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm/restore"
+	"muster/internal/pause"
+	"muster/log"
+)
+
+const (
+	pollEvery      = time.Second
+	retryEvery     = 6 * time.Hour // of refused conversations, which means reading their days again
+	proposeTimeout = 10 * time.Second
+	// perConnection is the number of conversations between two updates of the cursor, and so the most that a crash repeats.
+	perConnection = 50
+)
+
+var (
+	errGone        = errors.New("a record is no longer stored")
+	errUnconfirmed = errors.New(textUnconfirmed.Text())
+	errFull        = errors.New(textFull.Text(compliance.MaxRefused))
+)
+
+// sender is the job. One node runs it; during a partition two may, which only repeats emails.
+type sender struct {
+	*Feature
+	end     uint64         // of the batch that planned belongs to
+	planned []conversation // not done yet
+
+	retried    time.Time
+	retriedDue uint64
+}
+
+func (f *Feature) run(ctx context.Context) {
+	s := &sender{Feature: f}
+	f.job.Store(&outcome{})
+	defer f.job.Store(nil)
+	for {
+		more, err := s.round(ctx, time.Now())
+		if ctx.Err() != nil {
+			return
+		}
+		f.note(err)
+		if (!more || err != nil) && pause.For(ctx, pollEvery) != nil {
+			return
+		}
+	}
+}
+
+func (f *Feature) note(err error) {
+	last, now := f.job.Load(), &outcome{err: err, since: time.Now()}
+	if last.err != nil {
+		now.since = last.since
+	} else if err != nil {
+		f.logger.Warn("journal_failed", "error", err)
+	}
+	f.job.Store(now)
+}
+
+// round does one bounded step. more says that the next should follow at once.
+func (s *sender) round(ctx context.Context, now time.Time) (more bool, err error) {
+	j := compliance.JournalOf(s.messages)
+	switch on := s.configured(); {
+	case j.On != on:
+		s.end = 0
+		return true, s.propose(ctx, compliance.SwitchJournalEntry(on))
+	case !on:
+		return false, nil
+	case restore.Pending(s.control):
+		return false, errUnconfirmed
+	case s.live.String(setTo) == "":
+		return false, errNoRecipient
+	}
+	if j.Due != s.retriedDue || now.Sub(s.retried) >= retryEvery {
+		if err := s.retry(ctx, j.Refused); err != nil {
+			return false, err
+		}
+		s.retried, s.retriedDue = now, j.Due
+		return true, nil
+	}
+	switch {
+	case len(j.Refused) >= compliance.MaxRefused:
+		return false, errFull
+	case j.End != 0:
+		return true, s.advance(ctx, j)
+	}
+	end, err := nextBatchEnd(ctx, s.messages, j, now)
+	if err != nil || end == 0 {
+		return false, err
+	}
+	return true, s.propose(ctx, compliance.OpenBatchEntry(j.Next, end))
+}
+
+// advance sends the next conversations of the open batch, and moves the cursor past those that are done.
+func (s *sender) advance(ctx context.Context, j compliance.Journal) (err error) {
+	if s.end != j.End {
+		if s.planned, err = conversations(ctx, s.messages, j.Next, j.End, func(uint64) bool { return true }); err != nil {
+			return err
+		}
+		s.end = j.End
+	}
+	for len(s.planned) > 0 && s.planned[0].first() < j.Sent {
+		s.planned = s.planned[1:]
+	}
+	next := s.planned[:min(len(s.planned), perConnection*int(s.live.Int(setConnections)))]
+	results, err := s.deliver(ctx, next)
+	if errors.Is(err, errGone) {
+		s.end = 0
+	}
+	progress := compliance.Journal{Next: j.Next, End: j.End, Sent: j.End}
+	for i, c := range s.planned {
+		if i == len(next) || !results[i].done {
+			if progress.Sent = c.first(); i == 0 {
+				return err
+			}
+			break
+		}
+		if reason := results[i].refused; reason != "" {
+			progress.Refused = append(progress.Refused, compliance.Refusal{Conversation: c.id, First: c.first(), End: j.End, Reason: reason})
+		}
+	}
+	if progress.Sent == j.End {
+		s.end, s.planned = 0, nil
+	}
+	return errors.Join(err, s.propose(ctx, compliance.AdvanceJournalEntry(progress)))
+}
+
+// retry sends refused conversations again, and reads each batch once for that.
+func (s *sender) retry(ctx context.Context, all []compliance.Refusal) error {
+	for len(all) > 0 {
+		if err := s.resting(); err != nil {
+			return err
+		}
+		size := slices.IndexFunc(all, func(r compliance.Refusal) bool { return r.End != all[0].End })
+		if size < 0 {
+			size = len(all)
+		}
+		batch := all[:size]
+		all = all[size:]
+		found, err := conversations(ctx, s.messages, batch[0].First, batch[0].End, func(id uint64) bool {
+			return slices.ContainsFunc(batch, func(r compliance.Refusal) bool { return r.Conversation == id })
+		})
+		if err != nil {
+			return err
+		}
+		results, err := s.deliver(ctx, found)
+		accepted := slices.DeleteFunc(batch, func(r compliance.Refusal) bool {
+			i := slices.IndexFunc(found, func(c conversation) bool { return c.id == r.Conversation })
+			return i < 0 || !results[i].done || results[i].refused != ""
+		})
+		if len(accepted) > 0 {
+			err = errors.Join(err, s.propose(ctx, compliance.SettleRefusalsEntry(accepted)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resting returns the last failure while the server is backing off or suspended.
+func (s *sender) resting() error {
+	if s.system.Delay() == 0 {
+		return nil
+	}
+	return errors.New(s.system.Status().LastError)
+}
+
+type result struct {
+	done    bool
+	refused string // why; "": accepted
+}
+
+// deliver sends conversations over concurrent connections. It fails only if some are not done.
+func (s *sender) deliver(ctx context.Context, all []conversation) ([]result, error) {
+	var (
+		results  = make([]result, len(all))
+		failures = make([]error, min(len(all), int(s.live.Int(setConnections))))
+		taken    atomic.Int64
+		workers  sync.WaitGroup
+	)
+	for w := range failures {
+		workers.Go(func() {
+			failures[w] = s.system.Do(ctx, func(ctx context.Context, _ string) error {
+				c, err := connect(ctx, s.live, s.password(), func(string, error) {})
+				if err != nil {
+					return err
+				}
+				defer c.close()
+				for i := int(taken.Add(1)) - 1; i < len(all) && s.configured(); i = int(taken.Add(1)) - 1 {
+					err := s.send(ctx, c, all[i])
+					if r, ok := errors.AsType[*refusal](err); ok && ctx.Err() == nil {
+						s.logger.Warn("journal_refused", "reason", r.reason)
+						results[i].refused = r.reason
+					} else if err != nil {
+						return err
+					}
+					results[i].done = true
+				}
+				return nil
+			})
+		})
+	}
+	workers.Wait()
+	if at := slices.IndexFunc(failures, func(err error) bool { return err != nil }); at >= 0 && slices.Contains(results, result{}) {
+		return results, failures[at]
+	}
+	return results, nil
+}
+
+// send mails a conversation. If it is refused and has files, its text is sent without them, and it still counts as refused.
+func (s *sender) send(ctx context.Context, c *connection, one conversation) error {
+	maxSize := int(s.live.Int(setMaxSize))
+	if limit := c.MaxSize(); limit > 0 {
+		maxSize = min(maxSize, limit)
+	}
+	mail := func(m message) error {
+		err := c.send(m)
+		if err == nil {
+			s.emails.Add(1)
+			s.omitted.Add(uint64(m.omitted))
+		}
+		return err
+	}
+	err := s.compose(ctx, one, maxSize, "", mail)
+	if _, refused := errors.AsType[*refusal](err); refused && s.linksFiles(one) {
+		again := s.compose(ctx, one, maxSize, "the conversation could not be sent with its files", mail)
+		if _, refused := errors.AsType[*refusal](again); again != nil && !refused {
+			return again
+		}
+	}
+	return err
+}
+
+func (s *sender) linksFiles(c conversation) bool {
+	return slices.ContainsFunc(c.numbers, func(n uint64) bool {
+		r, _ := compliance.Get(s.messages, n)
+		return r.Transfer == nil && len(r.Files) > 0
+	})
+}
+
+func (f *Feature) propose(ctx context.Context, e *log.Entry) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	results, err := f.log.Propose(ctx, e)
+	if err != nil {
+		return err
+	}
+	return results[0].Err
+}

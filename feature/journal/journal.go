@@ -1,0 +1,123 @@
+// Package journal mails the compliance record to an archiving service: one email for each conversation and UTC day.
+//
+// Callers: cmd/internal/modules gives it the compliance feature's record format and the uploaded files.
+//
+// Invariants: the replicated cursor passes a conversation only after the SMTP server has accepted it, or it is listed as
+// refused; the nodes keep every record until then. An email that is sent again has the same Message-ID, and emails with
+// different records never share one. Nothing is sent without verified TLS.
+package journal
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/internal/outside"
+	"muster/monitor"
+	"muster/router"
+)
+
+// Vault stores the cluster's secrets.
+type Vault interface {
+	router.Sealer
+	Open(name string) (string, error)
+}
+
+// Files opens uploaded files.
+type Files interface {
+	Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error)
+}
+
+// Feature is journaling.
+type Feature struct {
+	describe func(*compliance.Record) any
+	files    Files
+	hub      *outside.Hub
+	vault    Vault
+	router   *router.Router
+
+	control, messages fsm.Reader
+	log               router.Proposer // of messages
+	live              *config.Live
+	logger            *slog.Logger
+	system            *outside.System
+
+	job             atomic.Pointer[outcome] // nil: it does not run on this node
+	emails, omitted atomic.Uint64
+}
+
+// outcome is the result of the job's latest round.
+type outcome struct {
+	err   error
+	since time.Time // of the consecutive failures
+}
+
+var (
+	_ router.Feature     = (*Feature)(nil)
+	_ outside.User       = (*Feature)(nil)
+	_ monitor.Reporter   = (*Feature)(nil)
+	_ metric.Source      = (*Feature)(nil)
+	_ operation.Declarer = (*Feature)(nil)
+)
+
+// New returns the feature. describe returns a record as JSON exports have it.
+func New(describe func(*compliance.Record) any, files Files) *Feature {
+	return &Feature{describe: describe, files: files}
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "journal" }
+
+// UseOutside implements outside.User.
+func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
+
+// UseVault gives the feature the cluster's secrets.
+func (f *Feature) UseVault(v Vault) { f.vault = v }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	r := reg.Router()
+	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
+	f.register()
+	if f.messages != nil {
+		reg.Once(router.Job{Name: "journal", Run: f.run})
+		reg.OnAskNode(askStatus, f.answerStatus)
+	}
+	return nil
+}
+
+func (f *Feature) register() {
+	f.system = f.hub.System(outside.Spec{Name: "journal", Test: "muster journal test", OwnAlarm: true,
+		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Minute},
+		Config: func() outside.Config {
+			if !f.configured() {
+				return outside.Config{}
+			}
+			c := outside.Config{Servers: []string{f.live.String(setServer)}}
+			if user := f.live.String(setUser); user != "" {
+				c.Credentials = user + "\x00" + f.password()
+			}
+			return c
+		}})
+}
+
+func (f *Feature) configured() bool { return f.messages != nil && f.live.String(setServer) != "" }
+
+func (f *Feature) password() string {
+	password, _ := f.openSecret(secretName) // without it, the login names the remedy
+	return password
+}
+
+func (f *Feature) openSecret(name string) (string, error) {
+	if f.vault == nil {
+		return "", nil
+	}
+	return f.vault.Open(name)
+}

@@ -1,0 +1,86 @@
+package journal
+
+import (
+	"errors"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm/config"
+	"muster/internal/metric"
+	"muster/monitor"
+)
+
+var (
+	alarmFailed = monitor.DeclareAlarm("journal-failed", monitor.Warning,
+		"Journal emails cannot be sent. The records stay on the nodes and are sent later.",
+		"Diagnose with `muster journal test`.")
+	alarmLag = monitor.DeclareAlarm("journal-lag", monitor.Warning,
+		"A day that ended more than `journal.max_lag` ago is not journaled yet. Its records do not expire, so the nodes' disks can fill up.",
+		"Follow the progress with `muster journal status`, and raise `journal.connections` if it is too slow. The alarm is expected while existing records are sent.")
+	alarmRefused = monitor.DeclareAlarm("journal-refused", monitor.Warning,
+		"The archiving service refused a conversation, or one of its files is unreadable. No record from then on expires.",
+		"See the reasons with `muster journal status`. Fix the cause and run `muster journal send`, or give the conversations up with `muster journal skip`.")
+)
+
+const (
+	failedAfter = 5 * time.Minute // a restart of the SMTP server or greylisting raises no alarm
+	lagBudget   = 1000            // records of legal holds that are skipped in search of the oldest live one
+)
+
+// oldestWaiting returns the first record that is not sent; nil if there is none. The history that a legal hold copied has old
+// times, which say nothing about the journal.
+func (f *Feature) oldestWaiting(j compliance.Journal) (oldest *compliance.Record) {
+	examined := 0
+	compliance.Each(f.messages, max(j.Next, j.Sent), func(r *compliance.Record) bool {
+		if examined++; !r.Preserved {
+			oldest = r
+		}
+		return oldest == nil && examined < lagBudget
+	})
+	return oldest
+}
+
+// lag returns how long ago the oldest day that is not journaled ended.
+func (f *Feature) lag(j compliance.Journal) time.Duration {
+	if r := f.oldestWaiting(j); r != nil {
+		return max(0, time.Since(dayOf(r).Add(day)))
+	}
+	return 0
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	job := f.job.Load()
+	if job == nil || !f.configured() {
+		return nil
+	}
+	if job.err != nil && (time.Since(job.since) >= failedAfter || errors.Is(job.err, errNoRecipient) || errors.Is(job.err, errFull)) {
+		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.since, Reason: reasonFailed.Text(oneLine(job.err))})
+	}
+	j := compliance.JournalOf(f.messages)
+	if limit := f.live.Duration(setMaxLag); f.lag(j) > limit {
+		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text(config.Display(setMaxLag.Name(), limit.String()))})
+	}
+	if len(j.Refused) > 0 {
+		all = append(all, monitor.Alarm{Name: alarmRefused, Severity: monitor.Warning, Reason: reasonRefused.Text(len(j.Refused))})
+	}
+	return all
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	var (
+		j   compliance.Journal
+		lag time.Duration
+	)
+	if f.configured() {
+		j = compliance.JournalOf(f.messages)
+		lag = f.lag(j)
+	}
+	return []metric.Sample{
+		metric.Gauge("muster_journal_lag_seconds", "Time since the end of the oldest day that is not journaled; 0 if there is none.", lag.Seconds()),
+		metric.Gauge("muster_journal_refused_conversations", "Conversations that the archiving service has refused and that are retried.", float64(len(j.Refused))),
+		metric.Counter("muster_journal_emails_total", "Journal emails that the archiving service has accepted from this node.", float64(f.emails.Load())),
+		metric.Counter("muster_journal_files_omitted_total", "Files that this node's journal emails list without attaching them.", float64(f.omitted.Load())),
+	}
+}

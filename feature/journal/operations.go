@@ -1,0 +1,193 @@
+package journal
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm/cluster"
+	"muster/internal/draft"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/outside"
+)
+
+const (
+	askStatus   = "journal.status"
+	askTimeout  = 3 * time.Second
+	testTimeout = 10 * time.Second
+)
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("journal.status", operation.Reader, "Show the progress of journaling and the refused conversations.", f.status),
+		operation.New("journal.test", operation.HelpDesk, "Test the SMTP connection to the archiving service without sending an email.", f.test),
+		operation.Change("journal.password", operation.Administrator, "Set the SMTP password for journaling.", f.setPassword),
+		operation.Change("journal.send", operation.Administrator, "Journal today's records now, and retry the refused conversations.", f.flush),
+		operation.Change("journal.skip", operation.Administrator, "Give up the refused conversations. They are not journaled, and their records can expire.", f.skip),
+	}
+}
+
+// Nothing is the input of operations that need none.
+type Nothing struct{}
+
+// Done is the result of a change.
+type Done struct {
+	Text string `json:"text"`
+}
+
+// Status is the state of journaling.
+type Status struct {
+	Text       string    `json:"text"`
+	Node       string    `json:"node"`                   // that sends
+	Oldest     time.Time `json:"oldest_unsent,omitzero"` // time of the oldest record that waits
+	LagSeconds int64     `json:"lag_seconds"`
+	Problem    string    `json:"problem"`
+	Refused    []Refused `json:"refused"`
+}
+
+// Refused is a conversation that is not journaled. It does not name the parties, because every role may read it.
+type Refused struct {
+	Time   time.Time `json:"time"` // of its first record
+	Reason string    `json:"reason"`
+}
+
+// jobStatus is what only the sending node knows.
+type jobStatus struct{ Problem string }
+
+func (f *Feature) answerStatus([]byte) []byte {
+	job := f.job.Load()
+	if job == nil {
+		return nil
+	}
+	var s jobStatus
+	if job.err != nil {
+		s.Problem = oneLine(job.err)
+	}
+	body, _ := json.Marshal(s) // a string
+	return body
+}
+
+func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
+	out := &Status{Text: textOff.Text(), Refused: []Refused{}}
+	if !f.configured() {
+		return out, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for id, answer := range f.router.AskNodes(ctx, askStatus, nil) { // order: one node answers
+		var job jobStatus
+		if json.Unmarshal(answer, &job) == nil {
+			node, _ := cluster.NodeByID(f.control, id)
+			out.Node, out.Problem = node.Name, job.Problem
+		}
+	}
+	j := compliance.JournalOf(f.messages)
+	for _, refusal := range j.Refused {
+		r, _ := compliance.Get(f.messages, refusal.First)
+		out.Refused = append(out.Refused, Refused{r.Time.Truncate(time.Second), refusal.Reason})
+	}
+	oldest, lag := f.oldestWaiting(j), f.lag(j)
+	if out.LagSeconds = int64(lag.Seconds()); oldest != nil {
+		out.Oldest = oldest.Time.Truncate(time.Second)
+	}
+	switch {
+	case out.Node == "":
+		out.Text = textNoNode.Text()
+	case out.Problem != "":
+		out.Text = textFailing.Text()
+	case j.End != 0 || lag > 0 || oldest != nil && oldest.Number < j.Due:
+		out.Text = textSending.Text()
+	case len(j.Refused) > 0:
+		out.Text = textSomeRefused.Text()
+	case !f.live.Bool(compliance.Enabled):
+		out.Text = textNotRecording.Text()
+	default:
+		out.Text = textUpToDate.Text()
+	}
+	return out, nil
+}
+
+// Report is the result of a connection test.
+type Report struct {
+	Text   string `json:"text"`
+	Failed bool   `json:"failed"`
+	Steps  []Step `json:"steps"`
+}
+
+// Step is one step of a connection test.
+type Step struct {
+	Step   string `json:"step"`
+	OK     bool   `json:"ok"`
+	Result string `json:"result"`
+}
+
+// test stops before the message, because an archive keeps whatever it gets.
+func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
+	live, out := f.live.With(draft.Settings(ctx)), &Report{Text: textOff.Text(), Steps: []Step{}}
+	password, err := draft.Secret(ctx, secretName, f.openSecret)
+	if err != nil || live.String(setServer) == "" {
+		return out, err
+	}
+	ctx, cancel := context.WithTimeout(outside.AsTest(ctx), testTimeout)
+	defer cancel()
+	err = f.system.Try(ctx, live.String(setServer), func(ctx context.Context, _ string) error {
+		c, err := connect(ctx, live, password, func(what string, err error) {
+			step := Step{Step: what, OK: err == nil}
+			if err != nil && ctx.Err() != nil {
+				step.Result = "timeout"
+			} else if err != nil {
+				step.Result = oneLine(err)
+			}
+			out.Steps = append(out.Steps, step)
+		})
+		if err == nil {
+			defer c.close()
+			_, err = c.Envelope(c.to)
+		}
+		return outside.Temporary.Mark(err) // a failed test suspends nothing
+	})
+	if out.Text, out.Failed = textTestPassed.Text(live.String(setServer), live.String(setTo)), err != nil; out.Failed {
+		out.Text = textTestFailed.Text(oneLine(err))
+	}
+	return out, nil
+}
+
+// Secret is a new password.
+type Secret struct {
+	Password string `json:"password" secret:"" required:"" help:"Password of journal.user."`
+}
+
+func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
+	if f.vault == nil {
+		return nil, fault.New(fault.Unavailable, "journal.password", "", "secrets cannot be stored on this node")
+	}
+	if err := f.router.KeepSecret(ctx, f.vault, secretName, in.Password); err != nil {
+		return nil, err
+	}
+	f.system.Resume() // the same password, for an account that was repaired
+	return &Done{textPasswordSet.Text()}, nil
+}
+
+func (f *Feature) flush(ctx context.Context, _ *Nothing) (*Done, error) {
+	if !f.configured() {
+		return nil, fault.New(fault.Conflict, "journal.send", "", textOff.Text())
+	}
+	if err := f.propose(ctx, compliance.FlushJournalEntry()); err != nil {
+		return nil, err
+	}
+	return &Done{textFlushed.Text()}, nil
+}
+
+func (f *Feature) skip(ctx context.Context, _ *Nothing) (*Done, error) {
+	if !f.configured() {
+		return nil, fault.New(fault.Conflict, "journal.skip", "", textOff.Text())
+	}
+	refused := compliance.JournalOf(f.messages).Refused
+	if err := f.propose(ctx, compliance.SettleRefusalsEntry(refused)); err != nil {
+		return nil, err
+	}
+	return &Done{textSkipped.Text(len(refused))}, nil
+}

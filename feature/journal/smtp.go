@@ -1,0 +1,106 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"muster/fsm/config"
+	"muster/internal/email"
+	"muster/internal/outside"
+)
+
+const (
+	connectTimeout = 30 * time.Second // until the session is ready
+	emailTimeout   = 10 * time.Minute // RFC 5321 section 4.5.3.2.6
+	maxReason      = 300              // characters of an SMTP reply that are shown
+)
+
+var errNoRecipient = errors.New(textNoRecipient.Text())
+
+// connection is an SMTP session with the archiving service.
+type connection struct {
+	*email.Session
+	conn net.Conn
+	to   string
+	stop func() bool
+}
+
+// connect returns a connection that ends with ctx. note is told the result of each step.
+func connect(ctx context.Context, live *config.Live, password string, note func(what string, err error)) (*connection, error) {
+	step := func(what string, err error) error {
+		if note(what, err); err != nil {
+			return fmt.Errorf("%s: %w", what, err)
+		}
+		return nil
+	}
+	to, user := live.String(setTo), live.String(setUser)
+	switch {
+	case to == "":
+		return nil, errNoRecipient
+	case user != "" && password == "":
+		return nil, errors.New(textNoPassword.Text())
+	}
+	s, _ := parseServer(live.String(setServer))
+	secure := &tls.Config{ServerName: s.host, MinVersion: tls.VersionTLS12}
+	if pem := live.String(setAuthorities); pem != "" {
+		secure.RootCAs = x509.NewCertPool()
+		secure.RootCAs.AppendCertsFromPEM([]byte(pem))
+	}
+	deadline := time.Now().Add(connectTimeout)
+	raw, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
+	if err := step("connect to "+s.address, err); err != nil {
+		return nil, err
+	}
+	c := &connection{conn: raw, to: to, stop: context.AfterFunc(ctx, func() { _ = raw.Close() })}
+	_ = raw.SetDeadline(deadline)
+	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), StartTLS: secure, User: user, Password: password, Refusals: []string{"5"}, Step: step}
+	if s.implicitTLS {
+		encrypted := tls.Client(raw, secure)
+		conn, o.StartTLS, err = encrypted, nil, step("encrypt with TLS", encrypted.Handshake())
+	}
+	if err == nil {
+		c.Session, err = email.Open(conn, o)
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *connection) close() {
+	if c.Session != nil {
+		_ = c.conn.SetDeadline(time.Now().Add(time.Second))
+		c.Quit()
+	}
+	c.stop()
+	_ = c.conn.Close()
+}
+
+// refusal says why one conversation was not journaled, although the connection works.
+type refusal struct{ reason string }
+
+func (r *refusal) Error() string { return r.reason }
+
+func (c *connection) send(m message) error {
+	_ = c.conn.SetDeadline(time.Now().Add(emailTimeout))
+	_, err := c.Envelope(c.to)
+	if err == nil {
+		err = c.Data(m.content)
+	}
+	if outside.ClassOf(err) == outside.Refused {
+		return &refusal{textRefused.Text(m.id, oneLine(errors.Unwrap(err)))}
+	}
+	return err
+}
+
+func oneLine(err error) string {
+	return fmt.Sprintf("%.*s", maxReason, strings.Join(strings.Fields(strings.ToValidUTF8(err.Error(), "")), " "))
+}

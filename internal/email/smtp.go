@@ -1,0 +1,158 @@
+// Package email composes MIME messages and submits them over SMTP.
+//
+// Callers: alarm notifications, journaling and compliance exports. Invariant: a password is sent only over TLS or to localhost.
+package email
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/smtp"
+	"net/textproto"
+	"strconv"
+	"strings"
+
+	"muster/internal/outside"
+)
+
+// Options describe an SMTP session.
+type Options struct {
+	Host           string
+	From           string      // envelope sender; its domain is also the name in EHLO
+	StartTLS       *tls.Config // not nil: STARTTLS is required
+	User, Password string      // no User: no authentication
+	Refusals       []string    // beginnings of the replies to a message that concern only that message, such as "552"
+
+	// Step is told each step's result, and returns the error for the caller.
+	Step func(what string, err error) error
+}
+
+// ErrNoStartTLS says that the server does not offer encryption.
+var ErrNoStartTLS = errors.New("the server does not offer STARTTLS")
+
+// Session is a connection that is ready for messages. Its errors have the classes of package outside.
+type Session struct {
+	c *smtp.Client
+	o Options
+}
+
+// Open greets the server, encrypts and logs in. The caller sets deadlines on conn and closes it.
+func Open(conn net.Conn, o Options) (*Session, error) {
+	c, err := smtp.NewClient(conn, o.Host)
+	if err == nil {
+		_, domain, _ := strings.Cut(o.From, "@")
+		err = c.Hello(domain)
+	}
+	if err := o.Step("greet the mail server", err); err != nil {
+		return nil, err
+	}
+	if o.StartTLS != nil {
+		err := ErrNoStartTLS
+		if ok, _ := c.Extension("STARTTLS"); ok {
+			err = c.StartTLS(o.StartTLS)
+		}
+		if err := o.Step("encrypt with STARTTLS", err); err != nil {
+			return nil, err
+		}
+	}
+	s := &Session{c, o}
+	if o.User != "" {
+		if err := o.Step("log in as "+o.User, markReply(c.Auth(s.login()), outside.Rejected, "534", "535")); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// MaxSize returns the size limit that the server announces (RFC 1870), in bytes; 0 if there is none.
+func (s *Session) MaxSize() int {
+	_, limit := s.c.Extension("SIZE")
+	n, _ := strconv.Atoi(limit)
+	return max(n, 0)
+}
+
+// Envelope begins a message. skipped is the refusal of the first of the recipients who will not get it.
+// If all are refused, as by a relay restriction, that is a Temporary failure.
+func (s *Session) Envelope(to ...string) (skipped, err error) {
+	if err := s.o.Step("send from "+s.o.From, s.c.Mail(s.o.From)); err != nil {
+		return nil, err
+	}
+	accepted := false
+	for _, address := range to {
+		switch err := s.o.Step("send to "+address, markReply(s.c.Rcpt(address), outside.Refused, "5", "450 4.2.2", "452 4.2.2")); { // 4.2.2: mailbox full
+		case err == nil:
+			accepted = true
+		case outside.ClassOf(err) != outside.Refused:
+			return nil, err
+		case skipped == nil:
+			skipped = err
+		}
+	}
+	if !accepted {
+		return nil, outside.Temporary.Mark(skipped)
+	}
+	return skipped, nil
+}
+
+// Data sends the message that Envelope began. The session stays usable after success and after the class Refused.
+func (s *Session) Data(message []byte) error {
+	w, err := s.c.Data()
+	if err == nil {
+		if _, err = w.Write(message); err == nil {
+			err = markReply(w.Close(), outside.Refused, s.o.Refusals...)
+		}
+	}
+	return s.o.Step("send the message", err)
+}
+
+// Quit ends the session. What the server has accepted stays accepted, so a failure does not matter.
+func (s *Session) Quit() { _ = s.c.Quit() }
+
+// markReply gives err a class if it is an SMTP reply that begins with one of the prefixes.
+func markReply(err error, class outside.Class, prefixes ...string) error {
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
+		for _, prefix := range prefixes {
+			if strings.HasPrefix(fmt.Sprint(reply.Code, " ", reply.Msg), prefix) {
+				return class.Mark(err)
+			}
+		}
+	}
+	return err
+}
+
+// login chooses a mechanism that the server offers: Exchange offers only LOGIN.
+func (s *Session) login() smtp.Auth {
+	if _, offered := s.c.Extension("AUTH"); !strings.Contains(" "+offered+" ", " PLAIN ") && strings.Contains(" "+offered+" ", " LOGIN ") {
+		return &loginAuth{user: s.o.User, password: s.o.Password}
+	}
+	return smtp.PlainAuth("", s.o.User, s.o.Password, s.o.Host)
+}
+
+// loginAuth is the mechanism LOGIN, over TLS only.
+type loginAuth struct {
+	user, password string
+	asked          int
+}
+
+// Start implements smtp.Auth.
+func (a *loginAuth) Start(s *smtp.ServerInfo) (string, []byte, error) {
+	if !s.TLS {
+		return "", nil, errors.New("the connection is not encrypted, so the password is not sent")
+	}
+	return "LOGIN", nil, nil
+}
+
+// Next implements smtp.Auth: the server asks for the name, then for the password.
+func (a *loginAuth) Next(_ []byte, more bool) ([]byte, error) {
+	a.asked++
+	switch {
+	case !more:
+		return nil, nil
+	case a.asked == 1:
+		return []byte(a.user), nil
+	case a.asked == 2:
+		return []byte(a.password), nil
+	}
+	return nil, errors.New("the server requires an unsupported authentication step")
+}
