@@ -64,6 +64,10 @@ func Changes() []Change {
 		{5, "Deleting a user removes the JID from rooms.administrators and from subscription pre-approvals, and hides the messages at once."},
 		{5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval)."},
 		{6, "Compliance records can be mailed to an archiving service (journal.server), and then stay on the nodes until they are sent."},
+		{6, "Changed retention rules wait for retention.grace before they delete existing data, and removed rules apply until then."},
+		{6, "Legal holds are also stored in PostgreSQL, and a restored cluster adopts them and the newer history there."},
+		{6, "Uploaded files are retained while a compliance record links to them, also after their owner is deleted."},
+		{6, "archive.max_bytes skips undelivered messages instead of stopping at the oldest one."},
 	}
 }
 
@@ -198,6 +202,10 @@ const (
 	ComplianceExport  Kind = 307
 	ComplianceJournal Kind = 308
 	MessageMove       Kind = 315
+	ComplianceLimits  Kind = 320
+	ComplianceFact    Kind = 321
+	HoldAdopt         Kind = 322
+	RecordAdopt       Kind = 323
 	PeerInvite        Kind = 330
 	PeerAdd           Kind = 331
 	PeerUpdate        Kind = 332
@@ -360,6 +368,10 @@ var kinds = []KindInfo{
 	{ComplianceExport, "compliance.export", "feature/compliance/state", Control, 5, false, false},
 	{ComplianceJournal, "compliance.journal", "feature/compliance/state", Message, 6, false, true},
 	{MessageMove, "message.move", "feature/message/state", Message, 5, false, true},
+	{ComplianceLimits, "compliance.limits", "feature/compliance/state", Control, 6, false, false},
+	{ComplianceFact, "compliance.fact", "feature/compliance/state", Control, 6, false, false},
+	{HoldAdopt, "compliance.adopt-hold", "feature/compliance/state", Control, 6, false, false},
+	{RecordAdopt, "compliance.adopt-record", "feature/compliance/state", Message, 6, false, true},
 	{PeerInvite, "peer.invite", "feature/peering/state", Control, 5, false, false},
 	{PeerAdd, "peer.add", "feature/peering/state", Control, 5, false, false},
 	{PeerUpdate, "peer.update", "feature/peering/state", Control, 5, false, false},

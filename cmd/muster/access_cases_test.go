@@ -235,6 +235,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"compliance.rules":    {{web: "GET compliance/retention", prepare: first("compliance.retain", rule), shows: "2557d"}},
 		"compliance.search":   {{in: recorded, web: "GET compliance?text=record", shows: "on the record"}},
 
+		"retention.cancel":  {{in: object{"name": "archive.max_age"}, web: "POST compliance/retention/cancel?limit=archive.max_age", fails: "no deletion with this name is pending"}},
+		"retention.pending": {{shows: "No deletion is pending"}},
+		"retention.preview": {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
+
 		"directory.accept":   {{in: ofAlice, fails: "was not replaced"}},
 		"directory.poll":     {{fails: "requires cluster version 5"}},
 		"directory.password": {{in: password}},

@@ -82,7 +82,9 @@ func (r *accessRig) attempt(a *actor, via adminInterface, o operation.Operation,
 			r.await("the audit entry", func() bool { return r.lastEntry().Number > last })
 		}
 	})
-	tables = slices.DeleteFunc(tables, func(name string) bool { return name == c.unstable })
+	tables = slices.DeleteFunc(tables, func(name string) bool {
+		return name == c.unstable || name == "compliance.limits" || name == "compliance.facts"
+	}) // a job writes these two
 	want := succeeded
 	if !permits(a.role, o) {
 		want = forbidden

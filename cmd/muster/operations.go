@@ -67,6 +67,7 @@ var groupHelp = map[string]string{
 	"callcontrol": "Place and end calls on users' desk phones, and show the state of remote call control.",
 	"presence":    "Show, explain and override composed presence.",
 	"pubsub":      "Manage users' PEP data and the nodes of the pubsub service.",
+	"retention":   "Preview, list and cancel the deletions that retention changes cause.",
 	"role":        "Manage administrative roles.",
 	"push":        "Show the push services of mobile clients.",
 	"sip":         "Show and test SIP trunks and presence gateways.",
@@ -164,6 +165,9 @@ func flagsOf(o operation.Operation) reflect.Type {
 		}
 		fields = append(fields, reflect.StructField{Name: in.Field(i).Name, Type: in.Field(i).Type, Tag: reflect.StructTag(tag)})
 	}
+	if reflect.PointerTo(in).Implements(reflect.TypeFor[retentionInput]()) {
+		fields = append(fields, reflect.StructField{Name: "Yes", Type: reflect.TypeFor[bool](), Tag: reflect.StructTag(fmt.Sprintf(`short:"y" help:%q`, yesHelp))})
+	}
 	fields = append(fields, reflect.StructField{Name: "AsJSON", Type: reflect.TypeFor[bool](), Tag: `name:"json" help:"Print JSON."`})
 	return reflect.StructOf(fields)
 }
@@ -202,6 +206,11 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 				return err
 			}
 			in.Elem().Field(i).SetString(secret)
+		}
+	}
+	if change, ok := in.Interface().(retentionInput); ok {
+		if err := a.confirmRetention(change.Proposal(), flags.FieldByName("Yes").Bool()); err != nil {
+			return err
 		}
 	}
 	out := reflect.New(o.Output())

@@ -101,10 +101,14 @@ type settingsSetCmd struct {
 	Name  string `arg:"" help:"Name of the setting."`
 	Value string `arg:"" help:"New value. Durations take s, m (minutes), h, d, w, mo and y; sizes take units such as MB and GiB."`
 	Node  string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
+	Yes   bool   `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
 }
 
 // Run sets a setting.
 func (c *settingsSetCmd) Run(a *app) error {
+	if err := a.confirmSetting(c.Name, c.Value, c.Yes); err != nil {
+		return err
+	}
 	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: c.Value, Node: c.Node}, c.Name+" = "+briefly(c.Value)+inWords(declaration(c.Name), c.Value))
 }
 
@@ -138,10 +142,14 @@ func briefly(value string) string {
 type settingsResetCmd struct {
 	Name string `arg:"" help:"Name of the setting."`
 	Node string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
+	Yes  bool   `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
 }
 
 // Run resets a setting.
 func (c *settingsResetCmd) Run(a *app) error {
+	if err := a.confirmSetting(c.Name, "default", c.Yes); err != nil {
+		return err
+	}
 	return a.change(http.MethodDelete, "/settings/"+url.PathEscape(c.Name)+"?node="+url.QueryEscape(c.Node), nil, c.Name+" was reset to its default")
 }
 

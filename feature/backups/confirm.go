@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/fsm/restore"
+	"muster/internal/fault"
 	"muster/internal/plural"
 	"muster/monitor"
 )
@@ -19,6 +20,9 @@ func (f *Feature) guarded() bool {
 
 func (f *Feature) confirmRestore(ctx context.Context, _ *Nothing) (*Done, error) {
 	if !restore.Pending(f.r.State()) {
+		if f.guarded() {
+			return nil, fault.New(fault.Unavailable, "backup.confirm-restore", "", "the node is still starting, so nothing was confirmed; retry when muster status shows it as ready")
+		}
 		return &Done{"No restore is awaiting confirmation."}, nil
 	}
 	deferred := restore.CountDeferred(f.r.State())

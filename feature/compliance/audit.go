@@ -51,11 +51,11 @@ func (f *Feature) listAudit(_ context.Context, in *AuditQuery) (*AuditList, erro
 // concernsOfficers reports whether an entry is about the record, its storage, ethical walls or the compliance server.
 func concernsOfficers(n *audit.Note) bool {
 	switch group, _, _ := strings.Cut(n.Operation, "."); group {
-	case "compliance", "journal", "wall":
+	case "compliance", "journal", "retention", "wall":
 		return true
 	case "settings":
 		group, _, _ = strings.Cut(n.Subject, ".")
-		return group == "compliance" || group == "journal" || group == "policy" || group == "postgresql"
+		return group == "compliance" || group == "journal" || group == "retention" || group == "policy" || group == "postgresql"
 	}
 	return n.Operation == "postgresql.accept-loss"
 }

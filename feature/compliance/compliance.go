@@ -15,24 +15,27 @@ import (
 	"muster/feature/compliance/state"
 	directory "muster/feature/directory/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/router"
 )
 
-// Files opens uploaded files for an export.
+// Files opens uploaded files for an export, and finds those that a retention change would delete.
 type Files interface {
 	Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error)
+	Expiring(before, after *state.Guard, fn func(uploaded time.Time) bool)
 }
 
 // Feature is the compliance record.
 type Feature struct {
-	r        *router.Router
-	recorder capture.Recorder
-	external func() state.Store
-	files    Files
-	wake     chan struct{} // signals a change of holds, rules or groups
-	running  sync.Map      // export ID → *progress of a download from this node
+	r           *router.Router
+	recorder    capture.Recorder
+	external    func() state.Store
+	files       Files
+	archiveSize func() uint64
+	wake        chan struct{} // signals a change of holds, rules, groups or settings
+	running     sync.Map      // export ID → *progress of a download from this node
 
 	offSince      atomic.Pointer[time.Time]
 	securingSince atomic.Int64 // Unix seconds
@@ -42,7 +45,7 @@ type Feature struct {
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{external: func() state.Store { return nil }, wake: make(chan struct{}, 1)}
+	return &Feature{external: func() state.Store { return nil }, archiveSize: func() uint64 { return 0 }, wake: make(chan struct{}, 1)}
 }
 
 // UseStore plugs in an external store. store is called for each search, and returns nil while none is configured.
@@ -53,6 +56,9 @@ func (f *Feature) UseStore(store func() state.Store) *Feature {
 
 // UseFiles lets exports include uploaded files.
 func (f *Feature) UseFiles(files Files) { f.files = files }
+
+// UseArchiveSize lets previews compare the bytes of the message archive on this node with archive.max_bytes.
+func (f *Feature) UseArchiveSize(size func() uint64) { f.archiveSize = size }
 
 // Recorder returns what the features through which messages pass record them with.
 func (f *Feature) Recorder() *capture.Recorder { return &f.recorder }
@@ -82,7 +88,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 			f.recorded.Add(1)
 		}
 	})
-	for _, t := range []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups} {
+	for _, t := range []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, cluster.InfoTable} {
 		reg.Watch(t, func(fsm.Change) {
 			select {
 			case f.wake <- struct{}{}:
@@ -102,7 +108,7 @@ func (f *Feature) Operations() []operation.Operation {
 	const officer = operation.Compliance
 	download := operation.Custom("compliance.download", officer, "Download an export as a ZIP archive with a checksum manifest.", f.download)
 	download.Sensitive, download.Route, download.MediaType = true, "GET /compliance/exports/{id}", "application/octet-stream"
-	return []operation.Operation{
+	return append(f.retentionOperations(),
 		operation.New("compliance.status", operation.Reader, "Show whether messages are recorded, and the state of legal holds and exports.", f.status),
 		operation.Sensitive("compliance.search", officer, "Search the compliance record, newest first.", f.search),
 		operation.Sensitive("compliance.context", officer, "Show a record with the conversation around it.", f.context),
@@ -117,5 +123,5 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("compliance.reject", officer, "Reject or withdraw an export request.", f.reject),
 		download,
 		operation.New("compliance.audit", officer, "List the audit entries of compliance searches, exports, holds, ethical walls and settings.", f.listAudit),
-	}
+	)
 }

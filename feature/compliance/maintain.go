@@ -18,7 +18,6 @@ const (
 	holdSettles   = 3 * time.Second        // until all nodes record a new hold's messages themselves
 	expiryPause   = 100 * time.Millisecond // between entries, so that messages are not delayed
 	expiryBudget  = 20_000                 // records examined between two looks at the policy
-	clockTrust    = 7 * 24 * time.Hour     // a clock further ahead of the newest message than this does not count
 )
 
 // maintain secures holds and expires records on one node. One goroutine does both, so nothing expires under a secured hold.
@@ -28,6 +27,12 @@ func (f *Feature) maintain(ctx context.Context) {
 	var x expiry
 	for {
 		err := f.followGroups(ctx)
+		if err == nil {
+			err = f.noteRecorded(ctx)
+		}
+		if err == nil {
+			err = f.followLimits(ctx)
+		}
 		if err == nil {
 			err = f.secureHolds(ctx)
 		}
@@ -100,23 +105,20 @@ func (f *Feature) followGroups(ctx context.Context) error {
 // expiry is how far the records have been examined. While the policy stays the same, a record can expire only when its
 // age reaches one of the policy's periods, so it is examined once for each and not in every round.
 type expiry struct {
-	policy *state.Policy
-	done   map[time.Duration]state.Position
+	policies [2]*state.Policy
+	done     map[time.Duration]state.Position
 }
 
 func (f *Feature) expire(ctx context.Context, x *expiry) error {
 	for {
-		if state.Securing(f.r.State()) {
-			return nil // comes first; its entry has signaled f.wake
-		}
 		if err := f.followGroups(ctx); err != nil {
 			return err
 		}
-		policy := state.LoadPolicy(f.r.State())
-		if !reflect.DeepEqual(policy, x.policy) {
-			x.policy, x.done = policy, map[time.Duration]state.Position{}
+		guard := state.NewGuard(f.r.State(), f.r.Messages(), time.Now())
+		if guard.Suspended(state.Recorded, state.Age) != state.Deletable {
+			return nil
 		}
-		numbers, more := x.next(f.r.Messages(), time.Now())
+		numbers, more := x.next(f.r.Messages(), guard)
 		if len(numbers) > 0 {
 			if err := f.recorder.Write(ctx, state.ExpireEntry(numbers)); err != nil {
 				return err
@@ -133,9 +135,9 @@ func (f *Feature) expire(ctx context.Context, x *expiry) error {
 }
 
 // next returns the next records to remove, and whether there may be more.
-func (x *expiry) next(messages fsm.Reader, now time.Time) (numbers []uint64, more bool) {
-	if len(x.policy.Periods) == 0 {
-		return nil, false
+func (x *expiry) next(messages fsm.Reader, guard *state.Guard) (numbers []uint64, more bool) {
+	if policies := guard.Policies(); !reflect.DeepEqual(policies, x.policies) {
+		x.policies, x.done = policies, map[time.Duration]state.Position{}
 	}
 	newest := state.Search(messages, state.Query{Reverse: true, Max: 1}, 1).Records
 	if len(newest) == 0 {
@@ -145,12 +147,9 @@ func (x *expiry) next(messages fsm.Reader, now time.Time) (numbers []uint64, mor
 	if m, ok := message.Newest(messages); ok && m.Time.After(trusted) { // recording may be off
 		trusted = m.Time
 	}
-	if most := trusted.Add(clockTrust); now.After(most) {
-		now = most
-	}
-	limit, examined := min(state.ExportCursor(messages).Limit(), state.JournalOf(messages).Limit()), 0
+	now, examined := guard.Trusting(trusted).Now(), 0
 periods:
-	for _, period := range x.policy.Periods {
+	for _, period := range guard.Periods() {
 		for {
 			page := state.Search(messages, state.Query{After: x.done[period], End: now.Add(-period), Max: state.MaxRemoved}, state.MaxRemoved)
 			for i := range page.Records {
@@ -158,11 +157,13 @@ periods:
 					return numbers, true
 				}
 				r := &page.Records[i]
-				if x.policy.Expired(r.Parties(), r.Time, now) && !slices.Contains(numbers, r.Number) {
-					if r.Number >= limit {
-						continue periods // until it is exported
+				switch guard.Keeps(state.Item{Kind: state.Recorded, Parties: r.Parties(), Time: r.Time, Number: r.Number}, state.Age) {
+				case state.Unexported:
+					continue periods
+				case state.Deletable:
+					if !slices.Contains(numbers, r.Number) {
+						numbers = append(numbers, r.Number)
 					}
-					numbers = append(numbers, r.Number)
 				}
 				x.done[period] = r.Position()
 			}

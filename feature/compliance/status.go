@@ -75,7 +75,7 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 	} else if f.securingSince.CompareAndSwap(0, time.Now().Unix()); time.Since(time.Unix(f.securingSince.Load(), 0)) > holdLate {
 		all = append(all, monitor.Alarm{Name: alarmHold, Severity: monitor.Warning, Reason: textAlarmHold.Text()})
 	}
-	return all
+	return append(all, f.graceAlarms()...)
 }
 
 // switchedOff returns when recording ended; the zero time if it is on, or the settings history does not tell.
@@ -102,6 +102,7 @@ func (f *Feature) Metrics() []metric.Sample {
 	return []metric.Sample{
 		metric.Gauge("muster_compliance_enabled", "Whether all messages are recorded for compliance.", metric.Flag(f.r.Live().Bool(state.Enabled))),
 		metric.Gauge("muster_compliance_holds", "Legal holds in effect.", float64(len(state.Holds(f.r.State())))),
+		f.graceMetric(),
 		metric.Counter("muster_compliance_records_total", "Compliance records of the whole cluster that this node has stored since it started.", float64(f.recorded.Load())),
 		metric.Counter("muster_compliance_lost_total", "Room joins, leaves and file downloads that this node could not record.", float64(lost)),
 		metric.Counter("muster_compliance_expired_total", "Compliance records that this node's retention job has deleted.", float64(f.expired.Load())),

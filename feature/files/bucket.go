@@ -362,12 +362,12 @@ func (f *Feature) removeDropped(ctx context.Context) bool {
 }
 
 func (f *Feature) sweepOnce(ctx context.Context) bool {
-	prefix := f.prefix()
+	prefix, guard := f.prefix(), f.deletionGuard()
 	err := f.useBucket(ctx, func(b *bucket.Bucket) error {
 		n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(object string) bool {
 			id, _, _ := strings.Cut(strings.TrimPrefix(object, prefix), ".")
 			file, ok := state.Get(f.r.State(), id)
-			return ok && file.Object == object
+			return ok && file.Object == object || !ok && keepsCopy(guard, id)
 		})
 		if n > 0 {
 			f.logger().Info("files_bucket_swept", "objects", n)

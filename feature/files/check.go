@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -206,12 +207,11 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 
 // overdue asks about files whose node may have died over them, and drops those that were refused long ago.
 func (f *Feature) overdue(ctx context.Context) {
-	var old []string
-	onHold := f.onHold()
+	old := f.newDeletion()
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		switch age := time.Since(file.Time); {
-		case file.Verdict == state.Refused && age > refusedTime && len(old) < state.MaxFiles && !onHold(file):
-			old = append(old, file.ID)
+		case file.Verdict == state.Refused && age > refusedTime:
+			old.add(file, compliance.Removal)
 		case file.Verdict == state.Awaited && age > leftAlone+f.r.Live().Duration(checkTime):
 			file.Time = time.Now()
 			if v, err := f.judge(ctx, file); err == nil {
@@ -220,12 +220,8 @@ func (f *Feature) overdue(ctx context.Context) {
 		}
 		return ctx.Err() == nil
 	})
-	if len(old) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, proposeTime)
-		defer cancel()
-		if err := f.r.Propose(ctx, state.RemoveEntry(old...)); err != nil {
-			f.logger().Info("refused_files_not_removed", "files", len(old), "error", err)
-		}
+	if err := old.commit(ctx); err != nil {
+		f.logger().Info("refused_files_not_removed", "files", len(old.remove), "error", err)
 	}
 }
 

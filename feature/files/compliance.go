@@ -52,24 +52,6 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 	return f.recorder.Write(ctx, entries...)
 }
 
-// onHold returns the test of whether a legal hold covers a file: its owner is under one, or any party of a message that
-// links to it. While a hold's history is being copied, the latter is not known yet, and every file is covered.
-func (f *Feature) onHold() func(state.File) bool {
-	held, securing := compliance.Held(f.r.State()), compliance.Securing(f.r.State())
-	return func(file state.File) (covered bool) {
-		if covered = securing || held[file.Owner]; covered || len(held) == 0 {
-			return covered
-		}
-		compliance.EachOfFile(f.r.Messages(), file.ID, func(r *compliance.Record) bool {
-			for _, party := range r.Parties() {
-				covered = covered || held[party]
-			}
-			return !covered
-		})
-		return covered
-	}
-}
-
 // Evidence opens a file for a compliance export, also one of a deleted user. Faults: those of Find.
 func (f *Feature) Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error) {
 	file, ok := state.Get(f.r.State(), id)

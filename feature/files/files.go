@@ -49,8 +49,6 @@ var (
 		"Whether users can upload files (HTTP File Upload, XEP-0363). Existing files remain downloadable.")
 	maxSize = config.Int("files.max_size", 1024, 1, 1<<40, config.Cluster,
 		"Maximum size of one uploaded file, in MiB.").Size(config.MiB)
-	expiry = config.Duration("files.expiry", 365*24*time.Hour, time.Hour, 100*365*24*time.Hour, config.Cluster,
-		"Retention period for uploaded files, counted from the upload. Older files are deleted.")
 	address = config.String("files.address", "", checkAddress, config.Cluster,
 		"Base URL of upload and download links, such as https://files.example.com. Its host name should resolve to all nodes. Empty: the user's IM domain with the port of https.listen.")
 )

@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -75,29 +74,5 @@ func (f *Feature) tend(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-func (f *Feature) expire(ctx context.Context) {
-	before, copying := time.Now().Add(-f.r.Live().Duration(expiry)), f.r.Live().String(state.CopyTo) != ""
-	var old []string
-	onHold := f.onHold()
-	state.Each(f.r.State(), "", func(file state.File) bool {
-		if (file.Orphan || file.Time.Before(before) && !(copying && state.WaitsForCopy(f.r.State(), file.ID))) && !onHold(file) {
-			old = append(old, file.ID)
-		}
-		return ctx.Err() == nil
-	})
-	for some := range slices.Chunk(old, state.MaxFiles) {
-		ctx, cancel := context.WithTimeout(ctx, proposeTime)
-		err := f.r.Propose(ctx, state.RemoveEntry(some...))
-		cancel()
-		if err != nil {
-			f.logger().Info("files_not_expired", "files", len(old), "error", err)
-			return
-		}
-	}
-	if len(old) > 0 {
-		f.logger().Info("files_expired", "files", len(old))
 	}
 }

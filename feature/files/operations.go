@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state"
 	"muster/internal/fault"
 	"muster/internal/fileid"
@@ -129,12 +130,15 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 		return nil, noSuchFile("file.show", in.File)
 	}
 	out := &Shown{ID: fileid.Public(file.ID), Owner: file.Owner, Name: file.Name, Type: file.Type, MB: megabytes(file.Size), Digest: fmt.Sprintf("%x", file.Digest),
-		Added: file.Time.UTC().Truncate(time.Second), Expires: file.Time.Add(f.r.Live().Duration(expiry)).UTC().Truncate(time.Second)}
+		Added: file.Time.UTC().Truncate(time.Second), Expires: file.Time.Add(f.r.Live().Duration(compliance.FileExpiry)).UTC().Truncate(time.Second)}
 	switch file.Verdict {
 	case state.Awaited:
 		out.Held = "until it is checked"
 	case state.Refused:
 		out.Held = "back: " + fileid.Redact(file.Reason)
+	}
+	if file.Orphan {
+		out.Held = "only for compliance exports"
 	}
 	out.Object = strings.ReplaceAll(file.Object, file.ID, out.ID+"*")
 	for _, id := range file.Holders {
@@ -174,18 +178,30 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	} else if len(ids) == 0 {
 		return nil, fault.New(fault.BadRequest, "file.delete", "", "specify file IDs or URLs, or an owner with --user")
 	}
-	all := make([]string, 0, len(ids))
-	onHold := f.onHold()
+	doomed := f.newDeletion()
 	for id := range ids {
-		if file, ok := state.Get(f.r.State(), id); ok && onHold(file) {
-			return nil, fault.New(fault.Conflict, "file.delete", fileid.Public(id), "file "+fileid.Public(id)+" is under a legal hold, so nothing was deleted; a compliance officer must release the hold first")
+		file, ok := state.Get(f.r.State(), id)
+		if !ok {
+			continue
 		}
-		all = append(all, id)
-	}
-	for some := range slices.Chunk(all, state.MaxFiles) {
-		if err := f.r.Propose(ctx, state.RemoveEntry(some...)); err != nil {
-			return nil, err
+		if reason := doomed.add(file, compliance.Removal); reason != compliance.Deletable {
+			return nil, fault.New(fault.Conflict, "file.delete", fileid.Public(id), "nothing was deleted, because file "+fileid.Public(id)+" must stay: "+string(reason)+"; "+remedies[reason])
 		}
 	}
-	return &Deleted{plural.Count(len(all), "file deleted.", "files deleted.")}, nil
+	if err := doomed.commit(ctx); err != nil {
+		return nil, err
+	}
+	text := plural.Count(len(doomed.remove), "file deleted.", "files deleted.")
+	if doomed.retained > 0 {
+		text += " " + plural.Count(doomed.retained, "file", "files") + " withdrawn from download and retained for compliance exports until the linking records expire."
+	}
+	return &Deleted{text}, nil
+}
+
+// remedies say what lets a protected file be deleted.
+var remedies = map[compliance.Reason]string{
+	compliance.OnHold:       "a compliance officer must release the hold first",
+	compliance.HoldSecuring: "retry when muster compliance holds shows it as secured",
+	compliance.Adopting:     "see muster postgresql status",
+	compliance.Attached:     "from cluster version 6, its download link can be revoked",
 }

@@ -194,13 +194,14 @@ func (f *Feature) deleteReplica(ctx context.Context, file state.File) {
 func (f *Feature) expireOrphans(shelf *blob.Shelf, names []string) {
 	var before map[string]time.Time
 	shelf.LoadNote(orphansNote, &before)
+	guard := f.deletionGuard()
 	since, retention := map[string]time.Time{}, f.r.Live().Duration(orphanRetention)
 	for _, name := range names {
 		first, known := before[name]
 		switch {
 		case !known:
 			since[name] = time.Now()
-		case time.Since(first) < retention || shelf.Remove(name) != nil:
+		case time.Since(first) < retention || keepsCopy(guard, idOf(name)) || shelf.Remove(name) != nil:
 			since[name] = first
 		default:
 			f.logger().Info("stray_file_removed", "name", name)

@@ -3,26 +3,18 @@ package message
 import (
 	"context"
 	"log/slog"
-	"math"
+	"slices"
 	"sync"
 	"time"
 
 	compliance "muster/feature/compliance/state"
 	"muster/feature/message/state"
 	"muster/fsm"
-	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/router"
-)
-
-// Settings of retention.
-var (
-	MaxAge = config.Duration("archive.max_age", 0, 0, 100*365*24*time.Hour, config.Cluster,
-		"Message retention period, such as 365d. Older messages are deleted from all archives and offline storage. 0: retain forever.")
-	MaxBytes = config.Int("archive.max_bytes", 0, 0, math.MaxInt64, config.Cluster,
-		"Maximum size of stored messages on each node, in bytes. The oldest are deleted from all archives first. 0: no limit.").Size(config.Bytes)
 )
 
 // Bounds of retention's work. It goes on beside the messages' own traffic, which must not notice it.
@@ -34,7 +26,6 @@ const (
 	maxIdle    = 4096                   // sessions that one entry forgets
 	maxWeighed = 20_000                 // messages that one round trims for their size
 	maxDeleted = 10_000                 // deleted users that wait; beyond it all owners are looked through
-	clockTrust = 7 * 24 * time.Hour     // a clock that is further ahead of the newest message than that does not count
 	clockSlack = time.Minute            // that the nodes' clocks may differ
 )
 
@@ -44,14 +35,13 @@ type RetentionConfig struct {
 	ControlLog router.Proposer // writes to the control log
 
 	Messages fsm.Reader      // the message log's machine
-	Live     *config.Live    // settings
 	Keeper   router.Proposer // writes to the message log
 	Leads    func() bool     // whether this node leads the message log
 	// Holder returns since when an address has its present holder; false if it has none.
 	Holder func(owner string) (since time.Time, ok bool)
 	// CatchUp waits until Holder knows all that the control log had committed when it was called.
 	CatchUp   func(ctx context.Context) error
-	DiskUsage func() uint64 // bytes that the messages take on this node
+	DiskUsage func() uint64 // bytes that the messages take on this node, without the compliance record
 	// Gone reports whether the log says that an incarnation of a node is over, and since when at
 	// the latest; the zero time if that is not known.
 	Gone   func(node uint32, incarnation uint64) (since time.Time, gone bool)
@@ -63,7 +53,7 @@ type RetentionConfig struct {
 // is, in small steps with pauses. What it does is repeated without harm, so it
 // keeps no state of its own: a new leader looks through all owners once.
 //
-// A wrong clock cannot empty the archives: it counts only as far as clockTrust
+// A wrong clock cannot empty the archives: it counts only as far as a week
 // beyond the newest message. In a cluster that is idle for longer, messages
 // leave later than the setting says.
 type Retention struct {
@@ -141,7 +131,7 @@ func (t *Retention) Run(ctx context.Context) {
 			t.forget(false)
 			t.usage, t.credit, t.trimmed = 0, 0, time.Time{}
 		}
-		if err := t.round(ctx); err != nil && err != errSecuring && ctx.Err() == nil {
+		if err := t.round(ctx); err != nil && err != errSuspended && ctx.Err() == nil {
 			t.Logger.Warn("retention_interrupted", "error", err)
 		}
 	}
@@ -161,7 +151,7 @@ func (t *Retention) round(ctx context.Context) error {
 	if err := t.moveRenamed(ctx); err != nil {
 		return err
 	}
-	if err := t.purge(ctx); err != nil && err != errSecuring {
+	if err := t.purge(ctx); err != nil && err != errSuspended {
 		return err
 	}
 	if time.Since(t.trimmed) < trimEvery {
@@ -271,10 +261,6 @@ func (t *Retention) forgetLost(ctx context.Context) error {
 
 // trimAge removes what is too old.
 func (t *Retention) trimAge(ctx context.Context) error {
-	age := t.Live.Duration(MaxAge)
-	if age == 0 {
-		return nil
-	}
 	_, last, ok := state.PastEnds(t.Messages)
 	if newest, any := state.Newest(t.Messages); any {
 		last, ok = newest.Time, true
@@ -282,23 +268,28 @@ func (t *Retention) trimAge(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	now := time.Now()
-	if most := last.Add(clockTrust); now.After(most) {
-		now = most
+	cutoff, expires := t.guard().Trusting(last).Cutoff(compliance.Archived)
+	if !expires {
+		return nil
 	}
-	if err := t.trimPast(ctx, "age", now.Add(-age)); err != nil {
+	// The limit may be raised while a long sweep runs.
+	expired := func(g *compliance.Guard) compliance.Reason {
+		return g.Trusting(last).Keeps(compliance.Item{Time: cutoff.Add(-1)}, compliance.Age)
+	}
+	if err := t.trimPast(ctx, "age", expired, cutoff); err != nil {
 		return err
 	}
-	return t.trim(ctx, "age", state.FirstSince(t.Messages, now.Add(-age)))
+	return t.trim(ctx, "age", expired, state.FirstSince(t.Messages, cutoff))
 }
 
 // trimSize removes what is too much. The disk gets free only later, when the
 // store compacts: what was trimmed is credited until then.
 func (t *Retention) trimSize(ctx context.Context) error {
-	if compliance.Securing(t.Control) {
-		return errSecuring // before anything is credited
+	guard := t.guard()
+	limit, usage := guard.MaxBytes(), t.DiskUsage()
+	if keeps(compliance.Size)(guard) != compliance.Deletable {
+		return errSuspended // before anything is credited
 	}
-	limit, usage := uint64(t.Live.Int(MaxBytes)), t.DiskUsage()
 	if usage < t.usage {
 		t.credit -= min(t.credit, t.usage-usage)
 	}
@@ -310,7 +301,7 @@ func (t *Retention) trimSize(ctx context.Context) error {
 	if older, any := t.olderPast(); any {
 		until, bytes := state.WeighPast(t.Messages, older, maxWeighed, much)
 		t.credit += bytes
-		if err := t.trimPast(ctx, "size", until); err != nil || bytes >= much {
+		if err := t.trimPast(ctx, "size", keeps(compliance.Size), until); err != nil || bytes >= much {
 			return err
 		}
 		if _, any = t.olderPast(); any {
@@ -318,15 +309,45 @@ func (t *Retention) trimSize(ctx context.Context) error {
 		}
 		much -= bytes
 	}
-	before, bytes := state.Weigh(t.Messages, maxWeighed, much)
-	cursor := compliance.ExportCursor(t.Messages)
-	if before <= cursor.Limit() { // else they stay until they are exported
-		t.credit += bytes
+	return t.trimOldest(ctx, guard, much)
+}
+
+// trimOldest removes the oldest messages that may go, until they add up to a size.
+func (t *Retention) trimOldest(ctx context.Context, guard *compliance.Guard, much uint64) error {
+	var (
+		numbers []uint64
+		total   uint64
+	)
+	external := compliance.ExportCursor(t.Messages).Target != ""
+	skips := external || compliance.HasGuard(t.Control) // else an entry can only remove everything below a number
+	state.Weigh(t.Messages, func(number, bytes uint64, queued bool) bool {
+		if reason := guard.Keeps(compliance.Item{Number: number, Undelivered: queued}, compliance.Size); reason != compliance.Deletable {
+			return reason == compliance.Undelivered && skips
+		}
+		numbers, total = append(numbers, number), total+bytes
+		return total < much && len(numbers) < maxWeighed
+	})
+	if len(numbers) == 0 {
+		return nil
 	}
-	if cursor.Target != "" { // the archives continue in the external store
-		return t.remove(ctx, func() *log.Entry { return state.MoveEntry(before, 0) })
+	t.credit += total
+	before := numbers[len(numbers)-1] + 1
+	if external { // the archives continue there, and offline messages stay queued
+		return t.remove(ctx, keeps(compliance.Offload), func() *log.Entry { return state.MoveEntry(before, 0) })
 	}
-	return t.trim(ctx, "size", before)
+	if !skips {
+		return t.trim(ctx, "size", keeps(compliance.Size), before)
+	}
+	for some := range slices.Chunk(numbers, state.MaxSweep) {
+		if err := t.remove(ctx, keeps(compliance.Size), func() *log.Entry { return state.TrimDeliveredEntry(some) }); err != nil {
+			return err
+		}
+		if err := pause.For(ctx, stepPause); err != nil {
+			return err
+		}
+	}
+	t.Logger.Info("messages_trimmed", "reason", "size", "before", before, "complete", true)
+	return nil
 }
 
 // olderPast reports whether there are messages from other servers that are older than all others, and until when they are.
@@ -343,32 +364,44 @@ func (t *Retention) olderPast() (until time.Time, any bool) {
 }
 
 // trimPast removes all messages from other servers that are older than a time.
-func (t *Retention) trimPast(ctx context.Context, why string, older time.Time) error {
+func (t *Retention) trimPast(ctx context.Context, why string, ask question, older time.Time) error {
 	if first, _, ok := state.PastEnds(t.Messages); !ok || !first.Before(older) {
 		return nil
 	}
-	err := t.remove(ctx, func() *log.Entry { return state.TrimPastEntry(older) })
+	err := t.remove(ctx, ask, func() *log.Entry { return state.TrimPastEntry(older) })
 	t.Logger.Info("imported_messages_trimmed", "reason", why, "older_than", older, "complete", err == nil)
 	return err
 }
 
 // trim removes all messages below a number.
-func (t *Retention) trim(ctx context.Context, why string, before uint64) error {
+func (t *Retention) trim(ctx context.Context, why string, ask question, before uint64) error {
 	oldest, ok := state.Oldest(t.Messages)
 	if !ok || oldest.Number >= before {
 		return nil
 	}
-	err := t.remove(ctx, func() *log.Entry { return state.TrimEntry(before) })
+	err := t.remove(ctx, ask, func() *log.Entry { return state.TrimEntry(before) })
 	t.Logger.Info("messages_trimmed", "reason", why, "before", before, "complete", err == nil)
 	return err
 }
 
-var errSecuring error = fault.New(fault.Unavailable, "message.retention", "", "a legal hold is still copying history")
+var errSuspended error = fault.New(fault.Unavailable, "message.retention", "", "deletion is suspended")
 
-// remove is steps for entries that delete messages. It waits for legal holds to copy what they cover.
-func (t *Retention) remove(ctx context.Context, entry func() *log.Entry) error {
+func (t *Retention) guard() *compliance.Guard {
+	return compliance.NewGuard(t.Control, t.Messages, time.Now())
+}
+
+// question asks a guard about the messages of a sweep.
+type question func(*compliance.Guard) compliance.Reason
+
+// keeps is the question about delivered messages of any age.
+func keeps(why compliance.Cause) question {
+	return func(g *compliance.Guard) compliance.Reason { return g.Keeps(compliance.Item{}, why) }
+}
+
+// remove is steps for entries that delete messages. It asks before each one.
+func (t *Retention) remove(ctx context.Context, ask question, entry func() *log.Entry) error {
 	return t.steps(ctx, func() *log.Entry {
-		if compliance.Securing(t.Control) {
+		if ask(t.guard()) != compliance.Deletable {
 			return nil
 		}
 		return entry()
@@ -380,7 +413,7 @@ func (t *Retention) steps(ctx context.Context, entry func() *log.Entry) error {
 	for t.Leads() {
 		e := entry()
 		if e == nil {
-			return errSecuring
+			return errSuspended
 		}
 		try, cancel := context.WithTimeout(ctx, stepTry)
 		results, err := t.Keeper.Propose(try, e)

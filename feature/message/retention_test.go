@@ -50,10 +50,9 @@ func prepare(t *testing.T, test func(k *keeping)) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &keeping{t: t, control: fsmtest.New(t, cluster.Module(), config.Module(), user.Module()), messages: fsmtest.NewMessage(t, state.Module(), state.PastModule(), cluster.MessageModule()), unknown: map[string]bool{}}
 		k.must(config.AddDomainEntry("example.com"))
-		live := config.NewLive(k.control.M, 1)
 		k.r = NewRetention(RetentionConfig{
 			Control: k.control.M, ControlLog: controlLog{k},
-			Messages: k.messages.M, Live: live, Keeper: k, Leads: k.leads.Load, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
+			Messages: k.messages.M, Keeper: k, Leads: k.leads.Load, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
 				return time.Unix(0, k.died.Load()), node == deadNode && k.died.Load() > 0
 			}, Logger: slog.New(slog.DiscardHandler),
 			Holder: func(owner string) (time.Time, bool) {
@@ -66,7 +65,6 @@ func prepare(t *testing.T, test func(k *keeping)) {
 			},
 		})
 		k.control.M.OnApply(func(_ uint64, changes []fsm.Change) {
-			live.Update(changes)
 			k.r.ControlChanges(changes)
 		})
 		var cancel context.CancelFunc
@@ -123,6 +121,13 @@ func (k *keeping) past(owner string, n, ago int) {
 			k.t.Fatal(err)
 		}
 	}
+}
+
+// delivered is put for messages that their recipient has confirmed.
+func (k *keeping) delivered(n int, to string) []uint64 {
+	numbers := k.put(n, to)
+	_, _ = k.Propose(context.Background(), state.TakenEntry([]state.Taken{{Owner: to, Numbers: numbers}}, nil))
+	return numbers
 }
 
 func (k *keeping) users(names ...string) {
@@ -199,7 +204,7 @@ func TestWrongClockDoesNotEmptyTheArchive(t *testing.T) {
 func TestTooManyMessagesGo(t *testing.T) {
 	keep(t, func(k *keeping) {
 		k.users("alice", "bob")
-		numbers := k.put(1000, "bob@example.com")
+		numbers := k.delivered(1000, "bob@example.com")
 		k.must(config.SetEntry("archive.max_bytes", "1000000", 0))
 		k.usage.Store(900_000)
 		k.wait(5 * time.Minute)
@@ -227,6 +232,34 @@ func TestTooManyMessagesGo(t *testing.T) {
 	})
 }
 
+// TestSizeLimitSparesUndelivered: before cluster version 6 the limit stops at the oldest undelivered message, and then it skips them.
+func TestSizeLimitSparesUndelivered(t *testing.T) {
+	for _, version := range []log.ClusterVersion{5, 6} {
+		keep(t, func(k *keeping) {
+			k.must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: version}}))
+			_, _ = k.Propose(context.Background(), cluster.MessageVersionEntry(version))
+			k.users("alice", "bob", "carol")
+			k.delivered(5, "bob@example.com")
+			offline := k.put(2, "carol@example.com")
+			later := k.delivered(300, "bob@example.com")
+			k.must(config.SetEntry("archive.max_bytes", "1", 0))
+			k.usage.Store(1 << 30)
+			k.wait(23 * time.Hour)
+			if n := len(k.archive("bob")); n != 305 {
+				t.Errorf("version %d: %d messages are left during the grace period", version, n)
+			}
+			k.wait(2 * time.Hour)
+			if version == 6 {
+				later = nil
+			}
+			k.want("bob", later...)
+			if got := state.Inbox(k.messages.M, "carol@example.com"); !slices.Equal(got, offline) {
+				t.Errorf("version %d: offline messages %v, want %v", version, got, offline)
+			}
+		})
+	}
+}
+
 // TestMessagesFromElsewhereGo: what came with accounts from another server is old, and leaves as what was said here does.
 func TestMessagesFromElsewhereGo(t *testing.T) {
 	none := make([]uint64, 400)
@@ -243,7 +276,7 @@ func TestMessagesFromElsewhereGo(t *testing.T) {
 		keep(t, func(k *keeping) {
 			k.users("alice", "bob")
 			k.past("alice", 400, 10)
-			numbers := k.put(10, "bob@example.com")
+			numbers := k.delivered(10, "bob@example.com")
 			k.must(config.SetEntry("archive.max_bytes", "1000000", 0))
 			k.usage.Store(1_030_000)
 			k.wait(3 * time.Minute)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/message/state"
 	"muster/fsm/user"
 	"muster/log"
@@ -51,11 +52,11 @@ func (t *Retention) purgeOwner(ctx context.Context, purge func(owner string, bef
 	if !since.IsZero() {
 		before = min(before, state.FirstSince(t.Messages, since))
 	}
-	if err := t.remove(ctx, func() *log.Entry { return purge(owner, before) }); err != nil {
+	if err := t.remove(ctx, keeps(compliance.Removal), func() *log.Entry { return purge(owner, before) }); err != nil {
 		return err
 	}
 	if state.HasPast(t.Messages, owner) {
-		if err := t.remove(ctx, func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
+		if err := t.remove(ctx, keeps(compliance.Removal), func() *log.Entry { return state.PurgePastEntry(owner, noted, since) }); err != nil {
 			return err
 		}
 	}

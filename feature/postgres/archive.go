@@ -9,9 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"muster/feature/message"
+	compliance "muster/feature/compliance/state"
 	messagestate "muster/feature/message/state"
 	"muster/fsm"
+	"muster/fsm/restore"
 	"muster/fsm/user"
 )
 
@@ -32,8 +33,8 @@ func (f *Feature) Continues(r fsm.Reader, owner string) bool {
 // visibleSince returns the time before which an owner's moved messages have expired, or belong to an earlier account.
 func (f *Feature) visibleSince(owner string) time.Time {
 	since := beginning
-	if age := f.live.Duration(message.MaxAge); age > 0 {
-		since = time.Now().Add(-age)
+	if age := compliance.SettingLimit(f.control, compliance.MaxAge.Name(), time.Now()).InForce(); age > 0 {
+		since = time.Now().Add(-time.Duration(age))
 	}
 	if u, ok := user.Get(f.control, owner); ok && u.Created.Add(-clockSlack).After(since) {
 		since = u.Created.Add(-clockSlack)
@@ -115,7 +116,7 @@ const inSequence = `archive = number AND NOT superseded`
 // selection returns a statement for the first rows of a selection. The indexes are by time, so it converts the numbers.
 func (a *movedArchive) selection(s messagestate.Selection, columns string, limit int) (string, arguments) {
 	args := arguments{a.owner, max(s.Lo, a.purged), min(s.Hi, math.MaxInt64), a.since}
-	common := ` AND number >= $2 AND number < $3 AND sent_at >= $4
+	common := ` AND NOT superseded AND number >= $2 AND number < $3 AND sent_at >= $4
 		AND sent_at >= (SELECT first FROM bounds) AND sent_at <= (SELECT last FROM bounds)`
 	if s.Retractions {
 		common += " AND retraction"
@@ -204,4 +205,24 @@ func (a *movedArchive) FirstSince(t time.Time) (n uint64, ok bool) {
 		return conn.QueryRow(ctx, `SELECT coalesce((SELECT number FROM muster.messages WHERE sent_at >= $1 AND `+inSequence+inOrder(false, 1)+`), 0)`, ceilMicro(t)).Scan(&n)
 	})
 	return n, n != 0 && n < moved.Number
+}
+
+// maxCounted bounds the rows that CountMoved reads.
+const maxCounted = 1_000_000
+
+// CountMoved implements compliance.ArchiveCounter.
+func (f *Feature) CountMoved(ctx context.Context, start, end time.Time) (count int64, oldest, newest time.Time, complete bool, err error) {
+	moved, _ := messagestate.Moved(f.messages)
+	below := max(moved.Number, messagestate.Floor(f.messages))
+	if restore.Pending(f.control) { // the database may have more than the nodes know
+		below = math.MaxInt64
+	} else if below == 0 {
+		return 0, oldest, newest, true, nil
+	}
+	err = f.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT count(*), coalesce(min(sent_at), 'epoch'), coalesce(max(sent_at), 'epoch') FROM (SELECT sent_at FROM muster.messages
+			WHERE sent_at >= $1 AND sent_at < $2 AND (number < $3 OR superseded) AND (in_sender_archive OR in_recipient_archive) ORDER BY sent_at LIMIT $4) m`,
+			start, end, below, maxCounted).Scan(&count, &oldest, &newest)
+	})
+	return count, oldest, newest, count < maxCounted, err
 }

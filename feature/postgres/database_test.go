@@ -50,8 +50,13 @@ func TestDatabase(t *testing.T) {
 		{"deleted and renamed users", testEdits},
 		{"moderation", testModeration},
 		{"retention and holds", testRetention},
+		{"deletion spares protected rows", testDeletionPaths},
 		{"restored database", testRestoredDatabase},
 		{"restored cluster", testRestoredCluster},
+		{"restore keeps newer history", testNewerHistory},
+		{"restore without messages", testRestoreWithoutMessages},
+		{"restore adopts holds", testAdoptedHolds},
+		{"restore adopts the held JIDs of the previous release", testUnnamedHolds},
 		{"rolled back cluster", testRollback},
 		{"blocking mode", testBlocking},
 		{"hold on private messages", testHoldOnPrivateMessages},
@@ -360,6 +365,7 @@ func testRetention(t *testing.T, r *rig) {
 
 	r.change(compliance.PlaceEntry("case", "", alice, []string{bob}))
 	r.apply(compliance.RecordEntry(compliance.Record{Type: compliance.Chat, Time: at, From: bob, To: bob, XML: local.XML, Archive: n, Preserved: true}, nil))
+	r.secure()
 	r.set("compliance.retention", "720h")
 	r.drain()
 	r.wantFound(compliance.Query{}, "held moved local recent")
@@ -465,6 +471,9 @@ func testRollback(t *testing.T, r *rig) {
 	snapshot.moveAll()
 	snapshot.wantRows("shared lost1 lost2 new")
 	snapshot.wantArchive(bob, "shared new")
+	snapshot.set("compliance.retention", "24h")
+	snapshot.drain()
+	snapshot.wantRows("shared lost1 lost2 new") // until archive.max_age
 }
 
 func (r *rig) admitTo(g *gate, key string, xml []byte) error {

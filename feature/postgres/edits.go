@@ -2,14 +2,12 @@ package postgres
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
-	"muster/fsm"
 )
 
 // Conditions on a row's owners in MAM. Each half has an index.
@@ -19,12 +17,12 @@ const (
 )
 
 // applyEdits repeats purges and renames. They change MAM only: compliance records are immutable.
-func applyEdits(ctx context.Context, tx pgx.Tx, control fsm.Reader, edits []message.Edit) error {
+func applyEdits(ctx context.Context, tx pgx.Tx, guard *compliance.Guard, edits []message.Edit) error {
 	if len(edits) == 0 {
 		return nil
 	}
 	var batch pgx.Batch
-	held := heldJIDs(control)
+	held := guard.Held()
 	for _, e := range edits {
 		if e.RenamedTo != "" { // a room's archive keeps the author's JID of the time
 			batch.Queue(`UPDATE muster.messages SET archive_from = nullif($2, sender) WHERE `+fromIsOwner+`
@@ -34,15 +32,11 @@ func applyEdits(ctx context.Context, tx pgx.Tx, control fsm.Reader, edits []mess
 			continue
 		}
 		before := min(e.Before, e.Number)
-		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false WHERE `+fromIsOwner+` AND in_sender_archive AND number < $2`, e.Owner, before)
-		batch.Queue(`UPDATE muster.messages SET in_recipient_archive = false WHERE `+toIsOwner+` AND in_recipient_archive AND number < $2`, e.Owner, before)
+		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false WHERE `+fromIsOwner+` AND in_sender_archive AND (number < $2 OR superseded)`, e.Owner, before)
+		batch.Queue(`UPDATE muster.messages SET in_recipient_archive = false WHERE `+toIsOwner+` AND in_recipient_archive AND (number < $2 OR superseded)`, e.Owner, before)
 		queueUnreferenced(&batch, `(`+fromIsOwner+` OR `+toIsOwner+`)`, held, e.Owner)
 	}
 	return tx.SendBatch(ctx, &batch).Close()
-}
-
-func heldJIDs(control fsm.Reader) []string {
-	return slices.Collect(maps.Keys(compliance.Held(control)))
 }
 
 // queueUnreferenced deletes the rows that meet a condition and are neither records nor in an archive. Under a legal hold they

@@ -34,6 +34,9 @@ type exporter struct {
 	roomsIndex uint64    // of the control log when the rooms were last copied
 
 	viewsProblem string // that was logged last
+
+	storesHolds bool // the schema has muster.holds
+	holdsSynced time.Time
 }
 
 func (f *Feature) newExporter() *exporter {
@@ -126,7 +129,8 @@ func (e *exporter) propose(ctx context.Context, entries ...*log.Entry) error {
 // write runs work in a transaction that holds the lock on this cluster's muster.export, and saves the progress.
 // It sets up a database that is empty, and takes over that of the cluster's predecessor.
 func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
-	self := identityOf(e.control)
+	self, schema := identityOf(e.control), schemaFor(e.control)
+	e.storesHolds = schema > releasedSchema
 	return e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
 		attempt := func() error {
 			return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
@@ -137,7 +141,7 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 				if err := p.checkWriter(self); err != nil {
 					return err
 				}
-				if p.version < len(migrations) {
+				if p.version < schema {
 					return errUninitialized
 				}
 				if err := e.reconcile(ctx, tx, p, self); err != nil {
@@ -152,7 +156,7 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 		if err := attempt(); !errors.Is(err, errUninitialized) {
 			return err
 		}
-		if err := initialize(ctx, conn, self); err != nil {
+		if err := initialize(ctx, conn, self, schema); err != nil {
 			return err
 		}
 		if err := e.updateViews(ctx, conn); err != nil {
@@ -163,10 +167,12 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 	})
 }
 
-func initialize(ctx context.Context, conn *pgx.Conn, self identity) error {
-	err := migrate(ctx, conn, func(tx pgx.Tx) error {
+func initialize(ctx context.Context, conn *pgx.Conn, self identity, schema int) error {
+	err := migrate(ctx, conn, schema, func(tx pgx.Tx) error {
 		p, err := readProgress(ctx, tx, false)
-		if err != nil {
+		if errors.Is(err, errUninitialized) {
+			return nil // it has no owner
+		} else if err != nil {
 			return err
 		}
 		return p.checkWriter(self)
@@ -189,8 +195,7 @@ func (e *exporter) reconcile(ctx context.Context, tx pgx.Tx, p *progress, self i
 	if p.owner.id == self.id && !reusesNumbers(e.messages, max(cursor.Next, removedBelow(e.messages)), p) {
 		return nil
 	}
-	p.owner, e.roomsIndex = self, 0
-	return e.fork(ctx, tx, p, max(cursor.Next, removedBelow(e.messages)))
+	return e.takeOver(ctx, tx, p, self)
 }
 
 // exportBatch exports the next batch and moves the replicated cursor.
@@ -236,8 +241,14 @@ func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 }
 
 func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) error {
-	if err := applyEdits(ctx, tx, e.control, b.edits); err != nil {
-		return err
+	if len(b.edits) > 0 || time.Since(e.holdsSynced) >= 2*checkEvery { // maintenance does not run during a backfill
+		guard, err := e.guard(ctx, tx, p)
+		if err == nil {
+			err = applyEdits(ctx, tx, guard, b.edits)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if len(b.edits) > 0 {
 		p.nextEdit = b.edits[len(b.edits)-1].Number + 1

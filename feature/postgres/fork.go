@@ -12,8 +12,8 @@ import (
 	"muster/router/stanza"
 )
 
-// A cluster that is restored from a backup, or rolled back to a VM snapshot, gives out numbers again that PostgreSQL has
-// rows for. Those rows are evidence, so they stay, marked as superseded: searches and views show them, and MAM does not.
+// A cluster that is rolled back to a VM snapshot gives out numbers again that PostgreSQL has rows for. Those rows stay
+// for their retention periods, marked as superseded: searches and views show them, and MAM does not.
 
 // reusesNumbers reports whether the nodes have a message that is newer than all exported ones, under a number that counts as exported.
 func reusesNumbers(messages fsm.Reader, from uint64, p *progress) (reused bool) {
@@ -36,16 +36,12 @@ func reusesNumbers(messages fsm.Reader, from uint64, p *progress) (reused bool) 
 
 // fork supersedes the rows from a number on, and has the export continue there. Those that the nodes still have replace their rows.
 func (e *exporter) fork(ctx context.Context, tx pgx.Tx, p *progress, from uint64) error {
-	tag, err := tx.Exec(ctx, `UPDATE muster.messages SET superseded = true, in_sender_archive = false, in_recipient_archive = false
-		WHERE number >= $1 AND NOT superseded`, from)
+	tag, err := tx.Exec(ctx, `UPDATE muster.messages SET superseded = true WHERE number >= $1 AND NOT superseded`, from)
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Exec(ctx, `DELETE FROM muster.rooms; DELETE FROM muster.held`); err != nil { // revisions repeat too
-		return err
-	}
 	e.logger.Warn("postgresql_cluster_restored", "from", from, "rows", tag.RowsAffected())
-	p.twinsBelow, p.next, p.nextEdit, p.policy = max(p.twinsBelow, p.next), min(p.next, from), min(p.nextEdit, from), ""
+	p.twinsBelow, p.next, p.nextEdit = max(p.twinsBelow, p.next), min(p.next, from), min(p.nextEdit, from)
 	return e.adoptPending(ctx, tx)
 }
 

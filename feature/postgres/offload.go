@@ -17,6 +17,7 @@ const (
 // offload removes the next exported messages beyond postgresql.local_retention from the nodes.
 func (e *exporter) offload(ctx context.Context) (more bool, err error) {
 	cursor := compliance.ExportCursor(e.messages)
+	moved, _ := message.Moved(e.messages)
 	var (
 		entries           []*log.Entry
 		moveTo, editsDone uint64
@@ -28,12 +29,13 @@ func (e *exporter) offload(ctx context.Context) (more bool, err error) {
 		}
 		return old
 	})
-	if keep := e.live.Duration(setLocalRetention); keep > 0 && !compliance.Securing(e.control) {
+	guard := compliance.NewGuard(e.control, e.messages, time.Now())
+	if keep := e.live.Duration(setLocalRetention); keep > 0 {
 		cutoff := time.Now().Add(-keep)
-		due := func(until *uint64) func(n uint64, at time.Time) bool {
+		due := func(kind compliance.Kind, until *uint64) func(n uint64, at time.Time) bool {
 			count := 0
 			return func(n uint64, at time.Time) bool {
-				if n >= cursor.Next || !at.Before(cutoff) {
+				if !at.Before(cutoff) || guard.Keeps(compliance.Item{Kind: kind, Number: n}, compliance.Offload) != compliance.Deletable {
 					return false
 				}
 				*until, count = n+1, count+1
@@ -42,14 +44,15 @@ func (e *exporter) offload(ctx context.Context) (more bool, err error) {
 			}
 		}
 		var dropTo uint64
-		moved, _ := message.Moved(e.messages)
-		messageDue, recordDue := due(&moveTo), due(&dropTo)
+		messageDue, recordDue := due(compliance.Archived, &moveTo), due(compliance.Recorded, &dropTo)
 		message.EachArchival(e.messages, moved.Number, func(a *message.Archival) bool { return messageDue(a.Number, a.Time) })
-		journaled := compliance.JournalOf(e.messages).Limit()
-		compliance.Each(e.messages, cursor.Dropped, func(r *compliance.Record) bool { return r.Number < journaled && recordDue(r.Number, r.Time) })
+		compliance.Each(e.messages, cursor.Dropped, func(r *compliance.Record) bool { return recordDue(r.Number, r.Time) })
 		if dropTo > 0 {
 			entries = append(entries, compliance.DropEntry(dropTo))
 		}
+	}
+	if floor := message.Floor(e.messages); floor > moved.Number && guard.Keeps(compliance.Item{Number: floor - 1}, compliance.Offload) == compliance.Deletable {
+		moveTo, more = max(moveTo, floor), true
 	}
 	if moveTo > 0 || editsDone > 0 {
 		entries = append(entries, message.MoveEntry(moveTo, editsDone))

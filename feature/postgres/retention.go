@@ -5,16 +5,13 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"muster/feature/message"
-	messagestate "muster/feature/message/state"
-
 	compliance "muster/feature/compliance/state"
+	messagestate "muster/feature/message/state"
 	"muster/fsm"
 )
 
@@ -22,8 +19,6 @@ import (
 const (
 	sweepRows  = 5000
 	secureJIDs = 20
-
-	clockTrust = 7 * 24 * time.Hour // as on the nodes: a clock further ahead of the newest message deletes nothing more
 )
 
 // maintain does one step of each task that follows the export. more says that one has work left.
@@ -33,7 +28,14 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 		if more = false; p.checkComplete(compliance.ExportCursor(e.messages).Next) != nil {
 			return nil // the next export deals with that
 		}
-		if more, err = e.secureHolds(ctx, tx, p); err != nil || more {
+		guard, err := e.guard(ctx, tx, p)
+		if err != nil {
+			return err
+		}
+		if more, err = e.adoptLinks(ctx, tx); err != nil || more {
+			return err
+		}
+		if more, err = e.secureHolds(ctx, tx, p, guard.Held()); err != nil || more {
 			return err
 		}
 		if roomsIndex != e.roomsIndex {
@@ -41,7 +43,7 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 				return err
 			}
 		}
-		more, err = e.expire(ctx, tx, p)
+		more, err = e.expire(ctx, tx, p, guard)
 		return err
 	})
 	if err != nil || more {
@@ -52,8 +54,7 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 }
 
 // secureHolds makes records of the moved history of newly held JIDs. The nodes do the same for the history that they have.
-func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress) (more bool, err error) {
-	held := heldJIDs(e.control)
+func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress, held []string) (more bool, err error) {
 	released, err := tx.Exec(ctx, `DELETE FROM muster.held WHERE jid NOT IN (SELECT unnest($1::text[]))`, held)
 	if err != nil {
 		return false, err
@@ -67,6 +68,7 @@ func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress) (mor
 		p.policy = ""
 	}
 	moved, _ := messagestate.Moved(e.messages)
+	moved.Number = max(moved.Number, messagestate.Floor(e.messages))
 	var batch pgx.Batch
 	for _, j := range added {
 		// A private room message has a record apart from its archived copies.
@@ -81,29 +83,29 @@ func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress) (mor
 
 // expire applies archive.max_age and the compliance retention periods. For each period it visits a row once, when the row
 // reaches that age. After a change of the policy it starts over, but only once it has caught up, so that it always gets there.
-func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress) (more bool, err error) {
-	now, policy := time.Now(), compliance.LoadPolicy(e.control)
-	if most := p.latest.Add(clockTrust); now.After(most) {
-		now = most
+func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *compliance.Guard) (more bool, err error) {
+	if guard.Suspended(compliance.Recorded, compliance.Age) != compliance.Deletable {
+		return false, nil
 	}
-	s := sweep{tx: tx, policy: policy, held: slices.Collect(maps.Keys(policy.Held)), now: now}
+	now := guard.Now()
+	s := sweep{tx: tx, guard: guard}
 	if s.exported, _ = oldestUnexported(e.messages, p.next); s.exported.IsZero() {
 		s.exported = p.latest
 	}
-	if age := e.live.Duration(message.MaxAge); age > 0 {
-		if err := s.step(ctx, "archive", age); err != nil {
+	if cutoff, expires := guard.Cutoff(compliance.Archived); expires {
+		if err := s.step(ctx, "archive", cutoff); err != nil {
 			return false, err
 		}
 	}
-	for _, period := range policy.Periods {
-		if err := s.step(ctx, period.String(), period); err != nil {
+	for _, period := range guard.Periods() {
+		if err := s.step(ctx, period.String(), now.Add(-period)); err != nil {
 			return false, err
 		}
 	}
 	if s.more {
 		return true, nil
 	}
-	if hash := policyHash(e.control, policy); hash != p.policy {
+	if hash := policyHash(e.control, time.Now()); hash != p.policy {
 		p.policy = hash
 		tag, err := tx.Exec(ctx, `DELETE FROM muster.swept`)
 		return tag.RowsAffected() > 0, err
@@ -115,11 +117,12 @@ func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress) (more boo
 }
 
 // policyHash changes whenever a record may expire earlier than before, except for a released hold.
-func policyHash(control fsm.Reader, policy *compliance.Policy) string {
+func policyHash(control fsm.Reader, now time.Time) string {
 	h := sha256.New()
-	fmt.Fprint(h, policy.Periods, compliance.Retention.Get(control, 0))
-	for _, r := range compliance.Rules(control) {
-		fmt.Fprint(h, r, compliance.Members(control, r.Name))
+	for _, l := range compliance.Limits(control, now) {
+		if r, isRule := l.Rule(0); isRule || l.Name == compliance.Retention.Name() {
+			fmt.Fprint(h, l.Name, l.Wanted, l.Applied, compliance.Members(control, r.Name))
+		}
 	}
 	return fmt.Sprintf("%x", h.Sum(nil)[:16])
 }
@@ -127,22 +130,19 @@ func policyHash(control fsm.Reader, policy *compliance.Policy) string {
 // sweep is one step of expire.
 type sweep struct {
 	tx       pgx.Tx
-	policy   *compliance.Policy
-	held     []string
-	now      time.Time
+	guard    *compliance.Guard
 	exported time.Time // older messages are all in the database
 
 	visited, more bool
 }
 
-// step visits the next rows that have reached an age.
-func (s *sweep) step(ctx context.Context, rule string, age time.Duration) error {
+// step visits the next rows up to a time.
+func (s *sweep) step(ctx context.Context, rule string, until time.Time) error {
 	from := compliance.Position{Time: time.Unix(0, 0)}
 	err := s.tx.QueryRow(ctx, `SELECT sent_at, number FROM muster.swept WHERE rule = $1`, rule).Scan(&from.Time, &from.Number)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return err
 	}
-	until := s.now.Add(-age)
 	if until.After(s.exported) {
 		until = s.exported
 	}
@@ -156,7 +156,8 @@ func (s *sweep) step(ctx context.Context, rule string, age time.Duration) error 
 		WHERE sent_at BETWEEN $1 AND $3 AND (sent_at, number) > ($1, $2) ORDER BY sent_at, number LIMIT $4`,
 		pgx.QueryExecModeCacheDescribe, from.Time, from.Number, until, sweepRows)
 	tag, err := pgx.ForEachRow(rows, []any{&last.Time, &last.Number, &parties[0], &parties[1], &parties[2]}, func() error {
-		if s.policy.Expired(slices.DeleteFunc(slices.Clone(parties[:]), func(j string) bool { return j == "" }), last.Time, s.now) {
+		item := compliance.Item{Kind: compliance.Recorded, Parties: slices.DeleteFunc(slices.Clone(parties[:]), func(j string) bool { return j == "" }), Time: last.Time}
+		if s.guard.Keeps(item, compliance.Age) == compliance.Deletable {
 			numbers, times = append(numbers, last.Number), append(times, last.Time)
 		}
 		return nil
@@ -174,7 +175,7 @@ func (s *sweep) step(ctx context.Context, rule string, age time.Duration) error 
 		batch.Queue(`UPDATE muster.messages m SET recorded = false FROM unnest($3::bigint[], $4::timestamptz[]) x(number, at)
 			WHERE `+visited+` AND m.sent_at = x.at AND m.number = x.number AND recorded`, from.Time, last.Time, numbers, times)
 	}
-	queueUnreferenced(&batch, visited, s.held, from.Time, last.Time)
+	queueUnreferenced(&batch, visited, s.guard.Held(), from.Time, last.Time)
 	batch.Queue(`DELETE FROM muster.text_blocks b WHERE starts_at <= $2 AND last_at >= $1
 		AND starts_at >= (SELECT coalesce(max(starts_at), '-infinity') FROM muster.text_blocks WHERE starts_at <= $1)
 		AND NOT EXISTS (SELECT FROM muster.messages WHERE sent_at BETWEEN b.starts_at AND b.last_at OFFSET 0)`, from.Time, last.Time)

@@ -19,6 +19,7 @@ import (
 	"muster/feature/postgres/postgrestest"
 	rooms "muster/feature/rooms/state"
 	"muster/fsm"
+	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -71,7 +72,7 @@ func newRig(t testing.TB, server *postgrestest.Server) *rig {
 
 func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmtest.Store, now time.Time) *rig {
 	r := &rig{t: t, server: server, db: server.Connect(t, postgrestest.Name), now: now}
-	modules := []fsm.Module{compliance.Module(), rooms.Module(), restore.Module()}
+	modules := []fsm.Module{compliance.Module(), rooms.Module(), restore.Module(), audit.Module()}
 	r.controls = fsmtest.Over(t, control, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
 	r.journals = fsmtest.OverLog(t, messages, log.Message, cluster.MessageModule(), message.Module(), message.PastModule(), compliance.MessageModule())
 	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: r.controls.M, messages: r.journals.M, log: r,
@@ -111,6 +112,13 @@ func (r *rig) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, e
 		e.Time = r.now
 	}
 	return r.journals.Apply(entries...), nil
+}
+
+// secure marks all holds as secured, as the compliance feature does.
+func (r *rig) secure() {
+	for _, h := range compliance.Holds(r.control) {
+		r.change(compliance.SecureEntry(h.Name, h.Revision))
+	}
 }
 
 func (r *rig) apply(entries ...*log.Entry) fsm.Result {

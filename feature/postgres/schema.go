@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
 )
 
 //go:embed schema/*.sql
@@ -15,6 +18,17 @@ var schemaFiles embed.FS
 
 // migrations are the files of the schema in order. A schema's version is the number of those applied.
 var migrations, _ = fs.Glob(schemaFiles, "schema/*.sql")
+
+// releasedSchema is the only schema that nodes of cluster version 5 accept.
+const releasedSchema = 1
+
+// schemaFor returns the newest schema that every node of the cluster accepts.
+func schemaFor(control fsm.Reader) int {
+	if info, _ := cluster.Get(control); info.Version < 6 {
+		return releasedSchema
+	}
+	return len(migrations)
+}
 
 // migrationLock is the key of the advisory lock under which nodes migrate: "muster" in ASCII.
 const migrationLock = 0x6d7573746572
@@ -46,14 +60,14 @@ func checkVersion(version int) error {
 	return nil
 }
 
-// migrate brings the schema up to date in one transaction. allowed is asked before an existing schema is changed.
-func migrate(ctx context.Context, conn *pgx.Conn, allowed func(pgx.Tx) error) error {
+// migrate brings the schema up to a version in one transaction. allowed is asked before an existing schema is changed.
+func migrate(ctx context.Context, conn *pgx.Conn, to int, allowed func(pgx.Tx) error) error {
 	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock($1)`, migrationLock); err != nil {
 			return err
 		}
 		version, err := schemaVersion(ctx, tx)
-		if err != nil || version == len(migrations) {
+		if err != nil || version >= to {
 			return err
 		}
 		if version > 0 {
@@ -64,13 +78,13 @@ func migrate(ctx context.Context, conn *pgx.Conn, allowed func(pgx.Tx) error) er
 		if err != nil {
 			return err
 		}
-		for _, name := range migrations[version:] {
+		for _, name := range migrations[version:to] {
 			sql, _ := schemaFiles.ReadFile(name) // it was listed
 			if _, err := tx.Exec(ctx, string(sql)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
-		_, err = tx.Exec(ctx, fmt.Sprintf(`CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT %d'`, len(migrations)))
+		_, err = tx.Exec(ctx, fmt.Sprintf(`CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT %d'`, to))
 		return err
 	})
 }

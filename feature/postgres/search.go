@@ -211,6 +211,19 @@ func candidates(ctx context.Context, conn *pgx.Conn, q *compliance.Query, limit 
 
 const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_jid, room, real_from, real_to, sender_id, recipient_id, stanza, files`
 
+// recordValues is what scanRecord reads.
+const recordValues = `sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
+	coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files`
+
+func scanRecord(rows pgx.Rows) (r compliance.Record, err error) {
+	var links *files
+	err = rows.Scan(&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links)
+	if r.Time = r.Time.UTC(); links != nil {
+		links.restore(&r)
+	}
+	return r, err
+}
+
 // searchRows adds matching records to a page, and reports whether that is full. windows, if any, restrict a query without an index.
 func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
 	var args arguments
@@ -225,8 +238,7 @@ func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, window
 		source = fmt.Sprintf("unnest(%s::timestamptz[], %s::timestamptz[]) w(first, last), LATERAL ", args.add(firsts), args.add(lasts))
 		condition += " AND sent_at BETWEEN w.first AND w.last"
 	}
-	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
-		coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files
+	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) `+recordValues+`
 		FROM `+union(source, indexes, recordColumns, condition+order)+order, args...)
 	defer rows.Close()
 	size := 0
@@ -238,16 +250,9 @@ func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, window
 			page.Next = page.Records[n-1].Position()
 			return true, nil
 		}
-		var (
-			r     compliance.Record
-			links *files
-		)
-		err := rows.Scan(&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links)
+		r, err := scanRecord(rows)
 		if err != nil {
 			return false, err
-		}
-		if r.Time = r.Time.UTC(); links != nil {
-			links.restore(&r)
 		}
 		page.Records, size = append(page.Records, r), size+len(r.XML)
 	}

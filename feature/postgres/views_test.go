@@ -67,7 +67,7 @@ func testViewsUpgrade(t *testing.T, r *rig) {
 	}
 	r.exec(`CREATE SCHEMA muster;` + string(first) + `CREATE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1';
 		GRANT SELECT ON muster.aft_log TO PUBLIC; CREATE VIEW muster.uploads AS SELECT jid FROM muster.aft_log WHERE method = 'POST'`)
-	if err := initialize(t.Context(), r.db, identityOf(r.control)); err != nil {
+	if err := initialize(t.Context(), r.db, identityOf(r.control), len(migrations)); err != nil {
 		t.Fatal(err)
 	}
 	r.apply(compliance.RecordEntry(compliance.Record{Type: compliance.Upload, From: alice, Files: []string{"f1"}, Transfer: &compliance.Transfer{Name: "a.pdf"}}, []byte{1}))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
 	"muster/feature/rooms/state"
 	"muster/fsm"
@@ -94,7 +95,7 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 
 // purge deletes the room's messages below a number.
 func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err error)) {
-	if !r.f.recorder.Securing() {
+	if compliance.NewGuard(c.State(), c.Messages(), time.Now()).Keeps(compliance.Item{}, compliance.Removal) == compliance.Deletable {
 		r.sweep(c, before, false, done)
 		return
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	compliance "muster/feature/compliance/state"
-	feature "muster/feature/message"
 	message "muster/feature/message/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -74,8 +73,8 @@ func (im *imported) keep(it item, past message.Past) {
 	h := &im.history
 	if h.taken == nil {
 		h.taken = map[string]message.Past{}
-		if age := feature.MaxAge.Get(im.r, 0); age > 0 {
-			h.oldest = time.Now().Add(-age)
+		if cutoff, expires := compliance.NewGuard(im.r, nil, time.Now()).Cutoff(compliance.Archived); expires {
+			h.oldest = cutoff
 		}
 	}
 	if past.Time.Before(h.oldest) {
@@ -184,7 +183,7 @@ func (im *imported) afresh(ctx context.Context, last uint64) error {
 		return nil
 	}
 	owner := im.who.String()
-	if compliance.Securing(im.f.r.State()) {
+	if compliance.NewGuard(im.f.r.State(), im.f.r.Messages(), time.Now()).Keeps(compliance.Item{}, compliance.Removal) != compliance.Deletable {
 		return fault.New(fault.Unavailable, "user.import", owner, "a legal hold is still copying history; repeat the import when muster compliance holds shows it as secured")
 	}
 	steps := []func() *log.Entry{func() *log.Entry { return message.PurgeEntry(owner, last+1) }}

@@ -310,6 +310,17 @@ func (d *DB) DiskUsage() uint64 {
 	return g.pebble.Metrics().DiskSpaceUsage()
 }
 
+// DiskUsageOf estimates the bytes on disk of the keys with a prefix, without what is not flushed yet.
+func (d *DB) DiskUsageOf(prefix string) uint64 {
+	g, err := d.use()
+	if err != nil {
+		return 0
+	}
+	defer g.users.Done()
+	bytes, _ := g.pebble.EstimateDiskUsage([]byte(prefix), []byte(prefix+"\xff")) // 0 on failure
+	return bytes
+}
+
 // Pebble returns the database in force, for callers that need more than
 // fsm.Store. It is no longer valid after Replace or Close.
 func (d *DB) Pebble() *pebble.DB {

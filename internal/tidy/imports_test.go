@@ -110,7 +110,6 @@ feature/archive -> feature/message/state: an archive is read from the message lo
 feature/journal -> feature/compliance/state: records are mailed to an archiving service
 feature/postgres -> feature/compliance/capture: blocking mode stores what the record would
 feature/postgres -> feature/compliance/state: records are exported, searched and expired in PostgreSQL
-feature/postgres -> feature/message: archive.max_age applies in PostgreSQL
 feature/postgres -> feature/message/state: archives continue in PostgreSQL
 feature/postgres -> feature/rooms/state: persistent rooms are shown in SQL views
 feature/transfer -> feature/archive: an export includes the external archive
@@ -124,7 +123,6 @@ feature/blocking -> feature/reports/state: whoever blocks may report
 feature/transfer -> feature/archive/state: archiving preferences are imported
 feature/transfer -> feature/rooms/state: rooms are imported
 feature/transfer -> feature/blocking/state: an account goes out with all that it has
-feature/transfer -> feature/message: what is too old for archives does not come in
 feature/transfer -> feature/message/state: an account goes out with all that it has
 feature/transfer -> feature/private: an account goes out with all that it has
 feature/transfer -> feature/private/state: an account goes out with all that it has

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/cluster/clusterpb"
 	"muster/internal/fault"
+	"muster/internal/store"
 	"muster/log"
 	"muster/replication"
 	"muster/replication/pki"
@@ -107,12 +109,25 @@ func begin(opts RestoreOptions, name, dir string, index uint64, f *replication.F
 	return replication.SeedSnapshot(opts.Dir, name, dir, index, f.Identity.NodeID, records)
 }
 
+// numberingEpoch is the time at which a restored message log would begin at index 0.
+var numberingEpoch = time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // beginMessages begins the message log, with the backup's state if it has one.
-// What belongs to the old cluster's connections ends with the first records: the
-// state itself is taken over as it was, so that its digests are checked once more.
+// What belongs to the old cluster's connections ends with the first records.
+//
+// Message numbers derive from the log index, and an external archive may have messages that are newer than the backup.
+// The log therefore begins at an index that counts milliseconds, which a predecessor has not reached unless it
+// averaged 1,000 records a second.
 func beginMessages(opts RestoreOptions, dir string, state *State, f *replication.Foundation) error {
+	index := uint64(max(time.Since(numberingEpoch).Milliseconds(), 1))
+	if state != nil {
+		index = max(index, state.Index)
+	}
+	if err := advance(dir, opts.Machines.Message, index); err != nil {
+		return err
+	}
 	if state == nil {
-		return replication.SeedLog(opts.Dir, replication.MessageLog, f.Identity.NodeID, replication.MessageSeed())
+		return begin(opts, replication.MessageLog, dir, index, f, [][]*log.Entry{replication.MessageSeed()})
 	}
 	var records [][]*log.Entry
 	err := inspect(dir, opts.Machines.Message, func(machine *fsm.Machine) error {
@@ -130,7 +145,26 @@ func beginMessages(opts RestoreOptions, dir string, state *State, f *replication
 	if len(records) == 0 {
 		records = [][]*log.Entry{nil} // the first node of a cluster has a log with something in it
 	}
-	return begin(opts, replication.MessageLog, dir, state.Index, f, records)
+	return begin(opts, replication.MessageLog, dir, index, f, records)
+}
+
+// advance sets the applied index of the state in a folder, which it creates if necessary.
+func advance(dir string, open OpenMachine, index uint64) error {
+	work := dir + "-store"
+	defer os.RemoveAll(work)
+	if err := os.Rename(dir, work); err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	db, err := store.Open(work, store.Options{})
+	if err != nil {
+		return err
+	}
+	m, err := open(db)
+	if err == nil {
+		m.Skip(index)
+		err = db.Checkpoint(dir)
+	}
+	return errors.Join(err, db.Close())
 }
 
 // found prepares the new cluster's identity and the entries that turn the old state into its own.

@@ -4,6 +4,7 @@
 #   testdata/browser/run.sh             visits every page as a newcomer would, and stops a node meanwhile
 #   OTHERS=yes testdata/browser/run.sh  tries another web client, converse.js, instead, and kills its node
 #   SSO=only testdata/browser/run.sh    tests only single sign-on, with SimpleSAMLphp; SSO=keycloak: with Keycloak (needs Java and Maven)
+#   RESTORE=only testdata/browser/run.sh  tests only a legal hold across a restore, with PostgreSQL
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
 #   testdata/browser/run.sh --install   only installs what the tests need
 #
@@ -40,7 +41,7 @@ install_probe() {
 }
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 if [ "${1:-}" = --install ]; then
-	packages profanity tmux slapd "${IDP_PACKAGES[@]}"
+	packages profanity tmux slapd postgresql "${IDP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -99,6 +100,10 @@ if [ "${SSO:-}" = keycloak ]; then
 	node "$HERE/keycloak.mjs"
 	exit
 fi
+if [ "${RESTORE:-}" = only ]; then
+	node "$HERE/restore.mjs"
+	exit
+fi
 packages "${IDP_PACKAGES[@]}"
 if [ "${SSO:-}" = only ]; then
 	node "$HERE/sso.mjs"
@@ -114,6 +119,7 @@ node "$HERE/chat-basics.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/sso.mjs"
 node "$HERE/compliance.mjs"
+node "$HERE/restore.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe

@@ -14,7 +14,7 @@ import (
 // TestDeletedUsersAreGone: with all modules in one state machine, deleting a user deletes every row that
 // names the user, so that a later user of that name finds none. goldentest.Control checks each feature alone.
 func TestDeletedUsersAreGone(t *testing.T) {
-	goldentest.CheckDeletion(withAllRows(t, log.ComplianceHold)) // a legal hold retains files: see TestLegalHoldCoversFiles
+	goldentest.CheckDeletion(withAllRows(t, log.ComplianceHold, log.HoldAdopt)) // a legal hold retains files: see TestLegalHoldCoversFiles
 }
 
 // TestRenamedUsersKeepEverything fails for a table that ignores renames.

@@ -38,7 +38,9 @@ func TestLegalHoldCoversFiles(t *testing.T) {
 	if err := remove(sent); err == nil || !strings.Contains(err.Error(), "legal hold") {
 		t.Errorf("deleting a held file: %v", err)
 	}
-	l.check(remove(unrelated))
+	if l.check(remove(unrelated)); l.serves(unrelated, "soup")() {
+		t.Error("a deleted attachment is still served")
+	}
 	l.commit(user.DeleteEntry(labUser.String()))
 	if count, _ := files.Usage(l.State(), labUser); count != 0 || l.serves(sent, "the deal")() {
 		t.Error("the deleted user's file is still served, or counts for the JID's next holder")
@@ -55,10 +57,12 @@ func TestLegalHoldCoversFiles(t *testing.T) {
 	names, _ := fs.Glob(z, "files/*")
 	messages, _ := fs.Glob(z, "messages/*.eml")
 	manifest, _ := fs.ReadFile(z, "manifest.json")
-	if len(names) != 1 || len(messages) != 4 || !bytes.Contains(manifest, []byte("missing_files")) {
+	if len(names) != 2 || len(messages) != 4 || bytes.Contains(manifest, []byte("missing_files")) {
 		t.Fatalf("files %q, messages %q, manifest %s", names, messages, manifest)
 	}
-	if content, _ := fs.ReadFile(z, names[0]); string(content) != "the deal" {
-		t.Errorf("%s: %q", names[0], content)
+	for _, name := range names {
+		if content, _ := fs.ReadFile(z, name); string(content) != "the deal" && string(content) != "soup" {
+			t.Errorf("%s: %q", name, content)
+		}
 	}
 }

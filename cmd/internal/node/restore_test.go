@@ -158,6 +158,8 @@ var otherTables = map[string]string{
 	"restore.deferred": "written after the restore; TestTrialRestore",
 	"cluster.secrets":  "restoredSecrets",
 
+	"compliance.limits compliance.facts compliance.released": "rewritten or consulted after the restore; TestHarmlessRetentionChanges and the tests of feature/postgres",
+
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
 	"user.moves user.departed user.shelved peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors message.transfers": "progress of exchanges with a second cluster",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"muster/feature/compliance"
 	"muster/feature/message"
 	messagestate "muster/feature/message/state"
 	"muster/fsm/cluster"
@@ -14,9 +15,13 @@ import (
 
 // openRetention sets up what removes messages and lost sessions; it works where the message log's leader is.
 func (n *Node) openRetention() error {
+	archiveSize := func() uint64 { return n.messageState.DiskUsageOf(messagestate.TablePrefix) }
+	for _, f := range partsAs[*compliance.Feature](n) {
+		f.UseArchiveSize(archiveSize)
+	}
 	n.retention = message.NewRetention(message.RetentionConfig{
 		Control: n.machine, ControlLog: proposer{n},
-		Messages: n.messageMachine, Live: n.live, Keeper: keeper{n}, Logger: n.logger,
+		Messages: n.messageMachine, Keeper: keeper{n}, Logger: n.logger,
 		Leads: func() bool { return n.messages != nil && n.messages.IsLeader() },
 		Holder: func(owner string) (since time.Time, ok bool) {
 			if n.router != nil {
@@ -41,7 +46,7 @@ func (n *Node) openRetention() error {
 			}
 			return n.group.WaitIndex(ctx, index)
 		},
-		DiskUsage: n.messageState.DiskUsage,
+		DiskUsage: archiveSize,
 		Gone: func(node uint32, incarnation uint64) (since time.Time, gone bool) {
 			peer, ok := cluster.NodeByID(n.machine, node)
 			return peer.Since, !ok || !peer.Up || peer.Incarnation != incarnation

@@ -283,6 +283,7 @@ func TestLegalHoldAndRetention(t *testing.T) {
 		w.must(user.DeleteEntry("alicia@example.com"))
 		w.must(user.DeleteEntry("carol@example.com"))
 		w.settle()
+		w.must(config.SetEntry("retention.grace", "0s", 0))
 		// A second stands in for the day: a virtual day costs seconds of CPU.
 		w.must(record.RuleEntry(record.Rule{Scope: record.Domain, Name: domain, Period: time.Second}))
 		time.Sleep(90 * time.Second)

@@ -16,6 +16,7 @@ func TestFilesExpire(t *testing.T) {
 		w := newCluster(t, 1)
 		defer w.close()
 		w.addUser("alice", false)
+		w.must(config.SetEntry("retention.grace", "0s", 0))
 		w.must(config.SetEntry("files.expiry", "2h", 0))
 		put := func(id string) {
 			w.must(files.PutEntry(files.File{ID: id, Owner: "alice@example.com", Name: "a.jpg", Size: 1, Digest: bytes.Repeat([]byte{1}, 32), Copy: id + ".x", Holders: []uint32{1}}))

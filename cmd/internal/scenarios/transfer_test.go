@@ -171,7 +171,9 @@ func TestTransferArchive(t *testing.T) {
 		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "alice@example.com", XML: account, Recreate: true}); !took.Created || took.Messages != 4 || took.Kinds.Of(migrate.Offline).Imported != 2 {
 			t.Errorf("an account that was deleted comes back: %+v", took)
 		}
+		w.must(config.SetEntry("retention.grace", "0s", 0))
 		w.must(config.SetEntry("archive.max_age", "24h", 0))
+		w.settle()
 		if took := operate[transfer.Taken](w, "user.import", &transfer.Piece{User: "bob@example.com", XML: history}); took.Old != 5 || took.Messages != 0 {
 			t.Errorf("messages that are too old: %+v", took)
 		}

@@ -136,6 +136,10 @@ func showRetention(q *request) error {
 	var page struct {
 		Default string
 		Rules   []struct{ Scope, Name, Period string }
+		Pending deletionList `json:"-"`
+	}
+	if err := q.call("retention.pending", nil, &page.Pending); err != nil {
+		return err
 	}
 	if err := q.call("compliance.rules", nil, &page); err != nil {
 		return err
@@ -144,6 +148,9 @@ func showRetention(q *request) error {
 }
 
 func setRetention(q *request) error {
+	if w := q.warnOfDeletion(q.ruleChange()); w != nil {
+		return q.confirmDeletion(w, complianceRoot+"/retention")
+	}
 	return q.complianceChange("compliance.retain", map[string]any{"scope": q.PostFormValue("scope"), "name": q.PostFormValue("name"),
 		"period": q.PostFormValue("period")}, "/retention", showRetention)
 }
@@ -229,6 +236,7 @@ func (q *request) complianceFindings(p *picture) (all []finding) {
 	}
 	check("compliance-off", s.Enabled, warning, Root+"settings?search=compliance.")
 	check("compliance-lost", s.Enabled, serious, Root+"nodes")
+	check("retention-pending", false, warning, complianceRoot+"/retention")
 	check("compliance-hold", s.Holds > 0 && s.Securing == 0, warning, Root+"alarms")
 	return all
 }

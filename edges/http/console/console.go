@@ -120,6 +120,8 @@ type request struct {
 	zone    *time.Location
 	problem error  // what is wrong with the form that is shown again
 	said    string // what was done just now
+
+	deletion *deletionWarning // that the form which is shown again has to confirm
 }
 
 // policy lets pages load from the node alone, and nobody frame them.

@@ -228,6 +228,11 @@ func doOperation(q *request) error {
 	if err != nil {
 		return err
 	}
+	if page.Name == "compliance.retain" {
+		if w := q.warnOfDeletion(q.ruleChange()); w != nil {
+			return q.confirmDeletion(w, q.URL.Path)
+		}
+	}
 	if err := q.run(&page.operationView); err != nil {
 		return q.again(showOperation, err)
 	}

@@ -239,6 +239,9 @@ func postIntegration(q *request) error {
 		return q.showIntegration(page)
 	}
 	settings, secrets := page.edits()
+	if w := q.warnOfDeletion(changesOf(settings)...); w != nil {
+		return q.again(showIntegration, q.refuseDeletion(w))
+	}
 	if err := q.saveSettings("", settings, secrets); err != nil {
 		return q.again(showIntegration, err)
 	}

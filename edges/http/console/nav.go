@@ -55,7 +55,7 @@ var navigation = []navSection{
 		{"compliance.search", "compliance", "compliance.search", []string{"features/compliance", "do/compliance."}},
 		{"do.compliance.holds", "compliance/holds", "compliance.holds", nil},
 		{"do.compliance.exports", "compliance/exports", "compliance.exports", nil},
-		{"do.compliance.rules", "compliance/retention", "compliance.rules", nil},
+		{"do.compliance.rules", "compliance/retention", "compliance.rules", []string{"features/retention", "do/retention."}},
 		{"do.compliance.audit", "compliance/audit", "compliance.audit", nil},
 	}},
 	{"integrations", "part", integrationEntries()},

@@ -64,6 +64,7 @@ func init() { // the handlers show links to one another
 		{"POST " + complianceRoot + "/holds/release", "compliance.release", releaseHold},
 		{"GET " + complianceRoot + "/retention", "compliance.rules", showRetention},
 		{"POST " + complianceRoot + "/retention", "compliance.retain", setRetention},
+		{"POST " + complianceRoot + "/retention/cancel", "retention.cancel", cancelDeletion},
 		{"GET " + complianceRoot + "/exports", "compliance.exports", showExports},
 		{"POST " + complianceRoot + "/exports", "compliance.export", requestExport},
 		{"POST " + complianceRoot + "/exports/{id}/approve", "compliance.approve", decideExport("compliance.approve")},

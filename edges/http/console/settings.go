@@ -40,7 +40,7 @@ type area struct {
 var areaGroups = []struct{ name, areas string }{
 	{"system", "ha cluster assign backup disk cache health monitor log proxy contact"},
 	{"users", "account register session c2s web chat roster blocking search vcard pubsub"},
-	{"messaging", "archive offline message rooms multicast bytestreams"},
+	{"messaging", "archive retention offline message rooms multicast bytestreams"},
 	{"presence", "presence"},
 	{"integrations", "directory callmanager sip calendar federation components files push calls notify"},
 	{"security", "console audit certificates"},
@@ -156,6 +156,9 @@ func saveSettings(q *request) error {
 	if err := q.refusal(edited); err != nil || q.PostFormValue("confirm") == "" {
 		return q.again(showSettings, err)
 	}
+	if w := q.warnOfDeletion(changesOf(edited)...); w != nil {
+		return q.confirmDeletion(w, q.settingsURL())
+	}
 	if err := q.saveSettings(node, edited, nil); err != nil {
 		return q.again(showSettings, err)
 	}
@@ -196,6 +199,13 @@ func (q *request) setSetting(name, value, node string) error {
 // revertSetting gives a setting the value that it had before, or its default.
 func revertSetting(q *request) error {
 	name, node := q.PostFormValue("name"), q.PostFormValue("node")
+	change := retentionChange{name, q.PostFormValue("value")}
+	if q.PostFormValue("reset") != "" {
+		change.value = "default"
+	}
+	if w := q.warnOfDeletion(change); w != nil {
+		return q.confirmDeletion(w, q.settingsURL())
+	}
 	var err error
 	if q.PostFormValue("reset") != "" {
 		_, err = execute(q, http.SettingsReset, adminapi.NameOnNode{Name: name, Node: node})

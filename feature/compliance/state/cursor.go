@@ -56,7 +56,7 @@ func moveCursor(tx *fsm.Tx, e *log.Entry) error {
 }
 
 // ExpireEntry removes up to MaxRemoved records whose retention period has ended, except those that are not exported or journaled yet.
-// The proposer has applied Policy.Expired.
+// The proposer has asked a Guard.
 func ExpireEntry(numbers []uint64) *log.Entry {
 	return log.New(log.ComplianceExpire, &compliancepb.Expire{Numbers: numbers})
 }

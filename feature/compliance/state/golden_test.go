@@ -20,6 +20,7 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.ExpireEntry([]uint64{2 << 12})),
 		goldentest.Setup(cluster.MessageVersionEntry(6)),
 		goldentest.Record(state.SwitchJournalEntry(true)),
+		goldentest.Record(state.AdoptRecordEntry(state.Record{Number: 1 << 12, Time: time.Unix(1, 0), Type: state.Upload, From: alice, Files: []string{"f1"}})),
 	)
 	goldentest.Control(t, []fsm.Module{state.Module()},
 		goldentest.Record(state.PlaceEntry("case 1", "litigation", bob, []string{alice})),
@@ -27,5 +28,8 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.MembersEntry("g1", []string{alice}, []string{bob})),
 		goldentest.Record(state.GapEntry(state.Gap{Kind: state.AcceptedLoss, Start: time.Unix(1000, 0), End: time.Unix(2000, 0)})),
 		goldentest.Record(state.RequestEntry(state.Export{Criteria: []byte("{}"), Format: "csv", Requester: alice, Status: state.Pending})),
+		goldentest.Record(state.LimitsEntry(state.Limit{Name: state.RuleName(state.Group, "g1"), Title: "Traders", Wanted: int64(time.Hour), Applied: state.NoRule, Since: time.Unix(1, 0)})),
+		goldentest.Record(state.AdoptionEntry(state.Adoption{Next: 1 << 12, End: 2 << 12})),
+		goldentest.Record(state.AdoptHoldEntry(state.Hold{Name: "case 2", Reason: "litigation", By: bob, JIDs: []string{alice}, Time: time.Unix(1, 0)})),
 	)
 }

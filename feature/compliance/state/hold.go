@@ -98,6 +98,9 @@ func changeHold(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.NotFound, "compliance.hold", name, "there is no legal hold with this name")
 	default:
 		tx.Delete(HoldTable, []byte(name))
+		if tx.Version() >= GuardSince {
+			tx.Save(released, []byte(name), &compliancepb.Hold{Time: max(tx.Time().UnixNano(), row.Time)})
+		}
 	}
 	return nil
 }
@@ -107,7 +110,7 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 		return fault.New(code, "compliance.hold", in.GetName(), text)
 	}
 	switch {
-	case in.GetName() == "" || len(in.Jids) == 0 || slices.Contains(in.Jids, "") || strings.Contains(strings.Join(in.Jids, ""), "\x00"):
+	case !wellFormed(in):
 		return refuse(fault.BadRequest, "a legal hold requires a name and at least one user or room")
 	case len(in.Name) > MaxName || len(in.Reason) > MaxReason:
 		return refuse(fault.TooLarge, "a legal hold's name is limited to 200 bytes and its reason to 1000")
@@ -119,19 +122,28 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	if in.Reason != "" {
 		row.Reason = in.Reason
 	}
-	for _, j := range in.Jids {
+	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs {
+		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
+	}
+	row.Revision, row.Secured = tx.Index(), false
+	tx.Save(HoldTable, []byte(row.Name), row)
+	return nil
+}
+
+func wellFormed(h *compliancepb.Hold) bool {
+	return h.GetName() != "" && len(h.Jids) > 0 && !slices.Contains(h.Jids, "") && !strings.Contains(strings.Join(h.Jids, ""), "\x00")
+}
+
+// addJIDs extends a hold to JIDs and to the former and later JIDs of their holders.
+func addJIDs(tx *fsm.Tx, row *compliancepb.Hold, jids []string) {
+	for _, j := range jids {
 		for _, p := range Names(tx, j) {
 			row.Jids = append(row.Jids, p.JID)
 		}
 		row.Jids = append(row.Jids, laterNames(tx, j)...)
 	}
 	slices.Sort(row.Jids)
-	if row.Jids = slices.Compact(row.Jids); len(row.Jids) > MaxHoldJIDs {
-		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
-	}
-	row.Revision, row.Secured = tx.Index(), false
-	tx.Save(HoldTable, []byte(row.Name), row)
-	return nil
+	row.Jids = slices.Compact(row.Jids)
 }
 
 // Names returns a JID and the JIDs that its holders had before they were renamed.

@@ -78,7 +78,9 @@ func OpenBatchEntry(next, end uint64) *log.Entry {
 }
 
 // AdvanceJournalEntry stores Sent and adds Refused, if the batch from Next to End is still open. A Sent of End closes it.
-func AdvanceJournalEntry(j Journal) *log.Entry { return journalEntry(compliancepb.JournalChange_ADVANCE, j) }
+func AdvanceJournalEntry(j Journal) *log.Entry {
+	return journalEntry(compliancepb.JournalChange_ADVANCE, j)
+}
 
 // FlushJournalEntry makes all records so far due.
 func FlushJournalEntry() *log.Entry { return journalEntry(compliancepb.JournalChange_FLUSH, Journal{}) }

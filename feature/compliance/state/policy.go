@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -82,12 +83,19 @@ func setRule(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.NotFound, "compliance.rule", body.Name, "there is no retention rule for this "+body.Scope)
 	}
 	tx.Delete(RuleTable, key)
-	if body.Scope == Group {
-		for _, k := range fsm.Keys(tx, members, fsm.Prefix(body.Name)) {
-			tx.Delete(members, k)
-		}
-	}
+	dropMembers(tx, body.Scope, body.Name)
 	return nil
+}
+
+// dropMembers deletes the members of a group once its rule is neither configured nor applied.
+func dropMembers(tx *fsm.Tx, scope, name string) {
+	_, configured := tx.Get(RuleTable, fsm.Key(scope, name))
+	if _, applied := tx.Get(LimitTable, []byte(RuleName(scope, name))); scope != Group || configured || applied {
+		return
+	}
+	for _, k := range fsm.Keys(tx, members, fsm.Prefix(name)) {
+		tx.Delete(members, k)
+	}
 }
 
 func setMembers(tx *fsm.Tx, e *log.Entry) error {
@@ -110,7 +118,7 @@ func setMembers(tx *fsm.Tx, e *log.Entry) error {
 // Forever is the retention period of a record that never expires.
 const Forever time.Duration = math.MaxInt64
 
-// Policy is the retention and hold decision at one moment. Load it again before each batch of deletions.
+// Policy is a set of retention periods and holds. A Guard consults two: the configured and the applied one.
 type Policy struct {
 	Held    map[string]bool // bare JIDs under a legal hold
 	Periods []time.Duration // all that occur, shortest first; Forever is left out. Empty: nothing expires
@@ -125,8 +133,8 @@ type membership struct {
 	until  time.Time
 }
 
-// LoadPolicy reads the policy from the control log.
-func LoadPolicy(control fsm.Reader) *Policy {
+// policyOf returns the policy in which each limit has the value that pick returns. joined adds members to groups, by ID.
+func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pick func(Limit) int64) *Policy {
 	p := &Policy{Held: Held(control), domains: map[string]time.Duration{}, users: map[string][]membership{}}
 	period := func(d time.Duration) time.Duration {
 		if d == 0 {
@@ -135,17 +143,25 @@ func LoadPolicy(control fsm.Reader) *Policy {
 		p.Periods = append(p.Periods, d)
 		return d
 	}
-	p.fallback = period(Retention.Get(control, 0))
+	p.fallback = period(time.Duration(pick(limits[0])))
 	for _, d := range config.Domains(control) {
 		p.domains[d] = p.fallback
 	}
-	for _, r := range Rules(control) {
+	for _, l := range limits {
+		r, isRule := l.Rule(pick(l))
+		if !isRule || r.Period == NoRule {
+			continue
+		}
 		d := period(r.Period)
 		if r.Scope == Domain {
 			p.domains[r.Name] = d
 			continue
 		}
-		for _, m := range Members(control, r.Name) {
+		all := Members(control, r.Name)
+		for _, j := range joined[r.Name] {
+			all = append(all, Party{JID: j})
+		}
+		for _, m := range all {
 			for _, name := range Names(control, m.JID) {
 				if name.Until.IsZero() {
 					name.Until = m.Until
@@ -196,4 +212,32 @@ func (p *Policy) periodOf(j string, at time.Time) (d time.Duration) {
 func (p *Policy) Expired(parties []string, at, now time.Time) bool {
 	period := p.Period(parties, at)
 	return period != Forever && now.Sub(at) >= period
+}
+
+// Shortens returns the shortest period that p gives to records which before retains longer; false if there are none.
+func (p *Policy) Shortens(before *Policy) (shortest time.Duration, ok bool) {
+	shortest = Forever
+	if p.fallback < before.fallback {
+		shortest = p.fallback
+	}
+	compare := func(j string, at time.Time) {
+		switch is, was := p.periodOf(j, at), before.periodOf(j, at); {
+		case is == 0 && was > 0 && len(p.Periods) > 0: // the other parties decide now
+			shortest = min(shortest, p.Periods[0])
+		case is > 0 && is < cmp.Or(was, before.fallback):
+			shortest = min(shortest, is)
+		}
+	}
+	for _, policy := range []*Policy{p, before} {
+		for domain := range policy.domains { // order: a minimum
+			compare(domain, time.Time{})
+		}
+		for j, all := range policy.users { // order: a minimum
+			compare(j, time.Time{})
+			for _, m := range all {
+				compare(j, m.until)
+			}
+		}
+	}
+	return shortest, shortest != Forever
 }

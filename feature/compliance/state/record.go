@@ -174,7 +174,7 @@ func Append(tx *fsm.Tx, attachment, xml []byte, senderID, recipientID string) er
 		return err
 	}
 	pb.Xml, pb.Archive, pb.SenderId, pb.RecipientId, pb.Time, pb.Once = xml, tx.Number(), senderID, recipientID, 0, nil
-	return insert(tx, &pb)
+	return insertAt(tx, tx.Number(), &pb)
 }
 
 func record(tx *fsm.Tx, e *log.Entry) error {
@@ -189,14 +189,14 @@ func record(tx *fsm.Tx, e *log.Entry) error {
 		return nil
 	}
 	tx.Put(once, pb.Once, numberKey(tx.Number()))
-	return insert(tx, &pb)
+	return insertAt(tx, tx.Number(), &pb)
 }
 
-func insert(tx *fsm.Tx, pb *compliancepb.Record) error {
+func insertAt(tx *fsm.Tx, number uint64, pb *compliancepb.Record) error {
 	if now := tx.Time().UnixMicro(); pb.Time <= 0 || pb.Time > now {
 		pb.Time = now
 	}
-	r := recordOf(tx.Number(), pb)
+	r := recordOf(number, pb)
 	subjects, position := r.subjects(), r.Position().key()
 	if pb.Type == "" || slices.ContainsFunc(subjects, func(s string) bool { return strings.Contains(s, "\x00") }) {
 		return fault.New(fault.BadRequest, "compliance.record", "", "a record requires a type and valid JIDs")

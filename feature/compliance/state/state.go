@@ -18,12 +18,16 @@
 // server generates, and the archive copies of a private room message, which is recorded once. An external store
 // that serves the message archive must follow that too, and treat rows with the same nonzero Archive as one message.
 //
+// # Deletion
+//
+// Everything that deletes messages, records or files asks Guard.Keeps first. docs/operator/retention.md lists these paths.
+//
 // # Export
 //
 // An exporter announces itself with CursorEntry(target, 0), reads with Each from ExportCursor().Next, and moves the
 // cursor after its store has committed. The cursor may pass numbers that have no record. While it has a target, neither
 // ExpireEntry nor the message archive's retention removes anything at or above it. DropEntry removes exported records
-// from the nodes. The exporter applies Policy.Expired to its own rows, and implements Store so that search, context
+// from the nodes. The exporter asks a Guard about its own rows, and implements Store so that search, context
 // and export continue there.
 package state
 
@@ -62,6 +66,10 @@ var (
 	members     = fsm.NewTable("compliance.members").Since(Since) // group ID, bare JID → when the user left, 0 for a member
 	formerNames = fsm.NewTable("compliance.renames").Since(Since) // new JID, time → old JID; and "", old JID, new JID → empty
 	exports     = fsm.NewTable("compliance.exports").Since(Since) // ID → Export
+
+	LimitTable = fsm.NewTable("compliance.limits").Since(GuardSince)   // setting or rule → Limit
+	released   = fsm.NewTable("compliance.released").Since(GuardSince) // name → Hold with the time of its release
+	facts      = fsm.NewTable("compliance.facts").Since(GuardSince)    // adoptionKey → Adoption; recordedKey → 1
 )
 
 const moduleName = "feature/compliance/state"
@@ -72,7 +80,7 @@ func MessageModule() fsm.Module {
 		Name:   moduleName,
 		Tables: []*fsm.Table{Records, index, once, Cursors},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: record, log.ComplianceCursor: moveCursor,
-			log.ComplianceExpire: expire, log.ComplianceDrop: drop, log.ComplianceJournal: changeJournal},
+			log.ComplianceExpire: expire, log.ComplianceDrop: drop, log.ComplianceJournal: changeJournal, log.RecordAdopt: adoptRecord},
 	}
 }
 
@@ -80,9 +88,10 @@ func MessageModule() fsm.Module {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, gaps},
+		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, gaps, LimitTable, released, facts},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
-			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap},
+			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
+			log.ComplianceLimits: storeLimits, log.ComplianceFact: storeFact, log.HoldAdopt: adoptHold},
 		UserRenamed:    renameUser,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}

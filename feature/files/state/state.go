@@ -93,7 +93,7 @@ type File struct {
 	Time    time.Time // when it was added
 	Verdict Verdict
 	Reason  string // of a refusal
-	Orphan  bool   // its owner was deleted: it is not served, and stays only while a legal hold covers it
+	Orphan  bool   // it has expired or was deleted: it is not served, and stays only while a record or a legal hold requires it
 }
 
 // Verdict is what the check of files says of one.
@@ -114,6 +114,11 @@ func PutEntry(f File) *log.Entry {
 // RemoveEntry removes files, at most MaxFiles. Those that are not there are passed over.
 func RemoveEntry(ids ...string) *log.Entry {
 	return log.New(log.FileRemove, &filespb.Remove{Ids: ids})
+}
+
+// WithdrawEntry makes orphans of files, at most MaxFiles. It requires cluster version 6.
+func WithdrawEntry(ids ...string) *log.Entry {
+	return log.New(log.FileRemove, &filespb.Remove{Withdrawn: ids})
 }
 
 // HoldEntry says which nodes shall have files, at most MaxFiles. Those that are gone are passed over.
@@ -272,6 +277,11 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Ids) > MaxFiles {
 		return fault.New(fault.TooLarge, "file.remove", "", "too many files at once")
 	}
+	if tx.Version() >= compliance.GuardSince {
+		for _, id := range body.Withdrawn[:min(len(body.Withdrawn), MaxFiles)] {
+			withdraw(tx, id)
+		}
+	}
 	held := compliance.Held(tx)
 	for _, id := range body.Ids {
 		if f, _ := Get(tx, id); !held[f.Owner] {
@@ -300,20 +310,25 @@ func hold(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-// forget deletes a user's files. Whether a legal hold covers one depends on the message log, so with holds they become orphans.
+// forget deletes a user's files. What protects one depends on the message log, so they become orphans if anything may.
 func forget(tx *fsm.Tx, name string) error {
-	ids := idsOf(tx, name)
-	holds := len(ids) > 0 && len(fsm.Keys(tx, compliance.HoldTable, nil)) > 0
+	ids, remove := idsOf(tx, name), drop
+	if len(ids) > 0 && compliance.MayLinkFiles(tx) {
+		remove = withdraw
+	}
 	for _, id := range ids {
-		var row filespb.Row
-		if !holds || !fsm.Load(tx, files, []byte(id), &row) {
-			drop(tx, id)
-			continue
-		}
-		row.Orphan = true
-		tx.Save(files, []byte(id), &row)
-		tx.Delete(owned, fsm.Key(name, id))
-		countFor(tx, -1, -row.Size, name)
+		remove(tx, id)
 	}
 	return nil
+}
+
+func withdraw(tx *fsm.Tx, id string) {
+	var row filespb.Row
+	if id == "" || !fsm.Load(tx, files, []byte(id), &row) || row.Orphan {
+		return
+	}
+	row.Orphan = true
+	tx.Save(files, []byte(id), &row)
+	tx.Delete(owned, fsm.Key(row.Owner, id))
+	countFor(tx, -1, -row.Size, row.Owner)
 }

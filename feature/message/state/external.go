@@ -48,6 +48,19 @@ func MoveEntry(before, editsBefore uint64) *log.Entry {
 	return log.New(log.MessageMove, &messagepb.Move{Before: before, EditsBefore: editsBefore})
 }
 
+// FloorEntry says that the external archive has messages which the nodes lack, as after a restore. The last has this
+// number and time. Archives show them once MoveEntry has brought the boundary there. It requires cluster version 6.
+func FloorEntry(number uint64, at time.Time) *log.Entry {
+	return log.New(log.MessageMove, &messagepb.Move{Floor: number + 1, FloorTime: at.UnixNano()})
+}
+
+// Floor returns the number that the boundary must reach.
+func Floor(r fsm.Reader) uint64 {
+	var row messagepb.BoundaryRow
+	fsm.Load(r, boundary, boundaryKey, &row)
+	return row.Floor
+}
+
 func move(tx *fsm.Tx, e *log.Entry) error {
 	var body messagepb.Move
 	if err := e.Unmarshal(&body); err != nil {
@@ -55,13 +68,20 @@ func move(tx *fsm.Tx, e *log.Entry) error {
 	}
 	var at messagepb.BoundaryRow
 	fsm.Load(tx, boundary, boundaryKey, &at)
-	old, more := numbersBelow(tx, Messages, at.Number, min(body.Before, compliance.ExportCursor(tx).Next))
+	if tx.Version() >= compliance.GuardSince && body.Floor > at.Floor {
+		at.Floor, at.FloorTime = body.Floor, body.FloorTime
+	}
+	before := min(body.Before, compliance.ExportCursor(tx).Next)
+	old, more := numbersBelow(tx, Messages, at.Number, before)
 	for _, n := range old {
 		var row messagepb.MessageRow
 		fsm.Load(tx, Messages, numberKey(n), &row)
 		if at.Number, at.Time = n+1, row.Time; row.KeepSent || row.KeepReceived {
 			unarchive(tx, n, &row)
 		}
+	}
+	if !more && at.Number < at.Floor && at.Floor <= before {
+		at.Number, at.Time = at.Floor, max(at.Time, at.FloorTime)
 	}
 	tx.Save(boundary, boundaryKey, &at)
 	applied, moreEdits := numbersBelow(tx, edits, 0, body.EditsBefore)

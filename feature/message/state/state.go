@@ -39,6 +39,9 @@ const (
 	remember = 1 << 14 // records after which the input of a session that is not on record is forgotten: far more than a proposal may be under way
 )
 
+// TablePrefix begins the names of all tables with messages, and so their keys in the store.
+const TablePrefix = "message."
+
 // Tables of this module.
 var (
 	Messages   = fsm.NewTable("message.messages")             // number → MessageRow
@@ -183,6 +186,11 @@ func ForgetEntry(ended ...Ended) *log.Entry {
 // the most. The result is 1 byte: whether there are more.
 func TrimEntry(before uint64) *log.Entry {
 	return log.New(log.MessageTrim, &messagepb.Trim{Before: before, Most: MaxSweep})
+}
+
+// TrimDeliveredEntry removes up to MaxSweep messages, except those that are queued or not exported yet. It requires cluster version 6.
+func TrimDeliveredEntry(numbers []uint64) *log.Entry {
+	return log.New(log.MessageTrim, &messagepb.Trim{Delivered: numbers})
 }
 
 // PurgeEntry removes an owner's messages below a number, MaxSweep at the most,

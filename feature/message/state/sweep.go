@@ -15,6 +15,10 @@ func trim(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
+	if tx.Version() >= compliance.GuardSince && len(body.Delivered) > 0 {
+		trimDelivered(tx, body.Delivered[:min(len(body.Delivered), MaxSweep)])
+		return nil
+	}
 	body.Before = min(body.Before, compliance.ExportCursor(tx).Limit())
 	var old []uint64
 	more := false
@@ -46,6 +50,16 @@ func trim(tx *fsm.Tx, e *log.Entry) error {
 	}
 	tx.SetResult(moreResult(more))
 	return nil
+}
+
+func trimDelivered(tx *fsm.Tx, numbers []uint64) {
+	limit := compliance.ExportCursor(tx).Limit()
+	for _, n := range numbers {
+		var row messagepb.MessageRow
+		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(inboxOf(tx, row.To).numbers, n) {
+			unarchive(tx, n, &row)
+		}
+	}
 }
 
 func moreResult(more bool) []byte {

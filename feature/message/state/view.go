@@ -177,17 +177,20 @@ func Newest(r fsm.Reader) (m Message, ok bool) {
 // rowCost is about how many bytes a message takes on disk besides its stanza: addresses, ids, references.
 const rowCost = 300
 
-// Weigh looks at the oldest messages, most of them at the most, until they take
-// enough bytes. It returns the number of the first one that it left out, and the bytes.
-func Weigh(r fsm.Reader, most int, enough uint64) (before, bytes uint64) {
+// Weigh calls fn for the messages, oldest first, until it returns false. queued says that the recipient has not confirmed one.
+func Weigh(r fsm.Reader, fn func(number, bytes uint64, queued bool) bool) {
+	inboxes := map[string][]uint64{}
 	r.Scan(Messages, nil, nil, func(k, v []byte) bool {
-		if bytes >= enough || most == 0 {
-			return false
+		var row messagepb.MessageRow
+		fsm.Decode(Messages, v, &row)
+		inbox, known := inboxes[row.To]
+		if !known {
+			inbox = Inbox(r, row.To)
+			inboxes[row.To] = inbox
 		}
-		before, bytes, most = numberOf(k)+1, bytes+uint64(len(v))+rowCost, most-1
-		return true
+		_, queued := slices.BinarySearch(inbox, numberOf(k))
+		return fn(numberOf(k), uint64(len(v))+rowCost, queued)
 	})
-	return before, bytes
 }
 
 // FirstSince returns the number of the first message at or after a time, found

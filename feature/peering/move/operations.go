@@ -103,12 +103,13 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 		return nil, fault.New(fault.NotFound, "user.move", in.To, "there is no peer named "+in.To+"; muster peer status shows the peers")
 	}
 	r := f.r.State()
-	held, walls := compliance.Held(r), f.r.Walls()
+	guard, walls := compliance.NewGuard(r, f.r.Messages(), time.Now()), f.r.Walls()
 	var entries []*log.Entry
 	for _, name := range names {
 		refuse := func(code fault.Code, text string) (*Result, error) {
 			return nil, fault.New(code, "user.move", name, text+"; no move was started")
 		}
+		kept := guard.Keeps(compliance.Item{Kind: compliance.Account, Parties: []string{name}}, compliance.Removal)
 		switch u, exists := user.Get(r, name); {
 		case state.Active(r, name).GetPeer() == peer.ID && !state.Active(r, name).Incoming:
 		case user.Moving(r, name):
@@ -121,7 +122,9 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 			return refuse(fault.NotAllowed, name+" is the last administrator of this cluster")
 		case !user.MessagesSettled(r, name):
 			return refuse(fault.Unavailable, "the messages of "+name+" are still being renamed or purged")
-		case held[name] && !in.Force:
+		case kept == compliance.Adopting:
+			return refuse(fault.Unavailable, string(kept)+" (muster postgresql status)")
+		case kept == compliance.OnHold && !in.Force:
 			return refuse(fault.NotAllowed, name+" is under a legal hold, which does not apply on "+peer.Name+"; place the hold there, then use --force")
 		case walls != nil && walls.Covers(jid.MustParse(name)) && !in.Force:
 			return refuse(fault.NotAllowed, name+" is behind an ethical wall, which does not apply on "+peer.Name+"; define the wall there, then use --force")

@@ -863,6 +863,303 @@ func (x *Export) GetChecksum() string {
 	return ""
 }
 
+// Limit is the row of a retention setting or rule. Values are nanoseconds or bytes; 0: unlimited; -1: no rule.
+type Limit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Title         string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	Wanted        int64                  `protobuf:"zigzag64,3,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	Applied       int64                  `protobuf:"zigzag64,4,opt,name=applied,proto3" json:"applied,omitempty"`
+	Since         int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"`       // start of the grace period, Unix nanoseconds; 0: none
+	Restored      int64                  `protobuf:"varint,6,opt,name=restored,proto3" json:"restored,omitempty"` // the cluster's latest restore when the row was written, Unix seconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limit) Reset() {
+	*x = Limit{}
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limit) ProtoMessage() {}
+
+func (x *Limit) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limit.ProtoReflect.Descriptor instead.
+func (*Limit) Descriptor() ([]byte, []int) {
+	return file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Limit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Limit) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Limit) GetWanted() int64 {
+	if x != nil {
+		return x.Wanted
+	}
+	return 0
+}
+
+func (x *Limit) GetApplied() int64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *Limit) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Limit) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+// Limits is the body of compliance.limits.
+type Limits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limits        []*Limit               `protobuf:"bytes,1,rep,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limits) Reset() {
+	*x = Limits{}
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limits) ProtoMessage() {}
+
+func (x *Limits) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limits.ProtoReflect.Descriptor instead.
+func (*Limits) Descriptor() ([]byte, []int) {
+	return file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Limits) GetLimits() []*Limit {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// Adoption is the row that says how far a restored cluster has adopted the external store's records.
+type Adoption struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Next          uint64                 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
+	End           uint64                 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Restored      int64                  `protobuf:"varint,3,opt,name=restored,proto3" json:"restored,omitempty"` // as in Limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Adoption) Reset() {
+	*x = Adoption{}
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Adoption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Adoption) ProtoMessage() {}
+
+func (x *Adoption) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
+func (*Adoption) Descriptor() ([]byte, []int) {
+	return file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Adoption) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *Adoption) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *Adoption) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+// Fact is the body of compliance.fact.
+type Fact struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recorded      bool                   `protobuf:"varint,1,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Adoption      *Adoption              `protobuf:"bytes,2,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fact) Reset() {
+	*x = Fact{}
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fact) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fact) ProtoMessage() {}
+
+func (x *Fact) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fact.ProtoReflect.Descriptor instead.
+func (*Fact) Descriptor() ([]byte, []int) {
+	return file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Fact) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
+func (x *Fact) GetAdoption() *Adoption {
+	if x != nil {
+		return x.Adoption
+	}
+	return nil
+}
+
+// Adopted is the body of compliance.adopt-record.
+type Adopted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Record        *Record                `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Adopted) Reset() {
+	*x = Adopted{}
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Adopted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Adopted) ProtoMessage() {}
+
+func (x *Adopted) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_compliance_state_compliancepb_compliance_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Adopted.ProtoReflect.Descriptor instead.
+func (*Adopted) Descriptor() ([]byte, []int) {
+	return file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Adopted) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Adopted) GetRecord() *Record {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
 var File_feature_compliance_state_compliancepb_compliance_proto protoreflect.FileDescriptor
 
 const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
@@ -938,7 +1235,26 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\adecided\x18\t \x01(\x03R\adecided\x12\x18\n" +
 	"\arecords\x18\n" +
 	" \x01(\x03R\arecords\x12\x1a\n" +
-	"\bchecksum\x18\v \x01(\tR\bchecksumB.Z,muster/feature/compliance/state/compliancepbb\x06proto3"
+	"\bchecksum\x18\v \x01(\tR\bchecksum\"\x95\x01\n" +
+	"\x05Limit\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05title\x18\x02 \x01(\tR\x05title\x12\x16\n" +
+	"\x06wanted\x18\x03 \x01(\x12R\x06wanted\x12\x18\n" +
+	"\aapplied\x18\x04 \x01(\x12R\aapplied\x12\x14\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\x12\x1a\n" +
+	"\brestored\x18\x06 \x01(\x03R\brestored\"B\n" +
+	"\x06Limits\x128\n" +
+	"\x06limits\x18\x01 \x03(\v2 .muster.feature.compliance.LimitR\x06limits\"L\n" +
+	"\bAdoption\x12\x12\n" +
+	"\x04next\x18\x01 \x01(\x04R\x04next\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x1a\n" +
+	"\brestored\x18\x03 \x01(\x03R\brestored\"c\n" +
+	"\x04Fact\x12\x1a\n" +
+	"\brecorded\x18\x01 \x01(\bR\brecorded\x12?\n" +
+	"\badoption\x18\x02 \x01(\v2#.muster.feature.compliance.AdoptionR\badoption\"\\\n" +
+	"\aAdopted\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x129\n" +
+	"\x06record\x18\x02 \x01(\v2!.muster.feature.compliance.RecordR\x06recordB.Z,muster/feature/compliance/state/compliancepbb\x06proto3"
 
 var (
 	file_feature_compliance_state_compliancepb_compliance_proto_rawDescOnce sync.Once
@@ -953,7 +1269,7 @@ func file_feature_compliance_state_compliancepb_compliance_proto_rawDescGZIP() [
 }
 
 var file_feature_compliance_state_compliancepb_compliance_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_feature_compliance_state_compliancepb_compliance_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_feature_compliance_state_compliancepb_compliance_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_feature_compliance_state_compliancepb_compliance_proto_goTypes = []any{
 	(HoldChange_Action)(0), // 0: muster.feature.compliance.HoldChange.Action
 	(*Record)(nil),         // 1: muster.feature.compliance.Record
@@ -966,16 +1282,24 @@ var file_feature_compliance_state_compliancepb_compliance_proto_goTypes = []any{
 	(*Rule)(nil),           // 8: muster.feature.compliance.Rule
 	(*Members)(nil),        // 9: muster.feature.compliance.Members
 	(*Export)(nil),         // 10: muster.feature.compliance.Export
+	(*Limit)(nil),          // 11: muster.feature.compliance.Limit
+	(*Limits)(nil),         // 12: muster.feature.compliance.Limits
+	(*Adoption)(nil),       // 13: muster.feature.compliance.Adoption
+	(*Fact)(nil),           // 14: muster.feature.compliance.Fact
+	(*Adopted)(nil),        // 15: muster.feature.compliance.Adopted
 }
 var file_feature_compliance_state_compliancepb_compliance_proto_depIdxs = []int32{
-	2, // 0: muster.feature.compliance.Record.transfer:type_name -> muster.feature.compliance.Transfer
-	0, // 1: muster.feature.compliance.HoldChange.action:type_name -> muster.feature.compliance.HoldChange.Action
-	6, // 2: muster.feature.compliance.HoldChange.hold:type_name -> muster.feature.compliance.Hold
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2,  // 0: muster.feature.compliance.Record.transfer:type_name -> muster.feature.compliance.Transfer
+	0,  // 1: muster.feature.compliance.HoldChange.action:type_name -> muster.feature.compliance.HoldChange.Action
+	6,  // 2: muster.feature.compliance.HoldChange.hold:type_name -> muster.feature.compliance.Hold
+	11, // 3: muster.feature.compliance.Limits.limits:type_name -> muster.feature.compliance.Limit
+	13, // 4: muster.feature.compliance.Fact.adoption:type_name -> muster.feature.compliance.Adoption
+	1,  // 5: muster.feature.compliance.Adopted.record:type_name -> muster.feature.compliance.Record
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_feature_compliance_state_compliancepb_compliance_proto_init() }
@@ -989,7 +1313,7 @@ func file_feature_compliance_state_compliancepb_compliance_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_compliance_state_compliancepb_compliance_proto_rawDesc), len(file_feature_compliance_state_compliancepb_compliance_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -191,6 +191,7 @@ func (x *Put) GetObject() string {
 type Remove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	Withdrawn     []string               `protobuf:"bytes,2,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // these become orphans; from cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +229,13 @@ func (*Remove) Descriptor() ([]byte, []int) {
 func (x *Remove) GetIds() []string {
 	if x != nil {
 		return x.Ids
+	}
+	return nil
+}
+
+func (x *Remove) GetWithdrawn() []string {
+	if x != nil {
+		return x.Withdrawn
 	}
 	return nil
 }
@@ -837,9 +845,10 @@ const file_feature_files_state_filespb_files_proto_rawDesc = "" +
 	"\aholders\x18\b \x03(\rR\aholders\x12\x18\n" +
 	"\achecked\x18\t \x01(\bR\achecked\x12\x16\n" +
 	"\x06object\x18\n" +
-	" \x01(\tR\x06object\"\x1a\n" +
+	" \x01(\tR\x06object\"8\n" +
 	"\x06Remove\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\tR\x03ids\"o\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x1c\n" +
+	"\twithdrawn\x18\x02 \x03(\tR\twithdrawn\"o\n" +
 	"\x04Hold\x125\n" +
 	"\x05files\x18\x01 \x03(\v2\x1f.muster.feature.files.Hold.FileR\x05files\x1a0\n" +
 	"\x04File\x12\x0e\n" +

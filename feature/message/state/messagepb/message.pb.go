@@ -962,6 +962,7 @@ type Trim struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"` // number of the first message to stay
 	Most          uint32                 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	Delivered     []uint64               `protobuf:"varint,3,rep,packed,name=delivered,proto3" json:"delivered,omitempty"` // instead of before: these messages, unless they are queued; from cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1008,6 +1009,13 @@ func (x *Trim) GetMost() uint32 {
 		return x.Most
 	}
 	return 0
+}
+
+func (x *Trim) GetDelivered() []uint64 {
+	if x != nil {
+		return x.Delivered
+	}
+	return nil
 }
 
 type Purge struct {
@@ -1442,6 +1450,8 @@ type Move struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"`                              // number of the first message to stay
 	EditsBefore   uint64                 `protobuf:"varint,2,opt,name=edits_before,json=editsBefore,proto3" json:"edits_before,omitempty"` // number of the first edit to stay
+	Floor         uint64                 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`                                // with floor_time: raises those of the BoundaryRow; from cluster version 6
+	FloorTime     int64                  `protobuf:"fixed64,4,opt,name=floor_time,json=floorTime,proto3" json:"floor_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1490,10 +1500,26 @@ func (x *Move) GetEditsBefore() uint64 {
 	return 0
 }
 
+func (x *Move) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *Move) GetFloorTime() int64 {
+	if x != nil {
+		return x.FloorTime
+	}
+	return 0
+}
+
 type BoundaryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // of the first message on the nodes
-	Time          int64                  `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`    // of the last moved message, Unix nanoseconds
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                         // of the first message on the nodes
+	Time          int64                  `protobuf:"fixed64,2,opt,name=time,proto3" json:"time,omitempty"`                            // of the last moved message, Unix nanoseconds
+	Floor         uint64                 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`                           // number that the boundary must reach, because only the external archive has some messages below it
+	FloorTime     int64                  `protobuf:"fixed64,4,opt,name=floor_time,json=floorTime,proto3" json:"floor_time,omitempty"` // of the last of those
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1538,6 +1564,20 @@ func (x *BoundaryRow) GetNumber() uint64 {
 func (x *BoundaryRow) GetTime() int64 {
 	if x != nil {
 		return x.Time
+	}
+	return 0
+}
+
+func (x *BoundaryRow) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *BoundaryRow) GetFloorTime() int64 {
+	if x != nil {
+		return x.FloorTime
 	}
 	return 0
 }
@@ -1697,10 +1737,11 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\x04only\x18\x02 \x03(\x04R\x04only\"<\n" +
 	"\x06Forget\x12\x1a\n" +
 	"\bsessions\x18\x01 \x03(\x04R\bsessions\x12\x16\n" +
-	"\x06claims\x18\x02 \x03(\x04R\x06claims\"2\n" +
+	"\x06claims\x18\x02 \x03(\x04R\x06claims\"P\n" +
 	"\x04Trim\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x12\n" +
-	"\x04most\x18\x02 \x01(\rR\x04most\"h\n" +
+	"\x04most\x18\x02 \x01(\rR\x04most\x12\x1c\n" +
+	"\tdelivered\x18\x03 \x03(\x04R\tdelivered\"h\n" +
 	"\x05Purge\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
@@ -1734,13 +1775,19 @@ const file_feature_message_state_messagepb_message_proto_rawDesc = "" +
 	"\x04time\x18\x04 \x01(\x10R\x04time\"5\n" +
 	"\tRenameRow\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"A\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"v\n" +
 	"\x04Move\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12!\n" +
-	"\fedits_before\x18\x02 \x01(\x04R\veditsBefore\"9\n" +
+	"\fedits_before\x18\x02 \x01(\x04R\veditsBefore\x12\x14\n" +
+	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1d\n" +
+	"\n" +
+	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"n\n" +
 	"\vBoundaryRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x10R\x04time\"j\n" +
+	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x14\n" +
+	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1d\n" +
+	"\n" +
+	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"j\n" +
 	"\aEditRow\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x1d\n" +

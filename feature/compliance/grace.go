@@ -1,0 +1,171 @@
+package compliance
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/log"
+	"muster/monitor"
+)
+
+// A retention change that would delete existing data waits for retention.grace.
+
+var (
+	alarmPending = monitor.DeclareAlarm("retention-pending", monitor.Warning,
+		"A retention change or a restore will delete existing messages, records or files when `retention.grace` ends.",
+		"Check the amount with `muster retention pending`. If the deletion is not intended, run `muster retention cancel NAME`.")
+
+	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted from %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
+	textNonePending  = phrase.New("retention.none-pending", "No deletion is pending.")
+	textCanceled     = phrase.New("retention.canceled", "The deletion is canceled, and %s is %s again.")
+)
+
+func (f *Feature) retentionOperations() []operation.Operation {
+	const officer = operation.Compliance
+	return []operation.Operation{
+		operation.New("retention.preview", officer, "Show how much existing data a retention change would delete, without making the change.", f.preview),
+		operation.New("retention.pending", officer, "List the retention changes that wait for their grace period, and what they will delete.", f.listPending),
+		operation.Change("retention.cancel", officer, "Cancel a pending deletion by restoring the previous retention setting or rule.", f.cancelPending),
+	}
+}
+
+// followLimits applies the changed limits that delete nothing or have waited long enough, and starts the grace period of the others.
+func (f *Feature) followLimits(ctx context.Context) error {
+	for state.HasGuard(f.r.State()) && ctx.Err() == nil {
+		now := time.Now()
+		limits := state.Limits(f.r.State(), now)
+		changed := slices.DeleteFunc(slices.Clone(limits), func(l state.Limit) bool { return l.Stored })
+		for i := range changed {
+			changed[i].Since = time.Time{}
+		}
+		if len(changed) == 0 {
+			i := slices.IndexFunc(limits, func(l state.Limit) bool { return l.Applied != l.Wanted && (l.Since.IsZero() || !now.Before(f.due(l))) })
+			if i < 0 {
+				break
+			}
+			changed = append(changed, f.advance(ctx, limits, i))
+		}
+		if err := f.r.Propose(ctx, state.LimitsEntry(changed...)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// advance returns the next state of a limit that is new or due.
+func (f *Feature) advance(ctx context.Context, limits []state.Limit, i int) state.Limit {
+	l, now := limits[i], time.Now()
+	if l.Since.IsZero() && f.grace() > 0 && f.estimate(ctx, limits, i, now.Add(f.grace()), nil).deletes() {
+		l.Since = now
+		f.r.Logger().Warn("retention_change_pending", "limit", nameOf(l), "from", valueOf(l, l.Applied), "to", valueOf(l, l.Wanted), "due", f.due(l))
+		return l
+	}
+	f.r.Logger().Info("retention_change_applied", "limit", nameOf(l), "value", valueOf(l, l.Wanted))
+	l.Applied, l.Since = l.Wanted, time.Time{}
+	return l
+}
+
+// noteRecorded tells the control log that there may be records, so that deleting a user spares the files that they link to.
+func (f *Feature) noteRecorded(ctx context.Context) error {
+	if !state.HasGuard(f.r.State()) || state.RecordedNoted(f.r.State()) {
+		return nil
+	}
+	some := f.recorder.Active()
+	state.Each(f.r.Messages(), 0, func(*state.Record) bool { some = true; return false })
+	if !some {
+		return nil
+	}
+	return f.r.Propose(ctx, state.RecordedEntry())
+}
+
+func (f *Feature) grace() time.Duration { return state.Grace.Get(f.r.State(), 0) }
+
+func (f *Feature) due(l state.Limit) time.Time { return l.Since.Add(f.grace()) }
+
+func waits(l state.Limit) bool { return l.Applied != l.Wanted && !l.Since.IsZero() }
+
+func (f *Feature) waiting() []state.Limit {
+	return slices.DeleteFunc(state.Limits(f.r.State(), time.Now()), func(l state.Limit) bool { return !waits(l) })
+}
+
+func (f *Feature) graceAlarms() []monitor.Alarm {
+	waiting := f.waiting()
+	if len(waiting) == 0 {
+		return nil
+	}
+	var names []string
+	for _, l := range waiting {
+		names = append(names, nameOf(l))
+	}
+	first := slices.MinFunc(waiting, func(a, b state.Limit) int { return a.Since.Compare(b.Since) })
+	return []monitor.Alarm{{Name: alarmPending, Severity: monitor.Warning, Reason: textAlarmPending.Text(stamp(f.due(first)), strings.Join(names[:min(len(names), 10)], ", "))}}
+}
+
+func (f *Feature) graceMetric() metric.Sample {
+	return metric.Gauge("muster_retention_pending", "Retention changes that will delete existing data when their grace period ends.", float64(len(f.waiting())))
+}
+
+func (f *Feature) listPending(ctx context.Context, _ *None) (*Deletions, error) {
+	out := f.pending(ctx, f.grace())
+	if len(out.Deletions) == 0 {
+		out.Text = textNonePending.Text()
+	}
+	return out, nil
+}
+
+// pending returns the deletions that wait, as they would be with a grace period.
+func (f *Feature) pending(ctx context.Context, grace time.Duration) *Deletions {
+	ctx, cancel := context.WithTimeout(ctx, 3*estimateTime)
+	defer cancel()
+	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
+	limits := state.Limits(f.r.State(), now)
+	for i, l := range limits {
+		if due := l.Since.Add(grace); waits(l) {
+			if due.Before(now) {
+				due = now
+			}
+			out.Deletions = append(out.Deletions, f.estimate(ctx, limits, i, due, nil))
+		}
+	}
+	return out
+}
+
+// Cancellation is the input of retention.cancel.
+type Cancellation struct {
+	Name string `json:"name" arg:"" help:"Name of the pending change, as muster retention pending lists it."`
+}
+
+func (f *Feature) cancelPending(ctx context.Context, in *Cancellation) (*Done, error) {
+	for _, l := range state.Limits(f.r.State(), time.Now()) {
+		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) && (waits(l) || state.HasGuard(f.r.State())) {
+			return &Done{textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}, f.r.Propose(ctx, revert(l))
+		}
+	}
+	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")
+}
+
+// revert returns the entry that configures a limit's applied value.
+func revert(l state.Limit) *log.Entry {
+	switch rule, isRule := l.Rule(l.Applied); {
+	case isRule && l.Applied == state.NoRule:
+		return state.RemoveRuleEntry(rule.Scope, rule.Name)
+	case isRule:
+		return state.RuleEntry(rule)
+	case l.Applied == state.ParseLimit(l.Name, nil):
+		return config.ResetEntry(l.Name, 0)
+	case l.Name == state.MaxBytes.Name():
+		return config.SetEntry(l.Name, strconv.FormatInt(l.Applied, 10), 0)
+	case l.Applied == 0: // files always expire
+		return config.SetEntry(l.Name, state.MaxPeriod.String(), 0)
+	}
+	return config.SetEntry(l.Name, time.Duration(l.Applied).String(), 0)
+}

@@ -1,0 +1,276 @@
+package compliance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state"
+	directory "muster/feature/directory/state"
+	message "muster/feature/message/state"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+)
+
+// estimateTime bounds the counting for one limit.
+const estimateTime = 3 * time.Second
+
+var (
+	textDeletes     = phrase.New("retention.deletes", "Changing %s from %s to %s deletes %s: %d, dated %s to %s. Deletion starts at %s.")
+	textDeletesMore = phrase.New("retention.deletes-more", "Changing %s from %s to %s deletes %s: at least %d, the oldest dated %s. Deletion starts at %s.")
+	textMayDelete   = phrase.New("retention.may-delete", "Changing %s from %s to %s may delete %s, which could not be counted in time. Deletion starts at %s.")
+	textDeletesNone = phrase.New("retention.deletes-none", "This change deletes no existing data.")
+
+	textRecords  = phrase.New("retention.records", "compliance records")
+	textMessages = phrase.New("retention.messages", "stored messages")
+	textFiles    = phrase.New("retention.files", "uploaded files")
+	textNoLimit  = phrase.New("retention.unlimited", "unlimited")
+	textNoRule   = phrase.New("retention.no-rule", "no rule")
+)
+
+// ArchiveCounter is a store that also has the messages that were moved off the nodes.
+type ArchiveCounter interface {
+	// CountMoved counts those from start to before end. complete is false if there are more.
+	CountMoved(ctx context.Context, start, end time.Time) (count int64, oldest, newest time.Time, complete bool, err error)
+}
+
+// Proposal is the input of retention.preview.
+type Proposal struct {
+	Name  string `json:"name" arg:"" help:"A retention setting such as archive.max_age, or a rule as domain:NAME or group:NAME."`
+	Value string `json:"value" arg:"" help:"New value, or default."`
+}
+
+// Proposal returns the change for a preview.
+func (r *NewRule) Proposal() Proposal { return Proposal{r.Scope + ":" + r.Name, r.Period} }
+
+// Previews reports whether retention.preview knows a setting.
+func Previews(setting string) bool {
+	return setting == state.Grace.Name() || slices.Contains(state.LimitSettings(), setting)
+}
+
+// Deletions is the result of retention.preview and retention.pending.
+type Deletions struct {
+	Text      string     `json:"text,omitempty"`
+	Deletions []Deletion `json:"deletions"`
+}
+
+// Deletion is the existing data that a changed limit deletes.
+type Deletion struct {
+	Name     string    `json:"name"`
+	Count    int64     `json:"count"`
+	Complete bool      `json:"complete"` // else there may be more
+	Oldest   time.Time `json:"oldest,omitzero"`
+	Newest   time.Time `json:"newest,omitzero"`
+	Starts   time.Time `json:"starts"`
+	Summary  string    `json:"summary"`
+}
+
+func (d Deletion) deletes() bool { return d.Count > 0 || !d.Complete }
+
+func (d *Deletion) add(count int64, oldest, newest time.Time) {
+	if d.Count == 0 || oldest.Before(d.Oldest) {
+		d.Oldest = oldest.UTC()
+	}
+	if d.Count += count; newest.After(d.Newest) {
+		d.Newest = newest.UTC()
+	}
+}
+
+func (f *Feature) preview(ctx context.Context, in *Proposal) (out *Deletions, err error) {
+	in.Name, in.Value = strings.TrimSpace(in.Name), strings.ToLower(strings.TrimSpace(in.Value))
+	if in.Name == state.Grace.Name() {
+		out, err = f.previewGrace(ctx, in.Value)
+	} else {
+		out, err = f.previewLimit(ctx, in)
+	}
+	if err == nil && len(out.Deletions) == 0 {
+		out.Text = textDeletesNone.Text()
+	}
+	return out, err
+}
+
+func (f *Feature) previewGrace(ctx context.Context, value string) (*Deletions, error) {
+	grace := state.DefaultGrace
+	if stored, err := storedValue(state.Grace.Name(), value); err != nil {
+		return nil, err
+	} else if stored != nil {
+		grace, _ = time.ParseDuration(*stored) // it is valid
+	}
+	if grace >= f.grace() {
+		return &Deletions{Deletions: []Deletion{}}, nil
+	}
+	return f.pending(ctx, grace), nil
+}
+
+func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, error) {
+	wish, err := f.limitOf(in)
+	if err != nil {
+		return nil, err
+	}
+	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
+	limits := state.Limits(f.r.State(), now)
+	i := slices.IndexFunc(limits, func(l state.Limit) bool { return l.Name == wish.Name })
+	if i < 0 {
+		i, limits = len(limits), append(limits, state.Limit{Name: wish.Name, Title: wish.Title, Wanted: state.NoRule, Applied: state.NoRule})
+	}
+	starts, joined := now.Add(f.grace()), map[string][]string{}
+	rule, isRule := wish.Rule(wish.Wanted)
+	switch info, _ := cluster.Get(f.r.State()); {
+	case waits(limits[i]) && limits[i].Wanted == wish.Wanted:
+		starts = f.due(limits[i])
+	case info.Version < state.Since, isRule && info.Version < state.GuardSince:
+		starts = now
+	}
+	if isRule && rule.Scope == state.Group {
+		group, _ := directory.Get(f.r.State(), rule.Name)
+		joined[rule.Name] = group.Members
+	}
+	limits[i].Wanted = wish.Wanted
+	if d := f.estimate(ctx, limits, i, starts, joined); d.deletes() {
+		out.Deletions = append(out.Deletions, d)
+	}
+	return out, nil
+}
+
+// limitOf returns the limit that a proposal asks for.
+func (f *Feature) limitOf(in *Proposal) (state.Limit, error) {
+	if slices.Contains(state.LimitSettings(), in.Name) {
+		stored, err := storedValue(in.Name, in.Value)
+		return state.Limit{Name: in.Name, Wanted: state.ParseLimit(in.Name, stored)}, err
+	}
+	scope, name, _ := strings.Cut(in.Name, ":")
+	if scope != state.Domain && scope != state.Group {
+		return state.Limit{}, fault.New(fault.NotFound, "retention.preview", in.Name,
+			"the name must be domain:NAME, group:NAME, "+strings.Join(state.LimitSettings(), ", ")+" or "+state.Grace.Name())
+	}
+	rule, err := f.ruleFor(scope, strings.TrimSpace(name))
+	if rule.Period = state.NoRule; err == nil && in.Value != "default" {
+		rule.Period, err = parsePeriod(in.Value)
+	}
+	return state.Limit{Name: state.RuleName(rule.Scope, rule.Name), Title: rule.Title, Wanted: int64(rule.Period)}, err
+}
+
+// storedValue returns the stored form of a setting's value; nil for the default.
+func storedValue(name, value string) (*string, error) {
+	if value == "default" {
+		return nil, nil
+	}
+	value = config.Normalize(name, value)
+	return &value, config.ValidateSetting(name, value)
+}
+
+// estimate counts the data that is deleted at a time if limits[i] is applied, and is not deleted otherwise.
+func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at time.Time, joined map[string][]string) Deletion {
+	ctx, cancel := context.WithTimeout(ctx, estimateTime)
+	defer cancel()
+	l, changed := limits[i], slices.Clone(limits)
+	changed[i].Applied = l.Wanted
+	before, after := state.Suppose(f.r.State(), f.r.Messages(), at, limits, joined), state.Suppose(f.r.State(), f.r.Messages(), at, changed, joined)
+	d, what := Deletion{Name: nameOf(l), Complete: true, Starts: at.UTC().Truncate(time.Second)}, textMessages
+	count := func(at time.Time) bool {
+		d.add(1, at, at)
+		d.Complete = d.Complete && ctx.Err() == nil
+		return ctx.Err() == nil
+	}
+	switch _, isRule := l.Rule(0); {
+	case f.r.Messages() == nil:
+	case isRule || l.Name == state.Retention.Name():
+		what = textRecords
+		d.Complete = f.expiringRecords(ctx, before, after, count) && d.Complete
+	case l.InForce() == l.Wanted: // it is not lowered
+	case l.Name == state.MaxAge.Name():
+		f.expiringMessages(ctx, before, after, &d, count)
+	case l.Name == state.MaxBytes.Name():
+		f.surplusMessages(after, count)
+	case f.files != nil:
+		what = textFiles
+		f.files.Expiring(before, after, count)
+	}
+	from, to := valueOf(l, l.Applied), valueOf(l, l.Wanted)
+	switch {
+	case !d.deletes():
+		d.Summary = textDeletesNone.Text()
+	case d.Complete:
+		d.Summary = textDeletes.Text(d.Name, from, to, what.Text(), d.Count, stamp(d.Oldest), stamp(d.Newest), stamp(at))
+	case d.Count > 0:
+		d.Summary = textDeletesMore.Text(d.Name, from, to, what.Text(), d.Count, stamp(d.Oldest), stamp(at))
+	default:
+		d.Summary = textMayDelete.Text(d.Name, from, to, what.Text(), stamp(at))
+	}
+	return d
+}
+
+// expiringRecords reports whether it has counted all records.
+func (f *Feature) expiringRecords(ctx context.Context, before, after *state.Guard, count func(time.Time) bool) bool {
+	shortest, shortens := after.Policies()[0].Shortens(before.Policies()[0])
+	for q := (state.Query{End: after.Now().Add(-shortest), Max: 2000}); shortens; {
+		page, err := f.source().read(ctx, q)
+		if err != nil {
+			return false
+		}
+		for i := range page.Records {
+			item := state.Item{Kind: state.Recorded, Parties: page.Records[i].Parties(), Time: page.Records[i].Time}
+			if after.Keeps(item, state.Age) == state.Deletable && before.Keeps(item, state.Age) != state.Deletable {
+				count(item.Time)
+			}
+		}
+		if q.After = page.Next; q.After.IsZero() {
+			break
+		}
+	}
+	return true
+}
+
+func (f *Feature) expiringMessages(ctx context.Context, before, after *state.Guard, d *Deletion, count func(time.Time) bool) {
+	end, _ := after.Cutoff(state.Archived)
+	start, expires := before.Cutoff(state.Archived)
+	if !expires {
+		start = time.Unix(0, 0)
+	}
+	if store, ok := f.external().(ArchiveCounter); ok {
+		ctx, cancel := context.WithTimeout(ctx, estimateTime/2)
+		defer cancel()
+		n, oldest, newest, complete, err := store.CountMoved(ctx, start, end)
+		if d.Complete = complete && err == nil; n > 0 {
+			d.add(n, oldest, newest)
+		}
+	}
+	message.EachTime(f.r.Messages(), start, end, count)
+}
+
+// surplusMessages counts the oldest messages beyond the size limit. With an external store they are only moved.
+func (f *Feature) surplusMessages(after *state.Guard, count func(time.Time) bool) {
+	usage := f.archiveSize()
+	if usage <= after.MaxBytes() || state.ExportCursor(f.r.Messages()).Target != "" {
+		return
+	}
+	message.EachSurplus(f.r.Messages(), usage-after.MaxBytes(), count)
+}
+
+// nameOf returns the name by which administrators know a limit.
+func nameOf(l state.Limit) string {
+	if rule, ok := l.Rule(0); ok {
+		return rule.Scope + ":" + cmp.Or(rule.Title, rule.Name)
+	}
+	return l.Name
+}
+
+// valueOf returns a limit's value in words.
+func valueOf(l state.Limit, value int64) string {
+	switch {
+	case value == state.NoRule:
+		return textNoRule.Text()
+	case value == 0:
+		return textNoLimit.Text()
+	case l.Name == state.MaxBytes.Name():
+		return strconv.FormatFloat(float64(value)/1e6, 'f', -1, 64) + " MB"
+	}
+	return cmp.Or(config.DurationInWords(time.Duration(value)), time.Duration(value).String())
+}
+
+func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

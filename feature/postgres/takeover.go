@@ -1,0 +1,127 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm"
+	"muster/log"
+)
+
+// A restored cluster numbers its messages above those of its predecessor. It therefore continues the database as it is,
+// and adopts what the backup lacks: holds, archived messages, and the records that protect uploaded files.
+
+// Bounds of one step of adopting records.
+const (
+	adoptRows    = 50_000 // examined
+	adoptRecords = 64     // in one proposal
+)
+
+// takeOver makes the database of a predecessor, or of this cluster before a rollback, the cluster's own.
+func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self identity) error {
+	if err := errors.Join(e.adoptUnnamed(ctx, tx), e.syncHolds(ctx, tx)); err != nil {
+		return err
+	}
+	from := max(compliance.ExportCursor(e.messages).Next, removedBelow(e.messages))
+	continues := false
+	if p.owner.id != self.id && e.storesHolds {
+		var err error
+		if continues, err = sharesHistory(ctx, tx, e.messages, from, p.next); err != nil {
+			return err
+		}
+	}
+	if _, err := tx.Exec(ctx, `DELETE FROM muster.rooms; DELETE FROM muster.held`); err != nil { // revisions repeat; secureHolds fills the list again
+		return err
+	}
+	if p.owner, p.policy, e.roomsIndex = self, "", 0; !continues {
+		return e.fork(ctx, tx, p, from)
+	}
+	if err := e.raiseFloor(ctx, tx, from); err != nil {
+		return err
+	}
+	if err := e.proposeControl(ctx, compliance.AdoptionEntry(compliance.Adoption{Next: from, End: p.next})); err != nil {
+		return err
+	}
+	e.logger.Info("postgresql_archive_continued", "from", from, "next", p.next)
+	return e.adoptPending(ctx, tx)
+}
+
+// sharesHistory reports whether the cluster is past the number next, and the database has the last of its messages from a number up to there.
+func sharesHistory(ctx context.Context, tx pgx.Tx, messages fsm.Reader, from, next uint64) (shares bool, err error) {
+	if message.Last(messages)+1 < next {
+		return false, nil
+	}
+	var last compliance.Position
+	note := func(n uint64, at time.Time) bool {
+		if n < next && n > last.Number {
+			last = compliance.Position{Time: at.Truncate(time.Microsecond), Number: n}
+		}
+		return n < next
+	}
+	message.EachArchival(messages, from, func(a *message.Archival) bool { return note(a.Number, a.Time) })
+	compliance.Each(messages, from, func(r *compliance.Record) bool { return r.Preserved && r.Number < next || note(r.Number, r.Time) })
+	if last.IsZero() {
+		return true, nil
+	}
+	err = tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM muster.messages WHERE sent_at = $1 AND number = $2 AND NOT superseded)`, last.Time, last.Number).Scan(&shares)
+	return shares, err
+}
+
+// raiseFloor has the archives continue in the database, if that has archived messages which the nodes lack.
+func (e *exporter) raiseFloor(ctx context.Context, tx pgx.Tx, from uint64) error {
+	var last compliance.Position
+	err := tx.QueryRow(ctx, `SELECT sent_at, number FROM muster.messages WHERE number >= $1 AND `+inSequence+`
+		AND (in_sender_archive OR in_recipient_archive) ORDER BY number DESC LIMIT 1`, from).Scan(&last.Time, &last.Number)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil
+	}
+	if _, local := message.ByNumber(e.messages, last.Number); err != nil || local {
+		return err
+	}
+	return e.propose(ctx, message.FloorEntry(last.Number, last.Time))
+}
+
+// adoptLinks copies the next records with files back to the nodes, where they keep those files from being deleted.
+func (e *exporter) adoptLinks(ctx context.Context, tx pgx.Tx) (more bool, err error) {
+	a, begun := compliance.AdoptionOf(e.control)
+	if begun && a.Next >= a.End {
+		return false, nil
+	}
+	var until uint64
+	err = tx.QueryRow(ctx, `SELECT coalesce((SELECT number FROM muster.messages WHERE number > $1 AND number < $2 ORDER BY number OFFSET $3 LIMIT 1), $2)`,
+		a.Next, a.End, adoptRows).Scan(&until)
+	if err != nil {
+		return false, err
+	}
+	rows, _ := tx.Query(ctx, `SELECT `+recordValues+` FROM muster.messages
+		WHERE number >= $1 AND number < $2 AND files IS NOT NULL AND recorded AND NOT superseded ORDER BY number`, a.Next, until)
+	defer rows.Close()
+	var entries []*log.Entry
+	for rows.Next() {
+		r, err := scanRecord(rows)
+		if err != nil {
+			return false, err
+		}
+		if len(entries) == adoptRecords {
+			until = r.Number
+			break
+		}
+		if len(r.Files) > 0 && !compliance.Has(e.messages, r.Number) {
+			entries = append(entries, compliance.AdoptRecordEntry(r))
+		}
+	}
+	if rows.Close(); rows.Err() != nil {
+		return false, rows.Err()
+	}
+	for _, entry := range entries { // one may be as large as a record of the log
+		if err := e.propose(ctx, entry); err != nil {
+			return false, err
+		}
+	}
+	return true, e.proposeControl(ctx, compliance.AdoptionEntry(compliance.Adoption{Next: until, End: a.End}))
+}

@@ -1,0 +1,131 @@
+//go:build crash && linux
+
+package postgres
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	"muster/fsm/cluster"
+	"muster/fsm/fsmtest"
+	"muster/fsm/restore"
+	"muster/log"
+)
+
+// renumbered is restored for a message log that begins far ahead, as muster restore has it.
+func (r *rig) renumbered(id string) *rig {
+	next := r.restored(id)
+	next.journals.M.Skip(1 << 30)
+	return next
+}
+
+func (r *rig) confirm() {
+	r.t.Helper()
+	r.change(restore.ConfirmEntry())
+	r.drain()
+}
+
+func withFile(from, to, body, id string) message.Put {
+	put := chat(from, to, body, false)
+	put.Record = compliance.Attachment(compliance.Record{Type: compliance.Chat, From: from + "/desk", To: to, Files: []string{id}})
+	return put
+}
+
+func (r *rig) wantFileKept(id string, want compliance.Reason) {
+	r.t.Helper()
+	if got := compliance.NewGuard(r.control, r.messages, time.Now()).Keeps(compliance.Item{Kind: compliance.File, File: id}, compliance.Removal); got != want {
+		r.t.Errorf("file %s: %q, want %q", id, got, want)
+	}
+}
+
+func testNewerHistory(t *testing.T, r *rig) {
+	r.put(chat(alice, bob, "exported", true))
+	r.drain()
+	r.put(chat(alice, bob, "shared", true))
+	next := r.renumbered("c-2")
+	r.put(chat(alice, bob, "newer", false))
+	r.put(withFile(alice, bob, "link", "f1"))
+	r.drain()
+
+	next.put(chat(alice, bob, "new", true))
+	next.wantFileKept("f1", compliance.Adopting)
+	next.confirm()
+	const all = "exported shared newer link new"
+	next.wantRows(all)
+	next.wantArchive(bob, all)
+	next.wantFileKept("f1", compliance.Attached)
+	next.wantFileKept("f2", compliance.Deletable)
+	next.wantSQL(`SELECT count(*) FROM muster.messages WHERE superseded`, "0")
+	r.fails("has taken over")
+}
+
+func testRestoreWithoutMessages(t *testing.T, r *rig) {
+	r.put(chat(alice, bob, "old", false))
+	r.moveAll()
+	for range adoptRecords + 1 {
+		r.put(withFile(carol, carol, "link", "f1"))
+	}
+	r.put(withFile(carol, carol, "link", "f2"))
+	r.drain()
+
+	next := rigOver(t, r.server, r.renumbered("c-2").controls.Store, fsmtest.NewStore(), r.now.Add(day))
+	next.journals.M.Skip(1 << 30)
+	next.apply(cluster.MessageVersionEntry(log.NewestVersion))
+	next.confirm()
+	next.put(chat(alice, bob, "new", false))
+	next.apply(message.PurgeEntry(alice, message.Last(next.messages)+1))
+	next.drain()
+	next.wantArchive(bob, "old new")
+	next.wantArchive(alice, "")
+	next.wantFileKept("f2", compliance.Attached)
+	next.wantSQL(`SELECT count(*) FROM muster.messages`, "68")
+}
+
+func (r *rig) wantHolds(want ...string) {
+	r.t.Helper()
+	var got []string
+	for _, h := range compliance.Holds(r.control) {
+		got = append(append(got, h.Name), h.JIDs...)
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("holds %q, want %q", got, want)
+	}
+}
+
+func testAdoptedHolds(t *testing.T, r *rig) {
+	r.put(chat(alice, alice, "held", true))
+	r.put(chat(bob, bob, "added", true))
+	r.put(chat(carol, carol, "free", true))
+	r.moveAll()
+	r.change(compliance.PlaceEntry("again", "", carol, []string{carol}), compliance.ReleaseEntry("again"), compliance.PlaceEntry("grows", "", carol, []string{lobby}))
+	r.set("archive.max_age", "24h")
+	r.set("compliance.retention", "24h")
+	next := r.renumbered("c-2")
+	r.now = r.now.Add(time.Hour)
+	r.change(compliance.PlaceEntry("again", "litigation", carol, []string{alice}), compliance.PlaceEntry("grows", "", carol, []string{bob}))
+	r.drain()
+
+	next.confirm()
+	next.wantHolds("again", alice, "grows", bob, lobby)
+	next.secure()
+	next.drain()
+	next.wantRows("held added")
+	next.change(compliance.ReleaseEntry("again"))
+	next.drain()
+	next.wantHolds("grows", bob, lobby)
+	next.wantRows("added")
+	next.wantSQL(`SELECT name FROM muster.holds`, "grows")
+}
+
+func testUnnamedHolds(t *testing.T, r *rig) {
+	r.put(chat(alice, alice, "held", true))
+	r.drain()
+	next := r.renumbered("c-2")
+	r.exec(`DROP TABLE muster.holds; INSERT INTO muster.held VALUES ('` + alice + `');
+		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
+	next.confirm()
+	next.wantHolds(unnamedHold, alice)
+}
