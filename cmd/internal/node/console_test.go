@@ -277,7 +277,7 @@ var (
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence"},
 		operation.Auditor: {"GET audit"},
 		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
-			"GET compliance/retention", "POST compliance/retention", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",
+			"GET compliance/retention", "POST compliance/retention", "POST compliance/retention/cancel", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",
 			"POST compliance/exports/{id}/reject", "POST compliance/exports/{id}/download", "GET compliance/audit"},
 	}
 )
