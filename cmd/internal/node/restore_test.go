@@ -160,6 +160,8 @@ var otherTables = map[string]string{
 
 	"compliance.limits compliance.facts compliance.released": "rewritten or consulted after the restore; TestHarmlessRetentionChanges and the tests of feature/postgres",
 
+	"compliance.gaps": "written in the background; the tests of feature/compliance",
+
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
 	"user.moves user.departed user.shelved peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors message.transfers": "progress of exchanges with a second cluster",
