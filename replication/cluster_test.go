@@ -295,7 +295,7 @@ func TestLeaderDiesOverTLS(t *testing.T) {
 }
 
 // machines reads backups of the control log alone.
-var machines = backup.Machines{Control: openMachine}
+var machines = backup.Machines{Control: openMachine, Message: openMachine}
 
 // save makes a backup of s into a file.
 func (s *server) save(passphrase string) (string, *backup.Manifest) {
