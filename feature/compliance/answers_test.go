@@ -223,4 +223,9 @@ func TestGapsOutliveTheirCauses(t *testing.T) {
 	r.Must(at(90, restore.RecordEntry(restore.Source{ClusterID: "b", Taken: hour(80)})))
 	check(85, 99, "restored")
 	check(91, 99)
+
+	want := []state.Gap{{Kind: state.RestoreUnverified, Start: hour(80).UTC(), End: hour(90).UTC()}}
+	if got := restoreGaps(r.M, source{external: struct{ state.Store }{}}); !slices.Equal(got, want) {
+		t.Errorf("with an external store: %v, want %v", got, want)
+	}
 }

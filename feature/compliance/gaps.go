@@ -29,6 +29,7 @@ var (
 		state.RecordingFailed:     phrase.New("compliance.gap-failed", "A node could not record some room joins, leaves, downloads or stopped attempts."),
 		state.RecordsExpired:      phrase.New("compliance.gap-expired", "Records past their retention period are deleted, unless a legal hold covers them."),
 		state.ClusterRestored:     phrase.New("compliance.gap-restored", "The cluster was restored from a backup that lacks these records."),
+		state.RestoreUnverified:   phrase.New("compliance.gap-unverified", "The cluster was restored from an earlier backup. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
 		state.DatabaseUnreachable: phrase.New("compliance.gap-unreachable", "The external database could not be searched."),
 		state.DatabaseRemoved:     phrase.New("compliance.gap-removed", "Records were moved to an external database that is no longer configured."),
 	}
@@ -159,15 +160,18 @@ func expiredGap(control fsm.Reader, off []state.Gap, now time.Time) []state.Gap 
 	return []state.Gap{{Kind: state.RecordsExpired, End: horizon}}
 }
 
-// restoreGaps returns the time from each restored backup to its restore. An external store keeps the records of that time.
+// restoreGaps returns the time from each restored backup to its restore. An external store keeps the records of that time,
+// but not its gaps and renames.
 func restoreGaps(control fsm.Reader, s source) (all []state.Gap) {
 	info := restore.Get(control)
-	for i := 0; i < len(info.Sources) && s.external == nil; i++ {
+	for i := 0; i < len(info.Sources); i++ {
 		g := state.Gap{Kind: state.ClusterRestored, Start: info.Sources[i].Taken, End: info.Restored}
 		if i+1 < len(info.Sources) {
 			g.End = info.Sources[i+1].Taken // it was restored before that
 		}
-		if len(state.Search(s.messages, state.Query{End: g.Start.Add(time.Second), Max: 1}, 1).Records) == 0 {
+		if s.external != nil {
+			g.Kind = state.RestoreUnverified
+		} else if len(state.Search(s.messages, state.Query{End: g.Start.Add(time.Second), Max: 1}, 1).Records) == 0 {
 			g.Start = time.Time{} // a backup without messages
 		}
 		all = append(all, g)

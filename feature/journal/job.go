@@ -25,6 +25,7 @@ const (
 var (
 	errGone        = errors.New("a record is no longer stored")
 	errUnconfirmed = errors.New(textUnconfirmed.Text())
+	errAdopting    = errors.New(textAdopting.Text())
 	errFull        = errors.New(textFull.Text(compliance.MaxRefused))
 )
 
@@ -75,6 +76,8 @@ func (s *sender) round(ctx context.Context, now time.Time) (more bool, err error
 		return false, nil
 	case restore.Pending(s.control):
 		return false, errUnconfirmed
+	case compliance.AwaitsAdoption(s.control): // the cursor must not pass records that are still to come
+		return false, errAdopting
 	case s.live.String(setTo) == "":
 		return false, errNoRecipient
 	}

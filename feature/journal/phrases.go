@@ -6,6 +6,7 @@ var (
 	textNoRecipient    = phrase.New("journal.no-recipient", "journal.to is empty; set it to the address of the journal mailbox")
 	textNoPassword     = phrase.New("journal.no-password", "journal.user has no password; set it with muster journal password")
 	textUnconfirmed    = phrase.New("journal.unconfirmed", "this restored cluster sends no journal emails until you run muster backup confirm-restore")
+	textAdopting       = phrase.New("journal.adopting", "this restored cluster sends no journal emails until it has read the newer records from PostgreSQL; see muster postgresql status")
 	textFull           = phrase.New("journal.full", "journaling is stopped because %d conversations are refused; see muster journal status")
 	textRefused        = phrase.New("journal.refused", "the archiving service refused the email %s: %s")
 	textFileUnreadable = phrase.New("journal.file-unreadable", "the file %s cannot be read for the journal: %s")

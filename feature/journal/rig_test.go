@@ -66,7 +66,7 @@ func (s fileStore) Evidence(_ context.Context, id string) (string, io.ReadCloser
 
 func newRig(t testing.TB) *rig {
 	r := &rig{t: t, now: monday, clock: monday, stored: fileStore{}}
-	r.controls = fsmtest.New(t, cluster.Module(), config.Module(), restore.Module())
+	r.controls = fsmtest.New(t, cluster.Module(), config.Module(), restore.Module(), compliance.Module())
 	r.controls.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "acme", Version: log.NewestVersion,
 		Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}}))
 	r.records = fsmtest.NewMessage(t, cluster.MessageModule(), compliance.MessageModule())

@@ -70,9 +70,10 @@ type movedArchive struct {
 	owner  string
 	since  time.Time
 
-	checked bool
-	purged  uint64 // messages below it are hidden by a purge that PostgreSQL has yet to repeat
-	err     error  // the first failure
+	checked     bool
+	skipRenamed bool
+	purged      uint64 // messages below it are hidden by a purge that PostgreSQL has yet to repeat
+	err         error  // the first failure
 }
 
 var errRenaming = errors.New("the owner's rename has not reached PostgreSQL yet")
@@ -97,6 +98,16 @@ func (a *movedArchive) query(work func(ctx context.Context, conn *pgx.Conn) erro
 				}
 				return true
 			})
+			if p.owner.id != identityOf(a.f.control).id { // the takeover has yet to disown rows
+				d := divergenceOf(a.f.control, a.local, p)
+				established, unknown, err := d.readable(ctx, conn, p, a.owner)
+				if err != nil {
+					return err
+				}
+				if a.skipRenamed = unknown; !established {
+					a.purged = math.MaxInt64
+				}
+			}
 			a.checked = true
 		}
 		return work(ctx, conn)
@@ -118,6 +129,9 @@ func (a *movedArchive) selection(s messagestate.Selection, columns string, limit
 	args := arguments{a.owner, max(s.Lo, a.purged), min(s.Hi, math.MaxInt64), a.since}
 	common := ` AND NOT superseded AND number >= $2 AND number < $3 AND sent_at >= $4
 		AND sent_at >= (SELECT first FROM bounds) AND sent_at <= (SELECT last FROM bounds)`
+	if a.skipRenamed {
+		common += " AND archive_from IS NULL AND archive_to IS NULL"
+	}
 	if s.Retractions {
 		common += " AND retraction"
 	}

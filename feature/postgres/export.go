@@ -35,7 +35,7 @@ type exporter struct {
 
 	viewsProblem string // that was logged last
 
-	storesHolds bool // the schema has muster.holds
+	storesHolds bool // the schema has muster.holds and muster.handovers
 	holdsSynced time.Time
 }
 
@@ -247,6 +247,11 @@ func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) 
 			err = applyEdits(ctx, tx, guard, b.edits)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if e.storesHolds {
+		if err := noteHandovers(ctx, tx, e.control, b); err != nil {
 			return err
 		}
 	}

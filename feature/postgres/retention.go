@@ -32,7 +32,7 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 		if err != nil {
 			return err
 		}
-		if more, err = e.adoptLinks(ctx, tx); err != nil || more {
+		if more, err = e.adoptNext(ctx, tx); err != nil || more {
 			return err
 		}
 		if more, err = e.secureHolds(ctx, tx, p, guard.Held()); err != nil || more {

@@ -22,6 +22,9 @@ var migrations, _ = fs.Glob(schemaFiles, "schema/*.sql")
 // releasedSchema is the only schema that nodes of cluster version 5 accept.
 const releasedSchema = 1
 
+// handoverSchema is the first schema with muster.handovers.
+const handoverSchema = 3
+
 // schemaFor returns the newest schema that every node of the cluster accepts.
 func schemaFor(control fsm.Reader) int {
 	if info, _ := cluster.Get(control); info.Version < 6 {

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -10,16 +11,18 @@ import (
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
 	"muster/fsm"
+	"muster/fsm/restore"
 	"muster/log"
 )
 
 // A restored cluster numbers its messages above those of its predecessor. It therefore continues the database as it is,
-// and adopts what the backup lacks: holds, archived messages, and the records that protect uploaded files.
+// and adopts what the backup lacks: holds, archived messages, and the records that protect uploaded files or are to be journaled.
 
 // Bounds of one step of adopting records.
 const (
-	adoptRows    = 50_000 // examined
-	adoptRecords = 64     // in one proposal
+	adoptRows    = 50_000    // examined
+	adoptRecords = 64        // read
+	adoptBytes   = 128 << 10 // of stanzas in one proposal, unless it has a single record
 )
 
 // takeOver makes the database of a predecessor, or of this cluster before a rollback, the cluster's own.
@@ -27,8 +30,11 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 	if err := errors.Join(e.adoptUnnamed(ctx, tx), e.syncHolds(ctx, tx)); err != nil {
 		return err
 	}
-	from := max(compliance.ExportCursor(e.messages).Next, removedBelow(e.messages))
-	continues := false
+	d := divergenceOf(e.control, e.messages, p)
+	if err := e.disown(ctx, tx, p, d); err != nil {
+		return err
+	}
+	from, continues := d.number, false
 	if p.owner.id != self.id && e.storesHolds {
 		var err error
 		if continues, err = sharesHistory(ctx, tx, e.messages, from, p.next); err != nil {
@@ -86,8 +92,19 @@ func (e *exporter) raiseFloor(ctx context.Context, tx pgx.Tx, from uint64) error
 	return e.propose(ctx, message.FloorEntry(last.Number, last.Time))
 }
 
-// adoptLinks copies the next records with files back to the nodes, where they keep those files from being deleted.
-func (e *exporter) adoptLinks(ctx context.Context, tx pgx.Tx) (more bool, err error) {
+// unjournaledSince returns the time from which the restored cluster journals the database's records; nil if journaling is off.
+// It includes the day before the backup, because a backup without messages lacks the journal's cursor.
+func (e *exporter) unjournaledSince() *time.Time {
+	sources := restore.Get(e.control).Sources
+	if len(sources) == 0 || !compliance.JournalOf(e.messages).On {
+		return nil
+	}
+	since := sources[len(sources)-1].Taken.Truncate(24*time.Hour).AddDate(0, 0, -1)
+	return &since
+}
+
+// adoptNext copies the next records back to the nodes: those with files, which they keep from being deleted, and those to be journaled.
+func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx) (more bool, err error) {
 	a, begun := compliance.AdoptionOf(e.control)
 	if begun && a.Next >= a.End {
 		return false, nil
@@ -98,28 +115,22 @@ func (e *exporter) adoptLinks(ctx context.Context, tx pgx.Tx) (more bool, err er
 	if err != nil {
 		return false, err
 	}
-	rows, _ := tx.Query(ctx, `SELECT `+recordValues+` FROM muster.messages
-		WHERE number >= $1 AND number < $2 AND files IS NOT NULL AND recorded AND NOT superseded ORDER BY number`, a.Next, until)
-	defer rows.Close()
-	var entries []*log.Entry
-	for rows.Next() {
-		r, err := scanRecord(rows)
-		if err != nil {
-			return false, err
-		}
-		if len(entries) == adoptRecords {
-			until = r.Number
-			break
-		}
-		if len(r.Files) > 0 && !compliance.Has(e.messages, r.Number) {
-			entries = append(entries, compliance.AdoptRecordEntry(r))
-		}
+	rows, _ := tx.Query(ctx, `SELECT `+recordValues+` FROM muster.messages WHERE number >= $1 AND number < $2 AND recorded AND NOT superseded
+		AND (files IS NOT NULL OR sent_at >= $3 OR preserved AND $3 IS NOT NULL) ORDER BY number LIMIT $4`, a.Next, until, e.unjournaledSince(), adoptRecords)
+	records, err := pgx.CollectRows(rows, func(pgx.CollectableRow) (compliance.Record, error) { return scanRecord(rows) })
+	if err != nil {
+		return false, err
 	}
-	if rows.Close(); rows.Err() != nil {
-		return false, rows.Err()
+	if len(records) == adoptRecords {
+		until = records[adoptRecords-1].Number + 1
 	}
-	for _, entry := range entries { // one may be as large as a record of the log
-		if err := e.propose(ctx, entry); err != nil {
+	records = slices.DeleteFunc(records, func(r compliance.Record) bool { return compliance.Has(e.messages, r.Number) })
+	for len(records) > 0 {
+		var entries []*log.Entry
+		for size := 0; len(records) > 0 && (len(entries) == 0 || size+len(records[0].XML) <= adoptBytes); records = records[1:] {
+			entries, size = append(entries, compliance.AdoptRecordEntry(records[0])), size+len(records[0].XML)
+		}
+		if err := e.propose(ctx, entries...); err != nil {
 			return false, err
 		}
 	}

@@ -9,9 +9,12 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
+	rooms "muster/feature/rooms/state"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/fsm/restore"
+	"muster/fsm/user"
+	"muster/internal/jid"
 	"muster/log"
 )
 
@@ -124,8 +127,123 @@ func testUnnamedHolds(t *testing.T, r *rig) {
 	r.put(chat(alice, alice, "held", true))
 	r.drain()
 	next := r.renumbered("c-2")
-	r.exec(`DROP TABLE muster.holds; INSERT INTO muster.held VALUES ('` + alice + `');
+	r.exec(`DROP TABLE muster.holds, muster.handovers; INSERT INTO muster.held VALUES ('` + alice + `');
 		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
 	next.confirm()
 	next.wantHolds(unnamedHold, alice)
+}
+
+const dave = "dave@example.com"
+
+func testChangedOwners(t *testing.T, r *rig) {
+	r.put(chat(alice, bob, "first", true))
+	r.drain()
+	next := r.renumbered("c-2")
+	r.now = r.now.Add(time.Hour)
+	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1))
+	r.put(chat(alice, bob, "second", true))
+	r.put(chat(alice, dave, "hired", true))
+	r.put(groupchat(alice, "room", true))
+	r.drain()
+
+	next.confirm()
+	next.wantArchive(alice, "first second hired")
+	next.wantArchive(bob, "")
+	next.wantArchive(dave, "")
+	next.wantArchive(lobby, "")
+	next.wantFound(compliance.Query{With: alice}, "first second hired room")
+	next.put(chat(alice, bob, "new", true))
+	next.moveAll()
+	next.wantArchive(bob, "new")
+}
+
+func testRecreatedRoom(t *testing.T, r *rig) {
+	create := func() {
+		r.change(rooms.SetEntry(rooms.Change{Room: jid.MustParse(lobby), Limit: 10, Config: &rooms.Config{Persistent: true},
+			People: []rooms.Person{{JID: alice, Affiliation: rooms.Owner}}}))
+	}
+	create()
+	r.drain()
+	first := r.renumbered("c-2")
+	r.now = r.now.Add(time.Hour)
+	r.change(rooms.DestroyEntry(jid.MustParse(lobby)))
+	create()
+	r.drain()
+	r.put(groupchat(alice, "second", true))
+	r.drain()
+	first.confirm()
+	first.wantArchive(lobby, "")
+	first.wantFound(compliance.Query{With: alice}, "second")
+}
+
+func testContinuedRoom(t *testing.T, r *rig) {
+	r.change(rooms.SetEntry(rooms.Change{Room: jid.MustParse(lobby), Limit: 10, Config: &rooms.Config{Persistent: true},
+		People: []rooms.Person{{JID: alice, Affiliation: rooms.Owner}}}))
+	r.drain()
+	next := r.renumbered("c-2")
+	r.put(groupchat(alice, "newer", true))
+	r.drain()
+	next.confirm()
+	next.wantArchive(lobby, "newer")
+}
+
+// renamedAfterBackup returns a restored cluster whose predecessor has given bob's JID to carol.
+func renamedAfterBackup(r *rig) *rig {
+	r.put(chat(alice, carol, "private", true))
+	r.put(chat(alice, alice, "note", true))
+	r.moveAll()
+	next := r.renumbered("c-2")
+	r.now = r.now.Add(time.Hour)
+	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1))
+	r.change(user.DeleteEntry(bob))
+	r.change(user.PurgedEntry(user.Tombstones(r.control, 1)[0]))
+	r.rename(carol, bob)
+	r.put(chat(alice, bob, "later", true))
+	r.moveAll()
+	r.wantArchive(bob, "private later")
+	return next
+}
+
+func testRenamedOwners(t *testing.T, r *rig) {
+	next := renamedAfterBackup(r)
+	next.wantArchive(bob, "")
+	next.confirm()
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "private note later")
+}
+
+func testUnknownHandovers(t *testing.T, r *rig) {
+	next := renamedAfterBackup(r)
+	r.exec(`DROP TABLE muster.holds, muster.handovers;
+		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
+	next.wantArchive(bob, "")
+	next.confirm()
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "private note")
+	next.wantRows("private note later")
+}
+
+func testAdoptedForJournal(t *testing.T, r *rig) {
+	r.apply(compliance.SwitchJournalEntry(true))
+	r.put(chat(alice, bob, "old", true))
+	r.drain()
+	next := r.renumbered("c-2")
+	want := []string{"old"}
+	for range 2*adoptRecords + 1 {
+		r.put(chat(alice, bob, "newer", true))
+		want = append(want, "newer")
+	}
+	r.put(chat(alice, bob, "unrecorded", false))
+	r.drain()
+
+	next.confirm()
+	var got []string
+	compliance.Each(next.messages, compliance.JournalOf(next.messages).Next, func(rec *compliance.Record) bool {
+		got = append(got, rec.Body())
+		return true
+	})
+	if !slices.Equal(got, want) || compliance.AwaitsAdoption(next.control) {
+		t.Errorf("the journal has %q to send, want %q", got, want)
+	}
+	next.wantSQL(`SELECT count(*) FROM muster.messages WHERE body = 'old' OR superseded`, "1")
 }

@@ -11,7 +11,7 @@ import (
 	"muster/log"
 )
 
-// A restored cluster adopts what the external store knows and the backup lacks: legal holds, and the records that link to files.
+// A restored cluster adopts what the external store knows and the backup lacks: legal holds, and the records that link to files or are to be journaled.
 
 // externalSetting names the servers of the external store.
 const externalSetting = "postgresql.servers"
@@ -21,7 +21,7 @@ var (
 	recordedKey = []byte("recorded")
 )
 
-// Adoption is the range of numbers whose records with files are still to be adopted.
+// Adoption is the range of numbers whose records are still to be adopted.
 type Adoption struct{ Next, End uint64 }
 
 // AdoptionOf returns the progress of the adoption; false if the cluster was restored and has not adopted the holds yet.
@@ -33,7 +33,8 @@ func AdoptionOf(control fsm.Reader) (Adoption, bool) {
 	return Adoption{row.Next, row.End}, true
 }
 
-func awaitsAdoption(control fsm.Reader) bool {
+// AwaitsAdoption reports whether a restored cluster has yet to adopt holds or records from the external store.
+func AwaitsAdoption(control fsm.Reader) bool {
 	if a, begun := AdoptionOf(control); begun && a.Next >= a.End {
 		return false
 	}
@@ -59,7 +60,7 @@ func RecordedNoted(control fsm.Reader) bool {
 
 // MayLinkFiles reports whether records or holds may protect files. A handler then leaves their deletion to a Guard.
 func MayLinkFiles(tx *fsm.Tx) bool {
-	return len(fsm.Keys(tx, HoldTable, nil)) > 0 || tx.Version() >= GuardSince && (RecordedNoted(tx) || Enabled.Get(tx, 0) || awaitsAdoption(tx))
+	return len(fsm.Keys(tx, HoldTable, nil)) > 0 || tx.Version() >= GuardSince && (RecordedNoted(tx) || Enabled.Get(tx, 0) || AwaitsAdoption(tx))
 }
 
 func storeFact(tx *fsm.Tx, e *log.Entry) error {

@@ -29,6 +29,7 @@ const (
 	RecordingFailed     GapKind = "recording-failed"
 	RecordsExpired      GapKind = "expired"
 	ClusterRestored     GapKind = "restored"
+	RestoreUnverified   GapKind = "restored-unverified"
 	DatabaseUnreachable GapKind = "database-unreachable"
 	DatabaseRemoved     GapKind = "database-removed"
 )

@@ -91,7 +91,7 @@ func Suppose(control, messages fsm.Reader, at time.Time, limits []Limit, joined 
 func newGuard(control, messages fsm.Reader, now time.Time, limits func() []Limit, joined map[string][]string) *Guard {
 	return &Guard{messages: messages, now: now, limits: limits,
 		securing:  sync.OnceValue(func() bool { return Securing(control) }),
-		adopting:  sync.OnceValue(func() bool { return awaitsAdoption(control) }),
+		adopting:  sync.OnceValue(func() bool { return AwaitsAdoption(control) }),
 		held:      sync.OnceValue(func() map[string]bool { return Held(control) }),
 		exported:  sync.OnceValue(func() uint64 { return ExportCursor(messages).Limit() }),
 		journaled: sync.OnceValue(func() uint64 { return JournalOf(messages).Limit() }),

@@ -1,0 +1,178 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
+	message "muster/feature/message/state"
+	rooms "muster/feature/rooms/state"
+	"muster/fsm"
+	"muster/fsm/restore"
+	"muster/fsm/user"
+	"muster/internal/jid"
+)
+
+// Rows name their owners in MAM by JID. After a restore or rollback, a JID may belong to another account or room than
+// the one that the database means. Rows whose owner cannot be established leave MAM; compliance records stay.
+
+const (
+	anyJID        = ""   // in muster.handovers
+	maxTombstones = 1000 // examined for each batch
+)
+
+// noteHandovers stores the JIDs that a batch purges or renames, and those that have a new account before their purge.
+func noteHandovers(ctx context.Context, tx pgx.Tx, control fsm.Reader, b *batch) error {
+	var all pgx.Batch
+	for _, e := range b.edits {
+		if queueHandover(&all, e.Owner, e.Number, e.Time); e.RenamedTo != "" {
+			queueHandover(&all, e.RenamedTo, e.Number, e.Time)
+		}
+	}
+	if n := len(b.rows) - 1; n >= 0 {
+		for _, dead := range user.Tombstones(control, maxTombstones) {
+			if u, reused := user.Get(control, dead.Name); reused {
+				queueHandover(&all, dead.Name, b.rows[n].Number, latest(u.Created, b.rows[n].Time))
+			}
+		}
+	}
+	if all.Len() == 0 {
+		return nil
+	}
+	return tx.SendBatch(ctx, &all).Close()
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+func queueHandover(batch *pgx.Batch, owner string, number uint64, at time.Time) {
+	batch.Queue(`INSERT INTO muster.handovers AS h VALUES ($1, $2, $3)
+		ON CONFLICT (jid) DO UPDATE SET number = greatest(h.number, $2), at = greatest(h.at, $3)`, storable(owner), number, at)
+}
+
+// divergence is the point from which the database has a history that the cluster does not know.
+type divergence struct {
+	control fsm.Reader
+	number  uint64
+	taken   time.Time      // of the backup, rounded down to a second; the Unix epoch after a rollback
+	born    time.Time      // accounts and rooms created from then on own no row
+	renames []message.Edit // of the cluster, which the database has yet to repeat
+}
+
+func divergenceOf(control, messages fsm.Reader, p *progress) divergence {
+	d := divergence{control: control, number: max(compliance.ExportCursor(messages).Next, removedBelow(messages)),
+		taken: time.Unix(0, 0), born: p.latest.Add(clockSlack)}
+	if sources := restore.Get(control).Sources; p.owner.id != identityOf(control).id && len(sources) > 0 {
+		i := slices.IndexFunc(sources, func(s restore.Source) bool { return s.ClusterID == p.owner.id })
+		if i < 0 { // another restored copy has written since
+			i = len(sources) - 1
+		}
+		d.taken, d.born = sources[i].Taken, sources[i].Taken.Add(time.Second)
+	}
+	fromEdit := p.nextEdit
+	if p.owner.id == identityOf(control).id { // numbers repeat after a rollback
+		fromEdit = min(fromEdit, d.number)
+	}
+	message.EachEdit(messages, fromEdit, func(e message.Edit) bool {
+		if e.RenamedTo != "" {
+			d.renames = append(d.renames, e)
+		}
+		return true
+	})
+	return d
+}
+
+// holder returns when the account or room was created that had a JID at the divergence; false if the cluster has none.
+func (d *divergence) holder(owner string) (created time.Time, isRoom, ok bool) {
+	former := ""
+	for _, e := range d.renames {
+		if e.Owner == owner {
+			former, owner = owner, e.RenamedTo
+		} else if e.RenamedTo == owner && e.Owner != former {
+			return created, false, false
+		}
+	}
+	if u, found := user.Get(d.control, owner); found {
+		return u.Created, false, u.Created.Before(d.born)
+	}
+	j, err := jid.Parse(owner)
+	if err != nil {
+		return created, false, false
+	}
+	room, found := rooms.Get(d.control, j)
+	return room.Created, true, found && room.Created.Before(d.born)
+}
+
+// readable says what an owner may read before the takeover: nothing unless established, and no renamed rows if unknown JIDs changed hands.
+func (d *divergence) readable(ctx context.Context, q querier, p *progress, owner string) (established, unknown bool, err error) {
+	_, _, held := d.holder(owner)
+	if p.version < handoverSchema {
+		return held, p.nextEdit > d.number, nil
+	}
+	var changed bool
+	err = q.QueryRow(ctx, `SELECT coalesce(bool_or(jid = $1), false), coalesce(bool_or(jid = $2), false) FROM muster.handovers
+		WHERE jid IN ($1, $2) AND number >= $3 AND at >= $4`, owner, anyJID, d.number, d.taken).Scan(&changed, &unknown)
+	return held && !changed, unknown, err
+}
+
+// disown takes rows out of the archives whose owners cannot be established. It reads muster.rooms as the predecessor left it.
+func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d divergence) error {
+	const newer = `number >= $1 AND sent_at >= $2`
+	changed, unknown := map[string]bool{}, p.nextEdit > d.number
+	if e.storesHolds {
+		rows, _ := tx.Query(ctx, `SELECT jid FROM muster.handovers WHERE number >= $1 AND at >= $2`, d.number, d.taken)
+		var owner string
+		if _, err := pgx.ForEachRow(rows, []any{&owner}, func() error { changed[owner] = true; return nil }); err != nil {
+			return err
+		}
+		unknown = changed[anyJID]
+		delete(changed, anyJID)
+	}
+	var (
+		owner       string
+		roomCreated *time.Time
+		batch       pgx.Batch
+	)
+	rows, _ := tx.Query(ctx, `SELECT o.jid, r.created FROM (
+			SELECT DISTINCT unnest(ARRAY[CASE WHEN in_sender_archive THEN coalesce(archive_from, sender) END,
+				CASE WHEN in_recipient_archive THEN coalesce(archive_to, recipient) END]) AS jid FROM muster.messages WHERE `+newer+`
+		) o LEFT JOIN muster.rooms r ON r.jid = o.jid COLLATE "default" WHERE o.jid IS NOT NULL`, d.number, d.taken)
+	_, err := pgx.ForEachRow(rows, []any{&owner, &roomCreated}, func() error {
+		if _, renaming := user.PendingRename(e.control, owner); renaming { // the message log does not show it yet
+			return errRenaming
+		}
+		switch created, isRoom, ok := d.holder(owner); {
+		case !ok:
+			changed[owner] = true
+		case isRoom && (roomCreated == nil || !roomCreated.Equal(created.Truncate(time.Microsecond))): // destroying an empty room leaves no handover
+			queueDisown(&batch, fromIsOwner, toIsOwner, ` AND number >= $2 AND sent_at >= $3`, owner, d.number, d.taken)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for owner := range changed { // order: any
+		queueDisown(&batch, fromIsOwner, toIsOwner, "", owner)
+		if e.storesHolds && p.owner.id != identityOf(e.control).id { // for a restore from another backup of the predecessor
+			queueHandover(&batch, owner, message.Last(e.messages), identityOf(e.control).restored)
+		}
+	}
+	if unknown {
+		queueDisown(&batch, newer, newer, "", d.number, d.taken)
+		queueDisown(&batch, `archive_from IS NOT NULL`, `archive_to IS NOT NULL`, "")
+	}
+	if batch.Len() == 0 {
+		return nil
+	}
+	e.logger.Warn("postgresql_archives_withheld", "jids", len(changed), "unknown_handovers", unknown)
+	return tx.SendBatch(ctx, &batch).Close()
+}
+
+// queueDisown takes rows out of their senders' and their recipients' archives, each under its own condition and a common one.
+func queueDisown(batch *pgx.Batch, from, to, both string, args ...any) {
+	batch.Queue(`UPDATE muster.messages SET in_sender_archive = false WHERE in_sender_archive AND `+from+both, args...)
+	batch.Queue(`UPDATE muster.messages SET in_recipient_archive = false WHERE in_recipient_archive AND `+to+both, args...)
+}
