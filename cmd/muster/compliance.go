@@ -66,6 +66,9 @@ func (c *complianceDownloadCmd) warn(a *app) compliance.ExportLine {
 	if warning != "" {
 		fmt.Fprintln(a.errs, warning)
 	}
+	if x.Warning != "" {
+		fmt.Fprintln(a.errs, x.Warning)
+	}
 	if len(x.Gaps) > 0 {
 		fmt.Fprintf(a.errs, "Incomplete: the time range includes known gaps (%s). manifest.json lists them.\n", strings.Join(x.Gaps, ", "))
 	}

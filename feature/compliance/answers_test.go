@@ -1,6 +1,7 @@
 package compliance
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -83,6 +84,11 @@ func TestReadableTextIsSearchable(t *testing.T) {
 			t.Errorf("%s is shown as %q", inner, r.Text())
 		}
 	}
+	for _, text := range []string{"istanbul", "İstanbul", "ISTANBUL"} {
+		if q := (state.Query{Words: words(text)}); !q.Matches(&state.Record{XML: []byte("<message><body>İstanbul</body></message>")}) {
+			t.Errorf("%s does not find İstanbul", text)
+		}
+	}
 	plain := state.Record{XML: []byte("<message id='m1'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/><request xmlns='urn:xmpp:receipts'/></message>")}
 	if plain.SearchText() != "hi" || plain.Text() != "Hi" {
 		t.Errorf("a plain message is searched as %q and shown as %q", plain.SearchText(), plain.Text())
@@ -128,7 +134,7 @@ func TestParticipantReceivesRoomMessages(t *testing.T) {
 					got = append(got, r.Text())
 				}
 				if more = !page.Next.IsZero(); more {
-					if q.After, err = parseID("after", idOf(page.Next)); err != nil {
+					if q.After, err = parseID("after", page.Next.ID()); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -227,5 +233,75 @@ func TestGapsOutliveTheirCauses(t *testing.T) {
 	want := []state.Gap{{Kind: state.RestoreUnverified, Start: hour(80).UTC(), End: hour(90).UTC()}}
 	if got := restoreGaps(r.M, source{external: struct{ state.Store }{}}); !slices.Equal(got, want) {
 		t.Errorf("with an external store: %v, want %v", got, want)
+	}
+}
+
+func kinds(all gaps) (names []string) {
+	for _, g := range all {
+		names = append(names, string(g.Kind))
+	}
+	return names
+}
+
+// movedArchive is an external store with one archived message.
+type movedArchive struct {
+	replica
+	sent time.Time
+}
+
+func (m movedArchive) CountMoved(_ context.Context, _, end time.Time) (count int64, oldest, newest time.Time, complete bool, err error) {
+	if m.sent.Before(end) {
+		count = 1
+	}
+	return count, m.sent, m.sent, true, nil
+}
+
+func TestUnrecordedMessagesInExternalStoreAreAGap(t *testing.T) {
+	r, records := newControl(t), newRecord(t)
+	r.Must(at(2, config.SetEntry("compliance.enabled", "true", 0)))
+	for sent, want := range map[int][]string{1: {"recording-off"}, 3: nil} {
+		if got := kinds(gapsOf(r.M, source{messages: records.M, external: movedArchive{replica{records}, hour(sent)}})); !slices.Equal(got, want) {
+			t.Errorf("a message in hour %d: %v, want %v", sent, got, want)
+		}
+	}
+}
+
+func TestPendingDeletionIsNoGap(t *testing.T) {
+	r, rule := newControl(t), state.RuleName(state.Domain, "example.com")
+	r.Must(config.SetEntry("compliance.retention", "1h", 0))
+	r.Must(state.LimitsEntry(state.Limit{Name: "compliance.retention", Wanted: int64(time.Hour), Applied: int64(time.Hour)},
+		state.Limit{Name: rule, Wanted: state.NoRule, Applied: 0, Since: hour(9)})) // the rule "forever" is being removed
+	if got := expiredGap(r.M, nil, hour(10)); len(got) > 0 {
+		t.Errorf("during the grace period: %v", got)
+	}
+	r.Must(state.NewGuard(r.M, nil, hour(10)).UnusualExpiry(hour(2))) // of a removed domain
+	if got := expiredGap(r.M, nil, hour(10)); len(got) != 1 || !got[0].End.Equal(hour(2)) {
+		t.Errorf("after a record without a local party has expired: %v", got)
+	}
+	r.Must(state.LimitsEntry(state.Limit{Name: rule, Wanted: state.NoRule, Applied: state.NoRule}))
+	if got := expiredGap(r.M, nil, hour(10)); len(got) != 1 || !got[0].End.Equal(hour(9)) || state.NewGuard(r.M, nil, hour(10)).UnusualExpiry(hour(9)) != nil {
+		t.Errorf("after the grace period: %v", got)
+	}
+}
+
+func TestSilentNodeIsAGapOnceJoinsExpire(t *testing.T) {
+	r, s := newControl(t), source{messages: newRecord(t).M, occupied: func(context.Context, string) ([]string, bool) { return nil, false }}
+	r.Must(at(1, config.SetEntry("compliance.enabled", "true", 0)))
+	sel, err := s.withRooms(t.Context(), state.Query{Participant: []state.Party{{JID: alice}}})
+	if got := gapsOf(r.M, s, sel.unknown); err != nil || len(got) > 0 {
+		t.Errorf("nothing has expired: %v, %v", got, err)
+	}
+	r.Must(state.GapEntry(state.Gap{Kind: state.RecordsExpired, End: hour(2)}))
+	if got := kinds(gapsOf(r.M, s, sel.unknown)); !slices.Equal(got, []string{"expired", "rooms-unreachable"}) {
+		t.Error(got)
+	}
+}
+
+func TestRulePeriods(t *testing.T) {
+	for text, days := range map[string]time.Duration{"90d": 90, "2w": 14, "6mo": 180, "6 months": 180, "48h": 2, "1y6mo": 545, "7y": 2557, "100y": 36525,
+		"6m": 0, "0": 0, "0d": 0, "7": 0, "-1d": 0, "101y": 0, "255y": 0, "600y": 0, "": 0} {
+		if got, err := parsePeriod(text); got != days*day || (err != nil) != (days == 0) {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
 	}
 }

@@ -36,6 +36,7 @@ type Feature struct {
 	archiveSize func() uint64
 	wake        chan struct{} // signals a change of holds, rules, groups or settings
 	running     sync.Map      // export ID → *progress of a download from this node
+	incomplete  sync.Map      // checksum of a download from this node → warning about its missing files
 
 	offSince      atomic.Pointer[time.Time]
 	securingSince atomic.Int64 // Unix seconds

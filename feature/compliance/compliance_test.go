@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/csv"
+	"encoding/json"
 	"fmt"
 	"html"
 	"io"
@@ -16,12 +17,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"muster/feature/compliance/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/internal/fault"
+	"muster/internal/fileid"
 	"muster/log"
 )
 
@@ -117,6 +121,45 @@ func TestExportKeepsTextAsText(t *testing.T) {
 	}
 }
 
+// faultyFiles has a file for each way in which reading can fail.
+type faultyFiles struct{ Files }
+
+func (faultyFiles) Evidence(_ context.Context, id string) (string, io.ReadCloser, error) {
+	lost := fault.New(fault.Unavailable, "file.get", id, "no intact replica")
+	content, ok := map[string]io.Reader{"whole": strings.NewReader("content"), "damaged": iotest.ErrReader(lost),
+		"cut": io.MultiReader(strings.NewReader("con"), iotest.ErrReader(lost))}[id]
+	if !ok {
+		return "", nil, lost
+	}
+	return "a.txt", io.NopCloser(content), nil
+}
+
+func TestExportNamesUnreadableFiles(t *testing.T) {
+	r := newRecord(t)
+	r.Must(state.RecordEntry(state.Record{Type: state.Chat, From: alice, To: bob, Files: []string{"cut", "damaged", "lost", "whole"}}, []byte("1")))
+	e := &exporter{control: newControl(t).M, source: source{messages: r.M}, request: state.Export{Format: "json"}, files: faultyFiles{},
+		progress: &progress{}, permitted: func() error { return nil }}
+	var archive bytes.Buffer
+	if _, err := e.write(t.Context(), &archive, func(string) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	var m manifest
+	z := verified(t, archive.Bytes())
+	text, _ := fs.ReadFile(z, "manifest.json")
+	if err := json.Unmarshal(text, &m); err != nil || m.Files != 1 || len(m.MissingFiles) != 3 || !strings.Contains(m.MissingFiles[fileid.Public("cut")], "first 3 bytes") {
+		t.Errorf("%v: %s", err, text)
+	}
+	for _, id := range []string{"cut", "damaged", "lost"} {
+		if id = fileid.Public(id); !strings.Contains(m.MissingFiles[id], "no intact replica") || !strings.Contains(m.Warning, id) {
+			t.Errorf("%s is not named: %s", id, text)
+		}
+	}
+	entries, _ := fs.Glob(z, "files/*")
+	if content, _ := fs.ReadFile(z, "files/"+fileid.Public("whole")+"-a.txt"); string(content) != "content" || len(entries) != 2 {
+		t.Errorf("%q in %v", content, entries)
+	}
+}
+
 func TestBundleNestsVolumes(t *testing.T) {
 	var archive bytes.Buffer
 	b := &bundle{volume: newVolume(&archive, fsmtest.Start)}
@@ -158,7 +201,7 @@ func TestSearchContinuesInExternalStore(t *testing.T) {
 	if left := state.Search(local.M, state.Query{Max: 100}, 100).Records; len(left) != 6 {
 		t.Fatalf("%d records on the node; exported ones must be dropped and others must not expire", len(left))
 	}
-	s := source{local.M, replica{newRecord(t, texts[:7]...)}} // ahead of the cursor
+	s := source{messages: local.M, external: replica{newRecord(t, texts[:7]...)}} // ahead of the cursor
 	if oldest, newest := s.span(t.Context()); !oldest.Equal(all[0].Time) || !newest.Equal(all[8].Time) {
 		t.Errorf("the record spans %v to %v, want %v to %v", oldest, newest, all[0].Time, all[8].Time)
 	}

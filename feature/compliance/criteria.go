@@ -199,11 +199,6 @@ func parseTypes(names []string) (all []state.Type, err error) {
 
 const typeNames = "chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, stopped, stopped-wall, stopped-policy or all"
 
-// idOf names a record by its position, by which every store can find it.
-func idOf(p state.Position) string {
-	return strconv.FormatInt(p.Time.UnixMicro(), 36) + "-" + strconv.FormatUint(p.Number, 36)
-}
-
 func parseID(field, id string) (state.Position, error) {
 	a, b, _ := strings.Cut(id, "-")
 	micros, err := strconv.ParseUint(a, 36, 56)

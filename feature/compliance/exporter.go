@@ -17,6 +17,7 @@ import (
 	"muster/internal/blob"
 	"muster/internal/fault"
 	"muster/internal/fileid"
+	"muster/internal/phrase"
 )
 
 // Bounds of an export's memory.
@@ -25,6 +26,14 @@ const (
 	exportBuffer = 64 << 10
 	maxFiles     = 100_000 // different files that the records may refer to
 )
+
+var (
+	textFilesMissing = phrase.New("compliance.files-missing", "Incomplete: linked files that are missing: %d (%s). manifest.json gives the reasons under missing_files; download the export again if one is temporary.")
+	textFileCut      = phrase.New("compliance.file-cut", "the archive has only the first %d bytes: %s")
+)
+
+// namedFiles is the number of missing files that a warning names.
+const namedFiles = 10
 
 // exporter streams one download of an export.
 type exporter struct {
@@ -37,7 +46,8 @@ type exporter struct {
 	permitted func() error // fails once the request is withdrawn
 	progress  *progress
 
-	linked map[string]bool
+	linked  map[string]bool
+	missing map[string]string // as in the manifest
 }
 
 // manifest describes an export. SHA256SUMS beside it has the checksum of every file, including this one.
@@ -123,7 +133,7 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 		}
 	}
 	// After reading, because records may have expired meanwhile.
-	if m.Gaps = gapsOf(e.control, e.source, lost).within(&e.query); e.source.partial() {
+	if m.Gaps = gapsOf(e.control, e.source, lost, q.unknown).within(&e.query); e.source.partial() {
 		m.Warning = textNoStore.Text()
 	} else if len(m.Gaps) > 0 {
 		m.Warning = textGaps.Text()
@@ -131,27 +141,71 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 	return format.end()
 }
 
-// writeFiles adds the linked files. One that no longer exists is listed as missing; one that is unavailable fails the export.
+// writeFiles adds the linked files. One that cannot be read is listed as missing, with the reason and a warning.
 func (e *exporter) writeFiles(ctx context.Context, b *bundle, m *manifest) error {
-	m.MissingFiles = map[string]string{}
+	e.missing = map[string]string{}
 	for _, id := range slices.Sorted(maps.Keys(e.linked)) {
-		name, content, err := e.files.Evidence(ctx, id)
-		if err != nil && !fault.CodeOf(err).Retryable() {
-			m.MissingFiles[fileid.Public(id)] = fault.Public(err)
-			continue
-		} else if err != nil {
+		reason, err := e.writeFile(ctx, b, id)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		w, err := b.add("files/" + fileid.Public(id) + "-" + strings.Map(portable, blob.CleanName(name)))
-		if err == nil {
-			_, err = io.Copy(w, content)
+		if reason != "" {
+			e.missing[fileid.Public(id)] = reason
+		} else {
+			m.Files++
 		}
-		if content.Close(); err != nil {
-			return err
-		}
-		m.Files++
 	}
+	m.MissingFiles, m.Warning = e.missing, strings.TrimSpace(m.Warning+" "+e.filesWarning())
 	return b.endNested()
+}
+
+// writeFile returns why a file is missing or incomplete; "" if it is whole. err is a failure to write the archive.
+func (e *exporter) writeFile(ctx context.Context, b *bundle, id string) (reason string, err error) {
+	name, content, err := e.files.Evidence(ctx, id)
+	if err != nil {
+		return fault.Public(err), nil
+	}
+	defer content.Close()
+	source := &watchedReader{Reader: content}
+	in := bufio.NewReader(source)
+	if _, _ = in.Peek(1); source.err != nil {
+		return fault.Public(source.err), nil
+	}
+	w, err := b.add("files/" + fileid.Public(id) + "-" + strings.Map(portable, blob.CleanName(name)))
+	if err != nil {
+		return "", err
+	}
+	n, err := io.Copy(w, in)
+	if source.err != nil {
+		return textFileCut.Text(n, fault.Public(source.err)), nil
+	}
+	return "", err
+}
+
+// watchedReader remembers a failure to read, which io.Copy does not distinguish from one to write.
+type watchedReader struct {
+	io.Reader
+	err error
+}
+
+func (r *watchedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		r.err = err
+	}
+	return n, err
+}
+
+// filesWarning names the missing files; "" if there are none.
+func (e *exporter) filesWarning() string {
+	ids := slices.Sorted(maps.Keys(e.missing))
+	if len(ids) == 0 {
+		return ""
+	}
+	if len(ids) > namedFiles {
+		ids = append(ids[:namedFiles], "…")
+	}
+	return textFilesMissing.Text(len(e.missing), strings.Join(ids, ", "))
 }
 
 // portable replaces what a file name must not contain on Windows or in a checksum file.

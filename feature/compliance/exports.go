@@ -167,7 +167,8 @@ type ExportLine struct {
 	Approver  string    `json:"approver"` // or who rejected it
 	Checksum  string    `json:"checksum"` // SHA-256 of SHA256SUMS in the last download
 
-	Gaps []string `json:"gaps,omitempty"` // kinds of the known gaps in its time range
+	Gaps    []string `json:"gaps,omitempty"`    // kinds of the known gaps in its time range
+	Warning string   `json:"warning,omitempty"` // about the files that the last download lacks, if it was from this node
 }
 
 func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error) {
@@ -177,7 +178,10 @@ func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error)
 	}
 	gaps := f.knownGaps(ctx)
 	for _, x := range state.Exports(f.r.State()) {
-		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum, nil}
+		l := ExportLine{x.ID, statusOf(&x), x.Records, 0, x.Format, criteriaOf(&x).String(), x.Reason, x.Requester, x.Time, x.Decider, x.Checksum, nil, ""}
+		if warning, ok := f.incomplete.Load(x.Checksum); ok {
+			l.Warning = warning.(string)
+		}
 		var q state.Query
 		q.Start, q.End = rangeOf(&x)
 		for _, g := range gaps.within(&q) {
@@ -247,9 +251,15 @@ func (f *Feature) download(ctx context.Context, in *Download) (*None, error) {
 	f.running.Store(x.ID, e.progress)
 	defer f.running.CompareAndDelete(x.ID, e.progress)
 	checksum, err := e.write(ctx, in.to, func(checksum string) error {
+		if len(e.missing) > 0 {
+			f.incomplete.Store(checksum, e.filesWarning())
+		}
 		return f.r.Propose(ctx, state.ExportedEntry(x.ID, e.progress.records.Load(), checksum))
 	})
 	in.subject = fmt.Sprintf("%s (%d records)", in.subject, e.progress.records.Load())
+	if len(e.missing) > 0 {
+		in.subject += fmt.Sprintf(" (missing files: %d)", len(e.missing))
+	}
 	f.exported.Add(e.progress.records.Load())
 	f.r.Logger().Info("compliance_exported", "export", x.ID, "records", e.progress.records.Load(), "checksum", checksum, "error", err)
 	return &None{}, err

@@ -49,7 +49,7 @@ type exportedRecord struct {
 func Describe(r *state.Record) any { return exported(r) }
 
 func exported(r *state.Record) exportedRecord {
-	x := exportedRecord{ID: idOf(r.Position()), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r),
+	x := exportedRecord{ID: r.Position().ID(), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r),
 		Room: r.Room, Text: r.Text(), Stanza: string(r.XML)}
 	if bare, nickname, _ := strings.Cut(r.From, "/"); bare == r.Room {
 		x.Nickname = nickname
@@ -121,7 +121,7 @@ func emlFormat(b *bundle) (format, error) {
 	var buf bytes.Buffer
 	return format{
 		write: func(r *state.Record) error {
-			w, err := b.add("messages/" + r.Time.Format("20060102-150405") + "-" + idOf(r.Position()) + ".eml")
+			w, err := b.add("messages/" + r.Time.Format("20060102-150405") + "-" + r.Position().ID() + ".eml")
 			if err != nil {
 				return err
 			}

@@ -32,6 +32,7 @@ var (
 		state.RestoreUnverified:   phrase.New("compliance.gap-unverified", "The cluster was restored from an earlier backup. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
 		state.DatabaseUnreachable: phrase.New("compliance.gap-unreachable", "The external database could not be searched."),
 		state.DatabaseRemoved:     phrase.New("compliance.gap-removed", "Records were moved to an external database that is no longer configured."),
+		state.RoomsUnreachable:    phrase.New("compliance.gap-rooms", "A node did not list its rooms, so messages received in a room whose join record has expired may be missing. Try again."),
 	}
 )
 
@@ -61,11 +62,14 @@ func (f *Feature) knownGaps(ctx context.Context) gaps {
 func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
 	off, accepted := offPeriods(control), state.Gaps(control, state.AcceptedLoss)
 	expired := expiredGap(control, off, time.Now())
-	if len(off) > 0 && wasInstallation(control, s.messages, off[0]) {
+	if len(off) > 0 && wasInstallation(control, s, off[0], reported) {
 		off = off[1:]
 	}
 	all := slices.Concat(off, accepted, expired, state.Gaps(control, state.RecordingFailed), restoreGaps(control, s))
 	for _, g := range reported {
+		if g.Kind == state.RoomsUnreachable && len(expired) == 0 {
+			continue // no join has expired
+		}
 		if g.Kind != "" && !slices.Contains(all, g) && (g.Kind != state.AcceptedLoss || len(accepted) == 0) { // a stored gap is more exact
 			all = append(all, g)
 		}
@@ -129,14 +133,21 @@ func offPeriods(control fsm.Reader) []state.Gap {
 }
 
 // wasInstallation reports whether a period without recording ended before the cluster was used.
-func wasInstallation(control, messages fsm.Reader, g state.Gap) bool {
+func wasInstallation(control fsm.Reader, s source, g state.Gap, reported []state.Gap) bool {
 	info, _ := cluster.Get(control)
 	unused := g.Start.IsZero() && !g.End.IsZero() && g.End.Sub(info.Created) < installation
-	message.EachStored(messages, message.Place{}, func(m *message.Message) bool {
+	message.EachStored(s.messages, message.Place{}, func(m *message.Message) bool {
 		unused = unused && !m.Time.Before(g.End)
 		return false
 	})
-	return unused
+	store, moves := s.external.(ArchiveCounter)
+	if !unused || !moves || slices.ContainsFunc(reported, func(g state.Gap) bool { return g.Kind == state.DatabaseUnreachable }) {
+		return unused
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	moved, _, _, _, err := store.CountMoved(ctx, beginning, g.End)
+	return moved == 0 && err == nil
 }
 
 // expiredGap returns the time range that the shortest present or former retention period has passed, if it has records.

@@ -119,6 +119,17 @@ func (f *Feature) expire(ctx context.Context, x *expiry) error {
 			return nil
 		}
 		numbers, more := x.next(f.r.Messages(), guard)
+		var newest time.Time
+		for _, n := range numbers {
+			if r, ok := state.Get(f.r.Messages(), n); ok && r.Time.After(newest) {
+				newest = r.Time
+			}
+		}
+		if gap := guard.UnusualExpiry(newest); gap != nil {
+			if err := f.r.Propose(ctx, gap); err != nil {
+				return err
+			}
+		}
 		if len(numbers) > 0 {
 			if err := f.recorder.Write(ctx, state.ExpireEntry(numbers)); err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/compliance/state"
 	directory "muster/feature/directory/state"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/phrase"
@@ -28,7 +29,7 @@ var (
 type NewRule struct {
 	Scope  string `json:"scope" arg:"" enum:"domain,group" help:"Kind of rule."`
 	Name   string `json:"name" arg:"" help:"The domain, or the name of the LDAP group."`
-	Period string `json:"period" arg:"" help:"Days such as 90d, years such as 7y, forever, or default to remove the rule."`
+	Period string `json:"period" arg:"" help:"Period such as 90d, 6mo or 7y, forever, or default to remove the rule."`
 }
 
 func (f *Feature) retain(ctx context.Context, in *NewRule) (*Done, error) {
@@ -76,21 +77,19 @@ func (f *Feature) ruleFor(scope, name string) (state.Rule, error) {
 	return state.Rule{}, fault.New(fault.Conflict, "compliance.retain", name, "several groups have this name; give an ID instead, such as "+found[0].Name)
 }
 
-// parsePeriod reads days or years. Years include every leap day that they can contain.
+// parsePeriod reads the units of settings. Whole years written as 7y also include every leap day that they can contain.
 func parsePeriod(text string) (time.Duration, error) {
 	if text == forever {
 		return 0, nil
 	}
-	number, years := strings.CutSuffix(text, "y")
-	number, inDays := strings.CutSuffix(number, "d")
-	days, err := strconv.ParseUint(number, 10, 16)
-	if years {
-		days = days*365 + (days+3)/4
+	period, err := time.ParseDuration(config.Normalize(state.Retention.Name(), text))
+	if years, err := strconv.ParseUint(strings.TrimSuffix(text, "y"), 10, 8); err == nil && period > 0 {
+		period += time.Duration((years+3)/4) * day
 	}
-	if err != nil || years == inDays || days == 0 || days > maxDays {
-		return 0, invalid("period", "must be days such as 90d, up to 100 years such as 7y, forever or default")
+	if err != nil || period < day || period > maxDays*day {
+		return 0, invalid("period", "must be from 1 day to 100 years, such as 90d, 2w, 6mo or 7y (6m means minutes), forever or default")
 	}
-	return time.Duration(days) * day, nil
+	return period, nil
 }
 
 func formatPeriod(d time.Duration) string {

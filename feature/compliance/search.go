@@ -63,7 +63,7 @@ func recipientOf(r *state.Record) string {
 }
 
 func lineOf(r *state.Record) Line {
-	l := Line{idOf(r.Position()), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), recipientOf(r), r.Room, r.Text()}
+	l := Line{r.Position().ID(), r.Time, string(r.Type), cmp.Or(r.RealFrom, r.From), recipientOf(r), r.Room, r.Text()}
 	if r.Room != "" && state.Bare(r.From) == r.Room {
 		l.Room = r.From
 	}
@@ -114,7 +114,7 @@ func (f *Feature) search(ctx context.Context, in *Search) (*Found, error) {
 	}
 	out := &Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
 	if out.More {
-		out.Next = idOf(page.Next)
+		out.Next = page.Next.ID()
 	}
 	switch {
 	case page.warning != "":
@@ -139,8 +139,9 @@ type result struct {
 // also match the room messages that they received.
 func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out result, err error) {
 	s, late := f.source(), false
+	var sel selection
 	attempt := func() (err error) {
-		sel := selection{Query: q}
+		sel = selection{Query: q}
 		if rooms {
 			if sel, err = s.withRooms(ctx, q); err != nil {
 				return err
@@ -163,7 +164,7 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 	case late:
 		out.warning = textCutShort.Text(out.Next.Time.Format(time.RFC3339))
 	}
-	out.gaps = gapsOf(f.r.State(), s, out.Lost, unreachable).within(&q)
+	out.gaps = gapsOf(f.r.State(), s, out.Lost, unreachable, sel.unknown).within(&q)
 	return out, err
 }
 

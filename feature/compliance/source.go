@@ -17,9 +17,12 @@ const scanBudget = 20_000
 type source struct {
 	messages fsm.Reader
 	external state.Store // nil: none
+
+	// occupied returns the rooms that a bare JID is in now, and whether all nodes answered; nil: there are no rooms.
+	occupied func(ctx context.Context, user string) (rooms []string, complete bool)
 }
 
-func (f *Feature) source() source { return source{f.r.Messages(), f.external()} }
+func (f *Feature) source() source { return source{f.r.Messages(), f.external(), f.occupied} }
 
 // partial reports whether records have moved to an external store that this source does not read.
 func (s source) partial() bool {

@@ -9,15 +9,18 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
+	"muster/fsm/cluster"
 )
 
 // A room message has one record, which names no recipients. Who received it follows from the user's joins, leaves and
-// retrievals of history. Where one of those is missing, the result has too much rather than too little.
+// retrievals of history, and from the rooms that the user is in now, because a join expires before the messages that
+// follow it. Where one of those is missing, the result has too much rather than too little.
 
 const (
 	joinSlack      = time.Second // a message that is being committed during a join is delivered too
 	staysPerStep   = 64          // that begin within one step of a search
 	attendancePage = 2000
+	askTimeout     = 3 * time.Second
 )
 
 // The ends of the time axis.
@@ -30,6 +33,7 @@ var (
 type selection struct {
 	state.Query
 	stays, withStays []state.Stay // of Participant and of With
+	unknown          state.Gap    // zero unless a node did not list its rooms
 }
 
 // withRooms looks up the participants' stays.
@@ -38,17 +42,24 @@ func (s source) withRooms(ctx context.Context, q state.Query) (sel selection, er
 	if len(q.Types) > 0 && !slices.ContainsFunc(state.Broadcast, func(t state.Type) bool { return slices.Contains(q.Types, t) }) {
 		return sel, nil
 	}
-	if sel.stays, err = s.staysOf(ctx, q.Participant, &q); err == nil && len(q.Participant) > 0 {
-		sel.withStays, err = s.staysOf(ctx, q.Others(), &q)
+	if sel.stays, err = s.staysOf(ctx, q.Participant, &sel); err == nil && len(q.Participant) > 0 {
+		sel.withStays, err = s.staysOf(ctx, q.Others(), &sel)
 	}
 	return sel, err
 }
 
 // staysOf returns a user's stays within a query's room and time range. Those of one room do not overlap.
-func (s source) staysOf(ctx context.Context, names []state.Party, within *state.Query) ([]state.Stay, error) {
+func (s source) staysOf(ctx context.Context, names []state.Party, within *selection) ([]state.Stay, error) {
 	var all []state.Stay
 	for _, name := range names {
 		a := attendance{name: name, rooms: map[string]*visit{}}
+		var present []string
+		if s.occupied != nil && name.Until.IsZero() { // before reading, so that a user who leaves meanwhile has a record
+			var complete bool
+			if present, complete = s.occupied(ctx, name.JID); !complete {
+				within.unknown.Kind = state.RoomsUnreachable
+			}
+		}
 		q := state.Query{Participant: []state.Party{name}, Room: within.Room, Types: []state.Type{state.Join, state.Leave, state.History}, Max: attendancePage}
 		for more := true; more; {
 			page, err := s.read(ctx, q)
@@ -59,6 +70,11 @@ func (s source) staysOf(ctx context.Context, names []state.Party, within *state.
 				a.add(&page.Records[i])
 			}
 			q.After, more = page.Next, !page.Next.IsZero()
+		}
+		for _, room := range present {
+			if v := a.visit(room); len(v.occupants) == 0 {
+				v.occupants = []string{room}
+			}
 		}
 		all = append(all, a.end()...)
 	}
@@ -76,6 +92,18 @@ func (s source) staysOf(ctx context.Context, names []state.Party, within *state.
 	return joined, nil
 }
 
+// occupied implements source.occupied. The rooms of a node that is down are on the others.
+func (f *Feature) occupied(ctx context.Context, user string) (rooms []string, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers, complete := f.r.AskNodes(ctx, state.AskRooms, []byte(user)), true
+	for _, node := range cluster.Nodes(f.r.State()) {
+		answer, ok := answers[node.ID]
+		rooms, complete = append(rooms, strings.Fields(string(answer))...), complete && (ok || !node.Up)
+	}
+	return rooms, complete
+}
+
 // attendance turns the records of one JID, oldest first, into stays.
 type attendance struct {
 	name  state.Party
@@ -88,6 +116,13 @@ type visit struct {
 	since     time.Time // when it joined or last left
 }
 
+func (a *attendance) visit(room string) *visit {
+	if a.rooms[room] == nil {
+		a.rooms[room] = &visit{since: beginning}
+	}
+	return a.rooms[room]
+}
+
 func (a *attendance) add(r *state.Record) {
 	if r.Room == a.name.JID {
 		return // the participant is the room
@@ -96,11 +131,7 @@ func (a *attendance) add(r *state.Record) {
 		a.stays = append(a.stays, stay)
 		return
 	}
-	v := a.rooms[r.Room]
-	if v == nil {
-		v = &visit{since: beginning}
-		a.rooms[r.Room] = v
-	}
+	v := a.visit(r.Room)
 	at := slices.Index(v.occupants, r.From)
 	switch {
 	case r.Type == state.Join && at < 0:

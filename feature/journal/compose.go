@@ -130,7 +130,7 @@ func (w *composer) reserve(r *compliance.Record, size int) error {
 func (w *composer) attach(ctx context.Context, r *compliance.Record, id string) error {
 	file, reason, err := w.read(ctx, id)
 	if err != nil {
-		return &refusal{textFileUnreadable.Text(fileid.Public(id), fileid.Redact(fault.Public(err)))}
+		return &refusal{reason: textFileUnreadable.Text(fileid.Public(id), fileid.Redact(fault.Public(err)))}
 	}
 	if err := w.reserve(r, len(file.content)+partOverhead); err != nil {
 		return err

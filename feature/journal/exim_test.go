@@ -241,17 +241,35 @@ func testRepeat(t *testing.T, r *mailRig) {
 	}
 }
 
-func testDeferral(_ *testing.T, r *mailRig) {
-	r.chat(alice, bob, "a")
-	r.chat(alice, carol, "b")
-	r.chat(alice, alice, "c")
+func testDeferral(t *testing.T, r *mailRig) {
+	r.chat(alice, carol, "a")
+	r.chat(alice, bob, "b")
 	r.now = r.now.Add(day)
 	undo := r.rule("defer", "carol")
-	r.fails("451")
-	r.got("a")
+	r.sends("b")
+	first := firstFrom(r.messages, 0).Number
+	if j := compliance.JournalOf(r.messages); len(j.Refused) != 1 || !strings.Contains(j.Refused[0].Reason, "451") || j.Limit() != first {
+		t.Errorf("%+v", j)
+	}
+	r.chat(alice, bob, "c")
+	r.now = r.now.Add(day)
+	r.sends("c")
+	r.now = r.now.Add(firstDeferral)
+	r.sends()
+	undo()
+	r.sends() // the pause has doubled
+	r.now = r.now.Add(2 * firstDeferral)
+	r.sends("a")
+
+	r.chat(alice, carol, "d")
+	r.now = r.now.Add(day)
+	undo = r.rule("defer", "carol")
+	r.sends()
 	undo()
 	r.sender = &sender{Feature: r.Feature} // on another node
-	r.sends("b", "c")
+	if r.sends("d"); len(r.Alarms()) > 0 {
+		t.Errorf("alarms %v", r.Alarms())
+	}
 }
 
 func testRefusal(t *testing.T, r *mailRig) {

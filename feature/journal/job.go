@@ -15,8 +15,11 @@ import (
 )
 
 const (
-	pollEvery      = time.Second
-	retryEvery     = 6 * time.Hour // of refused conversations, which means reading their days again
+	pollEvery  = time.Second
+	retryEvery = 6 * time.Hour // of refused conversations, which means reading their days again
+	// The pause before deferred conversations are retried doubles from firstDeferral to lastDeferral.
+	firstDeferral  = 10 * time.Second
+	lastDeferral   = 30 * time.Minute
 	proposeTimeout = 10 * time.Second
 	// perConnection is the number of conversations between two updates of the cursor, and so the most that a crash repeats.
 	perConnection = 50
@@ -37,6 +40,10 @@ type sender struct {
 
 	retried    time.Time
 	retriedDue uint64
+
+	deferred   sync.Map      // has the first record number of each conversation whose last attempt was deferred
+	deferredAt time.Time     // of the last retry, or the last round without deferrals
+	deferrals  time.Duration // sum of the pauses so far
 }
 
 func (f *Feature) run(ctx context.Context) {
@@ -88,6 +95,9 @@ func (s *sender) round(ctx context.Context, now time.Time) (more bool, err error
 		s.retried, s.retriedDue = now, j.Due
 		return true, nil
 	}
+	if deferred := s.dueDeferrals(j, now); len(deferred) > 0 {
+		return true, s.retry(ctx, deferred)
+	}
 	switch {
 	case len(j.Refused) >= compliance.MaxRefused:
 		return false, errFull
@@ -99,6 +109,23 @@ func (s *sender) round(ctx context.Context, now time.Time) (more bool, err error
 		return false, err
 	}
 	return true, s.propose(ctx, compliance.OpenBatchEntry(j.Next, end))
+}
+
+// dueDeferrals returns the deferred conversations once their pause has ended, and starts the next pause.
+func (s *sender) dueDeferrals(j compliance.Journal, now time.Time) []compliance.Refusal {
+	deferred := slices.DeleteFunc(slices.Clone(j.Refused), func(r compliance.Refusal) bool {
+		_, ok := s.deferred.Load(r.First)
+		return !ok
+	})
+	switch wait := min(s.deferrals+firstDeferral, lastDeferral); {
+	case len(deferred) == 0:
+		s.deferredAt, s.deferrals = now, 0
+	case now.Sub(s.deferredAt) < wait:
+		return nil
+	default:
+		s.deferredAt, s.deferrals = now, s.deferrals+wait
+	}
+	return deferred
 }
 
 // advance sends the next conversations of the open batch, and moves the cursor past those that are done.
@@ -205,6 +232,11 @@ func (s *sender) deliver(ctx context.Context, all []conversation) ([]result, err
 					} else if err != nil {
 						return err
 					}
+					if r, ok := errors.AsType[*refusal](err); ok && r.deferred {
+						s.deferred.Store(all[i].first(), true)
+					} else {
+						s.deferred.Delete(all[i].first())
+					}
 					results[i].done = true
 				}
 				return nil
@@ -233,7 +265,7 @@ func (s *sender) send(ctx context.Context, c *connection, one conversation) erro
 		return err
 	}
 	err := s.compose(ctx, one, maxSize, "", mail)
-	if _, refused := errors.AsType[*refusal](err); refused && s.linksFiles(one) {
+	if r, refused := errors.AsType[*refusal](err); refused && !r.deferred && s.linksFiles(one) {
 		again := s.compose(ctx, one, maxSize, "the conversation could not be sent with its files", mail)
 		if _, refused := errors.AsType[*refusal](again); again != nil && !refused {
 			return again

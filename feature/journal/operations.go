@@ -50,6 +50,7 @@ type Status struct {
 
 // Refused is a conversation that is not journaled. It does not name the parties, because every role may read it.
 type Refused struct {
+	ID     string    `json:"id"`   // of its first record, for compliance.context
 	Time   time.Time `json:"time"` // of its first record
 	Reason string    `json:"reason"`
 }
@@ -87,7 +88,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 	j := compliance.JournalOf(f.messages)
 	for _, refusal := range j.Refused {
 		r, _ := compliance.Get(f.messages, refusal.First)
-		out.Refused = append(out.Refused, Refused{r.Time.Truncate(time.Second), refusal.Reason})
+		out.Refused = append(out.Refused, Refused{r.Position().ID(), r.Time.Truncate(time.Second), refusal.Reason})
 	}
 	oldest, lag := f.oldestWaiting(j), f.lag(j)
 	if out.LagSeconds = int64(lag.Seconds()); oldest != nil {

@@ -9,6 +9,7 @@ var (
 	textAdopting       = phrase.New("journal.adopting", "this restored cluster sends no journal emails until it has read the newer records from PostgreSQL; see muster postgresql status")
 	textFull           = phrase.New("journal.full", "journaling is stopped because %d conversations are refused; see muster journal status")
 	textRefused        = phrase.New("journal.refused", "the archiving service refused the email %s: %s")
+	textDeferred       = phrase.New("journal.deferred", "the archiving service deferred the email %s: %s")
 	textFileUnreadable = phrase.New("journal.file-unreadable", "the file %s cannot be read for the journal: %s")
 
 	reasonFailed  = phrase.New("alarm.journal-failed.reason", "journaling fails: %s. The records stay on the nodes; diagnose with muster journal test")
@@ -19,7 +20,7 @@ var (
 	textNoNode       = phrase.New("journal.no-node", "No node is journaling at the moment. Check the cluster's quorum.")
 	textFailing      = phrase.New("journal.failing", "Journaling fails. The records stay on the nodes until it works again.")
 	textSending      = phrase.New("journal.sending", "Journal emails are being sent.")
-	textSomeRefused  = phrase.New("journal.some-refused", "Some conversations could not be journaled. They are retried every 6 hours.")
+	textSomeRefused  = phrase.New("journal.some-refused", "Some conversations could not be journaled. Deferred ones are retried within 30 minutes, and the others every 6 hours.")
 	textNotRecording = phrase.New("journal.not-recording", "Only users and rooms under a legal hold are journaled, because compliance.enabled is off.")
 	textUpToDate     = phrase.New("journal.up-to-date", "The journal is up to date. Today's conversations are sent after midnight UTC.")
 	textPasswordSet  = phrase.New("journal.password-set", "The SMTP password is set. It is used with journal.user.")

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/textproto"
 	"strings"
 	"time"
 
@@ -60,7 +61,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 	}
 	c := &connection{conn: raw, to: to, stop: context.AfterFunc(ctx, func() { _ = raw.Close() })}
 	_ = raw.SetDeadline(deadline)
-	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), StartTLS: secure, User: user, Password: password, Refusals: []string{"5"}, Step: step}
+	conn, o := raw, email.Options{Host: s.host, From: cmp.Or(live.String(setFrom), to), StartTLS: secure, User: user, Password: password, Refusals: []string{"5", "45"}, Step: step}
 	if s.implicitTLS {
 		encrypted := tls.Client(raw, secure)
 		conn, o.StartTLS, err = encrypted, nil, step("encrypt with TLS", encrypted.Handshake())
@@ -85,7 +86,10 @@ func (c *connection) close() {
 }
 
 // refusal says why one conversation was not journaled, although the connection works.
-type refusal struct{ reason string }
+type refusal struct {
+	reason   string
+	deferred bool // by a 4xx reply, so it is retried soon
+}
 
 func (r *refusal) Error() string { return r.reason }
 
@@ -96,7 +100,10 @@ func (c *connection) send(m message) error {
 		err = c.Data(m.content)
 	}
 	if outside.ClassOf(err) == outside.Refused {
-		return &refusal{textRefused.Text(m.id, oneLine(errors.Unwrap(err)))}
+		if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code < 500 {
+			return &refusal{reason: textDeferred.Text(m.id, oneLine(reply)), deferred: true}
+		}
+		return &refusal{reason: textRefused.Text(m.id, oneLine(errors.Unwrap(err)))}
 	}
 	return err
 }

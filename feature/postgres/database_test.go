@@ -50,6 +50,7 @@ func TestDatabase(t *testing.T) {
 		{"deleted and renamed users", testEdits},
 		{"moderation", testModeration},
 		{"retention and holds", testRetention},
+		{"expiry without a local party is a gap", testUnusualExpiry},
 		{"deletion spares protected rows", testDeletionPaths},
 		{"restored database", testRestoredDatabase},
 		{"restored cluster", testRestoredCluster},
@@ -388,6 +389,25 @@ func testRetention(t *testing.T, r *rig) {
 	r.drain()
 	r.wantRows("recent")
 	r.wantSQL(`SELECT count(*) FROM pg_inherits WHERE inhparent = 'muster.messages'::regclass`, "1")
+}
+
+func testUnusualExpiry(t *testing.T, r *rig) {
+	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error {
+		r.change(entries...)
+		return nil
+	}
+	r.put(chat("x@removed.test", "y@removed.test", "expires", true))
+	r.put(chat(alice, bob, "stays", true))
+	r.moveAll()
+	r.now = r.now.Add(90 * day)
+	r.put(chat(alice, bob, "recent", true))
+	r.change(compliance.RuleEntry(compliance.Rule{Scope: compliance.Domain, Name: "example.com"}))
+	r.set("compliance.retention", "720h")
+	r.drain()
+	r.wantFound(compliance.Query{}, "stays recent")
+	if gaps := compliance.Gaps(r.control, compliance.RecordsExpired); len(gaps) != 1 {
+		t.Errorf("stored gaps: %v", gaps)
+	}
 }
 
 func testRestoredDatabase(t *testing.T, r *rig) {

@@ -13,6 +13,7 @@ import (
 	compliance "muster/feature/compliance/state"
 	messagestate "muster/feature/message/state"
 	"muster/fsm"
+	"muster/log"
 )
 
 // Bounds of one step of maintenance, during which the export waits.
@@ -88,7 +89,7 @@ func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *co
 		return false, nil
 	}
 	now := guard.Now()
-	s := sweep{tx: tx, guard: guard}
+	s := sweep{tx: tx, guard: guard, commit: e.change}
 	if s.exported, _ = oldestUnexported(e.messages, p.next); s.exported.IsZero() {
 		s.exported = p.latest
 	}
@@ -131,9 +132,21 @@ func policyHash(control fsm.Reader, now time.Time) string {
 type sweep struct {
 	tx       pgx.Tx
 	guard    *compliance.Guard
-	exported time.Time // older messages are all in the database
+	commit   func(context.Context, ...*log.Entry) error // to the control log
+	exported time.Time                                  // older messages are all in the database
 
 	visited, more bool
+}
+
+// noteExpiry stores a gap for records that are about to expire, oldest first, unless searches report it anyway.
+func (s *sweep) noteExpiry(ctx context.Context, times []time.Time) error {
+	if len(times) == 0 {
+		return nil
+	}
+	if gap := s.guard.UnusualExpiry(times[len(times)-1]); gap != nil {
+		return s.commit(ctx, gap)
+	}
+	return nil
 }
 
 // step visits the next rows up to a time.
@@ -172,6 +185,9 @@ func (s *sweep) step(ctx context.Context, rule string, until time.Time) error {
 		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false, in_recipient_archive = false
 			WHERE `+visited+` AND (in_sender_archive OR in_recipient_archive)`, from.Time, last.Time)
 	} else {
+		if err := s.noteExpiry(ctx, times); err != nil {
+			return err
+		}
 		batch.Queue(`UPDATE muster.messages m SET recorded = false FROM unnest($3::bigint[], $4::timestamptz[]) x(number, at)
 			WHERE `+visited+` AND m.sent_at = x.at AND m.number = x.number AND recorded`, from.Time, last.Time, numbers, times)
 	}

@@ -31,6 +31,19 @@ const (
 // UseRecorder has messages, joins and leaves recorded for compliance. Call it before Setup.
 func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
+// answerCompliance lets a search find the rooms of an occupant whose join is not in the record.
+func (f *Feature) answerCompliance(reg *router.Registry) {
+	reg.OnAskNode(compliance.AskRooms, func(body []byte) (lines []byte) {
+		who, _ := jid.Parse(string(body)) // the zero JID is in no room
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for _, room := range f.joined[who] {
+			lines = append(lines, room.String()+"\n"...)
+		}
+		return lines
+	})
+}
+
 // recordsPrivate reports whether a message for single recipients goes to the room as askPrivate.
 func (f *Feature) recordsPrivate(p *stanza.Packet) bool {
 	return p.Kind == stanza.KindMessage && p.Type != stanza.TypeError && p.Type != stanza.TypeGroupchat &&

@@ -170,6 +170,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askWake, func(c *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
 	reg.OnAskNode(askHere, f.here)
 	reg.OnAskNode(askCounts, f.counts)
+	f.answerCompliance(reg)
 	reg.OnAskNode(askCopy, f.takeCopy)
 	reg.OnRehome(f.wakeRooms)
 	reg.OnAsk(askHeard, f.heard)

@@ -69,6 +69,30 @@ func TestParticipantSearchIncludesReceivedRoomMessages(t *testing.T) {
 	})
 }
 
+func TestParticipantSearchOutlivesTheJoinRecord(t *testing.T) {
+	withPartner(t, func(w *world, _ *partner) {
+		w.addUser("bob", false)
+		w.addUser("carol", false)
+		w.login("alice/x")
+		w.login("bob/x")
+		w.startRecording(true)
+		room := roomAt(t, w, 3)
+		enter(w, room, "alice/x", "bob/x")
+		var joins []uint64
+		record.Each(w.living().messages, 0, func(r *record.Record) bool {
+			joins = append(joins, r.Number)
+			return true
+		})
+		if _, err := (keeper{w}).Propose(context.Background(), record.ExpireEntry(joins)); err != nil || len(joins) == 0 {
+			t.Fatal(joins, err)
+		}
+		say(w, "alice/x", room, "late")
+		w.wantFound(map[string]any{"participant": "bob"}, "late")
+		w.wantFound(map[string]any{"participant": "alice", "with": "bob"}, "late")
+		w.wantFound(map[string]any{"participant": "carol"})
+	})
+}
+
 // separate puts a wall between alice on one side, and bob and the federated partner on the other.
 func (w *world) separate() {
 	for _, call := range []struct {

@@ -160,6 +160,7 @@ func showExports(q *request) error {
 		Exports []struct {
 			ID, Records, Percent                                            int
 			Status, Format, Criteria, Reason, Requester, Approver, Checksum string
+			Warning                                                         string
 			Gaps                                                            []string
 			Created                                                         time.Time
 		}

@@ -32,6 +32,7 @@ const (
 	RestoreUnverified   GapKind = "restored-unverified"
 	DatabaseUnreachable GapKind = "database-unreachable"
 	DatabaseRemoved     GapKind = "database-removed"
+	RoomsUnreachable    GapKind = "rooms-unreachable"
 )
 
 // Gap is a time range in which the record is known to be incomplete.

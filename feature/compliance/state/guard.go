@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/log"
 )
 
 // Kind is a kind of stored data.
@@ -200,13 +201,23 @@ func (g *Guard) Periods() []time.Duration {
 	return slices.Compact(all)
 }
 
-// Shortest returns an age below which no record expires; false if none expires.
+// Shortest returns an age below which no record expires, apart from an UnusualExpiry; false if none expires.
 func (g *Guard) Shortest() (time.Duration, bool) {
 	p := g.policies()
-	if len(p[0].Periods) == 0 || len(p[1].Periods) == 0 {
+	if p[0].usual == 0 || p[1].usual == 0 {
 		return 0, false
 	}
-	return max(p[0].Periods[0], p[1].Periods[0]), true
+	return max(p[0].usual, p[1].usual), true
+}
+
+// UnusualExpiry returns the control log entry to commit before records up to a time are deleted; nil if Shortest accounts
+// for them. If every IM domain has a rule, it ignores compliance.retention, which then applies only to records without a
+// local party, such as those of a removed domain.
+func (g *Guard) UnusualExpiry(newest time.Time) *log.Entry {
+	if shortest, ok := g.Shortest(); newest.IsZero() || ok && g.now.Sub(newest) >= shortest {
+		return nil
+	}
+	return GapEntry(Gap{Kind: RecordsExpired, End: newest})
 }
 
 // Policies returns the configured and the applied policy. While they stay equal, a record that was kept at one of

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -123,6 +124,7 @@ type Policy struct {
 	Held    map[string]bool // bare JIDs under a legal hold
 	Periods []time.Duration // all that occur, shortest first; Forever is left out. Empty: nothing expires
 
+	usual    time.Duration // the shortest period of a record with a local party; 0: those do not expire
 	fallback time.Duration
 	domains  map[string]time.Duration // those with a rule, and the IM domains
 	users    map[string][]membership
@@ -147,6 +149,7 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 	for _, d := range config.Domains(control) {
 		p.domains[d] = p.fallback
 	}
+	defaults, unruled := len(p.Periods), maps.Clone(p.domains)
 	for _, l := range limits {
 		r, isRule := l.Rule(pick(l))
 		if !isRule || r.Period == NoRule {
@@ -155,6 +158,7 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 		d := period(r.Period)
 		if r.Scope == Domain {
 			p.domains[r.Name] = d
+			delete(unruled, r.Name)
 			continue
 		}
 		all := Members(control, r.Name)
@@ -169,6 +173,13 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 				p.users[name.JID] = append(p.users[name.JID], membership{d, name.Until})
 			}
 		}
+	}
+	usual := p.Periods
+	if len(unruled) == 0 && Extended(control) { // an earlier version cannot store an UnusualExpiry
+		usual = usual[defaults:]
+	}
+	if len(usual) > 0 {
+		p.usual = slices.Min(usual)
 	}
 	slices.Sort(p.Periods)
 	p.Periods = slices.Compact(p.Periods)

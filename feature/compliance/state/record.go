@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -231,4 +232,9 @@ func Each(r fsm.Reader, from uint64, fn func(*Record) bool) {
 		rec := recordOf(binary.BigEndian.Uint64(k), &pb)
 		return fn(&rec)
 	})
+}
+
+// ID returns the form in which users see a position.
+func (p Position) ID() string {
+	return strconv.FormatInt(p.Time.UnixMicro(), 36) + "-" + strconv.FormatUint(p.Number, 36)
 }

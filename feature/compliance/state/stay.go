@@ -12,6 +12,9 @@ type Stay struct {
 	From, Until time.Time // Until is exclusive; neither is zero
 }
 
+// AskRooms is the RPC in which a node lists its rooms that a bare JID is in now, a line each.
+const AskRooms = "compliance.rooms"
+
 // Broadcast lists the types of the records that all occupants receive, if they are addressed to the room itself.
 var Broadcast = []Type{Groupchat, Correction, Retraction, Moderation, Receipt}
 

@@ -21,10 +21,10 @@ func Fold(s string) string {
 }
 
 // SearchText returns the folded text of all elements and attributes of the stanza, or the name of the transferred file.
-// Text with invisible characters, such as a soft hyphen, is repeated without them.
+// Text with invisible characters, such as a soft hyphen, is repeated without them, and so is the dot that İ keeps when it is folded.
 func (r *Record) SearchText() string {
 	text := Fold(r.searched())
-	if visible := strings.Map(dropInvisible, text); len(visible) < len(text) {
+	if visible := strings.ReplaceAll(strings.Map(dropInvisible, text), "i\u0307", "i"); len(visible) < len(text) {
 		return text + "\n" + visible
 	}
 	return text
