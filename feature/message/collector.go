@@ -43,11 +43,12 @@ type gathered struct {
 	arrivals []inbox // in order of arrival
 	numbers  int
 	steps    map[uint64]state.Step
-	told     []func() // to be called when steps are written
+	told     map[uint64][]func() // by session: to be called when its step is written
 	sessions map[uint64]*log.Entry
 	order    []uint64 // of sessions
 	ended    []state.Ended
 	barrier  bool // write a record even if there is nothing else
+	deferred bool // of a batch: it left out a step, which waits for its session's record
 }
 
 // inbox is where messages are that a session's client has.
@@ -57,7 +58,7 @@ type inbox struct {
 }
 
 func newGathered() gathered {
-	return gathered{inboxes: map[inbox][]uint64{}, steps: map[uint64]state.Step{}, sessions: map[uint64]*log.Entry{}}
+	return gathered{inboxes: map[inbox][]uint64{}, steps: map[uint64]state.Step{}, told: map[uint64][]func(){}, sessions: map[uint64]*log.Entry{}}
 }
 
 func (g *gathered) empty() bool {
@@ -117,7 +118,7 @@ func (g *gathered) addTaken(in inbox, numbers []uint64) {
 func (t *collector) confirm(s state.Step, done func()) {
 	t.gather(collectSoon, func(g *gathered) {
 		g.steps[s.Session] = sum(g.steps[s.Session], s)
-		g.told = append(g.told, done)
+		g.told[s.Session] = append(g.told[s.Session], done)
 	})
 }
 
@@ -181,8 +182,10 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	defer cancel()
 	_, err := t.propose(ctx, batch.entries()...)
 	if err == nil {
-		for _, done := range batch.told {
-			done()
+		for _, waiting := range batch.told {
+			for _, done := range waiting {
+				done()
+			}
 		}
 	}
 	t.mu.Lock()
@@ -200,7 +203,8 @@ func (t *collector) writeOnce(most time.Duration) bool {
 	return false
 }
 
-// part removes what one record may hold.
+// part removes what one record may hold. A session's step and end never overtake its state: the log ignores the step
+// of a session that is not on record, and a state after the end would put the session back on record.
 func (g *gathered) part() gathered {
 	out := *g
 	*g = newGathered()
@@ -217,15 +221,22 @@ func (g *gathered) part() gathered {
 	if most := out.recordsThatFit(); len(out.order) > most {
 		for _, id := range out.order[most:] {
 			g.sessions[id] = out.sessions[id]
-			if step, ok := out.steps[id]; ok && step.Confirmed == 0 && !step.Told { // nobody waits for it, and it is nothing before the record
-				g.steps[id] = step
+			if step, ok := out.steps[id]; ok {
+				g.steps[id], g.told[id], out.deferred = step, out.told[id], true
 				delete(out.steps, id)
+				delete(out.told, id)
 			}
 		}
 		g.order, out.order = out.order[most:], out.order[:most:most]
 	}
-	if len(out.ended) > collectMost {
-		g.ended, out.ended = out.ended[collectMost:], out.ended[:collectMost:collectMost]
+	ended := out.ended
+	out.ended = nil
+	for _, e := range ended {
+		if len(out.ended) < collectMost && g.sessions[e.Session] == nil {
+			out.ended = append(out.ended, e)
+		} else {
+			g.ended = append(g.ended, e)
+		}
 	}
 	return out
 }
@@ -268,7 +279,9 @@ func (g *gathered) putBack(old *gathered) {
 	for id, step := range old.steps {
 		g.steps[id] = sum(step, g.steps[id])
 	}
-	g.told = append(old.told, g.told...)
+	for id, waiting := range old.told {
+		g.told[id] = append(waiting, g.told[id]...)
+	}
 	for _, id := range old.order {
 		if g.sessions[id] == nil {
 			g.sessions[id] = old.sessions[id]

@@ -1,10 +1,17 @@
 package message
 
 import (
+	"context"
 	"reflect"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/feature/message/state"
+	"muster/feature/message/state/messagepb"
+	"muster/fsm"
+	"muster/log"
 )
 
 // TestPutBack: what could not be written is written later, of the same session, and what came since is newer.
@@ -38,4 +45,57 @@ func TestPutBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestBacklogKeepsSessionOrder: with more session records than one log record holds, a confirmation and an end follow
+// their session's record, and neither the client nor a flush is answered before that.
+func TestBacklogKeepsSessionOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const confirmed, ended = 2 * recordsMost, 2*recordsMost + 1
+		var (
+			mu       sync.Mutex
+			recorded = map[uint64]bool{}
+			handled  uint64
+		)
+		c := newCollector(func(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+			time.Sleep(time.Millisecond)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, e := range entries {
+				var (
+					put    messagepb.Session
+					taken  messagepb.Taken
+					forget messagepb.Forget
+				)
+				switch {
+				case e.Kind == log.SessionPut && e.Unmarshal(&put) == nil:
+					recorded[put.Id] = true
+				case e.Kind == log.SessionForget && e.Unmarshal(&forget) == nil:
+					delete(recorded, forget.Sessions[0])
+				case e.Unmarshal(&taken) == nil:
+					for _, step := range taken.Progress {
+						if recorded[step.Session] {
+							handled = step.Confirmed
+						}
+					}
+				}
+			}
+			return nil, nil
+		})
+		for id := range uint64(ended + 1) {
+			c.record(state.SessionEntry(state.Session{ID: id}, nil), state.Step{Session: id})
+		}
+		atAck := make(chan uint64, 1)
+		c.confirm(state.Step{Session: confirmed, Confirmed: 2, Told: true}, func() { atAck <- handled })
+		c.forget(ended, 0)
+		if err := c.flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-atAck; got != 2 {
+			t.Errorf("2 stanzas were acknowledged while the log had %d", got)
+		}
+		if recorded[ended] {
+			t.Error("the ended session is on record")
+		}
+	})
 }

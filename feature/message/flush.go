@@ -14,6 +14,7 @@ const flushRetry = 50 * time.Millisecond
 // waiter is a call of flush. It counts what was gathered before it, so that later additions do not delay it.
 type waiter struct {
 	inboxes, sessions int  // not handed to the log yet
+	begun             bool // a write has begun since the call
 	covered           bool // the write in progress began after the call, and holds the rest
 	done              chan struct{}
 }
@@ -47,6 +48,10 @@ func (t *collector) flush(ctx context.Context) error {
 // beginWrite notes that a batch is handed to the log. The caller holds mu.
 func (t *collector) beginWrite(batch *gathered) {
 	for _, w := range t.waiters {
+		if !w.begun && batch.deferred { // a step from before the call may wait for a later state of its session
+			w.sessions = len(batch.order) + len(t.now.order)
+		}
+		w.begun = true
 		w.inboxes, w.sessions = w.inboxes-len(batch.arrivals), w.sessions-len(batch.order)
 		if w.covered = w.inboxes <= 0 && w.sessions <= 0; !w.covered {
 			t.now.barrier = true
@@ -67,7 +72,7 @@ func (t *collector) endWrite() {
 // restartWaiters counts again after a failed batch was put back. The caller holds mu.
 func (t *collector) restartWaiters() {
 	for _, w := range t.waiters {
-		w.inboxes, w.sessions, w.covered = len(t.now.arrivals), len(t.now.order), false
+		w.inboxes, w.sessions, w.begun, w.covered = len(t.now.arrivals), len(t.now.order), false, false
 		t.now.barrier = true
 	}
 }
