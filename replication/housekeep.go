@@ -96,13 +96,18 @@ func (s *logSizes) newest(limit int64) int {
 }
 
 // housekeep bounds the log by bytes where Timing says so, measures its folder, and
-// adapts the Raft timeouts to the disk's speed.
+// adapts the Raft timeouts to the disk's speed and to overload.
 func (g *Group) housekeep() {
 	tick := time.NewTicker(houseStep)
 	defer tick.Stop()
 	var measured, failed time.Time
+	overloaded := false
 	for {
 		now := time.Now()
+		if g.trans.overload.active() != overloaded {
+			overloaded = !overloaded
+			g.cfg.Logger.Info("heartbeat_delay_changed", "log", g.cfg.Name, "timeouts_extended", overloaded)
+		}
 		if now.Sub(measured) >= diskStep {
 			measured = now
 			g.measureDisk()

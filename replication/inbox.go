@@ -36,6 +36,12 @@ func unanswered(command any) raft.RPC {
 	return raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}
 }
 
+// arrival is when a heartbeat of a term was received.
+type arrival struct {
+	at   time.Time
+	term uint64
+}
+
 // receiveHeartbeat answers a heartbeat of the current term without waiting for the main loop, which gets a copy.
 func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
@@ -45,7 +51,9 @@ func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
 		return
 	}
 	now := time.Now()
-	t.lastHeartbeat.Store(&now)
+	if last := t.lastHeartbeat.Swap(&arrival{now, req.Term}); last != nil && last.term == req.Term {
+		t.overload.note(now.Sub(last.at) - t.interval)
+	}
 	select {
 	case t.answered <- req:
 	default: // the main loop has yet to take the previous one
@@ -56,8 +64,8 @@ func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
 // lastContact is the library's LastContact, including the heartbeats that a busy main loop has not seen.
 func (t *heardTransport) lastContact() time.Time {
 	last := t.raft.Load().LastContact()
-	if beat := t.lastHeartbeat.Load(); beat != nil && beat.After(last) {
-		return *beat
+	if beat := t.lastHeartbeat.Load(); beat != nil && beat.at.After(last) {
+		return beat.at
 	}
 	return last
 }

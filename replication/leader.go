@@ -25,6 +25,7 @@ func (g *Group) followLeadership() {
 		select {
 		case <-g.raft.LeaderCh():
 			g.setReady(false)
+			_ = g.setPatience() // housekeep repeats it and reports a failure
 		case <-time.After(pause.NextTick(g.cfg.Timing.VerifyStep)):
 		case <-g.ctx.Done():
 			g.setReady(false)

@@ -45,18 +45,19 @@ func (g *guardedLog) admit(logs []*raft.Log) error {
 	return nil
 }
 
-// patience multiplies the timeouts of a node with a slow disk, whose own writes delay the leader's heartbeats.
+// patience multiplies the timeouts of a node whose heartbeats are delayed: by its own writes to a slow disk, or by overload.
 // It does not keep the node from leading: until its timeout it rejects the others' pre-votes.
 const patience = 4
 
 // electionWrites is the election timeout of a node with a slow disk, in writes: candidate and voter each store a term and a vote.
 const electionWrites = 8
 
-// setPatience has the Raft library wait as long as the node's disk says, and as a sole voter does that has to ask the others first.
+// setPatience has the Raft library wait as long as the node's disk and load require, and as a sole voter does that has to ask the others first.
 func (g *Group) setPatience() error {
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
-	if write := g.SlowDisk(); write > 0 {
+	// A leader keeps the normal timeout under overload, because the library derives its heartbeat interval from it.
+	if write := g.SlowDisk(); write > 0 || g.trans.overload.active() && g.raft.State() != raft.Leader {
 		heartbeat, election = patience*t.Heartbeat, max(patience*t.Election, electionWrites*write.Round(SlowWrite))
 	}
 	if g.asking.Load() {

@@ -51,7 +51,9 @@ type heardTransport struct {
 
 	inbox         chan raft.RPC                   // to the library's main loop; unbuffered
 	answered      chan *raft.AppendEntriesRequest // a heartbeat that receiveHeartbeat has answered, for the main loop
-	lastHeartbeat atomic.Pointer[time.Time]       // when it last answered one
+	lastHeartbeat atomic.Pointer[arrival]         // the last one that it answered
+
+	overload overload
 
 	transferring atomic.Bool // Group.transfer is running
 
@@ -65,6 +67,7 @@ type heardTransport struct {
 	termStart logEnd // the first record of the latest term among them
 
 	announcing map[uint32]bool // followers with a commit notice in flight
+	beating    map[uint32]bool // followers with a heartbeat of extendLease in flight
 
 	idlers     sleepers // requests without records
 	heartbeats sleepers
@@ -75,6 +78,7 @@ func newHeardTransport(opened time.Time, heartbeatTimeout time.Duration, closing
 	return &heardTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
 		interval: min(heartbeatTimeout, defaultTiming.Heartbeat) / heartbeatsPerTimeout, // a follower may have the default timeout
 		heard:    map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, carry: map[uint32]int{},
+		overload: overload{timeout: heartbeatTimeout}, beating: map[uint32]bool{},
 		announcing: map[uint32]bool{}, inbox: make(chan raft.RPC), answered: make(chan *raft.AppendEntriesRequest, 1)}
 }
 
@@ -93,8 +97,19 @@ func (t *heardTransport) header(from raft.ServerID) raft.RPCHeader {
 
 // AppendEntries implements raft.Transport; heartbeats come here too.
 func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	node := nodeOf(id)
-	heartbeat := len(req.Entries) == 0 && req.PrevLogEntry == 0
+	if isHeartbeat(req) && t.extendLease(id, target, req, resp) {
+		return nil
+	}
+	return t.exchange(id, target, req, resp)
+}
+
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return len(req.Entries) == 0 && req.PrevLogEntry == 0
+}
+
+// exchange sends a request if the follower needs it, and records the outcome.
+func (t *heardTransport) exchange(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	node, heartbeat := nodeOf(id), isHeartbeat(req)
 	if heartbeat {
 		t.delayHeartbeat(node)
 	} else if len(req.Entries) == 0 {
@@ -116,6 +131,7 @@ func (t *heardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddre
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if heartbeat && err == nil {
+		t.overload.note(time.Since(t.opened) - sent)
 		if beat := t.beats[node]; beat != nil {
 			close(beat)
 			delete(t.beats, node)
