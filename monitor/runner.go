@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/internal/panics"
 	"muster/internal/pause"
 )
 
@@ -175,7 +176,7 @@ func (r *Runner) serviceFacts(u *unit) ServiceFacts {
 	s := ServiceFacts{Name: u.svc.Name(), Needs: u.svc.Needs(), State: u.state, Since: u.shown.Since, Failure: u.failure, RetryAt: u.retryAt}
 	r.mu.Unlock()
 	if s.State == Started {
-		if h := contained(u.svc); h.State == Stopped {
+		if h := r.health(u.svc); h.State == Stopped {
 			s.Ended = h.Reason
 			if s.Ended == "" {
 				s.Ended = ReasonNotRun
@@ -185,13 +186,9 @@ func (r *Runner) serviceFacts(u *unit) ServiceFacts {
 	return s
 }
 
-// contained asks the service for its health; a panic is a service that ended.
-func contained(s Service) (h Health) {
-	defer func() {
-		if p := recover(); p != nil {
-			h = Health{State: Stopped, Reason: fmt.Sprint("panic: ", p)}
-		}
-	}()
+// health asks the service for its health; a panic is a service that ended.
+func (r *Runner) health(s Service) (h Health) {
+	defer panics.Recover(r.opts.Logger, "service_panicked", func(err error) { h = Health{State: Stopped, Reason: err.Error()} }, "service", s.Name())
 	return s.Health()
 }
 
@@ -232,7 +229,7 @@ func (r *Runner) start(u *unit, reason string) {
 	u.state, u.cancel, u.finished = Starting, cancel, make(chan struct{})
 	u.show(Starting, reason)
 	go func() {
-		err := call(func() error { return u.svc.Start(ctx) })
+		err := panics.Call(r.opts.Logger, "service_panicked", func() error { return u.svc.Start(ctx) }, "service", u.svc.Name())
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		defer close(u.finished)
@@ -299,7 +296,7 @@ func (r *Runner) stopped(u *unit, reason string, ended bool) {
 			u.show(Stopping, "has not stopped within "+r.opts.Timing.Stop.String())
 		}
 	})
-	err := call(func() error { return u.svc.Stop(ctx) })
+	err := panics.Call(r.opts.Logger, "service_panicked", func() error { return u.svc.Stop(ctx) }, "service", u.svc.Name())
 	late.Stop()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -315,16 +312,6 @@ func (r *Runner) stopped(u *unit, reason string, ended bool) {
 		return
 	}
 	r.opts.Logger.Info("service_stopped", "service", u.svc.Name(), "reason", reason)
-}
-
-// call runs fn and turns a panic into an error.
-func call(fn func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
-		}
-	}()
-	return fn()
 }
 
 // Stop stops watching, then every service in reverse order of their start.
@@ -370,7 +357,7 @@ func (r *Runner) Report() []ServiceStatus {
 		running := u.state == Started
 		r.mu.Unlock()
 		if running {
-			if h := contained(u.svc); h.Reason != "" {
+			if h := r.health(u.svc); h.Reason != "" {
 				s.Reason = h.Reason
 			}
 		}

@@ -1,8 +1,6 @@
 package router
 
 import (
-	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +8,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/session"
 	"muster/router/stanza"
 )
@@ -231,8 +230,7 @@ func (a *Actor) recovered(e *event) {
 	if v == nil {
 		return
 	}
-	a.r.count.panics.Add(1)
-	a.r.logger.Error("actor_panicked", "user", a.user, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+	_ = panics.Report(a.r.logger, "actor_panicked", v, "user", a.user)
 	switch {
 	case e.at != nil:
 		a.end(e.at, stanza.StreamInternalServerError, "internal error")

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/hot"
 	"muster/router/stanza"
 )
@@ -201,6 +202,7 @@ func TestOutstandingWorkIsBounded(t *testing.T) {
 
 // TestPanics: a handler that panics costs the session that caused it, and nobody else anything.
 func TestPanics(t *testing.T) {
+	before := panics.Count()
 	simulateWith(t, 1, func(reg *Registry) {
 		reg.HandleIQ(Account, testSpace, "query", func(c *Ctx, iq *stanza.Packet) { panic("handler") })
 		reg.ScreenIn(func(c *Ctx, p *stanza.Packet) Verdict {
@@ -231,7 +233,7 @@ func TestPanics(t *testing.T) {
 		row := g.online(1, "alice/row")
 		bob.message("alice/row", "x")
 		row.want("message chat bob/b x")
-		if n := g.nodes[1].r.Stats().Panics; n != 4 {
+		if n := panics.Count() - before; n != 4 {
 			t.Errorf("%d panics counted", n)
 		}
 	})

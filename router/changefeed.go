@@ -1,11 +1,10 @@
 package router
 
 import (
-	"fmt"
-	"runtime/debug"
 	"sync"
 
 	"muster/fsm"
+	"muster/internal/panics"
 )
 
 // feed carries the machine's changes, and the events of isolation between
@@ -125,9 +124,8 @@ func (r *Router) Guard(what string, fn func()) { r.guard(what, fn) }
 // guard keeps a panic of a feature's callback from ending the process.
 func (r *Router) guard(what string, fn func()) {
 	defer func() {
-		if v := recover(); v != nil {
-			r.count.panics.Add(1)
-			r.logger.Error("callback_panicked", "callback", what, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+		if v := recover(); v != nil { // not panics.Recover, whose arguments would be allocated for every presence change
+			_ = panics.Report(r.logger, "callback_panicked", v, "callback", what)
 		}
 	}()
 	fn()

@@ -9,6 +9,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/panics"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -157,7 +158,7 @@ type outside struct {
 func (o *outside) run() {
 	a := o.c.Actor
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
-	err := guarded(ctx, o.work)
+	err := a.r.guarded(ctx, o.work)
 	cancel()
 	a.finish(func(a *Actor) { a.finished(o.c, o.from, o.done, err) })
 }
@@ -185,12 +186,8 @@ func (a *Actor) await(at *Attached) {
 }
 
 // guarded turns a panic of work into an error.
-func guarded(ctx context.Context, work func(context.Context) error) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fault.New(fault.Internal, "actor.async", "", fmt.Sprint(v))
-		}
-	}()
+func (r *Router) guarded(ctx context.Context, work func(context.Context) error) (err error) {
+	defer panics.Recover(r.logger, "async_panicked", func(p error) { err = fault.Wrap(p, fault.Internal, "actor.async", "") })
 	return work(ctx)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/frame"
 	"muster/router/link"
 	"muster/router/stanza"
@@ -53,7 +54,7 @@ func TestEveryFrameCutShort(t *testing.T) {
 	simulate(t, 2, func(g *rig) {
 		g.users(1, "alice", "bob")
 		alice := g.online(1, "alice/a")
-		r := g.nodes[1].r
+		r, before := g.nodes[1].r, panics.Count()
 		for kind, payload := range frames() {
 			for n := range len(payload) + 1 {
 				r.Frame(2, kind, payload[:n])
@@ -62,8 +63,8 @@ func TestEveryFrameCutShort(t *testing.T) {
 		r.Frame(2, 200, nil)
 		time.Sleep(5 * time.Second)
 		alice.take()
-		if st := r.Stats(); st.Panics != 0 || st.BadFrames == 0 {
-			t.Errorf("%d panics, %d bad frames", st.Panics, st.BadFrames)
+		if st := r.Stats(); panics.Count() != before || st.BadFrames == 0 {
+			t.Errorf("%d panics, %d bad frames", panics.Count()-before, st.BadFrames)
 		}
 		alice.message("alice", "still here")
 		alice.want("message chat alice/a still here")
@@ -80,9 +81,10 @@ func FuzzFrame(f *testing.F) {
 	g.users(1, "alice", "bob")
 	r := g.nodes[1].r
 	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
+		before := panics.Count()
 		r.Frame(2, kind, payload)
 		_ = r.retake(2, link.Frame{Kind: kind, Payload: payload})
-		if n := r.Stats().Panics; n != 0 {
+		if n := panics.Count() - before; n != 0 {
 			t.Fatalf("%d panics", n)
 		}
 	})

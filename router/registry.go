@@ -113,7 +113,6 @@ type Registry struct {
 	onRow        []func(hot.Change)
 	watches      map[*fsm.Table][]func(fsm.Change) // of both logs: no two tables have one name
 	hosts        []*Host
-	jobs         []*running
 	asks         map[string]AskHandler
 	nodeAsks     map[string]NodeQuestion
 	onReload     []func()

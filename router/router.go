@@ -28,6 +28,7 @@ import (
 	"muster/log"
 	"muster/router/homes"
 	"muster/router/hot"
+	"muster/router/jobs"
 	"muster/router/link"
 	"muster/router/order"
 	"muster/router/session"
@@ -75,6 +76,7 @@ type Router struct {
 	hot        *hot.Store
 	soft       *hot.Store
 	reg        *Registry
+	jobs       *jobs.Runner
 	walls      atomic.Pointer[Walls]
 	links      *link.Manager
 	logger     *slog.Logger
@@ -147,7 +149,7 @@ func New(o Options) (*Router, error) {
 	r.links = link.New(o.NodeID, o.Mesh, r, o.Logger)
 	r.order.Met = r.dependencyMet
 	r.sessions = session.NewTable(r.ctx, o.NodeID, sessionNode{r}, o.Hot, o.Logger)
-	r.reg = newRegistry(r)
+	r.reg, r.jobs = newRegistry(r), jobs.NewRunner(o.State, o.Logger)
 	r.executor = r.newExecutor(o.Features)
 	for _, f := range o.Features {
 		if err := f.Setup(r.reg); err != nil {

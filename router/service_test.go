@@ -12,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -50,7 +51,7 @@ func (f *tally) Setup(reg *Registry) error {
 		}
 		reply(fmt.Appendf(nil, "%s of %s at %d", body, c.User(), r.Node()), nil)
 	})
-	reg.Once(Job{Name: "only-one", Run: func(ctx context.Context) {
+	reg.Schedule(Job{Name: "only-one", Run: func(ctx context.Context) {
 		f.jobs.Add(1)
 		<-ctx.Done()
 		f.jobs.Add(-1)

@@ -12,7 +12,7 @@ import (
 type counters struct {
 	routed, delivered                                 [4]atomic.Uint64
 	bounced, ignored, screened, overloaded, forwarded atomic.Uint64
-	stale, panics, overruns, async, badFrames, resets atomic.Uint64
+	stale, overruns, async, badFrames, resets         atomic.Uint64
 	rowChanges                                        atomic.Uint64
 }
 
@@ -30,7 +30,6 @@ type Stats struct {
 	Overloaded        uint64 // refused for a full mailbox, link or client
 	Forwarded         uint64 // routed again because the home moved
 	Stale             uint64 // frames with an outdated epoch or generation
-	Panics            uint64 // handlers that panicked
 	Overruns          uint64 // actors that gave their sessions up
 	Async             uint64 // proposals and other work outside actors
 	BadFrames         uint64 // frames from other nodes that made no sense
@@ -54,7 +53,7 @@ func (r *Router) Stats() Stats {
 		MessagesRouted: c.routed[stanza.KindMessage].Load(), PresenceRouted: c.routed[stanza.KindPresence].Load(), IQsRouted: c.routed[stanza.KindIQ].Load(),
 		MessagesDelivered: c.delivered[stanza.KindMessage].Load(), PresenceDelivered: c.delivered[stanza.KindPresence].Load(), IQsDelivered: c.delivered[stanza.KindIQ].Load(),
 		Bounced: c.bounced.Load(), Ignored: c.ignored.Load(), Screened: c.screened.Load(), Overloaded: c.overloaded.Load() + r.sessions.Overflows(),
-		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Panics: c.panics.Load(), Overruns: c.overruns.Load(), Async: c.async.Load(),
+		Forwarded: c.forwarded.Load(), Stale: c.stale.Load() + r.sessions.StaleUpdates(), Overruns: c.overruns.Load(), Async: c.async.Load(),
 		BadFrames: c.badFrames.Load(), LinkResets: c.resets.Load(), LinkFramesSent: sent, LinkFramesTaken: taken, RowChanges: c.rowChanges.Load(),
 		BackgroundTasks: r.background.len(),
 		Sessions:        r.sessions.Count(), Attached: r.attached.count(), Actors: int(r.actors.count.Load()), Rows: r.hot.Count(), RowBytes: r.hot.ResidentBytes(),

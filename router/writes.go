@@ -178,7 +178,7 @@ func (ws *writes) try(batch []*write) (left []*write) {
 		entries[i] = w.entry
 	}
 	var results []fsm.Result
-	err := guarded(ws.r.ctx, func(ctx context.Context) (err error) {
+	err := ws.r.guarded(ws.r.ctx, func(ctx context.Context) (err error) {
 		results, err = ws.r.messageLog.Propose(ctx, entries...)
 		return err
 	})

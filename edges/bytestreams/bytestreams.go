@@ -16,6 +16,7 @@ import (
 
 	"muster/edges"
 	"muster/internal/fault"
+	"muster/internal/panics"
 	"muster/monitor"
 )
 
@@ -133,10 +134,8 @@ func (s *service) serve(c net.Conn) {
 		s.mu.Lock()
 		delete(s.conns, c)
 		s.mu.Unlock()
-		if v := recover(); v != nil {
-			s.n.Logger.Error("bytestreams_panicked", "panic", v)
-		}
 	}()
+	defer panics.Recover(s.n.Logger, "bytestreams_panicked", nil)
 	if !s.hold(c) {
 		return
 	}

@@ -24,6 +24,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/panics"
 )
 
 // Limits of both servers (docs/threats.md: S14, S22).
@@ -95,17 +96,7 @@ func (s *Server) Stop(ctx context.Context) error {
 // contain answers a panic with an error of its own request only (S28).
 func contain(h nethttp.Handler, logger *slog.Logger) nethttp.Handler {
 	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
-		defer func() {
-			p := recover()
-			if p == nil {
-				return
-			}
-			if p == nethttp.ErrAbortHandler {
-				panic(p)
-			}
-			logger.Error("http_panic", "path", r.URL.Path, "panic", p)
-			writeError(w, fault.New(fault.Internal, "http.serve", r.URL.Path, ""))
-		}()
+		defer panics.Recover(logger, "http_panic", func(error) { writeError(w, fault.New(fault.Internal, "http.serve", r.URL.Path, "")) }, "path", r.URL.Path)
 		r.Body = bounded{nethttp.MaxBytesReader(w, r.Body, MaxBody), r.Body}
 		h.ServeHTTP(w, r)
 	})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"muster/internal/panics"
 )
 
 // back is the way to another server on a stream that it opened (XEP-0288). It sends for every pair of domains that was
@@ -34,7 +36,7 @@ func (in *incoming) returns(ctx context.Context) {
 		b = &back{outbox: newOutbox(in.s, in.from), in: in}
 		in.setBack(b)
 		in.s.work.Go(func() {
-			defer in.s.contain("back")
+			defer panics.Recover(in.s.n.Logger, "server_panic", nil, "where", "back")
 			b.run(ctx)
 		})
 	}
@@ -164,7 +166,7 @@ func (b *back) leave(in *incoming, resumable bool) {
 		return
 	}
 	time.AfterFunc(backTime, func() {
-		defer b.s.contain("back")
+		defer panics.Recover(b.s.n.Logger, "server_panic", nil, "where", "back")
 		if b.lost() {
 			b.giveUp()
 		}

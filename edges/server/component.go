@@ -20,6 +20,7 @@ import (
 	"muster/edges"
 	"muster/internal/fault"
 	"muster/internal/metric"
+	"muster/internal/panics"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/stanza"
@@ -214,7 +215,7 @@ func (s *components) accept(ctx context.Context, ln net.Listener, secure bool) {
 		}
 		s.server.work.Go(func() {
 			defer conn.Close()
-			defer s.server.contain("component")
+			defer panics.Recover(s.server.n.Logger, "server_panic", nil, "where", "component")
 			if secure {
 				conn = tls.Server(conn, s.server.serverTLS(""))
 			}
@@ -232,7 +233,7 @@ func (s *components) serve(ctx context.Context, st *stream) {
 	if err == nil {
 		s.server.n.Logger.Info("component_connected", "domain", p.domain)
 		s.server.work.Go(func() {
-			defer s.server.contain("component")
+			defer panics.Recover(s.server.n.Logger, "server_panic", nil, "where", "component")
 			s.fed.Connected(p.domain)
 		})
 		err = s.hear(ctx, p)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -281,7 +282,7 @@ func (s *Server) retry(domain string) {
 func (s *Server) seen(domain string) {
 	s.retry(domain)
 	s.work.Go(func() {
-		defer s.contain("seen")
+		defer panics.Recover(s.n.Logger, "server_panic", nil, "where", "seen")
 		s.fed.Seen(domain)
 	})
 }
@@ -323,7 +324,7 @@ func (in *incoming) callBack(ctx context.Context, item *xmltok.Item) error {
 	}
 	id := in.id
 	in.s.work.Go(func() {
-		defer in.s.contain("dialback")
+		defer panics.Recover(in.s.n.Logger, "server_panic", nil, "where", "dialback")
 		if err := in.s.verify(ctx, ours, theirs, id, key); err != nil {
 			in.s.n.Logger.Info("server_not_believed", "domain", from, "error", err)
 			_ = answer("invalid")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -117,7 +118,7 @@ func (l *link) state() (string, time.Time) {
 
 // run sends until nothing is left to send for a while, or the other server cannot be reached.
 func (l *link) run(ctx context.Context) {
-	defer l.s.contain("link")
+	defer panics.Recover(l.s.n.Logger, "server_panic", nil, "where", "link")
 	for failed := 0; ; {
 		before := l.progress.Load()
 		err := l.connect(ctx)
@@ -296,7 +297,7 @@ func (l *link) talk(ctx context.Context, st *stream) error {
 	st.wait = idleTime + patience
 	heard := make(chan error, 1)
 	l.s.work.Go(func() {
-		defer l.s.contain("link")
+		defer panics.Recover(l.s.n.Logger, "server_panic", nil, "where", "link")
 		heard <- l.hear(ctx, st)
 		st.conn.Close()
 	})

@@ -14,7 +14,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/metric"
+	"muster/internal/panics"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/stanza"
@@ -264,16 +264,9 @@ func (s *Server) accept(ctx context.Context, ln net.Listener, direct bool) {
 				delete(s.incoming, in)
 				s.mu.Unlock()
 			}()
-			defer s.contain("incoming")
+			defer panics.Recover(s.n.Logger, "server_panic", nil, "where", "incoming")
 			in.serve(ctx)
 		})
-	}
-}
-
-// contain turns a panic into the end of the stream whose goroutine it is.
-func (s *Server) contain(where string) {
-	if e := recover(); e != nil {
-		s.n.Logger.Error("server_panic", "where", where, "panic", e, "stack", string(debug.Stack()))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -81,7 +82,7 @@ func (se *session) take(ctx context.Context, p *stanza.Packet) error {
 
 // run deals with what one sender sent, in order: with a few stanzas at once if they come quickly.
 func (se *session) run(ctx context.Context, from jid.JID) {
-	defer se.s.contain("stanza")
+	defer panics.Recover(se.s.n.Logger, "server_panic", nil, "where", "stanza")
 	for {
 		se.mu.Lock()
 		lane := se.lanes[from]
@@ -228,7 +229,7 @@ func (se *session) confirm(st *stream) {
 	}
 	if remind {
 		time.AfterFunc(answerTime, func() {
-			defer se.s.contain("answer")
+			defer panics.Recover(se.s.n.Logger, "server_panic", nil, "where", "answer")
 			se.mu.Lock()
 			se.late = false
 			st, due := se.stream, se.due

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/internal/sipdomain"
 	"muster/monitor"
 	"muster/router"
@@ -201,11 +201,7 @@ func (r *fedRun) guard(fn func()) {
 		return
 	}
 	defer r.work.RUnlock()
-	defer func() {
-		if v := recover(); v != nil {
-			r.Logger.Error("sipfederation_panicked", "panic", v, "stack", string(debug.Stack()))
-		}
-	}()
+	defer panics.Recover(r.Logger, "sipfederation_panicked", nil)
 	if r.ctx.Err() == nil {
 		fn()
 	}

@@ -2,7 +2,6 @@ package sip
 
 import (
 	"net/netip"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/metric"
+	"muster/internal/panics"
 	"muster/internal/pidf"
 )
 
@@ -91,12 +91,10 @@ func (s *service) answer(r *sip.Request, tx sip.ServerTransaction, h handler) {
 }
 
 func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h handler) (res *sip.Response, then func()) {
-	defer func() {
-		if v := recover(); v != nil {
-			s.panicked(v)
-			res, then = respond(r, sip.StatusInternalServerError, "Internal Server Error"), nil
-		}
-	}()
+	defer panics.Recover(s.Logger, "sip_panicked", func(error) {
+		s.count.panics.Add(1)
+		res, then = respond(r, sip.StatusInternalServerError, "Internal Server Error"), nil
+	})
 	defer s.count.busy.Add(-1)
 	if s.count.busy.Add(1) > s.Live.Int(setRequests) {
 		s.count.overloaded.Add(1)
@@ -134,17 +132,8 @@ func (s *service) decide(r *sip.Request, tx sip.ServerTransaction, h handler) (r
 
 // guard runs what follows an answer.
 func (s *service) guard(fn func()) {
-	defer func() {
-		if v := recover(); v != nil {
-			s.panicked(v)
-		}
-	}()
+	defer panics.Recover(s.Logger, "sip_panicked", func(error) { s.count.panics.Add(1) })
 	fn()
-}
-
-func (s *service) panicked(v any) {
-	s.count.panics.Add(1)
-	s.Logger.Error("sip_panicked", "panic", v, "stack", string(debug.Stack()))
 }
 
 // retryAfter is when somebody who was turned away may come again, in seconds.

@@ -3,13 +3,11 @@ package xmpp
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +18,7 @@ import (
 	"muster/internal/auth"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -115,13 +114,10 @@ func (r *run) serveBosh(l net.Listener) {
 // containBosh turns a panic into the end of one request.
 func (r *run) containBosh(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		defer func() {
-			if v := recover(); v != nil {
-				r.srv.counters.panics.Add(1)
-				r.srv.o.Logger.Error("bosh_panic", "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-				http.Error(w, "", http.StatusInternalServerError)
-			}
-		}()
+		defer panics.Recover(r.srv.o.Logger, "bosh_panic", func(error) {
+			r.srv.counters.panics.Add(1)
+			http.Error(w, "", http.StatusInternalServerError)
+		})
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
 		h.ServeHTTP(w, q)

@@ -15,6 +15,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/certs"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -86,7 +87,7 @@ func FuzzConnection(f *testing.F) {
 		resetLockout(r.srv) // without the delays of many failed logins
 		st := fuzzStream(r)
 		func() {
-			defer st.contain()
+			defer panics.Recover(st.run.srv.o.Logger, "stream_panic", st.panicked, "user", &st.user)
 			for len(input) > 0 && !st.ending.Load() {
 				n := min(len(input), int(piece)+1)
 				st.consume(input[:n])

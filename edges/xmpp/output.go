@@ -1,11 +1,10 @@
 package xmpp
 
 import (
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"time"
 
+	"muster/internal/panics"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -40,7 +39,7 @@ func (st *stream) writeOut() { st.writeFor(nil) }
 
 // writeFor is writeOut; one batch is written for a volley, and the rest is left to a goroutine of its own.
 func (st *stream) writeFor(v *router.Volley) {
-	defer st.containWriter()
+	defer panics.Recover(st.run.srv.o.Logger, "writer_panic", st.writerPanicked, "user", &st.user)
 	buf := writeBuffers.Get().(*[]byte)
 	defer func() {
 		if cap(*buf) <= keepBuffer {
@@ -199,14 +198,9 @@ func (st *stream) writeBatch(batch []item, buf *[]byte) (rest []item, err error)
 
 func (r *run) writeTimeout() time.Duration { return r.srv.o.Live.Duration(setWriteTimeout) }
 
-// containWriter turns a panic while writing into the loss of the connection.
-func (st *stream) containWriter() {
-	e := recover()
-	if e == nil {
-		return
-	}
+// writerPanicked turns a panic while writing into the loss of the connection.
+func (st *stream) writerPanicked(error) {
 	st.run.srv.counters.panics.Add(1)
-	st.run.srv.o.Logger.Error("writer_panic", "user", st.user.String(), "panic", fmt.Sprint(e), "stack", string(debug.Stack()))
 	st.end(stanza.StreamInternalServerError, "", nil)
 	st.kill()
 	st.sess.Load().stopWriting(st)

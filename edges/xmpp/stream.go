@@ -2,17 +2,16 @@ package xmpp
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"muster/edges/xmpp/bosh"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -103,7 +102,7 @@ var readBuffers = sync.Pool{New: func() any { b := make([]byte, readSize); retur
 // serve handles a new connection until TLS is up, and then hands it to run. It has
 // a goroutine of its own: the stack that the handshake grows goes with it.
 func (st *stream) serve() {
-	defer st.contain()
+	defer panics.Recover(st.run.srv.o.Logger, "stream_panic", st.panicked, "user", &st.user)
 	if !st.direct {
 		if err := st.servePlain(); err != nil {
 			st.over(err)
@@ -142,7 +141,7 @@ func (st *stream) wake() {
 
 // work reads and handles input until there is none (then the poller takes over) or the connection ends.
 func (st *stream) work() {
-	defer st.contain()
+	defer panics.Recover(st.run.srv.o.Logger, "stream_panic", st.panicked, "user", &st.user)
 	if st.bosh != nil {
 		st.workBound()
 		return
@@ -267,14 +266,9 @@ func (st *stream) admitted() {
 	}
 }
 
-// contain turns a panic on a stream's goroutine into the end of that stream.
-func (st *stream) contain() {
-	e := recover()
-	if e == nil {
-		return
-	}
+// panicked turns a panic on a stream's goroutine into the end of that stream.
+func (st *stream) panicked(error) {
 	st.run.srv.counters.panics.Add(1)
-	st.run.srv.o.Logger.Error("stream_panic", "user", st.user.String(), "panic", fmt.Sprint(e), "stack", string(debug.Stack()))
 	if st.torn {
 		return
 	}

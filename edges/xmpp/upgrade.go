@@ -9,6 +9,7 @@ import (
 	"muster/edges"
 	"muster/edges/xmpp/websocket"
 	"muster/internal/fault"
+	"muster/internal/panics"
 	"muster/router/xmltok"
 )
 
@@ -162,7 +163,7 @@ func (r *run) takeOver(w http.ResponseWriter, q *http.Request, st *stream) error
 
 // serveWeb answers the handshake and hands the stream to work; early is what the client sent without waiting for that.
 func (st *stream) serveWeb(accept, early []byte) {
-	defer st.contain()
+	defer panics.Recover(st.run.srv.o.Logger, "stream_panic", st.panicked, "user", &st.user)
 	if _, err := st.web.Conn.Write(accept); err != nil {
 		st.over(err)
 		return

@@ -28,6 +28,7 @@ import (
 	"muster/internal/metric"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/panics"
 	"muster/monitor"
 	"muster/router"
 )
@@ -396,11 +397,9 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 }
 
 func (f *Feature) check(ctx context.Context, name string, r io.Reader, from backupstore.Store, passphrase string, c *backupfile.Check) (contents backupfile.Contents, result backupfile.Result, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			result, err = backupfile.Damaged, fault.New(fault.BadRequest, "backup.check", name, fmt.Sprint("the backup cannot be read: ", v))
-		}
-	}()
+	defer panics.Recover(f.r.Logger(), "backup_check_panicked", func(p error) {
+		result, err = backupfile.Damaged, fault.New(fault.BadRequest, "backup.check", name, "the backup cannot be read: "+p.Error())
+	})
 	return f.host.CheckBackup(ctx, r, from, name, passphrase, func(done, total int64) {
 		f.mu.Lock()
 		defer f.mu.Unlock()

@@ -23,6 +23,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/metric"
+	"muster/internal/panics"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -151,7 +152,7 @@ func streamName(sid, initiator, target string) string {
 
 // askAll has the node join the stream that both clients are connected to, and answers.
 func (f *Feature) askAll(iq *stanza.Packet, name string) {
-	defer f.contain()
+	defer panics.Recover(f.r.Logger(), "bytestream_panicked", nil)
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
 	for _, answer := range f.r.AskNodes(ctx, question, []byte(name)) { // order: one of them has the stream at most
@@ -259,12 +260,6 @@ func (f *Feature) carry(p *pair, to, from net.Conn) {
 			to.Close()
 			return
 		}
-	}
-}
-
-func (f *Feature) contain() {
-	if v := recover(); v != nil {
-		f.r.Logger().Error("bytestream_panicked", "panic", v)
 	}
 }
 

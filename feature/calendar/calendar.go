@@ -131,7 +131,7 @@ func (f *Feature) CalendarPassword() (string, error) {
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	reg.Once(router.Job{Name: "calendar", Run: f.follow})
+	reg.Schedule(router.Job{Name: "calendar", Run: f.follow})
 	reg.OnAskNode(askWatch, f.answerWatch)
 	for _, t := range []*fsm.Table{user.Table, state.Table, config.SettingTable} {
 		reg.Watch(t, func(fsm.Change) { f.look() })

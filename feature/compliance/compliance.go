@@ -83,7 +83,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.RecordTransient(f.recorder.Transient)
 	reg.ScreenOut(f.recorder.ObserveOffer)
 	reg.OnStopped(f.recorder.Stopped)
-	reg.Once(router.Job{Name: "compliance-gaps", Run: f.keepGaps})
+	reg.Schedule(router.Job{Name: "compliance-gaps", Run: f.keepGaps})
 	reg.Watch(state.Records, func(c fsm.Change) {
 		if c.Before == nil {
 			f.recorded.Add(1)
@@ -100,7 +100,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.noteSwitch()
 	reg.OnReload(f.noteSwitch)
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.noteSwitch() })
-	reg.Once(router.Job{Name: "compliance", Run: f.maintain})
+	reg.Schedule(router.Job{Name: "compliance", Run: f.maintain})
 	return nil
 }
 

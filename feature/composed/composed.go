@@ -16,7 +16,6 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -32,6 +31,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/internal/pidf"
 	"muster/router"
 	"muster/router/hot"
@@ -163,11 +163,7 @@ func (f *Feature) work() {
 
 // follow does what a change of a user's presence asks for.
 func (f *Feature) follow(u jid.JID) {
-	defer func() {
-		if v := recover(); v != nil {
-			f.router.Logger().Error("composed_panicked", "user", u, "panic", v, "stack", string(debug.Stack()))
-		}
-	}()
+	defer panics.Recover(f.router.Logger(), "composed_panicked", nil, "user", u)
 	f.show(u)
 	for _, fn := range f.watchers {
 		fn(u)

@@ -67,8 +67,8 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	reg.Once(router.Job{Name: "directory", Run: f.follow})
-	reg.Once(router.Job{Name: alarmAccounts, Run: f.followAccounts})
+	reg.Schedule(router.Job{Name: "directory", Run: f.follow})
+	reg.Schedule(router.Job{Name: alarmAccounts, Run: f.followAccounts})
 	reg.OnAskNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.reading.look() })

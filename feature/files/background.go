@@ -2,11 +2,11 @@ package files
 
 import (
 	"context"
-	"runtime/debug"
 	"sync"
 	"time"
 
 	"muster/feature/files/state"
+	"muster/internal/panics"
 	"muster/internal/pause"
 )
 
@@ -62,11 +62,7 @@ func (f *Feature) repeat(ctx context.Context, interval time.Duration, wake signa
 
 // guard keeps a panic in background work from ending the node.
 func (f *Feature) guard(fn func()) {
-	defer func() {
-		if v := recover(); v != nil {
-			f.logger().Error("files_panicked", "panic", v, "stack", string(debug.Stack()))
-		}
-	}()
+	defer panics.Recover(f.logger(), "files_panicked", nil)
 	fn()
 }
 

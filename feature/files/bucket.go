@@ -20,6 +20,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/internal/outside"
+	"muster/internal/panics"
 )
 
 // A bucket of an S3-compatible store can keep the files in place of the nodes' disks. A file says where it is, so that
@@ -275,7 +276,7 @@ func (f *Feature) watchBucket(ctx context.Context) {
 }
 
 func (f *Feature) probe(ctx context.Context) bool {
-	defer f.recovered()
+	defer panics.Recover(f.logger(), "files_bucket_panicked", nil)
 	if f.r.Live().String(bucketAt) == "" && !f.inBucket() {
 		return true
 	}
@@ -293,12 +294,6 @@ func (f *Feature) probe(ctx context.Context) bool {
 
 func (f *Feature) testObject() string { return f.objectOf("test-" + f.newID()) }
 
-func (f *Feature) recovered() {
-	if v := recover(); v != nil {
-		f.logger().Error("files_bucket_panicked", "panic", v)
-	}
-}
-
 // drop notes an object whose file is gone, on the node that sweeps.
 func (s *bucketState) drop(object string) {
 	s.mu.Lock()
@@ -315,7 +310,6 @@ func (s *bucketState) drop(object string) {
 
 // sweep removes objects whose files are gone, on one node of the cluster: at once, and now and then what was left.
 func (f *Feature) sweep(ctx context.Context) {
-	defer f.recovered()
 	s := &f.bucket
 	s.mu.Lock()
 	s.sweeping = true

@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/panics"
 	"muster/router/stanza"
 )
 
@@ -151,11 +152,7 @@ func (f *Feature) settle(ctx context.Context, file state.File) error {
 	done, told := make(chan outcome, 1), make(chan struct{})
 	file.Time = time.Now()
 	go func() {
-		defer func() {
-			if p := recover(); p != nil {
-				f.logger().Error("file_check_panicked", "file", file.ID, "panic", p) // another node asks again
-			}
-		}()
+		defer panics.Recover(f.logger(), "file_check_panicked", nil, "file", file.ID) // another node asks again
 		v, err := f.judge(context.WithoutCancel(ctx), file)
 		done <- outcome{v, err}
 		select {

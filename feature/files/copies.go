@@ -65,7 +65,6 @@ func (f *Feature) copiesSpec() outside.Spec {
 // copyOut writes copies of files to the file server, on one node of the cluster.
 func (f *Feature) copyOut(ctx context.Context) {
 	defer f.outside.did(nil) // another node has the say then
-	defer f.recovered()
 	defer f.outside.system.Polling()()
 	for f.outside.system.Wait(ctx) == nil {
 		pause := lookEvery

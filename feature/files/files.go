@@ -170,9 +170,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAskNode(reportQuery, f.answerReport)
 	reg.OnAskNode(scrubQuery, f.answerScrub)
 	reg.OnAskNode(whoseQuery, f.answerWho)
-	reg.Once(router.Job{Name: "files", Run: f.tend})
-	reg.Once(router.Job{Name: "files-bucket", Run: f.sweep})
-	reg.Once(router.Job{Name: "files-copies", Run: f.copyOut})
+	reg.Schedule(router.Job{Name: "files", Run: f.tend})
+	reg.Schedule(router.Job{Name: "files-bucket", Run: f.sweep})
+	reg.Schedule(router.Job{Name: "files-copies", Run: f.copyOut})
 	f.setupRestore(reg)
 	return nil
 }

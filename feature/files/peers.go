@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/blob"
 	"muster/internal/fault"
+	"muster/internal/panics"
 )
 
 // Between nodes a copy has a name of its own, and HTTP carries it over their links: PUT /COPY?size=N, GET and HEAD /COPY.
@@ -281,14 +281,7 @@ func (a accepting) Accept() (net.Conn, error) {
 func (a accepting) Addr() net.Addr { return &net.UnixAddr{Name: "files"} }
 
 func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
-	defer func() {
-		if v := recover(); v != nil {
-			if v != http.ErrAbortHandler {
-				f.logger().Error("file_link_panicked", "panic", v, "stack", string(debug.Stack()))
-			}
-			panic(http.ErrAbortHandler)
-		}
-	}()
+	defer panics.Recover(f.logger(), "file_link_panicked", func(error) { panic(http.ErrAbortHandler) })
 	shelf, name := f.shelf.Load(), strings.TrimPrefix(r.URL.Path, "/")
 	if shelf == nil || !f.running.Load() {
 		http.Error(w, "the file service is not running on this node", http.StatusServiceUnavailable)

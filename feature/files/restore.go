@@ -22,8 +22,7 @@ func (f *Feature) setupRestore(reg *router.Registry) {
 		default:
 		}
 	})
-	reg.Once(router.Job{Name: "files-deferred", Run: func(ctx context.Context) {
-		defer f.recovered()
+	reg.Schedule(router.Job{Name: "files-deferred", Run: func(ctx context.Context) {
 		for ctx.Err() == nil {
 			pause := lookEvery
 			if err := f.deleteDeferred(ctx); err != nil && ctx.Err() == nil {

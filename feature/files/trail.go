@@ -16,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -139,11 +140,7 @@ func (f *Feature) note(e state.Event) {
 func (f *Feature) write(limit time.Duration) {
 	f.trail.writes.Lock()
 	defer f.trail.writes.Unlock()
-	defer func() {
-		if v := recover(); v != nil {
-			f.logger().Error("file_log_panicked", "panic", v)
-		}
-	}()
+	defer panics.Recover(f.logger(), "file_log_panicked", nil)
 	c := &f.trail
 	c.mu.Lock()
 	batch := slices.Clone(c.waiting[:min(len(c.waiting), state.MaxEvents)])

@@ -79,7 +79,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	if f.messages == nil {
 		return nil
 	}
-	reg.Once(router.Job{Name: "postgresql-export", Run: f.export})
+	reg.Schedule(router.Job{Name: "postgresql-export", Run: f.export})
 	reg.FilterMessages(&gate{f: f})
 	reg.OnAskNode(askStatus, f.answerStatus)
 	reg.OnStop(func(context.Context) {

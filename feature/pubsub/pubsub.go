@@ -93,7 +93,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnBind(f.bound)
 	reg.OnRow(f.rowChanged)
 	reg.OnRow(f.gone)
-	reg.Once(router.Job{Name: "pubsub", Run: f.lapse})
+	reg.Schedule(router.Job{Name: "pubsub", Run: f.lapse})
 	for _, t := range []*fsm.Table{state.Items, state.Retracted, state.Nodes} {
 		reg.Watch(t, f.changed)
 	}

@@ -122,10 +122,10 @@ func (f *Feature) enqueue(c *router.Ctx, iq *stanza.Packet) {
 // serveLane answers a sender's requests until one has to wait for the log.
 func (f *Feature) serveLane(c *router.Ctx, from jid.JID) {
 	all := lanesOf(c)
+	waiting := false
 	defer func() {
-		if v := recover(); v != nil { // the router reports it; the sender's later requests must not wait for this one
+		if !waiting { // also after a panic: the sender's later requests must not wait for that one
 			delete(all, from)
-			panic(v)
 		}
 	}()
 	for len(all[from]) > 0 {
@@ -142,11 +142,11 @@ func (f *Feature) serveLane(c *router.Ctx, from jid.JID) {
 				all[from] = all[from][1:]
 				f.serveLane(c, from)
 			}
+			waiting = true
 			return
 		}
 		all[from] = all[from][1:]
 	}
-	delete(all, from)
 }
 
 // abandon answers the queued requests when the service moves to another node.

@@ -95,7 +95,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRehome(f.wakeAll)
 	reg.OnAskNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
 	reg.OnAskNode(askRetry, f.retry)
-	reg.Once(router.Job{Name: "federation", Run: f.sweep})
+	reg.Schedule(router.Job{Name: "federation", Run: f.sweep})
 	return nil
 }
 

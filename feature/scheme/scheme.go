@@ -82,7 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Watch(state.ProgressTable, func(fsm.Change) { wake() })
 	reg.OnReload(wake)
-	reg.Once(router.Job{Name: "scheme", Run: f.run})
+	reg.Schedule(router.Job{Name: "scheme", Run: f.run})
 	return nil
 }
 

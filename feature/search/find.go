@@ -8,6 +8,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/internal/person"
 )
 
@@ -27,10 +28,8 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	if f.directory != nil && f.r.Live().Bool(withDirectory) {
 		go func() {
 			var some []person.Card
-			defer func() {
-				_ = recover() // a directory's answer must harm nobody; it counts as none
-				cards <- some
-			}()
+			defer func() { cards <- some }()
+			defer panics.Recover(f.r.Logger(), "directory_search_panicked", nil)
 			some, _ = f.directory.Find(ctx, domain, t, maxFound) // why it has none, the directory itself tells administrators
 		}()
 	} else {

@@ -115,7 +115,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		}
 	})
 	reg.OnReload(f.wakeArrivals)
-	reg.Once(router.Job{Name: "sipfederation-arrivals", Run: f.adoptArrivals})
+	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Run: f.adoptArrivals})
 	reg.OnAskNode(askStatus, f.localStatus)
 	return nil
 }

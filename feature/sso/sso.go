@@ -79,8 +79,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.registerMetadataServer()
 	f.registerProvider()
-	reg.Once(router.Job{Name: "sso-metadata", Run: f.refreshMetadata})
-	reg.Once(router.Job{Name: "sso-expiry", Run: f.deleteExpired})
+	reg.Schedule(router.Job{Name: "sso-metadata", Run: f.refreshMetadata})
+	reg.Schedule(router.Job{Name: "sso-expiry", Run: f.deleteExpired})
 	return nil
 }
 

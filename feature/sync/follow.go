@@ -12,6 +12,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/panics"
 	"muster/log"
 )
 
@@ -73,11 +74,7 @@ func (f *follower) wait(ctx context.Context, long func() time.Duration) (everyth
 
 // session reads everybody and follows the changes, until something fails. A panic is a failure.
 func (f *follower) session(ctx context.Context) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fault.New(fault.Internal, "sync.run", "", fmt.Sprint("panic: ", v))
-		}
-	}()
+	defer panics.Recover(f.r.Logger(), "sync_panicked", func(p error) { err = fault.New(fault.Internal, "sync.run", "", p.Error()) })
 	f.begins("connecting", 0)
 	src, err := f.cm.Connect(ctx, f.name, f.busy)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/internal/jid"
+	"muster/internal/panics"
 	"muster/internal/phrase"
 )
 
@@ -108,12 +109,7 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 }
 
 func (x *Executor) run(ctx context.Context, o Operation, in any) (out any, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			x.Logger.Error("operation_panicked", "operation", o.Name, "panic", v)
-			out, err = nil, fault.New(fault.Internal, o.Name, "", "")
-		}
-	}()
+	defer panics.Recover(x.Logger, "operation_panicked", func(error) { out, err = nil, fault.New(fault.Internal, o.Name, "", "") }, "operation", o.Name)
 	if err := x.authorize(ctx, o, in); err != nil {
 		return nil, err
 	}

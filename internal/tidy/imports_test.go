@@ -20,7 +20,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/timetext", "internal/heartbeat", "internal/email"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/panics", "internal/timetext", "internal/heartbeat", "internal/email"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}

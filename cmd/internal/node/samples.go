@@ -6,6 +6,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/metric"
+	"muster/internal/panics"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -87,7 +88,7 @@ func (n *Node) routerSamples() []metric.Sample {
 		metric.Counter("muster_stanzas_forwarded_total", "Stanzas rerouted because a user's home node changed.", float64(s.Forwarded)),
 		metric.Counter("muster_stale_frames_total", "Inter-node frames with an outdated epoch.", float64(s.Stale)),
 		metric.Counter("muster_bad_frames_total", "Malformed inter-node frames.", float64(s.BadFrames)),
-		metric.Counter("muster_panics_total", "Panics recovered in stanza handlers.", float64(s.Panics)),
+		metric.Counter("muster_panics_total", "Panics recovered anywhere in this process. Each is logged with its stack.", float64(panics.Count())),
 		metric.Counter("muster_link_resets_total", "Resets of inter-node links.", float64(s.LinkResets)),
 		metric.Counter("muster_presence_changes_total", "Presence changes dispatched to features.", float64(s.RowChanges)),
 		metric.Gauge("muster_sessions", "Client sessions on this node.", float64(s.Sessions)),

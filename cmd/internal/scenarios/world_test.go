@@ -23,6 +23,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/panics/panicstest"
 	"muster/internal/simnet"
 	"muster/log"
 	"muster/router"
@@ -137,7 +138,7 @@ func (w *world) newNode(id uint32) *node {
 	n.router, err = router.New(router.Options{
 		NodeID: id, State: n.machine, Live: live, Proposer: w, Mesh: n, Hot: n.hot, Features: n.features,
 		Messages: n.messages, MessageLog: keeper{w},
-		Incarnation: func() uint64 { return n.incarnation }, Logger: slog.New(slog.DiscardHandler),
+		Incarnation: func() uint64 { return n.incarnation }, Logger: slog.New(panicstest.Fail(t)),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -194,9 +195,6 @@ func (w *world) close() {
 	for _, n := range w.nodes {
 		if !n.dead {
 			n.close()
-		}
-		if panics := n.router.Stats().Panics; panics > 0 {
-			w.t.Errorf("node %d recovered from %d panics", n.id, panics)
 		}
 	}
 }

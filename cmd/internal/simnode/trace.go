@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"muster/internal/panics"
 )
 
 // keepTrace is how many of the latest lines a failure can show.
@@ -64,6 +66,9 @@ var isolations = map[string]bool{"isolated": true, "node_fenced": true}
 
 // Handle implements slog.Handler.
 func (l *listener) Handle(ctx context.Context, r slog.Record) error {
+	if text := panics.Describe(r); text != "" {
+		l.history.Violate("%s recovered from a panic: %s", l.host, text)
+	}
 	if moves[r.Message] {
 		l.history.markHost(move, l.host)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/panics"
 	"muster/internal/sheet"
 )
 
@@ -251,12 +252,7 @@ func (c *Console) create(ctx context.Context, j *job) {
 }
 
 func (c *Console) createAll(ctx context.Context, j *job) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			c.o.Logger.Error("console_import_panicked", "panic", p)
-			err = errors.New("panic")
-		}
-	}()
+	defer panics.Recover(c.o.Logger, "console_import_panicked", func(error) { err = errors.New("panic") })
 	for {
 		j.mu.Lock()
 		part := j.items[:min(importBatch, len(j.items))]

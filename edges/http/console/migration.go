@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"io"
 	nethttp "net/http"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/migrate"
 	"muster/internal/operation"
+	"muster/internal/panics"
 )
 
 // uploadMigration is the route of exports, which may be as large as migrate.MaxUpload.
@@ -155,14 +155,7 @@ func (q *request) runMigration(m *migration, dryRun bool) {
 		}}
 	m.run, m.broken = run, ""
 	m.running = c.tasks.start(q.Context(), func(ctx context.Context) {
-		err := errors.New("panic")
-		defer func() {
-			if p := recover(); p != nil {
-				c.o.Logger.Error("console_import_panicked", "panic", p)
-			}
-			m.ended(err, dryRun)
-		}()
-		err = run.Run(ctx)
+		m.ended(panics.Call(c.o.Logger, "console_import_panicked", func() error { return run.Run(ctx) }), dryRun)
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"muster/internal/fileid"
 	"muster/internal/logging"
 	"muster/internal/operation"
+	"muster/internal/panics"
 	"muster/monitor"
 )
 
@@ -101,11 +102,7 @@ func (s *service) Start(context.Context) error {
 func (s *service) keep(ctx context.Context) {
 	for ctx.Err() == nil {
 		func() {
-			defer func() {
-				if v := recover(); v != nil {
-					s.logger().Error("files_panicked", "panic", v)
-				}
-			}()
+			defer panics.Recover(s.logger(), "files_panicked", nil)
 			s.files.Keep(ctx)
 		}()
 		select {

@@ -88,8 +88,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.JournalTable, func(fsm.Change) { signal(f.renamed) })
 	f.mesh.OnPeer(func(peering.Peer, bool) { signal(f.renamed) })
 	reg.OnReload(func() { signal(f.started); signal(f.renamed) })
-	reg.Once(router.Job{Name: "move", Run: f.runMoves})
-	reg.Once(router.Job{Name: "peer-renames", Run: f.runRenames})
+	reg.Schedule(router.Job{Name: "move", Run: f.runMoves})
+	reg.Schedule(router.Job{Name: "peer-renames", Run: f.runRenames})
 	return nil
 }
 

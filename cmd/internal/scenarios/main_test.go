@@ -1,0 +1,9 @@
+package scenarios_test
+
+import (
+	"testing"
+
+	"muster/internal/panics/panicstest"
+)
+
+func TestMain(m *testing.M) { panicstest.Main(m) }

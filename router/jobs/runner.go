@@ -1,0 +1,197 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/restore"
+	"muster/internal/fault"
+	"muster/internal/panics"
+	"muster/internal/pause"
+)
+
+const (
+	firstRetry = 5 * time.Second
+	maxRetry   = time.Minute
+	leaderPoll = 500 * time.Millisecond // between checks of which logs this node leads
+
+	// A paced job rests for restShare times its step's duration, within these bounds.
+	restShare = 4
+	minRest   = time.Second
+	maxRest   = 30 * time.Second
+)
+
+var errEnded = fault.New(fault.Internal, "job.run", "", "the job ended unexpectedly")
+
+// Runner runs the jobs of one node.
+type Runner struct {
+	state   fsm.Reader
+	logger  *slog.Logger
+	entries []*entry
+}
+
+type entry struct {
+	Job
+
+	mu     sync.Mutex
+	cancel context.CancelFunc // nil: the job is not placed here
+	ended  chan struct{}      // closed when its latest stay here is over
+	status Status
+}
+
+// NewRunner returns a runner without jobs. state is the control log's.
+func NewRunner(state fsm.Reader, logger *slog.Logger) *Runner {
+	return &Runner{state: state, logger: logger}
+}
+
+// Add declares a job, before any runs, and returns the signal that wakes it. It panics if the name is taken.
+func (r *Runner) Add(j Job) Signal {
+	for _, e := range r.entries {
+		if e.Name == j.Name {
+			panic("jobs: two jobs named " + j.Name)
+		}
+	}
+	if j.Where = cmp.Or(j.Where, AnyNode); j.Wake == nil {
+		j.Wake = NewSignal()
+	}
+	r.entries = append(r.entries, &entry{Job: j, status: Status{Name: j.Name, Where: j.Where, OwnAlarm: j.OwnAlarm}})
+	return j.Wake
+}
+
+// Place starts the AnyNode jobs whose key is here, in wg and until ctx ends, and stops the others.
+func (r *Runner) Place(ctx context.Context, wg *sync.WaitGroup, here func(key string) bool) {
+	for _, e := range r.entries {
+		if e.Where == AnyNode {
+			key, _, _ := strings.Cut(e.Name, "/")
+			r.place(ctx, wg, e, here(key))
+		}
+	}
+}
+
+// Run runs the jobs of every node, and those of the logs that this node leads, until ctx ends and they have stopped.
+func (r *Runner) Run(ctx context.Context, leads func(Placement) bool) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for ok := true; ok; ok = pause.UntilTick(ctx, leaderPoll) == nil {
+		for _, e := range r.entries {
+			if e.Where != AnyNode {
+				r.place(ctx, &wg, e, e.Where == EveryNode || leads(e.Where))
+			}
+		}
+	}
+}
+
+// Statuses returns the status of each job.
+func (r *Runner) Statuses() []Status {
+	all := make([]Status, len(r.entries))
+	for i, e := range r.entries {
+		e.mu.Lock()
+		all[i] = e.status
+		e.mu.Unlock()
+	}
+	return all
+}
+
+func (r *Runner) place(ctx context.Context, wg *sync.WaitGroup, e *entry, here bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case here && e.cancel == nil:
+		ctx, e.cancel = context.WithCancel(context.WithValue(ctx, reporterKey{}, e))
+		previous, ended := e.ended, make(chan struct{})
+		e.ended = ended
+		wg.Go(func() {
+			defer close(ended)
+			if previous != nil {
+				<-previous
+			}
+			r.stay(ctx, e)
+		})
+	case !here && e.cancel != nil:
+		e.cancel()
+		e.cancel = nil
+	}
+}
+
+// stay runs a job for as long as it is placed here.
+func (r *Runner) stay(ctx context.Context, e *entry) {
+	r.logger.Info("job_begins", "job", e.Name)
+	defer r.logger.Info("job_left", "job", e.Name)
+	e.update(func(s *Status) { s.Running = true })
+	defer e.update(func(s *Status) { s.Running, s.Held, s.FailingSince = false, false, time.Time{} })
+	if e.Begin != nil {
+		if end := e.Begin(); end != nil {
+			defer end()
+		}
+	}
+	if e.Delayed {
+		e.Wake.Wait(ctx, e.Every)
+	}
+	for retry := time.Duration(0); ctx.Err() == nil; {
+		held := e.AfterRestore && restore.Pending(r.state)
+		if e.update(func(s *Status) { s.Held = held }); held {
+			e.Wake.Wait(ctx, 0)
+			continue
+		}
+		began := time.Now()
+		more, err := r.attempt(ctx, e)
+		if ctx.Err() != nil {
+			return
+		}
+		if e.record(err) {
+			r.logger.Warn(cmp.Or(e.Event, "job_failed"), "job", e.Name, "error", err)
+		}
+		wait := e.Every
+		if err != nil {
+			retry = min(max(2*retry, min(cmp.Or(e.Every, firstRetry), firstRetry)), cmp.Or(e.MaxRetry, maxRetry))
+			wait = retry
+		} else if retry = 0; more {
+			continue
+		}
+		if e.Paced {
+			rest := min(max(minRest, restShare*time.Since(began)), maxRest)
+			if pause.For(ctx, rest) != nil || wait != 0 && wait <= rest {
+				continue
+			}
+			wait = max(0, wait-rest)
+		}
+		e.Wake.Wait(ctx, wait)
+	}
+}
+
+func (r *Runner) attempt(ctx context.Context, e *entry) (more bool, err error) {
+	defer panics.Recover(r.logger, "callback_panicked", func(p error) { more, err = false, p }, "callback", "job "+e.Name)
+	if e.Step != nil {
+		return e.Step(ctx)
+	}
+	e.Run(ctx)
+	return false, errEnded
+}
+
+func (e *entry) update(change func(*Status)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	change(&e.status)
+}
+
+// record notes an attempt's outcome, and reports whether it is a failure that differs from the previous attempt's.
+func (e *entry) record(err error) (news bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, now := &e.status, time.Now()
+	if err == nil {
+		s.LastSuccess, s.FailingSince = now, time.Time{}
+		return false
+	}
+	if news = s.FailingSince.IsZero(); news {
+		s.FailingSince = now
+	}
+	news = news || err.Error() != s.LastError.Error()
+	s.LastFailure, s.LastError = now, err
+	return news
+}
