@@ -67,7 +67,7 @@ type Node struct {
 	ListenPacket func(address string) (net.PacketConn, error)
 }
 
-// Hears is a service that wants to know of changes in the control log's tables. It is called in the applying goroutine.
+// Hears is a service or feature that wants to know of changes in the control log's tables. It is called in the applying goroutine.
 type Hears interface{ Changes([]fsm.Change) }
 
 // Drainable is a service that can direct its peers to other nodes while it keeps running. The state outlasts a restart of the service.

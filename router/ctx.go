@@ -144,18 +144,18 @@ func (c *Ctx) Async(work func(ctx context.Context) error, done func(c *Ctx, err 
 		return
 	}
 	a.await(c.Session)
-	a.r.start(&outside{c: c, from: a.from, work: work, done: done})
+	a.r.start(&asyncWork{c: c, from: a.from, work: work, done: done})
 }
 
-// outside is work that an actor has done outside itself.
-type outside struct {
+// asyncWork is work that an actor has done outside itself.
+type asyncWork struct {
 	c    *Ctx
 	from jid.JID
 	work func(ctx context.Context) error
 	done func(c *Ctx, err error)
 }
 
-func (o *outside) run() {
+func (o *asyncWork) run() {
 	a := o.c.Actor
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	err := a.r.guarded(ctx, o.work)

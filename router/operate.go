@@ -79,17 +79,3 @@ func (r *Router) Propose(ctx context.Context, entries ...*log.Entry) error {
 	}
 	return err
 }
-
-// Sealer encrypts a secret for the control log, so that only the cluster's nodes can read it. name is where it will stand.
-type Sealer interface {
-	Seal(name, secret string) ([]byte, error)
-}
-
-// KeepSecret writes a secret to the control log, sealed; it replaces the one of that name.
-func (r *Router) KeepSecret(ctx context.Context, by Sealer, name, secret string) error {
-	sealed, err := by.Seal(name, secret)
-	if err != nil {
-		return err
-	}
-	return r.Propose(ctx, cluster.SecretEntry(name, sealed))
-}

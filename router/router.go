@@ -58,6 +58,7 @@ type Options struct {
 	Mesh        Mesh // nil: a node alone
 	Hot         *hot.Store
 	Features    []Feature
+	Env         Env           // for the features; may be zero
 	Messages    fsm.Reader    // state of the message log; nil: no message is kept
 	MessageLog  Proposer      // writes to the message log; with Messages
 	Incarnation func() uint64 // of this node as its own log says; 0: not started yet
@@ -76,6 +77,7 @@ type Router struct {
 	hot        *hot.Store
 	soft       *hot.Store
 	reg        *Registry
+	env        Env
 	jobs       *jobs.Runner
 	walls      atomic.Pointer[Walls]
 	links      *link.Manager
@@ -131,8 +133,14 @@ func New(o Options) (*Router, error) {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
+	if o.Env.Secrets == nil {
+		o.Env.Secrets = noSecrets{}
+	}
+	if o.Env.Key == nil {
+		o.Env.Key = func(string) []byte { return nil }
+	}
 	r := &Router{
-		node: o.NodeID, state: o.State, live: o.Live, proposer: o.Proposer, messages: o.Messages, messageLog: o.MessageLog, hot: o.Hot, logger: o.Logger,
+		node: o.NodeID, env: o.Env, state: o.State, live: o.Live, proposer: o.Proposer, messages: o.Messages, messageLog: o.MessageLog, hot: o.Hot, logger: o.Logger,
 		onFenced: o.OnFenced, startInc: o.Incarnation, homes: homes.New(o.State), actors: newActors(),
 		attached: attachments{m: map[uint64]*Attached{}}, feed: newFeed(), stored: newFeed(), parked: parkings{m: map[*Actor]struct{}{}},
 	}

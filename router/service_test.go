@@ -12,7 +12,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/router/jobs"
 	"muster/router/stanza"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"muster/edges/http/adminapi"
 	"muster/feature/message"
 	"muster/internal/fault"
+	"muster/internal/tracing"
 )
 
 type messageCmd struct {
@@ -25,7 +25,7 @@ type messageTraceCmd struct {
 
 // Run shows where messages went.
 func (c *messageTraceCmd) Run(a *app) error {
-	q := adminapi.TraceQuery{Since: time.Now().Add(-c.Since), Limit: c.Limit}
+	q := tracing.TraceQuery{Since: time.Now().Add(-c.Since), Limit: c.Limit}
 	if strings.Contains(c.Of, "@") {
 		q.User = c.Of
 	} else {
@@ -38,7 +38,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 		}
 		q.Since, q.Until = at.Add(-15*time.Minute), at.Add(15*time.Minute)
 	}
-	var got adminapi.Traces
+	var got tracing.Traces
 	path := "/messages/trace"
 	if err := a.node.Call(a.ctx, http.MethodPost, path, q, &got); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (c *messageTraceCmd) Run(a *app) error {
 }
 
 // foundNothing says what it means that there is nothing to show.
-func foundNothing(q *adminapi.TraceQuery) string {
+func foundNothing(q *tracing.TraceQuery) string {
 	switch {
 	case q.User == "":
 		return "no such message: the cluster never accepted it, or it was deleted and its trace has expired"
@@ -82,7 +82,7 @@ func moment(text string, now time.Time) (time.Time, error) {
 }
 
 // way describes one message.
-func way(t *adminapi.Trace) string {
+func way(t *tracing.Trace) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s → %s", clock(t.Time), t.From, t.To)
 	if t.ID != "" {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/edges/http/adminapi"
+	"muster/internal/tracing"
 )
 
 // TestTraceFindsNothing: what there is not is named: a user's messages, or the one with that id.
@@ -17,7 +17,7 @@ func TestTraceFindsNothing(t *testing.T) {
 
 // TestTraceOfBouncedMessage: a bounced message leaves the queue like a delivered one, and is not called delivered.
 func TestTraceOfBouncedMessage(t *testing.T) {
-	got := way(&adminapi.Trace{Kept: true, Steps: []adminapi.TraceStep{{What: "accepted", Number: 1}, {What: "refused", Number: 1}, {What: "confirmed", Number: 1}}})
+	got := way(&tracing.Trace{Kept: true, Steps: []tracing.TraceStep{{What: "accepted", Number: 1}, {What: "refused", Number: 1}, {What: "confirmed", Number: 1}}})
 	if !strings.Contains(got, "bounced:") || strings.Contains(got, "delivered:") || strings.Contains(got, "confirmed") {
 		t.Error(got)
 	}

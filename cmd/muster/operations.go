@@ -58,6 +58,7 @@ var groupHelp = map[string]string{
 	"endpoint":    "Publish presence for users from external sources.",
 	"federation":  "Show and test XMPP federation (s2s).",
 	"file":        "Manage uploaded files and file storage.",
+	"job":         "Show the status of background jobs.",
 	"integration": "Show the status of outside systems, and manage the outbound proxy.",
 	"jabber":      "Check what Cisco Jabber receives at login.",
 	"profile":     "Manage local service profiles for Cisco Jabber.",

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/tracing"
 )
 
 func TestPeerDisplayNames(t *testing.T) {
@@ -51,10 +52,10 @@ func TestOperationsNameThePeer(t *testing.T) {
 		bob.Expect("question")
 		chatTo(bob, "alice", "answer")
 		alice.Expect("answer")
-		var got adminapi.Traces
+		var got tracing.Traces
 		traceOf := func(who string) {
-			got = adminapi.Traces{}
-			a.MustDo("message.trace", adminapi.Body[adminapi.TraceQuery]{Body: adminapi.TraceQuery{User: who, Since: time.Now().Add(-time.Hour), Limit: 10}}, &got)
+			got = tracing.Traces{}
+			a.MustDo("message.trace", adminapi.Body[tracing.TraceQuery]{Body: tracing.TraceQuery{User: who, Since: time.Now().Add(-time.Hour), Limit: 10}}, &got)
 		}
 		traceOf("bob@sim.test")
 		if len(got.Messages) != 2 || got.Messages[0].ToPeer != "b" || got.Messages[1].FromPeer != "b" {
@@ -76,7 +77,7 @@ func TestOperationsNameThePeer(t *testing.T) {
 			t.Fatalf("trace: %+v", got)
 		}
 		for _, trace := range got.Messages {
-			returned := slices.ContainsFunc(trace.Steps, func(s adminapi.TraceStep) bool {
+			returned := slices.ContainsFunc(trace.Steps, func(s tracing.TraceStep) bool {
 				return s.What == message.ReturnedByPeer && strings.Contains(s.Reason, "resource-constraint")
 			})
 			if returned != (trace.ID == "overflows") {

@@ -17,41 +17,10 @@ import (
 	"strings"
 	"time"
 
+	"muster/internal/cucm"
 	"muster/internal/fault"
 	"muster/internal/outside"
 )
-
-// Person is somebody of the call manager.
-type Person struct {
-	UUID   string // lower case, without braces: stays when the user id changes
-	UserID string // as it is written there: case counts, and any letter may be in it
-	Name   string
-	Email  string
-	URI    string // directory URI
-
-	Profile string // UUID of the service profile; "": the default one
-
-	Enabled bool // for IM and presence
-	Home    bool // this call manager is the person's own
-	Active  bool // false: the directory that the person came from has her no more
-}
-
-// Position is a place in the queue of changes.
-type Position struct {
-	Queue string // another one after each start of the server's interface
-	Next  int64
-}
-
-// Changes are what the queue has behind a position.
-type Changes struct {
-	People  []string // UUIDs of those who came, changed or went; one may be there twice, or be nobody's
-	Devices []string // the same of telephones
-	Numbers []string // and of lines
-	Homes   []string // people whose assignment to a server may have changed; some releases report enablement so, too
-	Config  bool     // a service profile, UC service or presence redundancy group changed
-	Next    Position
-	More    bool // there is more already
-}
 
 // versions are the schema versions that are spoken here, the newest first. What is asked for is the same in all.
 var versions = []string{"15.0", "14.0", "12.5", "12.0", "11.5", "11.0", "10.5", "10.0"}
@@ -86,6 +55,9 @@ func (m *Manager) newClient(user, password string, busy func(string)) *Client {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the password is for this server
 		}}
 }
+
+// About returns the server in use, its release and the AXL schema version.
+func (c *Client) About() (server, release, schema string) { return c.Server, c.Release, c.Schema }
 
 // Close ends the connection.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
@@ -136,8 +108,8 @@ type user struct {
 	Profile reference `xml:"serviceProfile"`
 }
 
-func (u user) person() Person {
-	p := Person{UUID: bare(u.UUID), UserID: u.UserID, Name: strings.Join(strings.Fields(u.First+" "+u.Last), " "), Email: strings.TrimSpace(u.Mail), URI: strings.TrimSpace(u.URI),
+func (u user) person() cucm.Person {
+	p := cucm.Person{UUID: bare(u.UUID), UserID: u.UserID, Name: strings.Join(strings.Fields(u.First+" "+u.Last), " "), Email: strings.TrimSpace(u.Mail), URI: strings.TrimSpace(u.URI),
 		Enabled: truth(u.IM), Home: truth(u.Home), Active: active(u.Status), Profile: bare(u.Profile.UUID)}
 	if p.Email == "" {
 		p.Email = p.URI
@@ -163,7 +135,7 @@ func truth(text string) bool {
 }
 
 // People calls fn with everybody, page by page. Pages are no snapshot: who comes or goes meanwhile is in the queue of changes.
-func (c *Client) People(ctx context.Context, fn func([]Person) error) error {
+func (c *Client) People(ctx context.Context, fn func([]cucm.Person) error) error {
 	seen := map[string]bool{}
 	for skip := 0; ; {
 		var answer struct {
@@ -178,7 +150,7 @@ func (c *Client) People(ctx context.Context, fn func([]Person) error) error {
 		if err != nil {
 			return err
 		}
-		var fresh []Person
+		var fresh []cucm.Person
 		for _, u := range answer.Users {
 			if p := u.person(); !seen[p.UUID] {
 				seen[p.UUID] = true
@@ -196,16 +168,16 @@ func (c *Client) People(ctx context.Context, fn func([]Person) error) error {
 }
 
 // Person returns one person; false if there is none with that UUID.
-func (c *Client) Person(ctx context.Context, uuid string) (Person, bool, error) {
+func (c *Client) Person(ctx context.Context, uuid string) (cucm.Person, bool, error) {
 	var answer struct {
 		User user `xml:"return>user"`
 	}
 	err := c.call(ctx, "getUser", "<uuid>{"+escape(strings.ToUpper(uuid))+"}</uuid>"+tags, &answer)
 	if code, ok := codeOf(err); ok && (code == codeInvalid || code == codeMissing) {
-		return Person{}, false, nil
+		return cucm.Person{}, false, nil
 	}
 	if err != nil {
-		return Person{}, false, err
+		return cucm.Person{}, false, err
 	}
 	p := answer.User.person()
 	p.UUID = bare(uuid)
@@ -225,8 +197,8 @@ func (c *Client) Count(ctx context.Context) int {
 }
 
 // Position returns the end of the queue of changes.
-func (c *Client) Position(ctx context.Context) (Position, error) {
-	got, err := c.Changes(ctx, Position{})
+func (c *Client) Position(ctx context.Context) (cucm.Position, error) {
+	got, err := c.Changes(ctx, cucm.Position{})
 	for err == nil && got.More {
 		got, err = c.Changes(ctx, got.Next)
 	}
@@ -239,7 +211,7 @@ const changed = "<objectList><object>User</object><object>Phone</object><object>
 
 // Changes returns what changed since a position; the zero one is where the queue begins. A fault with code Gone says that
 // the queue has lost the place, so that everybody has to be read again.
-func (c *Client) Changes(ctx context.Context, from Position) (Changes, error) {
+func (c *Client) Changes(ctx context.Context, from cucm.Position) (cucm.Changes, error) {
 	var answer struct {
 		Last    int64  `xml:"queueInfo>lastChangeId"`
 		Next    int64  `xml:"queueInfo>nextStartChangeId"`
@@ -255,15 +227,15 @@ func (c *Client) Changes(ctx context.Context, from Position) (Changes, error) {
 	}
 	err := c.call(ctx, "listChange", start+changed, &answer)
 	if _, refused := codeOf(err); refused && start != "" {
-		return Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "CUCM reset its AXL change queue", Err: err}
+		return cucm.Changes{}, &fault.Error{Code: fault.Gone, Op: "callmanager.changes", Subject: c.Server, Text: "CUCM reset its AXL change queue", Err: err}
 	}
 	if err != nil {
-		return Changes{}, err
+		return cucm.Changes{}, err
 	}
 	if start != "" && answer.Queue != from.Queue {
-		return Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "CUCM reset its AXL change queue")
+		return cucm.Changes{}, fault.New(fault.Gone, "callmanager.changes", c.Server, "CUCM reset its AXL change queue")
 	}
-	out := Changes{Next: Position{answer.Queue, answer.Next}, More: answer.Last >= answer.Next && answer.Next > from.Next}
+	out := cucm.Changes{Next: cucm.Position{Queue: answer.Queue, Next: answer.Next}, More: answer.Last >= answer.Next && answer.Next > from.Next}
 	for _, ch := range answer.Changes {
 		switch ch.Type {
 		case "Phone":

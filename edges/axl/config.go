@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/internal/cucm"
 	"muster/internal/fault"
 )
 
@@ -14,41 +15,6 @@ import (
 type reference struct {
 	UUID string `xml:"uuid,attr"`
 	Name string `xml:",chardata"`
-}
-
-// Profile is a service profile.
-type Profile struct {
-	UUID, Name, Description string
-	Default                 bool
-	Services                []Service // within a type: primary, secondary, tertiary
-}
-
-// Service is a UC service, as a profile uses it.
-type Service struct {
-	Type, Product, Name, Host, Protocol string
-	Port                                uint16
-	Verification                        string // of the server's certificate
-}
-
-// LDAP is the LDAP authentication of end users, without its password.
-type LDAP struct {
-	Enabled            bool
-	BindDN, SearchBase string
-	Hosts              []LDAPHost // by priority
-}
-
-// LDAPHost is an LDAP server.
-type LDAPHost struct {
-	Host string
-	Port uint16
-	TLS  bool
-}
-
-// Group is a presence redundancy group.
-type Group struct {
-	Name    string
-	Servers []string
-	HA      bool
 }
 
 // maxObjects bounds a list of configuration objects, in case a server ignores skip.
@@ -83,7 +49,7 @@ func portOf(text string) uint16 {
 }
 
 // services returns the UC services by name.
-func (c *Client) services(ctx context.Context) (map[string]Service, error) {
+func (c *Client) services(ctx context.Context) (map[string]cucm.Service, error) {
 	rows, err := listAll[struct {
 		Type     string `xml:"serviceType"`
 		Product  string `xml:"productType"`
@@ -92,15 +58,15 @@ func (c *Client) services(ctx context.Context) (map[string]Service, error) {
 		Port     string `xml:"port"`
 		Protocol string `xml:"protocol"`
 	}](ctx, c, "listUcService", "<serviceType/><productType/><name/><hostnameorip/><port/><protocol/>")
-	all := map[string]Service{}
+	all := map[string]cucm.Service{}
 	for _, r := range rows {
-		all[r.Name] = Service{Type: r.Type, Product: r.Product, Name: r.Name, Host: strings.TrimSpace(r.Host), Port: portOf(r.Port), Protocol: r.Protocol}
+		all[r.Name] = cucm.Service{Type: r.Type, Product: r.Product, Name: r.Name, Host: strings.TrimSpace(r.Host), Port: portOf(r.Port), Protocol: r.Protocol}
 	}
 	return all, err
 }
 
 // Profiles returns all service profiles with their UC services. A profile that CUCM refuses to return is passed to refused and skipped.
-func (c *Client) Profiles(ctx context.Context, refused func(uuid, name string, err error)) (all []Profile, err error) {
+func (c *Client) Profiles(ctx context.Context, refused func(uuid, name string, err error)) (all []cucm.Profile, err error) {
 	listed, err := listAll[struct {
 		UUID string `xml:"uuid,attr"`
 		Name string `xml:"name"`
@@ -126,7 +92,7 @@ func (c *Client) Profiles(ctx context.Context, refused func(uuid, name string, e
 	return all, nil
 }
 
-func (c *Client) profile(ctx context.Context, uuid string, services map[string]Service) (Profile, error) {
+func (c *Client) profile(ctx context.Context, uuid string, services map[string]cucm.Service) (cucm.Profile, error) {
 	var answer struct {
 		Name        string `xml:"return>serviceProfile>name"`
 		Description string `xml:"return>serviceProfile>description"`
@@ -139,7 +105,7 @@ func (c *Client) profile(ctx context.Context, uuid string, services map[string]S
 		} `xml:"return>serviceProfile>serviceProfileInfos>serviceProfileInfo"`
 	}
 	err := c.call(ctx, "getServiceProfile", "<uuid>{"+escape(strings.ToUpper(uuid))+"}</uuid>", &answer)
-	p := Profile{UUID: uuid, Name: answer.Name, Description: answer.Description, Default: truth(answer.Default)}
+	p := cucm.Profile{UUID: uuid, Name: answer.Name, Description: answer.Description, Default: truth(answer.Default)}
 	for _, info := range answer.Infos {
 		for _, name := range []string{info.Primary, info.Secondary, info.Tertiary} {
 			if s, ok := services[name]; ok {
@@ -152,7 +118,7 @@ func (c *Client) profile(ctx context.Context, uuid string, services map[string]S
 }
 
 // LDAP returns how CUCM authenticates end users.
-func (c *Client) LDAP(ctx context.Context) (LDAP, error) {
+func (c *Client) LDAP(ctx context.Context) (cucm.LDAP, error) {
 	var answer struct {
 		Enabled string `xml:"return>ldapAuthentication>authenticateEndUsers"`
 		BindDN  string `xml:"return>ldapAuthentication>distinguishedName"`
@@ -164,9 +130,9 @@ func (c *Client) LDAP(ctx context.Context) (LDAP, error) {
 		} `xml:"return>ldapAuthentication>servers>server"`
 	}
 	err := c.call(ctx, "getLdapAuthentication", "", &answer)
-	out := LDAP{Enabled: truth(answer.Enabled), BindDN: strings.TrimSpace(answer.BindDN), SearchBase: strings.TrimSpace(answer.Base)}
+	out := cucm.LDAP{Enabled: truth(answer.Enabled), BindDN: strings.TrimSpace(answer.BindDN), SearchBase: strings.TrimSpace(answer.Base)}
 	for _, s := range answer.Servers {
-		h, standard := LDAPHost{Host: strings.TrimSpace(s.Host), TLS: truth(s.TLS)}, uint16(389)
+		h, standard := cucm.LDAPHost{Host: strings.TrimSpace(s.Host), TLS: truth(s.TLS)}, uint16(389)
 		if h.TLS {
 			standard = 636
 		}
@@ -178,7 +144,7 @@ func (c *Client) LDAP(ctx context.Context) (LDAP, error) {
 }
 
 // Groups returns the presence redundancy groups.
-func (c *Client) Groups(ctx context.Context) (all []Group, err error) {
+func (c *Client) Groups(ctx context.Context) (all []cucm.Group, err error) {
 	rows, err := listAll[struct {
 		Name   string `xml:"name"`
 		First  string `xml:"server1"`
@@ -186,7 +152,7 @@ func (c *Client) Groups(ctx context.Context) (all []Group, err error) {
 		HA     string `xml:"haEnabled"`
 	}](ctx, c, "listPresenceRedundancyGroup", "<name/><server1/><server2/><haEnabled>t</haEnabled>")
 	for _, r := range rows {
-		all = append(all, Group{Name: r.Name, Servers: strings.Fields(r.First + " " + r.Second), HA: truth(r.HA)})
+		all = append(all, cucm.Group{Name: r.Name, Servers: strings.Fields(r.First + " " + r.Second), HA: truth(r.HA)})
 	}
 	return all, err
 }

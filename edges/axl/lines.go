@@ -4,20 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
-)
 
-// Line is a line or a device of somebody.
-type Line struct {
-	Person      string // UUID
-	DeviceID    string // UUID; "" for a number without a device, and where the interface does not say
-	Device      string // its name
-	Description string // of the device
-	NumberID    string
-	Number      string
-	Presence    bool // it tells of the person's presence
-	Primary     bool // the primary extension
-	NoCTI       bool // CTI control of the number is not allowed
-}
+	"muster/internal/cucm"
+)
 
 // What lines are asked for by: those of some people, or on some devices, or with some numbers. Else it is all of them.
 const (
@@ -57,7 +46,7 @@ const named = 50
 
 // Lines calls fn with lines and devices of people, page by page: all, or those of the given UUIDs. One may come twice.
 // A fault with code NotAcceptable says that this call manager does not answer such queries.
-func (c *Client) Lines(ctx context.Context, by string, ids []string, fn func([]Line) error) error {
+func (c *Client) Lines(ctx context.Context, by string, ids []string, fn func([]cucm.Line) error) error {
 	if by == "" {
 		return c.lines(ctx, "", "", fn)
 	}
@@ -75,7 +64,7 @@ func (c *Client) Lines(ctx context.Context, by string, ids []string, fn func([]L
 	return nil
 }
 
-func (c *Client) lines(ctx context.Context, by, ids string, fn func([]Line) error) error {
+func (c *Client) lines(ctx context.Context, by, ids string, fn func([]cucm.Line) error) error {
 	for _, j := range joins {
 		where := j.where
 		if by != "" {
@@ -99,9 +88,9 @@ func (c *Client) lines(ctx context.Context, by, ids string, fn func([]Line) erro
 			if err != nil {
 				return err
 			}
-			page := make([]Line, len(answer.Rows))
+			page := make([]cucm.Line, len(answer.Rows))
 			for i, r := range answer.Rows {
-				page[i] = Line{Person: bare(r.Person), DeviceID: bare(r.DeviceID), Device: strings.TrimSpace(r.Device), Description: strings.TrimSpace(r.Description),
+				page[i] = cucm.Line{Person: bare(r.Person), DeviceID: bare(r.DeviceID), Device: strings.TrimSpace(r.Device), Description: strings.TrimSpace(r.Description),
 					NumberID: bare(r.NumberID), Number: strings.TrimSpace(r.Number), Presence: j.presence,
 					Primary: strings.TrimSpace(r.Usage) == "1", NoCTI: r.CTI != "" && !truth(r.CTI)}
 			}
@@ -122,7 +111,7 @@ const lineTags = "<returnedTags><associatedDevices><device/></associatedDevices>
 	"<lineAppearanceAssociationForPresence><laapAssociate/><laapDeviceName/><laapDirectory/><laapDescription/></lineAppearanceAssociationForPresence></lineAppearanceAssociationForPresences></returnedTags>"
 
 // LinesOf returns one person's lines and devices, by the standard operation; none if there is nobody.
-func (c *Client) LinesOf(ctx context.Context, uuid string) ([]Line, error) {
+func (c *Client) LinesOf(ctx context.Context, uuid string) ([]cucm.Line, error) {
 	var answer struct {
 		Devices   []string `xml:"return>user>associatedDevices>device"`
 		Extension string   `xml:"return>user>primaryExtension>pattern"`
@@ -140,19 +129,19 @@ func (c *Client) LinesOf(ctx context.Context, uuid string) ([]Line, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []Line
+	var all []cucm.Line
 	for _, p := range answer.Places {
 		if truth(p.Associate) {
-			all = append(all, Line{Person: bare(uuid), Device: strings.TrimSpace(p.Device), Description: strings.TrimSpace(p.Description), Number: strings.TrimSpace(p.Number), Presence: true})
+			all = append(all, cucm.Line{Person: bare(uuid), Device: strings.TrimSpace(p.Device), Description: strings.TrimSpace(p.Description), Number: strings.TrimSpace(p.Number), Presence: true})
 		}
 	}
 	for _, d := range answer.Devices {
 		if d = strings.TrimSpace(d); d != "" {
-			all = append(all, Line{Person: bare(uuid), Device: d})
+			all = append(all, cucm.Line{Person: bare(uuid), Device: d})
 		}
 	}
 	if n := strings.TrimSpace(answer.Extension); n != "" {
-		all = append(all, Line{Person: bare(uuid), Number: n, Primary: true})
+		all = append(all, cucm.Line{Person: bare(uuid), Number: n, Primary: true})
 	}
 	return all, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/tracing"
 	"muster/monitor"
 )
 
@@ -33,7 +34,7 @@ type Logins interface {
 
 // Messages tells where messages went.
 type Messages interface {
-	Trace(ctx context.Context, q adminapi.TraceQuery) (adminapi.Traces, error)
+	Trace(ctx context.Context, q tracing.TraceQuery) (tracing.Traces, error)
 }
 
 // Configuration manages settings and IM domains.

@@ -14,8 +14,8 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/outside"
+	"muster/internal/person"
 )
 
 // Limits of reading groups.
@@ -25,14 +25,6 @@ const (
 	maxPeople  = 1_000_000 // whose names are remembered, about 200 MiB
 	maxInGroup = 1000      // people; larger ones are no contact lists
 )
-
-// Group is one of the directory's.
-type Group struct {
-	ID      string // for ever
-	Name    string
-	People  []jid.JID // an address for each person and IM domain; whether there is such an account is for others to say
-	TooMany bool      // for a contact list: People is empty
-}
 
 // roll is what is remembered between two readings, so that only what changed is read.
 type roll struct {
@@ -62,7 +54,7 @@ func (d *Directory) GroupsWanted() string {
 
 // ReadGroups returns the groups that directory.groups names, with their people in these IM domains. It asks only for what
 // changed since the last time, unless all is to be read anew. tell hears how many people and groups were read. Faults: Unavailable, with the reason for administrators.
-func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool, tell func(people, groups int)) ([]Group, error) {
+func (d *Directory) ReadGroups(ctx context.Context, domains []string, anew bool, tell func(people, groups int)) ([]person.Group, error) {
 	p := d.plan()
 	switch {
 	case len(p.servers) == 0:
@@ -263,10 +255,10 @@ func (r *roll) readPeople(l *link, base string, scope int, more func()) error {
 }
 
 // result returns the roll with people's addresses.
-func (r *roll) result(domains []string) []Group {
-	all := make([]Group, 0, len(r.groups))
+func (r *roll) result(domains []string) []person.Group {
+	all := make([]person.Group, 0, len(r.groups))
 	for id, g := range r.groups { // order: sorted below
-		out := Group{ID: id, Name: cmp.Or(g.name, id), TooMany: g.tooMany}
+		out := person.Group{ID: id, Name: cmp.Or(g.name, id), TooMany: g.tooMany}
 		for _, m := range g.members {
 			name := m
 			if strings.Contains(m, "=") {
@@ -281,6 +273,6 @@ func (r *roll) result(domains []string) []Group {
 		}
 		all = append(all, out)
 	}
-	slices.SortFunc(all, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b person.Group) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }

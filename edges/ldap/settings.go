@@ -39,9 +39,6 @@ var (
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,
 		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use directory.base.")
-	// MakeAccounts says whether people of the directory get an account here by logging in.
-	MakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
-		"Create an account automatically when an LDAP user logs in for the first time.")
 )
 
 // The kinds of directories.

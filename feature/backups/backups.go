@@ -1,6 +1,6 @@
 // Package backups stores backups in a directory of each node or at an S3 or SFTP
 // destination, schedules and verifies them, and confirms restores.
-// cmd/internal/modules lists it, and package node runs it (Use, Run).
+// cmd/internal/modules lists it.
 //
 // Invariants: a file that is listed is complete; a check changes nothing and
 // says for each file that it cannot open why; the passphrase of daily backups is
@@ -29,8 +29,10 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/panics"
+	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 var (
@@ -77,21 +79,18 @@ type Host interface {
 	StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files bool, progress func(done, total int64)) error
 	// CheckBackup reads a whole backup and says what is in it, or why it cannot be restored. from holds its pool; it may be nil.
 	CheckBackup(ctx context.Context, r io.Reader, from backupstore.Store, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error)
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
-	// Open returns a secret; "" if there is none.
-	Open(name string) (string, error)
 }
 
 // Feature keeps backups.
 type Feature struct {
 	r      *router.Router
 	host   Host // nil: this node keeps none
+	vault  router.Secrets
 	hub    *outside.Hub
 	system *outside.System // the destination
 
 	mu     sync.Mutex
-	ctx    context.Context // of Run; nil: it does not run
+	ctx    context.Context // of the job; nil: it does not run
 	work   sync.WaitGroup  // writes and checks
 	writes *backupfile.File
 	checks map[string]checked
@@ -127,28 +126,35 @@ func (*Feature) Name() string { return "backups" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
+	f.host = router.Part[Host](reg.Env())
 	f.r = reg.Router()
 	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster backup test", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
 	reg.OnAskNode(askList, f.answerList)
 	reg.OnAskNode(askCheck, f.answerCheck)
+	if f.host != nil {
+		reg.Schedule(router.Job{Name: "backups", Where: jobs.EveryNode, Begin: func() func() { return f.work.Wait }, Run: f.run, OwnAlarm: true})
+	}
 	return nil
 }
-
-// Use gives the feature its node, before Run.
-func (f *Feature) Use(h Host) { f.host = h }
 
 const step = 2 * time.Second // between looks at the clock, and into the folder if there is a time
 
 // retries spaces the attempts at a daily backup.
 var retries = outside.Backoff{First: 2 * time.Minute, Max: time.Hour}
 
-// Run writes the daily backups until ctx ends, and waits for what goes on in the background.
-func (f *Feature) Run(ctx context.Context) {
+// run writes the daily backups until ctx ends. Writes and checks in the background end with ctx too.
+func (f *Feature) run(ctx context.Context) {
 	f.mu.Lock()
 	f.ctx = ctx
 	f.mu.Unlock()
+	defer func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.ctx = nil // nothing new begins
+	}()
 	var next time.Time
-	for failures := 0; ctx.Err() == nil; {
+	for failures := 0; ctx.Err() == nil; _ = pause.UntilTick(ctx, step) {
 		if now := time.Now(); !now.Before(next) && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
 			if err := f.write(ctx, ""); err == nil {
 				failures = 0
@@ -157,15 +163,18 @@ func (f *Feature) Run(ctx context.Context) {
 				next = time.Now().Add(retries.Delay(failures, err))
 			}
 		}
-		select {
-		case <-time.After(step):
-		case <-ctx.Done():
-		}
+		jobs.Report(ctx, f.failure())
 	}
+}
+
+// failure returns why the latest backup failed.
+func (f *Feature) failure() error {
 	f.mu.Lock()
-	f.ctx = nil // nothing new begins
-	f.mu.Unlock()
-	f.work.Wait()
+	defer f.mu.Unlock()
+	if f.failed == nil {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "backup.write", "", f.failed.Reason)
 }
 
 // due reports whether the store lacks the backup of the day. maxAge applies to a cached listing.
@@ -238,7 +247,7 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 		}
 	}()
 	if passphrase == "" {
-		if passphrase, err = f.host.Open(secretName); err != nil {
+		if passphrase, err = f.vault.Open(secretName); err != nil {
 			return err
 		}
 		if passphrase == "" {

@@ -73,15 +73,12 @@ func checkHostKeys(text string) error {
 
 func (f *Feature) destination() string { return f.r.Live().String(setDestination) }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
 func (f *Feature) destinationConfig() outside.Config {
 	if f.destination() == "" || f.host == nil {
 		return outside.Config{}
 	}
 	live := f.r.Live()
-	secret, _ := f.host.Open(destinationSecret) // store reports the error
+	secret, _ := f.vault.Open(destinationSecret) // store reports the error
 	return outside.Config{Servers: []string{f.destination()}, Credentials: live.String(setS3Key) + "\x00" + live.String(setS3Region) + "\x00" + secret}
 }
 
@@ -95,7 +92,7 @@ func (f *Feature) store() (backupstore.Store, error) {
 	if url == "" {
 		return f.directory(), nil
 	}
-	secret, err := f.host.Open(destinationSecret)
+	secret, err := f.vault.Open(destinationSecret)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +212,7 @@ func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, 
 	}
 	defer f.listing.invalidate()
 	defer f.system.Resume() // the same password, for an account that was unlocked
-	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.KeepSecret(ctx, f.host, destinationSecret, in.Secret)
+	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.KeepSecret(ctx, destinationSecret, in.Secret)
 }
 
 func (f *Feature) forgetSecret(ctx context.Context, _ *Nothing) (*Done, error) {

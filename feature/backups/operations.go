@@ -182,7 +182,7 @@ func (f *Feature) orDaily(passphrase string) (string, error) {
 	if passphrase != "" {
 		return passphrase, nil
 	}
-	passphrase, err := f.host.Open(secretName)
+	passphrase, err := f.vault.Open(secretName)
 	if err == nil && passphrase == "" {
 		err = fault.New(fault.NotAcceptable, "backup.check", "", "no passphrase was given and none is stored")
 	}
@@ -331,7 +331,7 @@ var (
 )
 
 func (f *Feature) hasPassphrase() bool {
-	text, err := f.host.Open(secretName)
+	text, err := f.vault.Open(secretName)
 	return err == nil && text != ""
 }
 
@@ -355,11 +355,7 @@ func (f *Feature) SetPassphrase(ctx context.Context, passphrase string) error {
 	if len(passphrase) < backupfile.MinPassphrase {
 		return errShort
 	}
-	sealed, err := f.host.Seal(secretName, passphrase)
-	if err != nil {
-		return err
-	}
-	return f.r.Propose(ctx, cluster.SecretEntry(secretName, sealed))
+	return f.r.KeepSecret(ctx, secretName, passphrase)
 }
 
 // HasPassphrase reports whether daily backups have one.

@@ -30,6 +30,7 @@ import (
 	"muster/internal/operation"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.
@@ -75,23 +76,15 @@ type Presence interface {
 	Meeting(u jid.JID) (since, until time.Time, ok bool)
 }
 
-// Vault keeps secrets.
-type Vault interface {
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
-	// Open returns a secret; "" if there is none.
-	Open(name string) (string, error)
-}
-
 // Feature follows calendars.
 type Feature struct {
 	router   *router.Router
 	presence Presence
-	vault    Vault           // nil: this node has no secrets
+	vault    router.Secrets
 	server   freebusy.Server // nil: this node knows no calendars
 
-	wake   chan struct{} // settings or people changed
-	secret atomic.Bool   // a password was set, perhaps the same one for an account that was locked
+	wake   jobs.Signal // settings or people changed
+	secret atomic.Bool // a password was set, perhaps the same one for an account that was locked
 
 	mu    sync.Mutex
 	watch *watch // while this node reads
@@ -106,7 +99,7 @@ var (
 )
 
 // New returns the feature.
-func New(p Presence) *Feature { return &Feature{presence: p, wake: make(chan struct{}, 1)} }
+func New(p Presence) *Feature { return &Feature{presence: p, wake: jobs.NewSignal()} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "calendar" }
@@ -114,43 +107,27 @@ func (*Feature) Name() string { return "calendar" }
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 
-// UseVault gives the feature the cluster's secrets, before anything is asked of it.
-func (f *Feature) UseVault(v Vault) { f.vault = v }
-
 // UseCalendars gives the feature the server that knows calendars, before the router starts.
 func (f *Feature) UseCalendars(s freebusy.Server) { f.server = s }
 
 // CalendarPassword returns what muster calendar password set; "" for nothing.
 func (f *Feature) CalendarPassword() (string, error) {
-	if f.vault == nil {
-		return "", nil
-	}
 	return f.vault.Open(SecretName)
 }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault = reg.Env().Secrets
 	f.router = reg.Router()
-	reg.Schedule(router.Job{Name: "calendar", Run: f.follow})
+	reg.Schedule(router.Job{Name: "calendar", Run: f.follow, Wake: f.wake, Tables: []*fsm.Table{user.Table, state.Table, config.SettingTable}, OwnAlarm: true})
 	reg.OnAskNode(askWatch, f.answerWatch)
-	for _, t := range []*fsm.Table{user.Table, state.Table, config.SettingTable} {
-		reg.Watch(t, func(fsm.Change) { f.look() })
-	}
 	reg.Watch(cluster.SecretTable, func(c fsm.Change) {
 		if string(c.Key) == SecretName {
 			f.secret.Store(true)
-			f.look()
+			f.wake.Send()
 		}
 	})
 	return nil
-}
-
-// look has the node that reads see who and what is to be read.
-func (f *Feature) look() {
-	select {
-	case f.wake <- struct{}{}:
-	default: // it will
-	}
 }
 
 // mailbox returns the address of a user's mailbox; "" if the calendar is not to be looked at.

@@ -18,6 +18,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/pause"
+	"muster/router/jobs"
 )
 
 var (
@@ -111,6 +112,10 @@ func (f *Feature) follow(ctx context.Context) {
 			_ = pause.For(ctx, gap)
 			wait = 0
 		}
+		w.mu.Lock()
+		_, err := w.problem()
+		w.mu.Unlock()
+		jobs.Report(ctx, err)
 		timer := time.NewTimer(wait)
 		wake := f.wake
 		if wait == 0 && time.Since(looked) < settle {

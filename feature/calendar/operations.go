@@ -294,10 +294,7 @@ type Done struct {
 }
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
-	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "calendar.password", "", "this node cannot store secrets")
-	}
-	if err := f.router.KeepSecret(ctx, f.vault, SecretName, in.Password); err != nil {
+	if err := f.router.KeepSecret(ctx, SecretName, in.Password); err != nil {
 		return nil, err
 	}
 	if f.server != nil {

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"muster/fsm/config"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/router"
@@ -34,17 +33,10 @@ var (
 // SecretName is where the sealed secret stands among the cluster's secrets.
 const SecretName = "calls.turn"
 
-// Vault seals and opens the cluster's secrets.
-type Vault interface {
-	Seal(name, secret string) ([]byte, error)
-	// Open returns a secret; "" if there is none.
-	Open(name string) (string, error)
-}
-
 // Feature answers which servers there are.
 type Feature struct {
 	r     *router.Router
-	vault Vault
+	vault router.Secrets
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -55,11 +47,9 @@ func New() *Feature { return &Feature{} }
 // Name implements router.Feature.
 func (*Feature) Name() string { return "calls" }
 
-// Use gives the feature the cluster's secrets, before anything is asked of it.
-func (f *Feature) Use(v Vault) { f.vault = v }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault = reg.Env().Secrets
 	f.r = reg.Router()
 	reg.HandleIQ(router.Domain, stanza.NSExtDisco, "services", f.services)
 	reg.HandleIQ(router.Domain, stanza.NSExtDisco, "credentials", f.credentials)
@@ -84,9 +74,6 @@ func (f *Feature) offered(who jid.JID) (all []server, name, password string, unt
 }
 
 func (f *Feature) secret() string {
-	if f.vault == nil {
-		return ""
-	}
 	secret, err := f.vault.Open(SecretName)
 	if err != nil {
 		f.r.Logger().Error("turn_secret_unreadable", "error", err)
@@ -167,10 +154,7 @@ type Done struct {
 }
 
 func (f *Feature) setSecret(ctx context.Context, in *Secret) (*Done, error) {
-	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "calls.secret", "", "this node cannot store secrets")
-	}
-	if err := f.r.KeepSecret(ctx, f.vault, SecretName, in.Secret); err != nil {
+	if err := f.r.KeepSecret(ctx, SecretName, in.Secret); err != nil {
 		return nil, err
 	}
 	return &Done{textCallsSecretSet.Text()}, nil

@@ -58,9 +58,6 @@ func (f *Feature) UseStore(store func() state.Store) *Feature {
 // UseFiles lets exports include uploaded files.
 func (f *Feature) UseFiles(files Files) { f.files = files }
 
-// UseArchiveSize lets previews compare the bytes of the message archive on this node with archive.max_bytes.
-func (f *Feature) UseArchiveSize(size func() uint64) { f.archiveSize = size }
-
 // Recorder returns what the features through which messages pass record them with.
 func (f *Feature) Recorder() *capture.Recorder { return &f.recorder }
 
@@ -75,6 +72,9 @@ func (*Feature) MessageState() fsm.Module { return state.MessageModule() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	if host := router.Part[interface{ ArchiveSize() uint64 }](reg.Env()); host != nil {
+		f.archiveSize = host.ArchiveSize
+	}
 	f.r = reg.Router()
 	f.recorder.Setup(reg)
 	if f.r.MessageLog() == nil {

@@ -15,8 +15,10 @@ import (
 	"muster/internal/jid"
 	"muster/internal/metric"
 	"muster/internal/operation"
+	"muster/internal/pause"
 	"muster/log"
 	"muster/monitor"
+	"muster/router/jobs"
 )
 
 var setAccountsInterval = config.Duration("directory.accounts_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
@@ -41,9 +43,6 @@ type AccountReader interface {
 	// Accounts returns the state of each user's entry; users with an ambiguous name are omitted.
 	Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]user.Directory, error)
 }
-
-// UseAccounts sets the source of account states, before the router starts.
-func (f *Feature) UseAccounts(r AccountReader) { f.accounts = r }
 
 // polling is the outcome of the last poll, on the node that runs the job.
 type polling struct {
@@ -80,20 +79,16 @@ func (f *Feature) Follows(domain string) bool {
 func (f *Feature) followAccounts(ctx context.Context) {
 	defer f.polled(nil, nil)
 	ctx = operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"})
-	tick := time.NewTicker(pollStep)
-	defer tick.Stop()
-	for last := (time.Time{}); f.accounts != nil; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-		switch interval := f.router.Live().Duration(setAccountsInterval); {
-		case interval == 0 || !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) || !f.recordsAccounts():
+	for last := (time.Time{}); f.accounts != nil && pause.UntilTick(ctx, pollStep) == nil; {
+		switch {
+		case !slices.ContainsFunc(f.router.IMDomains(), f.Follows):
 			f.polled(nil, nil)
-		case time.Since(last) >= interval:
+			jobs.Report(ctx, nil)
+		case time.Since(last) >= f.router.Live().Duration(setAccountsInterval):
 			last = time.Now()
-			f.polled(f.poll(ctx, false))
+			report, err := f.poll(ctx, false)
+			f.polled(report, err)
+			jobs.Report(ctx, err)
 		}
 	}
 	<-ctx.Done()

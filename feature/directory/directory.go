@@ -20,8 +20,10 @@ import (
 	"muster/internal/jid"
 	"muster/internal/metric"
 	"muster/internal/operation"
+	"muster/internal/person"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // SecretName is where the sealed password stands among the cluster's secrets.
@@ -34,9 +36,7 @@ type Client interface {
 	// GroupsWanted returns what decides which groups are read, as a text that changes with it; "" for none.
 	GroupsWanted() string
 	// ReadGroups returns these groups with their people in IM domains, as far as they changed or all anew; tell hears how many people and groups were read.
-	ReadGroups(ctx context.Context, domains []string, anew bool, tell func(people, groups int)) ([]Group, error)
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
+	ReadGroups(ctx context.Context, domains []string, anew bool, tell func(people, groups int)) ([]person.Group, error)
 }
 
 // Feature has the operations.
@@ -56,7 +56,7 @@ var (
 )
 
 // New returns the feature.
-func New() *Feature { return &Feature{reading: reading{wake: make(chan struct{}, 1)}} }
+func New() *Feature { return &Feature{reading: reading{wake: jobs.NewSignal()}} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "directory" }
@@ -66,17 +66,14 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.client, f.accounts = router.Part[Client](reg.Env()), router.Part[AccountReader](reg.Env())
 	f.router = reg.Router()
-	reg.Schedule(router.Job{Name: "directory", Run: f.follow})
-	reg.Schedule(router.Job{Name: alarmAccounts, Run: f.followAccounts})
+	reg.Schedule(router.Job{Name: "directory", Run: f.follow, Wake: f.reading.wake, Tables: []*fsm.Table{config.SettingTable}, OwnAlarm: true})
+	reg.Schedule(router.Job{Name: alarmAccounts, Run: f.followAccounts, OwnAlarm: true})
 	reg.OnAskNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
-	reg.Watch(config.SettingTable, func(fsm.Change) { f.reading.look() })
 	return nil
 }
-
-// Use gives the feature its directory, before anything is asked of it.
-func (f *Feature) Use(c Client) { f.client = c }
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
@@ -179,10 +176,7 @@ type Done struct {
 }
 
 func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
-	if f.client == nil {
-		return nil, fault.New(fault.Unavailable, "directory.password", "", "LDAP is not available on this node")
-	}
-	if err := f.router.KeepSecret(ctx, f.client, SecretName, in.Password); err != nil {
+	if err := f.router.KeepSecret(ctx, SecretName, in.Password); err != nil {
 		return nil, err
 	}
 	return &Done{textDirectoryPasswordSet.Text()}, nil

@@ -13,9 +13,10 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/jid"
+	"muster/internal/person"
 	"muster/log"
 	"muster/monitor"
+	"muster/router/jobs"
 )
 
 // One node reads the groups, and another one when that is gone. It compares them
@@ -33,16 +34,9 @@ const (
 	maxBatch      = 20               // groups in one record of the log
 )
 
-// Group is one of the directory's.
-type Group struct {
-	ID, Name string
-	People   []jid.JID // with or without an account
-	TooMany  bool      // for a contact list: then there are no People
-}
-
 // reading is how the node that reads the groups fares.
 type reading struct {
-	wake   chan struct{} // something may have to be done
+	wake   jobs.Signal // something may have to be done
 	mu     sync.Mutex
 	here   bool // this node does it
 	now    bool // somebody wants it to be done at once
@@ -98,15 +92,7 @@ func (r *reading) wish(agreed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.now, r.agreed = true, r.agreed || agreed
-	r.look()
-}
-
-// look has the loop look what there is to do.
-func (r *reading) look() {
-	select {
-	case r.wake <- struct{}{}:
-	default: // it will
-	}
+	r.wake.Send()
 }
 
 func (r *reading) take() (now, agreed bool) {
@@ -138,6 +124,7 @@ func (f *Feature) follow(ctx context.Context) {
 		if text != wanted || now || text != "" && !time.Now().Before(next) {
 			err := f.read(ctx, text != "", now, agreed || text == "") // whoever switches them off wants them gone
 			f.reading.trouble(err)
+			jobs.Report(ctx, err)
 			pause := f.router.Live().Duration(interval)
 			if err != nil {
 				pause = min(pause, tryAgain)
@@ -171,7 +158,7 @@ func (f *Feature) isReader(yes bool) {
 
 // read brings the log up to the directory's groups; without any it has none.
 func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
-	var groups []Group
+	var groups []person.Group
 	if on {
 		f.reading.set(func(p *Progress) { p.State, p.People, p.Groups = reads, 0, 0 })
 		var err error
@@ -208,7 +195,7 @@ type difference struct {
 }
 
 // compare returns how the log's groups differ from the directory's. Who has no account is not in them.
-func compare(r fsm.Reader, groups []Group) (d difference) {
+func compare(r fsm.Reader, groups []person.Group) (d difference) {
 	old := map[string]state.Group{}
 	state.Scan(r, func(g state.Group) bool {
 		old[g.ID] = g
@@ -270,7 +257,7 @@ func sorted(groups map[string]state.Group) []string {
 func (f *Feature) accountChanged(ch fsm.Change) {
 	if ch.Before == nil && ch.After != nil {
 		f.newcomers.Store(true)
-		f.reading.look()
+		f.reading.wake.Send()
 	}
 }
 

@@ -96,9 +96,6 @@ type bucketState struct {
 	failures atomic.Int64
 }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
 func (f *Feature) bucketSpec() outside.Spec {
 	return outside.Spec{Name: "files-s3", Test: "muster file test bucket", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
 		Config: func() outside.Config {

@@ -63,36 +63,24 @@ func checkAddress(text string) error {
 // Path is where the HTTPS port has the files.
 const Path = "/files/"
 
-// Means are what the feature needs of its node.
-type Means struct {
+// Dir is where the files are, below the data directory.
+const Dir = "files"
+
+// means are what the feature needs of its node.
+type means struct {
 	FS     vfs.FS
 	Dir    string
 	Spare  func() int64 // bytes that files must leave free on the disk
 	Key    []byte       // a secret that all nodes have
-	Dial   func(ctx context.Context, node uint32) (net.Conn, error)
-	Listen func() Listener
+	Listen func() router.Listener
 
-	Secrets Secrets
-}
-
-// Secrets are those that administrators set.
-type Secrets interface {
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
-	// Open returns a secret; "" if there is none.
-	Open(name string) (string, error)
-}
-
-// Listener takes connections of other nodes, each of which has proven who it is.
-type Listener interface {
-	Accept() (net.Conn, uint32, error)
-	Close() error
+	Secrets router.Secrets
 }
 
 // Feature serves files.
 type Feature struct {
 	r     *router.Router
-	means Means
+	means means
 	peers *http.Client
 
 	mesh    Mesh
@@ -144,11 +132,21 @@ func (*Feature) Name() string { return "files" }
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 
-// Use gives the feature what it needs of its node, before anything is asked of it.
-func (f *Feature) Use(m Means) { f.means, f.peers = m, newPeers(m.Dial) }
+// use takes what the feature needs of its node.
+func (f *Feature) use(env router.Env) {
+	const name = "files" // of the stream between nodes
+	if f.hub = env.Outside; env.FS == nil {
+		return
+	}
+	f.means = means{FS: env.FS, Dir: env.FS.PathJoin(env.DataDir, Dir), Key: env.Key("muster files"), Secrets: env.Secrets,
+		Spare:  func() int64 { return env.Reserve() / 2 * 5 }, // what the disk's guard considers plenty
+		Listen: func() router.Listener { return env.Listen(name) }}
+	f.peers = newPeers(func(ctx context.Context, node uint32) (net.Conn, error) { return env.Dial(ctx, node, name) })
+}
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.use(reg.Env())
 	f.r = reg.Router()
 	f.bucket.system, f.outside.system = f.hub.System(f.bucketSpec()), f.hub.System(f.copiesSpec())
 	serves, domains := f.r.Below(func() string {

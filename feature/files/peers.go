@@ -20,6 +20,7 @@ import (
 	"muster/internal/blob"
 	"muster/internal/fault"
 	"muster/internal/panics"
+	"muster/router"
 )
 
 // Between nodes a copy has a name of its own, and HTTP carries it over their links: PUT /COPY?size=N, GET and HEAD /COPY.
@@ -268,7 +269,7 @@ func (f *Feature) serve() {
 }
 
 // accepting is a Listener of the standard library's kind.
-type accepting struct{ Listener }
+type accepting struct{ router.Listener }
 
 func (a accepting) Accept() (net.Conn, error) {
 	conn, _, err := a.Listener.Accept()

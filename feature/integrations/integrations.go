@@ -1,7 +1,7 @@
 // Package integrations is the cluster's side of package outside: the outbound proxy settings, the
 // replicated suspensions, and the status, alarms and metrics of every registered system.
 //
-// Callers: package node builds its outside.Hub from Configure. Invariant: the proxy password is
+// Callers: package node builds its outside.Hub with NewHub. Invariant: the proxy password is
 // sealed before it is logged, and appears in no output.
 package integrations
 
@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/metric"
 	"muster/internal/outside"
+	"muster/log"
 	"muster/monitor"
 	"muster/router"
 )
@@ -31,22 +32,14 @@ var (
 		"Time for which no node uses credentials that an outside system has rejected, unless they are changed. Keep it above the reset interval of your account lockout policy.")
 )
 
-// Vault stores the cluster's secrets.
-type Vault interface {
-	router.Sealer
-	Open(name string) (string, error)
-}
-
 // Feature reports on the outside systems.
 type Feature struct {
 	router *router.Router
-	vault  Vault
 	hub    *outside.Hub
 }
 
 var (
 	_ router.Feature   = (*Feature)(nil)
-	_ outside.User     = (*Feature)(nil)
 	_ monitor.Reporter = (*Feature)(nil)
 	_ metric.Source    = (*Feature)(nil)
 )
@@ -60,21 +53,18 @@ func (*Feature) Name() string { return "integrations" }
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.hub = reg.Env().Outside
 	f.router = reg.Router()
 	reg.OnAskNode(askStatus, f.answerStatus)
 	reg.OnAskNode(askResume, f.answerResume)
 	return nil
 }
 
-// Configure connects a hub's options to the settings and the control log. It is called before Setup.
-func (f *Feature) Configure(o *outside.Options, r fsm.Reader, live *config.Live, vault Vault) {
-	f.vault = vault
-	o.Store = store{f, r}
+// NewHub returns a hub that follows the settings and stores its suspensions in the control log.
+func NewHub(o outside.Options, r fsm.Reader, live *config.Live, vault router.Secrets, propose func(context.Context, ...*log.Entry) error) *outside.Hub {
+	o.Store = store{r, propose}
 	o.Pause = func() time.Duration { return live.Duration(setPause) }
 	o.Proxy = func() outside.Proxy {
 		p := outside.Proxy{URL: live.String(setProxy), User: live.String(setProxyUser), Bypass: live.String(setBypass)}
@@ -83,11 +73,12 @@ func (f *Feature) Configure(o *outside.Options, r fsm.Reader, live *config.Live,
 		}
 		return p
 	}
+	return outside.NewHub(o)
 }
 
 type store struct {
-	f *Feature
-	r fsm.Reader
+	r       fsm.Reader
+	propose func(context.Context, ...*log.Entry) error
 }
 
 // Load implements outside.Store.
@@ -95,5 +86,5 @@ func (s store) Load(system string) outside.Suspension { return state.Get(s.r, sy
 
 // Save implements outside.Store. It fails without a quorum and below cluster version 5.
 func (s store) Save(ctx context.Context, system string, record outside.Suspension) error {
-	return s.f.router.Propose(ctx, state.SuspendEntry(system, record))
+	return s.propose(ctx, state.SuspendEntry(system, record))
 }

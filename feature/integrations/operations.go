@@ -69,10 +69,7 @@ type Secret struct {
 }
 
 func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "integration.proxy-password", "", "secrets cannot be stored on this node")
-	}
-	if err := f.router.KeepSecret(ctx, f.vault, secretProxy, in.Password); err != nil {
+	if err := f.router.KeepSecret(ctx, secretProxy, in.Password); err != nil {
 		return nil, err
 	}
 	return &Done{textPasswordSet.Text()}, nil

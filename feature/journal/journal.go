@@ -24,12 +24,6 @@ import (
 	"muster/router"
 )
 
-// Vault stores the cluster's secrets.
-type Vault interface {
-	router.Sealer
-	Open(name string) (string, error)
-}
-
 // Files opens uploaded files.
 type Files interface {
 	Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error)
@@ -40,7 +34,7 @@ type Feature struct {
 	describe func(*compliance.Record) any
 	files    Files
 	hub      *outside.Hub
-	vault    Vault
+	vault    router.Secrets
 	router   *router.Router
 
 	control, messages fsm.Reader
@@ -61,7 +55,6 @@ type outcome struct {
 
 var (
 	_ router.Feature     = (*Feature)(nil)
-	_ outside.User       = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -75,14 +68,9 @@ func New(describe func(*compliance.Record) any, files Files) *Feature {
 // Name implements router.Feature.
 func (*Feature) Name() string { return "journal" }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
-// UseVault gives the feature the cluster's secrets.
-func (f *Feature) UseVault(v Vault) { f.vault = v }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
 	f.register()
@@ -111,13 +99,6 @@ func (f *Feature) register() {
 func (f *Feature) configured() bool { return f.messages != nil && f.live.String(setServer) != "" }
 
 func (f *Feature) password() string {
-	password, _ := f.openSecret(secretName) // without it, the login names the remedy
+	password, _ := f.vault.Open(secretName) // without it, the login names the remedy
 	return password
-}
-
-func (f *Feature) openSecret(name string) (string, error) {
-	if f.vault == nil {
-		return "", nil
-	}
-	return f.vault.Open(name)
 }

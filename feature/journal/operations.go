@@ -128,7 +128,7 @@ type Step struct {
 // test stops before the message, because an archive keeps whatever it gets.
 func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
 	live, out := f.live.With(draft.Settings(ctx)), &Report{Text: textOff.Text(), Steps: []Step{}}
-	password, err := draft.Secret(ctx, secretName, f.openSecret)
+	password, err := draft.Secret(ctx, secretName, f.vault.Open)
 	if err != nil || live.String(setServer) == "" {
 		return out, err
 	}
@@ -162,10 +162,7 @@ type Secret struct {
 }
 
 func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "journal.password", "", "secrets cannot be stored on this node")
-	}
-	if err := f.router.KeepSecret(ctx, f.vault, secretName, in.Password); err != nil {
+	if err := f.router.KeepSecret(ctx, secretName, in.Password); err != nil {
 		return nil, err
 	}
 	f.system.Resume() // the same password, for an account that was repaired

@@ -33,12 +33,13 @@ type Archiving func(live *config.Live, control fsm.Reader, owner, other jid.JID)
 
 // Feature keeps messages.
 type Feature struct {
-	r       *router.Router
-	archive Archiving
-	taken   *collector
-	passing passing
-	journal Journal
-	records *capture.Recorder
+	r         *router.Router
+	archive   Archiving
+	taken     *collector
+	passing   passing
+	journal   Journal
+	records   *capture.Recorder
+	retention *Retention // nil without a Host
 }
 
 var (
@@ -76,6 +77,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAsk(askUndeliverable, f.onUndeliverable)
 	reg.OnUnbind(f.ended)
 	reg.OnStop(f.taken.stop)
+	f.setupRetention(reg)
 	reg.AdvertiseWhile(func() bool { return f.r.Live().Bool(offlineEnabled) }, router.Domain, stanza.NSOffline)
 	reg.Advertise(router.Account, stanza.NSStanzaID)
 	return nil

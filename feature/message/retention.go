@@ -15,11 +15,12 @@ import (
 	"muster/internal/pause"
 	"muster/log"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // Bounds of retention's work. It goes on beside the messages' own traffic, which must not notice it.
 const (
-	lookEvery  = 5 * time.Second        // for the log's leadership, and for deleted users
+	lookEvery  = 5 * time.Second        // for deleted users
 	trimEvery  = time.Minute            // for messages to trim
 	stepPause  = 100 * time.Millisecond // between entries, each of which removes state.MaxSweep messages
 	stepTry    = 10 * time.Second       // for one entry to be written
@@ -36,7 +37,6 @@ type RetentionConfig struct {
 
 	Messages fsm.Reader      // the message log's machine
 	Keeper   router.Proposer // writes to the message log
-	Leads    func() bool     // whether this node leads the message log
 	// Holder returns since when an address has its present holder; false if it has none.
 	Holder func(owner string) (since time.Time, ok bool)
 	// CatchUp waits until Holder knows all that the control log had committed when it was called.
@@ -49,8 +49,8 @@ type RetentionConfig struct {
 }
 
 // Retention removes messages: those that are too old or too many, and those of
-// deleted users. It also moves those of renamed users. It runs on every node and works where the message log's leader
-// is, in small steps with pauses. What it does is repeated without harm, so it
+// deleted users. It also moves those of renamed users. It is a job of the message log's leader,
+// and works in small steps with pauses. What it does is repeated without harm, so it
 // keeps no state of its own: a new leader looks through all owners once.
 //
 // A wrong clock cannot empty the archives: it counts only as far as a week
@@ -63,7 +63,7 @@ type Retention struct {
 	deleted map[string]uint64 // users to purge → number of the first message that stays
 	all     bool              // look through all owners
 
-	renamed chan struct{} // signals a new rename
+	renamed jobs.Signal // signals a new rename
 
 	trimmed time.Time // of the last look
 	usage   uint64    // at the last look
@@ -72,19 +72,16 @@ type Retention struct {
 
 // NewRetention returns a retention that does nothing yet.
 func NewRetention(c RetentionConfig) *Retention {
-	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}, renamed: make(chan struct{}, 1)}
+	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}, renamed: jobs.NewSignal()}
 }
 
-// ControlChanges takes in what an entry of the control log changed; node calls it from that machine's OnApply.
+// ControlChanges takes in what an entry of the control log changed, while that entry is applied.
 func (t *Retention) ControlChanges(changes []fsm.Change) {
 	renamed := map[string]bool{}
 	for _, c := range changes {
 		if c.Table == user.RenameTable && c.After != nil {
 			renamed[string(c.Key)] = true
-			select {
-			case t.renamed <- struct{}{}:
-			default:
-			}
+			t.renamed.Send()
 		}
 	}
 	for _, c := range changes {
@@ -110,40 +107,27 @@ func (t *Retention) ControlReplaced() {
 	t.all = true
 }
 
-// Run works until ctx ends.
-func (t *Retention) Run(ctx context.Context) {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	leads := false
-	for {
-		select {
-		case <-tick.C:
-		case <-t.renamed:
-		case <-ctx.Done():
-			return
-		}
-		was := leads
-		if leads = t.Leads(); !leads {
-			t.forget(!was)
-			continue
-		}
-		if !was {
-			t.forget(false)
-			t.usage, t.credit, t.trimmed = 0, 0, time.Time{}
-		}
-		if err := t.round(ctx); err != nil && err != errSuspended && ctx.Err() == nil {
-			t.Logger.Warn("retention_interrupted", "error", err)
-		}
-	}
+// Job returns the retention's job.
+func (t *Retention) Job() router.Job {
+	return router.Job{Name: "message-retention", Where: jobs.MessageLeader, Every: lookEvery, MaxRetry: lookEvery, Delayed: true, Wake: t.renamed, Event: "retention_interrupted",
+		Begin: t.begin,
+		Step: func(ctx context.Context) (bool, error) {
+			err := t.round(ctx)
+			if err == nil || err == errSuspended {
+				return false, nil
+			}
+			t.trimmed = time.Time{} // the retry repeats what failed
+			return false, err
+		}}
 }
 
-// forget drops the deletions that this node saw: whoever leads looks through
-// all owners first. keep: it is not this node's turn, nothing is to be looked through.
-func (t *Retention) forget(keep bool) {
+// begin drops the deletions that this node saw: a new leader looks through all owners first.
+func (t *Retention) begin() func() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.deleted = map[string]uint64{}
-	t.all = !keep
+	t.deleted, t.all = map[string]uint64{}, true
+	t.usage, t.credit, t.trimmed = 0, 0, time.Time{}
+	return nil
 }
 
 // round does what is to be done now. An error ends it; the next round begins where it ended.
@@ -410,7 +394,7 @@ func (t *Retention) remove(ctx context.Context, ask question, entry func() *log.
 
 // steps writes entries until one says that there is no more to do.
 func (t *Retention) steps(ctx context.Context, entry func() *log.Entry) error {
-	for t.Leads() {
+	for ctx.Err() == nil {
 		e := entry()
 		if e == nil {
 			return errSuspended
@@ -426,11 +410,7 @@ func (t *Retention) steps(ctx context.Context, entry func() *log.Entry) error {
 		case !state.More(results[0].Value):
 			return nil
 		}
-		select {
-		case <-time.After(stepPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		_ = pause.For(ctx, stepPause) // the loop checks ctx
 	}
-	return fault.New(fault.Unavailable, "message.retention", "", "another node leads the log now")
+	return ctx.Err()
 }

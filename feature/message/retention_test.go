@@ -19,6 +19,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/log"
+	"muster/router/jobs"
 )
 
 // keeping is a Retention over two machines in memory.
@@ -43,7 +44,11 @@ func keep(t *testing.T, test func(k *keeping)) {
 	})
 }
 
-func (k *keeping) start() { go k.r.Run(k.ctx) }
+func (k *keeping) start() {
+	runner := jobs.NewRunner(k.control.M, k.r.Logger)
+	runner.Add(k.r.Job())
+	go runner.Run(k.ctx, func(jobs.Placement) bool { return k.leads.Load() })
+}
 
 // prepare is keep for a retention that does not run yet.
 func prepare(t *testing.T, test func(k *keeping)) {
@@ -52,7 +57,7 @@ func prepare(t *testing.T, test func(k *keeping)) {
 		k.must(config.AddDomainEntry("example.com"))
 		k.r = NewRetention(RetentionConfig{
 			Control: k.control.M, ControlLog: controlLog{k},
-			Messages: k.messages.M, Keeper: k, Leads: k.leads.Load, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
+			Messages: k.messages.M, Keeper: k, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
 				return time.Unix(0, k.died.Load()), node == deadNode && k.died.Load() > 0
 			}, Logger: slog.New(slog.DiscardHandler),
 			Holder: func(owner string) (time.Time, bool) {

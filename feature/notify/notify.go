@@ -1,6 +1,5 @@
 // Package notify tells administrators of alarms wherever they are: by webhook,
-// mail, syslog and SNMP traps. cmd/internal/modules lists it, and package node
-// runs it (Use, Run).
+// mail, syslog and SNMP traps. cmd/internal/modules lists it.
 //
 // The control log's leader asks all nodes for their alarms and notes in the log
 // which came and which are over; each is told from there, in that order, to each
@@ -12,6 +11,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -33,32 +33,29 @@ import (
 	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // Host is the node that the feature runs on.
 type Host interface {
 	Name() string
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
-	// Open returns a secret; "" if there is none.
-	Open(name string) (string, error)
-	// Leads reports whether this node acts for the cluster. It is asked every Tick.
-	Leads() bool
-	// Alarms returns the alarms of all nodes, each once, and the nodes that gave no answer.
-	Alarms(ctx context.Context) (all []state.Alarm, silent []string)
-	// Alone returns the alarm that there is no majority, if this node is the one to tell it: no leader can.
-	Alone() (monitor.Alarm, bool)
+	// Alarms returns the active alarms of each node by its name, and the nodes that did not answer.
+	Alarms(ctx context.Context) (all map[string][]monitor.Alarm, silent []string)
+	// Quorum returns which voters of the control log this node reaches, and its own active alarms.
+	Quorum() (monitor.Quorum, []monitor.Alarm)
 }
 
 // Feature tells of alarms.
 type Feature struct {
 	r     *router.Router
 	host  Host
+	vault router.Secrets
 	hub   *outside.Hub
 	began time.Time
 	leads atomic.Bool
 	lines []*line
 	watch watch
+	alone *Message // what was sent without a leader
 }
 
 var (
@@ -86,16 +83,19 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
+	f.host = router.Part[Host](reg.Env())
 	f.r = reg.Router()
 	for _, l := range f.lines {
 		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster alarm test " + l.channel, OwnAlarm: true,
 			Backoff: outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
 	}
+	if f.host != nil {
+		reg.Schedule(router.Job{Name: "notify", Where: jobs.ControlLeader, Every: lookStep, MaxRetry: lookStep, Begin: f.lead, Step: f.look, Event: "alarms_not_noted"})
+		reg.Schedule(router.Job{Name: "notify-send", Where: jobs.EveryNode, Run: f.send, OwnAlarm: true})
+	}
 	return nil
 }
-
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
 
 func (f *Feature) config(channel string) outside.Config {
 	if f.host == nil {
@@ -120,27 +120,29 @@ func hostOf(address string) string {
 	return host
 }
 
-// Use gives the feature its node, before Run.
-func (f *Feature) Use(h Host) { f.host = h }
-
 // Tick is how often the feature looks whether there is something to do.
 const Tick = 500 * time.Millisecond
 
-// Run notes and tells alarms until ctx ends.
-func (f *Feature) Run(ctx context.Context) {
+// send delivers notifications on each channel until ctx ends.
+func (f *Feature) send(ctx context.Context) {
 	var all sync.WaitGroup
+	defer all.Wait()
 	for _, l := range f.lines {
 		all.Go(func() {
 			for pause.UntilTick(ctx, Tick) == nil {
-				f.tell(ctx, l)
+				f.r.Guard("notify", func() { f.tell(ctx, l) })
 			}
 		})
 	}
 	for pause.UntilTick(ctx, Tick) == nil {
-		f.leads.Store(f.host.Leads())
-		f.look(ctx)
+		f.r.Guard("notify", func() { f.lookAlone(time.Now()) })
+		var failed error
+		for _, l := range f.lines {
+			_, err := l.failing()
+			failed = cmp.Or(failed, err)
+		}
+		jobs.Report(ctx, failed)
 	}
-	all.Wait()
 }
 
 // names returns the cluster's name and id.
@@ -180,7 +182,7 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 	if set == "" {
 		return nil, "", nil, nil
 	}
-	secret, err := draft.Secret(ctx, secretName(channel), f.host.Open)
+	secret, err := draft.Secret(ctx, secretName(channel), f.vault.Open)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -199,7 +201,7 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 		to, _ := parseServer(set, syslogPorts)
 		s = newSyslog(to, f.host.Name(), authorities)
 	case snmp:
-		second, err := draft.Secret(ctx, secretName(privacySecret), f.host.Open)
+		second, err := draft.Secret(ctx, secretName(privacySecret), f.vault.Open)
 		if err != nil {
 			return nil, "", nil, err
 		}
@@ -324,7 +326,7 @@ func (f *Feature) secret(ctx context.Context, in *Secret) (*Done, error) {
 			return nil, fault.New(fault.NotAcceptable, "alarm.secret", in.Of, fmt.Sprintf("an SNMPv3 password must have at least %d characters", minSNMPPassword))
 		}
 	}
-	if err := f.r.KeepSecret(ctx, f.host, secretName(in.Of), in.Secret); err != nil {
+	if err := f.r.KeepSecret(ctx, secretName(in.Of), in.Secret); err != nil {
 		return nil, err
 	}
 	if i := slices.Index(channels, in.Of); i >= 0 {

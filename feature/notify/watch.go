@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -19,37 +20,66 @@ const maxNoted = 50
 
 // watch is what the leader remembers between looks. Another leader begins anew, which costs notify.after.
 type watch struct {
-	looked time.Time
-	came   map[string]time.Time // alarms that are not noted yet, and when they were first seen
-	went   map[string]time.Time // noted alarms that are not seen any more, and since when
-	alone  *Message             // what was told without a leader
+	came map[string]time.Time // alarms that are not noted yet, and when they were first seen
+	went map[string]time.Time // noted alarms that are not seen any more, and since when
 }
 
-// look notes what changed in the log, as the leader, or tells that there is no majority.
-func (f *Feature) look(ctx context.Context) {
-	w, now := &f.watch, time.Now()
-	f.lookAlone(now)
-	if !f.leads.Load() || !state.Usable(f.r.State()) {
-		w.looked, w.came, w.went = time.Time{}, nil, nil
-		return
+// lead marks this node as the one that records and sends the cluster's alarms.
+func (f *Feature) lead() (end func()) {
+	f.watch = watch{came: map[string]time.Time{}, went: map[string]time.Time{}}
+	f.leads.Store(true)
+	return func() { f.leads.Store(false) }
+}
+
+// look records in the log which alarms were raised and cleared.
+func (f *Feature) look(ctx context.Context) (bool, error) {
+	if !state.Usable(f.r.State()) {
+		return false, nil
 	}
-	if now.Sub(w.looked) < lookStep {
-		return
-	}
-	if w.came == nil {
-		w.came, w.went = map[string]time.Time{}, map[string]time.Time{}
-	}
-	w.looked = now
+	now := time.Now()
 	all, silent := f.host.Alarms(ctx)
-	came, went := w.changes(now, f.r.Live().Duration(setAfter), state.Open(f.r.State()), all, silent)
+	came, went := f.watch.changes(now, f.r.Live().Duration(setAfter), state.Open(f.r.State()), merge(all), silent)
 	if len(came)+len(went) == 0 {
-		return
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if err := f.r.Propose(ctx, state.NoteEntry(came, went)); err != nil {
-		f.r.Logger().Warn("alarms_not_noted", "error", err) // the next look finds them again
+	return false, f.r.Propose(ctx, state.NoteEntry(came, went))
+}
+
+// merge makes one alarm of those that several nodes report under one name.
+func merge(byNode map[string][]monitor.Alarm) (out []state.Alarm) {
+	at := map[string]int{}
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		for _, a := range byNode[node] {
+			i, known := at[a.Name]
+			if !known {
+				at[a.Name] = len(out)
+				out = append(out, state.Alarm{Name: a.Name, Severity: string(a.Severity), Reason: a.Reason, Since: a.Since, Nodes: []string{node}, Stage: a.Stage})
+				continue
+			}
+			m := &out[i]
+			m.Nodes = append(m.Nodes, node)
+			m.Stage = max(m.Stage, a.Stage)
+			if a.Severity == monitor.Critical && m.Severity != string(monitor.Critical) {
+				m.Severity, m.Reason = string(a.Severity), a.Reason
+			}
+			if a.Since.Before(m.Since) {
+				m.Since = a.Since
+			}
+		}
 	}
+	return out
+}
+
+// quorumLost returns the alarm that there is no quorum, if this node is the first of those that still reach each other.
+func (f *Feature) quorumLost() (monitor.Alarm, bool) {
+	q, alarms := f.host.Quorum()
+	i := slices.IndexFunc(alarms, func(a monitor.Alarm) bool { return a.Name == monitor.AlarmMajority })
+	if i < 0 || !q.Lost() || len(q.Reached) > 0 && slices.Min(q.Reached) != f.host.Name() {
+		return monitor.Alarm{}, false
+	}
+	return alarms[i], true
 }
 
 // changes compares what the log has with what the nodes say.
@@ -93,19 +123,19 @@ func (w *watch) changes(now time.Time, after time.Duration, open map[string]stat
 
 // lookAlone tells by itself that the majority is lost, and that it is back: in between there is no leader, and nothing can be noted.
 func (f *Feature) lookAlone(now time.Time) {
-	a, alone := f.host.Alone()
-	told := f.watch.alone
+	a, alone := f.quorumLost()
+	told := f.alone
 	switch {
 	case alone && told == nil && now.Sub(a.Since) >= f.r.Live().Duration(setAfter):
 		cluster, id := f.names()
 		at := fmt.Sprintf("%s-%d", id, state.Last(f.r.State())) // all nodes that are cut off have seen the same last event
 		m := Message{ID: at + "-" + a.Name, Incident: at + "-" + a.Name, State: raised, Name: a.Name, Severity: string(a.Severity), Reason: a.Reason,
 			Since: a.Since, At: now, Cluster: cluster, Nodes: []string{f.host.Name()}, number: uint32(a.Since.Unix())}
-		f.watch.alone = &m
+		f.alone = &m
 		f.tellAlone(m.complete())
 	case !alone && told != nil:
 		m := *told
-		f.watch.alone = nil
+		f.alone = nil
 		m.ID, m.State, m.At = strings.TrimSuffix(m.ID, m.Name)+"majority-back", cleared, now
 		f.tellAlone(m.complete())
 	}

@@ -1,10 +1,12 @@
 package notify
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"muster/feature/notify/state"
+	"muster/monitor"
 )
 
 // TestChanges: what lasts is noted once, what is over is noted when that lasts, and who is silent takes nothing back.
@@ -47,5 +49,19 @@ func TestChanges(t *testing.T) {
 		if got != step.want {
 			t.Errorf("step %d: got %q, want %q", i, got, step.want)
 		}
+	}
+}
+
+// TestMerge: what several nodes see is one alarm, at its highest severity.
+func TestMerge(t *testing.T) {
+	text := ""
+	for _, a := range merge(map[string][]monitor.Alarm{
+		"n1": {{Name: "certificate@n2", Severity: monitor.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: monitor.Warning, Reason: "gone"}},
+		"n2": {{Name: "certificate@n2", Severity: monitor.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: monitor.Critical, Reason: "down"}},
+	}) {
+		text += fmt.Sprintf("%s %s %s %v; ", a.Name, a.Severity, a.Reason, a.Nodes)
+	}
+	if want := "certificate@n2 warning old [n1 n2]; node-down/n3 critical down [n1 n2]; "; text != want {
+		t.Errorf("got  %s\nwant %s", text, want)
 	}
 }

@@ -1,6 +1,7 @@
 package peering
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,17 +14,19 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/router"
+	"muster/router/jobs"
 )
 
 const (
-	leaderPoll   = 500 * time.Millisecond // between checks of whether this node leads
+	purgeEvery   = time.Minute            // between checks for users of removed peers
 	pullInterval = 200 * time.Millisecond // minimum time between pulls once in sync, which batches bulk imports
 )
 
 // agent pulls each peer's directory while this node leads the control log.
 type agent struct {
 	mu      sync.Mutex
-	running bool
+	wakeJob jobs.Signal
 	pullers map[string]*puller // by peer ID
 }
 
@@ -45,41 +48,25 @@ type syncStatus struct {
 	FailingSince time.Time // valid while Error is set
 }
 
-// ensure starts the agent if there are peers, or users of removed ones.
-func (a *agent) ensure(f *Feature) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.running && f.hasWork() {
-		a.running = true
-		f.spawn(func() { a.run(f) })
-	}
-}
-
-func (f *Feature) hasWork() bool {
-	return len(f.Peers()) > 0 || len(state.Orphans(f.router.State())) > 0
-}
-
-func (a *agent) run(f *Feature) {
-	for a.assign(f) && pause(f.ctx, leaderPoll, nil) {
-		if !f.host.Leader() {
-			continue
-		}
-		for _, id := range state.Orphans(f.router.State()) {
-			if err := f.purge(f.ctx, id); err != nil {
-				f.router.Logger().Warn("peer_purge_failed", "peer", id, "error", err)
+// job returns the agent's job.
+func (a *agent) job(f *Feature) router.Job {
+	return router.Job{Name: "peer-sync", Where: jobs.ControlLeader, Every: purgeEvery, Wake: a.wakeJob, Event: "peer_purge_failed",
+		Begin: func() func() { return func() { a.assign(f, nil) } },
+		Step: func(ctx context.Context) (_ bool, err error) {
+			if !restore.Pending(f.router.State()) {
+				a.assign(f, f.view.Load().links)
 			}
-		}
-	}
+			for _, id := range state.Orphans(f.router.State()) {
+				err = cmp.Or(f.purge(ctx, id), err)
+			}
+			return false, err
+		}}
 }
 
-// assign runs one puller per peer on the leader, and none elsewhere. It reports false when the agent can end.
-func (a *agent) assign(f *Feature) bool {
+// assign runs one puller for each link, and stops the others.
+func (a *agent) assign(f *Feature, links map[string]*link) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	links := f.view.Load().links
-	if !f.host.Leader() || restore.Pending(f.router.State()) {
-		links = nil
-	}
 	for id, p := range a.pullers {
 		if links[id] != p.link {
 			p.cancel()
@@ -98,8 +85,6 @@ func (a *agent) assign(f *Feature) bool {
 		a.pullers[id] = p
 		f.spawn(func() { a.follow(ctx, f, id, p) })
 	}
-	a.running = f.hasWork()
-	return a.running
 }
 
 // wake ends a puller's backoff when the peer's reachability changes. Failures until then were the link's.

@@ -28,6 +28,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/peerlink"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 const (
@@ -63,11 +64,10 @@ func peerOf(c *peeringpb.Cluster) Peer {
 	return p
 }
 
-// Host is what the feature needs from its node.
+// Host is what the feature needs from its node. Without it, it has no peers.
 type Host struct {
 	Identity *peerlink.Identity
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
-	Leader   func() bool // this node leads the control log
 }
 
 // Feature implements peering on one node.
@@ -112,12 +112,10 @@ var (
 func New() *Feature {
 	f := &Feature{calls: map[string]func(context.Context, Peer, []byte) ([]byte, error){}, streams: map[string]func(Peer, net.Conn){}}
 	f.view.Store(&view{})
+	f.agent.wakeJob = jobs.NewSignal()
 	f.Handle(methodPull, f.servePull)
 	return f
 }
-
-// Use connects the feature to its node, before the router starts. Without a host it has no peers.
-func (f *Feature) Use(h Host) { f.host = h }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "peering" }
@@ -127,6 +125,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.host = router.Part[Host](reg.Env())
 	f.router = reg.Router()
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	for _, t := range []*fsm.Table{state.PeerTable, state.LocalTable, restore.Table, cluster.NodeTable, config.DomainTable, config.SettingTable} {
@@ -146,6 +145,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		f.refresh()
 	})
 	reg.OnStop(f.stop)
+	reg.Schedule(f.agent.job(f))
 	f.setupStatus(reg)
 	return nil
 }
@@ -215,7 +215,7 @@ func (f *Feature) refresh() {
 		f.local.drop()
 	}
 	f.local.wake()
-	f.agent.ensure(f)
+	f.agent.wakeJob.Send()
 	for _, fn := range hooks(f, &f.onChange) {
 		fn()
 	}

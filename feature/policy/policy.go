@@ -82,7 +82,6 @@ var outcomeNames = [...]string{"allowed", "rewritten", "rejected", "failed-open"
 type Feature struct {
 	r          *router.Router
 	components Components
-	hub        *outside.Hub
 	system     *outside.System
 	counts     [len(outcomeNames)]atomic.Uint64
 	probed     atomic.Int64 // when the servers were last probed, in Unix seconds
@@ -94,13 +93,10 @@ func New(components Components) *Feature { return &Feature{components: component
 // Name implements router.Feature.
 func (*Feature) Name() string { return "policy" }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	f.system = f.hub.System(outside.Spec{Name: "compliance-server", Test: "muster policy test", OwnAlarm: true,
+	f.system = reg.Env().Outside.System(outside.Spec{Name: "compliance-server", Test: "muster policy test", OwnAlarm: true,
 		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Second},
 		Config: func() outside.Config {
 			return outside.Config{Servers: serversOf(f.r.Live()), Timeout: f.r.Live().Duration(setTimeout)}

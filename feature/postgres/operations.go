@@ -108,10 +108,7 @@ type Secret struct {
 }
 
 func (f *Feature) setPassword(ctx context.Context, in *Secret) (*Done, error) {
-	if f.vault == nil {
-		return nil, fault.New(fault.Unavailable, "postgresql.password", "", "secrets cannot be stored on this node")
-	}
-	if err := f.router.KeepSecret(ctx, f.vault, secretName, in.Password); err != nil {
+	if err := f.router.KeepSecret(ctx, secretName, in.Password); err != nil {
 		return nil, err
 	}
 	f.client.system.Resume() // the same password, for a role that was repaired

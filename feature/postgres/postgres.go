@@ -26,17 +26,11 @@ import (
 	"muster/router"
 )
 
-// Vault stores the cluster's secrets.
-type Vault interface {
-	router.Sealer
-	Open(name string) (string, error)
-}
-
 // Feature is the external archive.
 type Feature struct {
 	router *router.Router
 	hub    *outside.Hub
-	vault  Vault
+	vault  router.Secrets
 
 	control, messages fsm.Reader
 	log               router.Proposer                            // of messages
@@ -52,7 +46,6 @@ type Feature struct {
 
 var (
 	_ router.Feature     = (*Feature)(nil)
-	_ outside.User       = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -64,14 +57,9 @@ func New() *Feature { return &Feature{} }
 // Name implements router.Feature.
 func (*Feature) Name() string { return "postgres" }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
-// UseVault gives the feature the cluster's secrets.
-func (f *Feature) UseVault(v Vault) { f.vault = v }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
 	f.change = r.Propose
@@ -97,9 +85,6 @@ func (f *Feature) password() string {
 }
 
 func (f *Feature) openSecret(name string) (string, error) {
-	if f.vault == nil {
-		return "", nil
-	}
 	return f.vault.Open(name)
 }
 

@@ -179,33 +179,38 @@ const (
 	lapseLooks  = 5
 )
 
-// lapse ends subscriptions whose time is over, and tells who had them. One node does it.
-func (f *Feature) lapse(ctx context.Context) {
-	r, absent := f.reg.Router(), map[state.Lease]int{}
-	tick := time.NewTicker(lapsePause)
-	defer tick.Stop()
-	for {
-		over := state.Lapsed(r.State(), time.Now(), lapseAtOnce)
-		ended := len(over)
-		missed := map[state.Lease]int{}
-		for _, l := range state.Temporary(r.State(), jid.JID{}) {
-			if f.present(l.JID) {
-				continue
-			}
-			if missed[l] = absent[l] + 1; missed[l] >= lapseLooks && len(over) < 2*lapseAtOnce {
-				over = append(over, l)
-			}
+// lapser is the job that ends expired subscriptions and notifies their subscribers.
+type lapser struct {
+	f      *Feature
+	absent map[state.Lease]int // consecutive steps at which a temporary subscriber was offline
+}
+
+func (j *lapser) begin() func() {
+	j.absent = nil
+	return nil
+}
+
+func (j *lapser) step(ctx context.Context) (bool, error) {
+	r := j.f.reg.Router()
+	over := state.Lapsed(r.State(), time.Now(), lapseAtOnce)
+	ended := len(over)
+	missed := map[state.Lease]int{}
+	for _, l := range state.Temporary(r.State(), jid.JID{}) {
+		if j.f.present(l.JID) {
+			continue
 		}
-		absent = missed
-		if len(over) > 0 && r.Propose(ctx, state.LapseEntry(over)) == nil {
-			for _, l := range over[:ended] {
-				r.RoutePacket(ofSubscription(l.User, l.Node, l.JID, "none"))
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
+		if missed[l] = j.absent[l] + 1; missed[l] >= lapseLooks && len(over) < 2*lapseAtOnce {
+			over = append(over, l)
 		}
 	}
+	if len(over) > 0 {
+		if err := r.Propose(ctx, state.LapseEntry(over)); err != nil {
+			return false, err
+		}
+	}
+	j.absent = missed
+	for _, l := range over[:ended] {
+		r.RoutePacket(ofSubscription(l.User, l.Node, l.JID, "none"))
+	}
+	return false, nil
 }

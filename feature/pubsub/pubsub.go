@@ -93,7 +93,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnBind(f.bound)
 	reg.OnRow(f.rowChanged)
 	reg.OnRow(f.gone)
-	reg.Schedule(router.Job{Name: "pubsub", Run: f.lapse})
+	l := &lapser{f: f}
+	reg.Schedule(router.Job{Name: "pubsub", Every: lapsePause, Step: l.step, Begin: l.begin})
 	for _, t := range []*fsm.Table{state.Items, state.Retracted, state.Nodes} {
 		reg.Watch(t, f.changed)
 	}

@@ -48,9 +48,6 @@ type gateway struct {
 	blocked bool // the last notification was not allowed
 }
 
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.gateways.hub = hub }
-
 // reachable reports whether stanzas may be sent to a domain.
 func (f *Feature) reachable(domain string) bool {
 	return f.r.IsLocalDomain(domain) || f.r.Serves(domain) || f.allowed != nil && f.allowed(domain)

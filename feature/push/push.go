@@ -79,6 +79,7 @@ func (f *Feature) Metrics() []metric.Sample {
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.gateways.hub = reg.Env().Outside
 	f.r = reg.Router()
 	if f.r.Messages() == nil {
 		return nil // no message log: nothing waits

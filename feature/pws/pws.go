@@ -69,7 +69,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRehome(n.reload)
 	reg.OnAsk(askRead, n.read)
 	reg.OnAskNode(askFailures, f.callbacks.localFailures)
-	reg.Schedule(router.Job{Name: "pws-expiry", Run: f.expire})
+	reg.Schedule(router.Job{Name: "pws-expiry", Every: expiryInterval, Delayed: true, Step: f.expire})
 	return nil
 }
 

@@ -2,6 +2,7 @@ package pws
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -89,30 +90,22 @@ func (f *Feature) LogoutSession(ctx context.Context, s pwsapi.Session) error {
 const expiryInterval = time.Minute
 
 // expire deletes expired rows. Requests already ignore them.
-func (f *Feature) expire(ctx context.Context) {
-	tick := time.NewTicker(expiryInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		r, due := f.router.State(), false
-		for _, app := range state.Applications(r) {
-			if s := state.GetSession(r, app.Name, ""); s != nil && expired(f.sessionEnd(s)) {
-				_ = f.router.Propose(ctx, state.LogoutEntry(s)) // else at the next tick
-			}
-		}
-		state.EachSubscription(r, func(s *state.Subscription) bool {
-			due = expired(s.Expires)
-			return !due
-		})
-		for _, e := range state.Endpoints(r) {
-			due = due || expired(e.Expires)
-		}
-		if due {
-			_ = f.router.Propose(ctx, state.ExpireEntry()) // likewise
+func (f *Feature) expire(ctx context.Context) (_ bool, err error) {
+	r, due := f.router.State(), false
+	for _, app := range state.Applications(r) {
+		if s := state.GetSession(r, app.Name, ""); s != nil && expired(f.sessionEnd(s)) {
+			err = cmp.Or(f.router.Propose(ctx, state.LogoutEntry(s)), err)
 		}
 	}
+	state.EachSubscription(r, func(s *state.Subscription) bool {
+		due = expired(s.Expires)
+		return !due
+	})
+	for _, e := range state.Endpoints(r) {
+		due = due || expired(e.Expires)
+	}
+	if due {
+		err = cmp.Or(f.router.Propose(ctx, state.ExpireEntry()), err)
+	}
+	return false, err
 }

@@ -95,7 +95,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRehome(f.wakeAll)
 	reg.OnAskNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
 	reg.OnAskNode(askRetry, f.retry)
-	reg.Schedule(router.Job{Name: "federation", Run: f.sweep})
+	reg.Schedule(router.Job{Name: "federation", Every: sweepInterval, Step: f.sweep})
 	return nil
 }
 
@@ -251,18 +251,9 @@ func (f *Feature) wakeAll() {
 const sweepInterval = time.Minute
 
 // sweep finds queues that nobody works on: their node was too busy, or the settings have changed.
-func (f *Feature) sweep(ctx context.Context) {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
-		f.r.AskNodes(ctx, askWake, nil)
-		f.expireUnroutable(ctx)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+func (f *Feature) sweep(ctx context.Context) (bool, error) {
+	f.r.AskNodes(ctx, askWake, nil)
+	return false, f.expireUnroutable(ctx)
 }
 
 // RouteGrace is how long a stanza for a peer cluster's user stays queued without a route: the directory may lag behind a move.
@@ -270,7 +261,7 @@ const RouteGrace = 30 * time.Second
 
 // expireUnroutable bounces expired stanzas whose partner or component was removed from the settings, and those whose
 // peer cluster was removed or no longer has the recipient.
-func (f *Feature) expireUnroutable(ctx context.Context) {
+func (f *Feature) expireUnroutable(ctx context.Context) error {
 	var owners []jid.JID
 	message.EachInbox(f.r.Messages(), func(name string, _ int) {
 		owner, err := jid.Parse(name)
@@ -289,7 +280,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) {
 				cause := fault.New(fault.NotFound, "remote.expire", owner.Domain, "there is no longer a route to "+unroutable(owner, &m))
 				if e := f.notice(p, &m, cause); e != nil {
 					if _, err := f.r.MessageLog().Propose(ctx, e); err != nil {
-						return // the next sweep tries again
+						return err
 					}
 				}
 				f.bounce(p, cause)
@@ -297,6 +288,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) {
 			f.r.Arrived(owner, n)
 		}
 	}
+	return nil
 }
 
 func unroutable(owner jid.JID, m *message.Message) string {

@@ -39,6 +39,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.Use(router.Part[*Shelf](reg.Env()))
 	f.r = reg.Router()
 	for _, scope := range []router.Scope{router.Domain, router.Account} {
 		reg.AdvertiseWhile(func() bool { return state.Usable(f.r.State()) }, scope, stanza.NSReporting)

@@ -11,6 +11,7 @@ import (
 	"muster/feature/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -399,24 +400,20 @@ func (f *Feature) wakeMoved() {
 const tidyEvery = 10 * time.Minute
 
 // tidy wakes rooms that are to vanish with their last occupant: one whose home died with them is still in the log.
-func (f *Feature) tidy(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(tidyEvery):
-		case <-ctx.Done():
-			return
+func (f *Feature) tidy(ctx context.Context) (_ bool, failed error) {
+	var all []jid.JID
+	state.Scan(f.r.State(), "", func(r state.Room) bool {
+		if !r.Config.Persistent {
+			all = append(all, r.JID)
 		}
-		var all []jid.JID
-		state.Scan(f.r.State(), "", func(r state.Room) bool {
-			if !r.Config.Persistent {
-				all = append(all, r.JID)
-			}
-			return true
-		})
-		for _, room := range all {
-			if _, err := f.r.Ask(ctx, room, askWake, nil); err != nil && ctx.Err() != nil {
-				return
-			}
+		return true
+	})
+	for _, room := range all {
+		if _, err := f.r.Ask(ctx, room, askWake, nil); ctx.Err() != nil {
+			break
+		} else if err != nil && fault.CodeOf(err).Retryable() { // not for a room that was deleted meanwhile
+			failed = err
 		}
 	}
+	return false, failed
 }

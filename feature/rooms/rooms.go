@@ -181,7 +181,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.OnRevoke(f.revoked)
 	reg.OnWalls(f.wallsChanged)
-	reg.Schedule(router.Job{Name: "rooms", Run: f.tidy})
+	reg.Schedule(router.Job{Name: "rooms", Every: tidyEvery, Delayed: true, Step: f.tidy})
 	return nil
 }
 

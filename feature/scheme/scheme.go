@@ -20,6 +20,7 @@ import (
 	"muster/log"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 const (
@@ -50,7 +51,7 @@ type Directory interface {
 type Feature struct {
 	r         *router.Router
 	directory Directory // nil: none
-	wake      chan struct{}
+	wake      jobs.Signal
 }
 
 var (
@@ -60,10 +61,7 @@ var (
 )
 
 // New returns the feature.
-func New() *Feature { return &Feature{wake: make(chan struct{}, 1)} }
-
-// Use sets the LDAP directory, before the router starts.
-func (f *Feature) Use(d Directory) { f.directory = d }
+func New() *Feature { return &Feature{wake: jobs.NewSignal()} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "scheme" }
@@ -73,35 +71,20 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.directory = router.Part[Directory](reg.Env())
 	f.r = reg.Router()
-	wake := func() {
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
-	}
-	reg.Watch(state.ProgressTable, func(fsm.Change) { wake() })
-	reg.OnReload(wake)
-	reg.Schedule(router.Job{Name: "scheme", Run: f.run})
+	reg.Schedule(router.Job{Name: "scheme", Step: f.step, Tables: []*fsm.Table{state.ProgressTable}, Wake: f.wake, Event: "scheme_change_interrupted"})
 	return nil
 }
 
-func (f *Feature) run(ctx context.Context) {
-	ctx = operation.As(ctx, operation.Caller{Name: "scheme change", Surface: "system"})
-	for ctx.Err() == nil {
-		var retry <-chan time.Time
-		if state.Changing(f.r.State()) {
-			if err := f.renameNext(ctx); err != nil {
-				f.r.Logger().Debug("scheme_change_interrupted", "error", err)
-			}
-			retry = time.After(retryPause)
-		}
-		select {
-		case <-f.wake:
-		case <-retry:
-		case <-ctx.Done():
-		}
+// step continues a scheme change.
+func (f *Feature) step(ctx context.Context) (more bool, err error) {
+	if !state.Changing(f.r.State()) {
+		return false, nil
 	}
+	err = f.renameNext(operation.As(ctx, operation.Caller{Name: "scheme change", Surface: "system"}))
+	f.wake.Wait(ctx, retryPause)
+	return true, err
 }
 
 // renameNext proposes the next renames whose JIDs are free, and skips those that are refused permanently.

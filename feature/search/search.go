@@ -55,11 +55,9 @@ func New() *Feature { return &Feature{} }
 // Name implements router.Feature.
 func (*Feature) Name() string { return "search" }
 
-// Use gives the feature the company's directory, before anything is asked of it.
-func (f *Feature) Use(d Directory) { f.directory = d }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.directory = router.Part[Directory](reg.Env())
 	f.r = reg.Router()
 	serves, domains := f.r.Below(func() string {
 		if f.r.Live().String(who) == "nobody" {

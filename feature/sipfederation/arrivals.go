@@ -7,45 +7,28 @@ import (
 	roster "muster/feature/roster/state"
 	"muster/feature/sipfederation/state"
 	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/pause"
 )
 
 // arrivalBatch is how long new accounts are collected, so that a bulk import costs few scans of the rosters.
 const arrivalBatch = 500 * time.Millisecond
 
-func (f *Feature) wakeArrivals() {
-	select {
-	case f.arrivals <- struct{}{}:
-	default:
-	}
-}
-
 // adoptArrivals keeps contacts working when users move here from the SIP server. Between local users the subject's
 // roster decides who sees its presence, so a new account gets the other half of its colleagues' subscriptions.
-func (f *Feature) adoptArrivals(ctx context.Context) {
-	for {
-		if len(f.arriving()) == 0 {
-			select {
-			case <-f.arrivals:
-				continue
-			case <-ctx.Done():
-				return
-			}
-		}
-		select {
-		case <-time.After(arrivalBatch):
-		case <-ctx.Done():
-			return
-		}
-		users := f.arriving()
-		holders := roster.Holders(f.r.State(), users)
-		for u := range users { // order: independent
-			if err := f.r.Propose(ctx, state.AdoptEntry(u, holders[u])); err != nil {
-				f.r.Logger().Warn("sipfederation_adoption_failed", "user", u, "error", err)
-				return // the job is started again
-			}
+func (f *Feature) adoptArrivals(ctx context.Context) (more bool, err error) {
+	if len(f.arriving()) == 0 || pause.For(ctx, arrivalBatch) != nil {
+		return false, nil
+	}
+	users := f.arriving()
+	holders := roster.Holders(f.r.State(), users)
+	for u := range users { // order: independent
+		if err := f.r.Propose(ctx, state.AdoptEntry(u, holders[u])); err != nil {
+			return false, fault.Wrap(err, fault.CodeOf(err), "sipfederation.adopt", u.String())
 		}
 	}
+	return true, nil
 }
 
 func (f *Feature) arriving() map[jid.JID]bool {

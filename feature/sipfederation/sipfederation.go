@@ -75,7 +75,6 @@ type Feature struct {
 	queue     *remote.Feature
 	addresses Addresses
 	set       atomic.Pointer[sipdomain.Set]
-	arrivals  chan struct{} // wakes the job that completes rosters
 
 	edge  sipdomain.Edge
 	send  func(p *stanza.Packet, done func(error))
@@ -87,7 +86,7 @@ var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature and registers its transport.
 func New(queue *remote.Feature, addresses Addresses) *Feature {
-	f := &Feature{queue: queue, addresses: addresses, arrivals: make(chan struct{}, 1)}
+	f := &Feature{queue: queue, addresses: addresses}
 	queue.Register(router.Transport{Name: user.SIPTransport, Serves: f.Federates, Send: func(p *stanza.Packet, done func(error)) {
 		if f.send == nil {
 			done(fault.New(fault.Unavailable, "sipfederation.send", p.To.Domain, "this node has no SIP federation service"))
@@ -109,13 +108,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.Watch(state.Dialogs, f.dialogChanged)
 	reg.Watch(roster.Rosters, f.rosterChanged)
-	reg.Watch(user.ArrivalTable, func(c fsm.Change) {
-		if c.Before == nil {
-			f.wakeArrivals()
-		}
-	})
-	reg.OnReload(f.wakeArrivals)
-	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Run: f.adoptArrivals})
+	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Step: f.adoptArrivals, Tables: []*fsm.Table{user.ArrivalTable}, Event: "sipfederation_adoption_failed"})
 	reg.OnAskNode(askStatus, f.localStatus)
 	return nil
 }

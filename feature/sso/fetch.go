@@ -54,17 +54,3 @@ func (f *Feature) fetch(ctx context.Context, address, authorities string) ([]byt
 	}
 	return document, err
 }
-
-// every calls fn at an interval until ctx ends.
-func every(ctx context.Context, interval time.Duration, fn func()) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			fn()
-		}
-	}
-}

@@ -178,14 +178,14 @@ func (f *Feature) registerMetadataServer() {
 }
 
 // refreshMetadata follows the IdP's certificate rollovers. A failure leaves the stored metadata in place.
-func (f *Feature) refreshMetadata(ctx context.Context) {
-	defer f.metadataServer.Polling()()
-	var last time.Time
-	every(ctx, time.Minute, func() {
-		if time.Since(last) >= metadataInterval && f.metadataServer.Do(ctx, f.refreshFrom) == nil {
-			last = time.Now()
-		}
-	})
+func (f *Feature) refreshMetadata(ctx context.Context) (_ bool, err error) {
+	if time.Since(f.metadataRead) < metadataInterval {
+		return false, nil
+	}
+	if err = f.metadataServer.Do(ctx, f.refreshFrom); err == nil {
+		f.metadataRead = time.Now()
+	}
+	return false, err
 }
 
 func (f *Feature) refreshFrom(ctx context.Context, address string) error {

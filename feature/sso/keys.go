@@ -111,14 +111,16 @@ func (k *keySet) refresh(ctx context.Context) error {
 	return k.failure
 }
 
-func (f *Feature) refreshKeys(ctx context.Context) {
-	defer f.keys.system.Polling()()
-	every(ctx, keysPoll, func() {
-		issuer, c := f.router.Live().String(setIssuer), f.keys.current.Load()
-		if issuer != "" && (c == nil || c.issuer != issuer || time.Since(c.at) > keysInterval) && f.keys.system.Delay() == 0 {
-			_ = f.keys.refresh(ctx) // the system's status has the failure
-		}
-	})
+// refreshKeys keeps this node's copy of the OpenID Connect provider's keys current.
+func (f *Feature) refreshKeys(ctx context.Context) (bool, error) {
+	if err := f.keys.system.Wait(ctx); err != nil {
+		return false, err
+	}
+	issuer, c := f.router.Live().String(setIssuer), f.keys.current.Load()
+	if issuer == "" || c != nil && c.issuer == issuer && time.Since(c.at) <= keysInterval {
+		return false, nil
+	}
+	return false, f.keys.refresh(ctx)
 }
 
 // fetchKeys reads the provider's discovery document and its signing keys.

@@ -201,12 +201,11 @@ func (f *Feature) LogoutByIdP(r *http.Request) (string, error) {
 	return to.String(), nil
 }
 
-func (f *Feature) deleteExpired(ctx context.Context) {
-	every(ctx, expiryInterval, func() {
-		for range state.SweepsDue(f.router.State(), time.Now()) {
-			if f.router.Propose(ctx, state.EndEntry()) != nil {
-				return // the next round continues
-			}
+func (f *Feature) deleteExpired(ctx context.Context) (bool, error) {
+	for range state.SweepsDue(f.router.State(), time.Now()) {
+		if err := f.router.Propose(ctx, state.EndEntry()); err != nil {
+			return false, err
 		}
-	})
+	}
+	return false, nil
 }

@@ -7,7 +7,6 @@
 package sso
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/feature/sso/state"
 	"muster/fsm"
@@ -24,23 +24,19 @@ import (
 	"muster/internal/outside"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
-
-// Vault stores the cluster's secrets.
-type Vault interface {
-	router.Sealer
-	Open(name string) (string, error)
-}
 
 // Feature is single sign-on.
 type Feature struct {
 	router  *router.Router
 	ownRole func(user string) operation.Role
-	vault   Vault
+	vault   router.Secrets
 	secret  []byte // signs login state and tokens; the same on all nodes
 
 	hub            *outside.Hub
 	metadataServer *outside.System
+	metadataRead   time.Time // by the job
 	keys           keySet
 
 	creating sync.Mutex // the SP's key
@@ -51,7 +47,6 @@ type Feature struct {
 
 var (
 	_ router.Feature     = (*Feature)(nil)
-	_ outside.User       = (*Feature)(nil)
 	_ auth.Bearers       = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ operation.Grantor  = (*Feature)(nil)
@@ -68,24 +63,21 @@ func (*Feature) Name() string { return "sso" }
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 
-// Use gives the feature its secrets, before the node serves requests.
-func (f *Feature) Use(vault Vault, secret []byte) { f.vault, f.secret = vault, secret }
-
-// UseOutside implements outside.User.
-func (f *Feature) UseOutside(hub *outside.Hub) { f.hub = hub }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
+	f.secret = reg.Env().Key("muster single sign-on")
 	f.router = reg.Router()
 	f.registerMetadataServer()
 	f.registerProvider()
-	reg.Schedule(router.Job{Name: "sso-metadata", Run: f.refreshMetadata})
-	reg.Schedule(router.Job{Name: "sso-expiry", Run: f.deleteExpired})
+	reg.Schedule(router.Job{Name: "sso-metadata", Every: time.Minute, Delayed: true, Step: f.refreshMetadata, OwnAlarm: true, Begin: func() func() {
+		f.metadataRead = time.Time{}
+		return f.metadataServer.Polling()
+	}})
+	reg.Schedule(router.Job{Name: "sso-expiry", Every: expiryInterval, Delayed: true, Step: f.deleteExpired})
+	reg.Schedule(router.Job{Name: "sso-keys", Where: jobs.EveryNode, Every: keysPoll, MaxRetry: keysPoll, Delayed: true, Step: f.refreshKeys, Begin: f.keys.system.Polling, OwnAlarm: true})
 	return nil
 }
-
-// Run keeps this node's copy of the OpenID Connect provider's keys current until ctx ends.
-func (f *Feature) Run(ctx context.Context) { f.refreshKeys(ctx) }
 
 // sign returns a value that the browser can hold but not change. A value is valid only for its purpose.
 func (f *Feature) sign(purpose string, value any) string {

@@ -9,6 +9,7 @@ import (
 	"muster/feature/sync/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/cucm"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/log"
@@ -95,19 +96,37 @@ func readConfig(ctx context.Context, src Source, stored *state.Config) (c *state
 		}
 	})
 	if ok("service profiles", err) {
-		c.Profiles = slices.SortedFunc(slices.Values(append(profiles, kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
+		c.Profiles = slices.SortedFunc(slices.Values(append(profileRows(profiles), kept...)), func(a, b *state.Profile) int { return strings.Compare(a.Uuid, b.Uuid) })
 	}
 	if failure == nil {
 		if ldap, err := src.LDAP(ctx); ok("LDAP authentication", err) {
-			c.Ldap = ldap
+			c.Ldap = &state.LDAP{Enabled: ldap.Enabled, BindDn: ldap.BindDN, SearchBase: ldap.SearchBase}
+			for _, h := range ldap.Hosts {
+				c.Ldap.Hosts = append(c.Ldap.Hosts, &state.LDAPHost{Host: h.Host, Port: uint32(h.Port), Tls: h.TLS})
+			}
 		}
 	}
 	if failure == nil {
 		if groups, err := src.Groups(ctx); ok("presence redundancy groups", err) {
-			c.Groups = groups
+			c.Groups = nil
+			for _, g := range groups {
+				c.Groups = append(c.Groups, &state.Group{Name: g.Name, Servers: g.Servers, Ha: g.HA})
+			}
 		}
 	}
 	return c, problems, failure
+}
+
+func profileRows(profiles []cucm.Profile) (all []*state.Profile) {
+	for _, p := range profiles {
+		row := &state.Profile{Uuid: p.UUID, Name: p.Name, Description: p.Description, IsDefault: p.Default}
+		for _, v := range p.Services {
+			row.Services = append(row.Services, &state.Service{Type: v.Type, Product: v.Product, Name: v.Name, Host: v.Host, Port: uint32(v.Port),
+				Protocol: v.Protocol, Verification: v.Verification})
+		}
+		all = append(all, row)
+	}
+	return all
 }
 
 func setting(r fsm.Reader, name string) string {

@@ -22,8 +22,8 @@ const (
 	goneRemoved   = "deleted in CUCM"
 )
 
-// gone says why a person is no user here; "" if she is one.
-func (p Person) gone() string {
+// whyGone says why a person is no user here; "" if she is one.
+func whyGone(p Person) string {
 	switch {
 	case !p.Active:
 		return goneInactive
@@ -133,7 +133,7 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 func (pl *plan) choose(names naming, c census, known map[string]state.Person) map[string]Person {
 	chosen := make(map[string]Person, len(c.people))
 	for _, p := range c.people { // order: the better one wins, whoever comes first
-		if p.gone() != "" {
+		if whyGone(p) != "" {
 			continue
 		}
 		address := pl.pinned[key(p.Source, p.UUID)]
@@ -218,7 +218,7 @@ func (pl *plan) leave(r fsm.Reader, address string, was state.Person, people map
 	now := was
 	now.Gone = goneRemoved
 	if p, ok := people[key(was.Source, was.UUID)]; ok {
-		if now.Gone = p.gone(); now.Gone == "" { // the user id was changed: there is another address
+		if now.Gone = whyGone(p); now.Gone == "" { // the user id was changed: there is another address
 			now.Gone = "now " + short(p.UserID, 200)
 		}
 	}

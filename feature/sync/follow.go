@@ -39,6 +39,7 @@ func (f *follower) follow(ctx context.Context) {
 			return
 		}
 		since := f.failed(err)
+		f.reportJob(ctx)
 		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", pause)
 		if time.Since(since) < retryFirst {
 			pause = retryFirst // it went well for a while
@@ -136,6 +137,7 @@ func (f *follower) round(ctx context.Context, src Source) error {
 			continue
 		}
 		f.succeeded()
+		f.reportJob(ctx)
 		if f.wait(ctx, f.interval) || time.Since(begun) > readAgain {
 			return fault.New(fault.Gone, "sync.round", "", "starting a full synchronization")
 		}

@@ -11,19 +11,6 @@ import (
 	"muster/internal/fault"
 )
 
-// Line is a line or a device of somebody at the call manager.
-type Line struct {
-	Person      string // UUID
-	DeviceID    string // UUID; "" for a number without a device, and where the call manager does not say
-	Device      string // its name
-	Description string // of the device
-	NumberID    string
-	Number      string
-	Presence    bool // it tells of the person's presence
-	Primary     bool // the primary extension
-	NoCTI       bool // CTI control of the number is not allowed
-}
-
 // What lines are asked for by: those of some people, or on some devices, or with some numbers.
 const (
 	byPerson = "person"
@@ -54,7 +41,7 @@ func (f *follower) readLines(ctx context.Context, src Source, b *book) error {
 	if fault.Is(err, fault.NotAcceptable) {
 		var users []string
 		for id, p := range b.people { // order: each is asked for by itself
-			if p.gone() == "" {
+			if whyGone(p) == "" {
 				users = append(users, id)
 			}
 		}

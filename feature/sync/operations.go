@@ -352,7 +352,7 @@ func (f *Feature) password(ctx context.Context, in *Secret) (*Done, error) {
 	if in.CallManager != "" && !f.further(in.CallManager) {
 		return nil, fault.New(fault.NotFound, "sync.password", in.CallManager, "there is no additional CUCM cluster "+in.CallManager+": add it with muster sync connect")
 	}
-	if err := f.r.KeepSecret(ctx, f.cm, name, in.Password); err != nil {
+	if err := f.r.KeepSecret(ctx, name, in.Password); err != nil {
 		return nil, err
 	}
 	return &Done{textSyncPasswordSet.Text()}, nil

@@ -39,7 +39,7 @@ func TestUsersFollowThePeople(t *testing.T) {
 				if said, ok := state.Get(tr.rig.M, address); ok && owners[address] == "" {
 					owners[address] = said.UUID
 				}
-				if p.gone() == "" { // an account stays with its first UUID
+				if whyGone(p) == "" { // an account stays with its first UUID
 					want[address] = want[address] || owners[address] == p.UUID
 				}
 			}

@@ -44,7 +44,7 @@ func (pl *plan) renameTargets(names naming, c census, known map[string]state.Per
 	targets := map[string]string{}
 	for id, address := range accounts { // order: each goes to its own place
 		p, ok := c.people[id]
-		if !ok || p.gone() != "" && p.UserID == known[address].UserID {
+		if !ok || whyGone(p) != "" && p.UserID == known[address].UserID {
 			continue
 		}
 		to, ok := names.jidOf(p)

@@ -1,7 +1,6 @@
 // Package sync makes the people of a company's call manager users here, and
 // follows what changes there. cmd/internal/modules lists it, and package node
-// gives it the call manager and says whether this node leads the control log:
-// the leader's node synchronises.
+// provides the call manager. The control log's leader synchronises.
 //
 // Who is enabled for IM and presence there is a user here. Whoever is no more
 // is disabled, and keeps the account with all data. The node that synchronises
@@ -21,8 +20,12 @@ import (
 	"muster/feature/sync/state"
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/internal/cucm"
+	"muster/internal/fault"
+	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 var (
@@ -43,38 +46,15 @@ func SecretOf(callManager string) string {
 	return SecretName + "." + callManager
 }
 
-// Person is somebody of the call manager.
-type Person struct {
-	Source string // call manager; "": that of the settings
-	UUID   string // stays when the user id changes
-	UserID string
-	Name   string
-	Email  string
-	URI    string // directory URI
-
-	Profile string // UUID of the service profile; "": the default one
-
-	Enabled bool // for IM and presence
-	Home    bool // this call manager is the person's own
-	Active  bool // false: the directory that the person came from has her no more
-}
-
-// Position is a place in the call manager's list of changes.
-type Position struct {
-	Queue string
-	Next  int64
-}
-
-// Changes are what the list has behind a position.
-type Changes struct {
-	People  []string // UUIDs; one may be there twice, or be nobody's
-	Devices []string // the same of telephones
-	Numbers []string // and of lines
-	Homes   []string // people whose assignment to a server may have changed, or more of them
-	Config  bool     // service profiles or redundancy groups changed
-	Next    Position
-	More    bool
-}
+// The records of the call manager.
+type (
+	// Person is an end user.
+	Person = cucm.Person
+	// Line is a line or a device of an end user.
+	Line = cucm.Line
+	// Position is a place in the change queue.
+	Position = cucm.Position
+)
 
 // Source is a connection to the call manager.
 type Source interface {
@@ -89,12 +69,12 @@ type Source interface {
 	Assigned(ctx context.Context, userid string, fn func(userid, server string)) error // "": everybody's
 	Assign(ctx context.Context, userid, server string) error
 	// Profiles returns the service profiles, except those that it passes to refused.
-	Profiles(ctx context.Context, refused func(uuid, name string, err error)) ([]*state.Profile, error)
-	LDAP(ctx context.Context) (*state.LDAP, error)
-	Groups(ctx context.Context) ([]*state.Group, error)
+	Profiles(ctx context.Context, refused func(uuid, name string, err error)) ([]cucm.Profile, error)
+	LDAP(ctx context.Context) (cucm.LDAP, error)
+	Groups(ctx context.Context) ([]cucm.Group, error)
 	SetDND(ctx context.Context, uuid string, on bool) error // fault NotAcceptable: refused for this user
 	Position(ctx context.Context) (Position, error)
-	Changes(ctx context.Context, from Position) (Changes, error) // fault Gone: everybody has to be read again
+	Changes(ctx context.Context, from Position) (cucm.Changes, error) // fault Gone: everybody has to be read again
 	Close()
 }
 
@@ -106,8 +86,6 @@ type CallManager interface {
 	Examine(ctx context.Context) []Step
 	Resume(name string)          // ends a suspension after rejected credentials
 	Check(m state.Manager) error // what is wrong with a further one
-	// Seal encrypts a secret for the log; name is where it will stand.
-	Seal(name, secret string) ([]byte, error)
 }
 
 // Feature synchronises.
@@ -161,26 +139,27 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.watchDND(reg)
 	reg.OnAskNode(askReused, f.pendingClaims)
 	reg.OnAskNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
+	if f.cm = router.Part[CallManager](reg.Env()); f.cm != nil {
+		reg.Schedule(router.Job{Name: "sync", Where: jobs.ControlLeader, Run: f.run, OwnAlarm: true})
+	}
 	return nil
 }
 
-// Use gives the feature its call manager, before anything is asked of it.
-func (f *Feature) Use(cm CallManager) { f.cm = cm }
-
-// lookStep is how often a node looks whether it is to synchronise, and with what.
+// lookStep is how often a node looks what it is to synchronise with.
 const lookStep = 500 * time.Millisecond
 
-// Run synchronises while this node leads the control log and there are call managers, until ctx ends.
-func (f *Feature) Run(ctx context.Context, leads func() bool) {
+// run synchronises with each call manager until ctx ends.
+func (f *Feature) run(ctx context.Context) {
 	with, ends := map[string]string{}, map[string]func(){}
-	tick := time.NewTicker(lookStep)
-	defer tick.Stop()
-	for {
+	defer func() {
+		for _, end := range ends { // order: each by itself
+			end()
+		}
+	}()
+	for ok := true; ok; ok = pause.UntilTick(ctx, lookStep) == nil {
 		now := map[string]string{}
-		if ctx.Err() == nil && leads() {
-			for name, settings := range f.cm.All() { // order: each by itself
-				now[name] = settings + "\x00" + f.r.Live().String(setDomain)
-			}
+		for name, settings := range f.cm.All() { // order: each by itself
+			now[name] = settings + "\x00" + f.r.Live().String(setDomain)
 		}
 		for name, end := range ends { // order: each by itself
 			if now[name] != with[name] {
@@ -193,15 +172,21 @@ func (f *Feature) Run(ctx context.Context, leads func() bool) {
 				ends[name] = f.begin(ctx, name)
 			}
 		}
-		with = now
-		if ctx.Err() != nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if with = now; len(now) == 0 {
+			jobs.Report(ctx, nil)
 		}
 	}
+}
+
+// reportJob reports the outcome of a poll: the job fails while any call manager does.
+func (f *Feature) reportJob(ctx context.Context) {
+	var err error
+	for _, p := range f.all() {
+		if p.Error != "" {
+			err = fault.New(fault.Code(p.Code), "sync.run", p.Name, p.Error)
+		}
+	}
+	jobs.Report(ctx, err)
 }
 
 // begin synchronises with a call manager in the background, until end is called.

@@ -29,9 +29,6 @@ type Search interface {
 	MayFind(asker jid.JID) bool
 }
 
-// Use gives the feature the company's directory, before anything is asked of it.
-func (f *Feature) Use(d Directory) { f.directory = d }
-
 // Node implements pubsub.Completer: newer vCards are in a node (XEP-0292).
 func (*Feature) Node() string { return "urn:xmpp:vcard4" }
 

@@ -51,6 +51,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
+	f.directory = router.Part[Directory](reg.Env())
 	f.r = reg.Router()
 	reg.HandleIQ(router.Account, stanza.NSVCard, "vCard", f.handle)
 	reg.Advertise(router.Domain, stanza.NSVCard)

@@ -7,7 +7,7 @@
 //
 // The fourth class, no recent success, follows from Config.MaxAge.
 //
-// A feature receives the node's Hub by implementing User, an edge through edges.Node. It registers each
+// A feature receives the node's Hub in router.Env, an edge through edges.Node. It registers each
 // system once, which also gives it a row in `muster integration status`, alarms, metrics and a
 // Troubleshooter check:
 //

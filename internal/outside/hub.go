@@ -30,9 +30,6 @@ type Hub struct {
 	systems map[string]*System
 }
 
-// User is a feature that talks to outside systems. The node calls UseOutside before Setup.
-type User interface{ UseOutside(*Hub) }
-
 // NewHub returns a hub whose only system is the proxy.
 func NewHub(o Options) *Hub {
 	if o.Now == nil {

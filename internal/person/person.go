@@ -33,3 +33,11 @@ type Card struct {
 	Text  map[Field]string // without those that are empty
 	Photo []byte           // an image file; nil for none
 }
+
+// Group is a group of the directory.
+type Group struct {
+	ID      string // never changes
+	Name    string
+	People  []jid.JID // a JID for each member and IM domain, with or without an account
+	TooMany bool      // for a roster: People is empty
+}

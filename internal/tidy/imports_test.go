@@ -20,7 +20,7 @@ var layers = map[string][]string{
 }
 
 // helpers may be imported from everywhere and import nothing of ours but one another.
-var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/panics", "internal/timetext", "internal/heartbeat", "internal/email"}
+var helpers = []string{"internal/fault", "internal/phrase", "internal/draft", "internal/jid", "internal/scram", "internal/certs", "internal/store", "internal/disk", "internal/logging", "internal/text", "internal/sheet", "internal/migrate", "internal/operation", "internal/metric", "internal/pidf", "internal/sipdomain", "internal/csta", "internal/soap", "internal/pwsapi", "internal/person", "internal/blob", "internal/report", "internal/bucket", "internal/fileserver", "internal/freebusy", "internal/backupfile", "internal/backupstore", "internal/plural", "internal/netlist", "internal/fileid", "internal/outside", "internal/peerlink", "internal/rawio", "internal/pause", "internal/panics", "internal/cucm", "internal/tracing", "internal/timetext", "internal/heartbeat", "internal/email"}
 
 // authentication is the layer between the state and the edges and features that authenticate or set passwords.
 var authentication = []string{"internal/auth"}
@@ -76,6 +76,7 @@ feature/sync -> feature/composed: do not disturb is written back to CUCM
 feature/scheme -> feature/sync/state: the user IDs and directory URIs of CUCM users
 feature/sync -> feature/scheme/state: synchronization pauses during a scheme change
 feature/directory -> feature/scheme/state: a user who is not renamed yet is not missing from LDAP
+feature/directory -> feature/peering/state: no account is created while a peer has another address scheme
 feature/roster -> feature/peering/state: contacts on peer clusters learn renames
 feature/peering/move/state -> feature/roster/state: a roster moves with its user, and its contacts learn renames
 feature/peering/move/state -> feature/peering/state: moves and the journal of renames name peers

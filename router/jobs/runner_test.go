@@ -13,9 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/fsm/restore"
 	"muster/internal/panics"
+	"muster/log"
 	"muster/router/jobs"
 )
 
@@ -202,7 +204,8 @@ func TestPlacement(t *testing.T) {
 
 func TestUnconfirmedRestoreHoldsJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rig := fsmtest.New(t, restore.Module())
+		rig := fsmtest.New(t, cluster.Module(), restore.Module())
+		rig.Must(cluster.InitEntry(cluster.Init{ID: "new", Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7400", NewestVersion: log.NewestVersion}}))
 		rig.Must(restore.RecordEntry(restore.Source{ClusterID: "old"}))
 		r := jobs.NewRunner(rig.M, slog.New(slog.DiscardHandler))
 		wake := r.Add(jobs.Job{Every: time.Second, AfterRestore: true, Step: func(context.Context) (bool, error) { return false, nil }})

@@ -25,6 +25,7 @@ import (
 	"muster/edges"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/tracing"
 )
 
 // TestMain lets this binary be the server that the tests run: a node with all its features.
@@ -375,8 +376,8 @@ func TestPeople(t *testing.T) {
 	node := c.Nodes[0]
 	err = node.await(t.Context(), time.Minute, nil, "has not everybody, or nobody talks", func(ctx context.Context) bool {
 		var s adminapi.Status
-		var talks adminapi.Traces
-		q := adminapi.TraceQuery{User: "alice@demo.test", Since: time.Now().Add(-time.Hour), Until: time.Now(), Limit: 100}
+		var talks tracing.Traces
+		q := tracing.TraceQuery{User: "alice@demo.test", Since: time.Now().Add(-time.Hour), Until: time.Now(), Limit: 100}
 		return node.client().Call(ctx, http.MethodGet, "/status", nil, &s) == nil && s.Sessions == len(cast) &&
 			node.client().Call(ctx, http.MethodPost, "/messages/trace", q, &talks) == nil && len(talks.Messages) > 0
 	})

@@ -26,6 +26,7 @@ import (
 	"muster/feature/files"
 	"muster/feature/integrations"
 	"muster/feature/jabber"
+	"muster/feature/jobs"
 	"muster/feature/journal"
 	"muster/feature/last"
 	"muster/feature/message"
@@ -141,6 +142,7 @@ func Features(release string) []router.Feature {
 		notify.New(),
 		backups.New(),
 		integrations.New(),
+		jobs.New(),
 		directory.New(),
 		callmanager.New().UsePresence(presences),
 		scheme.New(),

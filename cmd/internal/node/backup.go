@@ -9,7 +9,6 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	"muster/feature/backups"
-	"muster/feature/files"
 	messagestate "muster/feature/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -74,7 +73,7 @@ func forgetSessions(r fsm.Reader) (records [][]*log.Entry) {
 }
 
 // archivist is the node as the feature of backups sees it.
-type archivist struct{ vault }
+type archivist struct{ n *Node }
 
 var _ backups.Host = archivist{}
 
@@ -88,7 +87,7 @@ func (k archivist) Spare() int64 { return 2 * k.n.reserveBytes() }
 func (k archivist) Pool() backupstore.Pool { return backup.PoolOf(k.n.identity.ClusterKey) }
 
 // SFTPKeySeed implements backups.Host.
-func (k archivist) SFTPKeySeed() []byte { return partsAs[*files.Feature](k.n)[0].SFTPKeySeed() }
+func (k archivist) SFTPKeySeed() []byte { return part[uploadStore](k.n).SFTPKeySeed() }
 
 // StoreBackup implements backups.Host.
 func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, passphrase string, files bool, progress func(done, total int64)) error {
@@ -113,15 +112,6 @@ func (k archivist) CheckBackup(ctx context.Context, r io.Reader, from backupstor
 	return c, backupfile.Whole, nil
 }
 
-// keepBackups has the feature write daily backups while this node runs.
-func (n *Node) keepBackups() {
-	for _, f := range n.o.Features {
-		if f, ok := f.(*backups.Feature); ok {
-			f.Run(n.ctx)
-		}
-	}
-}
-
 // backupCatchUp is for how long a backup waits for what was confirmed before it; a cluster without a majority is backed up as this node has it.
 const backupCatchUp = 5 * time.Second
 
@@ -140,10 +130,10 @@ func (n *Node) takeBackup(ctx context.Context, req adminapi.BackupRequest, write
 	}
 	defer n.backingUp.Unlock()
 	src := backup.Source{Control: n.state, Machines: BackupMachines(), Identity: n.identity, Temp: n.o.Config.Data, Software: n.o.Release}
-	if stores := partsAs[*files.Feature](n); req.Files && len(stores) > 0 {
-		src.OpenUpload = stores[0].OpenForBackup
+	if store := part[uploadStore](n); req.Files && store != nil {
+		src.OpenUpload = store.OpenForBackup
 		src.Uploaded = func(set backup.UploadSet) {
-			for _, f := range partsAs[*backups.Feature](n) {
+			for _, f := range partsAs[interface{ FilesBackedUp(int64) }](n) {
 				f.FilesBackedUp(set.Unreadable)
 			}
 		}

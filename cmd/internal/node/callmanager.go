@@ -46,31 +46,19 @@ func (p phoneSystem) Check(m state.Manager) error { return account(m).Check() }
 
 var _ callmanager.CallManager = phoneSystem{}
 
-// openCallManager makes the call manager that the settings describe.
-func (n *Node) openCallManager() {
-	for _, f := range n.o.Features {
-		if s, ok := f.(*callmanager.Feature); ok {
-			p := phoneSystem{vault: vault{n}}
-			p.first = p.track("", p.saved(""))
-			s.Use(p)
-			n.sync = s
-		}
-	}
-}
-
-// synchronise follows the call manager while this node leads the control log. It begins before the services, which may wait for it.
-func (n *Node) synchronise() {
-	if n.sync != nil {
-		n.sync.Run(n.ctx, func() bool { return n.group.IsLeader() && n.group.LeaderContact() == 0 })
-	}
+// newPhoneSystem returns the call managers that the settings describe.
+func (n *Node) newPhoneSystem() phoneSystem {
+	p := phoneSystem{vault: vault{n}}
+	p.first = p.track("", p.saved(""))
+	return p
 }
 
 // SyncFacts implements monitor.Source.
 func (s source) SyncFacts() monitor.SyncFacts {
-	if s.n.sync == nil {
-		return monitor.SyncFacts{}
+	if f := part[interface{ SyncFacts() monitor.SyncFacts }](s.n); f != nil {
+		return f.SyncFacts()
 	}
-	return s.n.sync.SyncFacts()
+	return monitor.SyncFacts{}
 }
 
 // Examine implements callmanager.CallManager.
@@ -97,65 +85,5 @@ func (p phoneSystem) Connect(ctx context.Context, name string, busy func(string)
 	if err != nil {
 		return nil, err // not a connection to nobody
 	}
-	return phoneSource{c}, nil
-}
-
-// phoneSource is a connection in the words of the synchronisation.
-type phoneSource struct{ *axl.Client }
-
-// About implements callmanager.Source.
-func (s phoneSource) About() (server, release, schema string) {
-	return s.Server, s.Release, s.Schema
-}
-
-// People implements callmanager.Source.
-func (s phoneSource) People(ctx context.Context, fn func([]callmanager.Person) error) error {
-	return s.Client.People(ctx, func(page []axl.Person) error {
-		out := make([]callmanager.Person, len(page))
-		for i, p := range page {
-			out[i] = personOf(p)
-		}
-		return fn(out)
-	})
-}
-
-func personOf(p axl.Person) callmanager.Person {
-	return callmanager.Person{UUID: p.UUID, UserID: p.UserID, Name: p.Name, Email: p.Email, URI: p.URI, Profile: p.Profile, Enabled: p.Enabled, Home: p.Home, Active: p.Active}
-}
-
-// Person implements callmanager.Source.
-func (s phoneSource) Person(ctx context.Context, uuid string) (callmanager.Person, bool, error) {
-	p, ok, err := s.Client.Person(ctx, uuid)
-	return personOf(p), ok, err
-}
-
-// Lines implements callmanager.Source.
-func (s phoneSource) Lines(ctx context.Context, by string, ids []string, fn func([]callmanager.Line) error) error {
-	return s.Client.Lines(ctx, by, ids, func(page []axl.Line) error { return fn(linesOf(page)) })
-}
-
-// LinesOf implements callmanager.Source.
-func (s phoneSource) LinesOf(ctx context.Context, person string) ([]callmanager.Line, error) {
-	all, err := s.Client.LinesOf(ctx, person)
-	return linesOf(all), err
-}
-
-func linesOf(page []axl.Line) []callmanager.Line {
-	out := make([]callmanager.Line, len(page))
-	for i, l := range page {
-		out[i] = callmanager.Line(l)
-	}
-	return out
-}
-
-// Position implements callmanager.Source.
-func (s phoneSource) Position(ctx context.Context) (callmanager.Position, error) {
-	at, err := s.Client.Position(ctx)
-	return callmanager.Position(at), err
-}
-
-// Changes implements callmanager.Source.
-func (s phoneSource) Changes(ctx context.Context, from callmanager.Position) (callmanager.Changes, error) {
-	got, err := s.Client.Changes(ctx, axl.Position(from))
-	return callmanager.Changes{People: got.People, Devices: got.Devices, Numbers: got.Numbers, Homes: got.Homes, Config: got.Config, Next: callmanager.Position(got.Next), More: got.More}, err
+	return c, nil
 }

@@ -1,18 +1,14 @@
 package node
 
 import (
-	"crypto/hkdf"
-	"crypto/sha256"
 	"log/slog"
 	"net"
 
 	"muster/edges"
 	"muster/edges/xmpp"
 	"muster/feature/register"
-	"muster/fsm"
 	"muster/internal/auth"
 	"muster/internal/auth/history"
-	"muster/internal/fault"
 	"muster/internal/metric"
 	"muster/monitor"
 )
@@ -21,28 +17,15 @@ import (
 const clientKeyLabel = "muster client edge"
 
 // openAuth creates the authentication service that all edges share.
-func (n *Node) openAuth() error {
-	parts, err := n.edgeNode(clientKeyLabel, n.logger)
-	if err != nil {
-		return err
-	}
+func (n *Node) openAuth() {
 	n.logins = history.New(n.presence)
-	bearers, err := n.openSSO()
-	if err != nil {
-		return err
-	}
-	n.auth = auth.New(auth.Options{SSO: bearers, State: n.machine, Live: n.live, Key: parts.Key, Logger: n.logger,
-		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Alarms: n.alarms, Propose: parts.Propose})
-	return nil
+	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
+		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Alarms: n.alarms, Propose: proposer{n}.Propose})
 }
 
 // openClients makes the edge of XMPP clients, which every server has.
-func (n *Node) openClients() (monitor.Service, error) {
-	parts, err := n.edgeNode(clientKeyLabel, n.logger)
-	if err != nil {
-		return nil, err
-	}
-	n.clients, err = xmpp.Open(parts, xmpp.Options{
+func (n *Node) openClients() (_ monitor.Service, err error) {
+	n.clients, err = xmpp.Open(n.edgeNode(clientKeyLabel, n.logger), xmpp.Options{
 		StartTLS: addresses(n.o.Config.ClientListen), DirectTLS: addresses(n.o.Config.ClientTLSListen), BOSH: addresses(n.o.Config.ClientBOSHListen),
 		Redirect: n.mayRedirect,
 		WrapHTTP: n.proxies.Handler, Registrar: register.NewRegistrar(n.machine, n.live, proposer{n}),
@@ -68,10 +51,7 @@ func addresses(one string) []string {
 // openEdges makes the services of the edges that the one list has.
 func (n *Node) openEdges() (services []monitor.Service, err error) {
 	for _, e := range n.o.Edges {
-		parts, err := n.edgeNode("muster edge "+e.Name, n.logger.With("part", e.Name))
-		if err != nil {
-			return nil, err
-		}
+		parts := n.edgeNode("muster edge "+e.Name, n.logger.With("part", e.Name))
 		parts.Addresses = n.o.Config.Addresses(e.Name)
 		s, err := e.Open(parts)
 		if err != nil {
@@ -84,17 +64,13 @@ func (n *Node) openEdges() (services []monitor.Service, err error) {
 }
 
 // edgeNode is this node as an edge sees it. The edge's secret follows from the label, which is for ever.
-func (n *Node) edgeNode(label string, logger *slog.Logger) (*edges.Node, error) {
-	key, err := hkdf.Key(sha256.New, n.identity.ClusterKey, nil, label, 32)
-	if err != nil {
-		return nil, fault.Wrap(err, fault.Internal, "node.open", label)
-	}
+func (n *Node) edgeNode(label string, logger *slog.Logger) *edges.Node {
 	return &edges.Node{
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
 		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms, Outside: n.outside,
-		Logger: logger, Key: key, Propose: proposer{n}.Propose,
+		Logger: logger, Key: n.key(label), Propose: proposer{n}.Propose,
 		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
-	}, nil
+	}
 }
 
 // listen opens a client-facing TCP listener, which accepts the PROXY protocol from configured load balancers.
@@ -132,18 +108,6 @@ func (n *Node) routes() (all []edges.Route) {
 	return all
 }
 
-// tellEdges hands on changes of the control log's tables.
-func (n *Node) tellEdges(changes []fsm.Change) {
-	if n.auth != nil { // nil until the services are opened
-		n.auth.Changes(changes)
-	}
-	for _, s := range n.edges {
-		if h, ok := s.(edges.Hears); ok {
-			h.Changes(changes)
-		}
-	}
-}
-
 // partsAs returns the edges, their shared services and the features that can do something.
 func partsAs[T any](n *Node) (out []T) {
 	for _, shared := range []any{n.auth, n.proxies} {
@@ -162,6 +126,14 @@ func partsAs[T any](n *Node) (out []T) {
 		}
 	}
 	return out
+}
+
+// part returns the first of partsAs; the zero T if there is none.
+func part[T any](n *Node) (first T) {
+	if all := partsAs[T](n); len(all) > 0 {
+		return all[0]
+	}
+	return first
 }
 
 // partSamples are the figures of edges and features that have some.

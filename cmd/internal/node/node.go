@@ -20,11 +20,10 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
+	"muster/edges"
 	"muster/edges/http"
 	"muster/edges/proxy"
 	"muster/edges/xmpp"
-	"muster/feature/message"
-	callmanager "muster/feature/sync"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -64,12 +63,12 @@ type Node struct {
 	outside   *outside.Hub
 	clients   *xmpp.Server
 	logins    *history.Book
-	people    people               // of the company's directory
-	sync      *callmanager.Feature // nil: there is no such feature
+	people    people // of the company's directory
 	alarms    *monitor.Alarms
 	runner    *monitor.Runner
 	servers   []*http.Server
 	edges     []monitor.Service // of the list
+	hearers   []edges.Hears     // of the control log's changes
 	reported  map[string]bool   // alarms of edges and features; pollHealth's goroutine's
 
 	space     *disk.Guard                 // below FS
@@ -90,7 +89,6 @@ type Node struct {
 	messageState   *store.DB
 	messageMachine *fsm.Machine
 	messages       *replication.Group
-	retention      *message.Retention
 
 	controlProgress, messageProgress progress
 
@@ -136,7 +134,7 @@ func Open(o Options) (*Node, error) {
 	n.transfers.turn = make(chan struct{}, 1)
 	n.controlProgress.name, n.messageProgress.name = replication.ControlLog, replication.MessageLog
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openOutside, n.openRouter, n.openRetention, n.openServices} {
+	for _, step := range []func() error{n.openIdentity, n.clearMarked, n.openCertificates, n.openSpace, n.openState, n.openGiven, n.openMessageState, n.openRouter, n.openServices} {
 		if err := step(); err != nil {
 			n.close()
 			return nil, err
@@ -196,9 +194,6 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 	if n.live.Update(changes) {
 		n.setLogLevels()
 	}
-	if n.retention != nil {
-		n.retention.ControlChanges(changes)
-	}
 	if slices.ContainsFunc(changes, movesMember) {
 		select {
 		case n.moved <- struct{}{}:
@@ -208,7 +203,9 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 	if slices.ContainsFunc(changes, givesCertificate) {
 		n.certificateGiven()
 	}
-	n.tellEdges(changes)
+	for _, h := range n.hearers {
+		h.Changes(changes)
+	}
 	if n.routing.Load() {
 		n.tell(changes)
 		n.router.Changes(index, changes)
@@ -236,10 +233,14 @@ func (n *Node) openCertificates() (err error) {
 
 func (n *Node) openRouter() (err error) {
 	n.hot.LingerWhile(n.loginsQueued)
+	env, err := n.openEnv()
+	if err != nil {
+		return err
+	}
 	n.router, err = router.New(router.Options{
 		NodeID: n.identity.NodeID, State: n.machine, Live: n.live, Proposer: proposer{n}, Mesh: links{n}, Hot: n.hot,
 		Messages: n.messageMachine, MessageLog: keeper{n},
-		Features: n.o.Features, Incarnation: n.incarnation, OnFenced: n.onFenced, Logger: n.logger,
+		Features: n.o.Features, Env: env, Incarnation: n.incarnation, OnFenced: n.onFenced, Logger: n.logger,
 	})
 	return err
 }
@@ -287,7 +288,7 @@ func (n *Node) start() (err error) {
 	}
 	n.background.Go(func() { n.trackCatchUp(n.group, &n.controlProgress) })
 	n.background.Go(func() { n.trackCatchUp(n.messages, &n.messageProgress) })
-	for _, duty := range []func(){n.watchPeers, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.retention.Run(n.ctx) }, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.tellAlarms, n.synchronise, n.keepCertificate, n.keepBackups} {
+	for _, duty := range []func(){n.watchPeers, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
 		n.background.Go(duty)
 	}
 	n.background.Go(n.sizeCaches)
@@ -443,7 +444,6 @@ func (n *Node) onRemoved(reason string) {
 func (n *Node) onReplaced(index uint64) {
 	n.live.Reload()
 	n.setLogLevels()
-	n.retention.ControlReplaced()
 	if n.routing.Load() {
 		n.router.Reload()
 	}

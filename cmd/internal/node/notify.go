@@ -3,12 +3,9 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"slices"
-	"strings"
 	"time"
 
 	"muster/feature/notify"
-	"muster/feature/notify/state"
 	"muster/monitor"
 )
 
@@ -28,76 +25,39 @@ func (n *Node) serveAlarms(context.Context, uint32, []byte) ([]byte, error) {
 	return json.Marshal(nodeAlarms{n.identity.Name, n.alarms.Active()})
 }
 
-// tellAlarms has the feature tell alarms to the outside while this node runs.
-func (n *Node) tellAlarms() {
-	for _, f := range n.o.Features {
-		if f, ok := f.(*notify.Feature); ok {
-			f.Run(n.ctx)
+// named returns the alarms under their cluster-wide names: a node's own has the name under which the others repeat it.
+func (one nodeAlarms) named() (all []monitor.Alarm) {
+	for _, a := range one.Active {
+		if _, copied := jobAlarm(a.Name); copied {
+			continue
 		}
+		if ownAlarm(a.Name) {
+			a.Name += noticeMark + one.Node
+			a.Reason = "on " + one.Node + ": " + a.Reason
+		}
+		all = append(all, a)
 	}
+	return all
 }
 
-// teller is the node as the feature sees it.
-type teller struct{ vault }
+// teller is the node as alarm notifications see it.
+type teller struct{ n *Node }
 
-var _ notify.Host = (*teller)(nil)
+var _ notify.Host = teller{}
 
 // Name implements notify.Host.
-func (t *teller) Name() string { return t.n.identity.Name }
-
-// Leads implements notify.Host.
-func (t *teller) Leads() bool { return t.n.leads() }
+func (t teller) Name() string { return t.n.identity.Name }
 
 // Alarms implements notify.Host.
-func (t *teller) Alarms(ctx context.Context) ([]state.Alarm, []string) {
-	var all []nodeAlarms
-	silent := askAll(ctx, t.n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all = append(all, one) })
-	return merged(all), silent
+func (t teller) Alarms(ctx context.Context) (map[string][]monitor.Alarm, []string) {
+	all := map[string][]monitor.Alarm{}
+	return all, askAll(ctx, t.n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all[one.Node] = one.named() })
 }
 
-// merged makes one alarm of what several nodes say. A node's own one has the name under which the others repeat it.
-func merged(all []nodeAlarms) (out []state.Alarm) {
-	slices.SortFunc(all, func(a, b nodeAlarms) int { return strings.Compare(a.Node, b.Node) })
-	at := map[string]int{}
-	for _, one := range all {
-		for _, a := range one.Active {
-			if _, copied := jobAlarm(a.Name); copied {
-				continue
-			}
-			if ownAlarm(a.Name) {
-				a.Name += noticeMark + one.Node
-				a.Reason = "on " + one.Node + ": " + a.Reason
-			}
-			i, known := at[a.Name]
-			if !known {
-				at[a.Name] = len(out)
-				out = append(out, state.Alarm{Name: a.Name, Severity: string(a.Severity), Reason: a.Reason, Since: a.Since, Nodes: []string{one.Node}, Stage: a.Stage})
-				continue
-			}
-			m := &out[i]
-			m.Nodes = append(m.Nodes, one.Node)
-			m.Stage = max(m.Stage, a.Stage)
-			if a.Severity == monitor.Critical && m.Severity != string(monitor.Critical) {
-				m.Severity, m.Reason = string(a.Severity), a.Reason
-			}
-			if a.Since.Before(m.Since) {
-				m.Since = a.Since
-			}
-		}
+// Quorum implements notify.Host.
+func (t teller) Quorum() (monitor.Quorum, []monitor.Alarm) {
+	if all := t.n.quorums(); len(all) > 0 {
+		return all[0], t.n.alarms.Active()
 	}
-	return out
-}
-
-// Alone implements notify.Host: of the nodes that still reach each other one tells.
-func (t *teller) Alone() (monitor.Alarm, bool) {
-	quorums := t.n.quorums()
-	if len(quorums) == 0 || !quorums[0].Lost() || len(quorums[0].Reached) > 0 && slices.Min(quorums[0].Reached) != t.n.identity.Name {
-		return monitor.Alarm{}, false
-	}
-	for _, a := range t.n.alarms.Active() {
-		if a.Name == monitor.AlarmMajority {
-			return a, true
-		}
-	}
-	return monitor.Alarm{}, false
+	return monitor.Quorum{}, nil
 }

@@ -84,17 +84,10 @@ func TestAlarmsAreTold(t *testing.T) {
 	}
 }
 
-// TestMerged: what several nodes see is one alarm, and a node's own one has one name everywhere.
-func TestMerged(t *testing.T) {
-	got := merged([]nodeAlarms{
-		{"n2", []monitor.Alarm{{Name: "certificate", Severity: monitor.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: monitor.Warning, Reason: "gone"}}},
-		{"n1", []monitor.Alarm{{Name: "certificate@n2", Severity: monitor.Warning, Reason: "on n2: old"}, {Name: "node-down/n3", Severity: monitor.Critical, Reason: "down"}}},
-	})
-	text := ""
-	for _, a := range got {
-		text += fmt.Sprintf("%s %s %s %v; ", a.Name, a.Severity, a.Reason, a.Nodes)
-	}
-	if want := "certificate@n2 warning on n2: old [n1 n2]; node-down/n3 critical down [n1 n2]; "; text != want {
-		t.Errorf("got  %s\nwant %s", text, want)
+// TestAlarmNames: a node's own alarm has one name everywhere, and copies of a job's alarm are left out.
+func TestAlarmNames(t *testing.T) {
+	got := nodeAlarms{"n2", []monitor.Alarm{{Name: "certificate", Reason: "old"}, {Name: "job-failed/rooms@n1"}, {Name: "node-down/n3", Reason: "gone"}}}.named()
+	if want := []monitor.Alarm{{Name: "certificate@n2", Reason: "on n2: old"}, {Name: "node-down/n3", Reason: "gone"}}; fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %v", got)
 	}
 }

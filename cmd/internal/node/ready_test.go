@@ -152,7 +152,7 @@ func TestJobAlarmsAreShared(t *testing.T) {
 		json.Unmarshal([]byte(`{"node":"two","active":[{"name":"calendar-failed"}]}`), &two)); err != nil {
 		t.Fatal(err)
 	}
-	if got := merged([]nodeAlarms{one, two}); len(got) != 1 || got[0].Name != "calendar-failed" {
+	if got := append(one.named(), two.named()...); len(got) != 1 || got[0].Name != "calendar-failed" {
 		t.Errorf("notified %+v", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/files"
 	filestate "muster/feature/files/state"
 	"muster/fsm"
 	"muster/fsm/audit"
@@ -44,7 +45,7 @@ func nodeSettings(r fsm.Reader, node uint32) (names []string) {
 // backupUploads describes the file store to package backup.
 func backupUploads() backup.Uploads {
 	return backup.Uploads{
-		Dir: filesDir,
+		Dir: files.Dir,
 		Each: func(control fsm.Reader, fn func(backup.Upload) bool) {
 			filestate.Each(control, "", func(f filestate.File) bool {
 				return fn(backup.Upload{Name: f.Copy, Size: f.Size, Digest: f.Digest, External: f.Object != ""})

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/internal/callmanager"
 	"muster/edges/http/adminapi"
 	"muster/feature/backups"
+	"muster/feature/files"
 	filestate "muster/feature/files/state"
 	cucm "muster/feature/sync"
 	"muster/fsm/restore"
@@ -236,7 +237,7 @@ func TestBackupWithUnreadableFiles(t *testing.T) {
 	l.upload("lost.txt", "lost")
 	l.upload("damaged.txt", "damaged")
 	for _, f := range filestate.Of(l.State(), labUser) {
-		switch path := filepath.Join(l.o.Config.Data, filesDir, f.Copy[:2], f.Copy); f.Name {
+		switch path := filepath.Join(l.o.Config.Data, files.Dir, f.Copy[:2], f.Copy); f.Name {
 		case "lost.txt":
 			l.check(os.Remove(path))
 		case "damaged.txt":

@@ -7,11 +7,11 @@ import (
 	nethttp "net/http"
 
 	"muster/cmd/internal/node/operate"
+	"muster/edges"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/edges/proxy"
 	"muster/edges/xmpp"
-	"muster/feature/sso"
 	"muster/internal/fault"
 	"muster/log"
 	"muster/monitor"
@@ -24,18 +24,7 @@ const routerService = operate.Essential
 // openServices makes the edges and the runner that decides when they run.
 func (n *Node) openServices() error {
 	n.proxies = proxy.New(n.live, n.logger)
-	n.openDirectory()
-	n.openVault()
-	n.openCallManager()
-	if err := n.openPeering(); err != nil {
-		return err
-	}
-	if err := n.openFiles(); err != nil {
-		return err
-	}
-	if err := n.openAuth(); err != nil {
-		return err
-	}
+	n.openAuth()
 	clients, err := n.openClients()
 	if err != nil {
 		return err
@@ -44,6 +33,7 @@ func (n *Node) openServices() error {
 	if err != nil {
 		return err
 	}
+	n.hearers = partsAs[edges.Hears](n)
 	n.runner = monitor.NewRunner(monitor.Options{
 		Source: source{n}, Alarms: n.alarms, Logger: n.logger, Timing: n.o.Monitor,
 		Oldest: uint32(log.OldestVersion), Newest: uint32(log.NewestVersion),
@@ -86,20 +76,13 @@ func (n *Node) routerHealth() monitor.Health {
 func (n *Node) serve() error {
 	n.registerOperations()
 	n.background.Go(func() { n.auth.Run(n.ctx) })
-	for _, f := range partsAs[*sso.Feature](n) {
-		n.background.Go(func() { f.Run(n.ctx) })
-	}
 	if address := n.o.Config.HTTPSListen; address != "" {
 		ln, err := n.listen(address)
 		if err != nil {
 			return &fault.Error{Code: fault.Unavailable, Op: "node.start", Subject: address,
 				Text: "cannot listen on " + address + " (https.listen): is the port in use?", Err: err}
 		}
-		console, err := n.openConsole()
-		if err != nil {
-			return err
-		}
-		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), console...)...)
+		public := http.Public(pages{n}, n.samples, append(closedWhile(n.clientsClosed, n.routes()), n.openConsole()...)...)
 		n.servers = append(n.servers, http.Serve(xmpp.ForWeb(ln), n.proxies.Handler(public), &tls.Config{
 			MinVersion: tls.VersionTLS12, GetCertificate: n.certs.GetCertificate,
 			DynamicRecordSizingDisabled: true, // a batch of stanzas is one record

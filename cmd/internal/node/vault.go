@@ -4,44 +4,17 @@ import (
 	"context"
 
 	"muster/cmd/internal/node/operate"
-	"muster/feature/backups"
-	"muster/feature/calendar"
-	"muster/feature/calls"
-	"muster/feature/journal"
-	"muster/feature/notify"
-	"muster/feature/postgres"
 	"muster/feature/reports"
 	"muster/fsm/cluster"
 	"muster/internal/report"
 	"muster/replication/pki"
+	"muster/router"
 )
 
 // vault is the cluster's secrets, for features that need one.
 type vault struct{ n *Node }
 
-var _ calls.Vault = vault{}
-
-// openVault gives the secrets to the features that use them.
-func (n *Node) openVault() {
-	for _, f := range n.o.Features {
-		switch f := f.(type) {
-		case *backups.Feature:
-			f.Use(archivist{vault{n}})
-		case *calendar.Feature:
-			f.UseVault(vault{n})
-		case *calls.Feature:
-			f.Use(vault{n})
-		case *journal.Feature:
-			f.UseVault(vault{n})
-		case *notify.Feature:
-			f.Use(&teller{vault{n}})
-		case *postgres.Feature:
-			f.UseVault(vault{n})
-		case *reports.Feature:
-			f.Use(n.shelf())
-		}
-	}
-}
+var _ router.Secrets = vault{}
 
 // run carries an operation out that needs no input.
 func (n *Node) run(ctx context.Context, name string) (any, error) {
@@ -58,7 +31,7 @@ func (n *Node) run(ctx context.Context, name string) (any, error) {
 
 // shelf makes and keeps reports.
 func (n *Node) shelf() *reports.Shelf {
-	return &reports.Shelf{State: n.machine, Propose: n.router.Propose, Kinds: operate.Kinds,
+	return &reports.Shelf{State: n.machine, Propose: n.change, Kinds: operate.Kinds,
 		Make: func(ctx context.Context, kind string) (report.Report, error) { return n.Operator().Report(ctx, kind) }}
 }
 

@@ -23,6 +23,7 @@ import (
 	"muster/internal/operation"
 	"muster/log"
 	"muster/monitor"
+	"muster/router/jobs"
 )
 
 // The kinds of data in a deletionWorld. Nothing protects the plain ones.
@@ -55,7 +56,7 @@ func at(name string) string { return name + "@" + domain }
 
 func withDeletionWorld(t *testing.T, test func(*deletionWorld)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &deletionWorld{world: newCluster(t, 1), exists: map[string]func() bool{}}
+		w := &deletionWorld{world: newCluster(t, 1, withPart(hugeArchive{})), exists: map[string]func() bool{}}
 		defer w.close()
 		for _, name := range []string{"ann", "ben", "hal", "tara", "otto"} {
 			w.addUser(name, false)
@@ -65,19 +66,22 @@ func withDeletionWorld(t *testing.T, test func(*deletionWorld)) {
 		w.fill()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go retention.NewRetention(retention.RetentionConfig{Control: w.machine, ControlLog: w.router.Proposer(), Messages: w.messages, Keeper: keeper{w.world},
-			Leads: func() bool { return true }, CatchUp: func(context.Context) error { return nil }, DiskUsage: hugeArchive, Logger: slog.New(slog.DiscardHandler),
+		runner := jobs.NewRunner(w.machine, w.router.Logger())
+		runner.Add(retention.NewRetention(retention.RetentionConfig{Control: w.machine, ControlLog: w.router.Proposer(), Messages: w.messages, Keeper: keeper{w.world},
+			CatchUp: func(context.Context) error { return nil }, DiskUsage: hugeArchive{}.ArchiveSize, Logger: slog.New(slog.DiscardHandler),
 			Holder: func(owner string) (time.Time, bool) {
 				return time.Time{}, user.Exists(w.machine, owner) || !strings.HasSuffix(owner, "@"+domain)
 			},
-			Gone: func(uint32, uint64) (time.Time, bool) { return time.Time{}, false }}).Run(ctx)
-		w.compliance().UseArchiveSize(hugeArchive)
+			Gone: func(uint32, uint64) (time.Time, bool) { return time.Time{}, false }}).Job())
+		go runner.Run(ctx, func(jobs.Placement) bool { return true })
 		time.Sleep(time.Minute)
 		test(w)
 	})
 }
 
-func hugeArchive() uint64 { return 1 << 40 }
+type hugeArchive struct{}
+
+func (hugeArchive) ArchiveSize() uint64 { return 1 << 40 }
 
 func (w *deletionWorld) compliance() *compliance.Feature {
 	for _, f := range w.features {

@@ -12,13 +12,10 @@ import (
 
 	"muster/feature/directory"
 	"muster/feature/directory/state"
-	"muster/feature/search"
-	"muster/feature/vcard"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/person"
-	"muster/router"
 )
 
 // company is a company's directory, for the features that ask one.
@@ -28,20 +25,7 @@ type company struct {
 	mute  bool // it never answers
 
 	wanted string // groups, as the settings have them
-	groups []directory.Group
-}
-
-func (d *company) serve(features []router.Feature) {
-	for _, f := range features {
-		switch f := f.(type) {
-		case *directory.Feature:
-			f.Use(d)
-		case *search.Feature:
-			f.Use(d)
-		case *vcard.Feature:
-			f.Use(d)
-		}
-	}
+	groups []person.Group
 }
 
 // employ notes somebody: a name, a department and a phone number, separated by commas.
@@ -88,9 +72,6 @@ func (d *company) Card(ctx context.Context, who jid.JID) (person.Card, bool) {
 // Examine implements directory.Client.
 func (*company) Examine(context.Context, jid.JID, string) []directory.Step { return nil }
 
-// Seal implements directory.Client.
-func (*company) Seal(string, string) ([]byte, error) { return nil, nil }
-
 // GroupsWanted implements directory.Client.
 func (d *company) GroupsWanted() string {
 	d.mu.Lock()
@@ -99,7 +80,7 @@ func (d *company) GroupsWanted() string {
 }
 
 // ReadGroups implements directory.Client.
-func (d *company) ReadGroups(context.Context, []string, bool, func(people, groups int)) ([]directory.Group, error) {
+func (d *company) ReadGroups(context.Context, []string, bool, func(people, groups int)) ([]person.Group, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mute {
@@ -109,7 +90,7 @@ func (d *company) ReadGroups(context.Context, []string, bool, func(people, group
 }
 
 // change says how the directory's groups are from now on, and lets time pass.
-func (w *world) change(wanted string, mute bool, groups ...directory.Group) {
+func (w *world) change(wanted string, mute bool, groups ...person.Group) {
 	w.company.mu.Lock()
 	w.company.wanted, w.company.mute, w.company.groups = wanted, mute, groups
 	w.company.mu.Unlock()
@@ -130,7 +111,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 				w.addUser(staff[i].Local, false)
 			}
 		}
-		all := directory.Group{ID: "1", Name: "All", People: staff}
+		all := person.Group{ID: "1", Name: "All", People: staff}
 		members := func(want int, problem string) {
 			t.Helper()
 			g, _ := state.Get(w.nodes[2].machine, "1")
@@ -148,7 +129,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		members(30, "is away")
 		w.change("x", false)
 		members(30, "30 of 30 group memberships")
-		w.change("x", false, directory.Group{ID: "1", Name: "All", TooMany: true})
+		w.change("x", false, person.Group{ID: "1", Name: "All", TooMany: true})
 		members(30, "too large")
 		w.change("x", false)
 		w.do("directory.sync", []string{"agree=true"})
@@ -157,7 +138,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		w.change("x", false, all)
 		w.die(1)
 		w.down(1)
-		w.change("x", false, directory.Group{ID: "1", Name: "All", People: staff[:29]})
+		w.change("x", false, person.Group{ID: "1", Name: "All", People: staff[:29]})
 		if g, _ := state.Get(w.nodes[2].machine, "1"); len(g.Members) != 29 {
 			t.Errorf("without the first node %d people are in the group", len(g.Members))
 		}

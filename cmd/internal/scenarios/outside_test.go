@@ -27,6 +27,7 @@ import (
 	"muster/internal/bucket/buckettest"
 	"muster/internal/fault"
 	"muster/internal/fileserver/fileservertest"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -121,7 +122,7 @@ func (roomy) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 func newSender(t *testing.T, nodes uint32) *sender {
 	s := &sender{t: t, all: map[uint32]*files.Feature{}, disks: map[uint32]vfs.FS{}, links: links{ends: map[uint32]chan net.Conn{}, conns: map[uint32][]net.Conn{}, done: make(chan struct{})}}
-	s.world = newCluster(t, nodes, func(n *node) {
+	s.world = newCluster(t, nodes, equipment(func(n *node, env *router.Env) {
 		for _, f := range n.features {
 			if k, ok := f.(*files.Feature); ok {
 				s.all[n.id] = k
@@ -131,15 +132,16 @@ func newSender(t *testing.T, nodes uint32) *sender {
 		s.links.ends[n.id] = listener.conns
 		spare := func() int64 {
 			if s.full.Load() == n.id {
-				return math.MaxInt64
+				return math.MaxInt64 / 3
 			}
 			return 0
 		}
 		s.disks[n.id] = roomy{vfs.NewMem()}
-		s.all[n.id].Use(files.Means{FS: s.disks[n.id], Dir: "files", Spare: spare, Key: []byte("key"), Secrets: safe{},
-			Dial:   func(_ context.Context, to uint32) (net.Conn, error) { return s.links.dial(n.id, to) },
-			Listen: func() files.Listener { return listener }})
-	})
+		env.FS, env.Reserve, env.Secrets = s.disks[n.id], spare, safe{}
+		env.Key = func(string) []byte { return []byte("key") }
+		env.Dial = func(_ context.Context, to uint32, _ string) (net.Conn, error) { return s.links.dial(n.id, to) }
+		env.Listen = func(string) router.Listener { return listener }
+	}))
 	s.real, s.f = true, s.all[1]
 	t.Cleanup(s.close)
 	s.set("files.address", "https://files.example.com")

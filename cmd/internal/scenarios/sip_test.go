@@ -40,7 +40,7 @@ type office struct {
 	tag      string // of what alice's phone published last
 }
 
-func newOffice(t *testing.T, n uint32, before ...func(*node)) *office {
+func newOffice(t *testing.T, n uint32, before ...any) *office {
 	o := &office{t: t, at: map[uint32]string{}, tlsAt: map[uint32]string{}, mutualAt: map[uint32]string{}, services: map[uint32]monitor.Service{}}
 	o.certify()
 	o.world = newCluster(t, n, append(before, func(n *node) {

@@ -18,6 +18,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/peerlink"
 	"muster/internal/simnet"
+	"muster/router"
 	"muster/router/stanza"
 	codec "muster/router/wire"
 )
@@ -44,14 +45,14 @@ func peeringAt(n *node) *peering.Feature {
 func peerHost(id uint32, cluster string) string { return host(id) + "." + cluster + ".test" }
 
 // onPeerNetwork has a node accept and dial peer connections.
-func onPeerNetwork(t *testing.T, network *simnet.Net, name string) func(*node) {
-	return func(n *node) {
+func onPeerNetwork(t *testing.T, network *simnet.Net, name string) equipment {
+	return func(n *node, env *router.Env) {
 		identity, err := peerlink.NewIdentity([]byte(strings.Repeat(name, 32)), time.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
 		f, self := peeringAt(n), network.Host(peerHost(n.id, name))
-		f.Use(peering.Host{Identity: identity, Leader: func() bool { return n.id == 1 }, Dial: self.Dial})
+		env.Parts, n.leaderJobs = append(env.Parts, peering.Host{Identity: identity, Dial: self.Dial}), n.id == 1
 		ln, err := self.Listen(peerHost(n.id, name) + ":1")
 		if err != nil {
 			t.Fatal(err)

@@ -28,6 +28,7 @@ import (
 	"muster/log"
 	"muster/router"
 	"muster/router/hot"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -66,6 +67,8 @@ type node struct {
 	db          *pebble.DB
 	listener    net.Listener
 	features    []router.Feature
+	leaderJobs  bool // it runs the jobs of the control log's leader
+	stopJobs    func()
 	dead        bool
 	logLags     bool // it does not apply the message log; under the world's mu
 }
@@ -73,16 +76,17 @@ type node struct {
 // newWorld builds a cluster of one node.
 func newWorld(t testing.TB) *world { return newCluster(t, 1) }
 
-// newCluster builds a cluster of n nodes; before is called with each one before its router starts. Call it in a synctest bubble if time is to be virtual, and close it there.
-func newCluster(t testing.TB, n uint32, before ...func(*node)) *world {
+// newCluster builds a cluster of n nodes; each option is an equipment, or a func(*node) that is called before the node's router starts.
+// Call it in a synctest bubble if time is to be virtual, and close it there.
+func newCluster(t testing.TB, n uint32, before ...any) *world {
 	return newClusterAt(t, log.NewestVersion, n, before...)
 }
 
 // newClusterAt is newCluster at a cluster version.
-func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...func(*node)) *world {
+func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...any) *world {
 	w := &world{t: t, net: simnet.New(1), nodes: map[uint32]*node{}, clients: map[string]*client{}}
 	for id := uint32(1); id <= n; id++ {
-		w.nodes[id] = w.newNode(id)
+		w.nodes[id] = w.newNode(id, before)
 	}
 	w.node = w.nodes[1]
 	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: version, Node: member(1)}))
@@ -96,15 +100,32 @@ func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...
 	}
 	w.must(config.AddDomainEntry(domain))
 	for id := uint32(1); id <= n; id++ {
-		for _, fn := range before {
-			fn(w.nodes[id])
+		for _, option := range before {
+			if _, done := option.(equipment); !done {
+				option.(func(*node))(w.nodes[id])
+			}
 		}
 		if err := w.nodes[id].router.Start(); err != nil {
 			t.Fatal(err)
 		}
 		w.nodes[id].router.LeaderContact(0)
+		w.nodes[id].runLeaderJobs()
 	}
 	return w
+}
+
+func (n *node) runLeaderJobs() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	n.stopJobs = func() {
+		cancel()
+		running.Wait()
+	}
+	if n.leaderJobs {
+		running.Go(func() {
+			n.router.Jobs().Run(ctx, func(where jobs.Placement) bool { return where == jobs.ControlLeader })
+		})
+	}
 }
 
 func member(id uint32) cluster.Member {
@@ -113,11 +134,23 @@ func member(id uint32) cluster.Member {
 
 func host(id uint32) string { return fmt.Sprint("n", id) }
 
-func (w *world) newNode(id uint32) *node {
+// equipment completes a node's environment before its features are set up.
+type equipment func(n *node, env *router.Env)
+
+func withPart(part any) equipment {
+	return func(_ *node, env *router.Env) { env.Parts = append(env.Parts, part) }
+}
+
+func (w *world) newNode(id uint32, options []any) *node {
 	t := w.t
 	t.Helper()
 	n := &node{w: w, id: id, machine: fsmtest.New(t, modules.Control()...).M, messages: messageMachine(t), features: modules.Features("1.2.3")}
-	w.company.serve(n.features)
+	env := router.Env{Parts: []any{&w.company}}
+	for _, option := range options {
+		if equip, ok := option.(equipment); ok {
+			equip(n, &env)
+		}
+	}
 	w.calendars.serve(n.features)
 	n.messages.OnApply(func(index uint64, changes []fsm.Change) { n.router.MessageChanges(index, changes) })
 	live := config.NewLive(n.machine, id)
@@ -136,7 +169,7 @@ func (w *world) newNode(id uint32) *node {
 		t.Fatal(err)
 	}
 	n.router, err = router.New(router.Options{
-		NodeID: id, State: n.machine, Live: live, Proposer: w, Mesh: n, Hot: n.hot, Features: n.features,
+		NodeID: id, State: n.machine, Live: live, Proposer: w, Mesh: n, Hot: n.hot, Features: n.features, Env: env,
 		Messages: n.messages, MessageLog: keeper{w},
 		Incarnation: func() uint64 { return n.incarnation }, Logger: slog.New(panicstest.Fail(t)),
 	})
@@ -182,6 +215,7 @@ func (w *world) die(id uint32) {
 func (w *world) down(id uint32) { w.must(cluster.DownEntry(id, w.nodes[id].incarnation)) }
 
 func (n *node) close() {
+	n.stopJobs()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = n.router.Stop(ctx) // its clients do not leave in time

@@ -6,6 +6,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/tracing"
 )
 
 // The audit subjects of the built-in operations. The console reads those of settings back as their history.
@@ -82,7 +83,7 @@ func (in *Body[T]) AuditSubject() string {
 		return several(v.Users, func(u string) string { return u }) + " to " + v.Node
 	case NewCertificate:
 		return v.File + labeled("on", v.Node)
-	case TraceQuery:
+	case tracing.TraceQuery:
 		return v.User + v.ID
 	}
 	return ""

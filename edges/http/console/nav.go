@@ -69,6 +69,7 @@ var navigation = []navSection{
 	{"diagnostics", "checks", []navEntry{
 		{"nav.checks", "checks", "cluster.status", nil},
 		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
+		{"do.job.list", "do/job.list", "job.list", nil},
 		{"nav.reports", "reports", "report.saved", nil},
 		{"diagnostics.title", "diagnostics", "cluster.diagnose", nil},
 		{"nav.features", "features", "settings.list", []string{"do/"}},

@@ -27,6 +27,7 @@ import (
 	"muster/internal/pause"
 	"muster/log"
 	"muster/router"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -53,8 +54,8 @@ type Feature struct {
 	mesh     *peering.Feature
 	accounts Accounts
 	aliases  Aliases
-	started  chan struct{} // signals a new move
-	renamed  chan struct{} // signals a rename, or a peer that has become reachable
+	started  jobs.Signal // signals a new move
+	renamed  jobs.Signal // signals a rename, or a peer that has become reachable
 }
 
 var (
@@ -64,7 +65,7 @@ var (
 
 // New returns the feature.
 func New(mesh *peering.Feature, accounts Accounts, aliases Aliases) *Feature {
-	return &Feature{mesh: mesh, accounts: accounts, aliases: aliases, started: make(chan struct{}, 1), renamed: make(chan struct{}, 1)}
+	return &Feature{mesh: mesh, accounts: accounts, aliases: aliases, started: jobs.NewSignal(), renamed: jobs.NewSignal()}
 }
 
 // Name implements router.Feature.
@@ -82,14 +83,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	serve(f, methodRenames, f.takeRenames)
 	reg.Watch(state.ActiveTable, func(c fsm.Change) {
 		if c.After != nil && c.Before == nil {
-			signal(f.started)
+			f.started.Send()
 		}
 	})
-	reg.Watch(state.JournalTable, func(fsm.Change) { signal(f.renamed) })
-	f.mesh.OnPeer(func(peering.Peer, bool) { signal(f.renamed) })
-	reg.OnReload(func() { signal(f.started); signal(f.renamed) })
+	f.mesh.OnPeer(func(peering.Peer, bool) { f.renamed.Send() })
+	reg.OnReload(f.started.Send)
 	reg.Schedule(router.Job{Name: "move", Run: f.runMoves})
-	reg.Schedule(router.Job{Name: "peer-renames", Run: f.runRenames})
+	reg.Schedule(router.Job{Name: "peer-renames", Run: f.runRenames, Wake: f.renamed, Tables: []*fsm.Table{state.JournalTable}})
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (f *Feature) runMoves(ctx context.Context) {
 	defer workers.Wait()
 	var running sync.Map // by ID and JID
 	slots := map[string]chan struct{}{}
-	for {
+	for ctx.Err() == nil {
 		state.EachActive(f.r.State(), func(m *state.Move) {
 			key := [2]any{m.Id, m.User}
 			if _, busy := running.LoadOrStore(key, true); busy {
@@ -115,11 +115,8 @@ func (f *Feature) runMoves(ctx context.Context) {
 				f.r.Guard("move", func() { f.drive(ctx, m.User, m.Id, slot) })
 			})
 		})
-		select {
-		case <-f.started:
-		case <-ctx.Done():
-			return
-		}
+		jobs.Report(ctx, nil) // a move records its own problem
+		f.started.Wait(ctx, 0)
 	}
 }
 
@@ -222,11 +219,4 @@ func decode(method string, body []byte, v any) error {
 		return &fault.Error{Code: fault.BadRequest, Op: method, Text: "malformed peering message", Err: err}
 	}
 	return nil
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/pause"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -31,8 +32,8 @@ const (
 func (f *Feature) runRenames(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	wakes := map[string]chan struct{}{}
-	for {
+	wakes := map[string]jobs.Signal{}
+	for ctx.Err() == nil {
 		for id, wake := range wakes { // order: independent
 			if _, ok := f.mesh.PeerByID(id); !ok {
 				close(wake)
@@ -41,17 +42,14 @@ func (f *Feature) runRenames(ctx context.Context) {
 		}
 		for _, p := range f.mesh.Peers() {
 			if wakes[p.ID] == nil {
-				wake := make(chan struct{}, 1)
+				wake := jobs.NewSignal()
 				wakes[p.ID] = wake
 				workers.Go(func() { f.r.Guard("peer-renames", func() { f.tellRenames(ctx, p.ID, wake) }) })
 			}
-			signal(wakes[p.ID])
+			wakes[p.ID].Send()
 		}
-		select {
-		case <-f.renamed:
-		case <-ctx.Done():
-			return
-		}
+		jobs.Report(ctx, nil)
+		f.renamed.Wait(ctx, 0)
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/tracing"
 )
 
 // Bounds of a look-up.
@@ -18,13 +18,13 @@ const (
 )
 
 // Trace implements http.Messages: it tells where messages went, and logs who asked.
-func (o *Operator) Trace(ctx context.Context, q adminapi.TraceQuery) (adminapi.Traces, error) {
+func (o *Operator) Trace(ctx context.Context, q tracing.TraceQuery) (tracing.Traces, error) {
 	if q.Until.IsZero() {
 		q.Until = time.Now().Add(time.Minute) // clocks of nodes differ
 	}
 	q.Limit = min(max(q.Limit, 1), maxTraced)
-	refuse := func(text string) (adminapi.Traces, error) {
-		return adminapi.Traces{}, fault.New(fault.BadRequest, "admin.trace", q.User+q.ID, text)
+	refuse := func(text string) (tracing.Traces, error) {
+		return tracing.Traces{}, fault.New(fault.BadRequest, "admin.trace", q.User+q.ID, text)
 	}
 	switch {
 	case (q.User == "") == (q.ID == ""):

@@ -19,6 +19,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/tracing"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -98,7 +99,7 @@ type Parts struct {
 	Liveness     func() Liveness
 	Logins       func(ctx context.Context, q adminapi.LoginQuery) adminapi.Logins // asks all nodes
 	Directory    func(domain string) bool                                         // its people may have their passwords in the company's directory; nil: nobody has
-	Trace        func(ctx context.Context, q adminapi.TraceQuery) adminapi.Traces // asks all nodes
+	Trace        func(ctx context.Context, q tracing.TraceQuery) tracing.Traces   // asks all nodes
 	Logger       *slog.Logger
 
 	MessageVersion func() log.ClusterVersion // in force in the message log

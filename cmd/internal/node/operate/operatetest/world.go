@@ -22,6 +22,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/tracing"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -50,7 +51,7 @@ type World struct {
 	Reload   error
 	Live     operate.Liveness
 	Logins   adminapi.Logins     // what the nodes say of logins
-	Traces   adminapi.Traces     // and of messages
+	Traces   tracing.Traces      // and of messages
 	Asked    adminapi.LoginQuery // and what they were asked last
 
 	Certificates []adminapi.Certificate
@@ -136,7 +137,7 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 		},
 		Seal:   func(_, secret string) ([]byte, error) { return []byte(secret), nil },
 		Logger: slog.New(slog.DiscardHandler),
-		Trace:  func(context.Context, adminapi.TraceQuery) adminapi.Traces { return w.Traces },
+		Trace:  func(context.Context, tracing.TraceQuery) tracing.Traces { return w.Traces },
 	})
 	return w
 }

@@ -1,4 +1,7 @@
-package adminapi
+// Package tracing has the query and the result of muster message trace.
+//
+// Callers: feature/message traces; the REST API and the CLI pass these types on.
+package tracing
 
 import "time"
 

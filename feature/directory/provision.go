@@ -1,0 +1,45 @@
+package directory
+
+import (
+	"context"
+
+	peering "muster/feature/peering/state"
+	scheme "muster/feature/scheme/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+var setMakeAccounts = config.Bool("directory.make_accounts", false, config.Cluster,
+	"Create an account automatically when an LDAP user logs in for the first time.")
+
+// Provision creates the account of a user whose LDAP password is correct, if the settings allow it.
+func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string) error {
+	switch r := f.router.State(); {
+	case user.RemoteTransport(r, who) != "": // peers often share one LDAP directory
+		return fault.New(fault.Forbidden, "directory.account", who.String(), "your account is on another cluster: connect to that cluster's servers")
+	case !f.router.Live().Bool(setMakeAccounts):
+		return fault.New(fault.Forbidden, "directory.account", who.String(), "your password is correct, but you have no account on this server: ask your administrator for one")
+	case scheme.Changing(r) || peering.SchemesDiffer(r): // the JID may be meant for an account that is not renamed yet, here or on a peer
+		return fault.New(fault.Unavailable, "directory.account", who.String(), "the IM address scheme is being changed, so no account can be created now: try again later")
+	}
+	u := user.User{Name: who.String(), IM: true, Presence: true}
+	if len(name) <= user.MaxDisplayName {
+		u.DisplayName = name
+	}
+	if len(email) <= user.MaxEmail {
+		u.Email = email
+	}
+	e := user.CreateEntry(u)
+	e.Actor, e.Surface = u.Name, "xmpp"
+	if err := f.router.Propose(ctx, e); !fault.Is(err, fault.Conflict) { // Conflict: another client of the user was faster
+		return err
+	}
+	return nil
+}
+
+// Addressable reports whether an LDAP user has an account, or gets one at the first login.
+func (f *Feature) Addressable(who jid.JID) bool {
+	return f.router.Live().Bool(setMakeAccounts) || user.Exists(f.router.State(), who.String())
+}

@@ -1,0 +1,200 @@
+// Package jobs reports on the background jobs of all nodes: muster job list, metrics and an alarm.
+//
+// Callers: cmd/internal/modules lists it. The jobs themselves run in router/jobs.
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/internal/metric"
+	"muster/internal/operation"
+	"muster/internal/panics"
+	"muster/internal/phrase"
+	"muster/monitor"
+	"muster/router"
+	"muster/router/jobs"
+)
+
+const (
+	askStatus  = "job.status"
+	askTimeout = 3 * time.Second
+	alarmAfter = 5 * time.Minute // of failures without a success
+)
+
+var (
+	alarmFailed = monitor.DeclareAlarm("job-failed/JOB", monitor.Warning,
+		"A background job has failed for five minutes, so its work is delayed. It is retried with a backoff.",
+		"See the error with `muster job list JOB`, and fix its cause. Report a panic as a bug, with the stack from the node's log.")
+
+	textFailed  = phrase.New("alarm.job-failed.reason", "background job %s is failing, so its work is delayed: %s. Retrying; check it with muster job list")
+	textWorking = phrase.New("job.working", "No job is failing.")
+	textFailing = phrase.New("job.failing", "Failing jobs: %s.")
+	textSilent  = phrase.New("job.silent", "%s No job status from these nodes: %s.")
+)
+
+// Feature reports on jobs.
+type Feature struct{ r *router.Router }
+
+var (
+	_ router.Feature     = (*Feature)(nil)
+	_ monitor.Reporter   = (*Feature)(nil)
+	_ metric.Source      = (*Feature)(nil)
+	_ operation.Declarer = (*Feature)(nil)
+)
+
+// New returns the feature.
+func New() *Feature { return &Feature{} }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "jobs" }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r = reg.Router()
+	reg.OnAskNode(askStatus, f.answerStatus)
+	return nil
+}
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{
+		operation.New("job.list", operation.HelpDesk, "List the cluster's background jobs with their node, last success and last error.", f.list),
+	}
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() (all []monitor.Alarm) {
+	for _, s := range f.r.Jobs().Statuses() {
+		_, panicked := errors.AsType[*panics.Error](s.LastError)
+		if !s.FailingSince.IsZero() && s.LastFailure.Sub(s.FailingSince) >= alarmAfter && (!s.OwnAlarm || panicked) {
+			all = append(all, monitor.Alarm{Name: alarmFailed + s.Name, Severity: monitor.Warning, Since: s.FailingSince, Reason: textFailed.Text(s.Name, describe(s.LastError))})
+		}
+	}
+	return all
+}
+
+// describe returns an error's text for administrators. A panic's value stays in the log, because it may quote user data.
+func describe(err error) string {
+	if _, panicked := errors.AsType[*panics.Error](err); panicked {
+		return "panic; the node's log has the stack"
+	}
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Text != "" {
+		return e.Text
+	}
+	return err.Error()
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() (all []metric.Sample) {
+	for _, s := range f.r.Jobs().Statuses() {
+		name := metric.Label{Name: "name", Value: s.Name} // "job" is Prometheus's own label
+		all = append(all, metric.Gauge("muster_job_running", "1 while a background job runs on this node.", metric.Flag(s.Running), name),
+			metric.Gauge("muster_job_failing", "1 while a background job runs on this node and its last attempt failed.", metric.Flag(!s.FailingSince.IsZero()), name))
+		if s.Running && !s.LastSuccess.IsZero() {
+			all = append(all, metric.Gauge("muster_job_last_success_timestamp_seconds", "Unix time of the last success of a background job that runs on this node.", float64(s.LastSuccess.Unix()), name))
+		}
+	}
+	return all
+}
+
+// The states of a job.
+const (
+	running    = "running"
+	failing    = "failing"
+	held       = "awaiting-restore"
+	notRunning = "not-running" // on any node that answered
+)
+
+// Query selects jobs.
+type Query struct {
+	Job string `json:"job" arg:"" optional:"" help:"Show only this job."`
+}
+
+// List is the state of the jobs across the cluster.
+type List struct {
+	Text string `json:"text"`
+	Jobs []Job  `json:"jobs"`
+}
+
+// Job is a job on one node.
+type Job struct {
+	Job         string         `json:"job"`
+	Placement   jobs.Placement `json:"placement"`
+	Node        string         `json:"node"`
+	State       string         `json:"state"`
+	LastSuccess time.Time      `json:"last_success,omitzero"`
+	LastFailure time.Time      `json:"last_failure,omitzero"`
+	LastError   string         `json:"last_error"`
+}
+
+// answerStatus returns the jobs that run on this node.
+func (f *Feature) answerStatus([]byte) []byte {
+	var all []Job
+	for _, s := range f.r.Jobs().Statuses() {
+		j := Job{Job: s.Name, Placement: s.Where, State: running, LastSuccess: s.LastSuccess.Truncate(time.Second), LastFailure: s.LastFailure.Truncate(time.Second)}
+		if s.LastError != nil {
+			j.LastError = describe(s.LastError)
+		}
+		switch {
+		case !s.Running:
+			continue
+		case s.Held:
+			j.State = held
+		case !s.FailingSince.IsZero():
+			j.State = failing
+		}
+		all = append(all, j)
+	}
+	body, _ := json.Marshal(all) // strings and times
+	return body
+}
+
+func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := f.r.AskNodes(ctx, askStatus, nil)
+	answers[f.r.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
+	var all []Job
+	var silent, failed []string
+	for _, n := range cluster.Nodes(f.r.State()) {
+		var its []Job
+		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
+			silent = append(silent, n.Name)
+		}
+		for _, j := range its {
+			j.Node = n.Name
+			all = append(all, j)
+		}
+	}
+	for _, s := range f.r.Jobs().Statuses() {
+		if !slices.ContainsFunc(all, func(j Job) bool { return j.Job == s.Name }) {
+			all = append(all, Job{Job: s.Name, Placement: s.Where, State: notRunning})
+		}
+	}
+	all = slices.DeleteFunc(all, func(j Job) bool { return q.Job != "" && j.Job != q.Job })
+	if q.Job != "" && len(all) == 0 {
+		return nil, fault.New(fault.NotFound, "job.list", q.Job, "there is no such job: list them with muster job list")
+	}
+	slices.SortFunc(all, func(a, b Job) int { return cmp.Or(strings.Compare(a.Job, b.Job), strings.Compare(a.Node, b.Node)) })
+	for _, j := range all {
+		if j.State == failing {
+			failed = append(failed, j.Job)
+		}
+	}
+	out := &List{Text: textWorking.Text(), Jobs: all}
+	if len(failed) > 0 {
+		out.Text = textFailing.Text(strings.Join(slices.Compact(failed), ", "))
+	}
+	if len(silent) > 0 {
+		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
+	}
+	return out, nil
+}

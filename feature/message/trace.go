@@ -1,0 +1,122 @@
+package message
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"muster/feature/message/state"
+	"muster/internal/jid"
+	"muster/internal/tracing"
+	"muster/router/stanza"
+)
+
+// traceLooked is the number of recent messages that are searched for a client's ID.
+const traceLooked = 100_000
+
+// TraceSteps returns the events of this node that match a query.
+func (f *Feature) TraceSteps(q tracing.TraceQuery, node string) []tracing.TraceStep {
+	numbers := map[uint64]bool{}
+	for _, number := range q.Numbers {
+		numbers[number] = true
+	}
+	of := func(address string) bool { return address == q.User || strings.HasPrefix(address, q.User+"/") }
+	events := f.journal.Find(func(e *Event) bool {
+		if e.Number != 0 && numbers[e.Number] {
+			return true
+		}
+		return e.From != "" && !e.At.Before(q.Since) && e.At.Before(q.Until) && (q.User != "" && (of(e.From) || of(e.To)) || q.ID != "" && e.ID == q.ID)
+	})
+	out := []tracing.TraceStep{}
+	for _, e := range events[max(0, len(events)-20*q.Limit):] {
+		out = append(out, tracing.TraceStep{At: e.At, Node: node, What: e.What, Client: e.Client, Reason: e.Reason,
+			Number: e.Number, From: e.From, To: e.To, ID: e.ID})
+	}
+	return out
+}
+
+// Trace combines what the log knows of messages with the events that ask collects from the nodes' TraceSteps.
+func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (steps []tracing.TraceStep, missing []string)) tracing.Traces {
+	r := f.r.Messages()
+	var found []state.Message
+	if q.ID != "" {
+		found = state.Named(r, q.ID, func(m *state.Message) bool { return Bears(m, q.ID) }, traceLooked, q.Limit)
+	} else {
+		found = state.Of(r, q.User, state.FirstSince(r, q.Since), state.FirstSince(r, q.Until), q.Limit)
+	}
+	ways := map[uint64]*tracing.Trace{}
+	var all []*tracing.Trace
+	for i := range found {
+		m := &found[i]
+		t := f.traceOf(m)
+		ways[m.Number], all, q.Numbers = t, append(all, t), append(q.Numbers, m.Number)
+	}
+	steps, missing := ask(q)
+	slices.SortStableFunc(steps, func(a, b tracing.TraceStep) int { return cmp.Or(a.At.Compare(b.At), strings.Compare(a.Node, b.Node)) })
+	for _, s := range steps {
+		if t := returnedOf(all, s); t != nil {
+			t.Steps = append(t.Steps, s)
+			continue
+		}
+		t := ways[s.Number]
+		if t == nil || s.Number == 0 {
+			if s.From == "" {
+				continue // of a message that is not asked for
+			}
+			t = &tracing.Trace{Time: s.At, From: s.From, To: s.To, ID: s.ID, Gone: s.Number != 0}
+			if m, ok := state.ByNumber(r, s.Number); ok && s.Number != 0 { // only the other party's archive has it
+				t = f.traceOf(&m)
+			}
+			if all = append(all, t); s.Number != 0 {
+				ways[s.Number] = t
+			}
+		}
+		t.Steps = append(t.Steps, s)
+	}
+	slices.SortStableFunc(all, func(a, b *tracing.Trace) int { return a.Time.Compare(b.Time) })
+	out := tracing.Traces{Messages: []tracing.Trace{}, Missing: missing}
+	for _, t := range all[max(0, len(all)-q.Limit):] {
+		t.FromPeer, t.ToPeer = f.peerOf(t.From), f.peerOf(t.To)
+		out.Messages = append(out.Messages, *t)
+	}
+	return out
+}
+
+// returnedOf returns the message that a peer cluster's bounce refers to by its ID; nil for any other step.
+func returnedOf(all []*tracing.Trace, s tracing.TraceStep) (latest *tracing.Trace) {
+	if s.What != ReturnedByPeer || s.ID == "" {
+		return nil
+	}
+	recipient, _, _ := strings.Cut(s.To, "/")
+	for _, t := range all {
+		to, _, _ := strings.Cut(t.To, "/")
+		if t.ID == s.ID && t.From == s.From && to == recipient && (latest == nil || t.Time.After(latest.Time) && !t.Time.After(s.At)) {
+			latest = t
+		}
+	}
+	return latest
+}
+
+// traceOf returns what the log knows of a message.
+func (f *Feature) traceOf(m *state.Message) *tracing.Trace {
+	r := f.r.Messages()
+	t := &tracing.Trace{Time: m.Time, From: m.From, To: m.To, Kept: true, Waits: slices.Contains(state.Inbox(r, m.To), m.Number)}
+	if p, err := stanza.ParsePacket(m.XML); err == nil {
+		t.From, t.To, t.ID = p.From.String(), p.To.String(), p.ID
+	}
+	for _, owner := range slices.Compact([]string{m.From, m.To}) {
+		if state.Archived(r, owner, m.Number) {
+			t.Archives = append(t.Archives, owner)
+		}
+	}
+	return t
+}
+
+// peerOf returns the name of the peer cluster that has a JID; "" for any other.
+func (f *Feature) peerOf(address string) string {
+	j, err := jid.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return f.r.PeerName(j)
+}

@@ -1,0 +1,77 @@
+package router
+
+import (
+	"context"
+	"net"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/internal/outside"
+)
+
+// Env is what features get from their node. A router without a node, as in tests, leaves parts of it zero.
+type Env struct {
+	Secrets Secrets // never nil in Setup
+	// Key derives a 32-byte key that is the same on all nodes and survives a restore. A label never changes.
+	Key     func(label string) []byte
+	Outside *outside.Hub // the failure policy for outside systems; a nil hub works too
+
+	// Dial and Listen open streams between authenticated nodes. A stream's name never changes, and has one listener.
+	Dial   func(ctx context.Context, node uint32, stream string) (net.Conn, error)
+	Listen func(stream string) Listener
+
+	FS      vfs.FS
+	DataDir string
+	Reserve func() int64 // the setting disk.reserve in bytes
+
+	// Parts are the clients of outside systems, and other services of the node that few features need. See Part.
+	Parts []any
+}
+
+// Part returns the first of the node's parts that is a T, usually an interface of the feature's own; else the zero T.
+func Part[T any](env Env) (part T) {
+	for _, p := range env.Parts {
+		if part, ok := p.(T); ok {
+			return part
+		}
+	}
+	return part
+}
+
+// Listener accepts streams from other nodes, with the ID of the node that opened each.
+type Listener interface {
+	Accept() (net.Conn, uint32, error)
+	Close() error
+}
+
+// Secrets are the passwords and keys that administrators store. They are encrypted in the control log.
+type Secrets interface {
+	// Seal encrypts a secret for cluster.SecretEntry.
+	Seal(name, secret string) ([]byte, error)
+	// Open returns a secret; "" if there is none.
+	Open(name string) (string, error)
+}
+
+type noSecrets struct{}
+
+// Seal implements Secrets.
+func (noSecrets) Seal(name, _ string) ([]byte, error) {
+	return nil, fault.New(fault.Unavailable, "router.secret", name, "secrets cannot be stored on this node")
+}
+
+// Open implements Secrets.
+func (noSecrets) Open(string) (string, error) { return "", nil }
+
+// Env returns the node's environment.
+func (g *Registry) Env() Env { return g.router.env }
+
+// KeepSecret stores a secret in the control log, replacing the one of that name.
+func (r *Router) KeepSecret(ctx context.Context, name, secret string) error {
+	sealed, err := r.env.Secrets.Seal(name, secret)
+	if err != nil {
+		return err
+	}
+	return r.Propose(ctx, cluster.SecretEntry(name, sealed))
+}
