@@ -13,9 +13,7 @@ import (
 
 	"muster/feature/compliance/capture"
 	"muster/feature/compliance/state"
-	directory "muster/feature/directory/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/router"
@@ -34,9 +32,8 @@ type Feature struct {
 	external    func() state.Store
 	files       Files
 	archiveSize func() uint64
-	wake        chan struct{} // signals a change of holds, rules, groups or settings
-	running     sync.Map      // export ID → *progress of a download from this node
-	incomplete  sync.Map      // checksum of a download from this node → warning about its missing files
+	running     sync.Map // export ID → *progress of a download from this node
+	incomplete  sync.Map // checksum of a download from this node → warning about its missing files
 
 	offSince      atomic.Pointer[time.Time]
 	securingSince atomic.Int64 // Unix seconds
@@ -46,7 +43,7 @@ type Feature struct {
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{external: func() state.Store { return nil }, archiveSize: func() uint64 { return 0 }, wake: make(chan struct{}, 1)}
+	return &Feature{external: func() state.Store { return nil }, archiveSize: func() uint64 { return 0 }}
 }
 
 // UseStore plugs in an external store. store is called for each search, and returns nil while none is configured.
@@ -83,24 +80,16 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.RecordTransient(f.recorder.Transient)
 	reg.ScreenOut(f.recorder.ObserveOffer)
 	reg.OnStopped(f.recorder.Stopped)
-	reg.Schedule(router.Job{Name: "compliance-gaps", Run: f.keepGaps})
+	reg.Schedule(f.gapKeeping())
 	reg.Watch(state.Records, func(c fsm.Change) {
 		if c.Before == nil {
 			f.recorded.Add(1)
 		}
 	})
-	for _, t := range []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, cluster.InfoTable} {
-		reg.Watch(t, func(fsm.Change) {
-			select {
-			case f.wake <- struct{}{}:
-			default:
-			}
-		})
-	}
 	f.noteSwitch()
 	reg.OnReload(f.noteSwitch)
 	reg.Watch(config.SettingTable, func(fsm.Change) { f.noteSwitch() })
-	reg.Schedule(router.Job{Name: "compliance", Run: f.maintain})
+	reg.Schedule(f.maintenance())
 	return nil
 }
 

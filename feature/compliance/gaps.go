@@ -1,6 +1,7 @@
 package compliance
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,8 +12,8 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/restore"
-	"muster/internal/pause"
 	"muster/internal/phrase"
+	"muster/router"
 )
 
 const (
@@ -190,18 +191,19 @@ func restoreGaps(control fsm.Reader, s source) (all []state.Gap) {
 	return all
 }
 
-// keepGaps is the job that stores what the settings history and a longer retention period would forget.
-func (f *Feature) keepGaps(ctx context.Context) {
+// gapKeeping is the job that stores what the settings history and a longer retention period would forget.
+func (f *Feature) gapKeeping() router.Job {
 	var expired []state.Gap
-	for pause.For(ctx, gapsEvery) == nil {
-		var unstored []state.Gap
-		unstored, expired = unstoredGaps(f.r.State(), expired, time.Now())
-		for _, g := range unstored {
-			if err := f.r.Propose(ctx, state.GapEntry(g)); err != nil && ctx.Err() == nil {
-				f.r.Logger().Warn("compliance_maintenance_interrupted", "error", err)
+	return router.Job{Name: "compliance-gaps", Every: gapsEvery, MaxRetry: gapsEvery, Delayed: true, Event: "compliance_maintenance_interrupted",
+		Begin: func() func() { return func() { expired = nil } },
+		Step: func(ctx context.Context) (_ bool, err error) {
+			var unstored []state.Gap
+			unstored, expired = unstoredGaps(f.r.State(), expired, time.Now())
+			for _, g := range unstored {
+				err = cmp.Or(f.r.Propose(ctx, state.GapEntry(g)), err)
 			}
-		}
-	}
+			return false, err
+		}}
 }
 
 // unstoredGaps returns the gaps to store. expired is what retention has reached, for the next call: it is stored once a

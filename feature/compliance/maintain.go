@@ -10,7 +10,10 @@ import (
 	directory "muster/feature/directory/state"
 	message "muster/feature/message/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/pause"
+	"muster/router"
 )
 
 const (
@@ -20,36 +23,22 @@ const (
 	expiryBudget  = 20_000                 // records examined between two looks at the policy
 )
 
-// maintain secures holds and expires records on one node. One goroutine does both, so nothing expires under a secured hold.
-func (f *Feature) maintain(ctx context.Context) {
-	tick := time.NewTicker(maintainEvery)
-	defer tick.Stop()
+// maintenance is the job that secures holds and expires records. One job does both, so nothing expires under a secured hold.
+func (f *Feature) maintenance() router.Job {
 	var x expiry
-	for {
-		err := f.followGroups(ctx)
-		if err == nil {
-			err = f.noteRecorded(ctx)
-		}
-		if err == nil {
-			err = f.followLimits(ctx)
-		}
-		if err == nil {
-			err = f.secureHolds(ctx)
-		}
-		if err == nil {
-			err = f.expire(ctx, &x)
-		}
-		if err != nil && ctx.Err() == nil {
-			f.r.Logger().Warn("compliance_maintenance_interrupted", "error", err)
-			return // the job is started again shortly
-		}
-		select {
-		case <-tick.C:
-		case <-f.wake:
-		case <-ctx.Done():
-			return
-		}
-	}
+	return router.Job{Name: "compliance", Every: maintainEvery, MaxRetry: 10 * time.Second, Event: "compliance_maintenance_interrupted",
+		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, cluster.InfoTable},
+		Begin:  func() func() { return func() { x = expiry{} } },
+		Step: func(ctx context.Context) (bool, error) {
+			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
+			for _, task := range []func(context.Context) error{f.followGroups, f.noteRecorded, f.followLimits, f.secureHolds, expire} {
+				if err := task(ctx); err != nil {
+					x = expiry{}
+					return false, err
+				}
+			}
+			return false, nil
+		}}
 }
 
 // secureHolds copies the history of new holds from the message archive, in one pass for all of them.

@@ -21,6 +21,7 @@ import (
 	"muster/internal/metric"
 	"muster/internal/outside"
 	"muster/internal/panics"
+	"muster/router/jobs"
 )
 
 // A bucket of an S3-compatible store can keep the files in place of the nodes' disks. A file says where it is, so that
@@ -89,9 +90,10 @@ type bucketState struct {
 	failed     chan struct{} // a request has failed, so the next probe is due
 	unwritable atomic.Bool   // the last upload failed, so a probe must write
 
-	sweeping bool          // this node removes what is gone
-	dropped  []string      // objects to remove
-	poked    chan struct{} // there are some
+	sweeping bool        // this node removes what is gone
+	dropped  []string    // objects to remove
+	poked    jobs.Signal // there are some
+	swept    time.Time   // by the job
 
 	failures atomic.Int64
 }
@@ -299,42 +301,36 @@ func (s *bucketState) drop(object string) {
 		return
 	}
 	s.dropped = append(s.dropped, object)
-	select {
-	case s.poked <- struct{}{}:
-	default:
-	}
+	s.poked.Send()
 }
 
-// sweep removes objects whose files are gone, on one node of the cluster: at once, and now and then what was left.
-func (f *Feature) sweep(ctx context.Context) {
-	s := &f.bucket
-	s.mu.Lock()
-	s.sweeping = true
-	s.mu.Unlock()
-	defer func() {
+// beginSweeping makes this node the one that collects the objects of deleted files.
+func (s *bucketState) beginSweeping() (end func()) {
+	set := func(on bool) {
 		s.mu.Lock()
-		s.sweeping, s.dropped = false, nil
-		s.mu.Unlock()
-	}()
-	var swept time.Time
-	for ctx.Err() == nil {
-		pause := lookEvery
-		if f.r.Live().String(bucketAt) != "" && !restore.Pending(f.r.State()) {
-			if !f.removeDropped(ctx) {
-				pause = max(retryEvery, s.system.Delay())
-			} else if time.Since(swept) > sweepEvery && f.sweepOnce(ctx) {
-				swept = time.Now()
-			}
-		}
-		select {
-		case <-time.After(pause):
-		case <-s.poked:
-		case <-ctx.Done():
-		}
+		defer s.mu.Unlock()
+		s.sweeping, s.dropped, s.swept = on, nil, time.Time{}
 	}
+	set(true)
+	return func() { set(false) }
 }
 
-func (f *Feature) removeDropped(ctx context.Context) bool {
+// sweep removes objects whose files are gone: at once, and now and then what was left.
+func (f *Feature) sweep(ctx context.Context) (bool, error) {
+	if f.r.Live().String(bucketAt) == "" {
+		return false, nil
+	}
+	if err := f.removeDropped(ctx); err != nil || time.Since(f.bucket.swept) <= sweepEvery {
+		return false, err
+	}
+	if err := f.sweepOnce(ctx); err != nil && outside.ClassOf(err) != outside.Refused {
+		return false, err
+	}
+	f.bucket.swept = time.Now()
+	return false, nil
+}
+
+func (f *Feature) removeDropped(ctx context.Context) error {
 	s := &f.bucket
 	s.mu.Lock()
 	all := s.dropped
@@ -346,15 +342,15 @@ func (f *Feature) removeDropped(ctx context.Context) bool {
 			s.mu.Lock()
 			s.dropped = append(s.dropped, all[i:]...)
 			s.mu.Unlock()
-			return false
+			return err
 		}
 	}
-	return true
+	return nil
 }
 
-func (f *Feature) sweepOnce(ctx context.Context) bool {
+func (f *Feature) sweepOnce(ctx context.Context) error {
 	prefix, guard := f.prefix(), f.deletionGuard()
-	err := f.useBucket(ctx, func(b *bucket.Bucket) error {
+	return f.useBucket(ctx, func(b *bucket.Bucket) error {
 		n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(object string) bool {
 			id, _, _ := strings.Cut(strings.TrimPrefix(object, prefix), ".")
 			file, ok := state.Get(f.r.State(), id)
@@ -365,7 +361,6 @@ func (f *Feature) sweepOnce(ctx context.Context) bool {
 		}
 		return err
 	})
-	return err == nil || outside.ClassOf(err) == outside.Refused
 }
 
 func (f *Feature) bucketMetrics() []metric.Sample {

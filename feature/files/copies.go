@@ -21,6 +21,7 @@ import (
 	"muster/internal/metric"
 	"muster/internal/outside"
 	"muster/monitor"
+	"muster/router/jobs"
 )
 
 // Copies outside: an organisation can have a copy of each file that people send kept on a file server of its own. Which
@@ -46,7 +47,7 @@ type outsideState struct {
 	mu    sync.Mutex
 	since time.Time // of err
 	err   error     // why copies cannot be written; nil: they can, or this node writes none
-	poked chan struct{}
+	poked jobs.Signal
 
 	copied, failures atomic.Int64
 }
@@ -62,29 +63,24 @@ func (f *Feature) copiesSpec() outside.Spec {
 		}}
 }
 
-// copyOut writes copies of files to the file server, on one node of the cluster.
-func (f *Feature) copyOut(ctx context.Context) {
-	defer f.outside.did(nil) // another node has the say then
-	defer f.outside.system.Polling()()
-	for f.outside.system.Wait(ctx) == nil {
-		pause := lookEvery
-		if f.r.Live().String(state.CopyTo) == "" || restore.Pending(f.r.State()) {
-			f.outside.did(nil)
-		} else if err := f.copyAll(ctx); err != nil && ctx.Err() == nil {
-			f.logger().Warn("files_not_copied", "error", err)
-			f.outside.did(err)
-			if pause = retryEvery; f.outside.system.Delay() > 0 {
-				continue
-			}
-		} else {
-			f.outside.did(nil)
-		}
-		select {
-		case <-time.After(pause):
-		case <-f.outside.poked:
-		case <-ctx.Done():
-		}
+// beginCopying makes this node the one that reports on the file server.
+func (s *outsideState) beginCopying() (end func()) {
+	stop := s.system.Polling()
+	return func() {
+		stop()
+		s.did(nil)
 	}
+}
+
+// copyOut writes copies of files to the file server.
+func (f *Feature) copyOut(ctx context.Context) (_ bool, err error) {
+	if f.outside.system.Wait(ctx) == nil && f.r.Live().String(state.CopyTo) != "" {
+		err = f.copyAll(ctx)
+	}
+	if ctx.Err() == nil {
+		f.outside.did(err)
+	}
+	return false, err
 }
 
 func (s *outsideState) did(err error) {
@@ -97,13 +93,6 @@ func (s *outsideState) did(err error) {
 		}
 	}
 	s.err = err
-}
-
-func (s *outsideState) poke() {
-	select {
-	case s.poked <- struct{}{}:
-	default:
-	}
 }
 
 // waiting returns which files are to be copied now. What is held back for its check waits, and so does what was refused.

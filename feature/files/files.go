@@ -40,6 +40,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/router"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
 
@@ -123,7 +124,7 @@ func New() *Feature {
 	return &Feature{poked: newSignal(), wakeSpread: newSignal(), wakeCensus: newSignal(), scrubber: scrubber{wake: newSignal()},
 		drains: drains{byNode: map[uint32]*drain{}, leases: map[uint32]time.Time{}},
 		coming: map[string]int64{}, by: map[string]int64{}, parts: map[string]*part{}, rests: map[string]*rest{},
-		bucket: bucketState{failed: make(chan struct{}, 1), poked: make(chan struct{}, 1)}, outside: outsideState{poked: make(chan struct{}, 1)}}
+		bucket: bucketState{failed: make(chan struct{}, 1), poked: jobs.NewSignal()}, outside: outsideState{poked: jobs.NewSignal()}}
 }
 
 // Name implements router.Feature.
@@ -169,9 +170,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnAskNode(scrubQuery, f.answerScrub)
 	reg.OnAskNode(whoseQuery, f.answerWho)
 	reg.Schedule(router.Job{Name: "files", Run: f.tend})
-	reg.Schedule(router.Job{Name: "files-bucket", Run: f.sweep})
-	reg.Schedule(router.Job{Name: "files-copies", Run: f.copyOut})
-	f.setupRestore(reg)
+	reg.Schedule(router.Job{Name: "files-bucket", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.bucket.poked, Begin: f.bucket.beginSweeping, Step: f.sweep, OwnAlarm: true})
+	reg.Schedule(router.Job{Name: "files-copies", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.outside.poked, Begin: f.outside.beginCopying, Step: f.copyOut,
+		Event: "files_not_copied", OwnAlarm: true})
+	reg.Schedule(router.Job{Name: "files-deferred", Every: lookEvery, AfterRestore: true, Step: f.deleteDeferred, Event: "files_deferred_deletion_failed"})
 	return nil
 }
 
@@ -270,7 +272,7 @@ func (f *Feature) changed(c fsm.Change) {
 	f.mu.Lock()
 	f.dropRest(string(c.Key)) // all of it has arrived somewhere
 	f.mu.Unlock()
-	f.outside.poke()
+	f.outside.poked.Send()
 }
 
 // nodesChanged reacts to a node that joined, left, went down, came up or moved to another site.

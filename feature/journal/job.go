@@ -10,8 +10,8 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	"muster/fsm/restore"
-	"muster/internal/pause"
 	"muster/log"
+	"muster/router"
 )
 
 const (
@@ -46,28 +46,26 @@ type sender struct {
 	deferrals  time.Duration // sum of the pauses so far
 }
 
-func (f *Feature) run(ctx context.Context) {
-	s := &sender{Feature: f}
-	f.job.Store(&outcome{})
-	defer f.job.Store(nil)
-	for {
-		more, err := s.round(ctx, time.Now())
-		if ctx.Err() != nil {
-			return
-		}
-		f.note(err)
-		if (!more || err != nil) && pause.For(ctx, pollEvery) != nil {
-			return
-		}
-	}
+// sending returns the job. The outside system has the backoff, so rounds continue at their usual pace after a failure.
+func (f *Feature) sending() router.Job {
+	var s *sender
+	return router.Job{Name: "journal", Every: pollEvery, MaxRetry: pollEvery, Event: "journal_failed", OwnAlarm: true,
+		Begin: func() func() {
+			s = &sender{Feature: f}
+			f.job.Store(&outcome{})
+			return func() { f.job.Store(nil) }
+		},
+		Step: func(ctx context.Context) (bool, error) {
+			more, err := s.round(ctx, time.Now())
+			f.note(err)
+			return more, err
+		}}
 }
 
 func (f *Feature) note(err error) {
 	last, now := f.job.Load(), &outcome{err: err, since: time.Now()}
 	if last.err != nil {
 		now.since = last.since
-	} else if err != nil {
-		f.logger.Warn("journal_failed", "error", err)
 	}
 	f.job.Store(now)
 }

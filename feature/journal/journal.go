@@ -75,7 +75,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
 	f.register()
 	if f.messages != nil {
-		reg.Schedule(router.Job{Name: "journal", Run: f.run})
+		reg.Schedule(f.sending())
 		reg.OnAskNode(askStatus, f.answerStatus)
 	}
 	return nil

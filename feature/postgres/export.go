@@ -12,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/log"
+	"muster/router"
 )
 
 const (
@@ -46,30 +47,23 @@ func (f *Feature) newExporter() *exporter {
 	}}}
 }
 
-// export is the job.
-func (f *Feature) export(ctx context.Context) {
-	e := f.newExporter()
-	f.job.begin()
-	defer f.job.end()
-	for {
-		more, err := e.round(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		if f.job.note(err) && err != nil {
-			f.logger.Warn("postgresql_export_failed", "error", err)
-		}
-		if more && err == nil {
-			continue
-		}
-		select {
-		case <-time.After(exportEvery):
-		case <-ctx.Done():
-		}
-		if err != nil && f.client.system.Wait(ctx) != nil {
-			return
-		}
-	}
+// exporting returns the job. After a failure it waits for the outside system's backoff.
+func (f *Feature) exporting() router.Job {
+	var e *exporter
+	return router.Job{Name: "postgresql-export", Every: exportEvery, MaxRetry: exportEvery, Event: "postgresql_export_failed", OwnAlarm: true,
+		Begin: func() func() {
+			e = f.newExporter()
+			f.job.begin()
+			return f.job.end
+		},
+		Step: func(ctx context.Context) (bool, error) {
+			if f.job.get().err != nil && f.client.system.Wait(ctx) != nil {
+				return false, ctx.Err()
+			}
+			more, err := e.round(ctx)
+			f.job.note(err)
+			return more, err
+		}}
 }
 
 // round does a bounded part of each task. more says that the next round should follow at once.

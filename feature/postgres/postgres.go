@@ -67,7 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	if f.messages == nil {
 		return nil
 	}
-	reg.Schedule(router.Job{Name: "postgresql-export", Run: f.export})
+	reg.Schedule(f.exporting())
 	reg.FilterMessages(&gate{f: f})
 	reg.OnAskNode(askStatus, f.answerStatus)
 	reg.OnStop(func(context.Context) {

@@ -1,0 +1,86 @@
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	jobstatus "muster/feature/jobs"
+	"muster/router"
+)
+
+// TestJobStatus: every node lists a failing job, its node raises the alarm, and the job moves when that node fails.
+func TestJobStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		step := func(context.Context) (bool, error) {
+			if repaired.Load() {
+				return false, nil
+			}
+			return false, errors.New("disk on fire")
+		}
+		w := newCluster(t, 3, func(n *node) {
+			n.router.Registry().Schedule(router.Job{Name: "probe", Every: time.Minute, Step: step})
+			n.router.Registry().Schedule(router.Job{Name: "probe/quiet", Every: time.Minute, Step: step, OwnAlarm: true})
+		})
+		defer w.close()
+		list := func(at uint32, job string) *jobstatus.List {
+			r := w.nodes[at].router
+			o, err := r.Executor().Lookup("job.list")
+			if err != nil {
+				t.Fatal(err)
+			}
+			out, err := r.Do(t.Context(), o, &jobstatus.Query{Job: job})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return out.(*jobstatus.List)
+		}
+		alarms := func() (all []string, at uint32) {
+			for id, n := range w.nodes {
+				for _, f := range n.features {
+					if f, ok := f.(*jobstatus.Feature); ok && !n.dead {
+						for _, a := range f.Alarms() {
+							all, at = append(all, a.Name), id
+						}
+					}
+				}
+			}
+			return all, at
+		}
+		time.Sleep(4 * time.Minute)
+		if all, _ := alarms(); len(all) > 0 {
+			t.Errorf("after four minutes: %v", all)
+		}
+		time.Sleep(3 * time.Minute)
+		all, home := alarms()
+		if fmt.Sprint(all) != "[job-failed/probe]" {
+			t.Fatalf("after seven minutes: %v", all)
+		}
+		for id := range w.nodes {
+			if got := list(id, "probe").Jobs; len(got) != 1 || got[0].Node != host(home) || got[0].State != "failing" || got[0].LastError != "disk on fire" {
+				t.Errorf("node %d lists %+v", id, got)
+			}
+		}
+		other := home%3 + 1
+		if got := list(other, "").Text; got != "Failing jobs: probe, probe/quiet." {
+			t.Error(got)
+		}
+
+		w.die(home)
+		if got := list(other, "probe"); got.Jobs[0].State != "not-running" || !strings.Contains(got.Text, host(home)) {
+			t.Errorf("while its node is dead: %+v", got)
+		}
+		repaired.Store(true)
+		w.down(home)
+		time.Sleep(time.Second)
+		if got := list(other, "probe").Jobs; len(got) != 1 || got[0].Node == host(home) || got[0].State != "running" || got[0].LastSuccess.IsZero() {
+			t.Errorf("after the failover: %+v", got)
+		}
+	})
+}
