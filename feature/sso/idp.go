@@ -184,6 +184,8 @@ func (f *Feature) refreshMetadata(ctx context.Context) (_ bool, err error) {
 	}
 	if err = f.metadataServer.Do(ctx, f.refreshFrom); err == nil {
 		f.metadataRead = time.Now()
+	} else if errors.Is(err, outside.ErrOff) {
+		return false, nil
 	}
 	return false, err
 }
