@@ -65,6 +65,7 @@ func Changes() []Change {
 		{5, "Users who are disabled or deleted in LDAP, or change their LDAP password, lose their sessions and SIP password (directory.accounts_interval)."},
 		{6, "Compliance records can be mailed to an archiving service (journal.server), and then stay on the nodes until they are sent."},
 		{6, "Changed retention rules wait for retention.grace before they delete existing data, and removed rules apply until then."},
+		{6, "callmanager.certificate and calendar.certificate may be 64 KiB long; the limit was 4 KiB."},
 		{6, "Legal holds are also stored in PostgreSQL, and a restored cluster adopts them and the newer history there."},
 		{6, "Uploaded files are retained while a compliance record links to them, also after their owner is deleted."},
 		{6, "archive.max_bytes skips undelivered messages instead of stopping at the oldest one."},

@@ -4,13 +4,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
 	"muster/fsm/config"
+	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/plural"
+	"muster/internal/text"
 )
 
 type settingsCmd struct {
@@ -98,18 +101,44 @@ func (c *settingsGetCmd) Run(a *app) error {
 }
 
 type settingsSetCmd struct {
-	Name  string `arg:"" help:"Name of the setting."`
-	Value string `arg:"" help:"New value. Durations take s, m (minutes), h, d, w, mo and y; sizes take units such as MB and GiB."`
-	Node  string `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
-	Yes   bool   `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
+	Name  string  `arg:"" help:"Name of the setting."`
+	Value *string `arg:"" optional:"" help:"New value. Durations take s, m (minutes), h, d, w, mo and y; sizes take units such as MB and GiB."`
+	File  string  `help:"Read the value from this file. CA settings accept PEM, DER and PKCS#7 (.p7b)."`
+	Node  string  `help:"Name of the node whose own value to change (default: the cluster-wide value)."`
+	Yes   bool    `short:"y" help:"Do not ask before a retention change that deletes existing data. There is no prompt without a terminal."`
 }
 
 // Run sets a setting.
 func (c *settingsSetCmd) Run(a *app) error {
-	if err := a.confirmSetting(c.Name, c.Value, c.Yes); err != nil {
+	value, err := c.value()
+	if err != nil {
 		return err
 	}
-	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: c.Value, Node: c.Node}, c.Name+" = "+briefly(c.Value)+inWords(declaration(c.Name), c.Value))
+	if err := a.confirmSetting(c.Name, value, c.Yes); err != nil {
+		return err
+	}
+	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: value, Node: c.Node}, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
+}
+
+func (c *settingsSetCmd) value() (string, error) {
+	if (c.Value == nil) == (c.File == "") {
+		return "", fault.New(fault.BadRequest, "settings.set", c.Name, "give either a value or --file")
+	}
+	if c.Value != nil {
+		return *c.Value, nil
+	}
+	raw, err := os.ReadFile(c.File)
+	if err != nil {
+		return "", fault.New(fault.BadRequest, "settings.set", c.Name, err.Error())
+	}
+	if config.IsCertificates(c.Name) {
+		return certs.ReadTrust(c.File, raw)
+	}
+	content, _, err := text.Decode(raw, "")
+	if err != nil {
+		return "", fault.New(fault.BadRequest, "settings.set", c.Name, c.File+": "+err.Error())
+	}
+	return strings.TrimSpace(content), nil
 }
 
 // inWords repeats a duration or size, so that a mistaken unit shows; "" for other values.

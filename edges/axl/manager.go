@@ -80,9 +80,6 @@ func (a Account) Check() error {
 	case a.User == "":
 		return errors.New("no application user is specified")
 	}
-	if err := checkCertificate(a.Certificate); err != nil {
-		return errors.New("the certificate " + err.Error())
-	}
 	_, err = trust(servers[0], a.Certificate)
 	return err
 }

@@ -14,7 +14,7 @@ var (
 		"Unified CM (CUCM) servers to synchronize users from over AXL, publisher first: cucm1.example.com or cucm1.example.com:8443. Empty: CUCM synchronization is off.").List(config.Commas)
 	setUser = config.String("callmanager.user", "", nil, config.Cluster,
 		"CUCM application user for AXL. Requires the role Standard AXL API Access. Set its password with muster sync password.")
-	setCertificate = config.String("callmanager.certificate", "", checkCertificate, config.Cluster,
+	setCertificate = config.Certificates("callmanager.certificate",
 		"CUCM Tomcat certificate or its CA certificate (PEM), for verifying the AXL servers. Empty: use the system trust store.")
 )
 
@@ -44,11 +44,4 @@ func parseServers(text string) (all []string, err error) {
 func checkServers(text string) error {
 	_, err := parseServers(text)
 	return err
-}
-
-func checkCertificate(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be a certificate in PEM, which begins with -----BEGIN CERTIFICATE-----")
-	}
-	return nil
 }

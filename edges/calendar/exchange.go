@@ -67,10 +67,7 @@ func newExchange(a account) (way, error) {
 	}
 	e := &exchange{account: a, subscriptions: map[string]subscription{}}
 	for _, u := range servers {
-		how, err := trust(u.Hostname(), a.certificate)
-		if err != nil {
-			return nil, err
-		}
+		how := trust(u.Hostname(), a.certificate)
 		e.servers = append(e.servers, &exchangeServer{u, &authenticator{user: a.user, password: a.password, open: func() *outside.Transport { return a.hub.Transport(how) }}})
 	}
 	return e, nil

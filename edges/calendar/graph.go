@@ -61,10 +61,8 @@ func newGraph(a account) (way, error) {
 	if len(servers) == 1 {
 		g.server = servers[0]
 	}
-	if g.rt, err = a.transport(g.server); err == nil {
-		g.loginRT, err = a.transport(g.login)
-	}
-	return g, err
+	g.rt, g.loginRT = a.transport(g.server), a.transport(g.login)
+	return g, nil
 }
 
 func (g *graph) batch() int { return graphBatch }

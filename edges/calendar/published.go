@@ -37,9 +37,7 @@ func newPublished(a account) (way, error) {
 	if err != nil {
 		return nil, incomplete("calendar.url is not a valid URL")
 	}
-	p := &published{account: a, at: u}
-	p.rt, err = a.transport(u)
-	return p, err
+	return &published{account: a, at: u, rt: a.transport(u)}, nil
 }
 
 func (p *published) batch() int { return publishedBatch }

@@ -25,7 +25,7 @@ var (
 		"Exchange servers in order of preference, such as mail.example.com or https://mail.example.com:444/EWS/Exchange.asmx. For microsoft365: the Graph host (empty: graph.microsoft.com).").List(config.Commas)
 	setUser = config.String("calendar.user", "", nil, config.Cluster,
 		"Service account that reads free/busy data: EXAMPLE\\muster or muster@example.com. For microsoft365: the application (client) ID. Set the password or client secret with muster calendar password.")
-	setCertificate = config.String("calendar.certificate", "", checkCertificate, config.Cluster,
+	setCertificate = config.Certificates("calendar.certificate",
 		"Calendar server certificate or its CA certificate (PEM), for verifying the server. Empty: use the system trust store.")
 	setTenant = config.String("calendar.tenant", "", checkTenant, config.Cluster,
 		"Microsoft 365 tenant: its directory ID or a domain such as example.onmicrosoft.com.")
@@ -72,13 +72,6 @@ func hostPort(u *url.URL) string {
 func checkServers(text string) error {
 	_, err := parseServers(text, "")
 	return err
-}
-
-func checkCertificate(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be a certificate in PEM, which begins with -----BEGIN CERTIFICATE-----")
-	}
-	return nil
 }
 
 func checkTenant(text string) error {

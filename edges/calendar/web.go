@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -31,31 +29,12 @@ const (
 
 // transport returns connections to one server. Its certificate is trusted if it was named itself, since many servers inside
 // companies sign their own; else by an authority, the named ones or those of the system.
-func (a account) transport(u *url.URL) (*outside.Transport, error) {
-	how, err := trust(u.Hostname(), a.certificate)
-	if err != nil {
-		return nil, err
-	}
-	return a.hub.Transport(how), nil
+func (a account) transport(u *url.URL) *outside.Transport {
+	return a.hub.Transport(trust(u.Hostname(), a.certificate))
 }
 
-func trust(host, certificates string) (*tls.Config, error) {
-	var named []*x509.Certificate
-	for rest := []byte(certificates); len(rest) > 0; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, incomplete("calendar.certificate cannot be read: " + err.Error())
-		}
-		named = append(named, c)
-	}
-	if len(named) == 0 && certificates != "" {
-		return nil, incomplete("calendar.certificate holds no certificate")
-	}
-	return certs.Recognise(host, named, "calendar.certificate"), nil
+func trust(host, certificates string) *tls.Config {
+	return certs.Recognise(host, certificates, "calendar.certificate")
 }
 
 // answer is what a server says to a request.
@@ -149,11 +128,9 @@ func (s *steps) connect(u *url.URL, a account) bool {
 	s.server = hostPort(u)
 	if proxy := a.hub.Via(u); proxy != "" {
 		return s.try("TLS", func(ctx context.Context) (string, error) {
-			t, err := a.transport(u)
-			if err == nil {
-				defer t.CloseIdleConnections()
-				_, err = do(ctx, t, http.MethodHead, "https://"+u.Host+"/", nil, "", "", nil)
-			}
+			t := a.transport(u)
+			defer t.CloseIdleConnections()
+			_, err := do(ctx, t, http.MethodHead, "https://"+u.Host+"/", nil, "", "", nil)
 			return "through the proxy " + proxy, err
 		})
 	}
@@ -177,11 +154,7 @@ func (s *steps) connect(u *url.URL, a account) bool {
 	}
 	defer conn.Close()
 	return s.try("TLS", func(ctx context.Context) (string, error) {
-		how, err := trust(host, a.certificate)
-		if err != nil {
-			return "", err
-		}
-		secure := tls.Client(conn, how)
+		secure := tls.Client(conn, trust(host, a.certificate))
 		if err := secure.HandshakeContext(ctx); err != nil {
 			return "", err
 		}

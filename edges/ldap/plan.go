@@ -55,11 +55,9 @@ func planOf(live *config.Live, text string) *plan {
 	p.whose = identityOf(p.filter)
 	own, _ := readAttributes(live.String(setAttributes)) // checked when it was set
 	maps.Copy(p.fields, own)
-	var roots *x509.CertPool // nil: the system's
-	if pem := live.String(setAuthorities); pem != "" {
-		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM([]byte(pem)) {
-			p.untrusting = fault.New(fault.Unavailable, "directory.trust", "", "directory.authorities holds no certificate that can be read")
-		}
+	roots := live.Pool(setAuthorities)
+	if roots != nil && roots.Equal(x509.NewCertPool()) {
+		p.untrusting = fault.New(fault.Unavailable, "directory.trust", "", "directory.authorities holds no certificate that can be read")
 	}
 	addresses, _ := parseServers(live.String(setServers)) // checked when it was set; none else
 	for _, a := range addresses {

@@ -25,14 +25,14 @@ var (
 		"Template for binding as the user without a search: uid={user},ou=people,dc=example,dc=com, or {user}@corp.example.com for Active Directory. Empty: search for the user's DN.")
 	setBindDN = config.String("directory.bind_dn", "", nil, config.Cluster,
 		"Bind DN of the LDAP search account. Set its password with muster directory password. Empty: search anonymously.")
-	setAuthorities = config.String("directory.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying LDAP servers. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("directory.authorities",
+		"CA certificates (PEM) for verifying LDAP servers. Empty: use the system trust store.")
 	setTimeout = config.Duration("directory.timeout", 3*time.Second, 100*time.Millisecond, 10*time.Second, config.Cluster,
 		"Timeout for an LDAP request, after which the next server is tried.")
 	setRemember = config.Duration("directory.remember", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Time for which a node caches a successful LDAP login as a keyed hash. A password that was changed or disabled in LDAP may keep working for this long. 0: no caching.")
 	setDomains = config.String("directory.domains", "", nil, config.Cluster,
-		"IM domains whose users authenticate against LDAP. Empty: all domains.").List(config.Commas)
+		"IM domains whose users authenticate against LDAP. Empty: all domains.").List(config.Commas).Domains()
 	setAttributes = config.String("directory.attributes", "", checkAttributes, config.Cluster,
 		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field.")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
@@ -182,13 +182,6 @@ func checkGroups(text string) error {
 func checkPattern(text string) error {
 	if text != "" && !strings.Contains(text, "{user}") && !strings.Contains(text, "{address}") {
 		return errors.New("must hold {user} or {address}, such as uid={user},ou=people,dc=example,dc=com")
-	}
-	return nil
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
+	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -29,7 +30,9 @@ func (s *Server) judgeWith(live *config.Live, chain []*x509.Certificate, domain 
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	roots.AppendCertsFromPEM([]byte(live.String(setAuthorities)))
+	for _, ca := range certs.Trusted(live.String(setAuthorities)) {
+		roots.AddCert(ca)
+	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		between.AddCert(c)

@@ -12,8 +12,8 @@ import (
 var (
 	setTrust = config.Enum("federation.trust", trustCertificate, []string{trustCertificate, trustDialback}, config.Cluster,
 		"Authentication required of remote servers. certificate: a trusted certificate for their domain. dialback: also accept server dialback (XEP-0220). TLS is always required.")
-	setAuthorities = config.String("federation.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying remote XMPP servers, in addition to the system trust store.").Long()
+	setAuthorities = config.Certificates("federation.authorities",
+		"CA certificates (PEM) for verifying remote XMPP servers, in addition to the system trust store.")
 	setHosts = config.String("federation.hosts", "", checkHosts, config.Cluster,
 		"Static s2s routes that replace DNS lookups, such as partner.example=10.1.2.3:5269.").List(config.Spaces).Long()
 	setDNS = config.String("federation.dns", "", checkDNS, config.Node,
@@ -27,13 +27,6 @@ const (
 	trustCertificate = "certificate"
 	trustDialback    = "dialback"
 )
-
-func checkAuthorities(text string) error {
-	if strings.TrimSpace(text) != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM form, which begins with -----BEGIN CERTIFICATE-----")
-	}
-	return nil
-}
 
 var errHosts = errors.New("must be domains with their servers' addresses, separated by blanks: partner.example=10.1.2.3:5269")
 

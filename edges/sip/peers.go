@@ -1,11 +1,11 @@
 package sip
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -15,21 +15,15 @@ import (
 	"sync"
 
 	"muster/fsm/config"
+	"muster/internal/certs"
 )
 
 var (
 	setTrunkNames = config.String("sip.trunk_names", "", nil, config.Cluster,
 		"Certificate subject names of the SIP trunk peers trusted on sip.mutual_tls_listen. Empty: none.").List(config.Spaces)
-	setAuthorities = config.String("sip.authorities", "", checkAuthorities, config.Cluster,
-		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.").Long()
+	setAuthorities = config.Certificates("sip.authorities",
+		"Additional CA or server certificates (PEM) for verifying SIP trunk peers and presence gateways.")
 )
-
-func checkAuthorities(text string) error {
-	if strings.TrimSpace(text) != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM form, which begins with -----BEGIN CERTIFICATE-----")
-	}
-	return nil
-}
 
 // peers are the connections over TLS, with the certificate of those that have proved one. The library tells
 // connections apart by the other end's address alone: a second one from the same address is turned away.
@@ -65,10 +59,8 @@ func (s *service) trusts(anchor string) bool {
 	set, text := s.anchors.Load(), s.Live.String(setAuthorities)
 	if set == nil || set.text != text {
 		set = &anchorSet{text, map[string]bool{systemAnchor: true}}
-		for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-			if ca, err := x509.ParseCertificate(block.Bytes); err == nil {
-				set.all[anchorOf(ca)] = true
-			}
+		for _, ca := range certs.Trusted(text) {
+			set.all[anchorOf(ca)] = true
 		}
 		s.anchors.Store(set)
 	}
@@ -198,8 +190,7 @@ func judge(live *config.Live, chain []*x509.Certificate) (anchor string, err err
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	options.Roots.AppendCertsFromPEM([]byte(live.String(setAuthorities)))
+	options := x509.VerifyOptions{Roots: cmp.Or(live.Pool(setAuthorities), x509.NewCertPool()), Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	paths, err := chain[0].Verify(options)
 	if err == nil {
 		return anchorOf(paths[0][len(paths[0])-1]), nil

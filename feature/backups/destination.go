@@ -26,8 +26,8 @@ var (
 		"Access key ID for an S3 backup destination. Set its secret with muster backup secret.")
 	setS3Region = config.String("backup.s3_region", "", checkWord, config.Cluster,
 		"Region of an S3 backup destination, such as eu-central-1. Empty: ask the server.")
-	setS3CA = config.String("backup.s3_authorities", "", checkCA, config.Cluster,
-		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use the system trust store.").Long()
+	setS3CA = config.Certificates("backup.s3_authorities",
+		"CA certificates (PEM) for verifying an S3 backup destination. Empty: use the system trust store.")
 	setHostKey = config.String("backup.sftp_host_key", "", checkHostKeys, config.Cluster,
 		"Host keys of an SFTP backup destination, one per line, as ssh-keyscan prints them. Empty: refuse to connect; muster backup test shows the server's key.")
 )
@@ -55,13 +55,6 @@ func checkDestination(text string) error {
 func checkWord(text string) error {
 	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '/' }) {
 		return errors.New("must be one word of ASCII characters")
-	}
-	return nil
-}
-
-func checkCA(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be PEM certificates, which begin with -----BEGIN CERTIFICATE-----")
 	}
 	return nil
 }

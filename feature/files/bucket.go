@@ -42,8 +42,8 @@ var (
 		"Region of the S3 bucket in files.bucket, such as eu-central-1. Empty: detected automatically.")
 	bucketKey = config.String("files.bucket_key", "", checkWord, config.Cluster,
 		"Access key ID for the S3 bucket in files.bucket. Set the secret access key with muster file secret bucket.")
-	bucketAuthorities = config.String("files.bucket_authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use the system trust store.").Long()
+	bucketAuthorities = config.Certificates("files.bucket_authorities",
+		"CA certificates (PEM) for verifying the S3 server in files.bucket. Empty: use the system trust store.")
 )
 
 func checkBucket(text string) error {
@@ -57,13 +57,6 @@ func checkBucket(text string) error {
 func checkWord(text string) error {
 	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '/' }) {
 		return errors.New("must be one word")
-	}
-	return nil
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----")
 	}
 	return nil
 }

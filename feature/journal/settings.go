@@ -22,8 +22,8 @@ var (
 		"Envelope sender of journal emails, who receives bounces. Empty: the address in journal.to.")
 	setUser = config.String("journal.user", "", checkUser, config.Cluster,
 		"SMTP user name for journal.server. Set its password with muster journal password. Empty: no authentication.")
-	setAuthorities = config.String("journal.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying journal.server. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("journal.authorities",
+		"CA certificates (PEM) for verifying journal.server. Empty: use the system trust store.")
 	setMaxSize = config.Int("journal.max_size", 20<<20, 2<<20, 150<<20, config.Cluster,
 		"Maximum size of a journal email, in bytes. A longer conversation is split, and a larger file is listed but not attached.").Size(config.Bytes)
 	setConnections = config.Int("journal.connections", 1, 1, 16, config.Cluster,
@@ -77,13 +77,6 @@ func checkAddress(text string) error {
 func checkUser(text string) error {
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		return errors.New("must be one line")
-	}
-	return nil
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----")
 	}
 	return nil
 }

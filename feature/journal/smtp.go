@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -49,11 +48,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 		return nil, errors.New(textNoPassword.Text())
 	}
 	s, _ := parseServer(live.String(setServer))
-	secure := &tls.Config{ServerName: s.host, MinVersion: tls.VersionTLS12}
-	if pem := live.String(setAuthorities); pem != "" {
-		secure.RootCAs = x509.NewCertPool()
-		secure.RootCAs.AppendCertsFromPEM([]byte(pem))
-	}
+	secure := &tls.Config{ServerName: s.host, MinVersion: tls.VersionTLS12, RootCAs: live.Pool(setAuthorities)}
 	deadline := time.Now().Add(connectTimeout)
 	raw, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
 	if err := step("connect to "+s.address, err); err != nil {

@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"muster/feature/notify/state"
+	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/outside"
 )
@@ -169,10 +169,5 @@ func dial(ctx context.Context, t *trail, network string, to server, secure *tls.
 
 // trust is how a receiver's certificate is checked.
 func trust(host, authorities string) *tls.Config {
-	c := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
-	if authorities != "" {
-		c.RootCAs = x509.NewCertPool()
-		c.RootCAs.AppendCertsFromPEM([]byte(authorities))
-	}
-	return c
+	return &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(authorities)}
 }

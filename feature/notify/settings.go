@@ -15,8 +15,8 @@ var (
 		"Minimum severity of alarms sent by webhook, email, syslog and SNMP.")
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
 		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")
-	setAuthorities = config.String("notify.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying alarm destinations. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("notify.authorities",
+		"CA certificates (PEM) for verifying alarm destinations. Empty: use the system trust store.")
 
 	setWebhook = config.String("notify.webhook", "", checkWebhook, config.Cluster,
 		"Webhook URL to which alarms are posted as JSON. The secret from muster alarm secret webhook replaces {secret} in the URL, or else is sent as a bearer token. Empty: off.")
@@ -46,13 +46,6 @@ var (
 )
 
 const maxReceivers = 20 // of mails
-
-func checkAuthorities(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----")
-	}
-	return nil
-}
 
 func checkWord(text string) error {
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) {

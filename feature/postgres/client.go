@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -17,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"muster/fsm/config"
+	"muster/internal/certs"
 	"muster/internal/outside"
 )
 
@@ -196,11 +196,7 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 	c.DialFunc = (&net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext
 	c.RuntimeParams = map[string]string{"application_name": "muster", "client_encoding": "UTF8"}
 	if a.tls {
-		c.TLSConfig = &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
-		if a.authorities != "" {
-			c.TLSConfig.RootCAs = x509.NewCertPool()
-			c.TLSConfig.RootCAs.AppendCertsFromPEM([]byte(a.authorities))
-		}
+		c.TLSConfig = &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(a.authorities)}
 	}
 	return conf, nil
 }

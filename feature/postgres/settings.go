@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -31,8 +30,8 @@ var (
 		"PostgreSQL role that owns the database. Set its password with muster postgresql password.")
 	setTLS = config.Enum("postgresql.tls", tlsVerify, []string{tlsVerify, tlsOff}, config.Cluster,
 		"TLS mode for PostgreSQL. verify-full: encrypt, and verify the certificate and host name. disable: send messages unencrypted.")
-	setAuthorities = config.String("postgresql.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying PostgreSQL servers. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("postgresql.authorities",
+		"CA certificates (PEM) for verifying PostgreSQL servers. Empty: use the system trust store.")
 	setBlocking = config.Bool("postgresql.blocking", false, config.Cluster,
 		"Whether a message is delivered only after PostgreSQL has committed a row for it. While PostgreSQL is unavailable, senders get an error.")
 	setLocalRetention = config.Duration("postgresql.local_retention", 0, 0, 100*365*24*time.Hour, config.Cluster,
@@ -74,13 +73,6 @@ func notInHostName(r rune) bool {
 func checkName(text string) error {
 	if text == "" || len(text) > maxName || strings.ContainsRune(text, 0) {
 		return fmt.Errorf("must be a name of 1 to %d bytes", maxName)
-	}
-	return nil
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)) {
-		return errors.New("must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----")
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package pws
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,20 +33,13 @@ import (
 var (
 	setNetworks = config.String("pws.callback_networks", "", checkNetworks, config.Cluster,
 		"IP addresses and networks (CIDR) to which the Presence Web Service may send callbacks. Checked for every connection, after DNS resolution. Empty: no callbacks.").List(config.Commas)
-	setAuthorities = config.String("pws.callback_authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying HTTPS callback endpoints. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("pws.callback_authorities",
+		"CA certificates (PEM) for verifying HTTPS callback endpoints. Empty: use the system trust store.")
 )
 
 func checkNetworks(text string) error {
 	_, err := netlist.Parse(text)
 	return err
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
-		return errors.New("must be CA certificates in PEM format")
-	}
-	return nil
 }
 
 var alarmCallback = monitor.DeclareAlarm("pws-callback-failed", monitor.Warning,
@@ -196,9 +188,8 @@ func (c *callbacks) call(ctx context.Context, endpoint string, subscription uint
 		return nil
 	}}
 	transport := &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, TLSHandshakeTimeout: callbackTimeout, MaxResponseHeaderBytes: maxResponseHead}
-	if pem := c.f.router.Live().String(setAuthorities); pem != "" && req.URL.Scheme == "https" {
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(pem)) // without any, verification fails
+	if req.URL.Scheme == "https" {
+		transport.TLSClientConfig = &tls.Config{RootCAs: c.f.router.Live().Pool(setAuthorities)}
 	}
 	res, err := transport.RoundTrip(req)
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {

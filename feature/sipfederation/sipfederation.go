@@ -37,8 +37,8 @@ var (
 	peerNetworks = config.String("sipfederation.peer_networks", "", check(func(s *sipdomain.Settings) *string { return &s.Networks }), config.Cluster,
 		"IP addresses or CIDR networks from which a domain's servers may connect, as DOMAIN=NETWORK. For a domain without entries: any address with TLS, none without.").
 		List(config.Spaces).Long()
-	authorities = config.String("sipfederation.authorities", "", check(func(s *sipdomain.Settings) *string { return &s.Authorities }), config.Cluster,
-		"CA certificates (PEM) for verifying federated SIP servers. Empty: use the system trust store.").Long()
+	authorities = config.Certificates("sipfederation.authorities",
+		"CA certificates (PEM) for verifying federated SIP servers. Empty: use the system trust store.")
 )
 
 // check validates one of the settings by itself.

@@ -3,13 +3,13 @@ package sso
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
+	"muster/internal/certs"
 	"muster/internal/outside"
 )
 
@@ -23,12 +23,7 @@ func (f *Feature) fetch(ctx context.Context, address, authorities string) ([]byt
 	if err := checkURL(address); err != nil {
 		return nil, fmt.Errorf("%.200q %w", address, err)
 	}
-	var trust *tls.Config
-	if authorities != "" {
-		trust = &tls.Config{RootCAs: x509.NewCertPool()}
-		trust.RootCAs.AppendCertsFromPEM([]byte(authorities))
-	}
-	transport := f.hub.Transport(trust)
+	transport := f.hub.Transport(&tls.Config{RootCAs: certs.Pool(authorities)})
 	defer transport.CloseIdleConnections()
 	client := http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || r.URL.Scheme != "https" {

@@ -1,7 +1,6 @@
 package sso
 
 import (
-	"crypto/x509"
 	"errors"
 	"net/netip"
 	"net/url"
@@ -23,13 +22,13 @@ var (
 	setRoleAttribute = config.String("sso.role_attribute", "", nil, config.Cluster,
 		"SAML attribute that lists the user's groups, from which the console role is mapped. Empty: only roles assigned in Muster apply.")
 	setDomain = config.String("sso.domain", "", nil, config.Cluster,
-		"IM domain of user names that a SAML assertion or an OpenID Connect token gives without a domain. Empty: the only IM domain.")
+		"IM domain of user names that a SAML assertion or an OpenID Connect token gives without a domain. Empty: the only IM domain.").Domains()
 	setSuffixes = config.String("sso.upn_suffixes", "", nil, config.Cluster,
 		"UPN or email suffixes that are replaced by sso.domain, such as corp.example.com. Empty: a suffix must be an IM domain.").List(config.Spaces)
 	setLifetime = config.Duration("sso.session_lifetime", 12*time.Hour, time.Minute, 30*24*time.Hour, config.Cluster,
 		"Maximum lifetime of a session after a SAML login. The IdP can shorten it, and a console session lasts at most 12 hours.")
-	setAuthorities = config.String("sso.authorities", "", checkAuthorities, config.Cluster,
-		"CA certificates (PEM) for verifying the IdP's metadata URL and the OpenID Connect provider. Empty: use the system trust store.").Long()
+	setAuthorities = config.Certificates("sso.authorities",
+		"CA certificates (PEM) for verifying the IdP's metadata URL and the OpenID Connect provider. Empty: use the system trust store.")
 
 	setIssuer = config.String(state.IssuerSetting, "", checkOptionalURL, config.Cluster,
 		"Issuer URL of the OpenID Connect provider whose tokens XMPP clients may present with SASL OAUTHBEARER. Empty: no provider's tokens are accepted.")
@@ -85,11 +84,4 @@ func checkOptionalURL(text string) error {
 		return nil
 	}
 	return checkURL(text)
-}
-
-func checkAuthorities(text string) error {
-	if text != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)) {
-		return errors.New("must be certificates in PEM format")
-	}
-	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/sync/state"
 	"muster/fsm/cluster"
+	"muster/internal/certs"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -374,6 +375,12 @@ func (f *Feature) connect(ctx context.Context, in *Further) (*Done, error) {
 	m := state.Manager{Name: in.Name, Servers: in.Servers, User: in.User, Certificate: in.Certificate}
 	if f.cm == nil {
 		return nil, fault.New(fault.Unavailable, "sync.connect", in.Name, "CUCM synchronization is not available on this node")
+	}
+	if m.Certificate != "" {
+		var err error
+		if m.Certificate, err = certs.ReadTrust("the certificate", []byte(in.Certificate)); err != nil {
+			return nil, fault.New(fault.NotAcceptable, "sync.connect", in.Name, fault.Public(err))
+		}
 	}
 	if err := f.cm.Check(m); err != nil {
 		return nil, fault.New(fault.NotAcceptable, "sync.connect", in.Name, err.Error())

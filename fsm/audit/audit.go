@@ -14,6 +14,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/audit/auditpb"
 	"muster/fsm/config"
+	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/fileid"
 	"muster/log"
@@ -103,10 +104,10 @@ func Back(r fsm.Reader, before uint64, fn func(n Note) bool) {
 	r.ScanBack(Notes, nil, upper, func(k, v []byte) bool {
 		var row auditpb.NoteRow
 		fsm.Decode(Notes, v, &row)
-		op := row.Note.GetOperation() // stored entries of file operations can contain download keys
+		op := row.Note.GetOperation() // stored entries of file operations can contain download keys, and those of settings private keys
 		return fn(Note{
 			Number: binary.BigEndian.Uint64(k), Time: time.Unix(0, row.Time).UTC(), Actor: row.Actor, Surface: row.Surface, Node: row.Node,
-			Operation: op, Subject: fileid.RedactAudit(op, row.Note.GetSubject()), Code: fault.Code(row.Note.GetCode()),
+			Operation: op, Subject: certs.HideKeys(fileid.RedactAudit(op, row.Note.GetSubject())), Code: fault.Code(row.Note.GetCode()),
 			Text: fileid.RedactAudit(op, row.Note.GetText()), From: row.Note.GetFrom(),
 		})
 	})

@@ -2,10 +2,10 @@
 // cluster serves and the settings of its parts.
 //
 // A setting is declared once, as a package variable where it is used (Int,
-// Bool, Duration, String, Enum); the declaration renders CLI help, REST schema
+// Bool, Duration, String, Enum, Certificates); the declaration renders CLI help, REST schema
 // and reference page, and it is checked when a change is proposed and again
 // when it is applied. Callers: the proposing surfaces use the entry
-// constructors and ValidateSetting; everybody reads with a setting's Get, hot
+// constructors and Prepare; everybody reads with a setting's Get, hot
 // paths through a Live.
 //
 // Invariants: a stored value has passed its declaration; a setting of node

@@ -33,6 +33,11 @@ func History(r fsm.Reader) (all []Change) {
 	r.Scan(historyTable, nil, nil, func(_, v []byte) bool {
 		var row configpb.Change
 		fsm.Decode(historyTable, v, &row)
+		for _, value := range []*string{row.Before, row.After} {
+			if value != nil {
+				*value = visible(row.Name, *value)
+			}
+		}
 		all = append(all, Change{row.Name, row.Node, row.Before, row.After, row.Actor, row.Surface, time.Unix(0, row.Time)})
 		return true
 	})

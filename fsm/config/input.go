@@ -7,6 +7,11 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/phrase"
 )
 
 // Separator is what stands between the items of a stored list.
@@ -27,8 +32,33 @@ func (s *StringSetting) List(sep Separator) *StringSetting {
 // IsList reports whether the setting was declared with List.
 func IsList(name string) bool { return registry[name] != nil && registry[name].separator != "" }
 
+// Domains declares that the value names IM domains of the cluster. Prepare refuses others.
+func (s *StringSetting) Domains() *StringSetting {
+	s.d.domains = true
+	return s
+}
+
+var textNoDomain = phrase.New("settings.domain", "%s is not an IM domain of this cluster (%s); correct it, or add it with muster domain add")
+
+// Prepare returns the form in which an administrator's value is proposed, or why it is refused.
+func Prepare(r fsm.Reader, name, typed string) (string, error) {
+	value := Normalize(name, typed)
+	if err := ValidateSetting(name, value); err != nil || !registry[name].domains {
+		return value, err
+	}
+	for _, domain := range strings.FieldsFunc(value, betweenItems) {
+		if j, err := jid.New("", domain, ""); err != nil || !IsDomain(r, j.Domain) {
+			return value, fault.New(fault.NotAcceptable, "setting.set", name, textNoDomain.Text(domain, strings.Join(Domains(r), ", ")))
+		}
+	}
+	return value, nil
+}
+
+func betweenItems(r rune) bool { return r == ',' || unicode.IsSpace(r) }
+
 // Normalize converts what an administrator typed to the stored form: a duration to hours, a size to the setting's
-// unit, and a list to its declared separator. It runs before a change is proposed, so nodes of older releases accept the result.
+// unit, a list to its declared separator, and certificates to plain PEM.
+// It runs before a change is proposed, so nodes of older releases accept the result.
 // A value that it cannot convert is returned unchanged, for ValidateSetting to explain.
 func Normalize(name, value string) string {
 	if d := registry[name]; d != nil {
@@ -39,6 +69,8 @@ func Normalize(name, value string) string {
 
 func (d *Declaration) normalize(value string) string {
 	switch {
+	case d.certificates:
+		value, _ = plainCertificates(d.Name, value)
 	case d.Type == "duration":
 		return normalDuration(value)
 	case d.Type == "int":
@@ -50,7 +82,7 @@ func (d *Declaration) normalize(value string) string {
 		}
 	case d.separator == Commas:
 		value = urlScheme.ReplaceAllStringFunc(value, strings.ToLower)
-		items := strings.FieldsFunc(value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+		items := strings.FieldsFunc(value, betweenItems)
 		if len(items) != strings.Count(value, ",")+1 {
 			return strings.Join(items, ",")
 		}

@@ -44,13 +44,15 @@ type Declaration struct {
 	Since   log.ClusterVersion `json:"since"` // lowest cluster version that knows it
 	Doc     string             `json:"doc"`
 
-	parse func(value string) (any, error)
-	def   any
-	long  bool // from cluster version 4 on it may have maxLong
+	parse     func(value string) (any, error)
+	def       any
+	longSince log.ClusterVersion // from which the value may have maxLong; 0: never
 
-	separator  Separator // "": not a list
-	guard      func(r fsm.Reader) error
-	consistent func(r fsm.Reader, value string) error
+	separator    Separator // "": not a list
+	certificates bool
+	domains      bool
+	guard        func(r fsm.Reader) error
+	consistent   func(r fsm.Reader, value string) error
 }
 
 var registry = map[string]*Declaration{}
@@ -71,12 +73,17 @@ var (
 	textSize     = phrase.New("settings.size", "must be a whole number from %s to %s (%s), or a size in that range with a unit, such as 500MB or 2GiB")
 )
 
-// ValidateSetting checks a value as the machine will: NotFound for an unknown
+// ValidateSetting checks a value before it is proposed: NotFound for an unknown
 // name, NotAcceptable for a value outside the declared bounds.
 func ValidateSetting(name, value string) error {
 	d := registry[name]
 	if d == nil {
 		return unknown(name)
+	}
+	if d.certificates {
+		if _, err := plainCertificates(name, value); err != nil {
+			return err
+		}
 	}
 	err := d.check(value, log.NewestVersion)
 	if err != nil && d.Type == "duration" { // the handler's text is replicated state
@@ -98,7 +105,7 @@ func Known(name string, version log.ClusterVersion) error {
 }
 
 // Effective returns a setting's value in force on node as text, and where it
-// comes from: "node", "cluster" or "default". ok is false for an unknown name.
+// comes from: "node", "cluster" or "default". ok is false for an unknown name. Private keys are hidden.
 func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok bool) {
 	d := registry[name]
 	if d == nil {
@@ -110,14 +117,14 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 		}
 	}
 	if b, ok := r.Get(SettingTable, settingKey(name, 0)); ok {
-		return string(b), "cluster", true
+		return visible(name, string(b)), "cluster", true
 	}
 	return d.Default, "default", true
 }
 
 func (d *Declaration) check(value string, version log.ClusterVersion) error {
 	most := maxValue
-	if d.long && version >= 4 {
+	if d.longSince != 0 && version >= d.longSince {
 		most = maxLong
 	}
 	if len(value) > most || !utf8.ValidString(value) {
@@ -264,7 +271,7 @@ func String(name, def string, check func(string) error, scope Scope, doc string)
 
 // Long declares that the text may be much longer, as certificates are. Before cluster version 4 it may not.
 func (s *StringSetting) Long() *StringSetting {
-	s.d.long, s.d.Max = true, strconv.Itoa(maxLong)
+	s.d.longSince, s.d.Max = 4, strconv.Itoa(maxLong)
 	return s
 }
 

@@ -11,7 +11,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -25,6 +24,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/outside"
 )
@@ -81,11 +81,7 @@ func Open(p Place) (*Bucket, error) {
 	if err != nil {
 		return nil, fault.New(fault.NotAcceptable, "bucket.open", p.Address, "the S3 bucket URL "+err.Error())
 	}
-	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{MinVersion: tls.VersionTLS12}}
-	if p.Authorities != "" {
-		b.trust.RootCAs = x509.NewCertPool()
-		b.trust.RootCAs.AppendCertsFromPEM([]byte(p.Authorities))
-	}
+	b := &Bucket{place: p, store: store, name: name, trust: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(p.Authorities)}}
 	b.http = &transport{Transport: p.Hub.Transport(b.trust)}
 	b.http.DialContext, b.http.TLSHandshakeTimeout, b.http.ResponseHeaderTimeout, b.http.IdleConnTimeout = dial, dialTime, stallTime, idleTime
 	b.http.MaxIdleConnsPerHost, b.http.DisableCompression, b.http.WriteBufferSize, b.http.ReadBufferSize = 16, true, 64<<10, 64<<10

@@ -176,6 +176,9 @@ func (c *contents) add(b *pem.Block, secret opener) error {
 		}
 		return c.addKey(der)
 	case strings.HasSuffix(b.Type, "CERTIFICATE"): // also X509 and TRUSTED
+		if chain, ok := chainOf(b.Bytes); ok { // Active Directory Certificate Services labels its .p7b files this way
+			return c.addCertificates(chain)
+		}
 		return c.addCertificates(b.Bytes)
 	case b.Type == "PKCS7" || b.Type == "CMS":
 		return c.addChain(b.Bytes)

@@ -23,6 +23,7 @@ var (
 	textCertificateTruncated       = phrase.New("certificate.truncated", "%s is truncated or damaged: it has %d BEGIN lines but %d complete blocks; copy or download it again")
 	textCertificateEncrypted       = phrase.New("certificate.encrypted", "%s is encrypted: enter its passphrase")
 	textCertificateWrongPassphrase = phrase.New("certificate.wrong-passphrase", "%s is encrypted, and the passphrase does not open it")
+	textCertificateHoldsKey        = phrase.New("certificate.holds-key", "%s contains a private key, which every role could read: give only the certificates")
 	textCertificateNone            = phrase.New("certificate.none", "%s holds no certificate%s")
 	textCertificateNoKey           = phrase.New("certificate.no-key", "%s holds no private key%s")
 	textCertificateKeyMismatch     = phrase.New("certificate.key-mismatch", "%s holds a private key that belongs to no certificate in %s (%s): use the key from the certificate's signing request, or request a certificate for this key")

@@ -12,14 +12,8 @@ import (
 // Recognise returns how another system's server is recognised: by one of the certificates that were named itself, whatever
 // names stand in it, since many servers inside companies sign their own; else by an authority, the named ones or, without any,
 // those of the system. setting is where they are named.
-func Recognise(host string, named []*x509.Certificate, setting string) *tls.Config {
-	var roots *x509.CertPool // nil: the system's
-	if len(named) > 0 {
-		roots = x509.NewCertPool()
-		for _, c := range named {
-			roots.AddCert(c)
-		}
-	}
+func Recognise(host, certificates, setting string) *tls.Config {
+	named, roots := Trusted(certificates), Pool(certificates)
 	return &tls.Config{
 		ServerName: host, MinVersion: tls.VersionTLS12,
 		InsecureSkipVerify: true, // VerifyConnection does it

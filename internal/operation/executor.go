@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/internal/certs"
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/fileid"
@@ -188,7 +189,7 @@ var urlPassword = regexp.MustCompile(`(://[^\s:/]*):\S*@`)
 // Audit writes an entry to the node's log and to the audit log. Do calls it; others call it only
 // to record the result of background work.
 func (x *Executor) Audit(ctx context.Context, what, subject string, outcome error) error {
-	subject = fileid.RedactAudit(what, subject)
+	subject = certs.HideKeys(fileid.RedactAudit(what, subject))
 	by, result := CallerOf(ctx), "done"
 	if outcome != nil {
 		result = fault.CodeOf(outcome).String()

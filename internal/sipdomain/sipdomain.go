@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/internal/certs"
 	"muster/internal/jid"
 	"muster/internal/netlist"
 )
@@ -46,7 +47,7 @@ type Route struct {
 
 // Parse reads the settings. It skips invalid entries and returns the first one's error with the rest.
 func Parse(s Settings) (set *Set, first error) {
-	set = &Set{Settings: s, Domains: map[string]*Domain{}}
+	set = &Set{Settings: s, Roots: certs.Pool(s.Authorities), Domains: map[string]*Domain{}}
 	each := func(list string, create bool, apply func(d *Domain, value string) error) {
 		for entry := range strings.FieldsSeq(list) {
 			if err := set.add(entry, create, apply); err != nil && first == nil {
@@ -65,11 +66,6 @@ func Parse(s Settings) (set *Set, first error) {
 	for _, d := range set.Domains { // order: independent
 		if len(d.Names) == 0 {
 			d.Names = d.defaultNames()
-		}
-	}
-	if strings.TrimSpace(s.Authorities) != "" {
-		if set.Roots = x509.NewCertPool(); !set.Roots.AppendCertsFromPEM([]byte(s.Authorities)) && first == nil {
-			first = fmt.Errorf("must be certificates in PEM form, which begins with -----BEGIN CERTIFICATE-----")
 		}
 	}
 	return set, first

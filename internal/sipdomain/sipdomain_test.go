@@ -28,7 +28,7 @@ func TestParse(t *testing.T) {
 		t.Error("the IP ACL is wrong")
 	}
 	for _, bad := range []Settings{{Domains: "*.a.example"}, {Domains: "a.example=teams"}, {Domains: "=simple"}, {Routes: "a.example=host"}, {Routes: "a.example=host:0"},
-		{Routes: "a.example=udp://host:1"}, {Names: "a.example"}, {Networks: "a.example=host"}, {Networks: "a.example="}, {Authorities: "x"}} {
+		{Routes: "a.example=udp://host:1"}, {Names: "a.example"}, {Networks: "a.example=host"}, {Networks: "a.example="}} {
 		if _, err := Parse(bad); err == nil {
 			t.Errorf("%+v is accepted", bad)
 		}

@@ -22,6 +22,9 @@ var (
 	alarmAuthority = monitor.DeclareAlarm("cluster-authority", monitor.Varies,
 		"The cluster CA certificate is expiring. Once it expires, the nodes reject each other.",
 		"Back up the cluster and restore it into a new one before that date.")
+	alarmCASetting = monitor.DeclareAlarm("ca-setting/SETTING", monitor.Warning,
+		"A CA setting that an earlier release stored contains a private key or a damaged certificate.",
+		"Set it again with only the certificates. Replace a private key that it contained.")
 	alarmPutBack = monitor.DeclareAlarm("node-put-back/NODE", monitor.Varies,
 		"The node restarted with missing Raft log entries, possibly after a VM snapshot rollback. It does not vote until it is resynchronized.",
 		"None: resynchronization is automatic. Restore backups instead of reverting snapshots.")

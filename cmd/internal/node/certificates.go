@@ -11,7 +11,9 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/config"
 	"muster/internal/certs"
+	"muster/internal/fault"
 	"muster/internal/metric"
+	"muster/internal/phrase"
 	"muster/monitor"
 	"muster/replication/pki"
 )
@@ -165,6 +167,24 @@ func (n *Node) certificateAlarms() {
 		n.certificateRaised.names[c.alarm] = true
 		n.alarms.Raise(monitor.Alarm{Name: c.alarm, Severity: c.severity, Since: c.since, Reason: c.Problem, Stage: c.stage})
 	}
+}
+
+var (
+	textCAKey     = phrase.New("alarm.ca-setting-key", "the setting %s contains a private key. It is hidden now, but every role could read it and backups contain it: replace the key, and save the setting without it")
+	textCADamaged = phrase.New("alarm.ca-setting-damaged", "%s. Only the readable certificates of this setting are trusted; set it again")
+)
+
+// caSettingAlarms raises an alarm for each stored CA setting that would be refused today.
+func (n *Node) caSettingAlarms() {
+	want := map[string]monitor.Alarm{}
+	for _, f := range config.CertificateFaults(n.machine) {
+		reason := textCADamaged.Text(fault.Public(f.Err))
+		if f.Key {
+			reason = textCAKey.Text(f.Name)
+		}
+		want[f.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: reason}
+	}
+	n.keepAlarms(alarmCASetting, want)
 }
 
 // shownCertificates is what operators see.

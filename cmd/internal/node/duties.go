@@ -175,6 +175,7 @@ func (n *Node) pollHealth() {
 		n.putBackAlarms()
 		n.compareTables(logs)
 		n.certificateAlarms()
+		n.caSettingAlarms()
 		n.partAlarms()
 	}
 }

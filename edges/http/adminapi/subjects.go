@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/tracing"
@@ -45,7 +46,7 @@ func (in *Unlock) AuditSubject() string { return "subject " + in.Subject }
 
 // AuditSubject implements operation.Described.
 func (in *SetSetting) AuditSubject() string {
-	return in.Name + " = " + in.Body.Value + labeled("on", in.Body.Node)
+	return in.Name + " = " + config.ForAudit(in.Name, in.Body.Value) + labeled("on", in.Body.Node)
 }
 
 // AuditSubject implements operation.Described.

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"io"
 	"math"
@@ -20,6 +18,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
+	"muster/internal/certs"
 	"muster/internal/fault"
 )
 
@@ -58,7 +57,7 @@ func (s settingView) Dirty() bool { return s.Edited != s.Shown }
 func (s settingView) Was() string { return fingerprint(s.Shown) }
 
 // PEM reports whether it holds certificates.
-func (s settingView) PEM() bool { return holdsCertificates(s.Name) }
+func (s settingView) PEM() bool { return config.IsCertificates(s.Name) }
 
 // List reports whether it holds several items.
 func (s settingView) List() bool { return config.IsList(s.Name) }
@@ -72,10 +71,6 @@ func (s settingView) Rows() int {
 		return 2
 	}
 	return 0
-}
-
-func holdsCertificates(name string) bool {
-	return strings.HasSuffix(name, "authorities") || strings.HasSuffix(name, "certificate")
 }
 
 // typed removes what browsers add to a field's content.
@@ -110,14 +105,8 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 		v.Highest = "" // no practical limit
 	}
 	if v.Edited, v.Conflict = q.edit(s.Name, v.Shown); v.Dirty() {
-		if err := config.ValidateSetting(s.Name, config.Normalize(s.Name, v.Edited)); err != nil {
+		if _, err := config.Prepare(q.c.o.State, s.Name, v.Edited); err != nil {
 			v.Wrong = q.texts.server(fault.Public(fault.Reword(err)))
-		}
-		if domain := q.unknownDomain(s.Name, v.Edited); domain != "" {
-			v.Wrong = q.texts.say("settings.nodomain", domain, strings.Join(config.Domains(q.c.o.State), ", "))
-		}
-		if v.PEM() && strings.Contains(v.Edited, "PRIVATE KEY-----") { // every role can read settings
-			v.Wrong = q.texts.say("settings.privatekey")
 		}
 	}
 	v.InWords = q.texts.inWords(s.Declaration, v.Edited)
@@ -138,18 +127,6 @@ func (t *texts) inWords(d config.Declaration, value string) string {
 		words = append(words, t.count("time."+a.Unit+"s", a.Count))
 	}
 	return strings.Join(words, " ")
-}
-
-// unknownDomain returns a domain that is not the cluster's, if the setting names IM domains.
-func (q *request) unknownDomain(name, value string) string {
-	if name == "callmanager.domain" || name == "directory.domains" {
-		for _, domain := range splitList(value) {
-			if !config.IsDomain(q.c.o.State, strings.ToLower(domain)) {
-				return domain
-			}
-		}
-	}
-	return ""
 }
 
 // parseForm reads a form, and puts each uploaded certificate file in the place of its field.
@@ -175,9 +152,13 @@ func (q *request) parseForm() error {
 			}
 			content, err := io.ReadAll(f)
 			f.Close()
-			text := certificatesOf(content)
-			if err != nil || text == "" {
-				return fault.New(fault.BadRequest, "console.read", name, q.texts.say("settings.nocertificate", head.Filename))
+			if err != nil {
+				return err
+			}
+			// The administrator cannot edit an upload, so its keys are dropped instead of refused.
+			text, err := certs.ReadTrust(head.Filename, []byte(certs.HideKeys(string(content))))
+			if err != nil {
+				return err
 			}
 			all += text
 		}
@@ -185,20 +166,6 @@ func (q *request) parseForm() error {
 		q.Form.Set(name, all)
 	}
 	return nil
-}
-
-// certificatesOf returns the certificates of a PEM or DER file as PEM, without any keys.
-func certificatesOf(content []byte) (text string) {
-	all, _ := x509.ParseCertificates(content) // none unless it is DER
-	for block, rest := pem.Decode([]byte(strings.TrimPrefix(string(content), "\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	for _, c := range all {
-		text += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
-	}
-	return text
 }
 
 // refusal returns why the edits cannot be saved; nil if they can.

@@ -303,7 +303,7 @@ func (v *view) Ms(f float64) string { return fmt.Sprintf("%.1f ms", f) }
 func (v *view) Short(s string) string { return abbreviate(s) }
 
 // Certificates reports whether a field holds certificates.
-func (v *view) Certificates(name string) bool { return holdsCertificates(name) }
+func (v *view) Certificates(name string) bool { return name == "certificate" }
 
 // Choice is the label of one value of a setting or option.
 func (v *view) Choice(name, value string) string {

@@ -49,11 +49,15 @@ func (o *Operator) SetSetting(ctx context.Context, name string, c adminapi.Setti
 	if err != nil {
 		return adminapi.Done{}, err
 	}
-	c.Value = config.Normalize(name, c.Value)
-	if err := errors.Join(o.known(name), config.ValidateSetting(name, c.Value)); err != nil {
+	value, err := config.Prepare(o.p.State, name, c.Value)
+	if err != nil { // the value may name a domain that was just added through another node
+		o.current(ctx)
+		value, err = config.Prepare(o.p.State, name, c.Value)
+	}
+	if err := errors.Join(o.known(name), err); err != nil {
 		return adminapi.Done{}, err
 	}
-	return o.change(ctx, config.SetEntry(name, c.Value, id))
+	return o.change(ctx, config.SetEntry(name, value, id))
 }
 
 // known says why the cluster cannot change the setting yet.

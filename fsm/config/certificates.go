@@ -1,0 +1,110 @@
+package config
+
+import (
+	"crypto/x509"
+	"errors"
+	"slices"
+	"strings"
+
+	"muster/fsm"
+	"muster/internal/certs"
+	"muster/internal/fault"
+)
+
+// Certificates declares a cluster-wide list of trusted certificates, empty by default. A proposed value is
+// converted to plain PEM, and refused if it is damaged or contains a private key. A key that an earlier release
+// stored is hidden from every reader. Read the value with Live.Pool, or pass its text to package certs.
+func Certificates(name, doc string) *StringSetting {
+	s := String(name, "", storedCertificates(name), Cluster, doc).Long()
+	s.d.certificates = true
+	if name == "callmanager.certificate" || name == "calendar.certificate" {
+		s.d.longSince = 6
+	}
+	return s
+}
+
+// IsCertificates reports whether the setting was declared with Certificates.
+func IsCertificates(name string) bool { return registry[name] != nil && registry[name].certificates }
+
+// Pool returns the roots in a setting that was declared with Certificates; nil, the system trust store, if it is empty.
+func (l *Live) Pool(s *StringSetting) *x509.CertPool { return certs.Pool(l.String(s)) }
+
+// plainCertificates returns the form in which a proposed value is stored.
+func plainCertificates(name, value string) (string, error) {
+	if strings.TrimSpace(value) == "" {
+		return "", nil
+	}
+	text, err := certs.ReadTrust(name, []byte(value))
+	if err != nil {
+		return value, fault.New(fault.NotAcceptable, "setting.set", name, fault.Public(err))
+	}
+	return text, nil
+}
+
+// ForAudit returns a proposed value as the audit log may record it. A refused certificate file can be a key in any format.
+func ForAudit(name, value string) string {
+	if !IsCertificates(name) {
+		return value
+	}
+	text, err := plainCertificates(name, value)
+	if err != nil {
+		return "[not recorded]"
+	}
+	return text
+}
+
+// CertificateFault is a stored value that would be refused today.
+type CertificateFault struct {
+	Name string
+	Key  bool // it contains a private key
+	Err  error
+}
+
+// CertificateFaults checks the stored values of all settings that were declared with Certificates.
+func CertificateFaults(r fsm.Reader) (all []CertificateFault) {
+	r.Scan(SettingTable, nil, nil, func(k, v []byte) bool {
+		if name := fsm.SplitKey(k)[0]; IsCertificates(name) {
+			if _, err := plainCertificates(name, string(v)); err != nil {
+				all = append(all, CertificateFault{name, visible(name, string(v)) != string(v), err})
+			}
+		}
+		return true
+	})
+	return all
+}
+
+// visible returns a stored value without private keys.
+func visible(name, value string) string {
+	if IsCertificates(name) {
+		return certs.HideKeys(value)
+	}
+	return value
+}
+
+// storedCertificates returns the log handler's check. Its verdicts and texts are replicated state, so they remain
+// those of the release that introduced each setting. The strict check runs before a value is proposed.
+func storedCertificates(name string) func(string) error {
+	refusal := "must be certificates in PEM, which begin with -----BEGIN CERTIFICATE-----"
+	blank := slices.Contains([]string{"federation.authorities", "sip.authorities", "sipfederation.authorities"}, name)
+	parsed := slices.Contains([]string{"postgresql.authorities", "sso.authorities", "sipfederation.authorities"}, name)
+	switch {
+	case blank:
+		refusal = "must be certificates in PEM form, which begins with -----BEGIN CERTIFICATE-----"
+	case name == "callmanager.certificate", name == "calendar.certificate":
+		refusal = "must be a certificate in PEM, which begins with -----BEGIN CERTIFICATE-----"
+	case name == "backup.s3_authorities":
+		refusal = "must be PEM certificates, which begin with -----BEGIN CERTIFICATE-----"
+	case name == "pws.callback_authorities":
+		refusal = "must be CA certificates in PEM format"
+	case name == "sso.authorities":
+		refusal = "must be certificates in PEM format"
+	}
+	return func(text string) error {
+		switch {
+		case text == "", blank && strings.TrimSpace(text) == "":
+		case !strings.Contains(text, "-----BEGIN CERTIFICATE-----"), parsed && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)):
+			return errors.New(refusal)
+		}
+		return nil
+	}
+}
