@@ -17,41 +17,42 @@ import (
 	"muster/internal/migrate"
 	"muster/internal/scram"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // account creates the account unless it exists. It is counted in a piece that creates it or has nothing else.
 func (im *imported) account(ctx context.Context, in *Piece) error {
 	password, keys := in.Password, im.el.All(nsScram, "scram-credentials")
-	secret, given := item{kind: migrate.Passwords, what: "credentials"}, password != "" || len(keys) > 0
-	u, exists := user.Get(im.r, im.who.String())
-	switch departed := im.departed(im.who); {
+	secret, given := userdata.Item{Kind: migrate.Passwords, What: "credentials"}, password != "" || len(keys) > 0
+	u, exists := user.Get(im.State, im.User.String())
+	switch departed := im.departed(im.User); {
 	case departed && exists:
-		return fault.New(fault.Conflict, "user.import", im.who.String(), whyReassigned)
+		return fault.New(fault.Conflict, "user.import", im.User.String(), whyReassigned)
 	case departed && !in.Recreate:
-		return fault.New(fault.Conflict, "user.import", im.who.String(), whyVacated)
+		return fault.New(fault.Conflict, "user.import", im.User.String(), whyVacated)
 	case exists:
 		if im.onlyAccount() {
-			im.out.Kinds.Have(migrate.Accounts)
+			im.Report.Have(migrate.Accounts)
 		}
 		if given && u.HasPassword() {
-			im.out.Kinds.Have(migrate.Passwords)
+			im.Report.Have(migrate.Passwords)
 		} else if given {
-			im.skip(secret, "the account exists without a local password, as for LDAP authentication")
+			im.Skip(secret, "the account exists without a local password, as for LDAP authentication")
 		}
-		if im.importedAs(im.who) {
+		if im.importedAs(im.User) {
 			return nil
 		}
-		if im.onlyAccount() || given || !im.dryRun && im.version() >= state.Since { // once per account, even if nothing is recorded
-			im.out.Kinds.Warn(migrate.Accounts, im.who.String(), warnMerged)
+		if im.onlyAccount() || given || !im.DryRun && im.Version() >= state.Since { // once per account, even if nothing is recorded
+			im.Report.Warn(migrate.Accounts, im.User.String(), warnMerged)
 		}
 		return im.recordAccount(ctx)
 	}
-	if !config.IsDomain(im.r, im.who.Domain) {
-		return fault.New(fault.BadRequest, "user.import", im.who.String(), im.who.Domain+" is not a domain of this cluster: add it with `muster domain add` and import again")
+	if !config.IsDomain(im.State, im.User.Domain) {
+		return fault.New(fault.BadRequest, "user.import", im.User.String(), im.User.Domain+" is not a domain of this cluster: add it with `muster domain add` and import again")
 	}
 	u = im.newUser()
 	unusable := setPassword(&u, password, keys)
-	if !im.dryRun {
+	if !im.DryRun {
 		if err := im.create(ctx, u); fault.Is(err, fault.Conflict) {
 			return im.account(ctx, in) // created meanwhile
 		} else if err != nil {
@@ -61,15 +62,15 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 		return nil // a later piece of an account that the dry run has counted
 	}
 	im.out.Created = true
-	im.out.Kinds.Import(migrate.Accounts)
+	im.Report.Import(migrate.Accounts)
 	if u.HasPassword() {
-		im.out.Kinds.Import(migrate.Passwords)
+		im.Report.Import(migrate.Passwords)
 		return nil
 	}
 	if unusable != nil {
-		im.skip(secret, unusable.Error()+": set a new password")
+		im.Skip(secret, unusable.Error()+": set a new password")
 	}
-	im.out.Kinds.Warn(migrate.Accounts, im.who.String(), warnNoLogin)
+	im.Report.Warn(migrate.Accounts, im.User.String(), warnNoLogin)
 	return nil
 }
 
@@ -78,22 +79,15 @@ func (im *imported) onlyAccount() bool {
 }
 
 func (im *imported) newUser() user.User {
-	u := user.User{Name: im.who.String(), IM: true, Presence: true}
+	u := user.User{Name: im.User.String(), IM: true, Presence: true}
 	if el := im.el.Find(migrate.NSAccount, "account"); el != nil {
-		u.IM, u.DisplayName = el.Attr("disabled") != "true", displayName(el.Attr("name"))
+		u.IM, u.DisplayName = el.Attr("disabled") != "true", userdata.DisplayName(el.Attr("name"))
+		u.Presence = el.Attr("presence") != "false"
 		if email := strings.TrimSpace(el.Attr("email")); len(email) <= user.MaxEmail {
 			u.Email = email
 		}
 	}
 	return u
-}
-
-// displayName returns "" for a name that is too long.
-func displayName(name string) string {
-	if name = strings.TrimSpace(name); len(name) <= user.MaxDisplayName {
-		return name
-	}
-	return ""
 }
 
 func (im *imported) create(ctx context.Context, u user.User) error {

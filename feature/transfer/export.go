@@ -4,64 +4,73 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	blocking "muster/feature/blocking/state"
 	message "muster/feature/message/state"
-	private "muster/feature/private/state"
-	pubsub "muster/feature/pubsub/state"
-	roster "muster/feature/roster/state"
-	vcard "muster/feature/vcard/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/migrate"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // The namespaces of XEP-0227.
 const (
-	nsData    = "urn:xmpp:pie:0"
 	nsScram   = "urn:xmpp:pie:0#scram"
 	nsArchive = "urn:xmpp:pie:0#mam"
 )
 
-// Bounds of one part.
-const (
-	partBytes    = 1 << 20
-	partMessages = 500
-)
+// partMessages bounds one part of an archive.
+const partMessages = 500
 
-// part renders what follows after: first the account and its lists, then what its clients published, then its messages.
-func (f *Feature) part(ctx context.Context, who jid.JID, u *user.User, after string) (*Part, error) {
-	kind, place, _ := strings.Cut(after, ":")
-	b := stanza.NewBuilder(nsData)
-	next := ""
-	switch kind {
-	case "":
-		f.writeAccount(b, who, u)
-		next = "items:0"
-	case "items":
-		from, err := strconv.Atoi(place)
-		if err != nil || from < 0 {
-			return nil, fault.New(fault.BadRequest, "user.export", after, "invalid paging position")
+// part renders what follows after: first the account and the declared data, then the pages of each kind, then the messages.
+// For a move it renders only the profile.
+func (f *Feature) part(ctx context.Context, u *user.User, after string, move bool) (*Part, error) {
+	r, who, b := f.r.State(), jid.MustParse(u.Name), stanza.NewBuilder(userdata.NS)
+	kinds := slices.DeleteFunc(slices.Clone(f.kinds), func(k userdata.Kind) bool { return move && !k.Profile })
+	paged := slices.DeleteFunc(slices.Clone(kinds), func(k userdata.Kind) bool { return k.Pages == nil })
+	name, place, _ := strings.Cut(after, ":")
+	at := slices.IndexFunc(paged, func(k userdata.Kind) bool { return k.Name == name })
+	switch from, err := strconv.Atoi(place); {
+	case name == "":
+		if !move {
+			writeAccount(b, u)
 		}
-		next = f.writeItems(b, who, from)
-	case "archive":
-		var err error
-		if next, err = f.writeArchive(ctx, b, who, place); err != nil {
+		for _, k := range kinds {
+			if err := k.Write(r, who, b); err != nil {
+				return nil, err
+			}
+		}
+	case name == "archive":
+		next, err := f.writeArchive(ctx, b, who, place)
+		if err != nil {
 			return nil, err
 		}
-	default:
+		return &Part{string(b.Bytes()), next}, nil
+	case at < 0 || err != nil || from < 0:
 		return nil, fault.New(fault.BadRequest, "user.export", after, "invalid paging position")
+	default:
+		if next := paged[at].Pages(r, who, b, from); next > 0 {
+			return &Part{string(b.Bytes()), name + ":" + strconv.Itoa(next)}, nil
+		}
 	}
-	return &Part{string(b.Bytes()), next}, nil
+	out := &Part{XML: string(b.Bytes())}
+	if at+1 < len(paged) {
+		out.Next = paged[at+1].Name + ":0"
+	} else if !move && f.r.Messages() != nil {
+		out.Next = "archive:"
+	}
+	return out, nil
 }
 
-func (f *Feature) writeAccount(b *stanza.Builder, who jid.JID, u *user.User) {
-	r := f.r.State()
+// writeAccount renders what user.Portable carries in a move.
+func writeAccount(b *stanza.Builder, u *user.User) {
+	b.Leaf("account", migrate.NSAccount, "name", u.DisplayName, "email", u.Email, "disabled", strconv.FormatBool(!u.IM), "presence", strconv.FormatBool(u.Presence))
 	for _, v := range []struct {
 		mechanism string
 		keys      user.Verifier
@@ -78,98 +87,6 @@ func (f *Feature) writeAccount(b *stanza.Builder, who jid.JID, u *user.User) {
 		}
 		b.Close()
 	}
-	b.Open("query", stanza.NSRoster)
-	for _, item := range roster.OwnItems(r, who) {
-		ask := ""
-		if item.Ask {
-			ask = "subscribe"
-		}
-		b.Open("item", "", "jid", item.Contact.String(), "name", item.Name, "subscription", item.Sub.String(), "ask", ask)
-		for _, g := range item.Groups {
-			b.TextElement("group", "", g)
-		}
-		b.Close()
-	}
-	b.Close()
-	for _, item := range roster.Pending(r, who) {
-		if p, err := stanza.ParsePacket(item.Request); err == nil {
-			b.Embed(p)
-		} else {
-			b.Leaf("presence", stanza.NSClient, "type", "subscribe", "from", item.Contact.String())
-		}
-	}
-	f.writeProfile(b, who)
-}
-
-// writeProfile renders the vCard, private XML, the blocklist and the PEP nodes without their items.
-func (f *Feature) writeProfile(b *stanza.Builder, who jid.JID) {
-	r := f.r.State()
-	if card, ok := vcard.Get(r, who); ok {
-		b.Raw(card)
-	}
-	b.Open("query", stanza.NSPrivate)
-	r.Scan(private.Elements, fsm.Prefix(who.String()), nil, func(_, xml []byte) bool { b.Raw(xml); return true })
-	b.Close()
-	if blocked := blocking.List(r, who); len(blocked) > 0 {
-		b.Open("blocklist", stanza.NSBlocking)
-		for _, j := range blocked {
-			b.Leaf("item", "", "jid", j.String())
-		}
-		b.Close()
-	}
-	b.Open("pubsub", stanza.NSPubSubOwner)
-	for _, n := range pubsub.List(r, who) {
-		b.Open("configure", "", "node", n.Name).Open("x", stanza.NSData, "type", "form")
-		b.Open("field", "", "var", "FORM_TYPE", "type", "hidden").TextElement("value", "", stanza.NSPubSub+"#node_config").Close()
-		for _, o := range pubsub.Options() {
-			b.Open("field", "", "var", o.Name)
-			for _, v := range n.Config.Values(o) {
-				b.TextElement("value", "", v)
-			}
-			b.Close()
-		}
-		b.Close().Close()
-		b.Open("affiliations", "", "node", n.Name)
-		for _, p := range pubsub.Listed(r, who, n.Name) {
-			if p.Affiliation != "none" {
-				b.Leaf("affiliation", "", "jid", p.JID.String(), "affiliation", p.Affiliation)
-			}
-		}
-		b.Close()
-	}
-	b.Close()
-}
-
-// writeItems renders items of all nodes, the first published first, and returns where to go on.
-func (f *Feature) writeItems(b *stanza.Builder, who jid.JID, from int) (next string) {
-	r := f.r.State()
-	size, place := 0, 0
-	b.Open("pubsub", stanza.NSPubSub)
-	defer b.Close()
-	for _, n := range pubsub.List(r, who) {
-		if place+n.Items <= from {
-			place += n.Items
-			continue
-		}
-		var all []pubsub.Item
-		pubsub.Newest(r, who, n.Name, 0, func(it pubsub.Item) bool { all = append(all, it); return true })
-		b.Open("items", "", "node", n.Name)
-		for i := len(all) - 1; i >= 0; i-- {
-			if place++; place <= from {
-				continue
-			}
-			if size += len(all[i].XML); size > partBytes && size > len(all[i].XML) {
-				b.Close()
-				return "items:" + strconv.Itoa(place-1)
-			}
-			b.Open("item", "", "id", all[i].ID, "publisher", all[i].Author).Raw(all[i].XML).Close()
-		}
-		b.Close()
-	}
-	if f.r.Messages() == nil {
-		return ""
-	}
-	return "archive:"
 }
 
 const stampFormat = "2006-01-02T15:04:05.000000Z"
@@ -194,7 +111,7 @@ func (f *Feature) readArchive(ctx context.Context, q message.Query) (page messag
 // writeArchive renders messages after one, and behind the last of them those that wait for the user.
 func (f *Feature) writeArchive(ctx context.Context, b *stanza.Builder, who jid.JID, after string) (next string, err error) {
 	r, owner := f.r.Messages(), who.String()
-	page, err := f.readArchive(ctx, message.Query{Owner: owner, Start: user.MessagesSince(f.r.State(), owner), After: after, Max: partMessages, MaxBytes: partBytes})
+	page, err := f.readArchive(ctx, message.Query{Owner: owner, Start: user.MessagesSince(f.r.State(), owner), After: after, Max: partMessages, MaxBytes: userdata.PartBytes})
 	if err != nil {
 		return "", err
 	}

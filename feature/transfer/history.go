@@ -14,6 +14,7 @@ import (
 	"muster/internal/migrate"
 	"muster/log"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // historyRecord is how many archived messages are written at once.
@@ -24,19 +25,19 @@ const archivesSince = 3
 
 // history is what a piece has of another server's archive.
 type history struct {
-	items  []item
+	items  []userdata.Item
 	taken  map[string]message.Past // by their ids
 	oldest time.Time               // what is older is not kept here
 }
 
 // hasArchives reports whether the cluster can store an archived message, and else counts it as skipped.
-func (im *imported) hasArchives(it item, since log.ClusterVersion) bool {
+func (im *imported) hasArchives(it userdata.Item, since log.ClusterVersion) bool {
 	switch {
 	case im.f.r.MessageLog() == nil:
-		im.skip(it, "this cluster has no archives")
-	case im.version() < since:
+		im.Skip(it, "this cluster has no archives")
+	case im.Version() < since:
 		im.out.Later++
-		im.out.Kinds.Skip(it.kind, 1, im.who.String(), "they require a newer cluster version: upgrade all nodes, run `muster cluster version raise` and import again")
+		im.Report.Skip(it.Kind, 1, im.User.String(), "they require a newer cluster version: upgrade all nodes, run `muster cluster version raise` and import again")
 	default:
 		return true
 	}
@@ -45,23 +46,23 @@ func (im *imported) hasArchives(it item, since log.ClusterVersion) bool {
 
 // archived imports a message of an account's archive, with its ID and its time.
 func (im *imported) archived(result *stanza.Element) {
-	it := item{kind: migrate.Archived, what: "an archived message"}
+	it := userdata.Item{Kind: migrate.Archived, What: "an archived message"}
 	if !im.hasArchives(it, archivesSince) {
 		return
 	}
-	past, p, why := readPast(result.Find(stanza.NSForward, "forwarded"), im.who)
+	past, p, why := readPast(result.Find(stanza.NSForward, "forwarded"), im.User)
 	if why != "" {
-		im.skip(it, why)
+		im.Skip(it, why)
 		return
 	}
 	past.ID = result.Attr("id")
 	if !past.Sent {
-		twin, ok := im.fresh(it.kind, it.what, []byte(another(past))) // the record still applies after the sender was renamed
+		twin, ok := im.Fresh(it.Kind, it.What, []byte(another(past))) // the record still applies after the sender was renamed
 		if !ok {
 			return
 		}
 		if key, at := keyOf(p), past.Time.Unix(); im.offline.seen[key] > 0 || im.offline.seen[letterKey{key.content, at}] > 0 || im.wasOffline(p, key.content, 0, key.second, at, at+1, at-1) {
-			im.reached(twin) // the offline message is in the archive
+			im.Reached(twin) // the offline message is in the archive
 			return
 		}
 	}
@@ -69,17 +70,17 @@ func (im *imported) archived(result *stanza.Element) {
 }
 
 // keep queues a message for an archive that lacks it.
-func (im *imported) keep(it item, past message.Past) {
+func (im *imported) keep(it userdata.Item, past message.Past) {
 	h := &im.history
 	if h.taken == nil {
 		h.taken = map[string]message.Past{}
-		if cutoff, expires := compliance.NewGuard(im.r, nil, time.Now()).Cutoff(compliance.Archived); expires {
+		if cutoff, expires := compliance.NewGuard(im.State, nil, time.Now()).Cutoff(compliance.Archived); expires {
 			h.oldest = cutoff
 		}
 	}
 	if past.Time.Before(h.oldest) {
 		im.out.Old++
-		im.out.Kinds.Skip(it.kind, 1, im.who.String(), "they are older than archive.max_age")
+		im.Report.Skip(it.Kind, 1, im.User.String(), "they are older than archive.max_age")
 		return
 	}
 	if past.ID == "" || len(past.ID) > message.MaxPastID/2 {
@@ -97,16 +98,16 @@ func (im *imported) keep(it item, past message.Past) {
 		switch {
 		case !ok:
 			h.taken[past.ID] = past
-			it.entries = []*log.Entry{message.PastEntry(past)}
+			it.Entries = []*log.Entry{message.PastEntry(past)}
 			h.items = append(h.items, it)
 			return
 		case have.Time.Sub(past.Time).Abs() < time.Second || bytes.Equal(have.XML, past.XML): // stamps may be rounded
-			im.add(it)
+			im.Add(it)
 			return
 		}
 		past.ID = another(past)
 	}
-	im.skip(it, "other messages have its ID")
+	im.Skip(it, "other messages have its ID")
 }
 
 // another is an id that follows from a message and the id that it had.
@@ -133,7 +134,7 @@ func readForwarded(forwarded *stanza.Element) (p *stanza.Packet, stamp time.Time
 	}
 	p, err := stanza.ParsePacket(el.Append(nil))
 	if err != nil {
-		return nil, stamp, invalidStanza
+		return nil, stamp, userdata.InvalidStanza
 	}
 	return p, stamp, ""
 }
@@ -182,7 +183,7 @@ func (im *imported) afresh(ctx context.Context, last uint64) error {
 	if last == 0 {
 		return nil
 	}
-	owner := im.who.String()
+	owner := im.User.String()
 	if compliance.NewGuard(im.f.r.State(), im.f.r.Messages(), time.Now()).Keeps(compliance.Item{}, compliance.Removal) != compliance.Deletable {
 		return fault.New(fault.Unavailable, "user.import", owner, "a legal hold is still copying history; repeat the import when muster compliance holds shows it as secured")
 	}

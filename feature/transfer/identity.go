@@ -8,6 +8,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"
+	"muster/router/userdata"
 )
 
 // An export names a user by JID only. The first import therefore records a fingerprint of the JID with the account,
@@ -21,26 +22,28 @@ const (
 	warnNoLogin   = "the export has no usable password, so the user cannot log in: run `muster user passwd`, or configure LDAP authentication"
 )
 
-func accountFingerprint(j jid.JID) uint64 { return fingerprint(migrate.Accounts, j.String(), nil) }
+func accountFingerprint(j jid.JID) uint64 {
+	return userdata.Fingerprint(migrate.Accounts, j.String(), nil)
+}
 
 // importedAs reports whether the account that has a JID was imported under that JID.
 func (im *imported) importedAs(j jid.JID) bool {
-	_, ok := slices.BinarySearch(state.Imported(im.r, j), accountFingerprint(j))
+	_, ok := slices.BinarySearch(state.Imported(im.State, j), accountFingerprint(j))
 	return ok
 }
 
 // departed reports whether the account that was imported under a JID no longer has it.
-func (im *imported) departed(j jid.JID) bool { return state.Vacated(im.r, j) && !im.importedAs(j) }
+func (im *imported) departed(j jid.JID) bool { return state.Vacated(im.State, j) && !im.importedAs(j) }
 
-// reassigned reports whether a JID has passed from an imported account to another one.
-func (im *imported) reassigned(j jid.JID) bool {
-	return im.departed(j) && user.Exists(im.r, j.String())
+// isReassigned reports whether a JID has passed from an imported account to another one.
+func (im *imported) isReassigned(j jid.JID) bool {
+	return im.departed(j) && user.Exists(im.State, j.String())
 }
 
 // recordAccount records the account as the export's user of that JID. It precedes the import of any data.
 func (im *imported) recordAccount(ctx context.Context) error {
-	if im.dryRun || im.version() < state.Since {
+	if im.DryRun || im.Version() < state.Since {
 		return nil
 	}
-	return im.f.r.Propose(ctx, state.RecordEntry(im.who, []uint64{accountFingerprint(im.who)}))
+	return im.f.r.Propose(ctx, state.RecordEntry(im.User, []uint64{accountFingerprint(im.User)}))
 }

@@ -5,23 +5,18 @@ import (
 	"strconv"
 
 	message "muster/feature/message/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
-// ExportProfile returns a part of a user's vCard, private XML, blocklist and PEP data, for a move to a peer cluster.
+// ExportProfile returns a part of the data that is declared as Profile, for a move to a peer cluster.
 // after is empty, or the Next of the previous part. rewrite may change the part, as the children of one element.
 func (f *Feature) ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (part *Part, err error) {
-	if after == "" {
-		b := stanza.NewBuilder(nsData)
-		f.writeProfile(b, who)
-		part = &Part{string(b.Bytes()), "items:0"}
-	} else if part, err = f.part(ctx, who, nil, after); err != nil {
+	if part, err = f.part(ctx, &user.User{Name: who.String()}, after, true); err != nil {
 		return nil, err
-	}
-	if part.Next == "archive:" {
-		part.Next = ""
 	}
 	el, err := parse(part.XML)
 	if err != nil {
@@ -44,9 +39,7 @@ func (f *Feature) ImportProfile(ctx context.Context, who jid.JID, xml string, re
 		return err
 	}
 	for _, el := range im.el.Elements() {
-		switch el.Space {
-		case stanza.NSVCard, stanza.NSPrivate, stanza.NSBlocking, stanza.NSPubSubOwner, stanza.NSPubSub:
-		default:
+		if k := f.kindOf(el); k == nil || !k.Profile {
 			return fault.New(fault.BadRequest, "move.profile", who.String(), "a profile cannot contain "+strconv.Quote(el.Local))
 		}
 	}
@@ -64,3 +57,6 @@ func (f *Feature) ImportProfile(ctx context.Context, who jid.JID, xml string, re
 func (f *Feature) ReadArchive(ctx context.Context, q message.Query) (message.Page, error) {
 	return f.readArchive(ctx, q)
 }
+
+// Kinds returns the declarations of all features.
+func (f *Feature) Kinds() []userdata.Kind { return f.kinds }

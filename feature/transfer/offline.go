@@ -10,6 +10,7 @@ import (
 	message "muster/feature/message/state"
 	"muster/internal/migrate"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // letterKey identifies an offline message by its content and the second of its delay stamp. The second is 0 without a stamp.
@@ -54,30 +55,30 @@ func (im *imported) wasOffline(p *stanza.Packet, content [32]byte, seconds ...in
 
 // letter queues an offline message for delivery at the next login.
 func (im *imported) letter(el *stanza.Element) {
-	p, err := stanza.ParsePacket(asClient(el).Append(nil))
+	p, err := stanza.ParsePacket(userdata.AsClient(el).Append(nil))
 	if err != nil || p.Kind != stanza.KindMessage || p.From.IsZero() || im.f.r.MessageLog() == nil {
-		im.skip(item{kind: migrate.Offline, what: "an offline message"}, "it is not a valid message with a sender")
+		im.Skip(userdata.Item{Kind: migrate.Offline, What: "an offline message"}, "it is not a valid message with a sender")
 		return
 	}
-	if p.To.Bare() != im.who {
-		p.To = im.who
+	if p.To.Bare() != im.User {
+		p.To = im.User
 	}
-	p = stampedBy(ownedBy(p, im.who), im.who.Domain)
+	p = stampedBy(ownedBy(p, im.User), im.User.Domain)
 	im.readInbox()
 	key := keyOf(p)
 	origin := key.origin(im.offline.seen[key])
 	im.offline.seen[key]++
-	it, ok := im.fresh(migrate.Offline, "an offline message", []byte(origin.ID))
+	it, ok := im.Fresh(migrate.Offline, "an offline message", []byte(origin.ID))
 	if !ok {
 		return
 	}
 	if _, known := message.ByOrigin(im.f.r.Messages(), p.From.Bare().String(), origin); known || im.offline.queued[key] || key.second != 0 && im.wasOffline(p, key.content, 0) {
-		im.add(it)
+		im.Add(it)
 		return
 	}
 	var ids [16]byte
 	_, _ = rand.Read(ids[:]) // never fails
-	it.entries = append(it.entries, message.PutEntry(message.Put{From: p.From.Bare().String(), To: im.who.String(), XML: p.AppendTo(nil), KeepReceived: true,
+	it.Entries = append(it.Entries, message.PutEntry(message.Put{From: p.From.Bare().String(), To: im.User.String(), XML: p.AppendTo(nil), KeepReceived: true,
 		Origin: origin, Limit: partMessages * 100, SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
 	im.letters = append(im.letters, it)
 }
@@ -98,7 +99,7 @@ func (im *imported) readInbox() {
 		return
 	}
 	im.offline = offline{map[letterKey]bool{}, map[letterKey]int{}}
-	for _, n := range message.OwnInbox(im.r, im.f.r.Messages(), im.who.String()) {
+	for _, n := range message.OwnInbox(im.State, im.f.r.Messages(), im.User.String()) {
 		m, _ := message.ByNumber(im.f.r.Messages(), n)
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
 			key := keyOf(p)

@@ -1,76 +1,29 @@
 package transfer
 
 import (
-	"encoding/xml"
-	"errors"
-	"io"
-	"strings"
+	"math"
 
+	"muster/internal/migrate"
 	"muster/router/stanza"
+	"muster/router/userdata"
+	"muster/router/xmltok"
 )
 
-// parse reads the children of an account. What clients may send in one stanza does not bound them: an account has
-// hundreds of elements. Each that is stored is checked as if its client had sent it.
+// pieceLimits exceed those of a stanza, because an account has thousands of elements. Each element that is stored
+// is checked as if its client had sent it.
+var pieceLimits = xmltok.Options{MaxBytes: 1 << 30, MaxDepth: 50, MaxAttrs: 4096, MaxName: 4096, MaxDecls: math.MaxInt, MaxElements: math.MaxInt}
+
+// parse reads the children of an account.
 func parse(text string) (*stanza.Element, error) {
-	d := xml.NewDecoder(strings.NewReader("<user xmlns='" + nsData + "'>" + text + "</user>"))
-	token, err := d.Token()
+	text = "<user xmlns='" + userdata.NS + "'>" + text + "</user>"
+	item, err := xmltok.Parse([]byte(text), &pieceLimits)
+	if err != nil { // other servers write what XMPP forbids, such as comments and undeclared prefixes
+		if text, err = migrate.Restrict(text); err == nil {
+			item, err = xmltok.Parse([]byte(text), &pieceLimits)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	el, err := element(d, token.(xml.StartElement), 1)
-	if err == nil {
-		if _, err = d.Token(); err == nil {
-			return nil, errors.New("there is data after the closing tag")
-		} else if err == io.EOF {
-			err = nil
-		}
-	}
-	return el, err
-}
-
-// maxDepth is deeper than any account is.
-const maxDepth = 50
-
-func element(d *xml.Decoder, start xml.StartElement, depth int) (*stanza.Element, error) {
-	if depth > maxDepth {
-		return nil, errors.New("it is nested too deeply")
-	}
-	el := &stanza.Element{Space: start.Name.Space, Local: start.Name.Local}
-	for _, a := range start.Attr {
-		switch a.Name.Space {
-		case "":
-			if a.Name.Local != "xmlns" {
-				el.Attrs = append(el.Attrs, stanza.Attr{Local: a.Name.Local, Value: a.Value})
-			}
-		case "xml", stanza.NSXML:
-			el.Attrs = append(el.Attrs, stanza.Attr{Space: stanza.NSXML, Local: a.Name.Local, Value: a.Value})
-		}
-	}
-	for {
-		token, err := d.Token()
-		if err != nil {
-			return nil, err
-		}
-		switch t := token.(type) {
-		case xml.EndElement:
-			return el, nil
-		case xml.CharData:
-			el.Children = append(el.Children, stanza.Node{Text: string(t)})
-		case xml.StartElement:
-			child, err := element(d, t, depth+1)
-			if err != nil {
-				return nil, err
-			}
-			el.Children = append(el.Children, stanza.Node{Elem: child})
-		}
-	}
-}
-
-// stored returns an element as it is kept; false if no client could have sent it.
-func stored(el *stanza.Element) ([]byte, bool) {
-	again, err := stanza.ParseElement(el.Append(nil))
-	if err != nil {
-		return nil, false
-	}
-	return again.Append(nil), true
+	return stanza.ElementOf(&item)
 }

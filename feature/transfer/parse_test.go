@@ -6,12 +6,22 @@ import (
 
 	"muster/internal/jid"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 func TestParse(t *testing.T) {
 	many := strings.Repeat("<x xmlns='urn:x'/>", 1000)
 	if el, err := parse(many); err != nil || len(el.Elements()) != 1000 {
 		t.Errorf("many elements: %v", err)
+	}
+	for text, want := range map[string]string{
+		"<a xmlns='urn:a' xmlns:x='urn:x' x:b='1'/>":           `<a xmlns="urn:a" xmlns:p0="urn:x" p0:b="1"/>`,
+		"<!-- c --><a xmlns='urn:a' xmlns:x='urn:x' x:b='1'/>": `<a xmlns="urn:a" xmlns:p0="urn:x" p0:b="1"/>`,
+		"<a xmlns='urn:a' b='1' b='2' x:b='3'/>":               `<a xmlns="urn:a" b="1" xmlns:p0="x" p0:b="3"/>`,
+	} {
+		if el, err := parse(text); err != nil || string(el.Elements()[0].Append(nil)) != want {
+			t.Errorf("%s: %+v, %v", text, el, err)
+		}
 	}
 	for _, bad := range []string{"<a>", "</user><user>", "<a/></user>", strings.Repeat("<a>", 100) + strings.Repeat("</a>", 100), "&x;"} {
 		if _, err := parse(bad); err == nil {
@@ -30,7 +40,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, child := range el.Elements() {
-			if xml, ok := stored(child); ok {
+			if xml, ok := userdata.Stored(child); ok {
 				if again, err := parse(string(xml)); err != nil || len(again.Elements()) != 1 {
 					t.Errorf("%q is kept as %q: %v", text, xml, err)
 				}

@@ -13,6 +13,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // roomHistorySince is the cluster version whose nodes delete imported messages together with their room.
@@ -52,7 +53,7 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 		if err := im.room(ctx, &definition); err != nil {
 			return nil, err
 		}
-	} else if _, exists := rooms.Get(im.r, room); !exists && !dryRun {
+	} else if _, exists := rooms.Get(im.State, room); !exists && !dryRun {
 		return nil, fault.New(fault.BadRequest, "room.migrate", in.Room, "there is no such room")
 	}
 	for _, result := range im.el.Find(nsArchive, "archive").Elements() {
@@ -64,10 +65,10 @@ func (f *Feature) takeRoom(ctx context.Context, in *RoomPiece, dryRun bool) (*Ta
 // room creates a room with all its affiliations in one entry. An existing room stays as it is.
 func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	people := im.affiliations(d.Affiliations)
-	if have, exists := rooms.Get(im.r, im.who); exists {
+	if have, exists := rooms.Get(im.State, im.User); exists {
 		return im.compareRoom(have, people, d.Affiliations)
 	}
-	ch := rooms.Change{Room: im.who, People: people, Config: &rooms.Config{Persistent: true, Name: cut(d.Name, rooms.MaxName), Description: cut(d.Description, rooms.MaxText),
+	ch := rooms.Change{Room: im.User, People: people, Config: &rooms.Config{Persistent: true, Name: cut(d.Name, rooms.MaxName), Description: cut(d.Description, rooms.MaxText),
 		Lang: d.Lang, Password: d.Password, Hidden: d.Hidden, MembersOnly: d.MembersOnly, Moderated: d.Moderated, Anonymous: d.Anonymous,
 		OpenSubject: d.OpenSubject, OpenInvites: d.OpenInvites, Unlogged: d.NoArchive, MaxOccupants: d.MaxOccupants,
 		PrivateMessages: uint32(max(0, slices.Index([]string{"anyone", "participants", "moderators", "none"}, d.PrivateMessages)))}}
@@ -79,23 +80,23 @@ func (im *imported) room(ctx context.Context, d *migrate.Room) error {
 	if card, err := stanza.ParseElement([]byte(d.VCard)); err == nil && card.Space == stanza.NSVCard && len(card.Append(nil)) <= rooms.MaxAvatar {
 		ch.Avatar = card.Append(nil)
 	} else if d.VCard != "" {
-		im.skip(item{kind: migrate.VCards, what: "room avatar"}, "it is invalid or larger than 256 KiB")
+		im.Skip(userdata.Item{Kind: migrate.VCards, What: "room avatar"}, "it is invalid or larger than 256 KiB")
 	}
-	if !im.dryRun {
+	if !im.DryRun {
 		if err := im.f.rooms.Create(ctx, ch); err != nil {
 			return err
 		}
 	}
 	im.out.Created = true
-	im.out.Kinds.Import(migrate.Rooms)
-	im.out.Kinds.Add(migrate.Tally{Kind: migrate.Affiliations, Imported: len(people)})
+	im.Report.Import(migrate.Rooms)
+	im.Report.Add(migrate.Tally{Kind: migrate.Affiliations, Imported: len(people)})
 	return nil
 }
 
 // compareRoom counts an existing room as present if it is the exported one. Another room must not get its history.
 func (im *imported) compareRoom(have rooms.Room, people []rooms.Person, exported []migrate.Affiliation) error {
 	same := func(p rooms.Person) bool {
-		return rooms.PersonOf(im.r, im.who, jid.MustParse(p.JID)).Affiliation == p.Affiliation
+		return rooms.PersonOf(im.State, im.User, jid.MustParse(p.JID)).Affiliation == p.Affiliation
 	}
 	owners := slices.DeleteFunc(slices.Clone(people), func(p rooms.Person) bool { return p.Affiliation != rooms.Owner })
 	if !slices.ContainsFunc(owners, same) && len(owners)+have.Owners > 0 {
@@ -103,16 +104,16 @@ func (im *imported) compareRoom(have rooms.Room, people []rooms.Person, exported
 			who, err := jid.Parse(a.JID)
 			return err == nil && a.Affiliation == "owner" && im.departed(who.Bare())
 		}) {
-			return fault.New(fault.Conflict, "room.migrate", im.who.String(), "the room exists and is left unchanged: its owner in the export was deleted or renamed after an earlier import")
+			return fault.New(fault.Conflict, "room.migrate", im.User.String(), "the room exists and is left unchanged: its owner in the export was deleted or renamed after an earlier import")
 		}
-		return fault.New(fault.Conflict, "room.migrate", im.who.String(), "a room with this JID and other owners exists: destroy it and import again")
+		return fault.New(fault.Conflict, "room.migrate", im.User.String(), "a room with this JID and other owners exists: destroy it and import again")
 	}
-	im.out.Kinds.Have(migrate.Rooms)
+	im.Report.Have(migrate.Rooms)
 	for _, p := range people {
 		if same(p) {
-			im.out.Kinds.Have(migrate.Affiliations)
+			im.Report.Have(migrate.Affiliations)
 		} else {
-			im.skip(item{kind: migrate.Affiliations, what: p.JID}, "the room exists, and its affiliations are retained")
+			im.Skip(userdata.Item{Kind: migrate.Affiliations, What: p.JID}, "the room exists, and its affiliations are retained")
 		}
 	}
 	return nil
@@ -122,18 +123,18 @@ func (im *imported) compareRoom(have rooms.Room, people []rooms.Person, exported
 func (im *imported) affiliations(all []migrate.Affiliation) (people []rooms.Person) {
 	reserved := map[string]bool{"": true}
 	for _, a := range all {
-		it := item{kind: migrate.Affiliations, what: a.JID}
+		it := userdata.Item{Kind: migrate.Affiliations, What: a.JID}
 		who, err := jid.Parse(a.JID)
 		switch is, known := rooms.ParseAffiliation(a.Affiliation); {
 		case err != nil || !known || is == rooms.None || who.Local == "" && is > rooms.Member:
-			im.skip(it, "invalid JID or affiliation")
-		case is != rooms.Outcast && im.absent(who.Bare()):
-			im.skip(it, noAccount)
+			im.Skip(it, "invalid JID or affiliation")
+		case is != rooms.Outcast && im.Absent(who.Bare()):
+			im.Skip(it, userdata.NoAccount)
 		case len(people) == rooms.MaxAffiliations:
-			im.skip(it, "the room has too many affiliations")
+			im.Skip(it, "the room has too many affiliations")
 		default:
 			p := rooms.Person{JID: who.Bare().String(), Affiliation: is, Reason: cut(a.Reason, rooms.MaxText)}
-			if nick, err := jid.New(im.who.Local, im.who.Domain, a.Nick); err == nil && !reserved[nick.Resource] {
+			if nick, err := jid.New(im.User.Local, im.User.Domain, a.Nick); err == nil && !reserved[nick.Resource] {
 				p.Nick, reserved[nick.Resource] = nick.Resource, true
 			}
 			people = append(people, p)
@@ -147,19 +148,19 @@ func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(l
 
 // said imports a message of a room's history. Its author's real JID is in a muc#user element, as in XEP-0313 section 6.1.2.
 func (im *imported) said(result *stanza.Element) {
-	it := item{kind: migrate.RoomMessages, what: "a room message"}
+	it := userdata.Item{Kind: migrate.RoomMessages, What: "a room message"}
 	if !im.hasArchives(it, roomHistorySince) {
 		return
 	}
 	p, at, why := readForwarded(result.Find(stanza.NSForward, "forwarded"))
-	if why == "" && (p.From.Bare() != im.who || p.Type != stanza.TypeGroupchat) {
+	if why == "" && (p.From.Bare() != im.User || p.Type != stanza.TypeGroupchat) {
 		why = "it is not a groupchat message of this room"
 	}
 	if why != "" {
-		im.skip(it, why)
+		im.Skip(it, why)
 		return
 	}
-	past := message.Past{Owner: im.who.String(), Other: im.who.String(), Time: at}
+	past := message.Past{Owner: im.User.String(), Other: im.User.String(), Time: at}
 	var author jid.JID
 	for _, ch := range p.Children { // the last one is the server's; an earlier one may be forged
 		if ch.Space != stanza.NSMUCUser {
@@ -171,7 +172,7 @@ func (im *imported) said(result *stanza.Element) {
 			}
 		}
 	}
-	past.XML = im.f.rooms.AsArchived(im.who, author, p).AppendTo(nil)
+	past.XML = im.f.rooms.AsArchived(im.User, author, p).AppendTo(nil)
 	if past.ID = result.Attr("id"); message.NumberOf(past.ID) != 0 { // sessions would order live messages by it
 		past.ID = another(past)
 	}

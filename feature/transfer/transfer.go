@@ -11,9 +11,7 @@ import (
 
 	"muster/feature/archive"
 	message "muster/feature/message/state"
-	"muster/feature/private"
 	"muster/feature/transfer/state"
-	"muster/feature/vcard"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -21,13 +19,13 @@ import (
 	"muster/internal/migrate"
 	"muster/internal/operation"
 	"muster/router"
+	"muster/router/userdata"
 )
 
 // Feature has the operations.
 type Feature struct {
 	r        *router.Router
-	marks    private.Shared
-	pictures vcard.Pictures
+	kinds    []userdata.Kind
 	rooms    Rooms
 	external archive.External // nil: none
 }
@@ -37,9 +35,21 @@ var (
 	_ router.Keeping = (*Feature)(nil)
 )
 
-// New returns the feature. Bookmarks and pictures of older clients are imported as those of newer ones.
-func New(marks private.Shared, pictures vcard.Pictures, rooms Rooms) *Feature {
-	return &Feature{marks: marks, pictures: pictures, rooms: rooms}
+// New returns the feature.
+func New(rooms Rooms) *Feature { return &Feature{rooms: rooms} }
+
+// UseData collects the declarations of all features. Call it before Setup.
+func (f *Feature) UseData(features []router.Feature) {
+	for _, feature := range features {
+		if d, ok := feature.(userdata.Declarer); ok {
+			f.kinds = append(f.kinds, d.UserData()...)
+		}
+	}
+}
+
+// UserData implements userdata.Declarer.
+func (*Feature) UserData() []userdata.Kind {
+	return userdata.Stays("it records the imports into this cluster")
 }
 
 // UseExternal makes exports include the messages that have moved to x.
@@ -99,7 +109,7 @@ func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 	if !ok {
 		return nil, fault.New(fault.NotFound, "user.export", in.User, "there is no user "+in.User)
 	}
-	return f.part(ctx, jid.MustParse(u.Name), &u, in.After)
+	return f.part(ctx, &u, in.After, false)
 }
 
 // Piece is a part of an account that comes from elsewhere.

@@ -16,7 +16,8 @@ const (
 	nsPubSub  = "http://jabber.org/protocol/pubsub"
 	nsClient  = "jabber:client"
 
-	// NSAccount is the namespace of an element with the attributes name, email and disabled, which XEP-0227 has no place for.
+	// NSAccount is the namespace of what XEP-0227 has no place for: the element account, with the attributes name, email,
+	// disabled and presence, and the element data (package userdata).
 	NSAccount = "urn:muster:migration:0"
 )
 

@@ -33,6 +33,7 @@ var (
 	inAccount     = section{stage: accountStage}
 	inCredentials = section{kind: Passwords, stage: accountStage}
 	inVCard       = section{kind: VCards, stage: setupStage}
+	inData        = section{kind: Other, stage: setupStage} // privacy lists precede the blocklist
 	inOffline     = section{Offline, setupStage, "<offline-messages>", "</offline-messages>"}
 	inNodes       = section{Nodes, setupStage, "<pubsub xmlns='" + nsPubSub + "#owner'>", "</pubsub>"}
 	inNodeAccess  = section{Other, contentStage, inNodes.open, inNodes.close}

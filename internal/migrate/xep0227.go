@@ -88,8 +88,9 @@ func (p *pie) include(from, href string, depth int) error {
 
 // Where the children of a user element belong, by their name or that of their namespace and name.
 var (
-	pieElements = map[string]section{"scram-credentials": inCredentials, "vCard": inVCard, "presence": inRequests, "prefs": inPreferences, "jabber:iq:privacy query": inPrivacy}
-	pieLists    = map[string]section{"offline-messages": inOffline, "archive": inArchive, "blocklist": inBlocklist, "jabber:iq:roster query": inRoster, "jabber:iq:private query": inPrivate}
+	pieElements = map[string]section{"scram-credentials": inCredentials, "vCard": inVCard, "presence": inRequests, "prefs": inPreferences, "jabber:iq:privacy query": inPrivacy,
+		NSAccount + " account": inAccount, NSAccount + " data": inData}
+	pieLists = map[string]section{"offline-messages": inOffline, "archive": inArchive, "blocklist": inBlocklist, "jabber:iq:roster query": inRoster, "jabber:iq:private query": inPrivate}
 )
 
 func sectionOf(table map[string]section, name xml.Name) (section, bool) {

@@ -2,9 +2,11 @@ package migrate
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
+	"strconv"
 	"strings"
 
 	"golang.org/x/text/encoding/htmlindex"
@@ -140,20 +142,41 @@ func (f *xmlFile) copy(start *xml.StartElement) (element string, refusal, err er
 	}
 }
 
+// Restrict rewrites one element as restricted XML (RFC 6120 section 11.1), within the limits of an imported element.
+func Restrict(text string) (string, error) {
+	f := newXMLFile(strings.NewReader(text))
+	var out string
+	err := f.each(func(el *xml.StartElement) error {
+		if out != "" {
+			return errors.New("there is data after the closing tag")
+		}
+		element, refusal, err := f.copy(el)
+		out = element
+		return cmp.Or(err, refusal)
+	})
+	return out, err
+}
+
 func writeStart(b *strings.Builder, t xml.StartElement, scope string) {
 	b.WriteString("<" + t.Name.Local)
 	if t.Name.Space != scope {
 		b.WriteString(" xmlns='" + Escape(strings.Replace(t.Name.Space, nsPIEOld, nsPIE, 1)) + "'")
 	}
-	for _, a := range t.Attr {
-		switch a.Name.Space {
-		case "":
-			if a.Name.Local != "xmlns" {
-				b.WriteString(" " + a.Name.Local + "='" + Escape(a.Value) + "'")
-			}
-		case "xml", "http://www.w3.org/XML/1998/namespace":
-			b.WriteString(" xml:" + a.Name.Local + "='" + Escape(a.Value) + "'")
+	seen := map[xml.Name]bool{}
+	for i, a := range t.Attr {
+		name := a.Name.Local
+		switch {
+		case seen[a.Name], a.Name.Space == "xmlns", a.Name == xml.Name{Local: "xmlns"}:
+			continue
+		case a.Name.Space == "xml", a.Name.Space == "http://www.w3.org/XML/1998/namespace":
+			name = "xml:" + name
+		case a.Name.Space != "":
+			prefix := "p" + strconv.Itoa(i)
+			b.WriteString(" xmlns:" + prefix + "='" + Escape(a.Name.Space) + "'")
+			name = prefix + ":" + name
 		}
+		seen[a.Name] = true
+		b.WriteString(" " + name + "='" + Escape(a.Value) + "'")
 	}
 	b.WriteString(">")
 }

@@ -83,11 +83,6 @@ feature/peering/move/state -> feature/peering/state: moves and the journal of re
 feature/peering/move -> feature/transfer: the profile moves as XEP-0227 data
 feature/peering/move -> feature/roster/state: an account moves with all its data
 feature/peering/move -> feature/message/state: an account moves with all its data
-feature/peering/move -> feature/archive/state: an account moves with all its data
-feature/peering/move -> feature/blocking/state: an account moves with all its data
-feature/peering/move -> feature/calendar/state: an account moves with all its data
-feature/peering/move -> feature/jabber/state: an account moves with all its data
-feature/peering/move -> feature/pubsub/state: an account moves with all its data
 feature/peering/move -> feature/compliance/state: a legal hold stops a move
 feature/account -> feature/sync/state: CUCM users are renamed in CUCM
 feature/message -> feature/compliance/state: a stored message is recorded by the same entry
@@ -121,16 +116,8 @@ feature/push -> feature/message/state: clients are woken for what waits
 feature/push -> feature/rooms/state: clients are woken for what is said in rooms
 feature/reports -> feature/message/state: reported messages are in the message log
 feature/blocking -> feature/reports/state: whoever blocks may report
-feature/transfer -> feature/archive/state: archiving preferences are imported
 feature/transfer -> feature/rooms/state: rooms are imported
-feature/transfer -> feature/blocking/state: an account goes out with all that it has
 feature/transfer -> feature/message/state: an account goes out with all that it has
-feature/transfer -> feature/private: an account goes out with all that it has
-feature/transfer -> feature/private/state: an account goes out with all that it has
-feature/transfer -> feature/pubsub/state: an account goes out with all that it has
-feature/transfer -> feature/roster/state: an account goes out with all that it has
-feature/transfer -> feature/vcard: an account goes out with all that it has
-feature/transfer -> feature/vcard/state: an account goes out with all that it has
 feature/peering/relay -> feature/remote: the peer link is a transport of the outbound queue
 feature/peering/relay -> feature/roster/state: contacts on peer clusters are probed after a failure
 feature/peering/relay -> feature/composed: peer clusters watch composed presence

@@ -95,7 +95,7 @@ func Features(release string) []router.Feature {
 	availability.UseRecorder(records.Recorder())
 	rules.OnRules(availability.ApplyRules)
 	relayed := relay.New(peers, queue, groups, availability, presences)
-	accounts := transfer.New(marks, pictures, groups).UseExternal(database)
+	accounts := transfer.New(groups).UseExternal(database)
 	presences.UsePeers(relayed)
 	people.UsePeers(relayed)
 	uploads.UseMesh(relayed)
@@ -156,6 +156,7 @@ func Features(release string) []router.Feature {
 		queue,    // last of those with addresses: what no other has may be another server's
 		database, // after all other message filters: blocking mode stores what they admit
 	}
+	accounts.UseData(all)
 	admin := commands.New(staff.Role, Operations(all)...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
 	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
 }

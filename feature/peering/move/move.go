@@ -29,6 +29,7 @@ import (
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 var setAcceptFrom = config.String("peering.accept_moves_from", "", nil, config.Cluster,
@@ -45,6 +46,7 @@ const (
 type Accounts interface {
 	ExportProfile(ctx context.Context, who jid.JID, after string, rewrite func(*stanza.Element)) (*transfer.Part, error)
 	ImportProfile(ctx context.Context, who jid.JID, xml string, rewrite func(*stanza.Element)) error
+	Kinds() []userdata.Kind
 	ReadArchive(ctx context.Context, q message.Query) (message.Page, error)
 }
 

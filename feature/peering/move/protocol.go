@@ -1,12 +1,10 @@
 package move
 
 import (
+	"bytes"
+	"encoding/json"
 	"time"
 
-	archive "muster/feature/archive/state"
-	blocking "muster/feature/blocking/state"
-	calendar "muster/feature/calendar/state"
-	jabber "muster/feature/jabber/state"
 	"muster/fsm/user"
 	"muster/router/stanza"
 )
@@ -17,7 +15,7 @@ const (
 	methodOffer    = "move.offer"    // offer: reserve the JID
 	methodMessages = "move.messages" // messageBatch; also from the target, after a cancellation
 	methodAccount  = "move.account"  // accountData: create or update the locked account
-	methodSettings = "move.settings" // settingsData
+	methodSettings = "move.settings" // withValues
 	methodProfile  = "move.profile"  // profilePart
 	methodConfirm  = "move.confirm"  // ref: everything was sent
 	methodFinish   = "move.finish"   // ref: the source has no account any more, so unlock
@@ -45,38 +43,22 @@ type accountData struct {
 	Roster  []byte // roster.Snapshot
 }
 
-// settingsData is what XEP-0227 has no format for.
-type settingsData struct {
-	ref
-	Privacy        []privacyList
-	DefaultPrivacy string
-	Archiving      *archive.Prefs
-	Calendar       calendar.Person
-	Contacts       []*jabber.Contact // Jabber's non-presence contacts
-}
-
-type privacyList struct {
-	Name  string
-	Items []privacyItem
-}
-
-type privacyItem struct {
-	Order       uint32
-	Type, Value string
-	Deny        bool
-	Traffic     blocking.Traffic
-}
-
+// profilePart is a part of the profile. The last one also has the fields of the values that are declared as Last.
 type profilePart struct {
 	ref
-	XML         string
-	Subscribers []subscriber // with the last part
+	XML string
 }
 
-// subscriber is an explicit subscription to a PEP node.
-type subscriber struct {
-	Node, JID string
-	Pending   bool
+// withValues is a received profilePart, or a ref with the fields of the other values (package userdata).
+type withValues struct {
+	profilePart
+	object []byte
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *withValues) UnmarshalJSON(object []byte) error {
+	v.object = bytes.Clone(object)
+	return json.Unmarshal(object, &v.profilePart)
 }
 
 type messageBatch struct {

@@ -1,0 +1,10 @@
+package directory
+
+import (
+	"muster/router/userdata"
+)
+
+// UserData implements userdata.Declarer.
+func (*Feature) UserData() []userdata.Kind {
+	return userdata.Stays("each cluster reads group memberships from LDAP")
+}

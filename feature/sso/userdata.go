@@ -1,0 +1,10 @@
+package sso
+
+import (
+	"muster/router/userdata"
+)
+
+// UserData implements userdata.Declarer.
+func (*Feature) UserData() []userdata.Kind {
+	return userdata.Stays("sessions are credentials")
+}

@@ -1,0 +1,10 @@
+package sync
+
+import (
+	"muster/router/userdata"
+)
+
+// UserData implements userdata.Declarer.
+func (*Feature) UserData() []userdata.Kind {
+	return userdata.Stays("each cluster reads its users from CUCM")
+}
