@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/files/state"
 	"muster/internal/blob"
+	"muster/router/jobs"
 )
 
 const (
@@ -69,6 +70,7 @@ func (f *Feature) tend(ctx context.Context) {
 			f.overdue(ctx)
 			f.forget(ctx)
 		}
+		jobs.Report(ctx, nil) // each part of a round logs its own errors
 		select {
 		case <-time.After(max(tendEvery, tendShare*time.Since(began))):
 		case <-ctx.Done():
