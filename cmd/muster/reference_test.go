@@ -145,7 +145,8 @@ func settingsPage(_ *testing.T, p *page) {
 	p.line("# Settings reference")
 	p.paragraph("Settings are replicated and take effect without a restart. Change one with `muster settings set NAME VALUE` or in the console.\n" +
 		"To read a value from a file, such as a CA certificate, write `muster settings set NAME --file ca.pem`. Put `--` before a value that starts with a hyphen.")
-	p.paragraph("Durations take the units `ms`, `s`, `m` (minutes), `h`, `d`, `w`, `mo` (30 days) and `y` (365 days), or their names: `1h30m`, `90d`, `\"7 years\"`.\n" +
+	p.paragraph("Durations take the units `ms`, `s`, `m` (minutes), `h`, `d`, `w`, `mo` and `y`, or their names: `1h30m`, `90d`, `\"7 years\"`.\n" +
+		"Months and years are never shorter than in the calendar: `1mo` is 31 days, `6mo` 184, `1y` 366 and `7y` 2,557.\n" +
 		"Sizes take `kB`, `MB`, `GB` and `TB` (powers of 1000) or `KiB`, `MiB`, `GiB` and `TiB` (powers of 1024). A bare number is in the setting's own unit, to which a size is rounded up.")
 	p.paragraph("The items of a list are separated by commas or spaces. **Since** is the cluster version that a change requires.\n" +
 		"A setting marked *per node* can be overridden with `--node`. Addresses and file paths are in [`musterd.yaml`](configuration.md).")

@@ -298,7 +298,7 @@ func TestSilentNodeIsAGapOnceJoinsExpire(t *testing.T) {
 }
 
 func TestRulePeriods(t *testing.T) {
-	for text, days := range map[string]time.Duration{"90d": 90, "2w": 14, "6mo": 180, "6 months": 180, "48h": 2, "1y6mo": 545, "7y": 2557, "100y": 36525,
+	for text, days := range map[string]time.Duration{"90d": 90, "2w": 14, "6mo": 184, "6 months": 184, "48h": 2, "1y6mo": 550, "7y": 2557, "7 years": 2557, "100y": 36525,
 		"6m": 0, "0": 0, "0d": 0, "7": 0, "-1d": 0, "101y": 0, "255y": 0, "600y": 0, "": 0} {
 		if got, err := parsePeriod(text); got != days*day || (err != nil) != (days == 0) {
 			t.Errorf("%q: %v, %v", text, got, err)

@@ -77,15 +77,12 @@ func (f *Feature) ruleFor(scope, name string) (state.Rule, error) {
 	return state.Rule{}, fault.New(fault.Conflict, "compliance.retain", name, "several groups have this name; give an ID instead, such as "+found[0].Name)
 }
 
-// parsePeriod reads the units of settings. Whole years written as 7y also include every leap day that they can contain.
+// parsePeriod reads the units of settings.
 func parsePeriod(text string) (time.Duration, error) {
 	if text == forever {
 		return 0, nil
 	}
 	period, err := time.ParseDuration(config.Normalize(state.Retention.Name(), text))
-	if years, err := strconv.ParseUint(strings.TrimSuffix(text, "y"), 10, 8); err == nil && period > 0 {
-		period += time.Duration((years+3)/4) * day
-	}
 	if err != nil || period < day || period > maxDays*day {
 		return 0, invalid("period", "must be from 1 day to 100 years, such as 90d, 2w, 6mo or 7y (6m means minutes), forever or default")
 	}

@@ -74,7 +74,7 @@ func (d *Declaration) normalize(value string) string {
 	case d.Type == "duration":
 		return normalDuration(value)
 	case d.Type == "int":
-		if n, ok := quantity(value, sizeUnits, d.Unit.bytes()); ok && d.Unit != "" {
+		if n, ok := parseSize(value, d.Unit.bytes()); ok && d.Unit != "" {
 			return strconv.FormatInt(n, 10)
 		}
 		if f, err := strconv.ParseFloat(value, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 && strings.ContainsAny(value, ".eE") {

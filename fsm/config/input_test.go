@@ -52,10 +52,12 @@ func TestNormalize(t *testing.T) {
 		{"test.age", "999999d", "999999d"},
 		{"test.age", "6m", "6m"},
 		{"test.age", "6M", "6m"},
-		{"test.age", "6mo", "4320h0m0s"},
+		{"test.age", "6mo", "4416h0m0s"},
 		{"test.age", "2w", "336h0m0s"},
-		{"test.age", "1 Year 2 days", "8808h0m0s"},
-		{"test.age", "1.5y", "13140h0m0s"},
+		{"test.age", "1 Year 2 days", "8832h0m0s"},
+		{"test.age", "1.5y", "13200h0m0s"},
+		{"test.age", "0.5mo", "372h0m0s"},
+		{"test.age", "300y", "300y"},
 		{"test.age", "1y2", "1y2"},
 		{"test.age", "-1y", "-1y"},
 		{"test.bytes", "2GB", "2000000000"},
@@ -77,13 +79,27 @@ func TestNormalize(t *testing.T) {
 	}
 }
 
+func TestMonthsAreNeverShorterThanInTheCalendar(t *testing.T) {
+	for months := 1; months <= 120; months++ {
+		span, err := time.ParseDuration(config.Normalize("test.age", strconv.Itoa(months)+"mo"))
+		var longest time.Duration
+		for i := range 48 {
+			start := time.Date(2026, time.Month(1+i), 1, 0, 0, 0, 0, time.UTC)
+			longest = max(longest, start.AddDate(0, months, 0).Sub(start))
+		}
+		if err != nil || span < longest || span > longest+24*time.Hour {
+			t.Errorf("%d months are %v, %v; in the calendar up to %v", months, span, err, longest)
+		}
+	}
+}
+
 func TestWords(t *testing.T) {
 	duration, size, large := config.Declaration{Type: "duration"}, config.Declaration{Type: "int", Unit: config.Bytes}, config.Declaration{Type: "int", Unit: config.MiB}
 	for _, c := range []struct {
 		d           config.Declaration
 		value, want string
 	}{
-		{duration, "6m", "6 minutes"}, {duration, "6mo", "180 days"}, {duration, "2557d", "7 years 2 days"},
+		{duration, "6m", "6 minutes"}, {duration, "6mo", "184 days"}, {duration, "2557d", "7 years"}, {duration, "2555d", "6 years 363 days"}, {duration, "365d", "365 days"},
 		{duration, "1.5s", "1 second 500 milliseconds"}, {duration, "0s", ""}, {duration, "soon", ""},
 		{size, "2000000000", "2 GB"}, {size, "2GiB", "2 GiB"}, {size, "1536", "1.5 KiB"}, {size, "500", "500 bytes"}, {size, "0", ""},
 		{large, "4096", "4 GiB"}, {large, "1099511627776", "1024 PiB"},

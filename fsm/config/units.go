@@ -1,8 +1,10 @@
 package config
 
 import (
+	"math"
 	"math/big"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,13 +34,20 @@ func (s *IntSetting) Size(unit SizeUnit) *IntSetting {
 	return s
 }
 
-// A setting is a fixed span, so months and years do not follow the calendar.
 const (
-	day   = 24 * time.Hour
-	week  = 7 * day
-	month = 30 * day
-	year  = 365 * day
+	day  = 24 * time.Hour
+	week = 7 * day
 )
+
+// monthUnits are the units that follow the calendar, in months.
+var monthUnits = map[string]int64{"mo": 1, "month": 1, "months": 1, "y": 12, "year": 12, "years": 12}
+
+// calendarDays returns the most days that a number of consecutive months can have, or a day more. A duration is stored
+// as a fixed span, and a retention period must not end early whenever it starts: 1mo is 31 days, 1y 366 and 7y 2,557.
+func calendarDays(months int64) int64 {
+	years := months / 12
+	return 365*years + (years+3)/4 + [12]int64{0, 31, 62, 92, 123, 153, 184, 215, 245, 276, 306, 337}[months%12]
+}
 
 // timeUnits are in nanoseconds. "m" is a minute in either case.
 var timeUnits = func() map[string]int64 {
@@ -49,7 +58,7 @@ var timeUnits = func() map[string]int64 {
 	}{
 		{time.Nanosecond, "ns"}, {time.Microsecond, "us µs μs"}, {time.Millisecond, "ms millisecond milliseconds"},
 		{time.Second, "s sec second seconds"}, {time.Minute, "m min minute minutes"}, {time.Hour, "h hour hours"},
-		{day, "d day days"}, {week, "w week weeks"}, {month, "mo month months"}, {year, "y year years"},
+		{day, "d day days"}, {week, "w week weeks"},
 	} {
 		for name := range strings.FieldsSeq(unit.names) {
 			all[name] = int64(unit.span)
@@ -68,26 +77,54 @@ const maxQuantity = 100 // bytes of a typed duration or size
 
 var term = regexp.MustCompile(`^ *(\d+\.?\d*|\.\d+) *(\pL+) *`)
 
-// quantity adds up terms such as "1y 6mo", as a multiple of per. It rounds up, because 0 often means no limit.
-func quantity(text string, units map[string]int64, per int64) (n int64, ok bool) {
+// addUp returns the sum of terms such as "1y 6mo" for each table of units.
+func addUp(text string, tables ...map[string]int64) (sums []big.Rat, ok bool) {
 	if text == "" || len(text) > maxQuantity {
-		return 0, false
+		return nil, false
 	}
-	sum := new(big.Rat)
+	sums = make([]big.Rat, len(tables))
 	for text = strings.ToLower(text); text != ""; {
 		m := term.FindStringSubmatch(text)
-		if m == nil || units[m[2]] == 0 {
-			return 0, false
+		i := slices.IndexFunc(tables, func(units map[string]int64) bool { return m != nil && units[m[2]] != 0 })
+		if i < 0 {
+			return nil, false
 		}
 		number, _ := new(big.Rat).SetString(m[1]) // a decimal number
-		sum.Add(sum, number.Mul(number, big.NewRat(units[m[2]], per)))
+		sums[i].Add(&sums[i], number.Mul(number, big.NewRat(tables[i][m[2]], 1)))
 		text = text[len(m[0]):]
 	}
-	whole := new(big.Int).Quo(sum.Num(), sum.Denom())
-	if !sum.IsInt() {
+	return sums, true
+}
+
+// roundUp never returns 0 for more than that, because 0 often means no limit.
+func roundUp(r *big.Rat) (n int64, ok bool) {
+	whole := new(big.Int).Quo(r.Num(), r.Denom())
+	if !r.IsInt() {
 		whole.Add(whole, big.NewInt(1))
 	}
 	return whole.Int64(), whole.IsInt64()
+}
+
+// parseSize returns a size as a multiple of per.
+func parseSize(text string, per int64) (n int64, ok bool) {
+	sums, ok := addUp(text, sizeUnits)
+	if !ok {
+		return 0, false
+	}
+	return roundUp(sums[0].Quo(&sums[0], big.NewRat(per, 1)))
+}
+
+// parseSpan reads a duration with any units. A fraction of a month is that of the longest one.
+func parseSpan(text string) (time.Duration, bool) {
+	sums, ok := addUp(text, timeUnits, monthUnits)
+	if !ok || sums[1].Cmp(big.NewRat(math.MaxInt16, 1)) > 0 {
+		return 0, false
+	}
+	months := new(big.Int).Quo(sums[1].Num(), sums[1].Denom()).Int64()
+	days := sums[1].Sub(&sums[1], big.NewRat(months, 1))
+	days.Mul(days, big.NewRat(calendarDays(1), 1)).Add(days, big.NewRat(calendarDays(months), 1))
+	n, ok := roundUp(sums[0].Add(&sums[0], days.Mul(days, big.NewRat(int64(day), 1))))
+	return time.Duration(n), ok
 }
 
 // normalDuration converts to the syntax of time.ParseDuration, which is what log entries hold.
@@ -96,8 +133,8 @@ func normalDuration(value string) string {
 	if _, err := time.ParseDuration(value); err == nil {
 		return value
 	}
-	if n, ok := quantity(value, timeUnits, 1); ok {
-		return time.Duration(n).String()
+	if span, ok := parseSpan(value); ok {
+		return span.String()
 	}
 	return value
 }
@@ -110,7 +147,14 @@ type Amount struct {
 
 // Amounts splits a duration into its units, the largest first. Less than a millisecond is omitted.
 func Amounts(span time.Duration) (all []Amount) {
-	for _, unit := range []string{"year", "day", "hour", "minute", "second", "millisecond"} {
+	days := int64(span / day)
+	for years := days / 365; years > 0; years-- {
+		if whole := calendarDays(12 * years); whole <= days {
+			all, span = append(all, Amount{int(years), "year"}), span-time.Duration(whole)*day
+			break
+		}
+	}
+	for _, unit := range []string{"day", "hour", "minute", "second", "millisecond"} {
 		size := time.Duration(timeUnits[unit])
 		if span >= size {
 			all, span = append(all, Amount{int(span / size), unit}), span%size
