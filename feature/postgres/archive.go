@@ -107,6 +107,9 @@ func (a *movedArchive) query(work func(ctx context.Context, conn *pgx.Conn) erro
 				if a.skipRenamed = unknown; !established {
 					a.purged = math.MaxInt64
 				}
+				if until, ok := d.vacated(a.owner); ok && unknown {
+					a.since = latest(a.since, until)
+				}
 			}
 			a.checked = true
 		}

@@ -60,6 +60,8 @@ func TestDatabase(t *testing.T) {
 		{"restore keeps the messages of the same room", testContinuedRoom},
 		{"restore withholds renamed messages", testRenamedOwners},
 		{"restore withholds messages after unknown handovers", testUnknownHandovers},
+		{"restore withholds messages of an account that was renamed back", testRenamedBack},
+		{"restore withholds a backlog that was exported after a rename", testRenamedBacklog},
 		{"restore adopts records for the journal", testAdoptedForJournal},
 		{"restore without messages", testRestoreWithoutMessages},
 		{"restore adopts holds", testAdoptedHolds},

@@ -105,6 +105,53 @@ func (d *divergence) holder(owner string) (created time.Time, isRoom, ok bool) {
 	return room.Created, true, found && room.Created.Before(d.born)
 }
 
+// vacated returns the time up to which rows with a JID may be those of an account that was renamed before the divergence.
+// If it has been renamed back since, nothing in those rows shows that they are not the present holder's.
+func (d *divergence) vacated(owner string) (time.Time, bool) {
+	at, ok := compliance.LastRenamed(d.control, owner, d.born)
+	return at.Add(clockSlack), ok
+}
+
+// misnamed adds the JIDs under which the database has messages that the nodes have in another archive. Those were
+// exported after the divergence, with the JIDs of that time.
+func (d *divergence) misnamed(ctx context.Context, tx pgx.Tx, messages fsm.Reader, end uint64, found map[string]bool) error {
+	unrenamed := func(owner string) string {
+		for _, e := range slices.Backward(d.renames) {
+			if e.RenamedTo == owner {
+				owner = e.Owner
+			}
+		}
+		return storable(owner)
+	}
+	for next := d.number; next < end; {
+		var (
+			numbers  []uint64
+			times    []time.Time
+			from, to []string
+			owner    string
+		)
+		message.EachArchival(messages, next, func(a *message.Archival) bool {
+			if a.Number < end {
+				numbers, times = append(numbers, a.Number), append(times, a.Time.Truncate(time.Microsecond))
+				from, to = append(from, unrenamed(a.From)), append(to, unrenamed(a.To))
+			}
+			return a.Number < end && len(numbers) < batchRows
+		})
+		if len(numbers) == 0 {
+			break
+		}
+		rows, _ := tx.Query(ctx, `SELECT DISTINCT o.stored FROM unnest($1::bigint[], $2::timestamptz[], $3::text[], $4::text[]) n(number, at, owner_from, owner_to)
+			JOIN muster.messages m ON m.sent_at = n.at AND m.number = n.number AND NOT superseded,
+			LATERAL (VALUES (in_sender_archive, coalesce(archive_from, sender), owner_from), (in_recipient_archive, coalesce(archive_to, recipient), owner_to)) o(archived, stored, known)
+			WHERE o.archived AND o.stored <> o.known COLLATE "C"`, numbers, times, from, to)
+		if _, err := pgx.ForEachRow(rows, []any{&owner}, func() error { found[owner] = true; return nil }); err != nil {
+			return err
+		}
+		next = numbers[len(numbers)-1] + 1
+	}
+	return nil
+}
+
 // readable says what an owner may read before the takeover: nothing unless established, and no renamed rows if unknown JIDs changed hands.
 func (d *divergence) readable(ctx context.Context, q querier, p *progress, owner string) (established, unknown bool, err error) {
 	_, _, held := d.holder(owner)
@@ -129,6 +176,9 @@ func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d diverge
 		}
 		unknown = changed[anyJID]
 		delete(changed, anyJID)
+	}
+	if err := d.misnamed(ctx, tx, e.messages, p.next, changed); err != nil {
+		return err
 	}
 	var (
 		owner       string
@@ -163,6 +213,11 @@ func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d diverge
 	if unknown {
 		queueDisown(&batch, newer, newer, "", d.number, d.taken)
 		queueDisown(&batch, `archive_from IS NOT NULL`, `archive_to IS NOT NULL`, "")
+		for _, former := range compliance.FormerJIDs(e.control) {
+			if until, ok := d.vacated(former); ok {
+				queueDisown(&batch, fromIsOwner, toIsOwner, ` AND sent_at < $2`, storable(former), until)
+			}
+		}
 	}
 	if batch.Len() == 0 {
 		return nil

@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	compliance "muster/feature/compliance/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 )
 
 //go:embed schema/*.sql
@@ -27,7 +27,7 @@ const handoverSchema = 3
 
 // schemaFor returns the newest schema that every node of the cluster accepts.
 func schemaFor(control fsm.Reader) int {
-	if info, _ := cluster.Get(control); info.Version < 6 {
+	if !compliance.HasGuard(control) {
 		return releasedSchema
 	}
 	return len(migrations)

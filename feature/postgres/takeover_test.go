@@ -214,13 +214,61 @@ func testRenamedOwners(t *testing.T, r *rig) {
 
 func testUnknownHandovers(t *testing.T, r *rig) {
 	next := renamedAfterBackup(r)
-	r.exec(`DROP TABLE muster.holds, muster.handovers;
-		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
+	r.useReleasedSchema()
 	next.wantArchive(bob, "")
 	next.confirm()
 	next.wantArchive(bob, "")
 	next.wantArchive(alice, "private note")
 	next.wantRows("private note later")
+}
+
+// useReleasedSchema leaves the database as cluster version 5 writes it.
+func (r *rig) useReleasedSchema() {
+	r.exec(`DROP TABLE muster.holds, muster.handovers;
+		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
+}
+
+// testRenamedBack: the backup has carol under bob's JID, and bob gets it back afterwards.
+func testRenamedBack(t *testing.T, r *rig) {
+	r.put(chat(alice, bob, "received", true))
+	r.put(chat(bob, alice, "sent", true))
+	r.moveAll()
+	r.rename(bob, dave)
+	r.rename(carol, bob)
+	r.now = r.now.Add(time.Hour)
+	r.put(chat(alice, bob, "own", true))
+	r.moveAll()
+	r.wantArchive(bob, "own")
+	next := r.renumbered("c-2")
+	r.now = r.now.Add(time.Hour)
+	r.rename(bob, carol)
+	r.rename(dave, bob)
+	r.drain()
+	r.useReleasedSchema()
+
+	next.wantArchive(bob, "")
+	next.confirm()
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "received sent own")
+	next.wantFound(compliance.Query{With: bob}, "received sent own")
+}
+
+// testRenamedBacklog: a message from before the backup is exported only after its owner has taken bob's JID.
+func testRenamedBacklog(t *testing.T, r *rig) {
+	r.put(chat(alice, alice, "note", false))
+	r.moveAll()
+	r.put(chat(alice, carol, "private", false))
+	r.now = r.now.Add(time.Hour)
+	next := r.renumbered("c-2")
+	r.rename(bob, dave)
+	r.rename(carol, bob)
+	r.drain()
+	r.useReleasedSchema()
+
+	next.confirm()
+	next.moveAll()
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "note private")
 }
 
 func testAdoptedForJournal(t *testing.T, r *rig) {
