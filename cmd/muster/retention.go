@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"muster/feature/compliance"
+	records "muster/feature/compliance/state"
+	"muster/internal/fault"
 )
 
 // retentionInput is the input of an operation that changes a retention rule.
@@ -22,16 +24,39 @@ func (a *app) confirmSetting(name, value string, yes bool) error {
 
 // confirmRetention says what a change would delete, and asks at a terminal.
 func (a *app) confirmRetention(change compliance.Proposal, yes bool) error {
-	var preview compliance.Deletions
-	// The change itself reports invalid input, and an older node has no preview.
-	if a.node.Call(a.ctx, http.MethodPost, "/operations/retention.preview", change, &preview) != nil || len(preview.Deletions) == 0 {
-		return nil
+	question, err := a.retentionQuestion(change)
+	if err != nil || question == "" || yes {
+		return err
+	}
+	return a.confirm(question, change.Name+" was not changed")
+}
+
+// retentionQuestion prints the preview of a change and returns what to ask; "" if it deletes nothing, or the node's release has no preview.
+func (a *app) retentionQuestion(change compliance.Proposal) (string, error) {
+	preview, err := a.previewRetention(change)
+	switch {
+	case fault.Is(err, fault.NotFound) && a.lacksPreview():
+		return "", nil
+	case fault.Is(err, fault.NotFound), fault.Is(err, fault.BadRequest), fault.Is(err, fault.NotAcceptable):
+		return "", err
+	case err != nil:
+		return "Cannot check whether this change deletes existing data: " + oneLine(fault.Public(err)) + "\nChange " + change.Name + " anyway?", nil
+	case len(preview.Deletions) == 0:
+		return "", nil
 	}
 	for _, d := range preview.Deletions {
 		fmt.Fprintf(a.errs, "%s Until then, stop it with: muster retention cancel %q\n", oneLine(d.Summary), d.Name)
 	}
-	if yes {
-		return nil
-	}
-	return a.confirm("Change "+change.Name+"?", change.Name+" was not changed")
+	return "Change " + change.Name + "?", nil
+}
+
+// lacksPreview tells an unknown operation from an unknown group, with a change that every release with a preview knows.
+func (a *app) lacksPreview() bool {
+	_, err := a.previewRetention(compliance.Proposal{Name: records.Grace.Name(), Value: "default"})
+	return fault.Is(err, fault.NotFound)
+}
+
+func (a *app) previewRetention(change compliance.Proposal) (preview compliance.Deletions, err error) {
+	err = a.node.Call(a.ctx, http.MethodPost, "/operations/retention.preview", change, &preview)
+	return preview, err
 }

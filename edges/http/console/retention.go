@@ -15,9 +15,9 @@ const deleteField = "confirm-deletion"
 // retentionChange is the input of retention.preview.
 type retentionChange struct{ name, value string }
 
-type deletionList struct {
-	Deletions []struct{ Name, Summary string }
-}
+type deletionList struct{ Deletions []deletionLine }
+
+type deletionLine struct{ Name, Summary string }
 
 // deletionWarning says what a posted form would delete.
 type deletionWarning struct {
@@ -31,16 +31,28 @@ type deletionWarning struct {
 func (q *request) warnOfDeletion(changes ...retentionChange) *deletionWarning {
 	w := &deletionWarning{}
 	for _, c := range changes {
-		var found deletionList
-		// The change itself reports invalid input, and other settings have no preview.
-		if q.call("retention.preview", map[string]any{"name": c.name, "value": c.value}, &found) == nil && len(found.Deletions) > 0 {
-			w.Deletions, w.Token = append(w.Deletions, found.Deletions...), fingerprint(w.Token+c.name+"="+c.value)
+		if found := q.deletionsOf(c); len(found) > 0 {
+			w.Deletions, w.Token = append(w.Deletions, found...), fingerprint(w.Token+c.name+"="+c.value)
 		}
 	}
 	if w.Token == "" || w.Token == q.PostFormValue(deleteField) {
 		return nil
 	}
 	return w
+}
+
+// deletionsOf previews a change. If that fails, the change has to be confirmed as if it deleted data.
+func (q *request) deletionsOf(c retentionChange) []deletionLine {
+	var found deletionList
+	err := q.call("retention.preview", map[string]any{"name": c.name, "value": c.value}, &found)
+	if err == nil {
+		return found.Deletions
+	}
+	switch fault.CodeOf(err) {
+	case fault.NotFound, fault.BadRequest, fault.NotAcceptable, fault.Conflict, fault.Forbidden:
+		return nil // it is not about retention, or the change itself is refused for the same reason
+	}
+	return []deletionLine{{c.name, q.texts.say("retention.unchecked", c.name, fault.Public(err))}}
 }
 
 func changesOf(settings []settingView) (all []retentionChange) {
