@@ -68,6 +68,8 @@ func Changes() []Change {
 		{6, "callmanager.certificate and calendar.certificate may be 64 KiB long; the limit was 4 KiB."},
 		{6, "Legal holds are also stored in PostgreSQL, and a restored cluster adopts them and the newer history there."},
 		{6, "Uploaded files are retained while a compliance record links to them, also after their owner is deleted."},
+		{6, "A file is deleted only after every peer cluster has confirmed that none of its compliance records or legal holds covers it."},
+		{6, "A user who joins a group with a shorter retention period keeps existing records for retention.grace."},
 		{6, "archive.max_bytes skips undelivered messages instead of stopping at the oldest one."},
 	}
 }

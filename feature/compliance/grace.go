@@ -21,7 +21,7 @@ import (
 
 var (
 	alarmPending = monitor.DeclareAlarm("retention-pending", monitor.Warning,
-		"A retention change or a restore will delete existing messages, records or files when `retention.grace` ends.",
+		"A retention change, a new member of a group with a retention rule, or a restore will delete existing messages, records or files when `retention.grace` ends.",
 		"Check the amount with `muster retention pending`. If the deletion is not intended, run `muster retention cancel NAME`.")
 
 	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted from %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
@@ -93,25 +93,31 @@ func (f *Feature) due(l state.Limit) time.Time { return l.Since.Add(f.grace()) }
 
 func waits(l state.Limit) bool { return l.Applied != l.Wanted && !l.Since.IsZero() }
 
-func (f *Feature) waiting() []state.Limit {
-	return slices.DeleteFunc(state.Limits(f.r.State(), time.Now()), func(l state.Limit) bool { return !waits(l) })
+// waiting returns the names of the pending deletions, and when their grace periods started.
+func (f *Feature) waiting() (names []string, since []time.Time) {
+	for _, l := range state.Limits(f.r.State(), time.Now()) {
+		if waits(l) {
+			names, since = append(names, nameOf(l)), append(since, l.Since)
+		}
+	}
+	for _, n := range f.waitingMembers() {
+		names, since = append(names, n.name()), append(since, n.since)
+	}
+	return names, since
 }
 
 func (f *Feature) graceAlarms() []monitor.Alarm {
-	waiting := f.waiting()
-	if len(waiting) == 0 {
+	names, since := f.waiting()
+	if len(names) == 0 {
 		return nil
 	}
-	var names []string
-	for _, l := range waiting {
-		names = append(names, nameOf(l))
-	}
-	first := slices.MinFunc(waiting, func(a, b state.Limit) int { return a.Since.Compare(b.Since) })
-	return []monitor.Alarm{{Name: alarmPending, Severity: monitor.Warning, Reason: textAlarmPending.Text(stamp(f.due(first)), strings.Join(names[:min(len(names), 10)], ", "))}}
+	first := slices.MinFunc(since, time.Time.Compare).Add(f.grace())
+	return []monitor.Alarm{{Name: alarmPending, Severity: monitor.Warning, Reason: textAlarmPending.Text(stamp(first), strings.Join(names[:min(len(names), 10)], ", "))}}
 }
 
 func (f *Feature) graceMetric() metric.Sample {
-	return metric.Gauge("muster_retention_pending", "Retention changes that will delete existing data when their grace period ends.", float64(len(f.waiting())))
+	names, _ := f.waiting()
+	return metric.Gauge("muster_retention_pending", "Retention changes that will delete existing data when their grace period ends.", float64(len(names)))
 }
 
 func (f *Feature) listPending(ctx context.Context, _ *None) (*Deletions, error) {
@@ -128,13 +134,14 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *Deletions {
 	defer cancel()
 	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
 	limits := state.Limits(f.r.State(), now)
+	due := func(since time.Time) time.Time { return now.Add(max(0, since.Add(grace).Sub(now))) }
 	for i, l := range limits {
-		if due := l.Since.Add(grace); waits(l) {
-			if due.Before(now) {
-				due = now
-			}
-			out.Deletions = append(out.Deletions, f.estimate(ctx, limits, i, due, nil))
+		if waits(l) {
+			out.Deletions = append(out.Deletions, f.estimate(ctx, limits, i, due(l.Since), nil))
 		}
+	}
+	for _, n := range f.waitingMembers() {
+		out.Deletions = append(out.Deletions, f.estimateMembers(ctx, n, due(n.since)))
 	}
 	return out
 }
@@ -148,6 +155,11 @@ func (f *Feature) cancelPending(ctx context.Context, in *Cancellation) (*Done, e
 	for _, l := range state.Limits(f.r.State(), time.Now()) {
 		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) && (waits(l) || state.HasGuard(f.r.State())) {
 			return &Done{textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}, f.r.Propose(ctx, revert(l))
+		}
+	}
+	for _, n := range f.waitingMembers() {
+		if strings.EqualFold(n.name(), strings.TrimSpace(in.Name)) {
+			return &Done{textMembersCanceled.Text(n.title())}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
 		}
 	}
 	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")

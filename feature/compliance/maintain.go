@@ -66,31 +66,6 @@ func (f *Feature) secureHolds(ctx context.Context) error {
 	return err
 }
 
-// followGroups notes who joined and left the groups that have a retention rule.
-func (f *Feature) followGroups(ctx context.Context) error {
-	for _, rule := range state.Rules(f.r.State()) {
-		if rule.Scope != state.Group {
-			continue
-		}
-		group, _ := directory.Get(f.r.State(), rule.Name)
-		var left []string
-		joined := slices.Clone(group.Members)
-		for _, m := range state.Members(f.r.State(), rule.Name) {
-			if at, is := slices.BinarySearch(joined, m.JID); m.Until.IsZero() && is {
-				joined = slices.Delete(joined, at, at+1)
-			} else if m.Until.IsZero() {
-				left = append(left, m.JID)
-			}
-		}
-		if len(joined)+len(left) > 0 {
-			if err := f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // expiry is how far the records have been examined. While the policy stays the same, a record can expire only when its
 // age reaches one of the policy's periods, so it is examined once for each and not in every round.
 type expiry struct {

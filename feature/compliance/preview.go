@@ -108,20 +108,20 @@ func (f *Feature) previewGrace(ctx context.Context, value string) (*Deletions, e
 }
 
 func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, error) {
-	wish, err := f.limitOf(in)
+	proposed, err := f.limitOf(in)
 	if err != nil {
 		return nil, err
 	}
 	out, now := &Deletions{Deletions: []Deletion{}}, time.Now()
 	limits := state.Limits(f.r.State(), now)
-	i := slices.IndexFunc(limits, func(l state.Limit) bool { return l.Name == wish.Name })
+	i := slices.IndexFunc(limits, func(l state.Limit) bool { return l.Name == proposed.Name })
 	if i < 0 {
-		i, limits = len(limits), append(limits, state.Limit{Name: wish.Name, Title: wish.Title, Wanted: state.NoRule, Applied: state.NoRule})
+		i, limits = len(limits), append(limits, state.Limit{Name: proposed.Name, Title: proposed.Title, Wanted: state.NoRule, Applied: state.NoRule})
 	}
 	starts, joined := now.Add(f.grace()), map[string][]string{}
-	rule, isRule := wish.Rule(wish.Wanted)
+	rule, isRule := proposed.Rule(proposed.Wanted)
 	switch info, _ := cluster.Get(f.r.State()); {
-	case waits(limits[i]) && limits[i].Wanted == wish.Wanted:
+	case waits(limits[i]) && limits[i].Wanted == proposed.Wanted:
 		starts = f.due(limits[i])
 	case info.Version < state.Since, isRule && info.Version < state.GuardSince:
 		starts = now
@@ -130,7 +130,7 @@ func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, e
 		group, _ := directory.Get(f.r.State(), rule.Name)
 		joined[rule.Name] = group.Members
 	}
-	limits[i].Wanted = wish.Wanted
+	limits[i].Wanted = proposed.Wanted
 	if d := f.estimate(ctx, limits, i, starts, joined); d.deletes() {
 		out.Deletions = append(out.Deletions, d)
 	}
@@ -172,16 +172,12 @@ func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at 
 	changed[i].Applied = l.Wanted
 	before, after := state.Suppose(f.r.State(), f.r.Messages(), at, limits, joined), state.Suppose(f.r.State(), f.r.Messages(), at, changed, joined)
 	d, what := Deletion{Name: nameOf(l), Complete: true, Starts: at.UTC().Truncate(time.Second)}, textMessages
-	count := func(at time.Time) bool {
-		d.add(1, at, at)
-		d.Complete = d.Complete && ctx.Err() == nil
-		return ctx.Err() == nil
-	}
+	count := d.counter(ctx)
 	switch _, isRule := l.Rule(0); {
 	case f.r.Messages() == nil:
 	case isRule || l.Name == state.Retention.Name():
 		what = textRecords
-		d.Complete = f.expiringRecords(ctx, before, after, count) && d.Complete
+		d.Complete = f.expiringRecords(ctx, before, after, nil, count) && d.Complete
 	case l.InForce() == l.Wanted: // it is not lowered
 	case l.Name == state.MaxAge.Name():
 		f.expiringMessages(ctx, before, after, &d, count)
@@ -191,24 +187,36 @@ func (f *Feature) estimate(ctx context.Context, limits []state.Limit, i int, at 
 		what = textFiles
 		f.files.Expiring(before, after, count)
 	}
-	from, to := valueOf(l, l.Applied), valueOf(l, l.Wanted)
+	d.summarize(d.Name, valueOf(l, l.Applied), valueOf(l, l.Wanted), what.Text())
+	return d
+}
+
+// counter returns a function that adds an item, and reports whether there is time for more.
+func (d *Deletion) counter(ctx context.Context) func(time.Time) bool {
+	return func(at time.Time) bool {
+		d.add(1, at, at)
+		d.Complete = d.Complete && ctx.Err() == nil
+		return ctx.Err() == nil
+	}
+}
+
+func (d *Deletion) summarize(subject, from, to, what string) {
 	switch {
 	case !d.deletes():
 		d.Summary = textDeletesNone.Text()
 	case d.Complete:
-		d.Summary = textDeletes.Text(d.Name, from, to, what.Text(), d.Count, stamp(d.Oldest), stamp(d.Newest), stamp(at))
+		d.Summary = textDeletes.Text(subject, from, to, what, d.Count, stamp(d.Oldest), stamp(d.Newest), stamp(d.Starts))
 	case d.Count > 0:
-		d.Summary = textDeletesMore.Text(d.Name, from, to, what.Text(), d.Count, stamp(d.Oldest), stamp(at))
+		d.Summary = textDeletesMore.Text(subject, from, to, what, d.Count, stamp(d.Oldest), stamp(d.Starts))
 	default:
-		d.Summary = textMayDelete.Text(d.Name, from, to, what.Text(), stamp(at))
+		d.Summary = textMayDelete.Text(subject, from, to, what, stamp(d.Starts))
 	}
-	return d
 }
 
-// expiringRecords reports whether it has counted all records.
-func (f *Feature) expiringRecords(ctx context.Context, before, after *state.Guard, count func(time.Time) bool) bool {
+// expiringRecords reports whether it has counted all records, or all of some parties.
+func (f *Feature) expiringRecords(ctx context.Context, before, after *state.Guard, of []state.Party, count func(time.Time) bool) bool {
 	shortest, shortens := after.Policies()[0].Shortens(before.Policies()[0])
-	for q := (state.Query{End: after.Now().Add(-shortest), Max: 2000}); shortens; {
+	for q := (state.Query{Participant: of, End: after.Now().Add(-shortest), Max: 2000}); shortens; {
 		page, err := f.source().read(ctx, q)
 		if err != nil {
 			return false

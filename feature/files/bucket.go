@@ -342,12 +342,12 @@ func (f *Feature) removeDropped(ctx context.Context) error {
 }
 
 func (f *Feature) sweepOnce(ctx context.Context) error {
-	prefix, guard := f.prefix(), f.deletionGuard()
+	prefix, peers := f.prefix(), f.newClaims()
 	return f.useBucket(ctx, func(b *bucket.Bucket) error {
 		n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(object string) bool {
 			id, _, _ := strings.Cut(strings.TrimPrefix(object, prefix), ".")
 			file, ok := state.Get(f.r.State(), id)
-			return ok && file.Object == object || !ok && keepsCopy(guard, id)
+			return ok && file.Object == object || !ok && f.keptCopies(ctx, peers, id)[id]
 		})
 		if n > 0 {
 			f.logger().Info("files_bucket_swept", "objects", n)

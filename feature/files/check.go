@@ -203,11 +203,11 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 }
 
 // overdue asks about files whose node may have died over them, and drops those that were refused long ago.
-func (f *Feature) overdue(ctx context.Context) {
+func (f *Feature) overdue(ctx context.Context, peers *claims) {
 	old := f.newDeletion()
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		switch age := time.Since(file.Time); {
-		case file.Verdict == state.Refused && age > refusedTime:
+		case file.Verdict == state.Refused && age > refusedTime && !file.Orphan:
 			old.add(file, compliance.Removal)
 		case file.Verdict == state.Awaited && age > leftAlone+f.r.Live().Duration(checkTime):
 			file.Time = time.Now()
@@ -217,6 +217,7 @@ func (f *Feature) overdue(ctx context.Context) {
 		}
 		return ctx.Err() == nil
 	})
+	old.decide(ctx, peers)
 	if err := old.commit(ctx); err != nil {
 		f.logger().Info("refused_files_not_removed", "files", len(old.remove), "error", err)
 	}

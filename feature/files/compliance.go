@@ -8,6 +8,7 @@ import (
 	"muster/feature/compliance/capture"
 	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state"
+	"muster/internal/blob"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -52,16 +53,35 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 	return f.recorder.Write(ctx, entries...)
 }
 
-// Evidence opens a file for a compliance export, also one of a deleted user. Faults: those of Find.
+// Evidence opens a file for a compliance export, also a withdrawn one or that of a peer cluster. Faults: those of Find.
 func (f *Feature) Evidence(ctx context.Context, id string) (name string, content io.ReadCloser, err error) {
-	file, ok := state.Get(f.r.State(), id)
-	if !ok {
-		return "", nil, fault.New(fault.NotFound, "file.get", id, "the file has expired or was deleted")
+	found, err := f.findEvidence(ctx, id)
+	if err == nil {
+		found.Stream()
+	} else if fault.Is(err, fault.NotFound) && !f.ours(id) {
+		found, err = f.findEvidenceOnPeers(ctx, id)
 	}
-	opened, err := f.open(ctx, file)
 	if err != nil {
 		return "", nil, err
 	}
-	opened.Stream()
-	return file.Name, opened, nil
+	return found.Name, found, nil
+}
+
+func (f *Feature) findEvidence(ctx context.Context, id string) (*blob.Content, error) {
+	file, ok := state.Get(f.r.State(), id)
+	if !ok {
+		return nil, errNoFile(id)
+	}
+	return f.open(ctx, file)
+}
+
+func (f *Feature) findEvidenceOnPeers(ctx context.Context, id string) (*blob.Content, error) {
+	found, err := f.findOnPeers(ctx, id, statEvidenceMethod, readEvidenceMethod)
+	if !fault.Is(err, fault.Unavailable) {
+		return found, err
+	}
+	if found, failed := f.findOnPeers(ctx, id, statMethod, readMethod); failed == nil { // a peer of an earlier release
+		return found, nil
+	}
+	return nil, err
 }

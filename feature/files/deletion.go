@@ -18,18 +18,30 @@ func itemOf(file state.File) compliance.Item {
 	return compliance.Item{Kind: compliance.File, Parties: []string{file.Owner}, Time: file.Time, File: file.ID}
 }
 
-// keepsCopy reports whether the bytes of a file without a row must stay, because a later backup may bring the row back.
-func keepsCopy(guard *compliance.Guard, id string) bool {
-	return guard.Keeps(compliance.Item{Kind: compliance.File, File: id}, compliance.Removal) != compliance.Deletable
+// keptCopies returns the IDs among those without a row whose bytes must stay, because a later backup may bring the row back.
+func (f *Feature) keptCopies(ctx context.Context, peers *claims, ids ...string) map[string]bool {
+	files, kept := make([]state.File, len(ids)), map[string]bool{}
+	for i, id := range ids {
+		files[i].ID = id
+	}
+	items := peers.ask(ctx, files...)
+	guard := f.deletionGuard()
+	for _, item := range items {
+		kept[item.File] = guard.Keeps(item, compliance.Removal) != compliance.Deletable
+	}
+	return kept
 }
 
 // deletion collects files to delete. One that a record links to is withdrawn instead: users lose it, and exports keep it.
 type deletion struct {
-	f                *Feature
-	guard            *compliance.Guard
-	mayWithdraw      bool
+	f           *Feature
+	guard       *compliance.Guard
+	mayWithdraw bool
+	candidates  []state.File // that this cluster would delete or withdraw
+
 	remove, withdraw []string
-	retained         int // files that are withdrawn, now or earlier
+	retained         int // files that are withdrawn for records, now or earlier
+	unconfirmed      int // likewise, until every peer has answered
 }
 
 func (f *Feature) newDeletion() *deletion {
@@ -39,16 +51,38 @@ func (f *Feature) newDeletion() *deletion {
 // add takes a file, or returns why it must stay as it is.
 func (d *deletion) add(file state.File, why compliance.Cause) compliance.Reason {
 	switch reason := d.guard.Keeps(itemOf(file), why); {
-	case reason == compliance.Deletable:
-		d.remove = append(d.remove, file.ID)
-	case reason != compliance.Attached || !d.mayWithdraw:
-		return reason
+	case reason == compliance.Attached && d.mayWithdraw && file.Orphan:
+		d.retained++
+	case reason == compliance.Attached && d.mayWithdraw, reason == compliance.Deletable:
+		d.candidates = append(d.candidates, file)
 	default:
-		if d.retained++; !file.Orphan {
+		return reason
+	}
+	return compliance.Deletable
+}
+
+// decide asks the peer clusters about the added files. It returns one that must stay as it is, and why.
+func (d *deletion) decide(ctx context.Context, peers *claims) (id string, why compliance.Reason) {
+	items := peers.ask(ctx, d.candidates...)
+	guard := d.f.deletionGuard() // the peers may have taken a while
+	for i, file := range d.candidates {
+		switch reason := guard.Keeps(items[i], compliance.Removal); {
+		case reason == compliance.Deletable:
+			d.remove = append(d.remove, file.ID)
+			continue
+		case reason == compliance.Attached && d.mayWithdraw:
+			d.retained++
+		case reason == compliance.Unconfirmed:
+			d.unconfirmed++
+		default:
+			id, why = file.ID, reason
+			continue
+		}
+		if !file.Orphan {
 			d.withdraw = append(d.withdraw, file.ID)
 		}
 	}
-	return compliance.Deletable
+	return id, why
 }
 
 func (d *deletion) commit(ctx context.Context) error {
@@ -71,7 +105,7 @@ func (d *deletion) commit(ctx context.Context) error {
 }
 
 // expire deletes the files beyond files.expiry, and the orphans that nothing protects any more.
-func (f *Feature) expire(ctx context.Context) {
+func (f *Feature) expire(ctx context.Context, peers *claims) {
 	old, copying := f.newDeletion(), f.r.Live().String(state.CopyTo) != ""
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		if file.Orphan {
@@ -81,6 +115,10 @@ func (f *Feature) expire(ctx context.Context) {
 		}
 		return ctx.Err() == nil
 	})
+	old.decide(ctx, peers)
+	if f.count.unconfirmed.Store(int64(old.unconfirmed)); old.unconfirmed == 0 {
+		f.count.confirmedTime.Store(time.Now().Unix())
+	}
 	if err := old.commit(ctx); err != nil {
 		f.logger().Info("files_not_expired", "files", len(old.remove), "error", err)
 	} else if len(old.remove)+len(old.withdraw) > 0 {

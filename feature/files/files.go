@@ -167,6 +167,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnMessageOut(f.sent)
 	reg.OnAskNode(drainQuery, f.answerDrain)
 	reg.OnAskNode(reportQuery, f.answerReport)
+	reg.OnAskNode(censusQuery, f.answerCensus)
 	reg.OnAskNode(scrubQuery, f.answerScrub)
 	reg.OnAskNode(whoseQuery, f.answerWho)
 	reg.Schedule(router.Job{Name: "files", Run: f.tend})

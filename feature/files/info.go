@@ -23,6 +23,9 @@ type counters struct {
 	failTime    atomic.Int64 // when a file was last not judged in time, likewise
 	damageTime  atomic.Int64 // when a damaged replica was last found, likewise
 	refusedTime atomic.Int64 // when an upload was last refused for lack of a replica in another site, likewise
+
+	unconfirmed   atomic.Int64 // files whose deletion waits for a peer cluster
+	confirmedTime atomic.Int64 // when none last did, in Unix seconds
 }
 
 // unjudged notes that the check of files did not answer in time.
@@ -68,6 +71,7 @@ func (f *Feature) Metrics() []metric.Sample {
 const (
 	fullFor   = 10 * time.Minute // an alarm stands after a file found no room
 	damageFor = 24 * time.Hour   // an alarm stands after a damaged replica was found
+	peerLate  = 15 * time.Minute // deletions wait for a peer cluster before an alarm
 	spaceFull = 90               // per cent of files.space
 )
 
@@ -94,6 +98,9 @@ var (
 		"List them with muster file problems. Start the nodes that hold them, restore them from a backup, or delete them.")
 	damagedAlarm = monitor.DeclareAlarm("files-damaged", monitor.Warning,
 		"A replica on a node failed its checksum in the last 24 hours. It is repaired from another node.", "Check the node's disk, and run muster file verify.")
+	peerAlarm = monitor.DeclareAlarm("files-peer", monitor.Warning,
+		"For 15 minutes, a peer cluster has not confirmed that its compliance records do not link to expired or deleted files. They cannot be downloaded, but still use disk space.",
+		"Check muster peer status. Reconnect the peer, upgrade it if it runs an earlier release, or remove it.")
 	siteAlarm = monitor.DeclareAlarm("files-site", monitor.Warning,
 		"A node refused uploads in the last 10 minutes because another site is up but did not store their replicas.", "Check the disk space of that site's nodes and the link between the sites.")
 )
@@ -109,6 +116,7 @@ var (
 	aloneText       = phrase.New("alarm.files-alone", "under-replicated files (on one running node or in one site only): %d. Start or remove the nodes that are down; see muster file status")
 	unavailableText = phrase.New("alarm.files-unavailable", "files that cannot be downloaded because no intact replica is reachable: %d. Start the nodes that are down, or restore the files from a backup; muster file problems lists them")
 	damagedText     = phrase.New("alarm.files-damaged", "file replicas that failed their checksum on this node: %d. They are repaired from other nodes; check this node's disk and run muster file verify")
+	peerText        = phrase.New("alarm.files-peer", "expired or deleted files that are retained until every peer cluster has answered: %d. Check muster peer status, and upgrade peers that run an earlier release")
 	siteText        = phrase.New("alarm.files-site", "uploads were refused because no node in another site stored a replica; check disk space there and the link between the sites")
 )
 
@@ -141,6 +149,9 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	}
 	if within(fullFor, &f.count.refusedTime) {
 		warn(siteAlarm, siteText.Text())
+	}
+	if n := f.count.unconfirmed.Load(); n > 0 && !within(peerLate, &f.count.confirmedTime) {
+		warn(peerAlarm, peerText.Text(n))
 	}
 	if since, err := f.bucket.failing(); err != nil {
 		all = append(all, monitor.Alarm{Name: bucketAlarm, Severity: monitor.Warning, Since: since, Reason: bucketText.Text(fileid.Redact(fault.Public(err)))})

@@ -63,11 +63,13 @@ func (f *Feature) tend(ctx context.Context) {
 	defer cancel()
 	tasks.Go(func() { f.repeat(ctx, tendEvery, f.wakeSpread, f.spread) })
 	tasks.Go(func() { f.repeat(ctx, tendEvery, f.wakeCensus, f.audit) })
-	for {
+	defer f.count.unconfirmed.Store(0)
+	f.count.confirmedTime.Store(time.Now().Unix())
+	for peers := f.newClaims(); ; peers.nextRound() {
 		began := time.Now()
 		if state.Usable(f.r.State()) {
-			f.expire(ctx)
-			f.overdue(ctx)
+			f.expire(ctx, peers)
+			f.overdue(ctx, peers)
 			f.forget(ctx)
 		}
 		jobs.Report(ctx, nil) // each part of a round logs its own errors

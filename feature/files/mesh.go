@@ -31,6 +31,10 @@ const (
 	statMethod = "files.stat"
 	readMethod = "files.read"
 
+	// The same for compliance exports: they also serve withdrawn files, and are not downloads.
+	statEvidenceMethod = "files.stat-evidence"
+	readEvidenceMethod = "files.read-evidence"
+
 	meshChunk   = 1 << 20 // bytes of one read
 	statTimeout = 10 * time.Second
 	maxLookups  = 32 // that a node has under way: anybody can request an unknown ID
@@ -53,26 +57,30 @@ type meshRead struct {
 // UseMesh lets clients download the files of peer clusters here. Call it before the router starts.
 func (f *Feature) UseMesh(m Mesh) {
 	f.mesh, f.lookups = m, make(chan struct{}, maxLookups)
-	m.Handle(statMethod, f.answerStat)
-	m.Handle(readMethod, f.answerRead)
+	downloads, evidence := meshServer{f, f.findHere, true}, meshServer{f, f.findEvidence, false}
+	m.Handle(statMethod, downloads.stat)
+	m.Handle(readMethod, downloads.read)
+	m.Handle(statEvidenceMethod, evidence.stat)
+	m.Handle(readEvidenceMethod, evidence.read)
+	m.Handle(claimsMethod, f.answerClaims)
 }
 
 func errNoFile(id string) error {
 	return fault.New(fault.NotFound, "file.get", id, "file not found; it may have expired or been deleted")
 }
 
-// findOnPeers opens a file that this cluster did not issue.
-func (f *Feature) findOnPeers(ctx context.Context, id string) (*blob.Content, error) {
+// findOnPeers opens a file that this cluster did not issue, with a pair of methods.
+func (f *Feature) findOnPeers(ctx context.Context, id, stat, read string) (*blob.Content, error) {
 	if b, err := letters.DecodeString(id); f.mesh == nil || err != nil || len(b) != randomID+markID {
 		return nil, errNoFile(id)
 	}
 	lookup, cancel := context.WithTimeout(ctx, statTimeout)
 	defer cancel()
-	complete, r := false, &meshReader{ctx: ctx, mesh: f.mesh, id: id}
+	complete, r := false, &meshReader{ctx: ctx, mesh: f.mesh, method: read, id: id}
 	select {
 	case f.lookups <- struct{}{}:
 		defer func() { <-f.lookups }()
-		complete = f.mesh.CallAll(lookup, statMethod, []byte(id), func(peerID string, answer []byte) bool {
+		complete = f.mesh.CallAll(lookup, stat, []byte(id), func(peerID string, answer []byte) bool {
 			if json.Unmarshal(answer, &r.file) == nil && r.file.Size >= 0 {
 				r.peer = peerID
 			}
@@ -89,24 +97,31 @@ func (f *Feature) findOnPeers(ctx context.Context, id string) (*blob.Content, er
 	return nil, fault.New(fault.Unavailable, "file.get", id, "the file is not on this cluster, and a peer cluster that may have it cannot deliver it; try again later")
 }
 
-func (f *Feature) answerStat(ctx context.Context, peerID string, id []byte) ([]byte, error) {
-	content, err := f.findHere(ctx, string(id))
+// meshServer serves files to peers.
+type meshServer struct {
+	f      *Feature
+	find   func(ctx context.Context, id string) (*blob.Content, error)
+	logged bool // as a download
+}
+
+func (s meshServer) stat(ctx context.Context, _ string, id []byte) ([]byte, error) {
+	content, err := s.find(ctx, string(id))
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	defer content.Close()
-	file, _ := state.Get(f.r.State(), string(id))
+	file, _ := state.Get(s.f.r.State(), string(id))
 	return json.Marshal(meshFile{content.Name, content.Type, file.Size, content.Digest, content.Time})
 }
 
-func (f *Feature) answerRead(ctx context.Context, peerID string, req []byte) ([]byte, error) {
+func (s meshServer) read(ctx context.Context, peerID string, req []byte) ([]byte, error) {
 	var q meshRead
 	if json.Unmarshal(req, &q) != nil || q.Offset < 0 {
 		return nil, fault.New(fault.BadRequest, readMethod, "", "malformed request")
 	}
-	content, err := f.findHere(ctx, q.ID)
+	content, err := s.find(ctx, q.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +129,9 @@ func (f *Feature) answerRead(ctx context.Context, peerID string, req []byte) ([]
 	if _, err := content.Seek(q.Offset, io.SeekStart); err != nil {
 		return nil, err
 	}
-	f.Fetched(q.ID, "peer cluster "+f.mesh.PeerName(peerID))
+	if s.logged {
+		s.f.Fetched(q.ID, "peer cluster "+s.f.mesh.PeerName(peerID))
+	}
 	return io.ReadAll(io.LimitReader(content, meshChunk))
 }
 
@@ -122,6 +139,7 @@ func (f *Feature) answerRead(ctx context.Context, peerID string, req []byte) ([]
 type meshReader struct {
 	ctx      context.Context // of the request that it answers
 	mesh     Mesh
+	method   string
 	peer, id string
 	file     meshFile
 
@@ -141,7 +159,7 @@ func (r *meshReader) Read(p []byte) (int, error) {
 		ctx, cancel := context.WithTimeout(r.ctx, stallTime)
 		defer cancel()
 		req, _ := json.Marshal(meshRead{r.id, r.at}) // a text and a number
-		chunk, err := r.mesh.Call(ctx, r.peer, readMethod, req)
+		chunk, err := r.mesh.Call(ctx, r.peer, r.method, req)
 		if err != nil {
 			return 0, err
 		}

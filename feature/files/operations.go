@@ -185,8 +185,11 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 			continue
 		}
 		if reason := doomed.add(file, compliance.Removal); reason != compliance.Deletable {
-			return nil, fault.New(fault.Conflict, "file.delete", fileid.Public(id), "nothing was deleted, because file "+fileid.Public(id)+" must stay: "+string(reason)+"; "+remedies[reason])
+			return nil, mustStay(id, reason, "")
 		}
+	}
+	if id, reason := doomed.decide(ctx, f.newClaims()); reason != compliance.Deletable {
+		return nil, mustStay(id, reason, " on this or a peer cluster")
 	}
 	if err := doomed.commit(ctx); err != nil {
 		return nil, err
@@ -195,7 +198,15 @@ func (f *Feature) opDelete(ctx context.Context, in *Doomed) (*Deleted, error) {
 	if doomed.retained > 0 {
 		text += " " + plural.Count(doomed.retained, "file", "files") + " withdrawn from download and retained for compliance exports until the linking records expire."
 	}
+	if doomed.unconfirmed > 0 {
+		text += " " + plural.Count(doomed.unconfirmed, "file", "files") + " withdrawn from download and retained until every peer cluster has answered; see muster peer status."
+	}
 	return &Deleted{text}, nil
+}
+
+func mustStay(id string, reason compliance.Reason, where string) error {
+	id = fileid.Public(id)
+	return fault.New(fault.Conflict, "file.delete", id, "nothing was deleted, because file "+id+" must stay: "+string(reason)+where+"; "+remedies[reason])
 }
 
 // remedies say what lets a protected file be deleted.

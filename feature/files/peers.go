@@ -25,7 +25,7 @@ import (
 
 // Between nodes a copy has a name of its own, and HTTP carries it over their links: PUT /COPY?size=N, GET and HEAD /COPY.
 // POST /COPY has the node verify or fetch its replica, and POST /survey has it register the replicas on its disk.
-// DELETE /COPY withdraws the replica of a refused upload.
+// POST /check has it look for the replicas that it should have. DELETE /COPY withdraws the replica of a refused upload.
 
 const (
 	stallTime  = 20 * time.Second       // for another node to take or give the next piece
@@ -35,6 +35,7 @@ const (
 
 	sizeHead = "File-Size" // in a GET, since the node may not have the row yet
 
+	checkPath   = "check"
 	surveyPath  = "survey"
 	surveyTime  = time.Hour // for another node to survey its disk
 	slowestCopy = 128 << 10 // bytes per second below which a node's verification or fetch is given up
@@ -200,8 +201,7 @@ func (f *Feature) surveyAt(ctx context.Context, node uint32) {
 // has reports whether a node has a replica that is not known to be damaged.
 func (f *Feature) has(ctx context.Context, node uint32, file state.File) bool {
 	if node == f.r.Node() {
-		shelf := f.shelf.Load()
-		return shelf != nil && shelf.Has(file.Copy, file.Size)
+		return f.hasHere(file)
 	}
 	ctx, cancel := context.WithTimeout(ctx, stallTime)
 	defer cancel()
@@ -298,6 +298,10 @@ func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
 	case http.MethodGet:
 		f.sendCopy(w, r, shelf, name)
 	case http.MethodHead:
+		if row, ok := f.fileOf(name); ok && !f.hasHere(row) {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
 		file, err := shelf.Open(name)
 		if err != nil {
 			w.WriteHeader(http.StatusNotFound)
@@ -325,8 +329,11 @@ func (f *Feature) answer(w http.ResponseWriter, r *http.Request) {
 }
 
 func (f *Feature) answerPost(ctx context.Context, name string) error {
-	if name == surveyPath {
+	switch name {
+	case surveyPath:
 		return f.survey(ctx)
+	case checkPath:
+		return f.checkDisk(ctx)
 	}
 	file, ok := f.awaitRow(ctx, idOf(name))
 	if !ok || file.Copy != name {

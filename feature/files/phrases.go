@@ -6,6 +6,7 @@ import "muster/internal/phrase"
 var (
 	textFilesAuthorizeKey  = phrase.New("files.authorize-key", "Add this line to ~/.ssh/authorized_keys of the SFTP user in files.copies.")
 	textFilesHealthy       = phrase.New("files.healthy", "All files are available and fully replicated.")
+	textFilesUnchecked     = phrase.New("files.unchecked", "No problem is known, but not all replicas could be checked on %s.")
 	textFilesVerified      = phrase.New("files.verified", "All replicas match the checksum.")
 	textFilesUnverified    = phrase.New("files.unverified", "Not all replicas could be verified or repaired.")
 	textFilesScrubStarted  = phrase.New("files.scrub-started", "Scrub started; muster file status shows its progress.")

@@ -44,6 +44,21 @@ func (f *Feature) foundDamage(name string, cause error) {
 	f.poke()
 }
 
+// hasHere reports whether this node has a replica that is not known to be damaged. One that it should have is reported and repaired.
+func (f *Feature) hasHere(file state.File) bool {
+	shelf := f.shelf.Load()
+	if shelf == nil {
+		return false
+	}
+	if shelf.Has(file.Copy, file.Size) {
+		return true
+	}
+	if now, ok := f.fileOf(file.Copy); ok && slices.Contains(now.Holders, f.r.Node()) && f.missing.set(file.ID, true) {
+		f.poke()
+	}
+	return false
+}
+
 // reconcile makes one pass over this node's disk.
 func (f *Feature) reconcile(ctx context.Context) (done bool) {
 	if isolated, _ := f.r.Isolated(); isolated {
@@ -70,6 +85,7 @@ func (f *Feature) fill(ctx context.Context) bool {
 		}
 	})
 	f.logger().Info("files_filled", "files", int64(len(ids))-failed.Load(), "missing", failed.Load())
+	f.recount(ctx)
 	return failed.Load() == 0
 }
 
@@ -146,7 +162,7 @@ func (f *Feature) survey(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	f.expireOrphans(shelf, orphans)
+	f.expireOrphans(ctx, shelf, orphans)
 	p := f.newPass()
 	f.inParallel(ctx, unlisted, func(file state.File) { p.record(ctx, f.adoptOrDelete(ctx, p, file)) })
 	return p.flush(ctx)
@@ -191,17 +207,23 @@ func (f *Feature) deleteReplica(ctx context.Context, file state.File) {
 }
 
 // expireOrphans deletes files that have had no row for files.orphan_retention. A restore of a later backup may still need them.
-func (f *Feature) expireOrphans(shelf *blob.Shelf, names []string) {
+func (f *Feature) expireOrphans(ctx context.Context, shelf *blob.Shelf, names []string) {
 	var before map[string]time.Time
 	shelf.LoadNote(orphansNote, &before)
-	guard := f.deletionGuard()
-	since, retention := map[string]time.Time{}, f.r.Live().Duration(orphanRetention)
+	since, cutoff := map[string]time.Time{}, time.Now().Add(-f.r.Live().Duration(orphanRetention))
+	var due []string
+	for _, name := range names {
+		if first, known := before[name]; known && !first.After(cutoff) {
+			due = append(due, idOf(name))
+		}
+	}
+	kept := f.keptCopies(ctx, f.newClaims(), due...)
 	for _, name := range names {
 		first, known := before[name]
 		switch {
 		case !known:
 			since[name] = time.Now()
-		case time.Since(first) < retention || keepsCopy(guard, idOf(name)) || shelf.Remove(name) != nil:
+		case first.After(cutoff) || kept[idOf(name)] || shelf.Remove(name) != nil:
 			since[name] = first
 		default:
 			f.logger().Info("stray_file_removed", "name", name)

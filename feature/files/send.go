@@ -26,7 +26,7 @@ const (
 func (f *Feature) Find(ctx context.Context, id string) (*blob.Content, error) {
 	content, err := f.findHere(ctx, id)
 	if fault.Is(err, fault.NotFound) && !f.ours(id) {
-		return f.findOnPeers(ctx, id)
+		return f.findOnPeers(ctx, id, statMethod, readMethod)
 	}
 	return content, err
 }

@@ -22,6 +22,8 @@ import (
 const (
 	reportQuery = "files.report"
 	scrubQuery  = "files.scrub"
+	censusQuery = "files.census"
+	checkLimit  = 5 * time.Second  // for a node to look for its replicas when an administrator asks
 	maxReported = 10_000           // missing files that a node's report names; it counts all
 	verifyTime  = 25 * time.Second // for file.verify of one file, within the time limit of a request
 )
@@ -41,17 +43,19 @@ func (s *idSet) reset(ids []string) {
 	}
 }
 
-func (s *idSet) set(id string, in bool) {
+// set reports whether the set has changed.
+func (s *idSet) set(id string, in bool) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !in {
+	if changed = s.ids[id] != in; !in {
 		delete(s.ids, id)
-		return
+		return changed
 	}
 	if s.ids == nil {
 		s.ids = map[string]bool{}
 	}
 	s.ids[id] = true
+	return changed
 }
 
 func (s *idSet) len() int {
@@ -84,6 +88,58 @@ func (f *Feature) answerReport([]byte) []byte {
 	return body
 }
 
+// checkDisk looks for this node's replicas until ctx ends.
+func (f *Feature) checkDisk(ctx context.Context) error {
+	if f.shelf.Load() == nil {
+		return errNotServing
+	}
+	f.eachFile(ctx, "", func(file state.File) {
+		if slices.Contains(file.Holders, f.r.Node()) && f.hasHere(file) {
+			f.missing.set(file.ID, false)
+		}
+	})
+	return ctx.Err()
+}
+
+// freshCensus has the running nodes look for their replicas first.
+func (f *Feature) freshCensus(ctx context.Context) *census {
+	checking, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
+	l := f.layout(0)
+	nodes := filter(slices.Sorted(maps.Keys(l.nodes)), l.serves)
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() {
+			if node == f.r.Node() {
+				errs[i] = f.checkDisk(checking)
+			} else {
+				errs[i] = f.post(checking, node, checkPath, checkLimit)
+			}
+		})
+	}
+	wg.Wait()
+	c := f.takeCensus(ctx)
+	for i, node := range nodes {
+		if _, answered := c.reports[node]; c.replicas[node] > 0 && (errs[i] != nil || !answered) {
+			c.unchecked = append(c.unchecked, l.nodes[node].Name)
+		}
+	}
+	return c
+}
+
+// recount has the census taken now, wherever that job runs.
+func (f *Feature) recount(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	f.r.AskNodes(ctx, censusQuery, nil)
+}
+
+func (f *Feature) answerCensus([]byte) []byte {
+	f.wakeCensus.poke()
+	return nil
+}
+
 func (f *Feature) answerScrub([]byte) []byte {
 	f.scrubber.request()
 	f.poke()
@@ -99,6 +155,7 @@ type census struct {
 	replicas    map[uint32]int
 	reports     map[uint32]nodeReport
 	problems    []Problem // at most maxListed of each kind
+	unchecked   []string  // of a freshCensus: nodes that did not look for all their replicas in time
 }
 
 // takeCensus combines the rows with the nodes' reports.
@@ -193,10 +250,12 @@ type NodeStatus struct {
 }
 
 func (f *Feature) opStatus(ctx context.Context, _ *Nothing) (*Status, error) {
-	c, l := f.takeCensus(ctx), f.layout(0)
+	c, l := f.freshCensus(ctx), f.layout(0)
 	out := &Status{Text: textFilesHealthy.Text(), Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
 	if out.Failed = c.degraded+c.unavailable > 0; out.Failed {
 		out.Text = textFilesDegraded.Text()
+	} else if len(c.unchecked) > 0 {
+		out.Text = textFilesUnchecked.Text(strings.Join(c.unchecked, ", "))
 	}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		n := l.nodes[id]
@@ -243,10 +302,13 @@ type Problem struct {
 }
 
 func (f *Feature) opProblems(ctx context.Context, _ *Nothing) (*Problems, error) {
-	c := f.takeCensus(ctx)
+	c := f.freshCensus(ctx)
 	out := &Problems{Text: fmt.Sprintf("%d unavailable, %d under-replicated", c.unavailable, c.degraded), Files: append([]Problem{}, c.problems...)}
 	if len(c.problems) < c.unavailable+c.degraded {
 		out.Text += fmt.Sprintf("; at most %d of each are shown", maxListed)
+	}
+	if len(c.unchecked) > 0 {
+		out.Text += "; there may be more, because not all replicas could be checked on " + strings.Join(c.unchecked, ", ")
 	}
 	slices.SortStableFunc(out.Files, func(a, b Problem) int { return cmp.Compare(a.Problem, b.Problem) })
 	return out, ctx.Err()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/feature/compliance/deletiontest"
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/message/state"
 )
@@ -28,6 +29,7 @@ var deletionPaths = []struct {
 		r.set("archive.max_age", "720h")
 		r.set("compliance.retention", "720h")
 	}, "plain recorded held-plain held-recorded ruled recent"},
+	{"postgresql.local_retention", func(r *rig) { r.moveAll() }, "plain recorded held-plain held-recorded ruled recent"},
 	{"deleting all users", func(r *rig) {
 		for _, owner := range []string{alice, bob, carol} {
 			r.apply(message.PurgeEntry(owner, message.Last(r.messages)+1))
@@ -54,7 +56,10 @@ func testDeletion(r *rig, run func(*rig), leaves string) {
 }
 
 func testDeletionPaths(t *testing.T, r *rig) {
+	var rows []string
 	for _, path := range deletionPaths {
+		rows = append(rows, path.name)
 		t.Run(path.name, func(t *testing.T) { testDeletion(newRig(t, r.server), path.run, path.leaves) })
 	}
+	deletiontest.RequireRows(t, deletiontest.Database, rows)
 }

@@ -1,20 +1,20 @@
 package tidy
 
 import (
+	"go/ast"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"muster/feature/compliance/deletiontest"
 )
 
-// deleters are the files that delete messages, records or uploaded files. docs/operator/retention.md lists their paths.
-var deleters = strings.Fields(`
-	feature/compliance/maintain.go feature/files/deletion.go feature/files/bucket.go feature/files/repair.go
-	feature/message/retention.go feature/message/tombstones.go feature/rooms/destroy.go feature/transfer/history.go
-	feature/postgres/edits.go feature/postgres/offload.go feature/postgres/retention.go`)
+// previews ask a guard without deleting.
+var previews = []string{"compliance/preview.go:expiringRecords", "files/deletion.go:Expiring"}
 
-// TestDeletionsAskTheGuard finds a new way of deleting, and one that no longer consults compliance/state.Guard.
+// TestDeletionsAskTheGuard finds a way of deleting that deletiontest does not list, and one that no longer consults compliance/state.Guard.
 func TestDeletionsAskTheGuard(t *testing.T) {
 	deletes := map[string]*regexp.Regexp{
 		"":                    regexp.MustCompile(`\b(Trim|TrimPast|TrimDelivered|PurgePast|PurgeArchive|message\.Purge|compliance\.Drop|compliance\.Expire)Entry\b|MoveEntry\([a-z]`),
@@ -23,8 +23,9 @@ func TestDeletionsAskTheGuard(t *testing.T) {
 		"feature/message/":    regexp.MustCompile(`state\.PurgeEntry`),
 		"feature/postgres/":   regexp.MustCompile(`DELETE FROM muster\.messages WHERE|recorded = false`),
 	}
-	asks := regexp.MustCompile(`\.Keeps\(|\bkeeps(Copy)?\(|guard\.Held\(`)
-	for _, f := range load(t).Files {
+	asks := regexp.MustCompile(`\.Keeps\(((compliance|state)\.Item|item)|\bkeeps\(compliance\.|\bkeptCopies\(|\bnewDeletion\(|guard\.Held\(`)
+	tree, seen := load(t), map[string]bool{}
+	for _, f := range tree.Files {
 		if f.Test || isState(f.Dir) || !strings.HasPrefix(f.Dir, "feature/") && !strings.HasPrefix(f.Dir, "edges/") {
 			continue
 		}
@@ -32,12 +33,29 @@ func TestDeletionsAskTheGuard(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := false
-		for dir, pattern := range deletes {
-			found = found || strings.HasPrefix(f.Path, dir) && pattern.Match(source)
+		for _, decl := range f.AST.Decls {
+			fn, ok := decl.(*ast.FuncDecl)
+			if !ok {
+				continue
+			}
+			name := strings.TrimPrefix(f.Path, "feature/") + ":" + fn.Name.Name
+			body, found := source[tree.Fset.Position(fn.Pos()).Offset:tree.Fset.Position(fn.End()).Offset], false
+			for dir, pattern := range deletes {
+				found = found || strings.HasPrefix(f.Path, dir) && pattern.Match(body)
+			}
+			if found && !asks.Match(source) {
+				t.Errorf("%s deletes without asking a guard", name)
+			}
+			if seen[name] = seen[name] || found || asks.Match(body); seen[name] && !deletiontest.Listed(name) && !slices.Contains(previews, name) {
+				t.Errorf("%s deletes or asks a guard: add it to deletiontest.Paths", name)
+			}
 		}
-		if listed := slices.Contains(deleters, f.Path); found != listed || found && !asks.Match(source) {
-			t.Errorf("%s: deletes: %v, listed: %v, asks a guard: %v; see TestEveryDeletionSparesProtectedData", f.Path, found, listed, asks.Match(source))
+	}
+	for _, path := range deletiontest.Paths() {
+		for name := range strings.FieldsSeq(path.Functions) {
+			if !seen[name] {
+				t.Errorf("%s of the path %q neither deletes nor asks a guard", name, path.Name)
+			}
 		}
 	}
 }

@@ -95,6 +95,7 @@ feature/rooms -> feature/compliance/capture: rooms record their messages, joins 
 feature/rooms -> feature/compliance/state: rooms record their messages, joins and leaves
 feature/files -> feature/compliance/capture: file transfers are recorded
 feature/files -> feature/compliance/state: legal holds cover files
+feature/files/state -> feature/peering/state: records of peer clusters may link to files
 feature/transfer -> feature/compliance/state: nothing is purged before a legal hold has copied it
 feature/compliance/capture -> feature/message/state: a legal hold copies history from the archive
 feature/compliance -> feature/message/state: a legal hold copies history from the archive

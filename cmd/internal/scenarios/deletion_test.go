@@ -1,9 +1,9 @@
 package scenarios_test
 
 import (
-	"bytes"
-	"context"
-	"log/slog"
+	"io"
+	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -11,174 +11,27 @@ import (
 	"time"
 
 	"muster/feature/compliance"
+	"muster/feature/compliance/deletiontest"
 	record "muster/feature/compliance/state"
 	directory "muster/feature/directory/state"
+	uploads "muster/feature/files"
 	files "muster/feature/files/state"
-	retention "muster/feature/message"
 	message "muster/feature/message/state"
+	"muster/feature/transfer"
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/fsm/user"
-	"muster/internal/jid"
-	"muster/internal/operation"
-	"muster/log"
+	"muster/internal/bucket/buckettest"
+	"muster/internal/fault"
+	"muster/internal/simnet"
 	"muster/monitor"
-	"muster/router/jobs"
 )
 
-// The kinds of data in a deletionWorld. Nothing protects the plain ones.
-const (
-	plainMessage    = "plain message"
-	plainRoom       = "plain room message"
-	plainRecord     = "plain record"
-	plainFile       = "plain file"
-	offlineMessage  = "undelivered message"
-	heldMessage     = "held message from before recording"
-	heldRoom        = "held room message from before recording"
-	heldRecord      = "held record"
-	heldFile        = "file of a held user"
-	heldAttachment  = "attachment of a held record"
-	ruledRecord     = "record under a longer rule"
-	ruledAttachment = "attachment of a retained record"
-	plainAttachment = "attachment of a plain record"
-)
-
-const testGrace = 10 * time.Minute
-
-// deletionWorld has every kind of data. hal is under a legal hold, and tara's records are retained forever.
-type deletionWorld struct {
-	*world
-	exists map[string]func() bool
-	rooms  []jid.JID
-}
-
-func at(name string) string { return name + "@" + domain }
-
-func withDeletionWorld(t *testing.T, test func(*deletionWorld)) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &deletionWorld{world: newCluster(t, 1, withPart(hugeArchive{})), exists: map[string]func() bool{}}
-		defer w.close()
-		for _, name := range []string{"ann", "ben", "hal", "tara", "otto"} {
-			w.addUser(name, false)
-		}
-		w.startRecording(false)
-		w.must(config.SetEntry("retention.grace", testGrace.String(), 0))
-		w.fill()
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		runner := jobs.NewRunner(w.machine, w.router.Logger())
-		runner.Add(retention.NewRetention(retention.RetentionConfig{Control: w.machine, ControlLog: w.router.Proposer(), Messages: w.messages, Keeper: keeper{w.world},
-			CatchUp: func(context.Context) error { return nil }, DiskUsage: hugeArchive{}.ArchiveSize, Logger: slog.New(slog.DiscardHandler),
-			Holder: func(owner string) (time.Time, bool) {
-				return time.Time{}, user.Exists(w.machine, owner) || !strings.HasSuffix(owner, "@"+domain)
-			},
-			Gone: func(uint32, uint64) (time.Time, bool) { return time.Time{}, false }}).Job())
-		go runner.Run(ctx, func(jobs.Placement) bool { return true })
-		time.Sleep(time.Minute)
-		test(w)
-	})
-}
-
-type hugeArchive struct{}
-
-func (hugeArchive) ArchiveSize() uint64 { return 1 << 40 }
-
-func (w *deletionWorld) compliance() *compliance.Feature {
-	for _, f := range w.features {
-		if c, ok := f.(*compliance.Feature); ok {
-			return c
-		}
-	}
-	return nil
-}
-
-func (w *deletionWorld) write(e *log.Entry) []byte {
-	results, err := keeper{w.world}.Propose(context.Background(), e)
-	if err != nil || results[0].Err != nil {
-		w.t.Fatal(err, results)
-	}
-	return results[0].Value
-}
-
-func (w *deletionWorld) fill() {
-	recorded := func(text string) func() bool {
-		return func() bool {
-			return slices.ContainsFunc(w.recorded(0), func(line string) bool { return strings.HasSuffix(line, " "+text) })
-		}
-	}
-	stanza := func(from, to, text string) []byte {
-		return []byte("<message type='chat' from='" + from + "/x' to='" + to + "'><body>" + text + "</body></message>")
-	}
-	store := func(kind, from, to string, queue int) {
-		n, _ := message.PutResult(w.write(message.PutEntry(message.Put{From: from, To: to, XML: stanza(from, to, kind), KeepSent: strings.HasSuffix(to, "@"+domain), KeepReceived: true, Limit: queue})))
-		w.exists[kind] = func() bool { _, ok := message.ByNumber(w.messages, n); return ok || recorded(kind)() }
-	}
-	upload := func(kind, owner string) string {
-		id := strings.ReplaceAll(kind, " ", "-")
-		w.must(files.PutEntry(files.File{ID: id, Owner: owner, Name: "a.pdf", Size: 1, Digest: bytes.Repeat([]byte{1}, 32), Copy: id + ".x", Holders: []uint32{1}}))
-		w.exists[kind] = func() bool { _, ok := files.Get(w.machine, id); return ok }
-		return id
-	}
-	link := func(kind, to, file string) {
-		w.write(record.RecordEntry(record.Record{Type: record.Chat, From: at("ann"), To: to, XML: stanza(at("ann"), to, kind), Files: []string{upload(file, at("ann"))}}, []byte(kind)))
-		w.exists[kind] = recorded(kind)
-	}
-	store(offlineMessage, at("ann"), at("otto"), 10)
-	store(plainMessage, at("ann"), at("ben"), 0)
-	store(heldMessage, at("ann"), at("hal"), 0)
-	for kind, author := range map[string]string{plainRoom: "ann", heldRoom: "hal"} {
-		room := jid.MustParse(author + "@conference." + domain)
-		w.run("room.create", map[string]any{"room": room.String(), "owner": at(author)})
-		store(kind, at(author), room.String(), 0)
-		w.rooms = append(w.rooms, room)
-	}
-	link(plainRecord, at("ben"), plainAttachment)
-	link(heldRecord, at("hal"), heldAttachment)
-	link(ruledRecord, at("tara"), ruledAttachment)
-	upload(plainFile, at("ann"))
-	upload(heldFile, at("hal"))
-	w.must(directory.ChangeEntry("g1", "Traders", []string{at("tara")}, nil))
-	w.mustOfficer("retain", map[string]any{"scope": "group", "name": "Traders", "period": "forever"}, nil)
-	w.mustOfficer("hold", map[string]any{"name": "case", "jids": []string{at("hal")}}, nil)
-}
-
-func (w *deletionWorld) call(name string, in map[string]any, out any) error {
-	return w.router.Executor().Call(operation.As(context.Background(), operation.Caller{Name: at("root"), Role: operation.Administrator}), name, in, out)
-}
-
-func (w *deletionWorld) run(name string, in map[string]any) {
-	w.t.Helper()
-	if err := w.call(name, in, nil); err != nil {
-		w.t.Fatalf("%s: %v", name, err)
-	}
-}
-
-func (w *deletionWorld) wantDeleted(when string, want ...string) {
-	w.t.Helper()
-	for kind, exists := range w.exists {
-		if deleted := !exists(); deleted != slices.Contains(want, kind) {
-			w.t.Errorf("%s: %s: deleted is %v", when, kind, deleted)
-		}
-	}
-}
-
-func (w *deletionWorld) alarmed() bool {
-	return slices.ContainsFunc(w.compliance().Alarms(), func(a monitor.Alarm) bool { return a.Name == "retention-pending" })
-}
-
-func (w *deletionWorld) eachFile(fn func(id string)) {
-	var ids []string
-	files.Each(w.machine, "", func(f files.File) bool { ids = append(ids, f.ID); return true })
-	for _, id := range ids {
-		fn(id)
-	}
-}
-
-// deletionPaths are the ways in which data on the nodes is deleted. Each deletes exactly what it lists.
+// deletionPaths are the rows for deletiontest.Paths. Each deletes exactly what it lists.
 // feature/postgres has the same table for the database.
 var deletionPaths = []struct {
 	name, value string // of a limit
-	age         time.Duration
+	files       fileSetup
 	run         func(*deletionWorld)
 	counted     int64 // by the preview
 	deletes     []string
@@ -186,36 +39,107 @@ var deletionPaths = []struct {
 	{name: "archive.max_age", value: "1s", counted: 5, deletes: []string{plainMessage, plainRoom, offlineMessage}},
 	{name: "archive.max_bytes", value: "1", counted: 4, deletes: []string{plainMessage, plainRoom}},
 	{name: "compliance.retention", value: "1s", counted: 1, deletes: []string{plainRecord}},
-	{name: "files.expiry", value: "1h", age: time.Hour, counted: 3, deletes: []string{plainFile}},
+	{name: "files.expiry", value: "1h", files: fileSetup{age: time.Hour}, counted: 5, deletes: []string{plainFile}},
 	{name: "domain:" + domain, deletes: []string{plainRecord}, run: func(w *deletionWorld) {
 		w.must(record.RuleEntry(record.Rule{Scope: record.Domain, Name: domain, Period: time.Second}))
 	}},
-	{name: "deleting all users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: func(w *deletionWorld) {
-		for _, name := range []string{"ann", "ben", "hal", "tara", "otto"} {
-			w.must(user.DeleteEntry(at(name)))
-		}
+	{name: "members:Interns", deletes: []string{plainRecord}, run: func(w *deletionWorld) {
+		everyone := []string{at("ann"), at("ben"), at("hal"), at("tara")}
+		w.must(directory.ChangeEntry("g2", "Interns", nil, everyone))
+		time.Sleep(time.Second)
+		w.must(directory.ChangeEntry("g2", "Interns", everyone, nil))
 	}},
+	{name: "deleting all users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: (*deletionWorld).deleteUsers},
+	{name: "importing over deleted users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: importOverDeletedUsers},
+	{name: "moving all users to a peer", deletes: []string{plainMessage, offlineMessage}, run: moveUsers},
 	{name: "destroying all rooms", deletes: []string{plainRoom}, run: func(w *deletionWorld) {
 		for _, room := range w.rooms {
 			w.run("room.destroy", map[string]any{"room": room.String()})
 		}
 	}},
 	{name: "deleting all files", deletes: []string{plainFile}, run: func(w *deletionWorld) {
-		w.eachFile(func(id string) {
-			err := w.call("file.delete", map[string]any{"files": []string{id}}, nil)
-			if f, _ := files.Get(w.machine, id); strings.Contains(id, "held") != (err != nil) || err == nil && f.ID != "" && !f.Orphan {
-				w.t.Errorf("deleting %s: %v, %+v", id, err, f)
+		for _, kind := range fileKinds {
+			err := w.call("file.delete", map[string]any{"files": []string{keyOf(kind)}}, nil)
+			if f, _ := files.Get(w.machine, keyOf(kind)); strings.Contains(kind, "held") != (err != nil) || err == nil && f.ID != "" && !f.Orphan {
+				w.t.Errorf("deleting %s: %v, %+v", kind, err, f)
 			}
-		})
+		}
+	}},
+	{name: "the end of a quarantine", files: fileSetup{age: 7 * 24 * time.Hour}, deletes: []string{plainFile}, run: func(w *deletionWorld) {
+		for _, kind := range fileKinds {
+			w.must(files.JudgeEntry(keyOf(kind), files.Refused, "a virus"))
+		}
+	}},
+	{name: "orphans on disk", files: fileSetup{rowless: true}, deletes: []string{plainFile}, run: func(w *deletionWorld) {
+		w.must(config.SetEntry("files.orphan_retention", "10m", 0))
+		time.Sleep(15 * time.Minute)
+	}},
+	{name: bucketSweep, files: fileSetup{rowless: true}, deletes: []string{plainFile}, run: func(w *deletionWorld) {
+		w.must(config.SetEntry("files.bucket_key", w.bucket.Key, 0))
+		w.must(config.SetEntry("files.bucket", w.bucket.Address, 0))
 	}},
 }
 
+const bucketSweep = "the bucket sweep"
+
+// importOverDeletedUsers stops the purge of deleted users, so that only the import deletes their messages.
+func importOverDeletedUsers(w *deletionWorld) {
+	w.stopRetention()
+	accounts, history := map[string]string{}, regexp.MustCompile(`(?s)<archive.*</archive>|<offline-messages.*</offline-messages>`)
+	for _, name := range deletionUsers {
+		accounts[name] = history.ReplaceAllString(w.whole(at(name)), "")
+	}
+	reimport := func(name string) error {
+		w.must(user.DeleteEntry(at(name)))
+		_, err := w.tryOperation("user.import", &transfer.Piece{User: at(name), XML: accounts[name], Recreate: true})
+		return err
+	}
+	w.must(record.PlaceEntry("late", "", "", []string{at("zed")}))
+	if err := reimport("ben"); !fault.Is(err, fault.Unavailable) {
+		w.t.Errorf("while a hold copies history: %v", err)
+	}
+	time.Sleep(time.Minute)
+	for _, name := range deletionUsers {
+		if err := reimport(name); err != nil {
+			w.t.Errorf("importing %s: %v", name, err)
+		}
+	}
+}
+
+func moveUsers(w *deletionWorld) {
+	w.peer.must(config.SetEntry("peering.accept_moves_from", "a", 0))
+	for _, name := range deletionUsers {
+		err := w.call("user.move", map[string]any{"users": []string{at(name)}, "to": "b"}, nil)
+		time.Sleep(time.Minute)
+		if moved := user.Exists(w.peer.machine, at(name)) && !user.Exists(w.machine, at(name)); moved != (name != "hal") || moved != (err == nil) {
+			w.t.Errorf("%s: moved is %v, %v", name, moved, err)
+		}
+	}
+	if len(message.Inbox(w.peer.messages, at("otto"))) != 1 {
+		w.t.Error("the peer lacks the undelivered message")
+	}
+}
+
+// bucketOutsideBubble returns a store that closes each connection, because an open one would stop the virtual clock.
+func bucketOutsideBubble(t *testing.T) *buckettest.Store {
+	store := buckettest.New(t)
+	server := httptest.NewUnstartedServer(store)
+	server.Config.SetKeepAlivesEnabled(false)
+	server.Start()
+	t.Cleanup(server.Close)
+	store.Address = server.URL + "/files"
+	return store
+}
+
 func TestEveryDeletionSparesProtectedData(t *testing.T) {
+	var rows []string
 	for _, path := range deletionPaths {
+		rows = append(rows, path.name)
 		t.Run(path.name, func(t *testing.T) {
-			t.Parallel()
-			withDeletionWorld(t, func(w *deletionWorld) {
-				time.Sleep(path.age)
+			if t.Parallel(); path.name == bucketSweep {
+				path.files.bucket = bucketOutsideBubble(t)
+			}
+			withDeletionWorld(t, path.files, func(w *deletionWorld) {
 				run := path.run
 				if run == nil {
 					var preview compliance.Deletions
@@ -247,11 +171,12 @@ func TestEveryDeletionSparesProtectedData(t *testing.T) {
 			})
 		})
 	}
+	deletiontest.RequireRows(t, deletiontest.Nodes, rows)
 }
 
 // TestAttachmentsEndWithTheirRecords: the files of a deleted user go when their records expire or their hold is released.
 func TestAttachmentsEndWithTheirRecords(t *testing.T) {
-	withDeletionWorld(t, func(w *deletionWorld) {
+	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		w.must(user.DeleteEntry(at("ann")))
 		w.must(config.SetEntry("compliance.retention", "1s", 0))
 		time.Sleep(testGrace + 5*time.Minute)
@@ -270,7 +195,7 @@ func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 
 // TestHarmlessRetentionChanges: a change that deletes nothing takes effect at once, and a restore starts a grace period.
 func TestHarmlessRetentionChanges(t *testing.T) {
-	withDeletionWorld(t, func(w *deletionWorld) {
+	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		w.must(config.SetEntry("compliance.retention", "20m", 0))
 		time.Sleep(15 * time.Minute)
 		if w.alarmed() {
@@ -283,5 +208,92 @@ func TestHarmlessRetentionChanges(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		w.wantDeleted("at the end", plainRecord)
+	})
+}
+
+// TestPeersKeepTheirAttachments: a file stays while a peer is silent or has a record of it, and only its exports get it.
+func TestPeersKeepTheirAttachments(t *testing.T) {
+	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
+		alarmed := func() bool {
+			return slices.ContainsFunc(w.uploads().Alarms(), func(a monitor.Alarm) bool { return a.Name == "files-peer" })
+		}
+		w.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
+		w.must(user.DeleteEntry(at("ann")))
+		time.Sleep(20 * time.Minute)
+		if w.wantDeleted("while the peer is unreachable"); !alarmed() {
+			t.Error("no alarm says that deletions wait")
+		}
+		w.network.HealAll()
+		time.Sleep(3 * time.Minute)
+		if w.wantDeleted("once the peer has answered", plainFile); alarmed() {
+			t.Error("the alarm stays")
+		}
+
+		theirs := featureOf[*uploads.Feature](w.peer.node)
+		if _, err := theirs.Find(w.t.Context(), keyOf(peerAttachment)); !fault.Is(err, fault.NotFound) {
+			t.Errorf("a download of the withdrawn file: %v", err)
+		}
+		_, content, err := theirs.Evidence(w.t.Context(), keyOf(peerAttachment))
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if got, err := io.ReadAll(content); string(got) != peerAttachment || err != nil {
+			t.Errorf("the peer exports %q, %v", got, err)
+		}
+
+		w.peer.must(config.SetEntry("compliance.retention", "1s", 0))
+		time.Sleep(time.Hour)
+		w.wantDeleted("after the peer's retention", plainFile, peerAttachment)
+	})
+}
+
+// TestPeerKeepsFileOfUnrecordedSender: the cluster that has the file records nothing and has no hold.
+func TestPeerKeepsFileOfUnrecordedSender(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New(1)
+		w, peer := newCluster(t, 1, onPeerNetwork(t, network, "a")), newCluster(t, 1, onPeerNetwork(t, network, "b"))
+		defer w.close()
+		defer peer.close()
+		w.addUser("ann", false)
+		peer.addUser("pat", false)
+		peer.startRecording(true)
+		pairWorlds(t, w, peer, "pat")
+		for _, kind := range []string{plainFile, peerAttachment} {
+			w.must(files.PutEntry(files.File{ID: keyOf(kind), Owner: at("ann"), Digest: make([]byte, 32), Copy: keyOf(kind) + ".x", Holders: []uint32{1}}))
+		}
+		w.login("ann/desk").send("<message type='chat' to='" + at("pat") + "'><body>https://example.com/files/" + keyOf(peerAttachment) + "/a.pdf</body></message>")
+		time.Sleep(10 * time.Second)
+		w.must(user.DeleteEntry(at("ann")))
+		time.Sleep(3 * time.Minute)
+		_, plain := files.Get(w.machine, keyOf(plainFile))
+		if linked, _ := files.Get(w.machine, keyOf(peerAttachment)); plain || !linked.Orphan {
+			t.Errorf("the plain file stays: %v; the linked one is %+v", plain, linked)
+		}
+	})
+}
+
+// TestCanceledJoin: the rule of a group then shortens only the new members' future records.
+func TestCanceledJoin(t *testing.T) {
+	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
+		w.addUser("newt", false)
+		w.must(directory.ChangeEntry("g2", "Interns", []string{at("newt")}, nil))
+		if time.Sleep(time.Minute); w.alarmed() {
+			t.Error("an alarm for a member without records")
+		}
+		w.must(directory.ChangeEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
+		time.Sleep(time.Minute)
+		var pending compliance.Deletions
+		err := w.call("retention.pending", nil, &pending)
+		if d := pending.Deletions; err != nil || len(d) != 1 || d[0].Name != "members:Interns" || d[0].Count != 1 || !strings.Contains(d[0].Summary, at("ben")) {
+			t.Errorf("pending: %+v, %v", pending, err)
+		}
+		w.run("retention.cancel", map[string]any{"name": "members:interns"})
+		time.Sleep(time.Second)
+		before := len(w.recorded(0))
+		w.writeMessageLog(record.RecordEntry(record.Record{Type: record.Chat, From: at("ann"), To: at("ben")}, []byte("later")))
+		time.Sleep(2 * testGrace)
+		if w.wantDeleted("after canceling"); w.alarmed() || len(w.recorded(0)) != before {
+			t.Errorf("alarm: %v; records: %q", w.alarmed(), w.recorded(0))
+		}
 	})
 }

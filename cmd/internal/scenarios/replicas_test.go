@@ -246,6 +246,48 @@ func TestAllReplicasDamaged(t *testing.T) {
 	})
 }
 
+// TestLostReplicaIsReported: the next command or download notices that the only replica is gone.
+func TestLostReplicaIsReported(t *testing.T) {
+	for name, notice := range map[string]func(c *fileCluster, id string) bool{
+		"file problems": func(c *fileCluster, id string) bool {
+			out := c.do("file.problems", nil).(*files.Problems)
+			return out.Text == "1 unavailable, 0 under-replicated" && out.Files[0].ID == id[:12]
+		},
+		"file status": func(c *fileCluster, _ string) bool { return c.status().Failed },
+		"download":    func(c *fileCluster, id string) bool { _, err := c.fetchAt(1, id, 0); return err != nil },
+	} {
+		for _, sites := range [][]string{{""}, {"a", "b", "a"}} {
+			t.Run(fmt.Sprint(name, len(sites)), func(t *testing.T) {
+				withFiles(t, sites, func(t *testing.T, c *fileCluster) {
+					id := c.upload(uint32(len(sites)), 100)
+					for _, node := range c.onDisk(id) {
+						if err := c.disks[node].Remove(c.path(id)); err != nil {
+							t.Fatal(err)
+						}
+					}
+					if !notice(c, id) {
+						t.Error("the loss is not reported")
+					}
+					time.Sleep(5 * time.Second)
+					if !c.alarmed("files-unavailable") {
+						t.Error("no alarm")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestSilentNodeIsNotReportedHealthy(t *testing.T) {
+	withFiles(t, []string{"", ""}, func(t *testing.T, c *fileCluster) {
+		c.upload(1, 100)
+		c.crash(2)
+		if status, problems := c.status(), c.do("file.problems", nil).(*files.Problems); !strings.Contains(status.Text, "checked on n2") || !strings.Contains(problems.Text, "checked on n2") {
+			t.Errorf("%q, %q", status.Text, problems.Text)
+		}
+	})
+}
+
 func TestScrub(t *testing.T) {
 	withFiles(t, []string{"", ""}, func(t *testing.T, c *fileCluster) {
 		c.set("files.scrub_rate", "1")

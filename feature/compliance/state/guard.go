@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -38,7 +39,8 @@ type Item struct {
 	Time        time.Time
 	Number      uint64 // in the message log
 	Undelivered bool
-	File        string // ID
+	File        string // ID, or public ID
+	Claim       Reason // what peer clusters require of a file: OnHold, Attached or Unconfirmed
 }
 
 // Reason is why data must stay.
@@ -54,6 +56,7 @@ const (
 	Undelivered  Reason = "it is not delivered yet"
 	Unexported   Reason = "it is not exported or journaled yet"
 	Attached     Reason = "a compliance record links to it"
+	Unconfirmed  Reason = "a peer cluster has not confirmed that no record links to it"
 )
 
 // clockTrust is how far a clock may be ahead of the newest message and still count.
@@ -111,7 +114,7 @@ func (g *Guard) Keeps(it Item, why Cause) Reason {
 		return reason
 	}
 	switch {
-	case it.Kind != Archived && why != Offload && g.holds(it.Parties):
+	case it.Kind != Archived && why != Offload && g.holds(it.Parties), it.Claim == OnHold:
 		return OnHold
 	case why == Age && !g.expired(it):
 		return Retained
@@ -120,7 +123,7 @@ func (g *Guard) Keeps(it Item, why Cause) Reason {
 	case why != Removal && it.Number != 0 && (it.Number >= g.exported() || it.Kind == Recorded && it.Number >= g.journaled()):
 		return Unexported
 	case it.Kind == File:
-		return g.links(it.File)
+		return cmp.Or(g.links(it.File), it.Claim)
 	}
 	return Deletable
 }

@@ -147,8 +147,11 @@ func addJIDs(tx *fsm.Tx, row *compliancepb.Hold, jids []string) {
 }
 
 // Names returns a JID and the JIDs that its holders had before they were renamed.
-func Names(control fsm.Reader, j string) []Party {
-	all := []Party{{JID: j}}
+func Names(control fsm.Reader, j string) []Party { return namesUntil(control, Party{JID: j}) }
+
+// namesUntil is Names without the users who got the JID after the party's end.
+func namesUntil(control fsm.Reader, last Party) []Party {
+	all := []Party{last}
 	for i := 0; i < len(all); i++ {
 		p := all[i]
 		control.Scan(formerNames, fsm.Prefix(p.JID), nil, func(k, old []byte) bool {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"maps"
 	"math"
 	"slices"
@@ -40,28 +39,12 @@ func RemoveRuleEntry(scope, name string) *log.Entry {
 	return log.New(log.ComplianceRule, &compliancepb.Rule{Scope: scope, Name: fsm.Text(name), Remove: true})
 }
 
-// MembersEntry notes who joined and left a group that has a rule. The rule keeps applying to the records of a
-// former member from before leaving, also if the user or the group is deleted.
-func MembersEntry(group string, joined, left []string) *log.Entry {
-	return log.New(log.ComplianceMembers, &compliancepb.Members{Group: group, Joined: joined, Left: left})
-}
-
 // Rules returns all rules.
 func Rules(control fsm.Reader) (all []Rule) {
 	control.Scan(RuleTable, nil, nil, func(_, v []byte) bool {
 		var r compliancepb.Rule
 		fsm.Decode(RuleTable, v, &r)
 		all = append(all, Rule{r.Scope, r.Name, r.Title, time.Duration(r.Period)})
-		return true
-	})
-	return all
-}
-
-// Members returns the present and former members of a group that has a rule.
-func Members(control fsm.Reader, group string) (all []Party) {
-	prefix := fsm.Prefix(group)
-	control.Scan(members, prefix, nil, func(k, v []byte) bool {
-		all = append(all, Party{string(k[len(prefix):]), timeOf(int64(binary.BigEndian.Uint64(v)))})
 		return true
 	})
 	return all
@@ -88,34 +71,6 @@ func setRule(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-// dropMembers deletes the members of a group once its rule is neither configured nor applied.
-func dropMembers(tx *fsm.Tx, scope, name string) {
-	_, configured := tx.Get(RuleTable, fsm.Key(scope, name))
-	if _, applied := tx.Get(LimitTable, []byte(RuleName(scope, name))); scope != Group || configured || applied {
-		return
-	}
-	for _, k := range fsm.Keys(tx, members, fsm.Prefix(name)) {
-		tx.Delete(members, k)
-	}
-}
-
-func setMembers(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Members
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if _, ok := tx.Get(RuleTable, fsm.Key(Group, body.Group)); !ok {
-		return nil
-	}
-	for _, j := range body.Joined {
-		tx.Put(members, fsm.Key(body.Group, j), numberKey(0))
-	}
-	for _, j := range body.Left {
-		tx.Put(members, fsm.Key(body.Group, j), numberKey(uint64(tx.Time().UnixNano())))
-	}
-	return nil
-}
-
 // Forever is the retention period of a record that never expires.
 const Forever time.Duration = math.MaxInt64
 
@@ -131,8 +86,8 @@ type Policy struct {
 }
 
 type membership struct {
-	period time.Duration
-	until  time.Time
+	period      time.Duration
+	from, until time.Time // as in Member
 }
 
 // policyOf returns the policy in which each limit has the value that pick returns. joined adds members to groups, by ID.
@@ -163,14 +118,11 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 		}
 		all := Members(control, r.Name)
 		for _, j := range joined[r.Name] {
-			all = append(all, Party{JID: j})
+			all = append(all, Member{JID: j})
 		}
 		for _, m := range all {
-			for _, name := range Names(control, m.JID) {
-				if name.Until.IsZero() {
-					name.Until = m.Until
-				}
-				p.users[name.JID] = append(p.users[name.JID], membership{d, name.Until})
+			for _, name := range namesUntil(control, Party{m.JID, m.Until}) {
+				p.users[name.JID] = append(p.users[name.JID], membership{d, m.From, name.Until})
 			}
 		}
 	}
@@ -204,8 +156,13 @@ func (p *Policy) Period(parties []string, at time.Time) (longest time.Duration) 
 }
 
 func (p *Policy) periodOf(j string, at time.Time) (d time.Duration) {
+	var least time.Duration
 	for _, m := range p.users[j] {
-		if m.until.IsZero() || at.Before(m.until) {
+		switch {
+		case !m.until.IsZero() && !at.Before(m.until):
+		case at.Before(m.from):
+			least = max(least, m.period)
+		default:
 			d = max(d, m.period)
 		}
 	}
@@ -215,6 +172,9 @@ func (p *Policy) periodOf(j string, at time.Time) (d time.Duration) {
 	}
 	if _, parent, ok := strings.Cut(domain, "."); d == 0 && ok {
 		d = p.domains[parent]
+	}
+	if least > 0 {
+		return max(cmp.Or(d, p.fallback), least)
 	}
 	return d
 }
@@ -246,6 +206,7 @@ func (p *Policy) Shortens(before *Policy) (shortest time.Duration, ok bool) {
 		for j, all := range policy.users { // order: a minimum
 			compare(j, time.Time{})
 			for _, m := range all {
+				compare(j, m.from)
 				compare(j, m.until)
 			}
 		}

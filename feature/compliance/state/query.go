@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/internal/fileid"
 )
 
 // Party is a bare JID during the time in which it belonged to a user.
@@ -194,9 +195,13 @@ func positions(r fsm.Reader, subject string, q *Query) (all []Position) {
 	return all
 }
 
-// EachOfFile calls fn for the records that link to a file or transfer it, until it returns false.
+// EachOfFile calls fn for the records that link to a file or transfer it, until it returns false. id may be the public ID.
 func EachOfFile(r fsm.Reader, id string, fn func(*Record) bool) {
-	r.Scan(index, fsm.Prefix(fileSubject(id)), nil, func(k, _ []byte) bool {
+	prefix := fsm.Prefix(fileSubject(id))
+	if len(id) == fileid.PublicLength {
+		prefix = fsm.Key(fileSubject(id))
+	}
+	r.Scan(index, prefix, nil, func(k, _ []byte) bool {
 		rec, ok := Get(r, binary.BigEndian.Uint64(k[len(k)-8:]))
 		return !ok || fn(&rec)
 	})

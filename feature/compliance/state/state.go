@@ -48,7 +48,7 @@ var (
 	Enabled = config.Bool("compliance.enabled", false, config.Cluster,
 		"Record every message, MUC room join and file transfer for compliance, regardless of hints and archive preferences. Users and rooms under a legal hold are always recorded.")
 	Retention = config.Duration("compliance.retention", 0, 0, 100*365*24*time.Hour, config.Cluster,
-		"Retention period of compliance records to which no domain or group rule applies, such as 2555d. 0: retain forever.")
+		"Retention period of compliance records to which no domain or group rule applies, such as 7y. 0: retain forever.")
 )
 
 // Tables of the message log.
@@ -63,7 +63,7 @@ var (
 var (
 	HoldTable   = fsm.NewTable("compliance.holds").Since(Since)   // name → Hold
 	RuleTable   = fsm.NewTable("compliance.rules").Since(Since)   // scope, name → Rule
-	members     = fsm.NewTable("compliance.members").Since(Since) // group ID, bare JID → when the user left, 0 for a member
+	members     = fsm.NewTable("compliance.members").Since(Since) // group ID, bare JID → the times of a Member
 	formerNames = fsm.NewTable("compliance.renames").Since(Since) // new JID, time → old JID; and "", old JID, new JID → empty
 	exports     = fsm.NewTable("compliance.exports").Since(Since) // ID → Export
 

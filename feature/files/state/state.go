@@ -14,6 +14,7 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state/filespb"
+	peering "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -310,10 +311,10 @@ func hold(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-// forget deletes a user's files. What protects one depends on the message log, so they become orphans if anything may.
+// forget deletes a user's files. What protects one depends on the message log and on peer clusters, so they become orphans if anything may.
 func forget(tx *fsm.Tx, name string) error {
 	ids, remove := idsOf(tx, name), drop
-	if len(ids) > 0 && compliance.MayLinkFiles(tx) {
+	if len(ids) > 0 && (compliance.MayLinkFiles(tx) || tx.Version() >= compliance.GuardSince && len(peering.Peers(tx)) > 0) {
 		remove = withdraw
 	}
 	for _, id := range ids {

@@ -49,6 +49,13 @@ func New(t testing.TB) *Store {
 	return s
 }
 
+// Put stores an object that was written at a time.
+func (s *Store) Put(key string, content []byte, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.objects[key] = object{content, at}
+}
+
 // Break has the store refuse everything, or not any more.
 func (s *Store) Break(broken bool) {
 	s.mu.Lock()

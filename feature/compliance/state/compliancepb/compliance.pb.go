@@ -679,10 +679,14 @@ func (x *Rule) GetRemove() bool {
 
 // Members is the body of compliance.members.
 type Members struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Joined        []string               `protobuf:"bytes,2,rep,name=joined,proto3" json:"joined,omitempty"`
-	Left          []string               `protobuf:"bytes,3,rep,name=left,proto3" json:"left,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Group  string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Joined []string               `protobuf:"bytes,2,rep,name=joined,proto3" json:"joined,omitempty"`
+	Left   []string               `protobuf:"bytes,3,rep,name=left,proto3" json:"left,omitempty"`
+	// From cluster version 6:
+	Waiting       []string `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"` // joined, and their grace period starts
+	Due           []string `protobuf:"bytes,5,rep,name=due,proto3" json:"due,omitempty"`         // their grace period has ended
+	Cancel        bool     `protobuf:"varint,6,opt,name=cancel,proto3" json:"cancel,omitempty"`  // the existing records of all who wait keep their period
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +740,27 @@ func (x *Members) GetLeft() []string {
 		return x.Left
 	}
 	return nil
+}
+
+func (x *Members) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *Members) GetDue() []string {
+	if x != nil {
+		return x.Due
+	}
+	return nil
+}
+
+func (x *Members) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
 }
 
 // Export is the row of an export request.
@@ -1218,11 +1243,14 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x03 \x01(\tR\x05title\x12\x16\n" +
 	"\x06period\x18\x04 \x01(\x03R\x06period\x12\x16\n" +
-	"\x06remove\x18\x05 \x01(\bR\x06remove\"K\n" +
+	"\x06remove\x18\x05 \x01(\bR\x06remove\"\x8f\x01\n" +
 	"\aMembers\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06joined\x18\x02 \x03(\tR\x06joined\x12\x12\n" +
-	"\x04left\x18\x03 \x03(\tR\x04left\"\x98\x02\n" +
+	"\x04left\x18\x03 \x03(\tR\x04left\x12\x18\n" +
+	"\awaiting\x18\x04 \x03(\tR\awaiting\x12\x10\n" +
+	"\x03due\x18\x05 \x03(\tR\x03due\x12\x16\n" +
+	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\x98\x02\n" +
 	"\x06Export\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bcriteria\x18\x02 \x01(\fR\bcriteria\x12\x16\n" +

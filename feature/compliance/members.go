@@ -1,0 +1,133 @@
+package compliance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/feature/compliance/state"
+	directory "muster/feature/directory/state"
+	"muster/internal/phrase"
+)
+
+// A user who joins a group comes under its rule with all existing records. If that deletes some, it waits like a changed rule.
+
+const (
+	namedMembers    = 5  // in a summary
+	searchedMembers = 50 // up to which an estimate reads only their records
+)
+
+var (
+	textNewMembers      = phrase.New("retention.new-members", "the retention of the new members of group %s (%s)")
+	textPreviousPeriod  = phrase.New("retention.previous-period", "their previous period")
+	textMembersCanceled = phrase.New("retention.members-canceled", "The deletion is canceled. The rule of group %s shortens only the future records of its new members.")
+)
+
+// followGroups notes who joined and left the groups that have a retention rule, and ends the grace periods that are due.
+func (f *Feature) followGroups(ctx context.Context) error {
+	for _, rule := range state.Rules(f.r.State()) {
+		if rule.Scope != state.Group {
+			continue
+		}
+		group, _ := directory.Get(f.r.State(), rule.Name)
+		var left, due []string
+		joined, dueSince := slices.Clone(group.Members), time.Now().Add(-f.grace())
+		for _, m := range state.Members(f.r.State(), rule.Name) {
+			switch at, is := slices.BinarySearch(joined, m.JID); {
+			case !m.Until.IsZero():
+			case !is:
+				left = append(left, m.JID)
+			default:
+				if joined = slices.Delete(joined, at, at+1); !m.Since.IsZero() && !m.Since.After(dueSince) {
+					due = append(due, m.JID)
+				}
+			}
+		}
+		if err := f.changeMembers(ctx, rule, joined, left); err != nil {
+			return err
+		}
+		if len(due) > 0 {
+			f.r.Logger().Info("retention_change_applied", "limit", newMembers{rule: rule}.name(), "users", len(due))
+			if err := f.r.Propose(ctx, state.DueMembersEntry(rule.Name, due)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *Feature) changeMembers(ctx context.Context, rule state.Rule, joined, left []string) error {
+	if len(joined)+len(left) == 0 {
+		return nil
+	}
+	n := newMembers{rule, joined, time.Now()}
+	due := n.since.Add(f.grace())
+	if len(joined) == 0 || !state.HasGuard(f.r.State()) || f.grace() == 0 || !f.estimateMembers(ctx, n, due).deletes() {
+		return f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left))
+	}
+	f.r.Logger().Warn("retention_change_pending", "limit", n.name(), "users", len(joined), "due", due)
+	return f.r.Propose(ctx, state.WaitingMembersEntry(rule.Name, joined, left))
+}
+
+// newMembers are users who have joined a group.
+type newMembers struct {
+	rule  state.Rule
+	jids  []string
+	since time.Time // of the first
+}
+
+func (n newMembers) title() string { return cmp.Or(n.rule.Title, n.rule.Name) }
+
+// name is the name of their pending deletion.
+func (n newMembers) name() string { return "members:" + n.title() }
+
+// waitingMembers returns those whose grace period runs, by group.
+func (f *Feature) waitingMembers() (all []newMembers) {
+	for _, rule := range state.Rules(f.r.State()) {
+		if rule.Scope != state.Group {
+			continue
+		}
+		n := newMembers{rule: rule}
+		for _, m := range state.WaitingMembers(f.r.State(), rule.Name) {
+			if n.jids = append(n.jids, m.JID); n.since.IsZero() || m.Since.Before(n.since) {
+				n.since = m.Since
+			}
+		}
+		if len(n.jids) > 0 {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// estimateMembers counts the records that are deleted at a time only because of the new memberships.
+func (f *Feature) estimateMembers(ctx context.Context, n newMembers, at time.Time) Deletion {
+	ctx, cancel := context.WithTimeout(ctx, estimateTime)
+	defer cancel()
+	control := f.r.State()
+	limits := state.Limits(control, time.Now())
+	for i := range limits {
+		if waits(limits[i]) { // it is due before they are, and was counted without them
+			limits[i].Applied = limits[i].Wanted
+		}
+	}
+	var theirs []state.Party
+	if len(n.jids) <= searchedMembers {
+		for _, j := range n.jids {
+			theirs = append(theirs, state.Names(control, j)...)
+		}
+	}
+	before := state.Suppose(control, f.r.Messages(), at, limits, nil)
+	after := state.Suppose(control, f.r.Messages(), at, limits, map[string][]string{n.rule.Name: n.jids})
+	d := Deletion{Name: n.name(), Complete: true, Starts: at.UTC().Truncate(time.Second)}
+	d.Complete = f.expiringRecords(ctx, before, after, theirs, d.counter(ctx)) && d.Complete
+
+	users := strings.Join(n.jids[:min(len(n.jids), namedMembers)], ", ")
+	if len(n.jids) > namedMembers {
+		users += ", …"
+	}
+	d.summarize(textNewMembers.Text(n.title(), users), textPreviousPeriod.Text(), valueOf(state.Limit{}, int64(n.rule.Period)), textRecords.Text())
+	return d
+}

@@ -1,0 +1,128 @@
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/feature/files/state"
+	"muster/internal/fault"
+	"muster/internal/fileid"
+)
+
+// The records and legal holds of a peer cluster may cover a file that is stored here. Every peer is therefore asked
+// before a file is deleted, and the file stays until all have answered.
+
+const (
+	claimsMethod = "files.claims"
+
+	maxClaims  = 500 // files in one call
+	claimsLast = time.Hour
+)
+
+// claimedFile is an element of a call of claimsMethod. It has the public ID, so that the peer learns no download key.
+type claimedFile struct {
+	ID    string `json:"id"`
+	Owner string `json:"owner,omitempty"`
+}
+
+// claimsAnswer has the public IDs of the files that a cluster requires.
+type claimsAnswer struct {
+	Held     []string `json:"held,omitempty"`
+	Attached []string `json:"attached,omitempty"`
+}
+
+// claims is what the peers require, by public ID. Only claims are remembered: a file is never deleted on an old answer.
+type claims struct {
+	f      *Feature
+	since  time.Time
+	known  map[string]compliance.Reason
+	silent bool // a peer has not answered, and is not waited for again until the next round
+}
+
+func (f *Feature) newClaims() *claims {
+	return &claims{f: f, since: time.Now(), known: map[string]compliance.Reason{}}
+}
+
+// nextRound asks silent peers again, and all about their claims once these are old.
+func (c *claims) nextRound() {
+	if c.silent = false; time.Since(c.since) >= claimsLast {
+		*c = *c.f.newClaims()
+	}
+}
+
+// ask returns the files as items for a Guard, with the peers' claims.
+func (c *claims) ask(ctx context.Context, files ...state.File) []compliance.Item {
+	items := make([]compliance.Item, len(files))
+	var open []int
+	for i, file := range files {
+		items[i] = itemOf(file)
+		if items[i].Claim = c.known[fileid.Public(file.ID)]; items[i].Claim == compliance.Deletable {
+			open = append(open, i)
+		}
+	}
+	if c.f.mesh == nil || !compliance.HasGuard(c.f.r.State()) {
+		return items
+	}
+	for some := range slices.Chunk(open, maxClaims) {
+		var asked []claimedFile
+		for _, i := range some {
+			asked = append(asked, claimedFile{fileid.Public(files[i].ID), files[i].Owner})
+		}
+		c.silent = c.silent || !c.call(ctx, asked)
+		for j, i := range some {
+			if items[i].Claim = c.known[asked[j].ID]; items[i].Claim == compliance.Deletable && c.silent {
+				items[i].Claim = compliance.Unconfirmed
+			}
+		}
+	}
+	return items
+}
+
+// call reports whether all peers have answered.
+func (c *claims) call(ctx context.Context, asked []claimedFile) bool {
+	ctx, cancel := context.WithTimeout(ctx, statTimeout)
+	defer cancel()
+	req, _ := json.Marshal(asked) // texts
+	understood := true
+	return c.f.mesh.CallAll(ctx, claimsMethod, req, func(_ string, body []byte) bool {
+		var answer claimsAnswer
+		understood = json.Unmarshal(body, &answer) == nil && understood
+		for _, id := range answer.Attached {
+			if c.known[id] != compliance.OnHold {
+				c.known[id] = compliance.Attached
+			}
+		}
+		for _, id := range answer.Held {
+			c.known[id] = compliance.OnHold
+		}
+		return true
+	}) && understood
+}
+
+// answerClaims tells a peer which of its files this cluster's records and holds cover.
+func (f *Feature) answerClaims(_ context.Context, _ string, req []byte) ([]byte, error) {
+	var asked []claimedFile
+	if json.Unmarshal(req, &asked) != nil || len(asked) > maxClaims {
+		return nil, fault.New(fault.BadRequest, claimsMethod, "", "malformed request")
+	}
+	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
+		return nil, fault.New(fault.Unavailable, claimsMethod, "", "this node does not have the current compliance record")
+	}
+	var answer claimsAnswer
+	guard := f.deletionGuard()
+	for _, file := range asked {
+		switch reason := guard.Keeps(itemOf(state.File{ID: fileid.Public(file.ID), Owner: file.Owner}), compliance.Removal); reason {
+		case compliance.Deletable:
+		case compliance.OnHold:
+			answer.Held = append(answer.Held, file.ID)
+		case compliance.Attached:
+			answer.Attached = append(answer.Attached, file.ID)
+		default:
+			return nil, fault.New(fault.Unavailable, claimsMethod, "", string(reason))
+		}
+	}
+	return json.Marshal(answer)
+}
