@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -18,7 +19,8 @@ import (
 // link is the way to another server: one stream after the other, opened when there is something to send.
 type link struct {
 	outbox
-	key pair
+	key  pair
+	used time.Time // when it was last chosen for a stanza; guarded by Server.mu
 
 	mu      sync.Mutex
 	running bool
@@ -68,14 +70,37 @@ func (s *Server) dispatch(one *parcel) {
 		s.mu.Lock()
 		l = s.links[key]
 	}
+	now := time.Now()
 	if l == nil {
-		l = &link{outbox: newOutbox(s, key.remote), key: key, since: time.Now()}
+		s.pruneLinks(now)
+		l = &link{outbox: newOutbox(s, key.remote), key: key, since: now}
 		s.links[key] = l
 	}
+	l.used = now
 	s.mu.Unlock()
 	if err := l.add(ctx, one); err != nil {
 		done(err)
 	}
+}
+
+// pruneLinks deletes the links that have been inactive for staleTime, at most once a minute. The caller holds mu.
+func (s *Server) pruneLinks(now time.Time) {
+	if now.Sub(s.swept) < time.Minute {
+		return
+	}
+	s.swept = now
+	maps.DeleteFunc(s.links, func(_ pair, l *link) bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return !l.running && min(now.Sub(l.used), now.Sub(l.since), now.Sub(l.retry)) > staleTime
+	})
+}
+
+// connected reports whether the link has an open stream.
+func (l *link) connected() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.up
 }
 
 // busy reports whether the link has a stream, or tries to get one.

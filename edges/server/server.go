@@ -75,6 +75,7 @@ type Server struct {
 	draining  bool
 	trouble   string // why it does not listen though it should
 	links     map[pair]*link
+	swept     time.Time // when links was last pruned
 	incoming  map[*incoming]struct{}
 	sessions  map[string]*session // of streams from others, that may be resumed
 	backs     map[pair]*back      // ways to others on streams that they opened
@@ -301,7 +302,12 @@ func (s *Server) eachLink(tell func(domain, direction, state string, since time.
 // Metrics implements metric.Source.
 func (s *Server) Metrics() []metric.Sample {
 	s.mu.Lock()
-	in, out := len(s.incoming), len(s.links)
+	in, out := len(s.incoming), 0
+	for _, l := range s.links { // order: counted
+		if l.connected() {
+			out++
+		}
+	}
 	s.mu.Unlock()
 	direction := func(d string) metric.Label { return metric.Label{Name: "direction", Value: d} }
 	const streams, stanzas = "Open s2s streams.", "Stanzas exchanged over s2s."
