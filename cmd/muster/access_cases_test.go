@@ -217,9 +217,12 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"cluster.events":     {{web: "GET live", shows: "event:"}},
 		"cluster.statistics": {{xmpp: "get-server-stats", shows: "nodesnum"}},
 		"cluster.status":     {{cli: "status", web: "GET ", shows: "n1"}},
-		"cluster.version":    {{cli: "cluster version raise", web: "POST version", fails: "the newest that this release supports"}},
-		"cluster.versions":   {{cli: "cluster version", shows: "n1"}},
-		"component.list":     {{shows: "tickets.x.test"}},
+		"system.check":       {{cli: "check --all", web: "GET checks", shows: "n1 is ready for clients"}},
+		"system.check-login": {{in: object{"user": alice, "body": object{"password": testSecret}}, cli: "check --all --login " + alice,
+			web: "POST checks?user=" + alice + "&password=" + testSecret, shows: "n1: the login check failed"}}, // this node advertises port 0
+		"cluster.version":  {{cli: "cluster version raise", web: "POST version", fails: "the newest that this release supports"}},
+		"cluster.versions": {{cli: "cluster version", shows: "n1"}},
+		"component.list":   {{shows: "tickets.x.test"}},
 
 		"compliance.approve":  {{in: object{"id": 999}, web: "POST compliance/exports/999/approve", fails: "no export with this ID"}},
 		"compliance.audit":    {{web: "GET compliance/audit", shows: "compliance.approve"}},

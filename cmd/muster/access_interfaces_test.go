@@ -79,7 +79,7 @@ func (r *accessRig) viaCLI(_ *actor, o operation.Operation, c accessCase) (verdi
 	}
 	var out, errs bytes.Buffer
 	status := run(context.Background(), append([]string{"--data", r.config.Data}, args...), strings.NewReader(testSecret+"\n"), &out, &errs)
-	if status == 0 || status == failedStatus || o.Name == "backup.check" { // the exit status of a check is its finding
+	if status == 0 || status == failedStatus || o.Name == "backup.check" || strings.HasPrefix(o.Name, "system.check") && !strings.HasPrefix(out.String(), "UNKNOWN") { // the exit status of a check is its finding
 		return succeeded, out.String() + errs.String()
 	}
 	return errored, out.String() + errs.String()

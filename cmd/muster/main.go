@@ -23,6 +23,7 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/monitor/health"
 )
 
 // version is the release; the linker sets it.
@@ -40,6 +41,7 @@ type cli struct {
 	Upgrade     upgradeCmd     `cmd:"" help:"Plan a rolling upgrade."`
 	Publisher   publisherCmd   `cmd:"" help:"Move the publisher role."`
 	Status      statusCmd      `cmd:"" help:"Show the cluster status as seen by this node."`
+	Check       checkCmd       `cmd:"" help:"Check the health of the whole cluster. Exits with 0 (OK), 1 (warning), 2 (critical) or 3 (unknown), like a Nagios plugin."`
 	Replication replicationCmd `cmd:"" help:"Show and compare the nodes' replicated state."`
 	HA          haCmd          `cmd:"" name:"ha" help:"Show high availability status, and start a failover or fallback."`
 	Services    servicesCmd    `cmd:"" help:"List, start and stop this node's services."`
@@ -121,6 +123,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	}
 	if err != nil {
 		misused(parser, err, args, errs)
+		if parse, ok := errors.AsType[*kong.ParseError](err); ok && isCheck(parse.Context) {
+			return checkStatuses[health.Unknown]
+		}
 		return usageStatus
 	}
 	a := &app{ctx: ctx, in: in, out: out, errs: errs}
@@ -132,6 +137,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 			err = a.asService(cmd, func() error { return cmd.Run(a, parser) })
 		}
 		err = a.unanswered(err)
+	}
+	if isCheck(cmd) {
+		err = c.Check.unknown(a, err)
 	}
 	if err != nil {
 		fmt.Fprintln(errs, "muster:", describe(err))

@@ -154,7 +154,7 @@ func alarmLiterals(t *testing.T) map[string]string {
 	all := map[string]string{}
 	walkSource(t, func(path string, _ scope, n ast.Node) {
 		var names []ast.Expr
-		if keyed(n, "Severity") != nil {
+		if keyed(n, "Severity") != nil && keyed(n, "Group") == nil && keyed(n, "Effect") == nil { // not a health check
 			names = append(names, keyed(n, "Name"))
 		}
 		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 1 {

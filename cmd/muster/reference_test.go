@@ -19,6 +19,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -301,6 +302,14 @@ func exitCodesPage(t *testing.T, p *page) {
 	p.row(fmt.Sprint(differStatus), "", "", "A comparison found differences, or a node did not respond to it.")
 	p.row(fmt.Sprint(partStatus), "", "", "Partial result: an import rejected some rows, or a fallback is still running.")
 	p.row(fmt.Sprint(failedStatus), "", "", "A test, such as `muster directory test`, failed, or `muster status --check` found the node not ready.")
+	p.paragraph("## muster check")
+	p.paragraph("`muster check` follows the Nagios plugin convention instead.")
+	p.table("Exit code", "Status", "Meaning")
+	for _, row := range [][2]string{{"ok", "All checks passed, and no alarm is active."}, {"warning", "A check or an alarm has a warning."},
+		{"critical", "A check failed, a node is not responding, or a critical alarm is active."},
+		{"unknown", "Nothing is critical, but a check timed out, a node did not report, or the command itself failed."}} {
+		p.row(fmt.Sprint(checkStatuses[health.Status(row[0])]), code(row[0]), row[1])
+	}
 	p.paragraph("## musterd")
 	p.table("Exit code", "Meaning")
 	p.row("0", "Graceful shutdown.")

@@ -113,7 +113,7 @@ func (p *person) keepAsking(name string, done chan struct{}) {
 		default:
 		}
 		text := strings.NewReplacer("ID", fmt.Sprint(i), "NAME", name).Replace(askedOften[i%len(askedOften)])
-		if _, err := p.client.SendOrg(text); err != nil {
+		if err := p.client.SendXML(context.Background(), text); err != nil {
 			return
 		}
 	}

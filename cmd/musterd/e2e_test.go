@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,19 +15,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/xmppo/go-xmpp"
-
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/node/operate"
-	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 	messagestate "muster/feature/message/state"
 	"muster/fsm/cluster"
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/freeport"
+	"muster/internal/xmppclient"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -174,12 +170,12 @@ func (r *rig) users(names ...string) {
 // person is a foreign client.
 type person struct {
 	t        *testing.T
-	client   *xmpp.Client
-	messages chan xmpp.Chat
-	presence chan xmpp.Presence
+	client   *xmppclient.Client
+	messages chan xmppclient.Stanza
+	presence chan xmppclient.Stanza
 }
 
-// login connects a client of another library by STARTTLS or direct TLS. It sends initial presence.
+// login connects a client of another library by STARTTLS or direct TLS.
 func (r *rig) login(i int, name string, direct bool) *person {
 	r.t.Helper()
 	p, err := r.tryLogin(i, name, direct)
@@ -190,16 +186,18 @@ func (r *rig) login(i int, name string, direct bool) *person {
 }
 
 func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
-	o := xmpp.Options{Host: r.confs[i].ClientListen, User: name + "@" + domain, Password: "pw-" + name, NoTLS: true, StartTLS: true,
-		TLSConfig: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}, DialTimeout: time.Minute}
+	o := xmppclient.Options{Address: r.confs[i].ClientListen, DirectTLS: direct, User: name + "@" + domain, Password: "pw-" + name,
+		TLS: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}
 	if direct {
-		o.Host, o.NoTLS, o.StartTLS, o.TLSConfig.NextProtos = r.confs[i].ClientTLSListen, false, false, []string{"xmpp-client"}
+		o.Address = r.confs[i].ClientTLSListen
 	}
-	c, err := o.NewClient()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	c, err := xmppclient.Login(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	p := &person{t: r.t, client: c, messages: make(chan xmpp.Chat, 100), presence: make(chan xmpp.Presence, 100)}
+	p := &person{t: r.t, client: c, messages: make(chan xmppclient.Stanza, 100), presence: make(chan xmppclient.Stanza, 100)}
 	go p.receive()
 	return p, nil
 }
@@ -207,14 +205,13 @@ func (r *rig) tryLogin(i int, name string, direct bool) (*person, error) {
 // receive reads stanzas until the node closes the connection.
 func (p *person) receive() {
 	for {
-		stanza, err := p.client.Recv()
-		if err != nil {
+		s, err := p.client.Receive(context.Background())
+		switch {
+		case err != nil:
 			return
-		}
-		switch s := stanza.(type) {
-		case xmpp.Chat:
+		case s.Kind == "message":
 			p.messages <- s
-		case xmpp.Presence:
+		default:
 			p.presence <- s
 		}
 	}
@@ -222,14 +219,14 @@ func (p *person) receive() {
 
 func (p *person) available() {
 	p.t.Helper()
-	if _, err := p.client.SendPresence(xmpp.Presence{}); err != nil {
+	if err := p.client.Send(p.t.Context(), xmppclient.Stanza{Kind: "presence"}); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
 func (p *person) say(to, text string) {
 	p.t.Helper()
-	if _, _, err := p.client.Send(xmpp.Chat{Remote: to, Type: "chat", Text: text}); err != nil {
+	if err := p.client.Send(p.t.Context(), xmppclient.Stanza{Kind: "message", To: to, Type: "chat", Body: text}); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -246,7 +243,7 @@ func (p *person) hears(text string) {
 			if m.Type == "error" {
 				p.t.Fatalf("an error came instead of %q: %+v", text, m)
 			}
-			if m.Text == text {
+			if m.Body == text {
 				return
 			}
 		case <-time.After(2 * time.Minute):
@@ -270,23 +267,14 @@ func (p *person) sees(from, kind string) {
 	}
 }
 
-// expectOffline logs in and waits for offline messages with these bodies, in order. It binds as in RFC 6120:
-// go-xmpp always uses Bind 2, whose clients read such messages from the archive instead (XEP-0386).
+// expectOffline logs in and waits for offline messages with these bodies, in order.
 func (r *rig) expectOffline(i int, name string, bodies ...string) {
 	r.t.Helper()
-	c, err := client.Login(r.t.Context(), client.Options{Address: r.confs[i].ClientTLSListen, Transport: client.Direct, Mechanism: "SCRAM-SHA-256", Timeout: time.Minute,
-		TLS: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}, target.User{Local: name, Domain: domain, Password: target.Secret("pw-" + name)})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer c.Logout(time.Minute)
-	if err := errors.Join(c.SetDeadline(time.Now().Add(2*time.Minute)), c.Send([]byte("<presence/>"))); err != nil {
-		r.t.Fatal(err)
-	}
+	p := r.login(i, name, true)
+	defer p.client.Logout(r.t.Context())
+	p.available()
 	for _, body := range bodies {
-		if _, err := c.Await(func(frame []byte) bool { return strings.Contains(string(frame), "<body>"+body+"</body>") }); err != nil {
-			r.t.Fatalf("offline message %q: %v", body, err)
-		}
+		p.hears(body)
 	}
 }
 

@@ -10,25 +10,17 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/outside"
 )
-
-// Step is something that was tried with a server, and how it went.
-type Step struct {
-	Server string
-	Step   string
-	OK     bool
-	Result string // what came of it, or why it failed and what to do
-	Took   time.Duration
-}
 
 // examineTime bounds each step.
 const examineTime = 15 * time.Second
 
 // Examine goes the way of a synchronisation with each server, step by step, to the first that fails.
-func (m *Manager) Examine(ctx context.Context) []Step {
+func (m *Manager) Examine(ctx context.Context) []operation.Step {
 	servers, _ := parseServers(m.account().Servers) // they were checked when they were set
-	all := []Step{}
+	all := []operation.Step{}
 	ctx = outside.AsTest(ctx)
 	for _, server := range servers {
 		m.examine(ctx, server, func(what string, do func(context.Context) (string, error)) bool {
@@ -42,7 +34,7 @@ func (m *Manager) Examine(ctx context.Context) []Step {
 					result = fault.Public(err)
 				}
 			}
-			all = append(all, Step{Server: server, Step: what, OK: err == nil, Result: result, Took: time.Since(begun)})
+			all = append(all, operation.Step{Server: server, Step: what, OK: err == nil, Result: result, Milliseconds: time.Since(begun).Milliseconds()})
 			return err == nil
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/monitor"
 )
@@ -263,8 +264,8 @@ func (c *Client) Tell(ctx context.Context, mailboxes []string, changed func(mail
 }
 
 // Examine implements freebusy.Server. It has connections of its own.
-func (c *Client) Examine(ctx context.Context, mailbox string) []freebusy.Step {
-	tell := &steps{ctx: outside.AsTest(ctx), system: c.system, all: []freebusy.Step{}}
+func (c *Client) Examine(ctx context.Context, mailbox string) []operation.Step {
+	tell := &steps{ctx: outside.AsTest(ctx), system: c.system, all: []operation.Step{}}
 	unsaved := &Client{live: c.live.With(draft.Settings(ctx)), hub: c.hub, secret: func() (string, error) {
 		return draft.Secret(ctx, freebusy.SecretName, func(string) (string, error) { return c.secret() })
 	}}

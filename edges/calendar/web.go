@@ -16,6 +16,7 @@ import (
 	"muster/internal/certs"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/plural"
 )
@@ -103,7 +104,7 @@ type steps struct {
 	ctx    context.Context
 	system *outside.System
 	server string
-	all    []freebusy.Step
+	all    []operation.Step
 }
 
 // try notes a step and reports whether it worked.
@@ -118,7 +119,7 @@ func (s *steps) try(what string, do func(context.Context) (string, error)) bool 
 			result = fault.Public(err)
 		}
 	}
-	s.all = append(s.all, freebusy.Step{Server: s.server, Step: what, OK: err == nil, Result: result, Took: time.Since(begun)})
+	s.all = append(s.all, operation.Step{Server: s.server, Step: what, OK: err == nil, Result: result, Milliseconds: time.Since(begun).Milliseconds()})
 	return err == nil
 }
 

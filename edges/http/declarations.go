@@ -9,6 +9,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // Operations on users, sessions and logins.
@@ -162,8 +163,13 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.OnNode) (adminapi.Done, error) {
 			return op.Override(ctx, in.Node, "", 0)
 		}, changes)
-	AlarmList     = declare("alarm.list", "GET /alarms", operation.Reader, "List active and recent alarms.", plain(Operator.Alarms))
-	ClusterStatus = declare("cluster.status", "GET /status", operation.Reader, "Show a summary of the cluster.", plain(Operator.Status))
+	AlarmList        = declare("alarm.list", "GET /alarms", operation.Reader, "List active and recent alarms.", plain(Operator.Alarms))
+	ClusterStatus    = declare("cluster.status", "GET /status", operation.Reader, "Show a summary of the cluster.", plain(Operator.Status))
+	SystemCheck      = declare("system.check", "GET /check", operation.Reader, "Run the health checks of the whole cluster and report every node's active alarms.", plain(Operator.Check))
+	SystemCheckLogin = declare("system.check-login", "POST /check/login/{user}", operation.HelpDesk, "Run the health checks, and also log in as a user at every node and send a test message.",
+		func(ctx context.Context, op Operator, in *adminapi.CheckLogin) (health.Report, error) {
+			return op.CheckLogin(ctx, in.User, in.Body.Password)
+		}, sensitive)
 	ClusterEvents = declare("cluster.events", "GET /events", operation.Reader, "Stream status, ha and alarms as server-sent events whenever they change. Reconnect when the stream ends.",
 		stateEvents, produces(EventStream))
 	ClusterVersions = declare("cluster.versions", "GET /version", operation.Reader, "Show the cluster version and what a newer one enables.",

@@ -8,6 +8,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/tracing"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // Users manages users and their contacts.
@@ -103,6 +104,9 @@ type Overview interface {
 	Status(ctx context.Context) (adminapi.Status, error)
 	Replication(ctx context.Context) (adminapi.Replication, error)
 	CompareDigests(ctx context.Context) (adminapi.Digests, error)
+	Check(ctx context.Context) (health.Report, error)
+	// CheckLogin is Check with a login as the user at every node.
+	CheckLogin(ctx context.Context, user, password string) (health.Report, error)
 	// Backup writes a backup. begin hears its size in bytes before the first of them.
 	Backup(ctx context.Context, w io.Writer, req adminapi.BackupRequest, begin func(size int64)) error
 }

@@ -13,24 +13,16 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/outside"
 )
 
-// Step is something that was tried with a server, and how it went.
-type Step struct {
-	Server string
-	Step   string
-	OK     bool
-	Result string // what came of it, or why it failed
-	Took   time.Duration
-}
-
 // Examine goes the way of a log-in with each server, on connections of its own, and tells each step. Without a user (the zero
 // address) it ends before the search, without a password before that is tried.
-func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) []Step {
+func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) []operation.Step {
 	p := d.plan()
 	ctx = outside.AsTest(ctx)
-	var all []Step
+	var all []operation.Step
 	for _, s := range p.servers {
 		tell := reporter(func(step string, took time.Duration, result string, err error) {
 			if err != nil {
@@ -39,7 +31,7 @@ func (d *Directory) Examine(ctx context.Context, who jid.JID, password string) [
 					result += "; add the certificate of its CA to directory.authorities"
 				}
 			}
-			all = append(all, Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Took: took})
+			all = append(all, operation.Step{Server: s.String(), Step: step, OK: err == nil, Result: result, Milliseconds: took.Milliseconds()})
 		})
 		d.examine(ctx, p, s, tell, who, password)
 	}

@@ -16,6 +16,7 @@ import (
 	"muster/internal/csta"
 	"muster/internal/draft"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/monitor"
 )
@@ -254,13 +255,13 @@ func (b *callBackend) Do(ctx context.Context, cmd csta.Command) error {
 }
 
 // Test implements csta.Backend.
-func (b *callBackend) Test(ctx context.Context) (steps []csta.Step, usable bool) {
+func (b *callBackend) Test(ctx context.Context) (steps []operation.Step, usable bool) {
 	live := b.Live.With(draft.Settings(ctx))
 	require := func(step string, ok bool, result, problem string) {
 		if !ok {
 			result = problem
 		}
-		steps = append(steps, csta.Step{Server: b.Node.Name, Step: step, OK: ok, Result: result})
+		steps = append(steps, operation.Step{Server: b.Node.Name, Step: step, OK: ok, Result: result})
 	}
 	require("SIP listener", b.listening(), b.listenAddress(), errNotListening.Text)
 	require("trunks", trunkSetting(live) != "", trunkSetting(live), errNoTrunk.Text)
@@ -272,7 +273,7 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step, usable bool)
 	if len(flows) == 0 && trunkSetting(live) != "" {
 		require("DNS", false, "", "no trunk's host name can be resolved; check callcontrol.trunks")
 	}
-	results := make([][]csta.Step, len(flows))
+	results := make([][]operation.Step, len(flows))
 	var all sync.WaitGroup
 	for i, f := range flows {
 		all.Go(func() {
@@ -284,7 +285,7 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step, usable bool)
 						result += "; check the address and port, or write HOST:PORT/udp for a UDP trunk"
 					}
 				}
-				results[i] = append(results[i], csta.Step{Server: f.Source, Step: name, OK: err == nil, Milliseconds: time.Since(start).Milliseconds(), Result: result})
+				results[i] = append(results[i], operation.Step{Server: f.Source, Step: name, OK: err == nil, Milliseconds: time.Since(start).Milliseconds(), Result: result})
 				return err == nil
 			})
 			if results[i][len(results[i])-1].OK {
@@ -293,8 +294,8 @@ func (b *callBackend) Test(ctx context.Context) (steps []csta.Step, usable bool)
 		})
 	}
 	all.Wait()
-	configured := !slices.ContainsFunc(steps, func(s csta.Step) bool { return !s.OK })
-	responds := slices.ContainsFunc(results, func(trunk []csta.Step) bool { return trunk[len(trunk)-1].OK })
+	configured := !slices.ContainsFunc(steps, func(s operation.Step) bool { return !s.OK })
+	responds := slices.ContainsFunc(results, func(trunk []operation.Step) bool { return trunk[len(trunk)-1].OK })
 	return append(steps, slices.Concat(results...)...), configured && responds
 }
 

@@ -1,42 +1,46 @@
 package xmpp
 
 import (
+	"context"
 	"crypto/tls"
 	"testing"
-	"time"
 
-	"github.com/xmppo/go-xmpp"
+	msasl "mellium.im/sasl"
+
+	"muster/internal/xmppclient"
 )
 
-// foreign logs in with go-xmpp, a client that this project did not write.
-func foreign(t *testing.T, f *fixture, user, password, mechanism string, conf *tls.Config) (*xmpp.Client, error) {
+// foreign logs in with mellium.im/xmpp, a client that this project did not write.
+func foreign(t *testing.T, f *fixture, user, password string, mechanism msasl.Mechanism, conf *tls.Config) (*xmppclient.Client, error) {
 	t.Helper()
-	c, err := xmpp.Options{Host: f.srv.Addresses()[0].String(), User: user + "@" + testDomain, Password: password, Resource: "foreign",
-		NoTLS: true, StartTLS: true, TLSConfig: conf, Mechanism: mechanism, DialTimeout: testPatience}.NewClient()
+	ctx, cancel := context.WithTimeout(t.Context(), testPatience)
+	defer cancel()
+	c, err := xmppclient.Login(ctx, xmppclient.Options{Address: f.srv.Addresses()[0].String(), TLS: conf,
+		User: user + "@" + testDomain, Password: password, Mechanisms: []msasl.Mechanism{mechanism}})
 	if err == nil {
-		t.Cleanup(func() { c.Close() })
+		t.Cleanup(func() { c.Logout(t.Context()) })
 	}
 	return c, err
 }
 
-// go-xmpp refuses SCRAM without channel binding when the server offers it; TestAuthenticateBySteps covers that with another library.
 func TestForeignClientLogsIn(t *testing.T) {
 	f := start(t)
 	old := f.tlsConfig()
 	old.MaxVersion = tls.VersionTLS12
 	for _, tt := range []struct {
 		name      string
-		mechanism string
+		mechanism msasl.Mechanism
 		conf      *tls.Config
 		password  string
 		ok        bool
 	}{
-		{"SCRAM-SHA-256-PLUS over TLS 1.3", xmpp.SCRAM_SHA_256_PLUS, f.tlsConfig(), testPassword, true},
-		{"SCRAM-SHA-1-PLUS over TLS 1.3", xmpp.SCRAM_SHA_1_PLUS, f.tlsConfig(), testPassword, true},
-		{"SCRAM-SHA-1-PLUS over TLS 1.2", xmpp.SCRAM_SHA_1_PLUS, old, testPassword, true},
-		{"PLAIN", "PLAIN", f.tlsConfig(), testPassword, true},
-		{"wrong password", "PLAIN", f.tlsConfig(), "pen", false},
-		{"wrong password with binding", xmpp.SCRAM_SHA_256_PLUS, f.tlsConfig(), "pen", false},
+		{"SCRAM-SHA-256-PLUS over TLS 1.3", msasl.ScramSha256Plus, f.tlsConfig(), testPassword, true},
+		{"SCRAM-SHA-1-PLUS over TLS 1.3", msasl.ScramSha1Plus, f.tlsConfig(), testPassword, true},
+		{"SCRAM-SHA-1 over TLS 1.2", msasl.ScramSha1, old, testPassword, true}, // the library binds TLS 1.2 only with tls-unique, which is not offered
+		{"SCRAM-SHA-256", msasl.ScramSha256, f.tlsConfig(), testPassword, true},
+		{"PLAIN", msasl.Plain, f.tlsConfig(), testPassword, true},
+		{"wrong password", msasl.Plain, f.tlsConfig(), "pen", false},
+		{"wrong password with binding", msasl.ScramSha256Plus, f.tlsConfig(), "pen", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, err := foreign(t, f.in(t), "alice", tt.password, tt.mechanism, tt.conf)
@@ -52,37 +56,21 @@ func TestForeignClientLogsIn(t *testing.T) {
 
 func TestForeignClientsChat(t *testing.T) {
 	f := start(t)
-	alice, err := foreign(t, f, "alice", testPassword, xmpp.SCRAM_SHA_256_PLUS, f.tlsConfig())
+	alice, err := foreign(t, f, "alice", testPassword, msasl.ScramSha256Plus, f.tlsConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	bob, err := foreign(t, f, "bob", testPassword, xmpp.SCRAM_SHA_1_PLUS, f.tlsConfig())
+	bob, err := foreign(t, f, "bob", testPassword, msasl.ScramSha1Plus, f.tlsConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := make(chan xmpp.Chat, 1)
-	go func() {
-		for {
-			stanza, err := bob.Recv()
-			if chat, ok := stanza.(xmpp.Chat); ok || err != nil {
-				got <- chat
-				return
-			}
-		}
-	}()
+	ctx, cancel := context.WithTimeout(t.Context(), testPatience)
+	defer cancel()
 	want := "<ö> & so on"
-	if _, _, err := alice.Send(xmpp.Chat{Remote: bob.JID(), Type: "chat", Text: want}); err != nil {
+	if err := alice.Send(ctx, xmppclient.Stanza{Kind: "message", To: bob.JID(), Type: "chat", Body: want}); err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case m := <-got:
-		if m.Remote != alice.JID() || m.Text != want {
-			t.Errorf("got %+v", m)
-		}
-	case <-time.After(testPatience):
-		for _, p := range f.router.packets() {
-			t.Logf("%s", p.AppendTo(nil))
-		}
-		t.Fatal("no message")
+	if m, err := bob.Receive(ctx); err != nil || m.From != alice.JID() || m.Body != want {
+		t.Errorf("got %+v, %v", m, err)
 	}
 }

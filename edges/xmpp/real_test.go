@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	msasl "mellium.im/sasl"
+
 	"muster/feature/ping"
 	"muster/feature/register"
 	"muster/fsm"
@@ -165,7 +167,7 @@ func TestRegisterThenLogIn(t *testing.T) {
 		c.expect(tt.want)
 	}
 	f.online("dora", "desk")
-	if _, err := foreign(t, f, "emil", testPassword, "SCRAM-SHA-256-PLUS", f.tlsConfig()); err != nil {
+	if _, err := foreign(t, f, "emil", testPassword, msasl.ScramSha256Plus, f.tlsConfig()); err != nil {
 		t.Errorf("a foreign client cannot log in: %v", err)
 	}
 	f.set("register.enabled", "false")

@@ -240,10 +240,10 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 		case ctx.Err() != nil:
 		case written:
 			f.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(),
-				Reason: reasonNotPruned.Text(where, fault.Public(err))}
+				Reason: reasonNotPruned.Text(where, fault.Explain(err))}
 		default:
 			f.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(),
-				Reason: reasonFailed.Text(where, fault.Public(err))}
+				Reason: reasonFailed.Text(where, fault.Explain(err))}
 		}
 	}()
 	if passphrase == "" {
@@ -395,7 +395,7 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 		f.mu.Lock()
 		check.Result, check.Ended, f.busy = result, time.Now(), false
 		if err != nil {
-			check.Problem = fault.Public(err)
+			check.Problem = fault.Explain(err)
 		} else {
 			check.Contents, check.Done = &contents, check.Total
 		}

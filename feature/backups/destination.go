@@ -147,7 +147,7 @@ func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfil
 		files, err = backupstore.Backups(ctx, store)
 	}
 	if err != nil {
-		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: textBackupUnlisted.Text(url, fault.Public(err)), Err: err}
+		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: textBackupUnlisted.Text(url, fault.Explain(err)), Err: err}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -228,7 +228,7 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
 	}
 	defer store.Close()
 	failed := func(step string, err error) (*Done, error) {
-		return nil, &fault.Error{Code: fault.Unavailable, Op: "backup.test", Subject: store.String(), Text: "cannot " + step + " " + store.String() + ": " + fault.Public(err), Err: err}
+		return nil, &fault.Error{Code: fault.Unavailable, Op: "backup.test", Subject: store.String(), Text: "cannot " + step + " " + store.String() + ": " + fault.Explain(err), Err: err}
 	}
 	if _, err := backupstore.Backups(ctx, store); err != nil {
 		return failed("list", err)

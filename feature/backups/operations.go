@@ -61,7 +61,7 @@ func (f *Feature) answerList([]byte) []byte {
 	}
 	var err error
 	if out.Backups, err = f.local(); err != nil {
-		out.Problem = fault.Public(err)
+		out.Problem = fault.Explain(err)
 	}
 	answer, _ := json.Marshal(out) // texts and numbers always can be
 	return answer
@@ -92,7 +92,7 @@ func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folde
 	out := backupfile.Folder{Node: f.node(), Path: url, Keep: int(f.r.Live().Int(setKeep))}
 	var err error
 	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
-		out.Problem = fault.Public(err)
+		out.Problem = fault.Explain(err)
 	}
 	f.annotate(out.Backups)
 	for i := range out.Backups {
@@ -148,7 +148,7 @@ func (f *Feature) answerCheck(body []byte) []byte {
 	if err == nil {
 		return []byte("{}")
 	}
-	answer, _ := json.Marshal(refusal{fault.CodeOf(err), fault.Public(err)})
+	answer, _ := json.Marshal(refusal{fault.CodeOf(err), fault.Explain(err)})
 	return answer
 }
 

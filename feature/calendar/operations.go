@@ -201,22 +201,6 @@ type Query struct {
 	User string `json:"user" arg:"" optional:"" account:"short" help:"User whose calendar to read. If omitted, only the connection is tested."`
 }
 
-// Report is how the way to the server went.
-type Report struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is something that was tried with a server.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
 // account returns a user, whose domain may be left out where there is one.
 func (f *Feature) account(name string) (user.User, error) {
 	if domains := config.Domains(f.router.State()); !strings.Contains(name, "@") && len(domains) == 1 {
@@ -233,7 +217,7 @@ func (f *Feature) account(name string) (user.User, error) {
 	return u, nil
 }
 
-func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
+func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, error) {
 	mailbox := ""
 	if q.User != "" {
 		u, err := f.account(q.User)
@@ -241,18 +225,18 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 			return nil, err
 		}
 		if mailbox = f.mailboxWith(f.router.Live().With(draft.Settings(ctx)), u); mailbox == "" {
-			return &Report{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person).", Steps: []Step{}}, nil
+			return &operation.TestReport{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person).", Steps: []operation.Step{}}, nil
 		}
 		if !state.ValidMailbox(mailbox) {
-			return &Report{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address.", Failed: true, Steps: []Step{}}, nil
+			return &operation.TestReport{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address.", Failed: true, Steps: []operation.Step{}}, nil
 		}
 	}
 	if f.server == nil || !f.On() && !draft.In(ctx) {
-		return &Report{Text: noServer, Failed: true, Steps: []Step{}}, nil
+		return &operation.TestReport{Text: noServer, Failed: true, Steps: []operation.Step{}}, nil
 	}
-	out := &Report{Text: textCalendarTestPassed.Text(), Steps: []Step{}}
+	out := &operation.TestReport{Text: textCalendarTestPassed.Text(), Steps: []operation.Step{}}
 	for _, s := range f.server.Examine(ctx, mailbox) {
-		out.Steps = append(out.Steps, Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
+		out.Steps = append(out.Steps, s)
 		if !s.OK && !out.Failed {
 			out.Failed = true
 			out.Text = textCalendarTestFailed.Text(s.Server, s.Step)

@@ -252,25 +252,18 @@ func (f *Feature) status(ctx context.Context, _ *NoInput) (*Status, error) {
 	return out, nil
 }
 
-// TestReport is the output of callcontrol.test.
-type TestReport struct {
-	Text   string      `json:"text"`
-	Failed bool        `json:"failed"`
-	Steps  []csta.Step `json:"steps"`
-}
-
-func (f *Feature) test(ctx context.Context, _ *NoInput) (*TestReport, error) {
+func (f *Feature) test(ctx context.Context, _ *NoInput) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
 	if !live.Bool(setEnabled) {
-		return &TestReport{Text: textOff.Text(), Failed: true, Steps: []csta.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
+		return &operation.TestReport{Text: textOff.Text(), Failed: true, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
 	}
-	patterns := csta.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
+	patterns := operation.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
 	if patterns.Result == "" {
 		patterns.OK, patterns.Result = false, "every destination is rejected; set callcontrol.allowed_numbers"
 	}
-	out := &TestReport{Text: textTestPassed.Text(), Steps: []csta.Step{patterns}}
-	steps, usable := []csta.Step{{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)}}, false
+	out := &operation.TestReport{Text: textTestPassed.Text(), Steps: []operation.Step{patterns}}
+	steps, usable := []operation.Step{{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)}}, false
 	if f.backend != nil {
 		steps, usable = f.backend.Test(ctx)
 	}
@@ -278,7 +271,7 @@ func (f *Feature) test(ctx context.Context, _ *NoInput) (*TestReport, error) {
 	switch {
 	case !usable || !patterns.OK:
 		out.Text, out.Failed = textTestFailed.Text(), true
-	case slices.ContainsFunc(steps, func(s csta.Step) bool { return !s.OK }):
+	case slices.ContainsFunc(steps, func(s operation.Step) bool { return !s.OK }):
 		out.Text, out.Failed = textTestDegraded.Text(), true
 	}
 	return out, nil

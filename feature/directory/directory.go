@@ -32,7 +32,7 @@ const SecretName = "ldap.bind"
 // Client is the directory as the node knows it.
 type Client interface {
 	// Examine goes the way of a log-in, as far as user (the zero address: nobody) and password allow.
-	Examine(ctx context.Context, user jid.JID, password string) []Step
+	Examine(ctx context.Context, user jid.JID, password string) []operation.Step
 	// GroupsWanted returns what decides which groups are read, as a text that changes with it; "" for none.
 	GroupsWanted() string
 	// ReadGroups returns these groups with their people in IM domains, as far as they changed or all anew; tell hears how many people and groups were read.
@@ -97,23 +97,7 @@ type Query struct {
 // Audited implements operation.Auditable: trying a password bypasses the lockout.
 func (q *Query) Audited() bool { return q.Password != "" }
 
-// Report is how it went.
-type Report struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is something that was tried with a server.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
-func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
+func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, error) {
 	who, err := f.person(q.User)
 	if err != nil {
 		return nil, err
@@ -121,7 +105,7 @@ func (f *Feature) test(ctx context.Context, q *Query) (*Report, error) {
 	if f.client == nil {
 		return nil, fault.New(fault.Unavailable, "directory.test", "", "LDAP is not available on this node")
 	}
-	out := &Report{Steps: f.client.Examine(ctx, who, q.Password)}
+	out := &operation.TestReport{Steps: f.client.Examine(ctx, who, q.Password)}
 	works := map[string]bool{}
 	for _, s := range out.Steps {
 		works[s.Server] = s.OK // the last step decides

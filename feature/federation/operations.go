@@ -113,7 +113,7 @@ type Steps struct {
 	Steps  []Step `json:"steps"`
 }
 
-// Step is one thing that was tried.
+// Step is an operation.Step under the JSON names of federation.test.
 type Step struct {
 	Step         string `json:"step"`
 	OK           bool   `json:"ok"`
@@ -122,25 +122,37 @@ type Step struct {
 }
 
 func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
+	report, err := f.testDomain(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	out := &Steps{Failed: report.Failed}
+	for _, s := range report.Steps {
+		out.Steps = append(out.Steps, Step{s.Step, s.OK, s.Milliseconds, s.Result})
+	}
+	return out, nil
+}
+
+func (f *Feature) testDomain(ctx context.Context, in *Domain) (*operation.TestReport, error) {
 	other, err := jid.Parse(in.Domain)
 	if err != nil || !other.IsDomain() {
 		return nil, fault.New(fault.BadRequest, "federation.test", in.Domain, in.Domain+" is not a valid domain")
 	}
 	domain := other.Domain
 	live := f.r.Live().With(draft.Settings(ctx))
-	out := &Steps{Failed: !f.talksWith(live, domain)}
-	allowed := Step{Step: "the settings allow " + domain, OK: !out.Failed}
+	out := &operation.TestReport{Failed: !f.talksWith(live, domain)}
+	allowed := operation.Step{Step: "the settings allow " + domain, OK: !out.Failed}
 	if !allowed.OK {
-		allowed.Problem = f.silence(live, domain)
+		allowed.Result = f.silence(live, domain)
 	}
 	out.Steps = append(out.Steps, allowed)
 	if f.ways.Probe == nil || !allowed.OK {
 		return out, nil
 	}
 	f.ways.Probe(ctx, domain, func(step string, took time.Duration, err error) {
-		s := Step{Step: step, OK: err == nil, Milliseconds: took.Milliseconds()}
+		s := operation.Step{Step: step, OK: err == nil, Milliseconds: took.Milliseconds()}
 		if err != nil {
-			s.Problem = fault.Public(err)
+			s.Result = fault.Public(err)
 		}
 		out.Steps = append(out.Steps, s)
 		out.Failed = !s.OK // the last step decides: after one server of the domain comes the next

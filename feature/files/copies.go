@@ -202,7 +202,7 @@ func (f *Feature) outsideAlarms() []monitor.Alarm {
 	if s.err == nil {
 		return nil
 	}
-	return []monitor.Alarm{{Name: copiesAlarm, Severity: monitor.Warning, Since: s.since, Reason: copiesText.Text(fileid.Redact(fault.Public(s.err)))}}
+	return []monitor.Alarm{{Name: copiesAlarm, Severity: monitor.Warning, Since: s.since, Reason: copiesText.Text(fileid.Redact(fault.Explain(s.err)))}}
 }
 
 func (f *Feature) outsideMetrics() []metric.Sample {

@@ -154,7 +154,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 		warn(peerAlarm, peerText.Text(n))
 	}
 	if since, err := f.bucket.failing(); err != nil {
-		all = append(all, monitor.Alarm{Name: bucketAlarm, Severity: monitor.Warning, Since: since, Reason: bucketText.Text(fileid.Redact(fault.Public(err)))})
+		all = append(all, monitor.Alarm{Name: bucketAlarm, Severity: monitor.Warning, Since: since, Reason: bucketText.Text(fileid.Redact(fault.Explain(err)))})
 	}
 	if n := f.missing.len(); n > 0 {
 		warn(missingAlarm, missingText.Text(n))

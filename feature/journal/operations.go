@@ -111,23 +111,9 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 	return out, nil
 }
 
-// Report is the result of a connection test.
-type Report struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is one step of a connection test.
-type Step struct {
-	Step   string `json:"step"`
-	OK     bool   `json:"ok"`
-	Result string `json:"result"`
-}
-
 // test stops before the message, because an archive keeps whatever it gets.
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
-	live, out := f.live.With(draft.Settings(ctx)), &Report{Text: textOff.Text(), Steps: []Step{}}
+func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
 	password, err := draft.Secret(ctx, secretName, f.vault.Open)
 	if err != nil || live.String(setServer) == "" {
 		return out, err
@@ -136,7 +122,7 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
 	defer cancel()
 	err = f.system.Try(ctx, live.String(setServer), func(ctx context.Context, _ string) error {
 		c, err := connect(ctx, live, password, func(what string, err error) {
-			step := Step{Step: what, OK: err == nil}
+			step := operation.Step{Server: live.String(setServer), Step: what, OK: err == nil}
 			if err != nil && ctx.Err() != nil {
 				step.Result = "timeout"
 			} else if err != nil {

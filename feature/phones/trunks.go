@@ -9,6 +9,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 const (
@@ -78,32 +79,16 @@ func (f *Feature) peers(ctx context.Context, _ *NoInput) (*Peers, error) {
 	return out, nil
 }
 
-// TestReport is the output of sip.test.
-type TestReport struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is one step of a connection test.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
-func (f *Feature) testPeers(ctx context.Context, _ *NoInput) (*TestReport, error) {
+func (f *Feature) testPeers(ctx context.Context, _ *NoInput) (*operation.TestReport, error) {
 	if f.trunks.test == nil {
 		return nil, fault.New(fault.Unavailable, "sip.test", "", "this node has no SIP service")
 	}
-	out := &TestReport{Text: textSipTestPassed.Text(), Steps: []Step{}}
+	out := &operation.TestReport{Text: textSipTestPassed.Text(), Steps: []operation.Step{}}
 	f.trunks.test(ctx, func(server, step, result string, took time.Duration, err error) {
 		if err != nil {
 			out.Text, out.Failed, result = textSipTestFailed.Text(), true, err.Error()
 		}
-		out.Steps = append(out.Steps, Step{server, step, err == nil, took.Milliseconds(), result})
+		out.Steps = append(out.Steps, operation.Step{Server: server, Step: step, OK: err == nil, Milliseconds: took.Milliseconds(), Result: result})
 	})
 	if len(out.Steps) == 0 {
 		out.Text, out.Failed = textSipOff.Text(), true

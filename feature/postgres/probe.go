@@ -10,35 +10,20 @@ import (
 
 	"muster/fsm/restore"
 	"muster/internal/draft"
+	"muster/internal/operation"
 	"muster/internal/outside"
 )
 
 const probeTimeout = 5 * time.Second // for all steps with one server
 
-// Report is the result of a connection test.
-type Report struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is one step of a connection test.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
 // test changes nothing in the database, and its failures are not held against a server.
-func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
+func (f *Feature) test(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
 	live := f.live.With(draft.Settings(ctx))
 	password, err := draft.Secret(ctx, secretName, f.openSecret)
 	if err != nil {
 		return nil, err
 	}
-	servers, out := strings.Fields(live.String(setServers)), &Report{Steps: []Step{}}
+	servers, out := strings.Fields(live.String(setServers)), &operation.TestReport{Steps: []operation.Step{}}
 	if len(servers) == 0 {
 		out.Text = textOff.Text()
 		return out, nil
@@ -53,7 +38,7 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
 		case err == nil && primary == "":
 			primary = server
 		case err != nil && len(out.Steps) == before: // not attempted
-			out.Steps = append(out.Steps, Step{Server: server, Step: "connect", Result: err.Error()})
+			out.Steps = append(out.Steps, operation.Step{Server: server, Step: "connect", Result: err.Error()})
 		}
 		out.Failed = out.Failed || err != nil && !errors.Is(err, errStandby)
 	}
@@ -68,7 +53,7 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Report, error) {
 	return out, nil
 }
 
-func (f *Feature) probe(ctx context.Context, a account, server string, out *Report) error {
+func (f *Feature) probe(ctx context.Context, a account, server string, out *operation.TestReport) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	step := func(name string, run func() (string, error)) error {
@@ -77,7 +62,7 @@ func (f *Feature) probe(ctx context.Context, a account, server string, out *Repo
 		if err = classify(err); err != nil {
 			result = err.Error()
 		}
-		out.Steps = append(out.Steps, Step{server, name, err == nil || errors.Is(err, errStandby), time.Since(began).Milliseconds(), result})
+		out.Steps = append(out.Steps, operation.Step{Server: server, Step: name, OK: err == nil || errors.Is(err, errStandby), Milliseconds: time.Since(began).Milliseconds(), Result: result})
 		return err
 	}
 	var conn *pgx.Conn

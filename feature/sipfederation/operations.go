@@ -89,7 +89,7 @@ type TestReport struct {
 	Steps  []Step `json:"steps"`
 }
 
-// Step is one step of a test.
+// Step is an operation.Step under the JSON names of sipfederation.test.
 type Step struct {
 	Domain       string `json:"domain"`
 	Step         string `json:"step"`
@@ -99,6 +99,18 @@ type Step struct {
 }
 
 func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) {
+	report, err := f.testDomains(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	out := &TestReport{Failed: report.Failed}
+	for _, s := range report.Steps {
+		out.Steps = append(out.Steps, Step{s.Server, s.Step, s.OK, s.Milliseconds, s.Result})
+	}
+	return out, nil
+}
+
+func (f *Feature) testDomains(ctx context.Context, in *TestInput) (*operation.TestReport, error) {
 	live := f.r.Live().With(draft.Settings(ctx))
 	set, _ := sipdomain.Parse(settingsOf(live))
 	names := slices.Sorted(maps.Keys(set.Domains))
@@ -110,17 +122,17 @@ func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) 
 		names = []string{j.Domain}
 	}
 	if len(names) == 0 {
-		return &TestReport{Failed: true, Steps: []Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
+		return &operation.TestReport{Failed: true, Steps: []operation.Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
 	}
 	dns, _, _ := config.Effective(f.r.State(), "federation.dns", f.r.Node())
-	steps := make([][]Step, len(names))
+	steps := make([][]operation.Step, len(names))
 	var all sync.WaitGroup
 	for i, name := range names { // concurrently, so that several dead domains cost one timeout
 		report := func(step, result string, took time.Duration, err error) {
 			if err != nil {
 				result = err.Error()
 			}
-			steps[i] = append(steps[i], Step{name, step, err == nil, took.Milliseconds(), result})
+			steps[i] = append(steps[i], operation.Step{Server: name, Step: step, OK: err == nil, Milliseconds: took.Milliseconds(), Result: result})
 		}
 		d := set.Domains[name]
 		if err := f.misconfigured(d); err != nil {
@@ -131,8 +143,8 @@ func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) 
 		all.Go(func() { f.edge.Test(ctx, set, d, dns, report) })
 	}
 	all.Wait()
-	out := &TestReport{Steps: slices.Concat(steps...)}
-	out.Failed = slices.ContainsFunc(out.Steps, func(s Step) bool { return !s.OK })
+	out := &operation.TestReport{Steps: slices.Concat(steps...)}
+	out.Failed = slices.ContainsFunc(out.Steps, func(s operation.Step) bool { return !s.OK })
 	return out, nil
 }
 

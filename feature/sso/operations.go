@@ -78,24 +78,10 @@ func (f *Feature) status(context.Context, *Nothing) (*Status, error) {
 	return out, nil
 }
 
-// Checked is the result of sso.check.
-type Checked struct {
-	Text   string `json:"text,omitempty"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is one check.
-type Step struct {
-	Step   string `json:"step"`
-	OK     bool   `json:"ok"`
-	Result string `json:"result"`
-}
-
-func (f *Feature) check(ctx context.Context, _ *Nothing) (*Checked, error) {
-	out := &Checked{Steps: []Step{}}
+func (f *Feature) check(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+	out := &operation.TestReport{Steps: []operation.Step{}}
 	step := func(name string, ok bool, result string) {
-		out.Steps, out.Failed = append(out.Steps, Step{name, ok, result}), out.Failed || !ok
+		out.Add(operation.Step{Step: name, OK: ok, Result: result})
 	}
 	live, idp := f.router.Live().With(draft.Settings(ctx)), state.Config(f.router.State()).Provider
 	if idp != nil {

@@ -38,39 +38,23 @@ func (f *Feature) Operations() []operation.Operation {
 // Nothing is the input of operations that need none.
 type Nothing struct{}
 
-// Report is how the way to the call manager went.
-type Report struct {
-	Text   string `json:"text"`
-	Failed bool   `json:"failed"`
-	Steps  []Step `json:"steps"`
-}
-
-// Step is something that was tried with a server.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
 // noCallManager is what to do where there is none.
 var noCallManager = textSyncOff.Text()
 
 func (f *Feature) there() bool { return f.cm != nil && len(f.cm.All()) > 0 }
 
-func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*Report, error) {
-	var steps []Step
+func (f *Feature) preflight(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+	var steps []operation.Step
 	if f.cm != nil {
 		steps = f.cm.Examine(ctx)
 	}
 	if len(steps) == 0 {
-		return &Report{Text: noCallManager, Failed: true, Steps: []Step{}}, nil
+		return &operation.TestReport{Text: noCallManager, Failed: true, Steps: []operation.Step{}}, nil
 	}
 	if _, err := f.checkDomain(f.r.Live().With(draft.Settings(ctx)).String(setDomain)); err != nil {
-		steps = append(steps, Step{Server: steps[0].Server, Step: "IM domain", Result: fault.Public(err)})
+		steps = append(steps, operation.Step{Server: steps[0].Server, Step: "IM domain", Result: fault.Public(err)})
 	}
-	out := &Report{Text: textSyncTestPassed.Text(), Steps: steps}
+	out := &operation.TestReport{Text: textSyncTestPassed.Text(), Steps: steps}
 	for _, s := range out.Steps {
 		if !s.OK {
 			out.Failed = true

@@ -22,6 +22,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/cucm"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/pause"
 	"muster/monitor"
 	"muster/router"
@@ -83,7 +84,7 @@ type CallManager interface {
 	All() map[string]string // by name a text that changes with the settings; "" names that of the settings
 	Connect(ctx context.Context, name string, busy func(why string)) (Source, error)
 	Polling(name string) (stop func()) // declares that this node is expected to reach it regularly
-	Examine(ctx context.Context) []Step
+	Examine(ctx context.Context) []operation.Step
 	Resume(name string)          // ends a suspension after rejected credentials
 	Check(m state.Manager) error // what is wrong with a further one
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/operation"
 )
 
 // Service is a CSTA service, named by its request element.
@@ -95,15 +96,6 @@ type Command struct {
 	AutoAnswer bool   // MakeCall: ask the line's phone to answer by itself
 }
 
-// Step is one step of a connection test.
-type Step struct {
-	Server       string `json:"server"`
-	Step         string `json:"step"`
-	OK           bool   `json:"ok"`
-	Milliseconds int64  `json:"ms"`
-	Result       string `json:"result"`
-}
-
 // Backend controls calls in a telephone system. It reports their states to its Switch.
 type Backend interface {
 	// Services returns the services that it can provide with its current configuration.
@@ -115,7 +107,7 @@ type Backend interface {
 	Watch(line string, fn func([]Call)) (stop func())
 	// Test checks the connection to the telephone system without placing a call.
 	// usable reports whether calls can be placed, even if a redundant server has failed its steps.
-	Test(ctx context.Context) (steps []Step, usable bool)
+	Test(ctx context.Context) (steps []operation.Step, usable bool)
 }
 
 // Route says what happens to an incoming call.

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 )
 
 // Code says why an operation failed, in terms that every edge can translate.
@@ -143,6 +144,15 @@ func Public(err error) string {
 		return f.Public()
 	}
 	return CodeOf(err).String()
+}
+
+// Explain returns Public with the operating system's reason, such as "read-only file system". It is for administrators.
+func Explain(err error) string {
+	text := Public(err)
+	if reason, ok := errors.AsType[syscall.Errno](err); ok && !strings.Contains(text, reason.Error()) {
+		return text + "; system error: " + reason.Error()
+	}
+	return text
 }
 
 // Is reports whether err carries code.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/internal/operation"
 	"muster/internal/outside"
 )
 
@@ -51,15 +52,6 @@ const (
 	ErrRefused = reason("the service account may not read this user's free/busy data")
 )
 
-// Step is something that was tried with a server, and how it went.
-type Step struct {
-	Server string
-	Step   string // "DNS"
-	OK     bool
-	Result string // what came of it, or why it failed and what to do
-	Took   time.Duration
-}
-
 // Server is what knows calendars. It is safe for concurrent use.
 type Server interface {
 	// Settings returns what decides who is asked, and as whom, as a text that changes with it; "" if nobody is.
@@ -72,7 +64,7 @@ type Server interface {
 	// its class is outside.Refused if the server rejects this request, which may be because of one mailbox.
 	Read(ctx context.Context, mailboxes []string, from, to time.Time) ([]Answer, error)
 	// Examine goes the way of a question step by step, to the first that fails; without a mailbox it ends before that.
-	Examine(ctx context.Context, mailbox string) []Step
+	Examine(ctx context.Context, mailbox string) []operation.Step
 }
 
 // Teller is a Server that may tell by itself whose calendar has changed.

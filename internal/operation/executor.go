@@ -115,7 +115,20 @@ func (x *Executor) run(ctx context.Context, o Operation, in any) (out any, err e
 		return nil, err
 	}
 	out, err = o.Do(ctx, in)
-	return out, x.locate(err)
+	return out, x.locate(explain(ctx, err))
+}
+
+// explain adds the operating system's reason to an error for a caller who has a role.
+func explain(ctx context.Context, err error) error {
+	if err == nil || !CallerOf(ctx).May(Reader) || fault.Explain(err) == fault.Public(err) {
+		return err
+	}
+	explained := fault.Error{Code: fault.CodeOf(err)}
+	if e, ok := errors.AsType[*fault.Error](err); ok {
+		explained = *e
+	}
+	explained.Text, explained.Err = fault.Explain(err), err
+	return &explained
 }
 
 var textOnPeer = phrase.New("peer.user-elsewhere", "%s; this user is on the peer cluster %s")

@@ -2,20 +2,21 @@ package demo
 
 import (
 	"context"
-	"encoding/xml"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"time"
 
-	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 	"muster/feature/rooms"
 	"muster/internal/fault"
 	"muster/internal/pause"
+	"muster/internal/xmppclient"
 )
 
 // The pace of the trial organisation.
@@ -52,12 +53,12 @@ func (r *Runner) befriend(ctx context.Context) error {
 type people struct {
 	r    *Runner
 	mu   sync.Mutex
-	here map[string]*client.Conn // by local name
+	here map[string]*xmppclient.Client // by local name
 }
 
 // live has the people log in and talk until ctx ends.
 func (r *Runner) live(ctx context.Context) {
-	p := &people{r: r, here: map[string]*client.Conn{}}
+	p := &people{r: r, here: map[string]*xmppclient.Client{}}
 	var all sync.WaitGroup
 	for i, one := range cast {
 		all.Go(func() { p.stay(ctx, i, one) })
@@ -78,51 +79,54 @@ func (p *people) stay(ctx context.Context, i int, one person) {
 }
 
 func (p *people) attend(ctx context.Context, at Node, one person, u User) error {
-	config, err := client.TLSConfig(p.r.cluster.CA, p.r.cluster.Domain, client.Direct, false)
+	domain, roots := p.r.cluster.Domain, x509.NewCertPool()
+	ca, err := os.ReadFile(p.r.cluster.CA)
 	if err != nil {
 		return err
 	}
-	c, err := client.Login(ctx, client.Options{Address: at.Addresses.ClientTLS, Transport: client.Direct, TLS: config, Mechanism: "SCRAM-SHA-256", Resource: "demo", Timeout: loginTime},
-		target.User{Local: one.local(), Domain: p.r.cluster.Domain, Password: target.Secret(u.Password)})
+	roots.AppendCertsFromPEM(ca) // without a certificate the login fails
+	login, cancel := context.WithTimeout(ctx, loginTime)
+	defer cancel()
+	c, err := xmppclient.Login(login, xmppclient.Options{Address: at.Addresses.ClientTLS, DirectTLS: true, User: one.local() + "@" + domain, Password: u.Password,
+		TLS: &tls.Config{RootCAs: roots, ServerName: domain, MinVersion: tls.VersionTLS12}})
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	end := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) }) // ends Serve
-	defer end()
-	show := ""
+	defer c.Logout(login)
+	presence := xmppclient.Stanza{Kind: "presence", Status: one.status}
 	if strings.Contains(one.status, "meeting") || strings.Contains(one.status, "phones") || strings.Contains(one.status, "Deep") {
-		show = "<show>dnd</show>"
+		presence.Show = "dnd"
 	}
-	said := "<presence>" + show + "<status>" + escape(one.status) + "</status></presence>"
+	err = c.Send(ctx, presence)
 	for _, room := range places {
-		if room.team == "" || room.team == one.team || one == cast[0] {
-			said += fmt.Sprintf("<presence to='%s@conference.%s/%s'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>", room.local, p.r.cluster.Domain, escape(one.name))
+		if err == nil && (room.team == "" || room.team == one.team || one == cast[0]) {
+			err = c.Send(ctx, xmppclient.Stanza{Kind: "presence", To: room.local + "@conference." + domain + "/" + one.name,
+				Extra: "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>"})
 		}
-	}
-	if err := c.Send([]byte(said)); err != nil {
-		return err
 	}
 	p.set(one.local(), c)
 	defer p.set(one.local(), nil)
-	return c.Serve(func([]byte) {})
+	for err == nil {
+		_, err = c.Receive(ctx)
+	}
+	return err
 }
 
-func (p *people) set(name string, c *client.Conn) {
+func (p *people) set(name string, c *xmppclient.Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.here[name] = c
 }
 
 // say sends a message in somebody's name, if they are there.
-func (p *people) say(one person, to, kind, text string) {
+func (p *people) say(ctx context.Context, one person, to, kind, text string) {
 	p.mu.Lock()
 	c := p.here[one.local()]
 	p.mu.Unlock()
 	if c == nil {
 		return
 	}
-	_ = c.Send(fmt.Appendf(nil, "<message to='%s' type='%s' id='d%d'><body>%s</body></message>", to, kind, rand.Uint64(), escape(text))) // a dead connection is noticed by who reads
+	_ = c.Send(ctx, xmppclient.Stanza{Kind: "message", To: to, Type: kind, ID: fmt.Sprint("d", rand.Uint64()), Body: text}) // a dead connection is noticed by who reads
 }
 
 // talk holds dialogues, the first ones without pauses.
@@ -142,7 +146,7 @@ func (p *people) talk(ctx context.Context) {
 				}
 			}
 			for i, line := range meetings[room.local] {
-				p.say(team[i%len(team)], room.local+"@conference."+domain, "groupchat", line)
+				p.say(ctx, team[i%len(team)], room.local+"@conference."+domain, "groupchat", line)
 				_ = pause.For(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
 			}
 		} else {
@@ -150,7 +154,7 @@ func (p *people) talk(ctx context.Context) {
 			pair := contacts[rand.IntN(len(contacts))]
 			two := [2]person{byAddress(pair.User), byAddress(pair.Contact)}
 			for i, line := range dialogues[rand.IntN(len(dialogues))] {
-				p.say(two[i%2], two[1-i%2].local()+"@"+domain, "chat", line)
+				p.say(ctx, two[i%2], two[1-i%2].local()+"@"+domain, "chat", line)
 				_ = pause.For(ctx, time.Duration(rand.Int64N(int64(pace)+1)))
 			}
 		}
@@ -167,12 +171,6 @@ func byAddress(address string) person {
 		}
 	}
 	return cast[0]
-}
-
-func escape(text string) string {
-	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(text)) // to memory
-	return b.String()
 }
 
 // stumble has the last node go and come back, so that there is something to see among alarms and in the history.

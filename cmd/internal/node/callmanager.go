@@ -7,6 +7,7 @@ import (
 	callmanager "muster/feature/sync"
 	"muster/feature/sync/state"
 	"muster/internal/draft"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -62,14 +63,10 @@ func (s source) SyncFacts() monitor.SyncFacts {
 }
 
 // Examine implements callmanager.CallManager.
-func (p phoneSystem) Examine(ctx context.Context) []callmanager.Step {
-	steps := []callmanager.Step{}
+func (p phoneSystem) Examine(ctx context.Context) []operation.Step {
+	steps := []operation.Step{}
 	p.first = p.track("", axl.New(p.n.live.With(draft.Settings(ctx)), func() (string, error) { return draft.Secret(ctx, callmanager.SecretName, p.Open) }))
-	p.each(func(_ string, m *axl.Manager) {
-		for _, s := range m.Examine(ctx) {
-			steps = append(steps, callmanager.Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
-		}
-	})
+	p.each(func(_ string, m *axl.Manager) { steps = append(steps, m.Examine(ctx)...) })
 	return steps
 }
 

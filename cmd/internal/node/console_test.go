@@ -274,7 +274,7 @@ var (
 		"GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
 		operation.HelpDesk: {"GET users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
-			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence"},
+			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks"},
 		operation.Auditor: {"GET audit"},
 		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
 			"GET compliance/retention", "POST compliance/retention", "POST compliance/retention/cancel", "GET compliance/exports", "POST compliance/exports", "POST compliance/exports/{id}/approve",

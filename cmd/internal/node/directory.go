@@ -14,6 +14,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/person"
 )
 
@@ -56,17 +57,13 @@ func (n *Node) openDirectory() {
 }
 
 // Examine implements directory.Client.
-func (p people) Examine(ctx context.Context, who jid.JID, password string) []directory.Step {
-	steps := []directory.Step{}
+func (p people) Examine(ctx context.Context, who jid.JID, password string) []operation.Step {
 	d := p.Directory
 	if draft.In(ctx) {
 		d = ldap.New(ldap.Options{Live: p.n.live.With(draft.Settings(ctx)), Logger: p.n.logger,
 			Secret: func() (string, error) { return draft.Secret(ctx, directory.SecretName, vault{p.n}.Open) }})
 	}
-	for _, s := range d.Examine(ctx, who, password) {
-		steps = append(steps, directory.Step{Server: s.Server, Step: s.Step, OK: s.OK, Milliseconds: s.Took.Milliseconds(), Result: s.Result})
-	}
-	return steps
+	return append([]operation.Step{}, d.Examine(ctx, who, password)...)
 }
 
 // Check implements sasl.Elsewhere. Who has no account gets one, if the settings allow it.

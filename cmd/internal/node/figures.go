@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/monitor"
 )
 
 // Each node knows how it is; the web console of any of them shows all.
@@ -56,4 +57,11 @@ func (n *Node) askAboutFigures(ctx context.Context) (out []adminapi.Figures) {
 	})
 	slices.SortFunc(out, func(a, b adminapi.Figures) int { return strings.Compare(a.Node, b.Node) })
 	return out
+}
+
+// askAboutAlarms returns the active alarms of each node that answers.
+func (n *Node) askAboutAlarms(ctx context.Context) map[string][]monitor.Alarm {
+	all := map[string][]monitor.Alarm{}
+	askAll(ctx, n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all[one.Node] = one.Active })
+	return all
 }

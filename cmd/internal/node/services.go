@@ -15,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -123,6 +124,9 @@ func (n *Node) Operator() *operate.Operator {
 		DrainFiles:     n.drainFiles,
 		Topology:       n.topology,
 		Drain:          n.requestDrain,
+		Checkers:       func() []health.Checker { return partsAs[health.Checker](n) },
+		NodeAlarms:     n.askAboutAlarms,
+		CheckNetwork:   true,
 	})
 }
 

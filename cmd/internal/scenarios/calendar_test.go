@@ -16,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/freebusy"
+	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/router"
 )
@@ -172,7 +173,7 @@ func (c *calendars) tell(mailbox string) (heard int) {
 }
 
 // Examine implements freebusy.Server.
-func (*calendars) Examine(context.Context, string) []freebusy.Step { return nil }
+func (*calendars) Examine(context.Context, string) []operation.Step { return nil }
 
 func (w *world) stateOf(name string) composed.State {
 	w.t.Helper()

@@ -15,6 +15,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/person"
 )
 
@@ -70,7 +71,7 @@ func (d *company) Card(ctx context.Context, who jid.JID) (person.Card, bool) {
 }
 
 // Examine implements directory.Client.
-func (*company) Examine(context.Context, jid.JID, string) []directory.Step { return nil }
+func (*company) Examine(context.Context, jid.JID, string) []operation.Step { return nil }
 
 // GroupsWanted implements directory.Client.
 func (d *company) GroupsWanted() string {

@@ -3,7 +3,6 @@
 package crashtest
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"muster/cmd/musterbench/client"
@@ -134,42 +132,10 @@ func buildRelease(t *testing.T, commit string) string {
 			t.Fatal(err)
 		}
 	}
-	if err := trimMellium(dir); err != nil {
-		t.Fatal(err)
-	}
 	if err := run("go", "build", "-C", dir, "-mod=mod", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./cmd/musterd", "./cmd/muster"); err != nil {
 		t.Fatal(err)
 	}
 	return filepath.Join(dir, "bin")
-}
-
-// trimMellium reduces a release's mellium.im/xmpp to the one file that its binaries use, the JID parser.
-// The rest of that package imports modules that not every mirror serves (docs/DEPENDENCIES.md).
-func trimMellium(dir string) error {
-	const module = "mellium.im/xmpp"
-	requirements, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-	if err != nil || !bytes.Contains(requirements, []byte(module)) {
-		return err
-	}
-	out, err := exec.Command("go", "mod", "download", "-C", dir, "-json", module).Output()
-	if err != nil {
-		return fmt.Errorf("download %s: %w\n%s", module, err, out)
-	}
-	var download struct{ Dir string }
-	if err := json.Unmarshal(out, &download); err != nil {
-		return err
-	}
-	parser, err := os.ReadFile(filepath.Join(download.Dir, "jid", "jid.go"))
-	if err != nil {
-		return err
-	}
-	if err := os.CopyFS(filepath.Join(dir, "mellium"), fstest.MapFS{
-		"go.mod":     {Data: []byte("module " + module + "\n\ngo 1.22\n")},
-		"jid/jid.go": {Data: parser},
-	}); err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, "go.mod"), fmt.Appendf(requirements, "\nreplace %s => ./mellium\n", module), 0o644)
 }
 
 // upgrade is a cluster whose nodes are replaced.

@@ -68,6 +68,17 @@ type (
 		Body UserChange `json:"body" body:""`
 	}
 
+	// CheckLogin has the credentials for a login check.
+	CheckLogin struct {
+		User string        `json:"user" path:"user" account:""`
+		Body LoginPassword `json:"body" body:""`
+	}
+
+	// LoginPassword is a user's current password.
+	LoginPassword struct {
+		Password string `json:"password"`
+	}
+
 	// ListSessions selects sessions.
 	ListSessions struct {
 		User  string `query:"user" account:"" help:"Only sessions of this user."`

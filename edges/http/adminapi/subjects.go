@@ -30,6 +30,9 @@ func (in *ByNode) AuditSubject() string { return in.Node }
 func (in *ByUser) AuditSubject() string { return in.User }
 
 // AuditSubject implements operation.Described.
+func (in *CheckLogin) AuditSubject() string { return in.User }
+
+// AuditSubject implements operation.Described.
 func (in *OnNode) AuditSubject() string { return strings.TrimSpace(labeled("node", in.Node)) }
 
 // AuditSubject implements operation.Described.

@@ -244,12 +244,3 @@ func sendBackup(q *request) error {
 	_, err := execute(q, backupSend, backupInput{name: q.PathValue("name"), to: file})
 	return file.Finish(err)
 }
-
-// restoreFindings reports a restore that has not been confirmed.
-func (q *request) restoreFindings() []finding {
-	if !restore.Pending(q.c.o.State) {
-		return nil
-	}
-	say := q.texts.say
-	return []finding{{Level: warning, Group: "data", Title: say("alarm.restore-unconfirmed"), Problem: say("backup.restoredtext"), URL: Root + "backups", Link: say("backup.confirm")}}
-}

@@ -45,7 +45,7 @@ func showCertificates(q *request) error {
 		}
 	}
 	for _, n := range p.Nodes {
-		f, ok := p.figures(n.Name)
+		f, ok := p.FiguresOf(n.Name)
 		switch {
 		case ok && f.Certificates != nil:
 			add(n.Name, f.Certificates)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/edges/http"
-	"muster/internal/fault"
 	"muster/internal/timetext"
 )
 
@@ -214,30 +213,4 @@ func showComplianceAudit(q *request) error {
 		return err
 	}
 	return q.page("complianceaudit", page)
-}
-
-// complianceFindings checks the compliance record, where it is in use.
-func (q *request) complianceFindings(p *picture) (all []finding) {
-	var s complianceStatus
-	if err := q.call("compliance.status", nil, &s); fault.Is(err, fault.NotFound) {
-		return nil // the feature is not built in
-	}
-	alarms := map[string]string{}
-	for _, a := range p.Status.Alarms {
-		name, _, _ := strings.Cut(a.Name, ":")
-		alarms[name] = a.Reason
-	}
-	check := func(alarm string, applies bool, l level, url string) {
-		good, bad, _ := strings.Cut(q.texts.say("check."+alarm), " | ")
-		if reason, raised := alarms[alarm]; raised {
-			all = append(all, finding{Level: l, Group: "data", Title: bad, Problem: q.texts.server(reason), Fix: q.texts.say("check." + alarm + "-fix"), URL: url, Link: q.texts.say("todo.show")})
-		} else if applies {
-			all = append(all, finding{Level: well, Group: "data", Title: good})
-		}
-	}
-	check("compliance-off", s.Enabled, warning, Root+"settings?search=compliance.")
-	check("compliance-lost", s.Enabled, serious, Root+"nodes")
-	check("retention-pending", false, warning, complianceRoot+"/retention")
-	check("compliance-hold", s.Holds > 0 && s.Securing == 0, warning, Root+"alarms")
-	return all
 }

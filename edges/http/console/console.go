@@ -56,7 +56,6 @@ type Options struct {
 	Executor *operation.Executor
 	Reports  Reports
 	Backups  Backups
-	Network  Network                                      // nil: the troubleshooter does not try where clients connect
 	Figures  func(ctx context.Context) []adminapi.Figures // of the nodes that answer
 	Logger   *slog.Logger
 }

@@ -55,13 +55,13 @@ func ceiling(n int) int { return int(round(max(float64(n)*1.25, 10))) }
 func nodesOf(p *picture) []nodeView {
 	var out []nodeView
 	for _, n := range p.Nodes {
-		v := nodeView{Node: n, Icon: "ok", place: p.Places[n.ID], Running: p.running(n.Name), Problems: p.problemsOf(n)}
+		v := nodeView{Node: n, Icon: "ok", place: p.Places[n.ID], Running: p.IsRunning(n.Name), Problems: p.problemsOf(n)}
 		if i := slices.IndexFunc(p.HA.Nodes, func(a monitor.NodeAvailability) bool { return a.Node == n.Name }); i >= 0 {
 			v.HA = p.HA.Nodes[i]
 			v.State, v.Text, v.Next = string(v.HA.State), v.HA.Text, v.HA.Next
 		}
 		switch {
-		case p.withdrawn(n):
+		case p.IsWithdrawn(n):
 			v.Icon, v.State = "warn", "Withdrawn"
 			if n.Withdrawn == "" {
 				v.Text = "" // it would say that the node is down
@@ -72,7 +72,7 @@ func nodesOf(p *picture) []nodeView {
 			v.Icon = "warn"
 			if v.HA.State == monitor.HANormal {
 				v.State = "Degraded"
-				if p.notReady(n.Name) != "" {
+				if p.WhyNotReady(n.Name) != "" {
 					v.State = "Not ready"
 				}
 			}

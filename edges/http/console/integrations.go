@@ -1,6 +1,8 @@
 package console
 
-// integration declares the page of an outside system, and its Troubleshooter checks.
+import "strings"
+
+// integration declares the page of an outside system.
 // Its texts are integration.NAME (the title) and integrationabout.NAME; those of its fields are label.KEY.
 type integration struct {
 	name     string   // in the URL
@@ -14,8 +16,6 @@ type integration struct {
 	test      string // operation behind "Test connection"; it reads unsaved values through package draft
 	testInput string // a field of that operation that the page asks for
 	savedOnly bool   // the test cannot use unsaved values
-	check     string // operation that the Troubleshooter runs; it must have no side effects and a field Failed
-	checkEach string // a list setting: check runs once for each item, which it gets as testInput
 
 	tasks []string // further operations, offered as links
 	forms []string // paths of generated pages that belong to it, as in navEntry.also
@@ -62,7 +62,7 @@ var integrations = []integration{
 			{"groups", []string{"directory.groups_base", "directory.groups"}},
 		},
 		system: "ldap",
-		status: "directory.groups", test: "directory.test", testInput: "user", check: "directory.test",
+		status: "directory.groups", test: "directory.test", testInput: "user",
 		tasks: []string{"directory.test", "directory.sync", "directory.poll", "directory.suspended", "directory.accept"},
 		forms: []string{"features/directory", "do/directory."},
 	},
@@ -76,7 +76,7 @@ var integrations = []integration{
 			{"tls", []string{"sso.authorities"}},
 		},
 		system: "sso",
-		status: "sso.status", test: "sso.check", check: "sso.check",
+		status: "sso.status", test: "sso.check",
 		tasks: []string{"sso.recovery", "sso.remove"},
 		forms: []string{"features/sso", "do/sso."},
 	},
@@ -88,7 +88,7 @@ var integrations = []integration{
 				"callmanager.write_dnd", "callmanager.use_ldap_hosts", "callmanager.use_groups", "callmanager.deletion_window"}},
 		},
 		system: "cucm",
-		status: "sync.status", test: "sync.preflight", check: "sync.preflight",
+		status: "sync.status", test: "sync.preflight",
 		tasks: []string{"sync.preflight", "sync.now", "sync.config", "sync.profile", "sync.confirm", "sync.resolve", "sync.forget", "sync.connect", "sync.password", "sync.disconnect"},
 		forms: []string{"features/sync", "do/sync."},
 	},
@@ -99,7 +99,7 @@ var integrations = []integration{
 			{"gateways", []string{"sip.gateways", "sip.gateway_tls"}},
 			{"tls", []string{"sip.authorities"}},
 		},
-		status: "sip.status", test: "sip.test", check: "sip.test",
+		status: "sip.status", test: "sip.test",
 		tasks: []string{"sip.test", "phone.line"},
 		forms: []string{"features/sip", "do/sip."},
 	},
@@ -110,7 +110,7 @@ var integrations = []integration{
 			{"dialing", []string{"callcontrol.allowed_numbers", "callcontrol.blocked_numbers", "callcontrol.calls_per_hour"}},
 			{"incomingcalls", []string{"callcontrol.inbound", "callcontrol.line_prefix"}},
 		},
-		status: "callcontrol.status", test: "callcontrol.test", check: "callcontrol.test",
+		status: "callcontrol.status", test: "callcontrol.test",
 		tasks: []string{"phone.line", "callcontrol.show", "callcontrol.dial", "callcontrol.hangup", "callcontrol.reset"},
 		forms: []string{"features/callcontrol", "do/callcontrol."},
 	},
@@ -139,7 +139,7 @@ var integrations = []integration{
 			{"icalendar", []string{"calendar.url"}},
 		},
 		system: "calendar",
-		status: "calendar.status", test: "calendar.test", testInput: "user", check: "calendar.test",
+		status: "calendar.status", test: "calendar.test", testInput: "user",
 		tasks: []string{"calendar.test", "calendar.person"},
 		forms: []string{"features/calendar", "do/calendar."},
 	},
@@ -150,7 +150,7 @@ var integrations = []integration{
 			{"tls", []string{"federation.trust", "federation.authorities"}},
 			{"routing", []string{"federation.hosts", "federation.dns"}},
 		},
-		status: "federation.status", test: "federation.test", testInput: "domain", check: "federation.test", checkEach: "federation.partners",
+		status: "federation.status", test: "federation.test", testInput: "domain",
 		tasks: []string{"federation.test", "federation.dns"},
 		forms: []string{"features/federation", "do/federation."},
 	},
@@ -161,7 +161,7 @@ var integrations = []integration{
 			{"routing", []string{"sipfederation.routes", "sipfederation.peer_networks"}},
 			{"tls", []string{"sipfederation.peer_names", "sipfederation.authorities"}},
 		},
-		status: "sipfederation.status", test: "sipfederation.test", check: "sipfederation.test",
+		status: "sipfederation.status", test: "sipfederation.test",
 		tasks: []string{"sipfederation.test", "sipfederation.users", "sipfederation.add-users", "sipfederation.remove-users"},
 		forms: []string{"features/sipfederation", "do/sipfederation."},
 	},
@@ -171,7 +171,7 @@ var integrations = []integration{
 			{"components", []string{"components.domains"}},
 			{"permissions", []string{"components.privileges", "components.informed", "components.delegations"}},
 		},
-		status: "component.test", test: "component.test", check: "component.test",
+		status: "component.test", test: "component.test",
 		tasks: []string{"component.list"},
 		forms: []string{"features/component", "do/component."},
 	},
@@ -182,7 +182,7 @@ var integrations = []integration{
 			{"connection", []string{"policy.servers", "policy.timeout", "policy.on_failure"}},
 			{"profile", []string{"policy.decide", "policy.notify"}},
 		},
-		test: "policy.test", check: "policy.test",
+		test:  "policy.test",
 		tasks: []string{"component.list"},
 		forms: []string{"features/policy", "do/policy."},
 	},
@@ -214,7 +214,7 @@ var integrations = []integration{
 			{"tls", []string{"postgresql.tls", "postgresql.authorities"}},
 			{"archiving", []string{"postgresql.blocking", "postgresql.local_retention", "postgresql.max_lag"}},
 		},
-		status: "postgresql.status", test: "postgresql.test", check: "postgresql.test",
+		status: "postgresql.status", test: "postgresql.test",
 		tasks: []string{"postgresql.accept-loss"},
 		forms: []string{"features/postgresql", "do/postgresql."},
 	},
@@ -227,7 +227,7 @@ var integrations = []integration{
 			{"tls", []string{"journal.authorities"}},
 			{"advanced", []string{"journal.connections", "journal.max_lag"}},
 		},
-		status: "journal.status", test: "journal.test", check: "journal.test",
+		status: "journal.status", test: "journal.test",
 		tasks: []string{"journal.send", "journal.skip"},
 		forms: []string{"features/journal", "do/journal."},
 	},
@@ -246,7 +246,7 @@ var integrations = []integration{
 		name: "push", area: "push", alarms: []string{"push-"},
 		system:   "push",
 		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}}},
-		status:   "push.status", test: "federation.test", testInput: "domain", check: "push.status",
+		status:   "push.status", test: "federation.test", testInput: "domain",
 		forms: []string{"features/push", "do/push."},
 	},
 	{
@@ -276,6 +276,14 @@ var integrations = []integration{
 		tasks:    []string{"integration.resume"},
 		forms:    []string{"features/integration", "do/integration."},
 	},
+}
+
+// systemStatus is the operation that reports on every system registered with package outside.
+const systemStatus = "integration.status"
+
+// owns reports whether a system of package outside belongs to the integration: "cucm" owns "cucm-emea".
+func (in integration) owns(system string) bool {
+	return in.system != "" && strings.HasPrefix(system+"-", in.system+"-")
 }
 
 func (in integration) path() string { return "integrations/" + in.name }

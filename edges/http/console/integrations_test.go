@@ -10,9 +10,6 @@ func TestIntegrationTexts(t *testing.T) {
 	var keys []string
 	for _, in := range integrations {
 		keys = append(keys, "integrationabout."+in.name)
-		if in.check != "" {
-			keys = append(keys, "integrationeffect."+in.name)
-		}
 		if in.testInput != "" {
 			keys = append(keys, "testinput."+in.name)
 		}

@@ -45,9 +45,9 @@ func judge(p *picture) verdict {
 	v := verdict{Title: "well", Detail: "well", Spare: p.HA.OneMore}
 	ready := 0
 	for _, n := range p.Nodes {
-		why := p.outOfService(n)
+		why := p.WhyOutOfService(n)
 		switch {
-		case p.withdrawn(n):
+		case p.IsWithdrawn(n):
 			v.Withdrawn = append(v.Withdrawn, n.Name)
 		case !n.Up:
 			v.Down = append(v.Down, n.Name)
@@ -151,7 +151,7 @@ func tasks(alarms []monitor.Alarm, p *picture, t *texts) []task {
 	var all []task
 	for _, a := range alarms {
 		one := taskOf(a, t)
-		if one.Kind == monitor.FaultNode && p.running(one.Subject) {
+		if one.Kind == monitor.FaultNode && p.IsRunning(one.Subject) {
 			one.Kind, one.Reason = kindWithdrawn, t.say("todo.withdrawn")
 		}
 		all = append(all, one)

@@ -67,7 +67,7 @@ var navigation = []navSection{
 		{"nav.audit", "audit", "audit.list", []string{"do/audit."}},
 	}},
 	{"diagnostics", "checks", []navEntry{
-		{"nav.checks", "checks", "cluster.status", nil},
+		{"nav.checks", "checks", "system.check", nil},
 		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
 		{"do.job.list", "do/job.list", "job.list", nil},
 		{"nav.reports", "reports", "report.saved", nil},

@@ -58,19 +58,14 @@ func showNodes(q *request) error {
 func rowsOf(p *picture) (out []nodeRow) {
 	for _, n := range nodesOf(p) {
 		r := nodeRow{nodeView: n}
-		if i := slices.IndexFunc(p.Status.Nodes, func(o adminapi.ReplicationNode) bool { return o.ID == n.ID }); i >= 0 {
-			r.Control = p.Status.Nodes[i]
-		}
-		if i := slices.IndexFunc(messageNodes(p), func(o adminapi.ReplicationNode) bool { return o.ID == n.ID }); i >= 0 {
-			r.Messages = messageNodes(p)[i]
-		}
+		r.Control, r.Messages = p.Replicas(n.ID)
 		if r.Control.Role == "leader" {
 			r.Leads = append(r.Leads, "control")
 		}
 		if r.Messages.Role == "leader" {
 			r.Leads = append(r.Leads, "message")
 		}
-		if f, ok := p.figures(n.Name); ok {
+		if f, ok := p.FiguresOf(n.Name); ok {
 			r.Figures = &f
 		}
 		out = append(out, r)

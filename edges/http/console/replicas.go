@@ -36,7 +36,7 @@ func (q *request) replicas(p *picture) system {
 	line := system{Name: "copies", Icon: "ok", Text: q.texts.say("system.equal"), URL: Root + "nodes"}
 	unreachable := unreachableNodes(p)
 	lagging := nodesWhere(p, func(n adminapi.ReplicationNode) bool {
-		return n.Lag > behindMost || p.hasFault(n.Name, monitor.FaultBehind)
+		return n.Lag > adminapi.MaxLag || p.HasFault(n.Name, monitor.FaultBehind)
 	})
 	switch {
 	case diverged(p.Status.Nodes) || diverged(messageNodes(p)):

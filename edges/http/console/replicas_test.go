@@ -18,7 +18,7 @@ func TestReplicasLine(t *testing.T) {
 		{"a node is down", func(c, m nodes) {
 			c[1], m[1] = adminapi.ReplicationNode{Name: "b"}, adminapi.ReplicationNode{Name: "b"}
 		}, "warn: Not verified: b unreachable", "–"},
-		{"a node lags", func(_, m nodes) { m[1].Lag = behindMost + 1 }, "warn: Catching up: b", "0"},
+		{"a node lags", func(_, m nodes) { m[1].Lag = adminapi.MaxLag + 1 }, "warn: Catching up: b", "0"},
 		{"the control log diverges", func(c, _ nodes) { c[1].Digest = "other" }, "bad: Inconsistent", "0"},
 		{"the message log diverges", func(_, m nodes) { m[1].Digest = "other" }, "bad: Inconsistent", "0"},
 		{"digests of different indexes", func(c, _ nodes) { c[1].Digest, c[1].DigestIndex = "other", 7 }, "ok: Consistent", "0"},
@@ -27,7 +27,7 @@ func TestReplicasLine(t *testing.T) {
 			pair := func() nodes {
 				return nodes{{Name: "a", Reachable: true, Digest: "same"}, {Name: "b", Reachable: true, Digest: "same"}}
 			}
-			p := &picture{Status: adminapi.Status{Nodes: pair(), Logs: []adminapi.LogReplication{{Nodes: pair()}}}}
+			p := &picture{Snapshot: adminapi.Snapshot{Status: adminapi.Status{Nodes: pair(), Logs: []adminapi.LogReplication{{Nodes: pair()}}}}}
 			tc.edit(p.Status.Nodes, p.Status.Logs[0].Nodes)
 			line := (&request{texts: languages["en"]}).replicas(p)
 			now := time.Now()

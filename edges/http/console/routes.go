@@ -108,7 +108,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "groups/mode", "assign.mode", setMode},
 
 		{"GET " + Root + "alarms", "alarm.list", showAlarms},
-		{"GET " + Root + "checks", "cluster.status", snapshot(showChecks)},
+		{"GET " + Root + "checks", "system.check", snapshot(showChecks)},
+		{"POST " + Root + "checks", "system.check-login", checkLogin},
 		{"GET " + Root + "reports", "report.saved", showReports},
 		{"POST " + Root + "reports", "report.make", keepReport}, // each kind says which role it needs
 		{"GET " + Root + "reports/{name}", "report.make", snapshot(showReport)},

@@ -78,20 +78,6 @@ func (t *texts) say(key string, args ...any) string {
 	return fmt.Sprintf(text, args...)
 }
 
-// both returns a text in both of its forms: of what is well, and of what is not.
-func (t *texts) both(key string, args ...any) string {
-	good, bad, ok := strings.Cut(t.lines[key], " | ")
-	if !ok {
-		return t.say(key, args...)
-	}
-	for i, a := range args {
-		if n, ok := a.(int); ok {
-			args[i] = number(n)
-		}
-	}
-	return fmt.Sprintf(good, args...) + " | " + fmt.Sprintf(bad, args...)
-}
-
 // count returns a text about so many things; n is its first value.
 func (t *texts) count(key string, n int, args ...any) string {
 	one, many, ok := strings.Cut(t.lines[key], " | ")

@@ -218,7 +218,7 @@ func showUser(q *request) error {
 	}
 	page.Contacts = list.Contacts
 	_ = q.call("presence.explain", map[string]any{"user": u.JID}, &page.One) // without it the page says the rest
-	if q.jabberEnabled() && q.mayRun("jabber.user") {
+	if jabber, _, _ := config.Effective(q.c.o.State, "jabber.enabled", 0); jabber == "true" && q.mayRun("jabber.user") {
 		_ = q.call("jabber.user", map[string]any{"user": u.JID}, &page.Jabber) // the page works without it
 	}
 	page.Limits = []limit{{"sessions", "session.max_per_user", len(page.Open), q.setting("session.max_per_user")}}

@@ -10,6 +10,7 @@ import (
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
+	"muster/monitor"
 )
 
 // Times of what is watched.
@@ -23,21 +24,22 @@ const (
 
 // picture is how the cluster is, as this node sees it at one moment.
 type picture struct {
-	At      time.Time
-	Status  adminapi.Status
-	HA      adminapi.HA
-	Nodes   []adminapi.Node
-	Figures []adminapi.Figures
-	Places  map[uint32]place // who serves how many users, by node
+	At time.Time
+	adminapi.Snapshot
+	Places map[uint32]place // who serves how many users, by node
 }
 
-// figures returns what a node says of itself; false if it does not answer.
-func (p *picture) figures(node string) (adminapi.Figures, bool) {
-	i := slices.IndexFunc(p.Figures, func(f adminapi.Figures) bool { return f.Node == node })
-	if i < 0 {
-		return adminapi.Figures{}, false
+// problemsOf lists a node's link, disk and replication faults, and any other reason that keeps it from serving.
+func (p *picture) problemsOf(n adminapi.Node) (out []string) {
+	for _, f := range p.FaultsOf(n.Name) {
+		if f.Kind != monitor.FaultNode || n.Up {
+			out = append(out, f.Text)
+		}
 	}
-	return p.Figures[i], true
+	if why := p.WhyOutOfService(n); why != "" && !slices.Contains(out, why) {
+		out = append(out, why)
+	}
+	return out
 }
 
 // sample is what the charts show of one moment.
@@ -178,7 +180,7 @@ func messageNodes(p *picture) []adminapi.ReplicationNode {
 // messagesSince counts on the nodes that answered both times. One that started again began to count anew.
 func messagesSince(before, now *picture) (sum uint64) {
 	for _, f := range now.Figures {
-		if old, ok := before.figures(f.Node); ok && old.Started.Equal(f.Started) && f.Messages >= old.Messages {
+		if old, ok := before.FiguresOf(f.Node); ok && old.Started.Equal(f.Started) && f.Messages >= old.Messages {
 			sum += f.Messages - old.Messages
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"muster/internal/tracing"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/pki"
 	"muster/router/hot"
@@ -107,6 +108,10 @@ type Parts struct {
 	DrainFiles func(ctx context.Context, node uint32, acceptLoss bool) error // nil error: the node can be removed
 	Topology   func() monitor.Topology
 	Drain      func(ctx context.Context, node uint32, on bool) error // begins or ends the drain of a node's clients
+
+	Checkers     func() []health.Checker                              // the features and edges that have checks
+	NodeAlarms   func(ctx context.Context) map[string][]monitor.Alarm // by the name of each node that answers
+	CheckNetwork bool                                                 // checks may connect to the nodes' client ports and query DNS
 }
 
 // Operator carries out administrators' requests on one node.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"sync"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"muster/internal/tracing"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/pki"
 	"muster/router/hot"
@@ -61,6 +63,10 @@ type World struct {
 	fails  []error // what the next proposals fail with
 	Ended  []string
 	Actors map[string]bool // who proposed
+
+	Checkers   []health.Checker
+	Figures    []adminapi.Figures         // of the other nodes
+	NodeAlarms map[string][]monitor.Alarm // likewise
 }
 
 // Log is what the nodes say of a log beside the control log.
@@ -115,7 +121,7 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 	w.Live = operate.Liveness{Now: fsmtest.Start.Add(time.Hour), Observer: 1, SilentAfter: 3 * time.Second,
 		Nodes: map[uint32]operate.NodeLiveness{1: {GoodSince: fsmtest.Start}, 2: {GoodSince: fsmtest.Start}}}
 	w.Operator = operate.New(operate.Parts{
-		Self: 1, Name: "node1", Release: "1.0", State: w.Rig.M, Proposer: w, Replication: health{w}, Logs: []operate.Log{&w.Messages}, Router: w, Presence: presence{w},
+		Self: 1, Name: "node1", Release: "1.0", State: w.Rig.M, Proposer: w, Replication: controlLog{w}, Logs: []operate.Log{&w.Messages}, Router: w, Presence: presence{w},
 		Runner: runner{w}, Alarms: w.Alarms, Directory: func(string) bool { return w.Directory }, Certificates: func() []adminapi.Certificate { return w.Certificates }, Reload: func() error { return w.Reload },
 		NewToken: func(life time.Duration) (*log.Entry, pki.Token) {
 			t := pki.NewToken([32]byte{1})
@@ -133,7 +139,13 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 			return w.Logins
 		},
 		Figures: func(context.Context) []adminapi.Figures {
-			return []adminapi.Figures{{Node: "node1", Started: fsmtest.Start, Certificates: w.Certificates}}
+			return append([]adminapi.Figures{{Node: "node1", Started: fsmtest.Start, Certificates: w.Certificates}}, w.Figures...)
+		},
+		Checkers: func() []health.Checker { return w.Checkers },
+		NodeAlarms: func(context.Context) map[string][]monitor.Alarm {
+			all := map[string][]monitor.Alarm{}
+			maps.Copy(all, w.NodeAlarms)
+			return all
 		},
 		Seal:   func(_, secret string) ([]byte, error) { return []byte(secret), nil },
 		Logger: slog.New(slog.DiscardHandler),
@@ -266,9 +278,9 @@ func (w *World) Verdict() monitor.NodeVerdict {
 
 // world's own lists stand behind these methods, whose names are taken by fields.
 type (
-	presence struct{ *World }
-	health   struct{ *World }
-	runner   struct{ *World }
+	presence   struct{ *World }
+	controlLog struct{ *World }
+	runner     struct{ *World }
 )
 
 // Rows implements operate.Presence.
@@ -283,7 +295,7 @@ func (p presence) Rows(user jid.JID) []hot.Row {
 }
 
 // Health implements operate.Log.
-func (h health) Health(context.Context) []replication.NodeHealth { return h.World.Health }
+func (h controlLog) Health(context.Context) []replication.NodeHealth { return h.World.Health }
 
 // Report implements operate.Services.
 func (r runner) Report() []monitor.ServiceStatus { return r.Services }

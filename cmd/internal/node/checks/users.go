@@ -1,0 +1,58 @@
+package checks
+
+import (
+	"context"
+	"strings"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/operation"
+	"muster/monitor/health"
+)
+
+var (
+	ruleHomes = health.Declare(health.Rule{Name: "home-nodes", Group: health.Users, Severity: health.Critical, Page: "users",
+		Passed: "Every user has a home node", Failed: "Users have no home node", Problem: "Users who cannot log in: %d.",
+		Fix: `Set the user assignment mode to "Balanced", then rebalance users.`})
+	rulePasswords = health.Declare(health.Rule{Name: "passwords", Group: health.Users, Severity: health.Warning, Page: "users",
+		Passed: "Every user has a password", Failed: "Users have no password", Problem: "Users with neither a password nor LDAP authentication: %d.",
+		Fix: "Set a password on the user's page."})
+	ruleEmails = health.Declare(health.Rule{Name: "email-addresses", Group: health.Users, Severity: health.Warning, Page: "users",
+		Passed: "All email addresses are unique", Failed: "Users share an email address", Problem: "Pairs of users with the same email address: %d.",
+		Fix: "Change the email address of one of the users."})
+)
+
+// Users checks every account. usesLDAP reports whether a domain's users can log in through LDAP; it may be nil.
+func Users(state fsm.Reader, usesLDAP func(domain string) bool) health.Check {
+	return health.Check{Name: "users", Run: func(ctx context.Context) ([]health.Result, error) {
+		var homeless, locked, shared []string
+		owners := map[string]string{}
+		user.Scan(state, "", "", func(u user.User) bool {
+			if a, ok := cluster.AssignmentOf(state, u.Name); !ok || a.Home == 0 {
+				homeless = append(homeless, u.Name)
+			}
+			if _, domain, _ := strings.Cut(u.Name, "@"); u.Active() && !u.HasPassword() && (usesLDAP == nil || !usesLDAP(domain)) {
+				locked = append(locked, u.Name)
+			}
+			if address := strings.ToLower(u.Email); address != "" {
+				if other := owners[address]; other != "" {
+					shared = append(shared, other+" + "+u.Name)
+				}
+				owners[address] = u.Name
+			}
+			return ctx.Err() == nil
+		})
+		result := func(rule health.Rule, names []string) health.Result {
+			r := rule.Result(len(names) == 0, len(names))
+			if operation.CallerOf(ctx).May(operation.HelpDesk) { // other roles may not list users
+				return r.Because(health.List(names))
+			}
+			return r
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		return []health.Result{result(ruleHomes, homeless), result(rulePasswords, locked), result(ruleEmails, shared)}, nil
+	}}
+}

@@ -1,0 +1,81 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/cmd/internal/node/checks"
+	"muster/edges/http/adminapi"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/monitor/health"
+)
+
+// snapshotTimeout limits the wait for the nodes' states.
+const snapshotTimeout = 4 * time.Second
+
+var ruleWitness = health.Declare(health.Rule{Name: "witness", Group: health.Integrations, Severity: health.Skipped,
+	Failed: "A witness does not check features and outside systems; run muster check on another node"})
+
+// Check implements http.Overview.
+func (o *Operator) Check(ctx context.Context) (health.Report, error) {
+	return o.checkCluster(ctx, jid.JID{}, "")
+}
+
+// CheckLogin implements http.Overview.
+func (o *Operator) CheckLogin(ctx context.Context, user, password string) (health.Report, error) {
+	who, err := jid.Parse(user)
+	switch {
+	case err != nil || who.Local == "":
+		return health.Report{}, fault.New(fault.BadRequest, "system.check-login", user, jid.ExplainUser(user))
+	case password == "":
+		return health.Report{}, fault.New(fault.BadRequest, "system.check-login", user, "the password is empty")
+	}
+	return o.checkCluster(ctx, who.Bare(), password)
+}
+
+// checkCluster uses only requests that every supported release answers.
+func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password string) (health.Report, error) {
+	s, err := o.snapshot(ctx)
+	if err != nil {
+		return health.Report{}, err
+	}
+	results, list := checks.Redundancy(s), []health.Check{checks.Users(o.p.State, o.p.Directory)}
+	if o.p.CheckNetwork {
+		list = append(list, checks.Network(s.Nodes, s.Status.Domains)...)
+		if !user.IsZero() {
+			list = append(list, checks.Login(s, user, password))
+		}
+	}
+	if slices.ContainsFunc(s.Nodes, func(n adminapi.Node) bool { return n.ID == o.p.Self && n.Witness }) {
+		results = append(results, ruleWitness.Result(false))
+	} else {
+		for _, c := range o.p.Checkers() {
+			list = append(list, c.Checks()...)
+		}
+	}
+	results = append(results, health.Run(ctx, o.p.Logger, list)...)
+
+	alarms := o.p.NodeAlarms(ctx) // last, to include those raised meanwhile
+	alarms[o.p.Name] = o.p.Alarms.Active()
+	return health.NewReport(o.p.Name, append(checks.Nodes(s, alarms), results...), alarms), nil
+}
+
+func (o *Operator) snapshot(ctx context.Context) (*adminapi.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
+	defer cancel()
+	var (
+		s    adminapi.Snapshot
+		errs [3]error
+		all  sync.WaitGroup
+	)
+	all.Go(func() { s.Status, errs[0] = o.Status(ctx) })
+	all.Go(func() { s.HA, errs[1] = o.HA(ctx) })
+	all.Go(func() { s.Nodes, errs[2] = o.Nodes(ctx) })
+	s.Figures = o.p.Figures(ctx)
+	all.Wait()
+	return &s, errors.Join(errs[:]...)
+}

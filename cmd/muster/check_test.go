@@ -1,0 +1,89 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"html"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/edges/http/adminapi"
+	"muster/internal/operation"
+	"muster/monitor"
+	"muster/monitor/health"
+	"muster/replication"
+)
+
+func TestCheckExitStatuses(t *testing.T) {
+	s := newShell(t)
+	s.w.Services = nil
+	for i, name := range []string{"node1", "node2"} {
+		id := uint32(i + 1)
+		s.w.Health = append(s.w.Health, replication.NodeHealth{Node: id, Name: name, Reachable: true, Version: "1.0",
+			Status: replication.Status{Node: id, Role: "follower", Voter: true, Voters: []uint32{1, 2}, Leader: 1, Commit: 40, Applied: 40}})
+	}
+	s.w.Messages.Nodes, s.w.Figures = s.w.Health, []adminapi.Figures{{Node: "node2"}}
+	expect := func(status int, begins string, args ...string) {
+		t.Helper()
+		if out, errs, got := s.run(append([]string{"check"}, args...)...); got != status || !strings.HasPrefix(out, begins) {
+			t.Errorf("status %d, want %d and %q: %s%s", got, status, begins, out, errs)
+		}
+	}
+	expect(3, "UNKNOWN: node2 did not report its status")
+	s.w.NodeAlarms = map[string][]monitor.Alarm{"node2": nil}
+	expect(0, "OK: ")
+	s.w.NodeAlarms["node2"] = []monitor.Alarm{{Name: "backup-failed", Severity: monitor.Warning}}
+	expect(1, "WARNING: Alarm backup-failed is active on node2")
+	s.w.Health[1].Reachable = false
+	expect(2, "CRITICAL: node2 is not responding")
+	expect(2, "{", "--json")
+	expect(3, "", "--no-such-flag")
+	s.data = t.TempDir()
+	expect(3, "UNKNOWN: no node answers")
+}
+
+// TestCheckReportsEveryAlarm raises every declared alarm on a real node, and compares the CLI, the REST API and the console.
+func TestCheckReportsEveryAlarm(t *testing.T) {
+	r := newAccessRig(t)
+	r.must("user.create", object{"body": []object{{"jid": "twin1@x.test", "password": testSecret, "email": "twin@example.com"},
+		{"jid": "twin2@x.test", "password": testSecret, "email": "twin@example.com"}}})
+	var names []string
+	for _, d := range monitor.DeclaredAlarms() {
+		// The node clears the alarms that it manages, so these have a name that it does not know.
+		name := monitor.AlarmKind(d.Name) + ".test"
+		names = append(names, name)
+		r.node.Alarms().Raise(monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: "raised by the test"})
+	}
+	if len(names) < 50 {
+		t.Fatalf("only %d alarms are declared", len(names))
+	}
+	o, err := r.x.Lookup("system.check")
+	r.check(err)
+	admin := r.actors[0]
+
+	var viaCLI, viaREST health.Report
+	var out, errs bytes.Buffer
+	status := run(t.Context(), []string{"--data", r.config.Data, "check", "--json"}, nil, &out, &errs)
+	r.check(json.Unmarshal(out.Bytes(), &viaCLI))
+	_, answer := r.viaREST(admin, o, accessCase{})
+	r.check(json.Unmarshal([]byte(answer), &viaREST))
+	_, page := r.viaConsole(admin, o, accessCase{web: "GET checks"})
+	if status == 0 || !viaREST.Status.Bad() || strings.Contains(page, "All checks passed") {
+		t.Errorf("exit status %d, REST status %s", status, viaREST.Status)
+	}
+	for _, name := range names {
+		has := func(one health.Result) bool { return slices.Contains(one.Alarms, name) }
+		i, j := slices.IndexFunc(viaCLI.Results, has), slices.IndexFunc(viaREST.Results, has)
+		if i < 0 || j < 0 || viaCLI.Results[i].Title != viaREST.Results[j].Title || !strings.Contains(html.UnescapeString(page), viaCLI.Results[i].Title) {
+			t.Errorf("%s: CLI result %d, REST result %d, or missing in the console", name, i, j)
+		}
+	}
+
+	for _, a := range r.actors {
+		_, answer := r.viaREST(a, o, accessCase{})
+		if want := (operation.Caller{Role: a.role}).May(operation.HelpDesk); strings.Contains(answer, "twin2@x.test") != want {
+			t.Errorf("%q: user names must be shown only to roles that may list users", a.role)
+		}
+	}
+}

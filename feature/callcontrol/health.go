@@ -1,0 +1,17 @@
+package callcontrol
+
+import (
+	"muster/internal/operation"
+	"muster/monitor/health"
+)
+
+var connectionCheck = health.DeclareConnection(health.Connection{Name: "callcontrol", Title: "Remote call control", Severity: health.Critical, Role: operation.HelpDesk,
+	Effect: "Users may be unable to place or control calls."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	if !f.router.Live().Bool(setEnabled) {
+		return nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", f.test, NoInput{})}
+}

@@ -1,0 +1,26 @@
+package policy
+
+import (
+	"context"
+	"muster/internal/operation"
+	"muster/monitor/health"
+)
+
+var connectionCheck = health.DeclareConnection(health.Connection{Name: "policy", Title: "Compliance server", Severity: health.Critical, Role: operation.Reader,
+	Effect: "If no compliance server answers, events are rejected or pass unchecked (policy.on_failure)."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	servers := serversOf(f.r.Live())
+	if len(servers) == 0 {
+		return nil
+	}
+	test := func(ctx context.Context, _ *Nothing) (*operation.TestReport, error) {
+		report := &operation.TestReport{}
+		for _, s := range f.probe(ctx, servers) {
+			report.Add(operation.Step{Server: s.Domain, OK: s.OK, Result: s.Result})
+		}
+		return report, nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", test, Nothing{})}
+}

@@ -1,0 +1,17 @@
+package postgres
+
+import (
+	"muster/internal/operation"
+	checks "muster/monitor/health"
+)
+
+var connectionCheck = checks.DeclareConnection(checks.Connection{Name: "postgresql", Title: "PostgreSQL archive", Severity: checks.Critical, Role: operation.HelpDesk,
+	Effect: "Messages are not exported, and old history is unavailable. In blocking mode, users cannot send messages."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []checks.Check {
+	if !f.configured() {
+		return nil
+	}
+	return []checks.Check{checks.Test(connectionCheck, "", f.test, Nothing{})}
+}

@@ -1,0 +1,18 @@
+package sipfederation
+
+import (
+	"muster/internal/operation"
+	"muster/internal/sipdomain"
+	"muster/monitor/health"
+)
+
+var connectionCheck = health.DeclareConnection(health.Connection{Name: "sip-federation", Title: "SIP federation", Severity: health.Critical, Role: operation.Reader,
+	Effect: "Contacts in the affected domain appear offline, and messages to them are queued."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	if set, _ := sipdomain.Parse(settingsOf(f.r.Live())); len(set.Domains) == 0 {
+		return nil
+	}
+	return []health.Check{health.Test(connectionCheck, "", f.testDomains, TestInput{})}
+}

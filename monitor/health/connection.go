@@ -1,0 +1,60 @@
+package health
+
+import (
+	"context"
+	"slices"
+
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+)
+
+var ruleConnection = Declare(Rule{Name: "connection", Group: Integrations,
+	Passed: "%s: the connection test passed", Failed: "%s: the connection test failed",
+	Fix: "Correct the integration's settings or the remote system, and test the connection."})
+
+// Connection declares the check of an outside system by its connection test.
+type Connection struct {
+	Name     string // also that of its console page below integrations/
+	Title    string // a format if there is one check per subject
+	Effect   string // of a failure
+	Severity Status
+	Role     operation.Role // that of the test's operation
+}
+
+// DeclareConnection registers a connection's texts for translation. Call it in a package-level variable.
+func DeclareConnection(c Connection) Connection {
+	phrase.New("check."+c.Name+".title", c.Title)
+	phrase.New("check."+c.Name+".problem", c.Effect)
+	return c
+}
+
+// Test returns a check that runs a connection test with the given input. subject may be empty.
+func Test[In any](c Connection, subject string, test func(context.Context, *In) (*operation.TestReport, error), in In) Check {
+	name := c.Name
+	if subject != "" {
+		name += "/" + subject
+	}
+	return Check{Name: name, Role: c.Role, Run: func(ctx context.Context) ([]Result, error) {
+		report, err := test(ctx, &in)
+		if err != nil {
+			report = &operation.TestReport{Failed: true, Text: fault.Explain(err)}
+		}
+		rule := ruleConnection
+		rule.Name, rule.Severity, rule.Page, rule.Problem = c.Name, c.Severity, "integrations/"+c.Name, c.Effect
+		r := rule.Result(!report.Failed, phrase.Compile(c.Title).Text(subject)).Because(report.Failures())
+		r.Subject = subject
+		return []Result{r}, nil
+	}}
+}
+
+// Configured reports whether one of the named settings has a value other than empty or false on a node.
+// It is for a feature whose settings an edge declares.
+func Configured(state fsm.Reader, node uint32, settings ...string) bool {
+	return slices.ContainsFunc(settings, func(name string) bool {
+		value, _, _ := config.Effective(state, name, node)
+		return value != "" && value != "false"
+	})
+}

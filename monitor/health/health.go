@@ -1,0 +1,125 @@
+// Package health runs the checks behind `muster check` and the console's Troubleshooter.
+//
+// Callers: features, edges and the node declare rules and implement Checker; the operation system.check calls
+// Run and NewReport. Invariants: a check changes nothing; a report is never OK while an alarm is active or a check has no result.
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"muster/internal/phrase"
+)
+
+// Status is the outcome of a check.
+type Status string
+
+// The statuses, from best to worst.
+const (
+	OK       Status = "ok"
+	Skipped  Status = "skipped" // it does not apply, or the caller's role may not run it
+	Warning  Status = "warning"
+	Unknown  Status = "unknown" // it timed out or could not run
+	Critical Status = "critical"
+)
+
+func (s Status) rank() int { return slices.Index([]Status{OK, Skipped, Warning, Unknown, Critical}, s) }
+
+// Bad reports whether the status needs an administrator's attention.
+func (s Status) Bad() bool { return s.rank() >= Warning.rank() }
+
+// The groups under which results are listed.
+const (
+	Nodes        = "nodes"
+	Services     = "services"
+	Data         = "data"
+	Certificates = "certificates"
+	Network      = "network"
+	Users        = "users"
+	Peers        = "peers"
+	Integrations = "integrations"
+	Alarms       = "alarms"
+)
+
+// Result is one finding.
+type Result struct {
+	Name    string   `json:"name"`              // of the rule; stable
+	Subject string   `json:"subject,omitempty"` // a node, domain or alarm, for example
+	Group   string   `json:"group"`
+	Status  Status   `json:"status"`
+	Title   string   `json:"title"`
+	Problem string   `json:"problem,omitempty"` // the effect
+	Cause   string   `json:"cause,omitempty"`
+	Fix     string   `json:"fix,omitempty"`
+	Page    string   `json:"page,omitempty"`   // the console page for the fix, below /console/
+	Alarms  []string `json:"alarms,omitempty"` // the active alarms that it accounts for
+
+	explains []string
+}
+
+// Because sets the cause of a bad result, unless cause is empty.
+func (r Result) Because(cause string) Result {
+	if r.Status.Bad() {
+		r.Cause = cmp.Or(cause, r.Cause)
+	}
+	return r
+}
+
+// Explaining makes a bad result account for alarms, which are then not listed separately.
+// An alarm is identified by its name, by NAME@NODE, or by its reason.
+func (r Result) Explaining(alarms ...string) Result {
+	if r.Status.Bad() {
+		r.explains = slices.Concat(r.explains, alarms)
+	}
+	return r
+}
+
+// Rule declares a condition and its texts. Page and the texts are formats, which use the leading arguments of Result.
+type Rule struct {
+	Name     string
+	Group    string
+	Severity Status // of a failure
+	Page     string
+
+	Passed, Failed      string // titles
+	Problem, Cause, Fix string
+}
+
+// Declare registers a rule's texts for translation. Call it in a package-level variable.
+func Declare(r Rule) Rule {
+	for part, format := range map[string]string{"passed": r.Passed, "failed": r.Failed, "problem": r.Problem, "cause": r.Cause, "fix": r.Fix} {
+		if format != "" {
+			phrase.New("check."+r.Name+"."+part, format)
+		}
+	}
+	return r
+}
+
+// Result returns the rule's result. The first argument, if it is a string, is the subject.
+func (r Rule) Result(ok bool, args ...any) Result {
+	text := func(format string) string {
+		p := phrase.Compile(format)
+		return p.Text(args[:p.Args()]...)
+	}
+	out := Result{Name: r.Name, Group: r.Group, Status: OK, Title: text(r.Passed)}
+	if len(args) > 0 {
+		out.Subject, _ = args[0].(string)
+	}
+	if !ok {
+		out.Status, out.Title, out.Page = r.Severity, text(r.Failed), text(r.Page)
+		out.Problem, out.Cause, out.Fix = text(r.Problem), text(r.Cause), text(r.Fix)
+	}
+	return out
+}
+
+// maxListed is the number of names that a result lists.
+const maxListed = 10
+
+// List joins the first few names.
+func List(names []string) string {
+	if len(names) > maxListed {
+		names = append(names[:maxListed:maxListed], "…")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,86 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"muster/internal/operation"
+	"muster/monitor"
+)
+
+var testRule = Rule{Name: "test", Severity: Warning, Passed: "%s works", Failed: "%s fails"}
+
+func TestRun(t *testing.T) {
+	passes := func(context.Context) ([]Result, error) { return []Result{testRule.Result(true, "a")}, nil }
+	for _, tc := range []struct {
+		name  string
+		check func(release chan struct{}) Check
+		want  Status
+	}{
+		{"passes", func(chan struct{}) Check { return Check{Run: passes} }, OK},
+		{"requires another role", func(chan struct{}) Check { return Check{Role: operation.HelpDesk} }, Skipped},
+		{"returns an error", func(chan struct{}) Check {
+			return Check{Run: func(context.Context) ([]Result, error) { return nil, errors.New("no") }}
+		}, Unknown},
+		{"passes what it saw before the timeout", func(chan struct{}) Check {
+			return Check{Run: func(ctx context.Context) ([]Result, error) { <-ctx.Done(); return passes(ctx) }}
+		}, Unknown},
+		{"ignores the timeout", func(release chan struct{}) Check {
+			return Check{Run: func(ctx context.Context) ([]Result, error) { <-release; return passes(ctx) }}
+		}, Unknown},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				release := make(chan struct{})
+				defer close(release)
+				results := Run(operation.As(t.Context(), operation.Caller{Role: operation.Reader}), slog.Default(), []Check{tc.check(release)})
+				if r := NewReport("a", results, nil); r.Results[0].Status != tc.want || r.Status.Bad() != tc.want.Bad() {
+					t.Errorf("got %+v, want %s", r, tc.want)
+				}
+			})
+		})
+	}
+}
+
+func TestReportAccountsForAlarms(t *testing.T) {
+	type byNode = map[string][]monitor.Alarm
+	own, relayed := monitor.Alarm{Name: "disk", Severity: monitor.Critical}, monitor.Alarm{Name: "disk@b", Severity: monitor.Critical}
+	for _, tc := range []struct {
+		name   string
+		result Result
+		alarms byNode
+		want   []string // titles of the critical results
+	}{
+		{"on two nodes", testRule.Result(true, "x"), byNode{"a": {own}, "b": {own}}, []string{"Alarm disk is active on a, b"}},
+		{"relayed", testRule.Result(true, "x"), byNode{"a": {relayed}, "b": {own}}, []string{"Alarm disk is active on b"}},
+		{"relayed from a silent node", testRule.Result(true, "x"), byNode{"a": {relayed}}, []string{"Alarm disk@b is active on a"}},
+		{"a passed check explains nothing", testRule.Result(true, "x").Explaining("disk"), byNode{"a": {own}}, []string{"Alarm disk is active on a"}},
+		{"a failed check takes its severity", testRule.Result(false, "x").Explaining("disk"), byNode{"a": {own}}, []string{"x fails"}},
+		{"explained for another node", testRule.Result(false, "x").Explaining("disk@b"), byNode{"a": {own}}, []string{"Alarm disk is active on a"}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := NewReport("a", []Result{tc.result}, tc.alarms)
+			var got []string
+			for _, one := range r.Results {
+				if one.Status == Critical && len(one.Alarms) == 1 {
+					got = append(got, one.Title)
+				}
+			}
+			if r.Status != Critical || !slices.Equal(got, tc.want) {
+				t.Errorf("got %+v", r)
+			}
+		})
+	}
+}
+
+func TestPrivateDomainsAreNoTestDomains(t *testing.T) {
+	for domain, want := range map[string]bool{"corp.test": true, "example.com": true, "localhost": true, "corp.local": false, "corp.internal": false, "corp": false, "myexample.com": false} {
+		if IsTestDomain(domain) != want {
+			t.Errorf("%s: want %v", domain, want)
+		}
+	}
+}

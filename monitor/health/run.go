@@ -1,0 +1,81 @@
+package health
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/outside"
+	"muster/internal/panics"
+)
+
+const (
+	timeout = 10 * time.Second // for all checks, which run concurrently
+	grace   = time.Second      // for a check to report its own timeout
+)
+
+// Checker is a feature or an edge that has checks.
+type Checker interface {
+	// Checks returns the checks that apply to the current configuration. It does not block.
+	Checks() []Check
+}
+
+// Check examines one subject, without side effects.
+type Check struct {
+	Name string
+	Role operation.Role // required to run it; "": any
+	Run  func(ctx context.Context) ([]Result, error)
+}
+
+var (
+	ruleRole = Declare(Rule{Name: "not-permitted", Group: Integrations, Severity: Skipped, Failed: "Check %s requires the role %s"})
+	ruleDone = Declare(Rule{Name: "incomplete", Group: Services, Severity: Unknown, Failed: "Check %s did not finish",
+		Problem: "A fault may be undetected.", Fix: "Resolve the cause and check again."})
+)
+
+// Run runs the checks that the context's caller may run, and returns their results in order.
+func Run(ctx context.Context, logger *slog.Logger, checks []Check) []Result {
+	ctx, cancel := context.WithTimeout(outside.AsRoutine(ctx), timeout)
+	defer cancel()
+	results := make([][]Result, len(checks))
+	var running sync.WaitGroup
+	for i, c := range checks {
+		if c.Role != "" && !operation.CallerOf(ctx).May(c.Role) {
+			results[i] = []Result{ruleRole.Result(false, c.Name, c.Role)}
+			continue
+		}
+		running.Go(func() {
+			done := make(chan []Result, 1)
+			go func() { done <- c.run(ctx, logger) }()
+			select {
+			case results[i] = <-done:
+			case <-time.After(timeout + grace):
+				results[i] = []Result{c.incomplete(context.DeadlineExceeded)}
+			}
+		})
+	}
+	running.Wait()
+	return slices.Concat(results...)
+}
+
+func (c Check) run(ctx context.Context, logger *slog.Logger) (results []Result) {
+	err := panics.Call(logger, "check_panicked", func() (err error) {
+		results, err = c.Run(ctx)
+		return err
+	}, "check", c.Name)
+	if err == nil && !slices.ContainsFunc(results, func(r Result) bool { return r.Status.Bad() }) {
+		err = ctx.Err() // it may have stopped early
+	}
+	if err != nil {
+		results = append(results, c.incomplete(err))
+	}
+	return results
+}
+
+func (c Check) incomplete(err error) Result {
+	return ruleDone.Result(false, c.Name).Because(fault.Explain(err))
+}
