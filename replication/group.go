@@ -56,6 +56,8 @@ type Group struct {
 	diskBytes atomic.Int64 // of Dir, as last measured
 	bounded   bool         // the library's TrailingLogs follow TrailingBytes; housekeep's own
 
+	reloading sync.Mutex // held while the library's reloadable configuration is changed
+
 	mu         sync.Mutex
 	leadership []func(bool)
 	leaderCtx  context.Context // ends when another leader is known, or none

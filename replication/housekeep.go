@@ -95,25 +95,16 @@ func (s *logSizes) newest(limit int64) int {
 	return len(s.ends) - 1 - sort.Search(len(s.ends), func(i int) bool { return s.ends[i] >= from })
 }
 
-// housekeep bounds the log by bytes where Timing says so, measures its folder, and
-// adapts the Raft timeouts to the disk's speed and to overload.
+// housekeep bounds the log by bytes where Timing says so, and measures its folder.
 func (g *Group) housekeep() {
 	tick := time.NewTicker(houseStep)
 	defer tick.Stop()
 	var measured, failed time.Time
-	overloaded := false
 	for {
 		now := time.Now()
-		if g.trans.overload.active() != overloaded {
-			overloaded = !overloaded
-			g.cfg.Logger.Info("heartbeat_delay_changed", "log", g.cfg.Name, "timeouts_extended", overloaded)
-		}
 		if now.Sub(measured) >= diskStep {
 			measured = now
 			g.measureDisk()
-		}
-		if err := g.setPatience(); err != nil {
-			g.cfg.Logger.Warn("patience_not_set", "log", g.cfg.Name, "err", err)
 		}
 		if now.Sub(failed) >= snapshotRetry {
 			if err := g.boundLog(); err != nil && g.ctx.Err() == nil {
@@ -155,6 +146,8 @@ func (g *Group) boundLog() error {
 // told a number, that follows the records' size: after an import of few large
 // ones the same number of small ones would be nothing.
 func (g *Group) setTrailing(exact bool) error {
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
 	rc := g.raft.ReloadableConfig()
 	want := min(uint64(g.log.sizes.newest(g.cfg.Timing.TrailingBytes)), maxTrailing)
 	if !exact && want >= rc.TrailingLogs/2 && want <= 2*rc.TrailingLogs {

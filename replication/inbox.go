@@ -62,8 +62,11 @@ func (t *heardTransport) receiveHeartbeat(rpc raft.RPC) {
 }
 
 // lastContact is the library's LastContact, including the heartbeats that a busy main loop has not seen.
-func (t *heardTransport) lastContact() time.Time {
-	last := t.raft.Load().LastContact()
+// Under overload only those count: the library takes a leader's step-down for a contact, however long its lease was extended.
+func (t *heardTransport) lastContact() (last time.Time) {
+	if !t.overload.active() {
+		last = t.raft.Load().LastContact()
+	}
 	if beat := t.lastHeartbeat.Load(); beat != nil && beat.at.After(last) {
 		return beat.at
 	}

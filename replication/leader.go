@@ -19,17 +19,24 @@ func (g *Group) OnLeadership(fn func(isLeader bool)) {
 	g.leadership = append(g.leadership, fn)
 }
 
-// followLeadership keeps ready and verified true to what Raft says.
+// followLeadership keeps ready and verified true to what Raft says, and adapts the timeouts to the role, the disk and the load.
 func (g *Group) followLeadership() {
+	overloaded := false
 	for {
 		select {
 		case <-g.raft.LeaderCh():
 			g.setReady(false)
-			_ = g.setPatience() // housekeep repeats it and reports a failure
 		case <-time.After(pause.NextTick(g.cfg.Timing.VerifyStep)):
 		case <-g.ctx.Done():
 			g.setReady(false)
 			return
+		}
+		if g.trans.overload.active() != overloaded {
+			overloaded = !overloaded
+			g.cfg.Logger.Info("heartbeat_delay_changed", "log", g.cfg.Name, "timeouts_extended", overloaded)
+		}
+		if err := g.setPatience(); err != nil {
+			g.cfg.Logger.Warn("patience_not_set", "log", g.cfg.Name, "err", err)
 		}
 		g.leadOnce()
 	}

@@ -36,6 +36,9 @@ func (o *overload) note(delay time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
+	if now.Sub(o.late[len(o.late)-1]) < delay { // one pause delays the heartbeats of all followers
+		return
+	}
 	if now.Sub(o.late[0]) < lateWindow {
 		o.until = now.Add(overloadHold)
 	}

@@ -67,6 +67,9 @@ func TestExtendedLeaseProvesNothing(t *testing.T) {
 			if lead.raft.State() == raft.Leader {
 				t.Error("the leader has not stepped down")
 			}
+			if got := lead.LeaderContact(); got < time.Second+patience*defaultTiming.Heartbeat {
+				t.Errorf("the former leader reports a contact %v ago", got)
+			}
 		})
 		c.settle(5).must("k", "v")
 	})
@@ -78,7 +81,9 @@ func TestOutagesAreNoOverload(t *testing.T) {
 		for range 10 {
 			o.note(time.Millisecond)
 			o.note(patience * o.timeout)
-			o.note(o.timeout)
+			for range lateHeartbeats { // one pause
+				o.note(o.timeout)
+			}
 			time.Sleep(lateWindow / 2)
 		}
 		if o.active() {

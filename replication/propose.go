@@ -514,7 +514,11 @@ func (g *Group) verifyByHeartbeats(most time.Duration) error {
 			g.verified.Store(int64(asked))
 			return nil
 		}
-		t := time.NewTimer(verifyPause)
+		wait := verifyPause
+		if g.trans.overload.active() { // VerifyLeader returns at once then
+			wait = g.trans.interval / 2
+		}
+		t := time.NewTimer(wait)
 		select {
 		case <-t.C:
 		case <-g.ctx.Done():

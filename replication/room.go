@@ -54,10 +54,12 @@ const electionWrites = 8
 
 // setPatience has the Raft library wait as long as the node's disk and load require, and as a sole voter does that has to ask the others first.
 func (g *Group) setPatience() error {
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
-	// A leader keeps the normal timeout under overload, because the library derives its heartbeat interval from it.
-	if write := g.SlowDisk(); write > 0 || g.trans.overload.active() && g.raft.State() != raft.Leader {
+	// A leader keeps the normal timeouts, because the library derives its heartbeat interval from them.
+	if write := g.SlowDisk(); (write > 0 || g.trans.overload.active()) && g.raft.State() != raft.Leader {
 		heartbeat, election = patience*t.Heartbeat, max(patience*t.Election, electionWrites*write.Round(SlowWrite))
 	}
 	if g.asking.Load() {

@@ -19,7 +19,7 @@ type waiter struct {
 	done              chan struct{}
 }
 
-// flush returns when all that was gathered before is committed. It always waits for a record that is proposed after
+// flush returns when the confirmations and session records gathered before are committed. It always waits for a record that is proposed after
 // the call, so this node has then applied all that was committed earlier.
 func (t *collector) flush(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
