@@ -42,6 +42,7 @@ type HANode struct {
 	Outage    string        // why it is running although the log says that it is down; "" if that is not known
 	BadSince  time.Time     // since when, as observed
 	GoodSince time.Time     // since when all critical services run, as observed; zero: they do not, or that is not known
+	Draining  bool          // it accepts no new clients
 }
 
 // HAFacts is all that Availability and PlanHA decide on.
@@ -165,6 +166,9 @@ func (v haView) own(n *HANode) NodeAvailability {
 	if n.Settled.After(since) {
 		since = n.Settled
 		a.By = n.SettledBy
+	}
+	if n.Draining { // it remains the home node of its users
+		return set(HANormal, "Normal", since, a.By, textHaDraining.Text(), textHaDrainingNext.Text(n.Name))
 	}
 	return set(HANormal, "Normal", since, a.By, "", "")
 }

@@ -35,6 +35,8 @@ var (
 	textFaultLink                      = phrase.New("fault.link", "the link between %s and %s is down; check the network and the firewall rules for the cluster port")
 	textFaultUnreachable               = phrase.New("fault.unreachable", "node %s does not answer heartbeats")
 	textHaWithdrawn                    = phrase.New("ha.withdrawn", "it is running but withdrawn from service; %s")
+	textHaDraining                     = phrase.New("ha.draining", "it is draining and accepts no new clients")
+	textHaDrainingNext                 = phrase.New("ha.draining.next", "restart it, or run muster node drain --cancel %s")
 	textHaWitnessWithdrawn             = phrase.New("ha.witness-withdrawn", "the witness is running but its votes are missing")
 	textHaWithdrawnNext                = phrase.New("ha.withdrawn.next", "it returns to service automatically once this is resolved: %s")
 	textGateIndex                      = phrase.New("gate.index", "at index %d of %d")

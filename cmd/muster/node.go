@@ -155,7 +155,15 @@ func (c *nodeListCmd) Run(a *app) error {
 		}
 		t.row(fmt.Sprint(n.ID), n.Name, role, yes(n.Up), clock(n.Since), orDash(n.Group), fmt.Sprint(n.Users), n.Address, orDash(n.Listeners["client"]), orDash(n.Software), orDash(n.Site))
 	}
-	return t.flush()
+	if err := t.flush(); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.Draining {
+			fmt.Fprintf(a.errs, "%s is draining and accepts no new clients\n", n.Name)
+		}
+	}
+	return nil
 }
 
 type publisherCmd struct {

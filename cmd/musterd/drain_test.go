@@ -28,6 +28,12 @@ func TestDrain(t *testing.T) {
 			t.Errorf("a draining node: %+v", v)
 		}
 		n.awaitAlarm(n1, "node-draining/n2", true, 5*time.Second)
+		if nodes, _ := n1.Node().Operator().Nodes(n.t.Context()); nodes[0].Draining || !nodes[1].Draining {
+			t.Errorf("node list: %+v", nodes)
+		}
+		if ha, _ := n1.Node().Operator().HA(n.t.Context()); ha.Nodes[0].Text != "" || !strings.Contains(ha.Nodes[1].Text, "draining") {
+			t.Errorf("HA status: %+v", ha.Nodes)
+		}
 		if err := n.drain(n2, "n1", true); !fault.Is(err, fault.NotAllowed) {
 			t.Errorf("draining the last node: %v", err)
 		}

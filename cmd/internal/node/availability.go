@@ -83,6 +83,7 @@ func (n *Node) liveness() operate.Liveness {
 	for _, peer := range cluster.Nodes(n.machine) {
 		w := n.services.get(now, peer.ID)
 		report, running := reports[peer.ID]
+		w.Draining = report.State.Draining
 		if !peer.Up {
 			w.Outage = report.State.Outage
 		}

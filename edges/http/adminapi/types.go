@@ -184,6 +184,7 @@ type Node struct {
 	Site      string            `json:"site,omitempty"`
 	Witness   bool              `json:"witness,omitempty"`
 	Withdrawn string            `json:"withdrawn,omitempty"` // why it is not up although it is running
+	Draining  bool              `json:"draining,omitempty"`  // it accepts no new clients
 }
 
 // Service is the state of one service of the node that answers.

@@ -106,7 +106,8 @@ func (o *Operator) Nodes(ctx context.Context) ([]adminapi.Node, error) {
 	var out []adminapi.Node
 	for _, n := range cluster.Nodes(o.p.State) {
 		row := adminapi.Node{ID: n.ID, Name: n.Name, Address: n.ClusterAddr, Listeners: n.Addrs, Publisher: n.ID == info.Publisher,
-			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID], Site: n.Site, Witness: n.Witness}
+			Up: n.Up, Since: n.Since, Group: n.Group, Software: n.Software, Users: counts[n.ID], Site: n.Site, Witness: n.Witness,
+			Draining: heard[n.ID].Draining}
 		if !n.Up {
 			row.Withdrawn = heard[n.ID].Outage
 		}

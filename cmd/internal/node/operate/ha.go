@@ -26,6 +26,7 @@ type NodeLiveness struct {
 	Silent              time.Duration
 	Bad, Outage         string
 	BadSince, GoodSince time.Time
+	Draining            bool
 }
 
 // HAFacts joins what the log says of failovers with what was heard of the nodes.
@@ -48,7 +49,7 @@ func HAFacts(r fsm.Reader, l Liveness) monitor.HAFacts {
 	for _, n := range cluster.Nodes(r) {
 		heard := l.Nodes[n.ID]
 		node := monitor.HANode{Node: n, HA: ha[n.Group], Users: counts[n.ID], Settled: settled[n.ID].At, SettledBy: settled[n.ID].By,
-			Silent: heard.Silent, Bad: heard.Bad, Outage: heard.Outage, BadSince: heard.BadSince, GoodSince: heard.GoodSince}
+			Silent: heard.Silent, Bad: heard.Bad, Outage: heard.Outage, BadSince: heard.BadSince, GoodSince: heard.GoodSince, Draining: heard.Draining}
 		for _, b := range cluster.Reserves(r, n) {
 			node.Reserves = append(node.Reserves, b.ID)
 		}
