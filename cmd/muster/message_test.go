@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"muster/internal/tracing"
 )
@@ -11,7 +12,8 @@ import (
 func TestTraceFindsNothing(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no messages since ", "--since")
-	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"), "sent and received no messages from 2026-01-02 14:49:00 to 2026-01-02 15:19:00")
+	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"),
+		"sent and received no messages from "+clock(time.Date(2026, 1, 2, 14, 49, 0, 0, time.Local))+" to 2026-01-02 15:19:00")
 	contains(t, s.must("message", "trace", "m-1"), "no such message")
 }
 

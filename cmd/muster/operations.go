@@ -318,10 +318,7 @@ func label(f reflect.StructField) string {
 func cell(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case time.Time:
-		if x.IsZero() {
-			return "-"
-		}
-		return timetext.Format(x.Local())
+		return clock(x)
 	case bool:
 		return yes(x)
 	case []string:

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"muster/internal/timetext"
 )
 
 // table writes rows in aligned columns under a head.
@@ -33,7 +35,7 @@ func clock(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
-	return t.Local().Format("2006-01-02 15:04:05")
+	return timetext.Format(t.Local())
 }
 
 func yes(b bool) string {

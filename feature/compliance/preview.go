@@ -15,6 +15,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/phrase"
+	"muster/internal/timetext"
 )
 
 // estimateTime bounds the counting for one limit.
@@ -281,4 +282,4 @@ func valueOf(l state.Limit, value int64) string {
 	return cmp.Or(config.DurationInWords(time.Duration(value)), time.Duration(value).String())
 }
 
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+func stamp(t time.Time) string { return timetext.Format(t.UTC()) }

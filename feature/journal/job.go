@@ -224,13 +224,14 @@ func (s *sender) deliver(ctx context.Context, all []conversation) ([]result, err
 				defer c.close()
 				for i := int(taken.Add(1)) - 1; i < len(all) && s.configured(); i = int(taken.Add(1)) - 1 {
 					err := s.send(ctx, c, all[i])
-					if r, ok := errors.AsType[*refusal](err); ok && ctx.Err() == nil {
+					r, refused := errors.AsType[*refusal](err)
+					if refused && ctx.Err() == nil {
 						s.logger.Warn("journal_refused", "reason", r.reason)
 						results[i].refused = r.reason
 					} else if err != nil {
 						return err
 					}
-					if r, ok := errors.AsType[*refusal](err); ok && r.deferred {
+					if refused && r.deferred {
 						s.deferred.Store(all[i].first(), true)
 					} else {
 						s.deferred.Delete(all[i].first())
