@@ -71,6 +71,7 @@ func Changes() []Change {
 		{6, "A file is deleted only after every peer cluster has confirmed that none of its compliance records or legal holds covers it."},
 		{6, "A user who joins a group with a shorter retention period keeps existing records for retention.grace."},
 		{6, "archive.max_bytes skips undelivered messages instead of stopping at the oldest one."},
+		{6, "Known gaps in the compliance record are stored, and outlive the messages and settings that reveal them."},
 	}
 }
 

@@ -20,10 +20,14 @@ import (
 )
 
 func newControl(t testing.TB, users ...string) *fsmtest.Rig {
+	return controlOf(t, log.NewestVersion, users...)
+}
+
+func controlOf(t testing.TB, version log.ClusterVersion, users ...string) *fsmtest.Rig {
 	modules := []fsm.Module{state.Module(), restore.Module()}
 	r := fsmtest.New(t, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
 	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
-	r.Must(at(0, cluster.InitEntry(cluster.Init{ID: "c", Name: "acme", Version: log.NewestVersion, Node: node})), config.AddDomainEntry("example.com"))
+	r.Must(at(0, cluster.InitEntry(cluster.Init{ID: "c", Name: "acme", Version: version, Node: node})), config.AddDomainEntry("example.com"))
 	for _, name := range users {
 		r.Must(user.CreateEntry(user.User{Name: name, IM: true}))
 	}
@@ -121,8 +125,8 @@ func TestParticipantReceivesRoomMessages(t *testing.T) {
 	for names, want := range want {
 		for _, reverse := range []bool{false, true} {
 			q, err := s.withRooms(t.Context(), state.Query{Participant: []state.Party{{JID: names[0]}}, With: names[1], Types: []state.Type{state.Groupchat}, Reverse: reverse, Max: 300})
-			if err != nil || len(q.stays) <= 2*staysPerStep {
-				t.Fatal(len(q.stays), err)
+			if err != nil || len(q.stays.ahead) <= 2*staysPerStep {
+				t.Fatal(len(q.stays.ahead), err)
 			}
 			var got []string
 			for more := true; more; {
@@ -241,29 +245,6 @@ func kinds(all gaps) (names []string) {
 		names = append(names, string(g.Kind))
 	}
 	return names
-}
-
-// movedArchive is an external store with one archived message.
-type movedArchive struct {
-	replica
-	sent time.Time
-}
-
-func (m movedArchive) CountMoved(_ context.Context, _, end time.Time) (count int64, oldest, newest time.Time, complete bool, err error) {
-	if m.sent.Before(end) {
-		count = 1
-	}
-	return count, m.sent, m.sent, true, nil
-}
-
-func TestUnrecordedMessagesInExternalStoreAreAGap(t *testing.T) {
-	r, records := newControl(t), newRecord(t)
-	r.Must(at(2, config.SetEntry("compliance.enabled", "true", 0)))
-	for sent, want := range map[int][]string{1: {"recording-off"}, 3: nil} {
-		if got := kinds(gapsOf(r.M, source{messages: records.M, external: movedArchive{replica{records}, hour(sent)}})); !slices.Equal(got, want) {
-			t.Errorf("a message in hour %d: %v, want %v", sent, got, want)
-		}
-	}
 }
 
 func TestPendingDeletionIsNoGap(t *testing.T) {

@@ -35,6 +35,9 @@ type Feature struct {
 	running     sync.Map // export ID → *progress of a download from this node
 	incomplete  sync.Map // checksum of a download from this node → warning about its missing files
 
+	storedGaps    atomic.Pointer[func() storedGaps]
+	continuations continuations
+
 	offSince      atomic.Pointer[time.Time]
 	securingSince atomic.Int64 // Unix seconds
 
@@ -74,6 +77,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	f.r = reg.Router()
 	f.recorder.Setup(reg)
+	f.forgetGaps()
+	reg.OnReload(f.forgetGaps)
+	for _, t := range []*fsm.Table{state.GapTable, config.SettingTable} {
+		reg.Watch(t, func(fsm.Change) { f.forgetGaps() })
+	}
 	if f.r.MessageLog() == nil {
 		return nil
 	}

@@ -101,7 +101,7 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 	if err != nil {
 		return err
 	}
-	var lost state.Gap
+	var reported []state.Gap
 	q.Max, e.linked = exportPage, map[string]bool{}
 	for more := true; more; {
 		if err := e.permitted(); err != nil {
@@ -111,7 +111,7 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 		if err != nil {
 			return err
 		}
-		lost = cmp.Or(lost, page.Lost)
+		reported = joinGaps(reported, page.Gaps)
 		for i := range page.Records {
 			r := &page.Records[i]
 			if err := format.write(r); err != nil {
@@ -128,12 +128,13 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 			return fault.New(fault.TooLarge, "compliance.download", "", "the records refer to more than 100000 files; export a shorter time range")
 		}
 		m.Records = e.progress.records.Add(int64(len(page.Records)))
-		if q.After, more = page.Next, !page.Next.IsZero(); more && !m.First.IsZero() {
+		q.moveTo(page.Next)
+		if more = !page.Next.IsZero(); more && !m.First.IsZero() {
 			e.progress.percent.Store(min(int64(100*q.After.Time.Sub(m.First).Seconds()/q.End.Sub(m.First).Seconds()), 99))
 		}
 	}
 	// After reading, because records may have expired meanwhile.
-	if m.Gaps = gapsOf(e.control, e.source, lost, q.unknown).within(&e.query); e.source.partial() {
+	if m.Gaps = gapsOf(e.control, e.source, append(reported, q.unknown)...).within(&e.query); e.source.partial() {
 		m.Warning = textNoStore.Text()
 	} else if len(m.Gaps) > 0 {
 		m.Warning = textGaps.Text()

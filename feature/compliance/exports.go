@@ -167,7 +167,7 @@ type ExportLine struct {
 	Approver  string    `json:"approver"` // or who rejected it
 	Checksum  string    `json:"checksum"` // SHA-256 of SHA256SUMS in the last download
 
-	Gaps    []string `json:"gaps,omitempty"`    // kinds of the known gaps in its time range
+	Gaps    []string `json:"gaps,omitempty"`    // kinds of the known gaps that affect it
 	Warning string   `json:"warning,omitempty"` // about the files that the last download lacks, if it was from this node
 }
 
@@ -182,7 +182,7 @@ func (f *Feature) listExports(ctx context.Context, _ *None) (*ExportList, error)
 		if warning, ok := f.incomplete.Load(x.Checksum); ok {
 			l.Warning = warning.(string)
 		}
-		var q state.Query
+		q, _ := criteriaOf(&x).query(f.r.State()) // validated by the request
 		q.Start, q.End = rangeOf(&x)
 		for _, g := range gaps.within(&q) {
 			if !slices.Contains(l.Gaps, g.Kind) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/feature/compliance/state"
@@ -31,6 +32,9 @@ var (
 		state.RecordsExpired:      phrase.New("compliance.gap-expired", "Records past their retention period are deleted, unless a legal hold covers them."),
 		state.ClusterRestored:     phrase.New("compliance.gap-restored", "The cluster was restored from a backup that lacks these records."),
 		state.RestoreUnverified:   phrase.New("compliance.gap-unverified", "The cluster was restored from an earlier backup. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
+		state.RolledBack:          phrase.New("compliance.gap-rolled-back", "The cluster was rolled back to an earlier state, such as VM snapshots. Recording gaps and user renames in this time are unknown, and records that had not reached the external database are lost. Also search for any other JID that a participant had."),
+		state.TextUnindexed:       phrase.New("compliance.gap-unindexed", "The external database is reindexing records that an earlier release exported. Until it has finished, a text search can miss attributes and words divided by markup. Search again later, or without text."),
+		state.HistoryUnrecorded:   phrase.New("compliance.gap-history", "Before cluster version 6, it was not recorded who retrieved a room's history. Room messages that the participant read only as history are missing. Search by room to include them."),
 		state.DatabaseUnreachable: phrase.New("compliance.gap-unreachable", "The external database could not be searched."),
 		state.DatabaseRemoved:     phrase.New("compliance.gap-removed", "Records were moved to an external database that is no longer configured."),
 		state.RoomsUnreachable:    phrase.New("compliance.gap-rooms", "A node did not list its rooms, so messages received in a room whose join record has expired may be missing. Try again."),
@@ -48,7 +52,21 @@ type GapLine struct {
 // gaps is a list, oldest first.
 type gaps []state.Gap
 
-// knownGaps asks the external store for its losses too, if it answers quickly. A download fails while it is unreachable.
+// storedGaps are those that only a change of the settings or of state.GapTable changes.
+type storedGaps struct{ off, accepted, others []state.Gap }
+
+func readGaps(control fsm.Reader) storedGaps {
+	return storedGaps{offPeriods(control), state.Gaps(control, state.AcceptedLoss),
+		slices.Concat(state.Gaps(control, state.RecordingFailed), state.Gaps(control, state.RolledBack))}
+}
+
+// forgetGaps has the next search read the stored gaps again.
+func (f *Feature) forgetGaps() {
+	read := sync.OnceValue(func() storedGaps { return readGaps(f.r.State()) })
+	f.storedGaps.Store(&read)
+}
+
+// knownGaps asks the external store for its gaps too, if it answers quickly. A download fails while it is unreachable.
 func (f *Feature) knownGaps(ctx context.Context) gaps {
 	s, page := f.source(), state.Page{}
 	if s.external != nil {
@@ -56,17 +74,26 @@ func (f *Feature) knownGaps(ctx context.Context) gaps {
 		defer cancel()
 		page, _ = s.external.Search(ctx, state.Query{Reverse: true, Max: 1})
 	}
-	return gapsOf(f.r.State(), s, page.Lost)
+	return gapsOf(f.r.State(), s, page.Gaps...)
 }
 
 // gapsOf returns the known gaps. reported are those that reading has revealed, or zero.
 func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
-	off, accepted := offPeriods(control), state.Gaps(control, state.AcceptedLoss)
+	var stored storedGaps
+	if s.storedGaps != nil {
+		stored = s.storedGaps()
+	} else {
+		stored = readGaps(control)
+	}
+	off, accepted := stored.off, stored.accepted
 	expired := expiredGap(control, off, time.Now())
-	if len(off) > 0 && wasInstallation(control, s, off[0], reported) {
+	if len(off) > 0 && wasInstallation(control, s.messages, off[0]) {
 		off = off[1:]
 	}
-	all := slices.Concat(off, accepted, expired, state.Gaps(control, state.RecordingFailed), restoreGaps(control, s))
+	all := slices.Concat(off, accepted, expired, stored.others, restoreGaps(control, s))
+	if info, _ := cluster.Get(control); !state.Extended(control) || !info.Upgraded.IsZero() {
+		all = append(all, state.Gap{Kind: state.HistoryUnrecorded, End: info.Upgraded})
+	}
 	for _, g := range reported {
 		if g.Kind == state.RoomsUnreachable && len(expired) == 0 {
 			continue // no join has expired
@@ -82,10 +109,10 @@ func gapsOf(control fsm.Reader, s source, reported ...state.Gap) gaps {
 	return all
 }
 
-// within returns the gaps that touch a query's time range.
+// within returns the gaps that affect a query.
 func (all gaps) within(q *state.Query) (lines []GapLine) {
 	for _, g := range all {
-		if g.Overlaps(q) {
+		if g.Affects(q) {
 			lines = append(lines, GapLine{string(g.Kind), g.Start.UTC(), g.End.UTC(), gapReasons[g.Kind].Text()})
 		}
 	}
@@ -133,22 +160,16 @@ func offPeriods(control fsm.Reader) []state.Gap {
 	return all
 }
 
-// wasInstallation reports whether a period without recording ended before the cluster was used.
-func wasInstallation(control fsm.Reader, s source, g state.Gap, reported []state.Gap) bool {
+// wasInstallation reports whether a period without recording is known to have ended before the cluster was used.
+// Only a message log that has run since then, under ExtendedSince or later, knows of every message that it has deleted.
+func wasInstallation(control, messages fsm.Reader, g state.Gap) bool {
 	info, _ := cluster.Get(control)
-	unused := g.Start.IsZero() && !g.End.IsZero() && g.End.Sub(info.Created) < installation
-	message.EachStored(s.messages, message.Place{}, func(m *message.Message) bool {
-		unused = unused && !m.Time.Before(g.End)
+	if !state.Extended(control) || !info.Upgraded.IsZero() || len(restore.Get(control).Sources) > 0 ||
+		!g.Start.IsZero() || g.End.IsZero() || g.End.Sub(info.Created) >= installation {
 		return false
-	})
-	store, moves := s.external.(ArchiveCounter)
-	if !unused || !moves || slices.ContainsFunc(reported, func(g state.Gap) bool { return g.Kind == state.DatabaseUnreachable }) {
-		return unused
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	moved, _, _, _, err := store.CountMoved(ctx, beginning, g.End)
-	return moved == 0 && err == nil
+	earliest, used := message.Earliest(messages)
+	return !used || !earliest.Before(g.End)
 }
 
 // expiredGap returns the time range that the shortest present or former retention period has passed, if it has records.

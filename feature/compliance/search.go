@@ -139,16 +139,10 @@ type result struct {
 // also match the room messages that they received.
 func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out result, err error) {
 	s, late := f.source(), false
-	var sel selection
+	var unknown state.Gap
 	attempt := func() (err error) {
-		sel = selection{Query: q}
-		if rooms {
-			if sel, err = s.withRooms(ctx, q); err != nil {
-				return err
-			}
-		}
 		end := time.Now().Add(searchTime)
-		out.Page, err = s.page(ctx, sel, func() bool { late = time.Now().After(end); return late })
+		out.Page, unknown, err = s.find(ctx, q, rooms, func() bool { late = time.Now().After(end); return late })
 		return err
 	}
 	var unreachable state.Gap
@@ -164,7 +158,7 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 	case late:
 		out.warning = textCutShort.Text(out.Next.Time.Format(time.RFC3339))
 	}
-	out.gaps = gapsOf(f.r.State(), s, out.Lost, unreachable, sel.unknown).within(&q)
+	out.gaps = gapsOf(f.r.State(), s, append(out.Gaps, unreachable, unknown)...).within(&q)
 	return out, err
 }
 
@@ -217,7 +211,7 @@ func (f *Feature) context(ctx context.Context, in *Around) (*Conversation, error
 	slices.Reverse(earlier.Records)
 	all := slices.Concat(earlier.Records, page.Records, later.Records)
 	out := &Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(all), parties: r.Parties()}
-	out.Gaps = gapsOf(f.r.State(), f.source(), page.Lost).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
+	out.Gaps = gapsOf(f.r.State(), f.source(), page.Gaps...).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
 	if out.Text == "" && len(out.Gaps) > 0 {
 		out.Text = textGaps.Text()
 	}

@@ -20,9 +20,14 @@ type source struct {
 
 	// occupied returns the rooms that a bare JID is in now, and whether all nodes answered; nil: there are no rooms.
 	occupied func(ctx context.Context, user string) (rooms []string, complete bool)
+
+	storedGaps    func() storedGaps // cached; nil: they are read each time
+	continuations *continuations    // required by find
 }
 
-func (f *Feature) source() source { return source{f.r.Messages(), f.external(), f.occupied} }
+func (f *Feature) source() source {
+	return source{f.r.Messages(), f.external(), f.occupied, *f.storedGaps.Load(), &f.continuations}
+}
 
 // partial reports whether records have moved to an external store that this source does not read.
 func (s source) partial() bool {
@@ -88,7 +93,7 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 		if !p.Next.IsZero() && (out.Next.IsZero() || q.Order(p.Next, out.Next) < 0) {
 			out.Next = p.Next
 		}
-		out.Records, out.Lost = append(out.Records, p.Records...), cmp.Or(out.Lost, p.Lost)
+		out.Records, out.Gaps = append(out.Records, p.Records...), joinGaps(out.Gaps, p.Gaps)
 	}
 	slices.SortStableFunc(out.Records, func(a, b state.Record) int { return q.Order(a.Position(), b.Position()) })
 	type message struct { // a restored cluster gives out numbers again, so they need the time
@@ -108,6 +113,18 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 	return out
 }
 
+// joinGaps adds gaps to those of earlier reads. Reindexing shortens its gap with every read, so it is widened and not repeated.
+func joinGaps(all, more []state.Gap) []state.Gap {
+	for _, g := range more {
+		if at := slices.IndexFunc(all, func(h state.Gap) bool { return h.Kind == g.Kind && h.Start.Equal(g.Start) }); at < 0 {
+			all = append(all, g)
+		} else if !all[at].End.IsZero() && (g.End.IsZero() || g.End.After(all[at].End)) {
+			all[at].End = g.End
+		}
+	}
+	return all
+}
+
 // page returns q.Max records, or fewer at the end of the result or when enough reports true.
 func (s source) page(ctx context.Context, q selection, enough func() bool) (out state.Page, err error) {
 	for size := 0; ; {
@@ -118,8 +135,9 @@ func (s source) page(ctx context.Context, q selection, enough func() bool) (out 
 		for i := range part.Records {
 			size += len(part.Records[i].XML)
 		}
-		out.Records, out.Next, out.Lost = append(out.Records, part.Records...), part.Next, part.Lost
-		if q.Max, q.After = q.Max-len(part.Records), part.Next; q.Max <= 0 || part.Next.IsZero() || size > state.MaxPageBytes || enough() {
+		out.Records, out.Next, out.Gaps = append(out.Records, part.Records...), part.Next, joinGaps(out.Gaps, part.Gaps)
+		q.moveTo(part.Next)
+		if q.Max -= len(part.Records); q.Max <= 0 || part.Next.IsZero() || size > state.MaxPageBytes || enough() {
 			return out, nil
 		}
 	}

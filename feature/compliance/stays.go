@@ -32,23 +32,31 @@ var (
 // selection is a query whose participants also match the room messages that they received.
 type selection struct {
 	state.Query
-	stays, withStays []state.Stay // of Participant and of With
-	unknown          state.Gap    // zero unless a node did not list its rooms
+	stays, withStays stayQueue // of Participant and of With
+	unknown          state.Gap // zero unless a node did not list its rooms
 }
 
 // withRooms looks up the participants' stays.
 func (s source) withRooms(ctx context.Context, q state.Query) (sel selection, err error) {
 	sel.Query = q
-	if len(q.Types) > 0 && !slices.ContainsFunc(state.Broadcast, func(t state.Type) bool { return slices.Contains(q.Types, t) }) {
+	if !q.WantsBroadcasts() {
 		return sel, nil
 	}
-	if sel.stays, err = s.staysOf(ctx, q.Participant, &sel); err == nil && len(q.Participant) > 0 {
-		sel.withStays, err = s.staysOf(ctx, q.Others(), &sel)
+	if sel.stays.ahead, err = s.staysOf(ctx, q.Participant, &sel); err == nil && len(q.Participant) > 0 {
+		sel.withStays.ahead, err = s.staysOf(ctx, q.Others(), &sel)
 	}
 	return sel, err
 }
 
-// staysOf returns a user's stays within a query's room and time range. Those of one room do not overlap.
+// moveTo has the selection continue behind a position, which is not before its present one.
+func (sel *selection) moveTo(after state.Position) {
+	sel.After = after
+	sel.stays.advance(&sel.Query)
+	sel.withStays.advance(&sel.Query)
+}
+
+// staysOf returns a user's stays within a query's room and time range, in the order in which the search enters them.
+// Those of one room do not overlap.
 func (s source) staysOf(ctx context.Context, names []state.Party, within *selection) ([]state.Stay, error) {
 	var all []state.Stay
 	for _, name := range names {
@@ -89,6 +97,7 @@ func (s source) staysOf(ctx context.Context, names []state.Party, within *select
 			joined[n].Until = stay.Until
 		}
 	}
+	slices.SortFunc(joined, func(a, b state.Stay) int { return within.Order(edge(a, within.Reverse), edge(b, within.Reverse)) })
 	return joined, nil
 }
 
@@ -157,37 +166,46 @@ func (a *attendance) end() []state.Stay {
 	return a.stays
 }
 
-// nextStays returns the stays that the next step of a search reads, and the position up to which those are all; zero: the end.
-func nextStays(all []state.Stay, q *state.Query) (stays []state.Stay, reached state.Position) {
-	// The search enters and leaves a stay at these positions.
-	enters := func(s state.Stay) state.Position { return state.Position{Time: s.From} }
-	leaves := func(s state.Stay) state.Position { return state.Position{Time: s.Until} }
-	if q.Reverse {
-		enters, leaves = leaves, enters
+// edge returns the position at which a stay begins or ends.
+func edge(s state.Stay, end bool) state.Position {
+	if end {
+		return state.Position{Time: s.Until}
 	}
-	var ahead []state.Stay
-	for _, s := range all {
-		if q.After.IsZero() || q.Order(enters(s), q.After) > 0 {
-			ahead = append(ahead, s)
-		} else if q.Order(leaves(s), q.After) > 0 {
-			stays = append(stays, s)
-		}
+	return state.Position{Time: s.From}
+}
+
+// stayQueue has the stays that a search is in, and those that it has yet to enter, in order. Copies are independent.
+type stayQueue struct{ open, ahead []state.Stay }
+
+// advance drops the stays that the search has passed.
+func (sq *stayQueue) advance(q *state.Query) {
+	if q.After.IsZero() {
+		return
 	}
-	slices.SortFunc(ahead, func(a, b state.Stay) int { return q.Order(enters(a), enters(b)) })
-	if len(ahead) > staysPerStep {
-		ahead, reached = ahead[:staysPerStep], enters(ahead[staysPerStep])
+	n := 0
+	for n < len(sq.ahead) && q.Order(edge(sq.ahead[n], q.Reverse), q.After) <= 0 {
+		n++
 	}
-	return append(stays, ahead...), reached
+	sq.open = slices.DeleteFunc(slices.Concat(sq.open, sq.ahead[:n]), func(s state.Stay) bool { return q.Order(edge(s, !q.Reverse), q.After) <= 0 })
+	sq.ahead = sq.ahead[n:]
+}
+
+// next returns the stays that the next step of a search reads, and the position up to which those are all; zero: the end.
+func (sq stayQueue) next(q *state.Query) (stays []state.Stay, reached state.Position) {
+	if sq.advance(q); len(sq.ahead) > staysPerStep {
+		sq.ahead, reached = sq.ahead[:staysPerStep], edge(sq.ahead[staysPerStep], q.Reverse)
+	}
+	return slices.Concat(sq.open, sq.ahead), reached
 }
 
 // step returns the next page, which may be short.
 func (s source) step(ctx context.Context, sel selection) (state.Page, error) {
-	if len(sel.stays)+len(sel.withStays) == 0 {
-		return s.read(ctx, sel.Query)
-	}
 	q := sel.Query
-	stays, reached := nextStays(sel.stays, &q)
-	withStays, withReached := nextStays(sel.withStays, &q)
+	stays, reached := sel.stays.next(&q)
+	withStays, withReached := sel.withStays.next(&q)
+	if len(stays)+len(withStays) == 0 {
+		return s.read(ctx, q)
+	}
 	pages := []state.Page{merge(&q, state.Page{Next: reached}, state.Page{Next: withReached})}
 	switch limit := pages[0].Next; {
 	case limit.IsZero():

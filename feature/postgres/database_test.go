@@ -67,6 +67,10 @@ func TestDatabase(t *testing.T) {
 		{"restore adopts holds", testAdoptedHolds},
 		{"restore adopts the held JIDs of the previous release", testUnnamedHolds},
 		{"rolled back cluster", testRollback},
+		{"rollback is a gap", testRollbackGap},
+		{"rollback journals the newer records", testRollbackJournal},
+		{"a purged message is no rollback", testPurgeIsNoRollback},
+		{"rows of the previous release are reindexed", testReindex},
 		{"blocking mode", testBlocking},
 		{"hold on private messages", testHoldOnPrivateMessages},
 		{"refusals", testRefusals},
@@ -253,25 +257,36 @@ func testSearches(t *testing.T, r *rig) {
 	}
 }
 
+type partitioned struct{}
+
+var errPartitioned = errors.New("no quorum")
+
+func (partitioned) Propose(context.Context, ...*log.Entry) ([]fsm.Result, error) {
+	return nil, errPartitioned
+}
+
 // Both start on an empty database, so both migrate. The second is a partitioned node whose proposals are lost.
 func testTwoExporters(t *testing.T, r *rig) {
 	r.fill(rand.New(rand.NewPCG(5, 6)), 50)
+	r.apply(compliance.CursorEntry(target, 0), message.MoveEntry(0, 0))
 	stale := r.copy()
+	stale.log = partitioned{}
 	r.put(chat(alice, bob, "later", true))
 	var both sync.WaitGroup
 	for _, node := range []*rig{r, stale} {
 		both.Go(func() {
-			if err := node.try(); err != nil {
+			if err := node.try(); err != nil && !errors.Is(err, errPartitioned) {
 				t.Error(err)
 			}
 		})
 	}
 	both.Wait()
-	stale.drain()
+	stale.fails(errPartitioned.Error())
 	r.drain()
 	count := 0
 	message.EachArchival(r.messages, 0, func(*message.Archival) bool { count++; return true })
 	r.wantSQL(`SELECT count(*) || '/' || count(DISTINCT number) FILTER (WHERE NOT superseded) FROM muster.messages`, fmt.Sprint(count, "/", count))
+	r.wantGaps()
 }
 
 func testRejectedText(t *testing.T, r *rig) {
@@ -446,8 +461,8 @@ func testRestoredDatabase(t *testing.T, r *rig) {
 	r.wantArchive(bob, "three")
 	page, err := r.Search(t.Context(), compliance.Query{Max: 1})
 	stored := compliance.Gaps(r.control, compliance.AcceptedLoss)
-	if err != nil || len(stored) != 1 || !stored[0].End.Equal(page.Records[0].Time) || !page.Lost.End.Equal(stored[0].End) {
-		t.Errorf("stored gaps %v, in the database %v: %v", stored, page.Lost, err)
+	if err != nil || len(stored) != 1 || !stored[0].End.Equal(page.Records[0].Time) || len(page.Gaps) != 1 || !page.Gaps[0].End.Equal(stored[0].End) {
+		t.Errorf("stored gaps %v, in the database %v: %v", stored, page.Gaps, err)
 	}
 }
 

@@ -38,6 +38,9 @@ type exporter struct {
 
 	storesHolds bool // the schema has muster.holds and muster.handovers
 	holdsSynced time.Time
+
+	caughtUp   uint64 // see catchUp
+	reindexing bool   // the last transaction left rows to reindex
 }
 
 func (f *Feature) newExporter() *exporter {
@@ -84,9 +87,14 @@ func (e *exporter) round(ctx context.Context) (more bool, err error) {
 			e.drained = index
 		}
 	}
-	moreToMove, err := e.offload(ctx)
+	backlog, err := e.offload(ctx)
+	if err == nil && !more {
+		var moreToIndex bool
+		moreToIndex, err = e.reindex(ctx)
+		backlog = backlog || moreToIndex
+	}
 	if err != nil || more || time.Since(e.maintained) < checkEvery {
-		return more || moreToMove, err
+		return more || backlog, err
 	}
 	if more, err = e.maintain(ctx); !more {
 		e.maintained = time.Now()
@@ -94,7 +102,7 @@ func (e *exporter) round(ctx context.Context) (more bool, err error) {
 	if err == nil && !more {
 		err = e.client.do(ctx, writeLane, e.updateViews)
 	}
-	return more || moreToMove, err
+	return more || backlog, err
 }
 
 var errUnconfirmed = unusable(textUnconfirmed.Text())
@@ -125,9 +133,13 @@ func (e *exporter) propose(ctx context.Context, entries ...*log.Entry) error {
 func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
 	self, schema := identityOf(e.control), schemaFor(e.control)
 	e.storesHolds = schema > releasedSchema
-	return e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
+	var (
+		behind   bool
+		exported uint64
+	)
+	err := e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
 		attempt := func() error {
-			return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 				p, err := readProgress(ctx, tx, true)
 				if err != nil {
 					return err
@@ -138,14 +150,13 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 				if p.version < schema {
 					return errUninitialized
 				}
-				if err := e.reconcile(ctx, tx, p, self); err != nil {
-					return err
-				}
-				if err := work(ctx, tx, p); err != nil {
-					return err
-				}
-				return p.save(ctx, tx)
+				exported = p.next
+				return e.transact(ctx, tx, p, self, work)
 			})
+			if behind = errors.Is(err, errBehind); behind {
+				return nil
+			}
+			return err
 		}
 		if err := attempt(); !errors.Is(err, errUninitialized) {
 			return err
@@ -159,6 +170,36 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 		e.roomsIndex = 0
 		return attempt()
 	})
+	if err != nil || !behind {
+		return err
+	}
+	if err := e.catchUp(ctx, exported); err != nil { // without the lock, which a partitioned node must not hold on to
+		return err
+	}
+	return e.write(ctx, work)
+}
+
+// transact is the part of write that has the lock.
+func (e *exporter) transact(ctx context.Context, tx pgx.Tx, p *progress, self identity, work func(context.Context, pgx.Tx, *progress) error) error {
+	stale, _, err := readStaleText(ctx, tx)
+	if p.stale = stale; err != nil {
+		return err
+	}
+	if err := p.stale.cover(ctx, tx, p.next); err != nil {
+		return err
+	}
+	if err := e.reconcile(ctx, tx, p, self); err != nil {
+		return err
+	}
+	if err := work(ctx, tx, p); err != nil {
+		return err
+	}
+	if p.stale.next, e.reindexing = p.next, !p.stale.since.IsZero(); p.stale != stale {
+		if err := p.stale.save(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return p.save(ctx, tx)
 }
 
 func initialize(ctx context.Context, conn *pgx.Conn, self identity, schema int) error {
@@ -171,6 +212,9 @@ func initialize(ctx context.Context, conn *pgx.Conn, self identity, schema int) 
 		}
 		return p.checkWriter(self)
 	})
+	if err == nil {
+		err = createGapTables(ctx, conn)
+	}
 	if err != nil {
 		return err
 	}
@@ -185,9 +229,10 @@ func (e *exporter) reconcile(ctx context.Context, tx pgx.Tx, p *progress, self i
 			return err
 		}
 	}
-	cursor := compliance.ExportCursor(e.messages)
-	if p.owner.id == self.id && !reusesNumbers(e.messages, max(cursor.Next, removedBelow(e.messages)), p) {
-		return nil
+	if p.owner.id == self.id {
+		if rolledBack, err := e.rolledBack(ctx, tx, p); err != nil || !rolledBack {
+			return err
+		}
 	}
 	return e.takeOver(ctx, tx, p, self)
 }
@@ -207,10 +252,6 @@ func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 		cursor, b = compliance.ExportCursor(view), batch{next: p.next}
 		if lost = p.checkComplete(removedBelow(view)) != nil; !lost && p.next >= cursor.Next {
 			b = readBatch(view, p.next, p.nextEdit)
-		}
-		if p.next > message.Last(view)+1 { // this node is behind the one that exported last
-			b = batch{next: cursor.Next}
-			return release()
 		}
 		if err := release(); err != nil {
 			return err

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,13 +14,67 @@ import (
 )
 
 // A cluster that is rolled back to a VM snapshot gives out numbers again that PostgreSQL has rows for. Those rows stay
-// for their retention periods, marked as superseded: searches and views show them, and MAM does not.
+// for their retention periods, marked as superseded: searches and views show them, and MAM does not. Their records return to the
+// nodes as copies under new numbers, if they are to be journaled or protect a file.
+
+// errBehind says that this node lacks exported messages, and may merely be behind the one that exported last.
+var errBehind = errors.New("this node is behind the database")
+
+// rolledBack reports whether the database has messages that the cluster has forgotten. It fails with errBehind until catchUp has run.
+func (e *exporter) rolledBack(ctx context.Context, tx pgx.Tx, p *progress) (bool, error) {
+	lacks, err := lacksExported(ctx, tx, e.messages, p)
+	if lacks && e.caughtUp != p.next {
+		return false, errBehind
+	}
+	return lacks, err
+}
+
+// catchUp waits for an entry of its own. This node then has whatever the cluster knows of the messages below a number that was exported.
+func (e *exporter) catchUp(ctx context.Context, exported uint64) error {
+	err := e.propose(ctx, compliance.CursorEntry(target, 0))
+	if err == nil {
+		e.caughtUp = exported
+	}
+	return err
+}
+
+// lacksExported reports whether a node lacks messages that the database has at or above the cursor, where none expires.
+func lacksExported(ctx context.Context, tx pgx.Tx, messages fsm.Reader, p *progress) (bool, error) {
+	cursor := compliance.ExportCursor(messages).Next
+	from := max(cursor, removedBelow(messages))
+	switch {
+	case from >= p.next:
+		return false, nil
+	case p.next > message.Last(messages)+1, reusesNumbers(messages, from, p):
+		return true, nil
+	case cursor == 0: // the export was off, so they may have expired
+		return false, nil
+	}
+	var (
+		last     compliance.Position
+		isRecord bool
+	)
+	err := tx.QueryRow(ctx, `SELECT sent_at, number, recorded AND NOT preserved FROM muster.messages WHERE number >= $1 AND NOT superseded
+		ORDER BY number DESC LIMIT 1`, from).Scan(&last.Time, &last.Number, &isRecord)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return false, nil
+	}
+	m, stored := message.ByNumber(messages, last.Number)
+	if err != nil || hasRecord(messages, last) || stored && m.Time.Truncate(time.Microsecond).Equal(last.Time) {
+		return false, err
+	}
+	purged := false
+	message.EachEdit(messages, last.Number, func(message.Edit) bool { purged = !isRecord; return false })
+	return !purged && compliance.ExportCursor(messages).Next <= last.Number, nil // the cursor may have moved meanwhile
+}
+
+func hasRecord(messages fsm.Reader, at compliance.Position) bool {
+	r, ok := compliance.Get(messages, at.Number)
+	return ok && r.Time.Equal(at.Time)
+}
 
 // reusesNumbers reports whether the nodes have a message that is newer than all exported ones, under a number that counts as exported.
 func reusesNumbers(messages fsm.Reader, from uint64, p *progress) (reused bool) {
-	if from >= p.next {
-		return false
-	}
 	compliance.Each(messages, from, func(r *compliance.Record) bool {
 		reused = r.Number < p.next && r.Time.After(p.latest)
 		return r.Number < p.next && !reused
@@ -41,15 +96,21 @@ func (e *exporter) fork(ctx context.Context, tx pgx.Tx, p *progress, from uint64
 		return err
 	}
 	e.logger.Warn("postgresql_cluster_restored", "from", from, "rows", tag.RowsAffected())
+	end := p.next
 	p.twinsBelow, p.next, p.nextEdit = max(p.twinsBelow, p.next), min(p.next, from), min(p.nextEdit, from)
-	return e.adoptPending(ctx, tx)
+	return e.beginAdoption(ctx, tx, from, end)
 }
 
 // deleteTwins deletes the superseded rows of messages that are about to be exported again.
 func deleteTwins(ctx context.Context, tx pgx.Tx, rows []row) error {
-	numbers, times := make([]uint64, len(rows)), make([]time.Time, len(rows))
-	for i := range rows {
-		numbers[i], times[i] = rows[i].Number, rows[i].Time
+	var (
+		numbers []uint64
+		times   []time.Time
+	)
+	for _, r := range rows {
+		if !isCopy(r) {
+			numbers, times = append(numbers, r.Number), append(times, r.Time)
+		}
 	}
 	_, err := tx.Exec(ctx, `DELETE FROM muster.messages m USING unnest($1::bigint[], $2::timestamptz[]) t(number, at)
 		WHERE m.superseded AND m.number = t.number AND m.sent_at = t.at`, numbers, times)
@@ -57,14 +118,14 @@ func deleteTwins(ctx context.Context, tx pgx.Tx, rows []row) error {
 }
 
 // adoptPending turns the rows of blocking mode into records, except those of messages that the nodes have yet to export.
-// They may be the only trace of delivered messages.
-func (e *exporter) adoptPending(ctx context.Context, tx pgx.Tx) error {
+// They may be the only trace of delivered messages. They get the numbers above from and below end.
+func (e *exporter) adoptPending(ctx context.Context, tx pgx.Tx, from uint64) (end uint64, err error) {
 	found, _ := tx.Query(ctx, `SELECT key, sent_at, stanza FROM muster.pending ORDER BY sent_at FOR UPDATE`)
 	pending, err := pgx.CollectRows(found, func(r pgx.CollectableRow) (rec compliance.Record, err error) {
 		return rec, r.Scan(&rec.Key, &rec.Time, &rec.XML)
 	})
 	if err != nil || len(pending) == 0 {
-		return err
+		return 0, err
 	}
 	orphans := map[string]bool{}
 	for _, rec := range pending {
@@ -84,13 +145,13 @@ func (e *exporter) adoptPending(ctx context.Context, tx pgx.Tx) error {
 			continue
 		}
 		r := row{Record: recordOfStanza(p, rec.XML), recorded: true, superseded: true}
-		if r.Number, r.Time = uint64(len(rows)+1), rec.Time; r.Type == compliance.Groupchat { // the number only tells equal times apart
+		if r.Number, r.Time = from+uint64(len(rows)+1), rec.Time; r.Type == compliance.Groupchat { // the number only tells equal times apart
 			r.Room = r.Recipient()
 		}
 		rows, keys = append(rows, r), append(keys, rec.Key)
 	}
 	if err := e.inserter.insert(ctx, tx, rows); err != nil {
-		return err
+		return 0, err
 	}
-	return settle(ctx, tx, keys)
+	return from + uint64(len(rows)+1), settle(ctx, tx, keys)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	compliance "muster/feature/compliance/state"
 )
 
 // inserter writes rows and their text index. It is not safe for concurrent use.
@@ -67,34 +69,45 @@ func (w *inserter) copyHalving(ctx context.Context, tx pgx.Tx, rows []row) error
 	return w.copyHalving(ctx, tx, rows[len(rows)/2:])
 }
 
-// mergePreserved returns the rows that are new. A record that a legal hold copied from the message archive instead marks the
-// row that its message has, in the database or earlier in rows.
+// isCopy reports whether a record was copied from the message archive for a legal hold, or from a superseded row.
+func isCopy(r row) bool { return r.Archive != 0 && r.Archive != r.Number }
+
+// mergePreserved returns the rows that are new. A copy instead marks the row that its message has, in the database or earlier in rows.
 func mergePreserved(ctx context.Context, tx pgx.Tx, rows []row) ([]row, error) {
-	isCopy := func(r row) bool { return r.Archive != 0 && r.Archive != r.Number }
 	if !slices.ContainsFunc(rows, isCopy) {
 		return rows, nil
+	}
+	type message struct { // numbers repeat after a rollback, so they need the time
+		micros int64
+		number uint64
 	}
 	var (
 		archives []uint64
 		times    []time.Time
-		byNumber = map[uint64]*row{}
-		merged   = map[uint64]bool{}
+		earlier  = map[message]*row{}
+		merged   = map[message]bool{}
 	)
 	for i, r := range rows {
-		original := byNumber[r.Archive]
-		switch byNumber[r.Number] = &rows[i]; {
+		source := message{r.Time.UnixMicro(), r.Archive}
+		original := earlier[source]
+		switch earlier[message{source.micros, r.Number}] = &rows[i]; {
 		case !isCopy(r):
 		case original != nil:
-			original.recorded, original.Preserved, merged[r.Archive] = true, original.Preserved || !original.recorded, true
+			original.recorded, original.Preserved, merged[source] = true, original.Preserved || !original.recorded, true
 		default:
 			archives, times = append(archives, r.Archive), append(times, r.Time)
 		}
 	}
 	found, _ := tx.Query(ctx, `UPDATE muster.messages m SET preserved = preserved OR NOT recorded, recorded = true
-		FROM unnest($1::bigint[], $2::timestamptz[]) c(archive, at) WHERE m.sent_at = c.at AND m.archive = c.archive RETURNING m.archive`, archives, times)
-	var n uint64
-	if _, err := pgx.ForEachRow(found, []any{&n}, func() error { merged[n] = true; return nil }); err != nil {
+		FROM unnest($1::bigint[], $2::timestamptz[]) c(archive, at)
+		WHERE m.sent_at = c.at AND coalesce(nullif(m.archive, 0), m.number) = c.archive RETURNING c.at, c.archive`, archives, times)
+	var at compliance.Position
+	_, err := pgx.ForEachRow(found, []any{&at.Time, &at.Number}, func() error {
+		merged[message{at.Time.UnixMicro(), at.Number}] = true
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(rows, func(r row) bool { return isCopy(r) && merged[r.Archive] }), nil
+	return slices.DeleteFunc(rows, func(r row) bool { return isCopy(r) && merged[message{r.Time.UnixMicro(), r.Archive}] }), nil
 }

@@ -41,6 +41,8 @@ type progress struct {
 	twinsBelow uint64
 	policy     string
 
+	stale staleText // saved with it, and set only for writers
+
 	version int  // of the schema
 	emptied bool // somebody else deleted the newest messages
 }

@@ -33,6 +33,9 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 		if err != nil {
 			return err
 		}
+		if err := e.copyRollbacks(ctx, tx); err != nil {
+			return err
+		}
 		if more, err = e.adoptNext(ctx, tx); err != nil || more {
 			return err
 		}

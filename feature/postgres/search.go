@@ -70,9 +70,12 @@ func (f *Feature) Search(ctx context.Context, q compliance.Query) (page complian
 		if err != nil {
 			return err
 		}
-		if page, err = search(ctx, conn, q); err == nil && p.lostBelow > 0 {
-			page.Lost, err = lostRange(ctx, conn, p)
+		gaps, err := readGaps(ctx, conn, p) // first: reindexing may finish during the search
+		if err != nil {
+			return err
 		}
+		page, err = search(ctx, conn, q)
+		page.Gaps = gaps
 		return err
 	})
 	if err != nil {
@@ -215,9 +218,10 @@ const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_j
 const recordValues = `sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
 	coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files`
 
-func scanRecord(rows pgx.Rows) (r compliance.Record, err error) {
+// scanRecord reads further columns into more.
+func scanRecord(rows pgx.Rows, more ...any) (r compliance.Record, err error) {
 	var links *files
-	err = rows.Scan(&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links)
+	err = rows.Scan(append([]any{&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links}, more...)...)
 	if r.Time = r.Time.UTC(); links != nil {
 		links.restore(&r)
 	}

@@ -35,7 +35,11 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 		return err
 	}
 	from, continues := d.number, false
-	if p.owner.id != self.id && e.storesHolds {
+	if p.owner.id == self.id {
+		if err := noteRollback(ctx, tx, p, from); err != nil {
+			return err
+		}
+	} else if e.storesHolds {
 		var err error
 		if continues, err = sharesHistory(ctx, tx, e.messages, from, p.next); err != nil {
 			return err
@@ -50,11 +54,21 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 	if err := e.raiseFloor(ctx, tx, from); err != nil {
 		return err
 	}
-	if err := e.proposeControl(ctx, compliance.AdoptionEntry(compliance.Adoption{Next: from, End: p.next})); err != nil {
+	e.logger.Info("postgresql_archive_continued", "from", from, "next", p.next)
+	return e.beginAdoption(ctx, tx, from, p.next)
+}
+
+// beginAdoption has adoptNext examine the rows from a number up to end, and those of blocking mode.
+func (e *exporter) beginAdoption(ctx context.Context, tx pgx.Tx, from, end uint64) error {
+	pendingEnd, err := e.adoptPending(ctx, tx, from)
+	if err != nil || !e.storesHolds {
 		return err
 	}
-	e.logger.Info("postgresql_archive_continued", "from", from, "next", p.next)
-	return e.adoptPending(ctx, tx)
+	a := compliance.Adoption{Next: from, End: max(end, pendingEnd)}
+	if open, _ := compliance.AdoptionOf(e.control); open.Next < open.End {
+		a = compliance.Adoption{Next: min(a.Next, open.Next), End: max(a.End, open.End)}
+	}
+	return e.proposeControl(ctx, compliance.AdoptionEntry(a))
 }
 
 // sharesHistory reports whether the cluster is past the number next, and the database has the last of its messages from a number up to there.
@@ -92,12 +106,14 @@ func (e *exporter) raiseFloor(ctx context.Context, tx pgx.Tx, from uint64) error
 	return e.propose(ctx, message.FloorEntry(last.Number, last.Time))
 }
 
-// unjournaledSince returns the time from which the restored cluster journals the database's records; nil if journaling is off.
-// It includes the day before the backup, because a backup without messages lacks the journal's cursor.
+// unjournaledSince returns the time from which the cluster journals the database's records; nil if journaling is off.
+// After a restore it includes the day before the backup, because a backup without messages lacks the journal's cursor.
 func (e *exporter) unjournaledSince() *time.Time {
 	sources := restore.Get(e.control).Sources
-	if len(sources) == 0 || !compliance.JournalOf(e.messages).On {
+	if !compliance.JournalOf(e.messages).On {
 		return nil
+	} else if len(sources) == 0 {
+		return &beginning
 	}
 	since := sources[len(sources)-1].Taken.Truncate(24*time.Hour).AddDate(0, 0, -1)
 	return &since
@@ -115,20 +131,28 @@ func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx) (more bool, err err
 	if err != nil {
 		return false, err
 	}
-	rows, _ := tx.Query(ctx, `SELECT `+recordValues+` FROM muster.messages WHERE number >= $1 AND number < $2 AND recorded AND NOT superseded
-		AND (files IS NOT NULL OR sent_at >= $3 OR preserved AND $3 IS NOT NULL) ORDER BY number LIMIT $4`, a.Next, until, e.unjournaledSince(), adoptRecords)
-	records, err := pgx.CollectRows(rows, func(pgx.CollectableRow) (compliance.Record, error) { return scanRecord(rows) })
+	rows, _ := tx.Query(ctx, `SELECT `+recordValues+`, superseded FROM muster.messages WHERE number >= $1 AND number < $2 AND recorded
+		AND (files IS NOT NULL OR sent_at >= $3 OR preserved AND $3 IS NOT NULL) ORDER BY number FETCH FIRST ($4::int) ROWS WITH TIES`,
+		a.Next, until, e.unjournaledSince(), adoptRecords)
+	records, err := pgx.CollectRows(rows, func(pgx.CollectableRow) (r row, err error) {
+		r.Record, err = scanRecord(rows, &r.superseded)
+		return r, err
+	})
 	if err != nil {
 		return false, err
 	}
-	if len(records) == adoptRecords {
-		until = records[adoptRecords-1].Number + 1
+	if len(records) >= adoptRecords {
+		until = records[len(records)-1].Number + 1
 	}
-	records = slices.DeleteFunc(records, func(r compliance.Record) bool { return compliance.Has(e.messages, r.Number) })
+	records = slices.DeleteFunc(records, func(r row) bool { return hasRecord(e.messages, r.Position()) })
 	for len(records) > 0 {
 		var entries []*log.Entry
 		for size := 0; len(records) > 0 && (len(entries) == 0 || size+len(records[0].XML) <= adoptBytes); records = records[1:] {
-			entries, size = append(entries, compliance.AdoptRecordEntry(records[0])), size+len(records[0].XML)
+			entry := compliance.AdoptRecordEntry
+			if records[0].superseded {
+				entry = compliance.AdoptCopyEntry
+			}
+			entries, size = append(entries, entry(records[0].Record)), size+len(records[0].XML)
 		}
 		if err := e.propose(ctx, entries...); err != nil {
 			return false, err

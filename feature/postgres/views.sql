@@ -23,21 +23,16 @@ SELECT sent_at, NULL, type, sender, recipient, CASE type WHEN 'groupchat' THEN r
            AND m.message_id IS NOT DISTINCT FROM p.message_id AND m.body IS NOT DISTINCT FROM p.body
         OFFSET 0);
 
+-- As in Cisco's table, a message has an inbound row, and an outbound one if that is configured. updateViews fills in the directions.
 CREATE OR REPLACE VIEW muster.jm AS
 SELECT to_jid, coalesce(real_from, from_jid) AS from_jid, sent_at AT TIME ZONE 'UTC' AS sent_date, subject, thread AS thread_id,
        CASE WHEN room = recipient AND to_jid NOT LIKE '%/%' THEN 'g'
-            ELSE coalesce(substring(xml FROM '^<message[^>]* type=["'']([cegh])'), 'n') END COLLATE "default" AS msg_type, 'I'::text AS direction,
+            ELSE coalesce(substring(xml FROM '^<message[^>]* type=["'']([cegh])'), 'n') END COLLATE "default" AS msg_type, d.direction,
        coalesce(length(body), 0) AS body_len, length(xml) AS message_len,
        CASE WHEN length(body) <= 4000 THEN body END AS body_string, CASE WHEN length(xml) <= 4000 THEN xml END AS message_string,
        CASE WHEN length(body) > 4000 THEN body END AS body_text, CASE WHEN length(xml) > 4000 THEN xml END AS message_text,
        'N'::text AS history_flag, sent_at
-  FROM muster.all_messages;
-
--- Cisco stores a message twice, as outgoing and as incoming. jm has it once.
-CREATE OR REPLACE VIEW muster.jm_directions AS
-SELECT to_jid, from_jid, sent_date, subject, thread_id, msg_type, d.direction, body_len, message_len,
-       body_string, message_string, body_text, message_text, history_flag, sent_at
-  FROM muster.jm, (VALUES ('O'), ('I')) d(direction);
+  FROM muster.all_messages, (VALUES /* directions */) d(direction);
 
 CREATE OR REPLACE VIEW muster.tc_msgarchive AS
 SELECT number AS msg_id, room AS to_jid, coalesce(real_from, from_jid) AS from_jid, sent_at AT TIME ZONE 'UTC' AS sent_date,
@@ -84,12 +79,12 @@ DO $$ BEGIN
     END IF;
 END $$;
 
--- A file has no recipient until a message links to it.
+-- A file has no recipient until a message links to it. Reports compare timestampvalue with whole seconds.
 CREATE OR REPLACE VIEW muster.aft_log AS
 SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid END AS jid, files->'ids'->>0 AS filename,
        files->'transfer'->>'name' AS real_filename, CASE type WHEN 'upload' THEN 'Post' ELSE 'Get' END COLLATE muster.any_case AS method,
        (files->'transfer'->>'size')::bigint AS bytes_transferred, files->'transfer'->>'sha256' AS sha256,
-       files->'transfer'->>'ip' AS ip_address, sent_at AT TIME ZONE 'UTC' AS timestampvalue, sent_at,
+       files->'transfer'->>'ip' AS ip_address, date_trunc('second', sent_at AT TIME ZONE 'UTC') AS timestampvalue, sent_at,
        coalesce(link.recipients[coalesce(array_position(link.recipients, recipient), 1)], '') AS to_jid,
        coalesce(link.chat_types[coalesce(array_position(link.recipients, recipient), 1)], '') AS chat_type,
        coalesce(substring(files->'transfer'->>'name' FROM '\.([^.]{1,10})$'), '') AS file_type,
@@ -105,7 +100,7 @@ SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid EN
 
 -- Its readers keep their access, and it stays if views of their own depend on it.
 DO $$ DECLARE reader text; BEGIN
-    IF to_regclass('muster.aft_log_previous') IS NULL OR obj_description('muster.jm_directions'::regclass, 'pg_class') IS NOT NULL THEN -- done by an earlier revision
+    IF to_regclass('muster.aft_log_previous') IS NULL OR obj_description('muster.tc_messages'::regclass, 'pg_class') IS NOT NULL THEN -- done before
         RETURN;
     END IF;
     FOR reader IN SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END

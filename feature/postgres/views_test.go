@@ -51,11 +51,18 @@ func testCiscoQueries(t *testing.T, r *rig) {
 		{`SELECT msg_type || body_string FROM jm WHERE to_jid LIKE 'alice@example.com%'`, "nplain"},
 		{`SELECT msg_type FROM jm WHERE LOWER(body_string) LIKE LOWER('%hello%')`, "c"},
 		{`SELECT count(*) > 0 FROM jm WHERE CAST(sent_date AS character(32)) LIKE '` + r.now.Add(-time.Millisecond*3).UTC().Format(time.DateOnly) + `%'`, "t"},
-		{`SELECT direction FROM jm_directions WHERE body_string = 'Hello' ORDER BY 1`, "I O"},
+		{`SELECT direction FROM jm WHERE body_string = 'Hello'`, "I"},
+		{`SELECT count(*) FROM (SELECT DISTINCT to_jid, from_jid FROM jm WHERE msg_type = 'c' AND direction = 'I' AND body_string != '') pairs`, "2"},
+		{`SELECT file_path FROM aft_log WHERE method = 'Post' AND to_jid = '` + lobby + `' AND timestampvalue = '` + r.now.UTC().Format(time.DateTime) + `'`, "f2"},
 		{`SELECT nick_jid FROM tc_msgarchive WHERE msg_type = 'g' AND body_string = 'minutes'`, lobby + "/b"},
 		{`SELECT count(*) FROM tc_messages JOIN tc_rooms USING (room_jid) WHERE msg_id >= start_msg_id AND msg_id < next_msg_id`, "2"},
 	} {
 		r.wantSQL(c[0], c[1])
+	}
+	for _, c := range [][2]string{{"true", "I O"}, {"false", "I"}} {
+		r.set("postgresql.log_outbound", c[0])
+		r.drain()
+		r.wantSQL(`SELECT direction FROM jm WHERE body_string = 'Hello' AND direction IN ('I', 'O') ORDER BY 1`, c[1])
 	}
 }
 

@@ -109,6 +109,7 @@ type Info struct {
 	Version   log.ClusterVersion // the generation of the log's meaning in force
 	CACert    []byte             // PEM; the one authority for node certificates
 	Created   time.Time
+	Upgraded  time.Time // when it went from an earlier version to 6 or later; zero: it never did
 }
 
 // Node is a member.
@@ -158,10 +159,14 @@ func Get(r fsm.Reader) (Info, bool) {
 	if !fsm.Load(r, InfoTable, nil, &row) {
 		return Info{}, false
 	}
-	return Info{
+	info := Info{
 		ID: row.Id, Name: row.Name, Publisher: row.Publisher, Version: log.ClusterVersion(row.Version),
 		CACert: row.CaCert, Created: time.Unix(0, row.Created).UTC(),
-	}, true
+	}
+	if row.Upgraded != 0 {
+		info.Upgraded = time.Unix(0, row.Upgraded).UTC()
+	}
+	return info, true
 }
 
 // Mode returns the user assignment mode.

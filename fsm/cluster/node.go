@@ -35,7 +35,8 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	if fsm.Load(tx, InfoTable, nil, &row) {
 		forgetNodes(tx)
 	}
-	row.Id, row.Name, row.CaCert, row.Version = body.Id, body.Name, body.CaCert, body.Version
+	row.Id, row.Name, row.CaCert = body.Id, body.Name, body.CaCert
+	putVersion(tx, &row, body.Version)
 	row.Created, row.Balance = tx.Time().UnixNano(), nil
 	row.LastNode++
 	row.Publisher = row.LastNode
@@ -45,6 +46,14 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	homeless(tx) // nobody is failed over: no node has started
 	tx.SetResult(nodeKey(row.LastNode))
 	return nil
+}
+
+// putVersion sets the version in a row, which is empty for a new cluster.
+func putVersion(tx *fsm.Tx, row *clusterpb.InfoRow, version uint32) {
+	if row.Version != 0 && row.Version < 6 && version >= 6 {
+		row.Upgraded = tx.Time().UnixNano()
+	}
+	row.Version = version
 }
 
 func checkInit(tx *fsm.Tx, body *clusterpb.Init) error {
@@ -183,7 +192,7 @@ func setVersion(tx *fsm.Tx, e *log.Entry) error {
 			return fault.New(fault.NotAcceptable, "cluster.version", n.Name, "this node cannot run that version; upgrade it first")
 		}
 	}
-	row.Version = body.Version
+	putVersion(tx, &row, body.Version)
 	tx.Save(InfoTable, nil, &row)
 	tx.SetVersion(log.ClusterVersion(body.Version))
 	return nil

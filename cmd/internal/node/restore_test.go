@@ -24,6 +24,7 @@ import (
 	"muster/edges/http/adminapi"
 	blocking "muster/feature/blocking/state"
 	callcontrol "muster/feature/callcontrol/state"
+	record "muster/feature/compliance/state"
 	directory "muster/feature/directory/state"
 	message "muster/feature/message/state"
 	notify "muster/feature/notify/state"
@@ -141,6 +142,7 @@ var restoredViews = map[string]restoredView{
 	"SCRAM decoy salt": {"", only(`,s=[^,]*`, (*lab).scramChallenge), ",s="},
 
 	"compliance record":  {"compliance.records compliance.index compliance.once", only(`"body": ?"while[^"]*"`, viaOperation("compliance.search", `{"participant":"lea@x.test","text":"away"}`)), "while you were away"},
+	"compliance gaps":    {"compliance.gaps", only(`"kind": ?"accepted-loss"[^}]*`, viaOperation("compliance.search", `{"participant":"lea@x.test"}`)), "2020-01-02"},
 	"legal holds":        {"compliance.holds compliance.renames", only(`"(jids": ?\[[^\]]*|secured": ?true)`, viaOperation("compliance.holds", "{}")), "true"},
 	"retention rules":    {"compliance.rules compliance.members", viaOperation("compliance.rules", "{}"), "Sales"},
 	"compliance exports": {"compliance.exports", viaOperation("compliance.exports", "{}"), "participant=lea"},
@@ -160,8 +162,6 @@ var otherTables = map[string]string{
 
 	"compliance.limits compliance.facts compliance.released": "rewritten or consulted after the restore; TestHarmlessRetentionChanges and the tests of feature/postgres",
 
-	"compliance.gaps": "written in the background; the tests of feature/compliance",
-
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
 	"user.moves user.departed user.shelved peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors message.transfers": "progress of exchanges with a second cluster",
@@ -172,7 +172,7 @@ var otherTables = map[string]string{
 
 	"compliance.cursor": "progress of the export to an external store, which continues",
 
-	"message.boundary message.edits": "they need PostgreSQL; TestDatabase in feature/postgres",
+	"message.boundary message.edits": "they serve PostgreSQL (TestDatabase in feature/postgres); a restored cluster does not use the time of the oldest deleted message",
 
 	"integrations.suspensions": "ends within outbound.credentials_pause",
 
@@ -329,6 +329,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.set("directory.groups", "(cn=*)")
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.set("compliance.enabled", "true")
+	l.commit(record.GapEntry(record.Gap{Kind: record.AcceptedLoss, Start: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), End: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}))
 	l.fillSecrets()
 	l.fillClientData()
 	l.commit(blocking.PutListEntry(labUser, "invisible", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}))

@@ -212,7 +212,7 @@ var integrations = []integration{
 		sections: []section{
 			{"connection", []string{"postgresql.servers", "postgresql.database", "postgresql.user", "secret.postgresql"}},
 			{"tls", []string{"postgresql.tls", "postgresql.authorities"}},
-			{"archiving", []string{"postgresql.blocking", "postgresql.local_retention", "postgresql.max_lag"}},
+			{"archiving", []string{"postgresql.blocking", "postgresql.local_retention", "postgresql.log_outbound", "postgresql.max_lag"}},
 		},
 		status: "postgresql.status", test: "postgresql.test",
 		tasks: []string{"postgresql.accept-loss"},

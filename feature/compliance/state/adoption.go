@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -116,13 +117,25 @@ func AdoptRecordEntry(r Record) *log.Entry {
 	return log.New(log.RecordAdopt, &compliancepb.Adopted{Number: r.Number, Record: r.encode()})
 }
 
+// AdoptCopyEntry stores an exported record again under a new number, because this log may have given its own to another entry.
+// The copy is Preserved, and its Archive identifies the original. A retry adds none. Faults: BadRequest.
+func AdoptCopyEntry(r Record) *log.Entry {
+	r.Archive, r.Preserved = cmp.Or(r.Archive, r.Number), true
+	pb := r.encode()
+	pb.Once = Position{r.Time, r.Archive}.key()
+	return log.New(log.RecordAdopt, &compliancepb.Adopted{Record: pb})
+}
+
 func adoptRecord(tx *fsm.Tx, e *log.Entry) error {
 	var body compliancepb.Adopted
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if body.Record == nil || body.Number == 0 || body.Number >= tx.Number() || slices.Contains(body.Record.Files, "") {
+	if body.Record == nil || body.Number == 0 && len(body.Record.Once) == 0 || body.Number >= tx.Number() || slices.Contains(body.Record.Files, "") {
 		return fault.New(fault.BadRequest, "compliance.adopt-record", "", "an adopted record requires an earlier number")
+	}
+	if body.Number == 0 {
+		return insertOnce(tx, body.Record)
 	}
 	if Has(tx, body.Number) {
 		return nil

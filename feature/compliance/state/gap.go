@@ -17,7 +17,8 @@ const ExtendedSince log.ClusterVersion = 6
 // maxGaps is the number of stored gaps of one kind. Beyond it, the two oldest become one.
 const maxGaps = 1000
 
-var gaps = fsm.NewTable("compliance.gaps").Since(ExtendedSince) // kind, start → Gap
+// GapTable has the stored gaps.
+var GapTable = fsm.NewTable("compliance.gaps").Since(ExtendedSince) // kind, start → Gap
 
 // GapKind says why records are missing. The values are stored.
 type GapKind string
@@ -30,6 +31,9 @@ const (
 	RecordsExpired      GapKind = "expired"
 	ClusterRestored     GapKind = "restored"
 	RestoreUnverified   GapKind = "restored-unverified"
+	RolledBack          GapKind = "rolled-back"
+	TextUnindexed       GapKind = "text-unindexed"
+	HistoryUnrecorded   GapKind = "history-unrecorded"
 	DatabaseUnreachable GapKind = "database-unreachable"
 	DatabaseRemoved     GapKind = "database-removed"
 	RoomsUnreachable    GapKind = "rooms-unreachable"
@@ -41,8 +45,13 @@ type Gap struct {
 	Start, End time.Time // zero: unbounded
 }
 
-// Overlaps reports whether the gap touches a query's time range.
-func (g Gap) Overlaps(q *Query) bool {
+// Affects reports whether a query's result may be incomplete because of the gap.
+func (g Gap) Affects(q *Query) bool {
+	switch {
+	case g.Kind == TextUnindexed && len(q.Words) == 0,
+		g.Kind == HistoryUnrecorded && (len(q.Participant) == 0 || !q.WantsBroadcasts()):
+		return false
+	}
 	return (g.End.IsZero() || !g.End.Before(q.Start)) && (q.End.IsZero() || g.Start.Before(q.End))
 }
 
@@ -65,9 +74,9 @@ func GapEntry(g Gap) *log.Entry {
 
 // Gaps returns the stored gaps of a kind, oldest first.
 func Gaps(control fsm.Reader, kind GapKind) (all []Gap) {
-	control.Scan(gaps, fsm.Prefix(string(kind)), nil, func(_, v []byte) bool {
+	control.Scan(GapTable, fsm.Prefix(string(kind)), nil, func(_, v []byte) bool {
 		var g compliancepb.Gap
-		fsm.Decode(gaps, v, &g)
+		fsm.Decode(GapTable, v, &g)
 		all = append(all, Gap{kind, timeOf(g.Start), timeOf(g.End)})
 		return true
 	})
@@ -80,21 +89,21 @@ func putGap(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	switch GapKind(body.Kind) {
-	case RecordingOff, AcceptedLoss, RecordingFailed, RecordsExpired:
+	case RecordingOff, AcceptedLoss, RecordingFailed, RecordsExpired, RolledBack:
 	default:
 		return fault.New(fault.BadRequest, "compliance.gap", "", "this kind of gap is not stored")
 	}
 	prefix := fsm.Prefix(body.Kind)
 	key := binary.BigEndian.AppendUint64(fsm.Prefix(body.Kind), uint64(body.Start))
-	fsm.Load(tx, gaps, key, &row)
-	tx.Save(gaps, key, &compliancepb.Gap{Kind: body.Kind, Start: body.Start, End: max(body.End, row.End)})
-	if keys := fsm.Keys(tx, gaps, prefix); len(keys) > maxGaps {
+	fsm.Load(tx, GapTable, key, &row)
+	tx.Save(GapTable, key, &compliancepb.Gap{Kind: body.Kind, Start: body.Start, End: max(body.End, row.End)})
+	if keys := fsm.Keys(tx, GapTable, prefix); len(keys) > maxGaps {
 		var first, second compliancepb.Gap
-		fsm.Load(tx, gaps, keys[0], &first)
-		fsm.Load(tx, gaps, keys[1], &second)
+		fsm.Load(tx, GapTable, keys[0], &first)
+		fsm.Load(tx, GapTable, keys[1], &second)
 		first.End = max(first.End, second.End)
-		tx.Save(gaps, keys[0], &first)
-		tx.Delete(gaps, keys[1])
+		tx.Save(GapTable, keys[0], &first)
+		tx.Delete(GapTable, keys[1])
 	}
 	return nil
 }

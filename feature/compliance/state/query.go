@@ -38,7 +38,7 @@ type Query struct {
 type Page struct {
 	Records []Record
 	Next    Position // Query.After of the next page; zero: this is the last. A page that is not the last may be short or empty
-	Lost    Gap      // records that an external store is known to have lost; zero: none
+	Gaps    []Gap    // all that an external store knows of, whatever the query
 }
 
 // Store is an external store that has all records below the export cursor. While there is one, searches read those
@@ -74,6 +74,11 @@ func (q *Query) Matches(r *Record) bool {
 func (q *Query) inDomain(j string) bool {
 	rest, ok := strings.CutSuffix(j, q.Domain)
 	return ok && (rest == "" || strings.HasSuffix(rest, "@") || strings.HasSuffix(rest, "."))
+}
+
+// WantsBroadcasts reports whether the query's types include records that all occupants of a room receive.
+func (q *Query) WantsBroadcasts() bool {
+	return len(q.Types) == 0 || slices.ContainsFunc(Broadcast, func(t Type) bool { return slices.Contains(q.Types, t) })
 }
 
 // Others returns With and WithNames.

@@ -55,7 +55,7 @@ type Record struct {
 	Archive               uint64 // number in the message archive; 0: not stored there
 	SenderID, RecipientID string // IDs in the archives of Sender and Recipient; "": not in that archive
 	Key                   string // router.Submission.Key, if the message passed admission filters
-	Preserved             bool   // copied from the message archive for a legal hold
+	Preserved             bool   // copied from the message archive for a legal hold, or from the external store after a rollback
 
 	Files    []string  // IDs of the uploaded files that it links to or transfers
 	Transfer *Transfer // of an upload or download
@@ -186,11 +186,19 @@ func record(tx *fsm.Tx, e *log.Entry) error {
 	if len(pb.Once) == 0 {
 		return fault.New(fault.BadRequest, "compliance.record", "", "a record requires an identity")
 	}
-	if _, repeated := tx.Get(once, pb.Once); repeated || pb.Archive != 0 && Has(tx, pb.Archive) {
+	if pb.Archive != 0 && Has(tx, pb.Archive) {
+		return nil
+	}
+	return insertOnce(tx, &pb)
+}
+
+// insertOnce stores a record under the entry's number, unless one with the same identity is stored.
+func insertOnce(tx *fsm.Tx, pb *compliancepb.Record) error {
+	if _, repeated := tx.Get(once, pb.Once); repeated {
 		return nil
 	}
 	tx.Put(once, pb.Once, numberKey(tx.Number()))
-	return insertAt(tx, tx.Number(), &pb)
+	return insertAt(tx, tx.Number(), pb)
 }
 
 func insertAt(tx *fsm.Tx, number uint64, pb *compliancepb.Record) error {

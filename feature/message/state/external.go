@@ -17,7 +17,7 @@ import (
 // the purges and renames that it must repeat are journaled.
 
 var (
-	boundary    = fsm.NewTable("message.boundary").Since(5) // one BoundaryRow, from the first MoveEntry on
+	boundary    = fsm.NewTable("message.boundary").Since(5) // one BoundaryRow, from the first MoveEntry on; and removedKey
 	edits       = fsm.NewTable("message.edits").Since(5)    // number → EditRow
 	boundaryKey = []byte("moved")
 )

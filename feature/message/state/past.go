@@ -164,6 +164,7 @@ func removePast(tx *fsm.Tx, e *log.Entry) error {
 		var m messagepb.PastRow
 		if fsm.Load(tx, PastMessages, full, &m) {
 			tx.Delete(PastMessages, full)
+			noteRemoved(tx, r.at.at)
 			tx.Delete(pastWith, append(fsm.Prefix(r.owner, m.Other), key...))
 			tx.Delete(pastIDs, fsm.Key(r.owner, m.Id))
 		}

@@ -426,6 +426,7 @@ func takeFrom(tx *fsm.Tx, owner string, numbers []uint64) {
 // discard removes a message's row, and its origin-id.
 func discard(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
 	tx.Delete(Messages, numberKey(n))
+	noteRemoved(tx, uint64(row.Time))
 	if row.Origin == 0 {
 		return
 	}

@@ -1311,6 +1311,7 @@ type InfoRow struct {
 	LastNode      uint32                 `protobuf:"varint,7,opt,name=last_node,json=lastNode,proto3" json:"last_node,omitempty"` // highest node id given out so far
 	Mode          string                 `protobuf:"bytes,8,opt,name=mode,proto3" json:"mode,omitempty"`                          // assignment mode
 	Balance       *BalanceRow            `protobuf:"bytes,9,opt,name=balance,proto3" json:"balance,omitempty"`                    // absent: nobody ordered a rebalancing
+	Upgraded      int64                  `protobuf:"varint,10,opt,name=upgraded,proto3" json:"upgraded,omitempty"`                // Unix nanoseconds; see Info.Upgraded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1406,6 +1407,13 @@ func (x *InfoRow) GetBalance() *BalanceRow {
 		return x.Balance
 	}
 	return nil
+}
+
+func (x *InfoRow) GetUpgraded() int64 {
+	if x != nil {
+		return x.Upgraded
+	}
+	return 0
 }
 
 type NodeRow struct {
@@ -2153,7 +2161,7 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04away\x18\x02 \x01(\rR\x04away\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\rR\x05cause\"\x1d\n" +
 	"\aBalance\x12\x12\n" +
-	"\x04stop\x18\x01 \x01(\bR\x04stop\"\x83\x02\n" +
+	"\x04stop\x18\x01 \x01(\bR\x04stop\"\x9f\x02\n" +
 	"\aInfoRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -2163,7 +2171,9 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\acreated\x18\x06 \x01(\x03R\acreated\x12\x1b\n" +
 	"\tlast_node\x18\a \x01(\rR\blastNode\x12\x12\n" +
 	"\x04mode\x18\b \x01(\tR\x04mode\x128\n" +
-	"\abalance\x18\t \x01(\v2\x1e.muster.fsm.cluster.BalanceRowR\abalance\"\xb0\x03\n" +
+	"\abalance\x18\t \x01(\v2\x1e.muster.fsm.cluster.BalanceRowR\abalance\x12\x1a\n" +
+	"\bupgraded\x18\n" +
+	" \x01(\x03R\bupgraded\"\xb0\x03\n" +
 	"\aNodeRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fcluster_addr\x18\x02 \x01(\tR\vclusterAddr\x12.\n" +
