@@ -123,6 +123,7 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 	w.Operator = operate.New(operate.Parts{
 		Self: 1, Name: "node1", Release: "1.0", State: w.Rig.M, Proposer: w, Replication: controlLog{w}, Logs: []operate.Log{&w.Messages}, Router: w, Presence: presence{w},
 		Runner: runner{w}, Alarms: w.Alarms, Directory: func(string) bool { return w.Directory }, Certificates: func() []adminapi.Certificate { return w.Certificates }, Reload: func() error { return w.Reload },
+		Topology: func() monitor.Topology { return monitor.Topology{Self: 1, Nodes: cluster.Nodes(w.Rig.M)} },
 		NewToken: func(life time.Duration) (*log.Entry, pki.Token) {
 			t := pki.NewToken([32]byte{1})
 			return cluster.TokenEntry(cluster.HashToken(t.Secret), time.Now().Add(life)), t
