@@ -11,6 +11,7 @@ import (
 	message "muster/feature/message/state"
 	rooms "muster/feature/rooms/state"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -59,6 +60,8 @@ type divergence struct {
 	taken   time.Time      // of the backup, rounded down to a second; the Unix epoch after a rollback
 	born    time.Time      // accounts and rooms created from then on own no row
 	renames []message.Edit // of the cluster, which the database has yet to repeat
+
+	unconfigured bool // the backup is from before the first database, when purges and renames left no trace
 }
 
 func divergenceOf(control, messages fsm.Reader, p *progress) divergence {
@@ -70,6 +73,7 @@ func divergenceOf(control, messages fsm.Reader, p *progress) divergence {
 			i = len(sources) - 1
 		}
 		d.taken, d.born = sources[i].Taken, sources[i].Taken.Add(time.Second)
+		d.unconfigured = firstConfiguredSince(control, d.born)
 	}
 	fromEdit := p.nextEdit
 	if p.owner.id == identityOf(control).id { // numbers repeat after a rollback
@@ -82,6 +86,40 @@ func divergenceOf(control, messages fsm.Reader, p *progress) divergence {
 		return true
 	})
 	return d
+}
+
+// firstConfiguredSince reports whether the settings history shows no database before a time.
+func firstConfiguredSince(control fsm.Reader, t time.Time) bool {
+	for _, c := range slices.Backward(config.History(control)) {
+		if c.Name == setServers.Name() {
+			return (c.Before == nil || *c.Before == "") && !c.Time.Before(t)
+		}
+	}
+	return false
+}
+
+// unknownHandovers reports whether JIDs that the database does not name may have changed hands after the divergence.
+func (d *divergence) unknownHandovers(ctx context.Context, q querier, p *progress) (unknown bool, err error) {
+	if d.unconfigured {
+		return true, nil
+	}
+	end := p.nextEdit // of the edits whose JIDs were not stored
+	if p.version >= handoverSchema {
+		err = q.QueryRow(ctx, `SELECT coalesce(max(number) + 1, 0) FROM muster.handovers WHERE jid = $1 AND at >= $2`, anyJID, d.taken).Scan(&end)
+	}
+	if err != nil || end <= d.number {
+		return false, err
+	}
+	// If the next message is older than the backup, so are those edits.
+	err = q.QueryRow(ctx, `SELECT coalesce((SELECT sent_at >= $2 FROM muster.messages WHERE number >= $1 AND `+inSequence+` ORDER BY number LIMIT 1), true)`,
+		end, d.taken).Scan(&unknown)
+	return unknown, err
+}
+
+// lacksMessages reports whether the backup has neither messages nor the export's cursor, as with --no-messages.
+func (d *divergence) lacksMessages(messages fsm.Reader) bool {
+	n, at := firstFrom(messages, 0)
+	return d.number == 0 && (n == 0 || !at.Before(d.taken))
 }
 
 // holder returns when the account or room was created that had a JID at the divergence; false if the cluster has none.
@@ -155,26 +193,28 @@ func (d *divergence) misnamed(ctx context.Context, tx pgx.Tx, messages fsm.Reade
 // readable says what an owner may read before the takeover: nothing unless established, and no renamed rows if unknown JIDs changed hands.
 func (d *divergence) readable(ctx context.Context, q querier, p *progress, owner string) (established, unknown bool, err error) {
 	_, _, held := d.holder(owner)
-	if p.version < handoverSchema {
-		return held, p.nextEdit > d.number, nil
+	if unknown, err = d.unknownHandovers(ctx, q, p); err != nil || p.version < handoverSchema {
+		return held, unknown, err
 	}
 	var changed bool
-	err = q.QueryRow(ctx, `SELECT coalesce(bool_or(jid = $1), false), coalesce(bool_or(jid = $2), false) FROM muster.handovers
-		WHERE jid IN ($1, $2) AND number >= $3 AND at >= $4`, owner, anyJID, d.number, d.taken).Scan(&changed, &unknown)
+	err = q.QueryRow(ctx, `SELECT EXISTS (SELECT FROM muster.handovers WHERE jid = $1 AND number >= $2 AND at >= $3)`, owner, d.number, d.taken).Scan(&changed)
 	return held && !changed, unknown, err
 }
 
 // disown takes rows out of the archives whose owners cannot be established. It reads muster.rooms as the predecessor left it.
 func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d divergence) error {
 	const newer = `number >= $1 AND sent_at >= $2`
-	changed, unknown := map[string]bool{}, p.nextEdit > d.number
+	unknown, err := d.unknownHandovers(ctx, tx, p)
+	if err != nil {
+		return err
+	}
+	changed := map[string]bool{}
 	if e.storesHolds {
 		rows, _ := tx.Query(ctx, `SELECT jid FROM muster.handovers WHERE number >= $1 AND at >= $2`, d.number, d.taken)
 		var owner string
 		if _, err := pgx.ForEachRow(rows, []any{&owner}, func() error { changed[owner] = true; return nil }); err != nil {
 			return err
 		}
-		unknown = changed[anyJID]
 		delete(changed, anyJID)
 	}
 	if err := d.misnamed(ctx, tx, e.messages, p.next, changed); err != nil {
@@ -189,7 +229,7 @@ func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d diverge
 			SELECT DISTINCT unnest(ARRAY[CASE WHEN in_sender_archive THEN coalesce(archive_from, sender) END,
 				CASE WHEN in_recipient_archive THEN coalesce(archive_to, recipient) END]) AS jid FROM muster.messages WHERE `+newer+`
 		) o LEFT JOIN muster.rooms r ON r.jid = o.jid COLLATE "default" WHERE o.jid IS NOT NULL`, d.number, d.taken)
-	_, err := pgx.ForEachRow(rows, []any{&owner, &roomCreated}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&owner, &roomCreated}, func() error {
 		if _, renaming := user.PendingRename(e.control, owner); renaming { // the message log does not show it yet
 			return errRenaming
 		}
@@ -217,6 +257,12 @@ func (e *exporter) disown(ctx context.Context, tx pgx.Tx, p *progress, d diverge
 			if until, ok := d.vacated(former); ok {
 				queueDisown(&batch, fromIsOwner, toIsOwner, ` AND sent_at < $2`, storable(former), until)
 			}
+		}
+		// Any message may have been exported after a later rename, and only a record has the JIDs of its own time. Rooms are
+		// never renamed. Superseded rows leave MAM, but are not deleted before their retention period ends.
+		if d.lacksMessages(e.messages) {
+			batch.Queue(`UPDATE muster.messages SET superseded = true WHERE NOT superseded AND (preserved OR NOT recorded)
+				AND (in_sender_archive AND sender IS DISTINCT FROM room OR in_recipient_archive AND recipient IS DISTINCT FROM room)`)
 		}
 	}
 	if batch.Len() == 0 {

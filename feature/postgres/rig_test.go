@@ -87,6 +87,11 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 var firstNode = cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
 
 func (r *rig) found(id string) {
+	r.install(id)
+	r.configure()
+}
+
+func (r *rig) install(id string) {
 	r.change(cluster.InitEntry(cluster.Init{ID: id, Name: "acme", Version: log.NewestVersion, Node: firstNode}), config.AddDomainEntry("example.com"))
 	for _, name := range []string{alice, bob, carol} {
 		r.change(user.CreateEntry(user.User{Name: name, IM: true}))
@@ -94,6 +99,9 @@ func (r *rig) found(id string) {
 	for v := log.ClusterVersion(2); v <= log.NewestVersion; v++ {
 		r.apply(cluster.MessageVersionEntry(v))
 	}
+}
+
+func (r *rig) configure() {
 	r.set("postgresql.authorities", r.server.Certificate())
 	r.set("postgresql.servers", r.server.Address)
 }

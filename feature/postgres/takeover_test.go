@@ -25,6 +25,14 @@ func (r *rig) renumbered(id string) *rig {
 	return next
 }
 
+// withoutMessages is renumbered for a backup with --no-messages.
+func (r *rig) withoutMessages(id string) *rig {
+	next := rigOver(r.t, r.server, r.restored(id).controls.Store, fsmtest.NewStore(), r.now.Add(day))
+	next.journals.M.Skip(1 << 30)
+	next.apply(cluster.MessageVersionEntry(log.NewestVersion))
+	return next
+}
+
 func (r *rig) confirm() {
 	r.t.Helper()
 	r.change(restore.ConfirmEntry())
@@ -74,9 +82,7 @@ func testRestoreWithoutMessages(t *testing.T, r *rig) {
 	r.put(withFile(carol, carol, "link", "f2"))
 	r.drain()
 
-	next := rigOver(t, r.server, r.renumbered("c-2").controls.Store, fsmtest.NewStore(), r.now.Add(day))
-	next.journals.M.Skip(1 << 30)
-	next.apply(cluster.MessageVersionEntry(log.NewestVersion))
+	next := r.withoutMessages("c-2")
 	next.confirm()
 	next.put(chat(alice, bob, "new", false))
 	next.apply(message.PurgeEntry(alice, message.Last(next.messages)+1))
@@ -269,6 +275,86 @@ func testRenamedBacklog(t *testing.T, r *rig) {
 	next.moveAll()
 	next.wantArchive(bob, "")
 	next.wantArchive(alice, "note private")
+}
+
+// testUnknownBacklog is testRenamedBacklog for a backup that does not tell which messages were unexported.
+func testUnknownBacklog(t *testing.T, r *rig) {
+	r.change(rooms.SetEntry(rooms.Change{Room: jid.MustParse(lobby), Limit: 10, Config: &rooms.Config{Persistent: true},
+		People: []rooms.Person{{JID: alice, Affiliation: rooms.Owner}}}))
+	r.drain()
+	r.put(chat(alice, carol, "received", false))
+	r.put(chat(carol, alice, "sent", false))
+	r.put(chat(alice, carol, "recorded", true))
+	r.put(groupchat(alice, "room", false))
+	r.now = r.now.Add(time.Hour)
+	next := r.withoutMessages("c-2")
+	r.rename(bob, dave)
+	r.rename(carol, bob)
+	r.drain()
+	r.useReleasedSchema()
+
+	next.wantArchive(bob, "")
+	next.confirm()
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "recorded")
+	next.wantArchive(lobby, "room")
+	next.wantFound(compliance.Query{With: carol}, "recorded")
+	next.set("compliance.retention", "24h") // its sweep deletes the rows that are in no archive
+	next.set("retention.grace", "0s")
+	next.put(chat(alice, bob, "new", false))
+	next.moveAll()
+	next.wantArchive(bob, "new")
+	next.wantRows("received sent recorded room new")
+}
+
+// testEarlierHandovers: what changed hands before the backup withholds nothing.
+func testEarlierHandovers(t *testing.T, r *rig) {
+	r.put(chat(alice, carol, "first", false))
+	r.drain()
+	r.rename(carol, dave)
+	r.put(chat(alice, dave, "second", false))
+	r.now = r.now.Add(time.Hour)
+	next := r.withoutMessages("c-2")
+	r.put(chat(alice, dave, "newer", false))
+	r.drain()
+	r.useReleasedSchema()
+
+	next.confirm()
+	next.wantArchive(alice, "first second newer")
+	next.wantArchive(dave, "first second newer")
+}
+
+// configuredAfterBackup returns the restored copy of a cluster that gave bob's JID to carol, and only then got its database.
+func configuredAfterBackup(r *rig, restore func(*rig, string) *rig, beforeBackup ...message.Put) *rig {
+	r = rigOver(r.t, r.server, fsmtest.NewStore(), fsmtest.NewStore(), r.now)
+	r.install("c-1")
+	for _, put := range beforeBackup {
+		r.put(put)
+	}
+	r.now = r.now.Add(time.Hour)
+	next := restore(r, "c-2")
+	r.now = r.now.Add(time.Hour)
+	r.rename(bob, dave)
+	r.rename(carol, bob)
+	r.put(chat(alice, bob, "later", true))
+	r.configure()
+	r.drain()
+	next.configure()
+	next.confirm()
+	return next
+}
+
+func testConfiguredAfterBackup(t *testing.T, r *rig) {
+	next := configuredAfterBackup(r, (*rig).renumbered, chat(alice, alice, "note", false))
+	next.wantArchive(bob, "")
+	next.wantArchive(alice, "note")
+	next.wantFound(compliance.Query{With: alice}, "later")
+}
+
+func testConfiguredAfterSmallBackup(t *testing.T, r *rig) {
+	next := configuredAfterBackup(r, (*rig).withoutMessages, chat(alice, carol, "private", false))
+	next.wantArchive(bob, "")
+	next.wantRows("private later")
 }
 
 func testAdoptedForJournal(t *testing.T, r *rig) {
