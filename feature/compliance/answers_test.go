@@ -265,6 +265,26 @@ func TestPendingDeletionIsNoGap(t *testing.T) {
 	}
 }
 
+func TestRemovedDomainKeepsItsPeriod(t *testing.T) {
+	r := newControl(t)
+	r.Must(config.AddDomainEntry("old.test"), config.AddDomainEntry("old.example.com"), config.SetEntry("compliance.retention", "100h", 0),
+		state.RuleEntry(state.Rule{Scope: state.Domain, Name: "example.com", Period: 25 * time.Hour}))
+	limits := state.Limits(r.M, hour(50))
+	r.Must(state.DomainsEntry(r.M))
+	if state.DomainsEntry(r.M) != nil || !slices.Equal(limits, state.Limits(r.M, hour(50))) {
+		t.Errorf("after noting the domains: %v", state.Limits(r.M, hour(50)))
+	}
+	r.Must(config.RemoveDomainEntry("old.test"), config.RemoveDomainEntry("old.example.com"))
+	for other, period := range map[string]int{"x@old.test": 100, "room@conference.old.test": 100, "x@old.example.com": 100, "x@remote.test": 25} {
+		for now, want := range map[int]state.Reason{period - 1: state.Retained, period: state.Deletable} {
+			item := state.Item{Kind: state.Recorded, Parties: []string{alice, other}, Time: hour(100)}
+			if got := state.NewGuard(r.M, nil, hour(100+now)).Keeps(item, state.Age); got != want {
+				t.Errorf("a record with %s after %d hours: %q, want %q", other, now, got, want)
+			}
+		}
+	}
+}
+
 func TestSilentNodeIsAGapOnceJoinsExpire(t *testing.T) {
 	r, s := newControl(t), source{messages: newRecord(t).M, occupied: func(context.Context, string) ([]string, bool) { return nil, false }}
 	r.Must(at(1, config.SetEntry("compliance.enabled", "true", 0)))

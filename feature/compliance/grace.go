@@ -87,6 +87,14 @@ func (f *Feature) noteRecorded(ctx context.Context) error {
 	return f.r.Propose(ctx, state.RecordedEntry())
 }
 
+// noteDomains tells the control log which domains are local, so that removing one shortens no retention.
+func (f *Feature) noteDomains(ctx context.Context) error {
+	if e := state.DomainsEntry(f.r.State()); e != nil && state.HasGuard(f.r.State()) {
+		return f.r.Propose(ctx, e)
+	}
+	return nil
+}
+
 func (f *Feature) grace() time.Duration { return state.Grace.Get(f.r.State(), 0) }
 
 func (f *Feature) due(l state.Limit) time.Time { return l.Since.Add(f.grace()) }

@@ -2,6 +2,7 @@ package compliance
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"time"
@@ -27,11 +28,11 @@ const (
 func (f *Feature) maintenance() router.Job {
 	var x expiry
 	return router.Job{Name: "compliance", Every: maintainEvery, MaxRetry: 10 * time.Second, Event: "compliance_maintenance_interrupted",
-		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, cluster.InfoTable},
+		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, config.DomainTable, cluster.InfoTable},
 		Begin:  func() func() { return func() { x = expiry{} } },
 		Step: func(ctx context.Context) (bool, error) {
 			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
-			for _, task := range []func(context.Context) error{f.followGroups, f.noteRecorded, f.followLimits, f.secureHolds, expire} {
+			for _, task := range []func(context.Context) error{f.noteDomains, f.followGroups, f.noteRecorded, f.followLimits, f.secureHolds, expire} {
 				if err := task(ctx); err != nil {
 					x = expiry{}
 					return false, err
@@ -75,7 +76,7 @@ type expiry struct {
 
 func (f *Feature) expire(ctx context.Context, x *expiry) error {
 	for {
-		if err := f.followGroups(ctx); err != nil {
+		if err := errors.Join(f.noteDomains(ctx), f.followGroups(ctx)); err != nil {
 			return err
 		}
 		guard := state.NewGuard(f.r.State(), f.r.Messages(), time.Now())

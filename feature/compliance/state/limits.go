@@ -113,7 +113,8 @@ func Limits(control fsm.Reader, now time.Time) (all []Limit) {
 		all = append(all, l)
 	}
 	for _, key := range fsm.Keys(control, LimitTable, nil) {
-		if l := (Limit{Name: string(key), Wanted: NoRule}); !slices.ContainsFunc(all, func(other Limit) bool { return other.Name == l.Name }) {
+		l := Limit{Name: string(key), Wanted: NoRule}
+		if !strings.HasPrefix(l.Name, servedPrefix) && !slices.ContainsFunc(all, func(other Limit) bool { return other.Name == l.Name }) {
 			l.load(control)
 			all = append(all, l)
 		}

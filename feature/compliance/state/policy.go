@@ -81,7 +81,7 @@ type Policy struct {
 
 	usual    time.Duration // the shortest period of a record with a local party; 0: those do not expire
 	fallback time.Duration
-	domains  map[string]time.Duration // those with a rule, and the IM domains
+	domains  map[string]time.Duration // those with a rule, and the present and former IM domains
 	users    map[string][]membership
 }
 
@@ -105,6 +105,9 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 		p.domains[d] = p.fallback
 	}
 	defaults, unruled := len(p.Periods), maps.Clone(p.domains)
+	for _, d := range servedDomains(control) {
+		p.domains[d] = p.fallback
+	}
 	for _, l := range limits {
 		r, isRule := l.Rule(pick(l))
 		if !isRule || r.Period == NoRule {
