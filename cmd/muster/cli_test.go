@@ -124,8 +124,9 @@ func TestUsage(t *testing.T) {
 		{"a mistyped command", []string{"user", "crate", "bob"}, usageStatus, `no command crate, did you mean "create"?`},
 		{"a mistyped command beside a default one", []string{"backup", "verfy", "x"}, usageStatus, `no command verfy, did you mean "verify"?`},
 		{"a command of a group without it", []string{"passwd", "bob"}, usageStatus, "did you mean muster user passwd?"},
-		{"what is missing", []string{"settings", "set", "x"}, usageStatus, "<value> is missing: New value."},
-		{"how to write it", []string{"settings", "set", "x"}, usageStatus, "usage: muster settings set <name> <value>"},
+		{"what is missing", []string{"settings", "set"}, usageStatus, "<name> is missing: Name of the setting."},
+		{"no value", []string{"settings", "set", "x"}, usageStatus, "give either a value or --file"},
+		{"how to write it", []string{"settings", "set", "x"}, usageStatus, "usage: muster settings set <name> [<value>]"},
 		{"too many arguments", []string{"user", "show", "a", "b"}, usageStatus, "b is one argument too many"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

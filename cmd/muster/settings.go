@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -120,10 +121,15 @@ func (c *settingsSetCmd) Run(a *app) error {
 	return a.change(http.MethodPut, "/settings/"+url.PathEscape(c.Name), adminapi.SettingChange{Value: value, Node: c.Node}, c.Name+" = "+briefly(value)+inWords(declaration(c.Name), value))
 }
 
-func (c *settingsSetCmd) value() (string, error) {
-	if (c.Value == nil) == (c.File == "") {
-		return "", fault.New(fault.BadRequest, "settings.set", c.Name, "give either a value or --file")
+// Validate requires exactly one source of the value.
+func (c *settingsSetCmd) Validate() error {
+	if c.Name != "" && (c.Value == nil) == (c.File == "") {
+		return errors.New("give either a value or --file")
 	}
+	return nil
+}
+
+func (c *settingsSetCmd) value() (string, error) {
 	if c.Value != nil {
 		return *c.Value, nil
 	}

@@ -506,6 +506,7 @@ func TestBackupAndRestore(t *testing.T) {
 	other.expectOffline(0, "bob", "while away 0", "while away 1", "while away 2", "while away 3", "while away 4")
 	alice, bob := other.login(0, "alice", false), other.login(0, "bob", false)
 	alice.available()
+	bob.available()
 	alice.sees(bob.address(), "") // the rosters are there
 	alice.say("bob@"+domain, "still here")
 	bob.hears("still here")

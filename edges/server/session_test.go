@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"muster/edges"
 	"muster/router/stanza"
 )
 
@@ -33,7 +35,7 @@ func (q *quick) Receive(_ context.Context, ps []*stanza.Packet, _ bool) (int, er
 func TestLane(t *testing.T) {
 	const many = 50_000
 	fed := &quick{}
-	se := newSession(&Server{fed: fed})
+	se := newSession(&Server{fed: fed, n: &edges.Node{Logger: slog.Default()}})
 	for i := range many {
 		for fed.done.Load() < int64(i) {
 			runtime.Gosched()

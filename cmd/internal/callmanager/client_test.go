@@ -15,6 +15,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/internal/cucm"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -73,10 +74,10 @@ func startAt(t *testing.T, address string, o callmanager.Options) *callmanager.S
 	return s
 }
 
-func everybody(t *testing.T, c *axl.Client) map[string]axl.Person {
+func everybody(t *testing.T, c *axl.Client) map[string]cucm.Person {
 	t.Helper()
-	all := map[string]axl.Person{}
-	if err := c.People(t.Context(), func(page []axl.Person) error {
+	all := map[string]cucm.Person{}
+	if err := c.People(t.Context(), func(page []cucm.Person) error {
 		for _, p := range page {
 			if _, twice := all[p.UserID]; twice {
 				t.Errorf("%s came twice", p.UserID)
@@ -173,7 +174,7 @@ func TestChanges(t *testing.T) {
 func lines(t *testing.T, c *axl.Client, by, id string) string {
 	t.Helper()
 	var all []string
-	if err := c.Lines(t.Context(), by, []string{id}, func(page []axl.Line) error {
+	if err := c.Lines(t.Context(), by, []string{id}, func(page []cucm.Line) error {
 		for _, l := range page {
 			all = append(all, l.Number+"@"+l.Device[:min(3, len(l.Device))]+map[bool]string{true: "+"}[l.Presence])
 		}
@@ -192,7 +193,7 @@ func TestLines(t *testing.T) {
 	people := everybody(t, c)
 	ada, bob := people["ada"].UUID, people["bob"].UUID
 	count := map[string]bool{}
-	if err := c.Lines(t.Context(), "", nil, func(page []axl.Line) error {
+	if err := c.Lines(t.Context(), "", nil, func(page []cucm.Line) error {
 		for _, l := range page {
 			count[l.Person+l.DeviceID+l.NumberID] = true
 		}

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/callmanager"
-	"muster/edges/axl"
+	"muster/internal/cucm"
 )
 
 // TestRequestsFitTheVendorsSchema checks what the product's client sends, and what the call manager that is played answers,
@@ -80,7 +80,7 @@ func TestRequestsFitTheVendorsSchema(t *testing.T) {
 			t.Error(lines, err)
 		}
 	}
-	if err := c.Lines(t.Context(), "", nil, func([]axl.Line) error { return nil }); err != nil {
+	if err := c.Lines(t.Context(), "", nil, func([]cucm.Line) error { return nil }); err != nil {
 		t.Error(err)
 	}
 	c.Count(t.Context())

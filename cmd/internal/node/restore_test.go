@@ -206,7 +206,7 @@ var keyUsers = strings.Fields(`
 	feature/journal/operations.go feature/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation_request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/directory.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/vault.go
-	cmd/internal/node/outside.go feature/integrations/operations.go internal/outside/suspension.go
+	cmd/internal/node/env.go feature/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/server/component.go edges/server/dialback.go edges/sip/auth.go edges/xmpp/authenticate.go edges/xmpp/tokens.go
 	feature/backups/destination.go feature/backups/operations.go feature/calendar/operations.go feature/calls/calls.go feature/directory/directory.go
 	feature/files/outside.go feature/files/slot.go feature/notify/notify.go feature/sso/operations.go feature/sso/sp.go feature/sync/operations.go`)

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/freeport"
+	"muster/internal/operation"
 	"muster/monitor"
 )
 
@@ -223,7 +224,7 @@ func TestCallControlTrunkReport(t *testing.T) {
 	for trunks, want := range map[string]string{up: "is ready", down + " " + up: "can place calls, but", down: "cannot place calls"} {
 		o.configure("trunks=" + trunks)
 		o.await("the test says: "+want, func() bool {
-			report := o.do("callcontrol.test", nil).(*callcontrol.TestReport)
+			report := o.do("callcontrol.test", nil).(*operation.TestReport)
 			return strings.Contains(report.Text, want) && report.Failed == (trunks != up)
 		})
 	}
