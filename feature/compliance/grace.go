@@ -87,9 +87,9 @@ func (f *Feature) noteRecorded(ctx context.Context) error {
 	return f.r.Propose(ctx, state.RecordedEntry())
 }
 
-// noteDomains tells the control log which domains are local, so that removing one shortens no retention.
+// noteDomains tells the control log which domains are local, so that removing one shortens the retention of no record.
 func (f *Feature) noteDomains(ctx context.Context) error {
-	if e := state.DomainsEntry(f.r.State()); e != nil && state.HasGuard(f.r.State()) {
+	if e := state.DomainsEntry(f.r.State()); e != nil && state.HasGuard(f.r.State()) && state.RecordedNoted(f.r.State()) {
 		return f.r.Propose(ctx, e)
 	}
 	return nil
