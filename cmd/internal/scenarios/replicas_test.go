@@ -229,6 +229,7 @@ func TestAllReplicasDamaged(t *testing.T) {
 			t.Errorf("replicas that are damaged in different blocks were not repaired: %+v", out)
 		}
 		c.within(2*time.Minute, "alarms", func() bool { return c.alarmed("files-unavailable") && c.alarmed("files-missing") })
+		c.within(2*time.Minute, "the repaired file is not listed", func() bool { return len(c.do("file.problems", nil).(*files.Problems).Files) == 1 })
 		if out := c.do("file.problems", nil).(*files.Problems); len(out.Files) != 1 || out.Files[0].ID != same[:12] || out.Files[0].Problem != "unavailable" {
 			t.Errorf("%+v", out)
 		}
