@@ -39,6 +39,9 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 		} else if given {
 			im.Skip(secret, "the account exists without a local password, as for LDAP authentication")
 		}
+		if u.IM && !im.newUser().IM {
+			im.Report.Warn(migrate.Accounts, im.User.String(), warnEnabled)
+		}
 		if im.importedAs(im.User) {
 			return nil
 		}

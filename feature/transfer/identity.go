@@ -19,6 +19,7 @@ const (
 	whyVacated    = "the account was deleted or renamed after an earlier import: to create it again, run `muster user import --recreate`"
 	whyReassigned = "the account was deleted or renamed after an earlier import, and its JID now belongs to another account"
 	warnMerged    = "the account already existed, so the exported data is merged into it and its password is unchanged: check that it belongs to the same user"
+	warnEnabled   = "the account is disabled in the export, but the existing account stays enabled: run `muster user disable` if it must not log in"
 	warnNoLogin   = "the export has no usable password, so the user cannot log in: run `muster user passwd`, or configure LDAP authentication"
 )
 

@@ -3,6 +3,8 @@ package scenarios_test
 import (
 	"context"
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +28,10 @@ func (w *world) migrate(name string, dryRun bool) migrate.Report {
 }
 
 func (w *world) migrateWith(name string, dryRun, recreate bool) migrate.Report {
-	source, err := migrate.Open("../../../internal/migrate/testdata/"+name, migrate.Auto)
+	if !filepath.IsAbs(name) {
+		name = "../../../internal/migrate/testdata/" + name
+	}
+	source, err := migrate.Open(name, migrate.Auto)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -107,6 +112,23 @@ func TestMigration(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestMigrationWarnsOfAnEnabledAccount: an import does not disable an existing account, but says so.
+func TestMigrationWarnsOfAnEnabledAccount(t *testing.T) {
+	export := filepath.Join(t.TempDir(), "export.xml")
+	if err := os.WriteFile(export, []byte(`<server-data xmlns='urn:xmpp:pie:0'><host jid='example.test'><user name='ben'>`+
+		`<account xmlns='`+migrate.NSAccount+`' disabled='true'/></user></host></server-data>`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	inWorld(t, func(t *testing.T, w *world) {
+		w.must(config.AddDomainEntry("example.test"))
+		w.must(user.CreateEntry(user.User{Name: "ben@example.test", IM: true}))
+		got := w.migrate(export, false).Of(migrate.Accounts).Warnings
+		if !slices.ContainsFunc(got, func(r migrate.Reason) bool { return strings.Contains(r.Text, "stays enabled") }) {
+			t.Errorf("%+v", got)
+		}
+	})
 }
 
 // TestMigrationAfterAccountChanges: a repeated import follows the accounts, not their JIDs.
