@@ -2,20 +2,26 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/fault"
 	"muster/monitor/health"
 )
 
 // checkStatuses are the exit statuses of muster check, as Nagios plugins have them.
 var checkStatuses = map[health.Status]int{health.OK: 0, health.Warning: 1, health.Critical: 2, health.Unknown: 3}
+
+// checkTimeout ends the wait for a hung node before the monitoring system ends the command.
+const checkTimeout = 25 * time.Second
 
 type checkCmd struct {
 	Login string `placeholder:"JID" help:"Also log in as this user at every node and send a test message. The password is prompted for, or read from the first line of standard input."`
@@ -42,12 +48,20 @@ func (c *checkCmd) Run(a *app) error {
 
 func (c *checkCmd) request(a *app) (report health.Report, err error) {
 	if c.Login == "" {
-		err = a.node.Call(a.ctx, http.MethodGet, "/check", nil, &report)
-		return report, err
+		return requestCheck(a, checkTimeout, http.MethodGet, "/check", nil)
 	}
 	password, err := a.readSecret("password")
-	if err == nil {
-		err = a.node.Call(a.ctx, http.MethodPost, "/check/login/"+url.PathEscape(c.Login), adminapi.LoginPassword{Password: password}, &report)
+	if err != nil {
+		return report, err
+	}
+	return requestCheck(a, 2*checkTimeout, http.MethodPost, "/check/login/"+url.PathEscape(c.Login), adminapi.LoginPassword{Password: password})
+}
+
+func requestCheck(a *app, timeout time.Duration, method, path string, body any) (report health.Report, err error) {
+	ctx, cancel := context.WithTimeout(a.ctx, timeout)
+	defer cancel()
+	if err = a.node.Call(ctx, method, path, body, &report); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fault.New(fault.Timeout, "system.check", "", "the node did not answer within "+timeout.String()+"; it may be suspended or overloaded")
 	}
 	return report, err
 }

@@ -163,7 +163,7 @@ func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
 	answers := f.r.AskNodes(ctx, askStatus, nil)
 	answers[f.r.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
 	var all []Job
-	var silent, failed []string
+	var silent []string
 	for _, n := range cluster.Nodes(f.r.State()) {
 		var its []Job
 		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
@@ -184,14 +184,9 @@ func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
 		return nil, fault.New(fault.NotFound, "job.list", q.Job, "there is no such job: list them with muster job list")
 	}
 	slices.SortFunc(all, func(a, b Job) int { return cmp.Or(strings.Compare(a.Job, b.Job), strings.Compare(a.Node, b.Node)) })
-	for _, j := range all {
-		if j.State == failing {
-			failed = append(failed, j.Job)
-		}
-	}
 	out := &List{Text: textWorking.Text(), Jobs: all}
-	if len(failed) > 0 {
-		out.Text = textFailing.Text(strings.Join(slices.Compact(failed), ", "))
+	if failed := failingNames(all); len(failed) > 0 {
+		out.Text = textFailing.Text(strings.Join(failed, ", "))
 	}
 	if len(silent) > 0 {
 		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))

@@ -71,6 +71,13 @@ func TestJobStatus(t *testing.T) {
 		if got := list(other, "").Text; got != "Failing jobs: probe, probe/quiet." {
 			t.Error(got)
 		}
+		for _, f := range w.nodes[other].features {
+			if f, ok := f.(*jobstatus.Feature); ok {
+				if got, err := f.Checks()[0].Run(t.Context()); err != nil || !got[0].Status.Bad() || !strings.Contains(got[0].Problem, "probe, probe/quiet") {
+					t.Errorf("health check: %+v, %v", got, err)
+				}
+			}
+		}
 
 		w.die(home)
 		if got := list(other, "probe"); got.Jobs[0].State != "not-running" || !strings.Contains(got.Text, host(home)) {
