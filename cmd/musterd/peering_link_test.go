@@ -238,7 +238,7 @@ func TestPeerRemoval(t *testing.T) {
 		}
 		defer stream.Close()
 
-		a.MustDo("peer.remove", peering.Named{Peer: "b"}, nil)
+		a.MustDo("peer.remove", peering.Removal{Peer: "b"}, nil)
 		_ = stream.SetDeadline(time.Now().Add(time.Second))
 		if _, err := stream.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the stream is still open: %v", err)

@@ -346,7 +346,7 @@ func TestPeerLinkIsCut(t *testing.T) {
 		a.Must(config.SetEntry("federation.patience", "48h", 0))
 		alice.Send("<message type='chat' id='orphan' to='bob@sim.test'><body>orphan</body></message>")
 		time.Sleep(time.Second)
-		a.MustDo("peer.remove", peering.Named{Peer: "b"}, nil)
+		a.MustDo("peer.remove", peering.Removal{Peer: "b"}, nil)
 		alice.Expect(`id="orphan"`, "remote-server-not-found")
 	})
 }

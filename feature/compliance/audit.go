@@ -2,6 +2,7 @@ package compliance
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,5 +58,5 @@ func concernsOfficers(n *audit.Note) bool {
 		group, _, _ = strings.Cut(n.Subject, ".")
 		return group == "compliance" || group == "journal" || group == "retention" || group == "policy" || group == "postgresql"
 	}
-	return n.Operation == "postgresql.accept-loss"
+	return slices.Contains([]string{"postgresql.accept-loss", "node.remove", "peer.remove"}, n.Operation) // these can lose records or attachments
 }

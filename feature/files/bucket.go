@@ -220,6 +220,20 @@ func (f *Feature) isInBucket(ctx context.Context, file state.File) error {
 	})
 }
 
+// checkObject is isInBucket for callers with many files: a silent bucket costs one probe timeout, and then none until it answers a probe.
+func (f *Feature) checkObject(ctx context.Context, file state.File) error {
+	if _, err := f.bucket.failing(); err != nil && !f.bucket.unwritable.Load() {
+		return unreachable(file, err)
+	}
+	limited, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	err := f.useBucket(ctx, func(b *bucket.Bucket) error { return b.Has(limited, file.Object, file.Size) }) // its timeout counts as a failure
+	if err != nil && limited.Err() != nil {
+		return unreachable(file, err)
+	}
+	return nil // opening the file reports any other failure
+}
+
 func (f *Feature) fromBucket(ctx context.Context, file state.File, at int64) (body io.ReadCloser, err error) {
 	err = f.useBucket(ctx, func(b *bucket.Bucket) (err error) {
 		body, err = b.Get(ctx, file.Object, file.Size, at)

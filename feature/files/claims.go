@@ -10,6 +10,7 @@ import (
 	"muster/feature/files/state"
 	"muster/internal/fault"
 	"muster/internal/fileid"
+	"muster/internal/plural"
 )
 
 // The records and legal holds of a peer cluster may cover a file that is stored here. Every peer is therefore asked
@@ -100,6 +101,36 @@ func (c *claims) call(ctx context.Context, asked []claimedFile) bool {
 		}
 		return true
 	}) && understood
+}
+
+// refuseRemoval returns a Conflict if files stay stored only for a peer, so that its removal would delete them.
+func (f *Feature) refuseRemoval(ctx context.Context, peerID string) error {
+	var withdrawn []claimedFile
+	guard, name := f.deletionGuard(), f.mesh.PeerName(peerID)
+	state.Each(f.r.State(), "", func(file state.File) bool {
+		if file.Orphan && guard.Keeps(itemOf(file), compliance.Removal) == compliance.Deletable {
+			withdrawn = append(withdrawn, claimedFile{fileid.Public(file.ID), file.Owner})
+		}
+		return true
+	})
+	refuse := func(why, remedy string) error {
+		return fault.New(fault.Conflict, "peer.remove", name, name+" is not removed: "+why+". "+remedy+", or run muster peer remove "+name+" --accept-file-loss")
+	}
+	ctx, cancel := context.WithTimeout(ctx, statTimeout)
+	defer cancel()
+	required := 0
+	for asked := range slices.Chunk(withdrawn, maxClaims) {
+		var answer claimsAnswer
+		req, _ := json.Marshal(asked) // texts
+		if body, err := f.mesh.Call(ctx, peerID, claimsMethod, req); err != nil || json.Unmarshal(body, &answer) != nil {
+			return refuse("it does not say whether its compliance records or legal holds require any of "+plural.Count(len(withdrawn), "withdrawn file", "withdrawn files"), "Reconnect or upgrade it")
+		}
+		required += len(answer.Held) + len(answer.Attached)
+	}
+	if required == 0 {
+		return nil
+	}
+	return refuse("that would delete "+plural.Count(required, "file", "files")+" that its compliance records or legal holds require", "Have its compliance officers export them first")
 }
 
 // answerClaims tells a peer which of its files this cluster's records and holds cover.

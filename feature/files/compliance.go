@@ -72,6 +72,11 @@ func (f *Feature) findEvidence(ctx context.Context, id string) (*blob.Content, e
 	if !ok {
 		return nil, errNoFile(id)
 	}
+	if file.Object != "" {
+		if err := f.checkObject(ctx, file); err != nil {
+			return nil, err
+		}
+	}
 	return f.open(ctx, file)
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/files/state"
 	"muster/internal/fault"
 	"muster/internal/fileid"
@@ -134,14 +135,26 @@ func (f *Feature) Drain(ctx context.Context, node uint32, acceptLoss bool) error
 		return &fault.Error{Code: fault.Unavailable, Op: "node.remove", Subject: name, Text: name + " is not removed: draining its files failed: " + words(now.err), Err: now.err}
 	case len(now.stuck) > 0 && !acceptLoss:
 		f.announceDrain(ctx, node, false)
-		return fault.New(fault.Conflict, "node.remove", name, now.refusal(name))
+		return fault.New(fault.Conflict, "node.remove", name, now.refusal(name, f.countEvidence(now.stuck)))
 	case len(now.stuck) > 0:
 		f.logger().Warn("files_abandoned", "node", name, "files", len(now.stuck))
 	}
 	return nil
 }
 
-func (d *drain) refusal(name string) string {
+// countEvidence returns how many of the files a compliance record or a legal hold covers.
+func (f *Feature) countEvidence(ids []string) (n int) {
+	guard := f.deletionGuard()
+	for _, id := range ids {
+		file, _ := state.Get(f.r.State(), id)
+		if reason := guard.Keeps(itemOf(file), compliance.Removal); reason == compliance.OnHold || reason == compliance.Attached {
+			n++
+		}
+	}
+	return n
+}
+
+func (d *drain) refusal(name string, evidence int) string {
 	examples := ""
 	for i, id := range d.stuck[:min(len(d.stuck), maxNamed)] {
 		if i > 0 {
@@ -151,6 +164,9 @@ func (d *drain) refusal(name string) string {
 	}
 	if len(d.stuck) > maxNamed {
 		examples += ", …"
+	}
+	if evidence > 0 {
+		examples += fmt.Sprintf("; %d under a legal hold or linked to a compliance record", evidence)
 	}
 	why := "no other running node has an intact replica. Start " + name + " or the other holders (muster file show ID)"
 	if !d.down {

@@ -19,6 +19,8 @@ import (
 type Mesh interface {
 	// Handle registers the handler of a call from peers.
 	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
+	// BeforeRemove registers fn to refuse the removal of a peer.
+	BeforeRemove(fn func(ctx context.Context, peerID string) error)
 	// PeerName returns the name of a peer.
 	PeerName(peerID string) string
 	// Call calls one peer.
@@ -63,6 +65,7 @@ func (f *Feature) UseMesh(m Mesh) {
 	m.Handle(statEvidenceMethod, evidence.stat)
 	m.Handle(readEvidenceMethod, evidence.read)
 	m.Handle(claimsMethod, f.answerClaims)
+	m.BeforeRemove(f.refuseRemoval)
 }
 
 func errNoFile(id string) error {

@@ -231,8 +231,22 @@ type Removed struct {
 
 var textRemoved = phrase.New("peer.removed", "Peer %s removed. Remove this cluster there too, and delete the name from peering.accept_moves_from if it is listed.")
 
-func (f *Feature) remove(ctx context.Context, in *Named) (*Removed, error) {
+// Removal is the input of peer.remove.
+type Removal struct {
+	Peer           string `json:"peer" arg:"" help:"Name of the peer."`
+	AcceptFileLoss bool   `json:"accept_file_loss" help:"Remove the peer even if that deletes files which its compliance records or legal holds require."`
+}
+
+// BeforeRemove registers fn to refuse the removal of a peer that would lose files. Call it before the router starts.
+func (f *Feature) BeforeRemove(fn func(ctx context.Context, peerID string) error) {
+	f.beforeRemove = fn
+}
+
+func (f *Feature) remove(ctx context.Context, in *Removal) (*Removed, error) {
 	p, err := f.find(in.Peer)
+	if err == nil && f.beforeRemove != nil && !in.AcceptFileLoss {
+		err = f.beforeRemove(ctx, p.ID)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -79,6 +79,8 @@ type Feature struct {
 	local  localDirectory
 	agent  agent
 
+	beforeRemove func(ctx context.Context, peerID string) error
+
 	ctx     context.Context // ends when the router stops
 	cancel  context.CancelFunc
 	started atomic.Bool

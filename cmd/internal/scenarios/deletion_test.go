@@ -17,6 +17,7 @@ import (
 	uploads "muster/feature/files"
 	files "muster/feature/files/state"
 	message "muster/feature/message/state"
+	"muster/feature/peering"
 	"muster/feature/transfer"
 	"muster/fsm/config"
 	"muster/fsm/restore"
@@ -223,11 +224,20 @@ func TestPeersKeepTheirAttachments(t *testing.T) {
 		if w.wantDeleted("while the peer is unreachable"); !alarmed() {
 			t.Error("no alarm says that deletions wait")
 		}
+		refused := func(why string) {
+			t.Helper()
+			peer := featureOf[*peering.Feature](w.node).Peers()[0].Name
+			if err := w.call("peer.remove", map[string]any{"peer": peer}, nil); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), why) {
+				t.Fatalf("removing the peer: %v", err)
+			}
+		}
+		refused("does not say")
 		w.network.HealAll()
 		time.Sleep(3 * time.Minute)
 		if w.wantDeleted("once the peer has answered", plainFile); alarmed() {
 			t.Error("the alarm stays")
 		}
+		refused("would delete 2 files")
 
 		theirs := featureOf[*uploads.Feature](w.peer.node)
 		if _, err := theirs.Find(w.t.Context(), keyOf(peerAttachment)); !fault.Is(err, fault.NotFound) {

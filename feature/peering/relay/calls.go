@@ -13,6 +13,11 @@ func (f *Feature) Handle(method string, h func(ctx context.Context, peerID strin
 	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, req []byte) ([]byte, error) { return h(ctx, from.ID, req) })
 }
 
+// BeforeRemove registers fn to refuse the removal of a peer.
+func (f *Feature) BeforeRemove(fn func(ctx context.Context, peerID string) error) {
+	f.mesh.BeforeRemove(fn)
+}
+
 // PeerName returns the name of a peer, or its ID once it is removed.
 func (f *Feature) PeerName(peerID string) string {
 	peer, _ := f.mesh.PeerByID(peerID)
