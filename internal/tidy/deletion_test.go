@@ -12,7 +12,7 @@ import (
 )
 
 // previews ask a guard without deleting.
-var previews = []string{"compliance/preview.go:expiringRecords", "files/deletion.go:Expiring"}
+var previews = []string{"compliance/preview.go:expiringRecords", "files/deletion.go:Expiring", "files/claims.go:refuseRemoval", "files/drain.go:countEvidence"}
 
 // TestDeletionsAskTheGuard finds a way of deleting that deletiontest does not list, and one that no longer consults compliance/state.Guard.
 func TestDeletionsAskTheGuard(t *testing.T) {
