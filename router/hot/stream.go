@@ -287,8 +287,7 @@ func (s *Store) applyOne(op *operation, pos Position) {
 			sh.insert(s, &op.row) // only the version is new: nobody need be told
 			return
 		}
-		known := s.succeed(sh, b, &op.row)
-		before := sh.insert(s, &op.row)
+		before, known := s.succeed(sh, b, &op.row)
 		if known {
 			return
 		}

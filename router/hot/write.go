@@ -22,8 +22,7 @@ func (s *Store) Put(r Row) (Position, error) {
 	s.own.seq++
 	r.Node, r.Incarnation, r.Version = s.self, s.own.inc, s.own.seq
 	b := s.batch()
-	known := s.succeed(sh, b, &r)
-	before := sh.insert(s, &r)
+	before, known := s.succeed(sh, b, &r)
 	s.own.record(&operation{kind: opPut, row: r})
 	s.own.mu.Unlock()
 
@@ -193,17 +192,15 @@ func (s *Store) removeIf(sh *shard, node uint32, cond func(*slot) bool) {
 	}
 }
 
-// succeed lets the row of a session take the place of the one that it had at
-// another node. known: it says what watchers know already. The caller holds sh.emit.
-func (s *Store) succeed(sh *shard, b batch, r *Row) (known bool) {
-	for _, sl := range sh.sessionRows(r) {
+// succeed is insert for a row that replaces the one that its session had at another node.
+// known: it says what watchers know already. The caller holds sh.emit.
+func (s *Store) succeed(sh *shard, b batch, r *Row) (before *slot, known bool) {
+	replaced := sh.sessionRows(r)
+	for _, sl := range replaced {
 		known = known || s.same(sl, r) && !s.overdue(sl)
-		sh.mu.Lock()
-		sh.unlink(s, sl)
-		sh.mu.Unlock()
 		b.remove(&sl.Row)
 	}
-	return known
+	return sh.insert(s, r, replaced...), known
 }
 
 // overdue reports whether a row's grace period is over and only its removal is pending. Other nodes may already have
@@ -247,10 +244,14 @@ func (s *Store) remove(sh *shard, victim *slot, op *operation) (Change, bool) {
 	return c, true
 }
 
-// insert puts a row into the index and returns the slot that was visible before.
-func (sh *shard) insert(s *Store, r *Row) (before *slot) {
+// insert puts a row into the index and returns the slot that was visible before. It removes the replaced slots
+// under the same lock, so that no reader finds the resource absent in between.
+func (sh *shard) insert(s *Store, r *Row, replaced ...*slot) (before *slot) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	for _, sl := range replaced {
+		sh.unlink(s, sl)
+	}
 	before = visible(sh.users[r.User], r.Resource)
 	for _, sl := range sh.users[r.User] {
 		if sl.Node == r.Node && sl.Resource == r.Resource {
