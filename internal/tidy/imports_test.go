@@ -164,6 +164,13 @@ feature/messaging/rooms -> feature/messaging/bots/state: nicknames of bots are r
 feature/messaging/revision -> feature/messaging/message/state: amendments are later messages of the log
 feature/messaging/rooms -> feature/messaging/mention: rooms enforce the permission for @all
 feature/messaging/push -> feature/messaging/mention: mentions trigger notifications
+feature/messaging/archive -> feature/messaging/authorship: archives prove who may amend a message
+feature/federation/remote -> feature/messaging/authorship: amendments from peer clusters are checked
+feature/messaging/authorship -> feature/messaging/archive/state: it lists the reused JIDs
+feature/messaging/authorship -> feature/messaging/message/state: archives prove who may amend a message
+feature/messaging/authorship -> feature/messaging/revision: it reads amendments and holder tags
+feature/messaging/authorship -> feature/peering/state: a holder tag derives from the account's identity
+feature/messaging/rooms -> feature/messaging/archive/state: a reused JID gets a new occupant ID
 feature/messaging/archive -> feature/messaging/revision: retractions and corrections apply on reading
 feature/messaging/inbox -> feature/messaging/revision: retractions and corrections apply on reading
 feature/messaging/message -> feature/messaging/revision: retractions and corrections apply on reading

@@ -176,6 +176,8 @@ var otherTables = map[string]string{
 	"scheme.user-ids": "written by a scheme change; TestConflictingNames",
 	"scheme.progress scheme.planned scheme.skipped sipfederation.arrivals": "progress of background work, which continues",
 
+	"archive.reused-jids": "written by a deletion or rename; TestNextHolderAmendsOnlyItsOwnMessages",
+
 	"sipfederation.dialogs": "the partner subscribes again when a dialog expires",
 
 	"calls.calls calls.by-user calls.ended": "calls end with their sessions; TestJingleCallEndedByServer",

@@ -4,9 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
-
-	"muster/fsm/user"
 )
 
 func TestRemovedTextStaysRemoved(t *testing.T) {
@@ -57,25 +54,28 @@ func TestRemovedTextStaysRemoved(t *testing.T) {
 	})
 }
 
-func TestRecreatedAccountAmendsOnlyItsOwnMessages(t *testing.T) {
+func TestCorrectionWithoutOriginalIsUnread(t *testing.T) {
 	withRoom(t, "chat", "", func(m *mucRig) {
-		m.chat("carol", "bob", "1", bodyXML("old one"))
-		m.chat("carol", "bob", "2", bodyXML("old two"))
-		m.step("close carol/pc")
-		m.must(user.DeleteEntry("carol@" + domain))
-		time.Sleep(time.Second)
-		m.addUser("carol", false)
-		m.step("login carol/pc")
-		for _, amendment := range []string{correctionXML("1", "forged"), retractionXML("2")} {
-			m.has(m.send("carol", "<message type='chat' id='x' to='bob@%s'>%s</message>", domain, amendment), "<forbidden")
+		m.chat("alice", "bob", "1", bodyXML("typo"))
+		m.chat("bob", "alice", "2", bodyXML("reply"))
+		m.chat("alice", "bob", "3", correctionXML("1", "corrected"))
+		m.wantInbox("bob", "alice 0/0 reply")
+		m.chat("alice", "bob", "4", correctionXML("2", "not the author"))
+		m.wantInbox("bob", "alice 1/0 not the author")
+		m.chat("alice", "bob", "5", correctionXML("2", "again"))
+		m.wantInbox("bob", "alice 1/0 again")
+		m.chat("alice", "bob", "6", retractionXML("4"))
+		m.wantInbox("bob", "alice 0/0")
+	})
+}
+
+func TestRetractionOfReusedLongID(t *testing.T) {
+	withRoom(t, "chat", "", func(m *mucRig) {
+		for _, text := range []string{"earlier", "resent", "resent"} {
+			m.chat("alice", "bob", longID, bodyXML(text))
 		}
-		m.chat("carol", "bob", "1", bodyXML("typo"))
-		m.chat("carol", "bob", "3", correctionXML("1", "corrected"))
-		query := func() string { return m.send("bob", "<iq type='set' id='q'>%s</iq>", mamQuery) }
-		query() // also returns the live messages
-		got := query()
-		m.has(got, "old one", "old two", "corrected")
-		m.lacks(got, "forged")
-		m.lacks(got, "typo")
+		m.chat("alice", "bob", "r", retractionXML(longID))
+		m.has(m.history("bob"), "earlier")
+		m.lacks(m.history("bob"), "resent")
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -140,7 +141,7 @@ func (f *Feature) arrive(c *router.Ctx, all [][]byte, ids []router.Transfer, aga
 			reply(0, fault.New(fault.BadRequest, "federation.receive", c.User().String(), "malformed stanza"))
 			return
 		}
-		arrived = append(arrived, arrival{p: p, of: d, place: i, again: again})
+		arrived = append(arrived, arrival{p: authorship.FromPeer(c, p), of: d, place: i, again: again})
 		if ids != nil {
 			arrived[i].id = ids[i]
 		}

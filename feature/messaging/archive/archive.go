@@ -14,6 +14,7 @@ import (
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/messaging/archive/state"
+	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -67,7 +68,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Advertise(scope, stanza.NSMAM, nsExtended, nsGroupchat, nsText)
 	}
 	reg.Advertise(router.Account, stanza.NSRSM)
-	reg.FilterOut(protectFormerAccount)
+	authorship.Setup(reg)
 	reg.AddBoundElement(func(user jid.JID) []byte {
 		if f.external != nil && f.external.Continues(reg.Router().Messages(), user.String()) {
 			return nil // a login must not wait for the external archive

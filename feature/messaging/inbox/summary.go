@@ -54,6 +54,7 @@ type scan struct {
 	owner, with string
 	room        *rooms.Readable
 	unreadSince time.Time
+	isOrphan    func(*message.Message) bool
 
 	entries  []*entry // one, or one per occupant for private room messages
 	private  bool
@@ -75,7 +76,8 @@ func (a *account) summarize(ctx context.Context, r fsm.Reader, c conversation) (
 		s.owner, s.room = c.with, a.rooms[c.with]
 		in.Owner, in.With, since, s.unreadSince = c.with, "", time.Time{}, a.unreadSince(s.room.JID)
 	}
-	size := 0
+	size, budget := 0, maxExamined
+	s.isOrphan = func(m *message.Message) bool { return revision.IsOrphan(r, in, m, &budget) }
 	message.Walk(r, in, func(m *message.Message) bool {
 		if m.Time.Before(since) {
 			return false
@@ -124,7 +126,7 @@ func (s *scan) take(m *message.Message) {
 	if invites && !own {
 		s.addInvitation(e, in, m)
 	}
-	visible := revision.IsOriginal(p) || p.Has(stanza.NSJingleMessage, "propose")
+	visible := revision.IsOriginal(p) || p.Has(stanza.NSJingleMessage, "propose") || !own && s.isOrphan(m)
 	if invites || !visible || s.room != nil && s.withinWalls != nil && !s.withinWalls(m) {
 		return
 	}

@@ -29,9 +29,9 @@ const (
 const (
 	// originalReach is how many messages before a correction are searched for its earlier versions.
 	originalReach = 200
-	// uniqueID is the length, in bytes, from which a client's ID is taken to be unique. Shorter ones may be counters that restart.
+	// uniqueID is the length, in bytes, from which the same ID and body mean a retransmission. Shorter IDs may be counters that restart.
 	uniqueID = 32
-	// reuseReach is how many messages are searched for another use of a short ID.
+	// reuseReach is how many messages are searched for another use of an ID.
 	reuseReach = 2000
 )
 
@@ -225,7 +225,7 @@ func (v *View) follow(c *conversation, first *header) *outcome {
 // aimedAt returns the amendments that refer to h by a client's ID, up to the author's next message with that ID.
 func (v *View) aimedAt(c *conversation, h *header, id string, among map[reference][]*header) []*header {
 	list := following(among[reference{h.author, id}], h)
-	if len(list) == 0 || len(id) >= uniqueID {
+	if len(list) == 0 || h.groupchat && len(id) >= uniqueID { // a room is too large to search, and an occupant ID is one account's
 		return list
 	}
 	// A nearer use is most likely just before the amendment, so the search runs backwards.
@@ -234,7 +234,8 @@ func (v *View) aimedAt(c *conversation, h *header, id string, among map[referenc
 		reused, left := false, reuseReach
 		v.src.walk(message.Range{With: c.with, After: after, Before: a.at, Reverse: true}, func(m *message.Message) bool {
 			other := v.bySameAuthor(m, h)
-			reused, left = other != nil && other.has(id) && other.replaces != id && other.retracts == "", left-1
+			resent := other != nil && len(id) >= uniqueID && (other.body == h.body || !other.hasText)
+			reused, left = other != nil && !resent && other.has(id) && other.replaces != id && other.retracts == "", left-1
 			return !reused && left > 0 && v.Err() == nil
 		})
 		if after = a.at; reused {

@@ -2,7 +2,7 @@ package revision
 
 import (
 	"bytes"
-	"cmp"
+	"hash/crc32"
 	"slices"
 
 	message "muster/feature/messaging/message/state"
@@ -30,18 +30,37 @@ func IsOriginal(p *stanza.Packet) bool {
 
 // Amends reports whether a stanza is a correction, retraction, reaction or other fastening. These may have a fallback body.
 func Amends(p *stanza.Packet) bool {
-	return Target(p) != "" || p.Has(nsReactions, "") || p.Has(nsFasten, "apply-to")
+	return retractedID(p) != "" || childID(p, stanza.NSCorrect, "replace") != "" || p.Has(nsReactions, "") || p.Has(nsFasten, "apply-to")
 }
 
-// Target returns the ID of the message that a stanza retracts or corrects; "" if it does neither.
-func Target(p *stanza.Packet) string {
-	return cmp.Or(retractedID(p), childID(p, stanza.NSCorrect, "replace"))
+// Targets returns the distinct IDs that a stanza retracts or corrects, at most two. Clients differ in which of several they use.
+func Targets(p *stanza.Packet) (ids []string) {
+	for i := range p.Children {
+		if ch := &p.Children[i]; len(ids) < 2 && revises(p, ch) {
+			ids = slices.Compact(append(ids, p.Element(*ch).Attr("id")))
+		}
+	}
+	return ids
 }
 
-// Names reports whether an amendment with that target can refer to a direct message.
-func Names(m *message.Message, target string) bool {
-	h := readHeader(m, m.To)
-	return h != nil && h.retracts == "" && (h.has(target) || h.archiveID == target)
+func revises(p *stanza.Packet, ch *stanza.Child) bool {
+	return ch.Space == stanza.NSCorrect || ch.Space == nsRetract || ch.Space == nsOldRetract || ch.Space == nsFasten && MayAmend(p.ChildBytes(*ch))
+}
+
+// ReactionTarget returns the ID of the message that a stanza reacts to (XEP-0444), or "".
+func ReactionTarget(p *stanza.Packet) string { return childID(p, nsReactions, "reactions") }
+
+// AsOriginal returns a stanza without its corrections, retractions and reactions. The body stays.
+func AsOriginal(p *stanza.Packet) *stanza.Packet {
+	return p.Without(func(ch *stanza.Child) bool { return revises(p, ch) || ch.Space == nsReactions })
+}
+
+// IDs returns the id and origin-id by which amendments can refer to a stanza. One without text has none.
+func IDs(p *stanza.Packet) []string {
+	if !hasText(p) {
+		return nil
+	}
+	return slices.DeleteFunc([]string{p.ID, childID(p, stanza.NSStanzaID, "origin-id")}, func(id string) bool { return id == "" })
 }
 
 // hasText ignores the fallback bodies of retractions and reactions.
@@ -83,7 +102,8 @@ type header struct {
 	author             string    // within one conversation; byRoom for the room's own messages
 	ids                [2]string // id and origin-id; either may be empty
 	replaces, retracts string
-	groupchat          bool
+	groupchat, hasText bool
+	body               uint32 // checksum
 }
 
 const byRoom = "room"
@@ -96,14 +116,17 @@ func readHeader(m *message.Message, owner string) *header {
 	}
 	h := &header{at: position(m), archiveID: m.ID(owner), ids: [2]string{p.ID, childID(p, stanza.NSStanzaID, "origin-id")},
 		retracts: retractedID(p), groupchat: p.MessageType() == stanza.TypeGroupchat}
-	if hasText(p) {
+	if body, ok := p.Child(stanza.NSClient, "body"); ok {
+		h.body = crc32.ChecksumIEEE(p.ChildBytes(body))
+	}
+	if h.hasText = hasText(p); h.hasText {
 		h.replaces = childID(p, stanza.NSCorrect, "replace")
 	}
 	occupant := childID(p, stanza.NSOccupantID, "occupant-id")
 	if occupant == "" && m.To == owner && (h.groupchat || p.Has(stanza.NSMUCUser, "x")) {
 		occupant = "/" + p.From.Resource
 	}
-	if h.author = m.From + "\x00" + m.To + "\x00" + occupant; h.groupchat && p.From.String() == owner {
+	if h.author = m.From + "\x00" + m.To + "\x00" + occupant + "\x00" + Holder(p); h.groupchat && p.From.String() == owner {
 		h.author = byRoom
 	}
 	return h
@@ -119,7 +142,7 @@ func position(m *message.Message) *message.Message {
 
 // identifies reports whether an element belongs to a message's identity instead of its content.
 func identifies(ch *stanza.Child) bool {
-	return ch.Space == stanza.NSStanzaID || ch.Space == stanza.NSOccupantID || ch.Space == stanza.NSCorrect || ch.Space == stanza.NSDelay
+	return ch.Space == stanza.NSStanzaID || ch.Space == stanza.NSOccupantID || ch.Space == NSHolder || ch.Space == stanza.NSCorrect || ch.Space == stanza.NSDelay
 }
 
 // withContent returns a message with the content of its correction. Encrypted payloads stay where they are,

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	archivestate "muster/feature/messaging/archive/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -199,6 +200,8 @@ func occupantID(state fsm.Reader, room, who jid.JID) string {
 	mac.Write([]byte("occupant\x00" + room.String() + "\x00" + who.Bare().String()))
 	if n := user.Generation(state, who.Bare().String()); n > 0 {
 		mac.Write([]byte("\x00" + strconv.FormatUint(n, 10)))
+	} else if changed := archivestate.HolderChanged(state, who.Bare().String()); !changed.IsZero() && !user.Exists(state, who.Bare().String()) { // a peer cluster's user
+		mac.Write([]byte("\x00" + strconv.FormatInt(changed.UnixNano(), 10)))
 	}
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18])
 }

@@ -3,6 +3,7 @@ import './browser.mjs';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { Conversation, countable } from '../static/conversation.js';
 import { read } from '../static/message.js';
 import { outdatedFilter } from '../static/search-filter.js';
 import { Timeline } from '../static/timeline.js';
@@ -60,4 +61,28 @@ test('search results omit corrected and retracted versions', () => {
   const results = archive([['ann', body('a')], ['ann', correct('m0', 'b')], ['ann', correct('m0', 'c')], ['ann', body('d')], ['', moderate('s3')],
     ['ann', body('e')], ['eve', retract('s5')]]);
   assert.deepEqual(results.reverse().filter((m) => !outdated(m) && m.text).map((m) => m.text), ['e', 'c']);
+});
+
+for (const [name, next] of [['JID', "<holder xmlns='urn:muster:holder:0' id='next'/>"], ['nickname in a private chat', occupant('next')]]) {
+  test(`the next holder of a ${name} changes only its own messages and reactions`, () => {
+    /** @type {(emoji: string) => string} */
+    const react = (emoji) => `<reactions xmlns='${ns.reactions}' id='m0'><reaction>${emoji}</reaction></reactions>`;
+    const later = [retract('m0'), retract('s0'), react('b'), body('typo'), correct('m5', 'own'), correct('m0', 'forged')];
+    const timeline = new Timeline();
+    for (const m of archive([body('hello'), react('a'), ...later.map((inner) => inner + next)].map((inner) => ['ann', inner]))) timeline.add({ ...m, type: 'chat' });
+    timeline.reveal('s7');
+    assert.deepEqual(timeline.messages.map((m) => m.text), ['hello', 'own', 'forged']);
+    assert.deepEqual([...timeline.messages[0].reactions.values()], [['a'], ['b']]);
+  });
+}
+
+test('a correction that the server reports without an original is displayed and unread', () => {
+  const [hello, orphan] = archive([['ann', body('hello')], ['eve', correct('m0', 'mine')]]);
+  const talk = new Conversation('r@muc.test', true, assert.fail, assert.fail);
+  for (const m of [hello, orphan]) talk.timeline.add({ ...m });
+  talk.summary = { requested: 0, unread: 1, id: 's1', read: 's0', preview: orphan };
+  talk.count();
+  assert.deepEqual([talk.unread, talk.messages.filter(countable).length], [1, 2]);
+  assert.equal(talk.markRead().sid, 's1');
+  assert.equal(talk.unread, 0);
 });

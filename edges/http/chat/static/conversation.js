@@ -27,7 +27,7 @@ let ticks = 0;
 export const tick = () => ++ticks;
 
 /** @type {(m: Message) => boolean} The server counts the same messages. */
-export const countable = (m) => !m.gone && !m.replaces && !m.invites && !m.handled;
+export const countable = (m) => !m.gone && !m.invites && !m.handled;
 
 /**
  * Whether a message stands for a read marker, because its client sends none. A tombstone does not reveal that.
@@ -127,6 +127,8 @@ export class Conversation {
 
   count() {
     const { summary, timeline, history } = this;
+    const orphan = summary?.preview?.replaces && summary.preview.sid; // the server has found no original for this correction
+    if (orphan && this.#position(orphan) >= 0 && !this.find(orphan)) timeline.reveal(orphan);
     const points = [this.seen, summary?.read, !summary?.unread && summary?.id, this.displayed && this.find(this.displayed)?.key];
     const read = Math.max(...points.map((id) => this.#position(id || '')));
     const beforeJoining = this.room && !summary && !this.seen && !this.tracked && !this.polled;

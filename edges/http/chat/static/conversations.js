@@ -103,7 +103,7 @@ export class Conversations {
     const changes = m.replaces || m.retracts;
     if (!(m.sid || hasContent(m) || changes || m.reacts || m.received || m.displayed || m.call)) return;
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
-    const isNew = talk.timeline.add(m) && hasContent(m) && !changes;
+    const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);

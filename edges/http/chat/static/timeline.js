@@ -16,6 +16,7 @@ import { Ranges } from './ranges.js';
  * @property {string} [to]
  * @property {string} [type]
  * @property {string} [occupant] occupant ID (XEP-0421)
+ * @property {string} [holder] distinguishes the accounts that have had the sender's JID
  * @property {number} time
  * @property {boolean} [mine]
  * @property {boolean} [bot] the server marked it as a bot's or a webhook's
@@ -55,7 +56,7 @@ import { Ranges } from './ranges.js';
 /** @typedef {{messages: Message[], older?: Cursor, newer?: Cursor}} Section Messages without a gap, and the queries for the gaps around them. */
 
 /** The fields that a correction does not replace. */
-const fixed = new Set(['key', 'id', 'origin', 'sid', 'from', 'to', 'type', 'occupant', 'time', 'mine', 'live', 'file', 'reply', 'markable', 'replaces', 'bot',
+const fixed = new Set(['key', 'id', 'origin', 'sid', 'from', 'to', 'type', 'occupant', 'holder', 'time', 'mine', 'live', 'file', 'reply', 'markable', 'replaces', 'bot',
   'state', 'when', 'problem', 'sent']);
 
 /** @type {(m: Message) => Partial<Message>} */
@@ -69,6 +70,9 @@ export const hasContent = (m) => !m.retracts && !m.reacts && !!(m.text || m.file
 
 /** @type {(m: Message) => string} Identifies a sender within a conversation. No nickname can equal an occupant ID or 'me'. */
 export const authorOf = (m) => (m.mine ? 'me' : m.type !== 'groupchat' ? 'peer' : m.occupant ? `id ${m.occupant}` : `jid ${m.from}`);
+
+/** @type {(m: Message) => string} Like authorOf, but also distinguishes the accounts that have had a chat partner's JID or nickname. */
+const accountOf = (m) => (authorOf(m) === 'peer' ? ['peer', m.holder, m.occupant].filter(Boolean).join(' ') : authorOf(m));
 
 /** @type {(m: Message) => string | undefined} The name by which a call's updates refer to it. No ID in XML can equal it. */
 const callKey = (m) => m.call && `\0${m.call.id}`;
@@ -96,6 +100,7 @@ class Entry {
     this.content = contentOf(m);
     this.file = m.file;
     this.author = authorOf(m);
+    this.account = accountOf(m);
     this.correction = !!m.replaces && !m.retracts && !m.reacts && (m.text !== undefined || !!m.gone);
     this.original = !this.correction && hasContent(m);
     /** The ID of the message to update. */
@@ -262,9 +267,9 @@ export class Timeline {
 
   /** @param {Message} m */
   #duplicate(m) {
-    const author = authorOf(m);
+    const account = accountOf(m);
     return this.#bySid.get(m.sid) ?? this.#byId.get(m.origin || m.id)?.find((e) => {
-      if (e.author !== author || (e.m.sid && m.sid)) return false;
+      if (e.account !== account || (e.m.sid && m.sid)) return false;
       return e.m.sent || m.sent || ((m.origin || m.sid) && e.content.text === m.text);
     });
   }
@@ -380,7 +385,7 @@ export class Timeline {
     const allowed = (e) => {
       if (e === update || !(e.original || e.correction)) return false;
       if (update.correction && e.content.call) return false;
-      if (m.retracts || update.correction) return !!m.moderated || e.author === author;
+      if (m.retracts || update.correction) return !!m.moderated || e.account === update.account;
       return !!m.call || !!m.reacts || (author === 'peer' && e.author === 'me');
     };
     const archived = this.#bySid.get(reference);
@@ -410,10 +415,10 @@ export class Timeline {
       return;
     }
     if (m.call && entry.original) Object.assign(m, summarizeCall(m, updates.map((e) => e.m)));
-    for (const { author, m: { reacts, from } } of updates) {
+    for (const { account, m: { reacts, from } } of updates) {
       if (!reacts) continue;
-      (m.reactions ??= new Map()).set(author, reacts.with);
-      (m.reactors ??= new Map()).set(author, from);
+      (m.reactions ??= new Map()).set(account, reacts.with);
+      (m.reactors ??= new Map()).set(account, from);
     }
   }
 }

@@ -16,6 +16,7 @@ var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func
 
 // renameUser moves the user's preferences and updates the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
+	holderRenamed(tx, from, to)
 	for _, key := range mentions.Rows(tx, from) {
 		var row archivepb.Prefs
 		fsm.Load(tx, Table, key, &row)

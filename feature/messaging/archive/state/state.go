@@ -1,5 +1,5 @@
-// Package state stores users' archiving preferences (XEP-0441) in replicated state. The messages themselves are in the
-// message log.
+// Package state stores users' archiving preferences (XEP-0441) and the list of reused JIDs in replicated state. The
+// messages themselves are in the message log.
 //
 // Callers: the archive feature proposes and reads preferences; the message feature calls Keeps, or uses a user's cached
 // Prefs, before it proposes a message.
@@ -66,9 +66,12 @@ var Table = fsm.NewTable("archive.prefs") // user → Prefs
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/archive/state",
-		Tables:         []*fsm.Table{Table, mentions.Table},
+		Tables:         []*fsm.Table{Table, mentions.Table, reusedJIDs},
 		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
 		UserDeleted:    DeleteUser,
+		UserDeleting:   holderLeft,
+		ContactDeleted: func(tx *fsm.Tx, name string, _ []string) error { return holderLeft(tx, name) },
+		RightsShelved:  func(tx *fsm.Tx, from, _ string) error { return holderLeft(tx, from) },
 		UserRenamed:    renameUser,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}
