@@ -29,9 +29,8 @@ func (s *Session) End(clean bool, undelivered []*stanza.Packet) {
 	s.closed = true
 	undelivered = append(undelivered, s.missed...)
 	s.missed = nil
+	s.mu.Lock() // before s.out is released: until s.ending is set, Deliver would add to s.missed, which is not read again
 	s.out.Unlock()
-
-	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ending != nil {
 		return
