@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // people come to a turnstile and note in which order they got through, and who did not.
@@ -216,6 +218,16 @@ func TestClientThatGaveUp(t *testing.T) {
 		w := f.srvConn(d)
 		return w == nil || w.hungUp()
 	})
+}
+
+// TestAcceptWhileRateIsSet: a connection is admitted while another listener has only half configured the rate limit.
+func TestAcceptWhileRateIsSet(t *testing.T) {
+	f := start(t)
+	r := f.srv.running()
+	r.gate.node.SetLimit(rate.Limit(f.live.Int(setRate)))
+	if err := r.waitTurn(false); err != nil {
+		t.Error(err)
+	}
 }
 
 // srvConn returns the server's end of a client's connection; nil if it is closed, or not known yet.

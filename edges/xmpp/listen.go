@@ -44,6 +44,7 @@ func cannotListen(address string, err error) error {
 }
 
 func (r *run) accept(l net.Listener, direct bool) {
+	logged := rate.Sometimes{Interval: time.Minute}
 	for shard := 0; ; shard++ {
 		c, err := l.Accept()
 		switch {
@@ -52,7 +53,7 @@ func (r *run) accept(l net.Listener, direct bool) {
 		case r.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default:
-			r.srv.o.Logger.Warn("accept_failed", "address", l.Addr().String(), "error", err.Error())
+			logged.Do(func() { r.srv.o.Logger.Warn("accept_failed", "address", l.Addr().String(), "error", err.Error()) })
 			time.Sleep(acceptPause)
 		}
 	}
@@ -113,9 +114,9 @@ func (r *run) waitTurn(free bool) error {
 		return nil
 	}
 	n, limit := r.gate.node, rate.Limit(r.srv.o.Live.Int(setRate))
-	if n.Limit() != limit {
-		n.SetLimit(limit)
+	if n.Limit() != limit || n.Burst() != int(limit) { // another listener may be between the two calls
 		n.SetBurst(int(limit))
+		n.SetLimit(limit)
 	}
 	return n.Wait(r.ctx)
 }
