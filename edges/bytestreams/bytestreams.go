@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/edges"
 	"muster/internal/fault"
 	"muster/internal/process/panics"
@@ -89,6 +91,7 @@ func (s *service) Start(context.Context) error {
 }
 
 func (s *service) accept(ln net.Listener) {
+	logged := rate.Sometimes{Interval: time.Minute}
 	for {
 		c, err := ln.Accept()
 		switch {
@@ -97,7 +100,7 @@ func (s *service) accept(ln net.Listener) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default: // too many open files, perhaps
-			s.n.Logger.Warn("accept_failed", "error", err)
+			logged.Do(func() { s.n.Logger.Warn("accept_failed", "error", err) })
 			time.Sleep(acceptPause)
 		}
 	}

@@ -21,6 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/internal/fault"
 	"muster/internal/network/rawio"
 	"muster/replication/pki"
@@ -373,13 +375,14 @@ func handshakeFault(node uint32, err error) error {
 
 func (m *Mesh) acceptLoop(ln net.Listener) {
 	defer m.done.Done()
+	logged := rate.Sometimes{Interval: time.Minute}
 	for {
 		raw, err := ln.Accept()
 		if err != nil {
 			if m.isClosed() || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
 				return
 			}
-			m.cfg.Logger.Warn("mesh_accept_failed", "err", err)
+			logged.Do(func() { m.cfg.Logger.Warn("mesh_accept_failed", "err", err) })
 			time.Sleep(10 * time.Millisecond) // out of file descriptors: give others time to close some
 			continue
 		}

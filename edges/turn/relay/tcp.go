@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/internal/network/rawio"
 	"muster/internal/process/panics"
 )
@@ -25,11 +27,12 @@ func (s *Server) listenTCP(address netip.AddrPort, secure *tls.Config) error {
 	}
 	s.listeners = append(s.listeners, ln.Close)
 	s.running.Go(func() {
+		logged := rate.Sometimes{Interval: errorLogInterval}
 		for s.ctx.Err() == nil {
 			if conn, err := ln.Accept(); err == nil {
 				s.running.Go(func() { s.serveStream(rawio.Wrap(conn), secure) })
 			} else if s.ctx.Err() == nil {
-				s.o.Logger.Warn("accept_failed", "error", err)
+				logged.Do(func() { s.o.Logger.Warn("accept_failed", "address", address.String(), "error", err) })
 				time.Sleep(errorPause)
 			}
 		}
