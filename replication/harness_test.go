@@ -105,7 +105,18 @@ func (p *memPort) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *memPort) Close() error { p.once.Do(func() { close(p.closed) }); return nil }
+// Close also resets the connections in the backlog, as TCP does.
+func (p *memPort) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	for {
+		select {
+		case c := <-p.conns:
+			_ = c.Close()
+		default:
+			return nil
+		}
+	}
+}
 
 func (p *memPort) Addr() net.Addr { return nodeAddr(p.addr) }
 
@@ -141,9 +152,15 @@ func (e memEnd) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	select {
 	case p.conns <- b:
 	case <-p.closed:
-		return nil, errors.New("connection refused")
 	case <-ctx.Done():
+		_, _ = a.Close(), b.Close()
 		return nil, ctx.Err()
+	}
+	select {
+	case <-p.closed: // Close may have emptied the backlog before b was added
+		_, _ = a.Close(), b.Close()
+		return nil, errors.New("connection refused")
+	default:
 	}
 	e.net.mu.Lock()
 	defer e.net.mu.Unlock()

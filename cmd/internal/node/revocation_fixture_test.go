@@ -418,7 +418,9 @@ func (p *sipPeer) message(method, headers, body string) string {
 // request answers one digest challenge and returns the final response from its status code on, or "" if the connection ends.
 func (p *sipPeer) request(method, headers, body string) string {
 	p.seq++
-	response, _ := p.try(p.message(method, headers, body), "SIP/2.0 ([2-6].*?\r\n)\r\n")
+	read, _ := p.try(p.message(method, headers, body), "^(.*?SIP/2.0 [2-6].*?\r\n)\r\n")
+	response := submatch("(?s)SIP/2.0 ([2-6].*)", read)
+	p.unread = submatch("(?s)(NOTIFY sip:.*?)SIP/2.0 [2-6]", read) + p.unread // it may precede the response (RFC 6665 section 4.1.2.4)
 	if !strings.HasPrefix(response, "401") || p.password == "" || strings.Contains(headers, "Authorization") {
 		return response
 	}

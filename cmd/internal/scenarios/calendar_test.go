@@ -385,8 +385,8 @@ func TestCalendarEscapedNames(t *testing.T) {
 		w := newWorld(t)
 		defer w.close()
 		for name, mailbox := range map[string]string{`o\27brien`: "o'brien@" + domain, `ada\40corp.example`: "ada@corp.example"} {
+			w.calendars.meet(mailbox, 0, time.Hour, "busy") // first, because a new user's calendar may be read at once
 			w.addUser(name, false)
-			w.calendars.meet(mailbox, 0, time.Hour, "busy")
 		}
 		w.must(config.SetEntry("presence.meeting_alone", "true", 0))
 		time.Sleep(time.Minute)

@@ -32,6 +32,7 @@ func TestSIPWatcherUnderPolicy(t *testing.T) {
 	o := newOffice(t, 1)
 	bob := o.login("bob/pad")
 	bob.send("<presence/>")
+	o.poll("bob's presence", func() bool { return o.nodes[1].router.PresenceStore().Online(bob.session.JID().Bare()) })
 	password := o.phonePassword()
 	subscribe := func(want string) *phone {
 		t.Helper()
