@@ -108,6 +108,8 @@ func (g *Group) intercept(rpc raft.RPC) bool {
 			rpc.Respond(&raft.TimeoutNowResponse{}, errNotFromLeader)
 			return true
 		}
+	case *raft.RequestPreVoteRequest:
+		g.trans.recordRival(req)
 	case *raft.AppendEntriesRequest:
 		g.skipCompacted(req)
 	case *raft.InstallSnapshotRequest:

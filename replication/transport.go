@@ -52,6 +52,7 @@ type trackingTransport struct {
 	inbox           chan raft.RPC                   // unbuffered channel that passes incoming RPCs to the Raft library's main loop
 	ackedHeartbeats chan *raft.AppendEntriesRequest // queues an already answered heartbeat for the Raft library's main loop
 	lastHeartbeat   atomic.Pointer[arrival]         // time and term of the last heartbeat that the transport answered itself
+	rival           atomic.Pointer[rival]           // the last one; see split_vote.go
 
 	overload overload
 

@@ -3,6 +3,7 @@ package replication
 import (
 	"bytes"
 	"math/rand/v2"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -85,7 +86,10 @@ func (t voteTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 	return t.tryVoterIDs(id, func(name []byte) (granted, later bool, err error) {
 		asked := *args
 		asked.ID, *resp = name, raft.RequestPreVoteResponse{}
-		err = t.NetworkTransport.RequestPreVote(id, target, &asked, resp)
+		sent := time.Now()
+		if err = t.NetworkTransport.RequestPreVote(id, target, &asked, resp); err == nil && resp.Granted {
+			t.yieldToRival(args, sent)
+		}
 		return resp.Granted, resp.Term > args.Term, err
 	})
 }
