@@ -48,6 +48,7 @@ type fedWatcher struct {
 	seen      uint32      // CSeq of the last SUBSCRIBE that a NOTIFY has answered
 	shown     contentHash // of the last NOTIFY that was accepted
 	notBefore int64       // Unix milliseconds: the peer's Retry-After
+	forgetAt  int64       // Unix milliseconds: when to stop waiting for the last state of a deleted dialog; 0 while it exists
 	dead      bool        // the watcher no longer knows the dialog
 
 	unsubscribed atomic.Bool
@@ -265,6 +266,7 @@ func (w *fedWatcher) step() time.Time {
 		w.deleted.Store(d) // dialogChanged does not find the watchers of a removed domain
 		return time.Now()
 	}
+	w.forgetAt = 0
 	state, body := w.render(d, r.feature.Access(d.User, d.Watcher))
 	sum := sha256.Sum256(append([]byte(state), body...))
 	if contentHash(sum[:]) == w.shown && w.seen == d.Seen {
@@ -300,10 +302,12 @@ func (w *fedWatcher) earliest(d *sipdomain.Dialog) time.Time {
 // ended sends the final NOTIFY of a deleted dialog.
 func (w *fedWatcher) ended() time.Time {
 	d := w.deleted.Load()
-	switch {
-	case d == nil && w.Failures == 0: // the change has not arrived yet; after a snapshot it never does
-		w.Failures++
-		return time.Now().Add(agenda.LongestBackoff)
+	if w.forgetAt == 0 {
+		w.forgetAt = time.Now().Add(agenda.LongestBackoff).UnixMilli()
+	}
+	switch at := time.UnixMilli(w.forgetAt); {
+	case d == nil && time.Now().Before(at): // the change has not arrived yet; after a snapshot it never does
+		return at
 	case d != nil && !w.dead:
 		w.terminate(d)
 	}
