@@ -199,7 +199,7 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 		if u.Admin {
 			role = string(operation.Administrator)
 		}
-		t.row(u.Name, u.DisplayName, u.Email, u.IM && bots.BotID(o.p.State, u.Name) == 0, u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly))
+		t.row(u.Name, u.DisplayName, u.Email, u.Active() && bots.BotID(o.p.State, u.Name) == 0, u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly))
 		return ctx.Err() == nil
 	})
 	return ctx.Err()
