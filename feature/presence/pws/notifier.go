@@ -220,9 +220,12 @@ func (w *watch) stopCallback() {
 
 // evaluate calls back if what the user may see of the contacts has changed and no notification is waiting to be read.
 func (n *notifier) evaluate(ctx context.Context, w *watch, contacts ...jid.JID) {
+	n.mu.Lock()
+	row := w.row
+	n.mu.Unlock()
 	prints := make([]uint64, len(contacts))
 	for i, contact := range contacts {
-		prints[i] = fingerprint(n.f.subscribedPresence(w.row, w.user, contact))
+		prints[i] = fingerprint(n.f.subscribedPresence(row, w.user, contact))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"google.golang.org/protobuf/proto"
+
 	peers "muster/feature/peering/state"
 	"muster/feature/presence/pws/state/pwspb"
 	"muster/fsm"
@@ -183,17 +185,17 @@ func setSubscription(tx *fsm.Tx, e *log.Entry) error {
 		_, removed := slices.BinarySearch(body.Remove, c)
 		return removed
 	})
-	key, value := []byte(SubscriptionKey(app, user, row.Id)), fsm.Encode(row)
+	key := []byte(SubscriptionKey(app, user, row.Id))
 	switch {
 	case body.Delete || len(row.Contacts) == 0:
 		tx.Delete(SubscriptionTable, key)
-	case len(row.Contacts) > MaxContacts || len(value) > maxSubscriptionSize:
+	case len(row.Contacts) > MaxContacts || proto.Size(row) > maxSubscriptionSize:
 		return refuse(fault.TooLarge, "a subscription can have at most 5000 contacts and 512 KiB")
-	case tx.Version() >= sinceIdentities:
-		bindContacts(tx, row, before, body.Add)
-		tx.Save(SubscriptionTable, key, row)
 	default:
-		tx.Put(SubscriptionTable, key, value)
+		if tx.Version() >= sinceIdentities {
+			bindContacts(tx, row, before, body.Add)
+		}
+		tx.Save(SubscriptionTable, key, row)
 	}
 	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.Id))
 	return nil
