@@ -53,7 +53,16 @@ func redirected(name string, to *sasl.Redirect) error {
 
 // locate turns a refusal with the cause ErrOtherCluster into a redirect. It returns other errors unchanged.
 func (s *Service) locate(ctx context.Context, who jid.JID, refusal error) error {
-	if s.o.Peers == nil || !errors.Is(refusal, ErrOtherCluster) {
+	if !errors.Is(refusal, ErrOtherCluster) {
+		return refusal
+	}
+	return s.Redirect(ctx, who, refusal)
+}
+
+// Redirect returns a fault whose cause is the *sasl.Redirect to a user's cluster, or refusal if no peer has the user.
+// The caller must have authenticated the client. Fault: Unavailable if that cluster is unreachable.
+func (s *Service) Redirect(ctx context.Context, who jid.JID, refusal error) error {
+	if s.o.Peers == nil {
 		return refusal
 	}
 	switch to, err := s.o.Peers.Locate(ctx, who); {

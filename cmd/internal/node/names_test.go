@@ -93,7 +93,7 @@ func TestNames(t *testing.T) {
 			return l.https("POST", "/EPASSoap/service/v80", `<Envelope xmlns="http://www.w3.org/2003/05/soap-envelope"><Body>`+
 				epasLogin(name, labPassword, `xmlns="urn:cisco:epas:soap"`)+`</Body></Envelope>`).Header.Get("Location")
 		}},
-		{"PWS", "<sessionKey>", "does not exist", func(l *lab, name string) string {
+		{"PWS", "<sessionKey>", "307 https://" + home.HTTPS(), func(l *lab, name string) string {
 			return l.rest("PUT", "/users/"+url.PathEscape(name)+"/session", apps[l], "")
 		}},
 		{"SIP", "200 OK", "401 ", func(l *lab, name string) string {

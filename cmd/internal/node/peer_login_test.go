@@ -119,6 +119,22 @@ func TestLoginAtPeer(t *testing.T) {
 	front.expect("one-time password", front.stream().exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea@x.test\x00token="+oneTime, ""), loginOutcome), redirect)
 	home.expect("one-time password after the redirect", home.oneTimeLogin("lea", oneTime), "success")
 
+	front.enable("pws.enabled")
+	app := front.application("crm")
+	onBehalf := func(name, key string) string { return front.rest("POST", "/users/"+name+"/sessions", key, "") }
+	login := "<login><username>lea</username><app-session-id>" + app + "</app-session-id></login>"
+	soapLogin := func(space string) string {
+		return front.text("POST", "/presence-service/soap", `<e:Envelope xmlns:e="http://schemas.xmlsoap.org/soap/envelope/" xmlns="`+space+`">`+
+			`<e:Header><session-key>`+app+`</session-key></e:Header><e:Body>`+login+`</e:Body></e:Envelope>`)
+	}
+	const primary = `<redirect primaryServer="127.0.0.1"`
+	front.contains("PWS REST", onBehalf("lea", app), "307 https://"+home.HTTPS()+"/presence-service/users/lea/sessions ", "<session>"+primary)
+	front.contains("PWS with Cisco's WSDL", soapLogin("urn:cisco:cup:presence:soap"), "200 ", "<loginResponse", primary)
+	front.contains("PWS with Muster's WSDL", soapLogin("urn:cisco:cup:tpi:soap"), "<code>113<", "on the cluster home")
+	front.expect("EPAS application", front.epas("", login), "307 https://"+home.HTTPS())
+	front.expect("PWS with a wrong key", onBehalf("lea", "wrong"), "<code>101<")
+	front.expect("PWS, unknown name", onBehalf("nobody", app), "<code>113<")
+
 	idp := front.newIdP().enable()
 	bearerLogin := func(token string) string {
 		return front.stream().exchange(sasl2("OAUTHBEARER", bearer(token), ""), "<challenge|"+loginOutcome)
@@ -193,6 +209,7 @@ func TestLoginAtPeer(t *testing.T) {
 	down := front.plainLogin("lea", labPassword)
 	front.expect("peer down", down, "temporary-auth-failure")
 	front.expect("peer down, unknown name", front.plainLogin(unknown, "wrong"), down)
+	front.expect("peer down, PWS", onBehalf("lea", app), "<code>210<")
 	front.expect("peer down, token", bearerLogin(idp.freshToken()), "temporary-auth-failure")
 	for _, name := range []string{"pat@mail.test", "sip:pat@mail.test", "nobody@mail.test", "+4930123"} {
 		front.expect("peer down, "+name, front.plainLogin(name, labPassword), down)

@@ -67,9 +67,9 @@ func (s *service) serveEPAS(w http.ResponseWriter, r *http.Request) {
 	}
 	content, err := s.answerEPAS(r, env)
 	status := http.StatusOK
-	if to, ok := errors.AsType[*sasl.Redirect](err); ok && to.HTTPS != "" { // the body is for clients that do not follow it
+	if to := redirectTarget(err); to != "" { // the body is for clients that do not follow it
 		status = http.StatusTemporaryRedirect
-		w.Header().Set("Location", "https://"+to.HTTPS+r.URL.EscapedPath())
+		w.Header().Set("Location", "https://"+to+r.URL.EscapedPath())
 	}
 	var refused *pwsapi.Error
 	switch code := fault.CodeOf(err); {

@@ -127,7 +127,7 @@ func (s *service) loginApplication(r *http.Request, name, password, client strin
 	return s.pws.LoginApplication(r.Context(), name, password, force)
 }
 
-// loginOnBehalf opens a user's session with an application's session key.
+// loginOnBehalf opens a user's session with an application's session key. For a peer's user it returns a redirect.
 func (s *service) loginOnBehalf(r *http.Request, key, name string, force bool) (pwsapi.Session, error) {
 	app, err := s.admit(key)
 	switch {
@@ -138,13 +138,25 @@ func (s *service) loginOnBehalf(r *http.Request, key, name string, force bool) (
 	}
 	u := s.resolve(r, name, applicationPrefix+app.Application)
 	if !user.Exists(s.State, u.String()) {
-		return pwsapi.Session{}, pwsapi.BadUser.Err("the user does not exist or is disabled")
+		err = pwsapi.BadUser.Err("the user does not exist or is disabled")
+		if s.Router.IsLocalDomain(u.Domain) { // peers locate only users of shared domains
+			err = s.Auth.Redirect(r.Context(), u, err)
+		}
+		return pwsapi.Session{}, err
 	}
 	session, err := s.pws.LoginUser(r.Context(), app.Session, u, force)
 	if err == nil {
 		s.Auth.RecordLogin(visit(r, u.String(), applicationPrefix+app.Application, "on-behalf"))
 	}
 	return session, err
+}
+
+// redirectTarget returns the HTTPS address of the peer cluster to which an error redirects a login; "" if there is none.
+func redirectTarget(err error) string {
+	if to, ok := errors.AsType[*sasl.Redirect](err); ok {
+		return to.HTTPS
+	}
+	return ""
 }
 
 // nodesFor returns the primary and backup node of a user. For an application they are this node and another one that is up.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/auth/names"
+	"muster/auth/sasl"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -105,7 +106,9 @@ func (s *service) asError(err error) *pwsapi.Error {
 		return e
 	}
 	code := pwsapi.Internal
-	if c := fault.CodeOf(err); c.Retryable() {
+	if _, redirected := errors.AsType[*sasl.Redirect](err); redirected {
+		code = pwsapi.BadUser
+	} else if c := fault.CodeOf(err); c.Retryable() {
 		code = pwsapi.Overloaded
 	} else if c == fault.Internal {
 		s.Logger.Error("web_service_failed", "error", err)

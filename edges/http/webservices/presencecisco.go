@@ -3,6 +3,7 @@ package webservices
 import (
 	"encoding/xml"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -54,6 +55,11 @@ func toCisco(request *xmltree.Element, content []*xmltree.Element) []*xmltree.El
 		return []*xmltree.Element{xmltree.New("presenceResponse", xmltree.Text("presenceType", typ), ciscoPresenceList(list, typ))}
 	}
 	return content
+}
+
+// ciscoRedirect returns the result of a login that belongs at another server. Clients add their own port.
+func ciscoRedirect(address string) *xmltree.Element {
+	return xmltree.New("redirect").Set("primaryServer", (&url.URL{Host: address}).Hostname())
 }
 
 // ciscoPresenceList returns nil for an empty list, which the schema does not allow.

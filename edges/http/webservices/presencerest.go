@@ -73,7 +73,10 @@ func (s *service) serveREST(w http.ResponseWriter, r *http.Request, route restRo
 	if err == nil {
 		content, err = s.runPresence(r, key, r.PathValue("user"), in)
 	}
-	switch {
+	switch to := redirectTarget(err); {
+	case to != "":
+		w.Header().Set("Location", "https://"+to+r.URL.EscapedPath())
+		writeXML(w, http.StatusTemporaryRedirect, xmlType, xmltree.New(route.root, ciscoRedirect(to)).Document())
 	case err != nil:
 		s.count.pwsErrors.Add(1)
 		e := s.asError(err)

@@ -55,6 +55,10 @@ func (s *service) servePresenceSOAP(w http.ResponseWriter, r *http.Request) {
 			in, key = fromCisco(in, key)
 		}
 		content, err := s.runPresence(r, key, "", in)
+		if to := redirectTarget(err); to != "" && cisco { // presence.xsd has no redirect, so its clients get a fault
+			writeXML(w, http.StatusOK, env.Version.ContentType(), env.Version.Wrap(xmltree.New("loginResponse", ciscoRedirect(to)).In(ciscoNamespace)))
+			return
+		}
 		if err == nil {
 			if cisco {
 				content, space = toCisco(in, content), ciscoNamespace
