@@ -251,6 +251,7 @@ const (
 	RosterConnect     Kind = 400
 	RosterIndex       Kind = 401
 	MessageEndHold    Kind = 402
+	MessageFence      Kind = 403
 	BotCreate         Kind = 420
 	BotGrant          Kind = 421
 	BotRevoke         Kind = 422
@@ -429,6 +430,7 @@ var kinds = []KindInfo{
 	{RosterConnect, "roster.connect", "feature/contacts/roster/state", Control, 5, false, true},
 	{RosterIndex, "roster.index", "feature/contacts/roster/state", Control, 6, false, false},
 	{MessageEndHold, "message.end-hold", "feature/messaging/message/state", Message, 6, false, false},
+	{MessageFence, "message.fence", "feature/messaging/message/state", Message, 6, false, false},
 	{BotCreate, "bot.create", "feature/messaging/bots/state", Control, 6, false, false},
 	{BotGrant, "bot.grant", "feature/messaging/bots/state", Control, 6, false, false},
 	{BotRevoke, "bot.revoke", "feature/messaging/bots/state", Control, 6, false, false},

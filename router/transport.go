@@ -27,6 +27,8 @@ type Transport struct {
 	// SendOnce replaces Send for a transport whose remote side discards duplicates. It also takes an ID that stays the
 	// same when the stanza is retransmitted. The ID is zero for a stanza that is not persisted.
 	SendOnce func(p *stanza.Packet, id Transfer, done func(error))
+	// Bind returns the Transfer.Recipient for a JID. The outbound queue calls it before it reads the JID's stanzas. It may be nil.
+	Bind func(to jid.JID) Binding
 	// Destination names the remote system that receives a JID's stanzas. Unacknowledged stanzas are limited separately
 	// for each system. If Destination is nil, the JID's domain is used as the name.
 	Destination func(to jid.JID) string
@@ -40,6 +42,16 @@ type Transport struct {
 type Transfer struct {
 	Time int64 // when the sending cluster accepted the stanza, in Unix nanoseconds; 0 turns off duplicate detection for the stanza
 	ID   uint64
+
+	Recipient Binding // of an outbound queued stanza
+	Checked   uint64  // of an inbound stanza: the control log index at which its accounts were checked; 0: unknown
+}
+
+// Binding names the account that a peer cluster's JID had when this node looked it up.
+type Binding struct {
+	Peer     string // ID
+	Cursor   uint64 // how far this node had applied that peer's renames and deletions
+	Identity uint64 // of the account; 0: unknown
 }
 
 // Transfer returns the ID that a peer cluster gave the stanza that this actor is handling. The ID is used to detect

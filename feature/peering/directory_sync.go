@@ -170,6 +170,10 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 		return false, 0, err
 	}
 	add, remove, invalid := diff(r, id, &reply, digests)
+	if listed := len(remove); !reply.Identified { // renames are outstanding, and must take the users' rights along first
+		remove = slices.DeleteFunc(remove, func(name string) bool { return state.PassesToDuplicate(r, id, name) })
+		reply.More = reply.More || len(remove) < listed
+	}
 	if err := f.store(ctx, id, add, remove, details(&reply, req.RenameCursor)); err != nil {
 		return false, 0, err
 	}

@@ -101,6 +101,7 @@ func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
 	pending := &userpb.Rename{From: r.From, To: r.To, Index: tx.Index(), Time: tx.Time().UnixNano(), Contacts: r.Contacts}
 	tx.Save(RenameTable, []byte(r.From), pending)
 	tx.Save(RenameTable, []byte(r.To), pending)
+	release(tx, r.From)
 	return nil
 }
 

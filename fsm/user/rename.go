@@ -32,6 +32,8 @@ type Rename struct {
 	Index    uint64 // log index of the rename entry
 	Time     time.Time
 	Contacts []string // if the renamed user belongs to a peer cluster, the local users who may have the old JID in their rosters; otherwise empty
+
+	MessageIndex uint64 // for RenamedEntry: the message log's index after the messages were moved
 }
 
 // RenameEntry returns the log entry that changes a user's JID. The user keeps all data, the password and rights, but
@@ -44,7 +46,7 @@ func RenameEntry(from, to string) *log.Entry {
 // RenamedEntry returns the log entry that marks a user's rename as complete. Propose it once the user's messages have
 // been moved to the new JID.
 func RenamedEntry(r Rename) *log.Entry {
-	return log.New(log.UserRenamed, &userpb.Rename{From: r.From, To: r.To, Index: r.Index})
+	return log.New(log.UserRenamed, &userpb.Rename{From: r.From, To: r.To, Index: r.Index, MessageIndex: r.MessageIndex})
 }
 
 // PendingRename looks up an unfinished user rename by the old or the new JID. A rename is unfinished until the user's
@@ -72,7 +74,7 @@ func PendingRenames(r fsm.Reader) (all []Rename) {
 func decodeRename(b []byte) Rename {
 	var row userpb.Rename
 	fsm.Decode(RenameTable, b, &row)
-	return Rename{row.From, row.To, row.Index, time.Unix(0, row.Time).UTC(), row.Contacts}
+	return Rename{From: row.From, To: row.To, Index: row.Index, Time: time.Unix(0, row.Time).UTC(), Contacts: row.Contacts}
 }
 
 // MessagesSettled reports whether a JID is free of unfinished work on its stored messages. Such work results from a
@@ -151,6 +153,7 @@ func (h Hooks) rename(tx *fsm.Tx, e *log.Entry) error {
 	pending := &userpb.Rename{From: from, To: to, Index: tx.Index(), Time: tx.Time().UnixNano()}
 	tx.Save(RenameTable, []byte(from), pending)
 	tx.Save(RenameTable, []byte(to), pending)
+	release(tx, from)
 	return h.unshelve(tx, from)
 }
 
@@ -162,6 +165,7 @@ func renamed(tx *fsm.Tx, e *log.Entry) error {
 	if p, ok := PendingRename(tx, body.From); ok && p.Index == body.Index {
 		tx.Delete(RenameTable, []byte(p.From))
 		tx.Delete(RenameTable, []byte(p.To))
+		settleRelease(tx, p.From, p.Index, body.MessageIndex)
 	}
 	return nil
 }

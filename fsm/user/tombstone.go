@@ -21,6 +21,8 @@ type Tombstone struct {
 	Index uint64
 
 	KeepQueue bool // whether to keep the JID's outbound queue, whose messages must still be sent to the peer cluster that hosts the user
+
+	MessageIndex uint64 // for PurgedEntry: the message log's index after the purge
 }
 
 func putTombstone(tx *fsm.Tx, name string, keepQueue bool) {
@@ -29,12 +31,13 @@ func putTombstone(tx *fsm.Tx, name string, keepQueue bool) {
 		value = append(value, 1)
 	}
 	tx.Put(tombstones, []byte(name), value)
+	release(tx, name)
 }
 
 // Tombstones lists the deleted users whose messages must still be deleted, up to the given limit.
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
 	r.Scan(tombstones, nil, nil, func(k, v []byte) bool {
-		all = append(all, Tombstone{string(k), binary.BigEndian.Uint64(v), len(v) > 8})
+		all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepQueue: len(v) > 8})
 		return len(all) < limit
 	})
 	return all
@@ -76,7 +79,7 @@ func MessagesSince(r fsm.Reader, name string) time.Time {
 // another account with the same JID was deleted in the meantime, the entry does nothing: that account's messages must
 // still be deleted.
 func PurgedEntry(t Tombstone) *log.Entry {
-	return log.New(log.UserPurged, &userpb.Purged{Name: fsm.Text(t.Name), Index: t.Index})
+	return log.New(log.UserPurged, &userpb.Purged{Name: fsm.Text(t.Name), Index: t.Index, MessageIndex: t.MessageIndex})
 }
 
 func purged(tx *fsm.Tx, e *log.Entry) error {
@@ -86,6 +89,7 @@ func purged(tx *fsm.Tx, e *log.Entry) error {
 	}
 	if v, ok := tx.Get(tombstones, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
 		tx.Delete(tombstones, []byte(body.Name))
+		settleRelease(tx, body.Name, body.Index, body.MessageIndex)
 		for _, key := range fsm.Keys(tx, federatedContacts, fsm.Prefix(body.Name)) {
 			tx.Delete(federatedContacts, key)
 		}

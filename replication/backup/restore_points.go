@@ -21,7 +21,7 @@ const (
 // dependentKinds lists the entry types that act on or confirm a change committed in the other Raft log. A restore must
 // not include such an entry without that change.
 var dependentKinds = []log.Kind{
-	log.MessageVersion, log.MessageRename, log.MessagePurge, log.MessageEndHold,
+	log.MessageVersion, log.MessageRename, log.MessagePurge, log.MessageEndHold, log.MessageFence,
 	log.UserRenamed, log.UserPurged, log.UserDepart, log.UserAdmit, log.MoveUpdate, log.ComplianceHold, log.ComplianceFact,
 }
 

@@ -232,6 +232,14 @@ func (h *Host) Stall(on bool) {
 	h.messages.setStall(on)
 }
 
+// Lag blocks the writes to one log only, until Stall(false).
+func (h *Host) Lag(messageLog bool) {
+	h.c.Trace.Notef("lag %s, message log: %v", h.Name, messageLog)
+	h.c.touch()
+	h.log.setStall(!messageLog)
+	h.messages.setStall(messageLog)
+}
+
 // SlowDisk makes each write to either log take that long.
 func (h *Host) SlowDisk(write time.Duration) {
 	h.c.Trace.Notef("disk of %s: %v per write", h.Name, write)

@@ -1,10 +1,13 @@
 package remote
 
 import (
+	"time"
+
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -17,13 +20,39 @@ func queueChangesOwner(r fsm.Reader, name string) bool {
 	return renaming || user.Departing(r, name)
 }
 
+// lagRetry is the pause before a queue checks again whether this node's message log has caught up.
+const lagRetry = 100 * time.Millisecond
+
+// queueLags reports whether this node's copy of a queue may still have stanzas that a rename or a purge has removed.
+func queueLags(c *router.Ctx) bool {
+	release := user.ReleaseOf(c.State(), c.User().String())
+	return release.Lags(c.Messages()) && time.Since(release.Settled) < user.MaxReleaseLag
+}
+
+func (f *Feature) bind(to jid.JID) router.Binding {
+	if t := f.named(f.r.Resolve(to).Transport); t != nil && t.Bind != nil {
+		return t.Bind(to)
+	}
+	return router.Binding{}
+}
+
+// outdated reports whether an inbound stanza's sender or recipient has released its JID since the transport checked it.
+func (at arrival) outdated(r fsm.Reader) bool {
+	return at.id.Checked != 0 && at.id.Checked < r.Index() && user.ReleasedAfter(r, at.id.Checked, at.p.From.Bare().String(), at.p.To.Bare().String())
+}
+
 // transmitQueued is transmit for a queued stanza. It fails for an earlier holder's, including a deleted duplicate's offline message.
-func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, done func(error)) {
-	if r := f.r.State(); m.ForOtherAccount(r) || !m.ForPeer && f.r.IsPeer(p.To) && user.Purging(r, m.To) {
+func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, to router.Binding, done func(error)) {
+	r := f.r.State()
+	if user.Exists(r, m.To) { // a duplicate, which may be deleted again; expireUnroutable bounces the stanza otherwise
+		done(fault.New(fault.Unavailable, "remote.send", m.To, "a local account has taken the JID "+m.To))
+		return
+	}
+	if m.ForOtherAccount(r) || !m.ForPeer && f.r.IsPeer(p.To) && user.Purging(r, m.To) {
 		done(errOtherAccount(m.To))
 		return
 	}
-	f.transmit(p, router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID()}, done)
+	f.transmit(p, router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID(), Recipient: to}, done)
 }
 
 func errOtherAccount(name string) *fault.Error {

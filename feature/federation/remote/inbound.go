@@ -11,6 +11,7 @@ import (
 	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/stanza"
@@ -42,16 +43,21 @@ func (f *Feature) Receive(ctx context.Context, ps []*stanza.Packet, again bool) 
 const (
 	flagAgain     = 1
 	flagTransfers = 2 // each stanza follows its router.Transfer; from cluster version 5
+	flagChecked   = 4 // each router.Transfer includes Checked; from cluster version 6
 )
 
 // ReceiveOnce is Receive with the identity of each stanza, by which the message log discards repeats.
 func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []router.Transfer, again bool) (dealt int, err error) {
 	all := ps[:min(len(ps), atOnce)]
 	from := ps[0].From.Bare()
+	checked := ids != nil && ids[0].Checked != 0
 	var body []byte
 	for i, p := range all {
 		if ids != nil {
 			body = wire.AppendUint64(wire.AppendUint64(body, uint64(ids[i].Time)), ids[i].ID)
+		}
+		if checked {
+			body = wire.AppendUint64(body, ids[i].Checked)
 		}
 		body = wire.AppendText(body, stanza.AppendBinary(nil, p))
 	}
@@ -62,6 +68,9 @@ func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []ro
 		}
 		if ids != nil {
 			first |= flagTransfers
+		}
+		if checked {
+			first |= flagChecked
 		}
 		return append([]byte{first}, body...)
 	})
@@ -120,6 +129,9 @@ func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, err
 	for len(s.B) > 0 && !s.Bad {
 		if flags&flagTransfers != 0 {
 			ids = append(ids, router.Transfer{Time: int64(s.Uint64()), ID: s.Uint64()})
+			if flags&flagChecked != 0 {
+				ids[len(ids)-1].Checked = s.Uint64()
+			}
 		}
 		all = append(all, s.Bytes())
 	}
@@ -169,6 +181,13 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 	if !alone && (p.Kind != stanza.KindMessage || !f.r.IsLocal(p.To) && !f.inTransit(p)) {
 		return false
 	}
+	if at.outdated(c.State()) {
+		if alone { // settled expects failures in order
+			a.arriving, a.busy = a.arriving[1:], a.busy+1
+			f.settled(c, a, at, user.ErrReleased("federation.receive", p.To.Bare().String()))
+		}
+		return false
+	}
 	if !at.admitted && (p.Kind == stanza.KindMessage && f.r.Filtering() || p.Kind == stanza.KindPresence && f.r.FilteringPresence()) {
 		if alone {
 			f.submit(c, a)
@@ -202,7 +221,7 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		done := func(c *router.Ctx, err error) { f.settled(c, a, at, err) }
 		e := f.recorder.Subscription(c, p)
 		if e == nil {
-			f.subscription(c, p, typ, done)
+			f.subscription(c, at, typ, done)
 			return true
 		}
 		c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
@@ -210,7 +229,7 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 				done(c, res.Err)
 				return
 			}
-			f.subscription(c, p, typ, done)
+			f.subscription(c, at, typ, done)
 		}, e)
 		return false
 	}
@@ -317,8 +336,8 @@ func passing(err error) bool {
 }
 
 // subscription writes a subscription stanza from a remote JID to the log, and passes on what follows.
-func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.Type, done func(c *router.Ctx, err error)) {
-	bare := p.Clone()
+func (f *Feature) subscription(c *router.Ctx, at arrival, typ rosterstate.Type, done func(c *router.Ctx, err error)) {
+	p, bare := at.p, at.p.Clone()
 	bare.From, bare.To = c.User(), p.To.Bare()
 	if f.inTransit(p) {
 		f.forwardSubscription(c, bare, done)
@@ -337,5 +356,5 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 			res.Err = err
 		}
 		done(c, res.Err)
-	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil)})))
+	}, rosterstate.SubscriptionEntry(reach.Subscription(f.r, rosterstate.Request{From: bare.From, To: bare.To, Type: typ, Payload: bare.AppendTo(nil), Checked: at.id.Checked})))
 }

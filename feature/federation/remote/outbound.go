@@ -99,7 +99,13 @@ func (f *Feature) resumeNext(destination string) {
 func (f *Feature) drain(c *router.Ctx, turn bool) {
 	q, to := queueOf(c), c.User()
 	q.blocked = false
+	binding := f.bind(to) // first: the checks below must see every rename and deletion that it reflects
 	if home, ok := f.r.ServiceHome(to); q.paused || !ok || home != f.r.Node() || queueChangesOwner(c.State(), to.String()) {
+		f.releaseHeld(c, q, math.MaxUint64)
+		return
+	}
+	if queueLags(c) {
+		f.pause(c, lagRetry)
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
@@ -126,7 +132,7 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 				f.resumeNext(destination) // the window may have emptied meanwhile
 				return
 			}
-			f.sendQueued(c, q, destination, &m)
+			f.sendQueued(c, q, destination, &m, binding)
 		}
 		q.sent = n
 	}
@@ -134,7 +140,7 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 }
 
 // sendQueued sends a stanza that has room in the window.
-func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *message.Message) {
+func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *message.Message, binding router.Binding) {
 	to := c.User()
 	q.flying[m.Number] = true
 	p, err := stanza.ParsePacket(m.XML)
@@ -150,7 +156,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 	p.Number = m.Number
 	q.inFlight.Add(1)
 	c.Pin()
-	f.transmitQueued(p, m, func(err error) {
+	f.transmitQueued(p, m, binding, func(err error) {
 		if err != nil {
 			q.stalled.Store(true)
 			f.stalled.Store(to, nil)
@@ -199,11 +205,16 @@ func (f *Feature) failed(c *router.Ctx, p *stanza.Packet, m *message.Message, er
 	}
 	delete(q.flying, m.Number)
 	q.sent = min(q.sent, m.Number-1)
-	if q.paused {
-		return
+	if !q.paused {
+		f.pause(c, min(firstPause<<min(q.failures.Add(1)-1, 10), longPause))
 	}
+}
+
+// pause stops sending a recipient's queue for a while.
+func (f *Feature) pause(c *router.Ctx, d time.Duration) {
+	q := queueOf(c)
 	q.paused = true
-	c.After(min(firstPause<<min(q.failures.Add(1)-1, 10), longPause), func(c *router.Ctx) {
+	c.After(d, func(c *router.Ctx) {
 		q.paused = false
 		f.pump(c)
 	})

@@ -18,7 +18,6 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/config"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -134,7 +133,7 @@ func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors, 
 		c.Reply(iq.ErrorReply(refusal))
 		return
 	}
-	if since := user.MessagesSince(c.State(), req.Owner); since.After(req.Start) {
+	if since := message.OwnSince(c.State(), c.Messages(), req.Owner); since.After(req.Start) {
 		req.Start = since
 	}
 	if !c.Own() && req.With != "" { // whose message it is may be a secret of the room

@@ -59,7 +59,7 @@ type marker struct {
 func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 	name := c.User().String()
 	u, _ := user.Get(c.State(), name)
-	a := &account{control: c.Router().State(), jid: c.User(), name: name, displayName: u.DisplayName, since: user.MessagesSince(c.State(), name),
+	a := &account{control: c.Router().State(), jid: c.User(), name: name, displayName: u.DisplayName, since: message.OwnSince(c.State(), c.Messages(), name),
 		recent: time.Now().Add(-recentPeriod), withinWalls: archive.WithinWalls(c.Router(), c.User(), nil),
 		rooms: map[string]*rooms.Readable{}, bookmarks: map[jid.JID]bookmark{}, formerJID: map[string]bool{}}
 	a.eachItem(nsBookmarks, func(id jid.JID, el *stanza.Element, published time.Time) {

@@ -26,7 +26,7 @@ func (f *Feature) setupRetention(reg *router.Registry) {
 		return
 	}
 	f.retention = NewRetention(RetentionConfig{Control: f.r.State(), ControlLog: f.r.Proposer(), Messages: f.r.Messages(), Keeper: f.r.MessageLog(),
-		Holder: f.holder, Gone: f.nodeGone, CatchUp: host.CatchUp, DiskUsage: host.ArchiveSize, Logger: f.r.Logger()})
+		Holder: f.holder, Gone: f.nodeGone, Bounce: f.bounceInFlight, CatchUp: host.CatchUp, DiskUsage: host.ArchiveSize, Logger: f.r.Logger()})
 	reg.Schedule(f.retention.Job())
 	reg.OnReload(f.retention.ControlReplaced)
 }

@@ -64,6 +64,7 @@ const (
 func (f *Feature) offer(c *router.Ctx, mode string) {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
 	last, read := state.Last(r), numberMark(at, router.ArchiveAttr)
+	first, _ := state.OwnStart(c.State(), r, owner)
 	var reads []uint64
 	var revised *revision.View
 	given, size, more := 0, 0, false
@@ -71,7 +72,7 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		if n > last {
 			break
 		}
-		if n <= at.Offered() || at.DeliveredEarly(n) {
+		if n < first || n <= at.Offered() || at.DeliveredEarly(n) {
 			continue
 		}
 		if n <= read && state.Archived(r, owner, n) { // XEP-0386 section 3.2

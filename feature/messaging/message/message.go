@@ -145,7 +145,7 @@ func (f *Feature) put(c *router.Ctx, p *stanza.Packet, archive, enters bool) sta
 	put := state.Put{
 		From: from.String(), To: to.String(), XML: p.AppendTo(make([]byte, 0, p.Size())), ForPeer: f.r.IsPeer(to),
 		SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
-		Limit: f.entryLimit(c, p.To),
+		Limit: f.entryLimit(c, p.To), Check: f.checkAccounts(c, from, to),
 	}
 	if id := c.Transfer(); id.Time != 0 { // the peer has applied the origin-id
 		put.TransferTime, put.TransferID = id.Time, id.ID
@@ -271,7 +271,7 @@ func (f *Feature) Arrived(ch fsm.Change) *router.Arrival {
 		if p == nil {
 			p, _ = stanza.ParsePacket(m.XML) // it was valid when it was taken
 		}
-		if p == nil || m.ForOtherAccount(c.State()) || outOfTurn(c, m, p.To) {
+		if p == nil || m.ForOtherAccount(c.State()) || forPreviousHolder(c, m) || outOfTurn(c, m, p.To) {
 			return nil
 		}
 		return ofArchive(p, m, c.User())

@@ -40,9 +40,13 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 				return ctx.Err()
 			}
 		}
+		if err := t.fence(ctx, r.From, r.Index); err != nil {
+			return err
+		}
 		if err := t.moveMessages(ctx, r); err != nil {
 			return err
 		}
+		r.MessageIndex = t.Messages.Index()
 		if err := t.queueSubscriptions(ctx, roster.RenameStanzas(t.Control, jid.MustParse(r.From), jid.MustParse(r.To))); err != nil {
 			return err
 		}
@@ -98,6 +102,14 @@ func (t *Retention) queueSubscriptions(ctx context.Context, stanzas []roster.Sta
 		}
 	}
 	return nil
+}
+
+// fence makes the message log refuse further messages of the account that released a JID at a control log index.
+func (t *Retention) fence(ctx context.Context, name string, index uint64) error {
+	if user.ReleaseOf(t.Control, name).Index == 0 || state.Fenced(t.Messages, name, index) { // 0: before cluster version 6
+		return nil
+	}
+	return t.write(ctx, t.Keeper, state.FenceEntry(name, index))
 }
 
 // write proposes one entry and returns its outcome.

@@ -44,7 +44,9 @@ type RetentionConfig struct {
 	DiskUsage func() uint64 // bytes that the messages take on this node, without the compliance record
 	// Gone reports whether the log says that an incarnation of a node is over, and since when at
 	// the latest; the zero time if that is not known.
-	Gone   func(node uint32, incarnation uint64) (since time.Time, gone bool)
+	Gone func(node uint32, incarnation uint64) (since time.Time, gone bool)
+	// Bounce returns an error to the sender of a message that was stored after its recipient was deleted.
+	Bounce func(m *state.Message)
 	Logger *slog.Logger
 }
 
@@ -171,7 +173,7 @@ func (t *Retention) purge(ctx context.Context) error {
 		if from, held := t.Holder(owner); held { // somebody new has the name: what came since is theirs
 			since = from.Add(-clockSlack)
 		}
-		if err := t.purgeOwner(ctx, owner, noted, since, false); err != nil {
+		if err := t.purgeOwner(ctx, user.Tombstone{Name: owner}, noted, since); err != nil {
 			return err
 		}
 	}

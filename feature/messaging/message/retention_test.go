@@ -31,6 +31,7 @@ type keeping struct {
 	usage             atomic.Uint64
 	proposals         atomic.Int64
 	failing           atomic.Bool
+	bounced           atomic.Int64
 	unknown           map[string]bool // users that Holder does not know before CatchUp
 	ctx               context.Context
 	died              atomic.Int64 // when deadNode did, in Unix nanoseconds; 0: it lives
@@ -57,6 +58,7 @@ func prepare(t *testing.T, test func(k *keeping)) {
 		k.must(config.AddDomainEntry("example.com"))
 		k.r = NewRetention(RetentionConfig{
 			Control: k.control.M, ControlLog: controlLog{k},
+			Bounce:   func(*state.Message) { k.bounced.Add(1) },
 			Messages: k.messages.M, Keeper: k, DiskUsage: k.usage.Load, Gone: func(node uint32, _ uint64) (time.Time, bool) {
 				return time.Unix(0, k.died.Load()), node == deadNode && k.died.Load() > 0
 			}, Logger: slog.New(slog.DiscardHandler),
@@ -133,6 +135,11 @@ func (k *keeping) delivered(n int, to string) []uint64 {
 	numbers := k.put(n, to)
 	_, _ = k.Propose(context.Background(), state.TakenEntry([]state.Taken{{Owner: to, Numbers: numbers}}, nil))
 	return numbers
+}
+
+func (k *keeping) newestVersion() {
+	k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+	_, _ = k.Propose(k.ctx, cluster.MessageVersionEntry(log.NewestVersion))
 }
 
 func (k *keeping) users(names ...string) {
@@ -393,7 +400,7 @@ func TestNameReusedBeforePurge(t *testing.T) {
 	keep(t, func(k *keeping) {
 		const bob = "bob@example.com"
 		k.leads.Store(false)
-		k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+		k.newestVersion()
 		k.users("alice", "bob")
 		k.put(3, bob)
 		k.wait(time.Second)

@@ -39,9 +39,13 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 		before = min(before, noted)
 	}
 	t.mu.Unlock()
-	if err := t.purgeOwner(ctx, dead.Name, before, user.MessagesSince(t.Control, dead.Name), dead.KeepQueue); err != nil {
+	if err := t.fence(ctx, dead.Name, dead.Index); err != nil {
 		return err
 	}
+	if err := t.purgeOwner(ctx, dead, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
+		return err
+	}
+	dead.MessageIndex = t.Messages.Index()
 	if err := t.queueSubscriptions(ctx, roster.DeletionStanzas(t.Control, jid.MustParse(dead.Name))); err != nil {
 		return err
 	}
@@ -49,10 +53,21 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 }
 
 // purgeOwner removes an owner's messages with numbers below noted, except those since a time, if that is not zero.
-func (t *Retention) purgeOwner(ctx context.Context, owner string, noted uint64, since time.Time, keepQueue bool) error {
-	before := noted
+// If the tombstone has an index, it also removes those that were in flight at the deletion.
+func (t *Retention) purgeOwner(ctx context.Context, dead user.Tombstone, noted uint64, since time.Time) error {
+	owner, keepQueue, before := dead.Name, dead.KeepQueue, noted
 	if !since.IsZero() {
 		before = min(before, state.FirstSince(t.Messages, since))
+	}
+	if dead.Index != 0 && state.Fenced(t.Messages, owner, dead.Index) {
+		if !since.IsZero() { // the logs' clocks may differ
+			before = min(before, state.FenceNumber(t.Messages, owner, dead.Index))
+		}
+		late, queued := state.InFlight(t.Messages, owner, dead.Index, before), state.Inbox(t.Messages, owner)
+		if len(late) > 0 {
+			before = late[len(late)-1].Number + 1
+		}
+		defer t.bounceRemoved(owner, slices.DeleteFunc(late, func(m state.Message) bool { return dead.KeepQueue || !slices.Contains(queued, m.Number) }))
 	}
 	if own, shared := t.splitQueue(owner, before); shared && !keepQueue {
 		keepQueue = true
@@ -81,6 +96,16 @@ func (t *Retention) purgeOwner(ctx context.Context, owner string, noted uint64, 
 		delete(t.deleted, owner)
 	}
 	return nil
+}
+
+// bounceRemoved bounces those of an owner's undelivered messages that a purge has removed.
+func (t *Retention) bounceRemoved(owner string, undelivered []state.Message) {
+	queued := state.Inbox(t.Messages, owner)
+	for i := range undelivered {
+		if !slices.Contains(queued, undelivered[i].Number) {
+			t.Bounce(&undelivered[i])
+		}
+	}
 }
 
 // splitQueue returns a deleted account's offline messages below a number, and whether the queue also has stanzas for a

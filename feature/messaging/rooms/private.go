@@ -74,6 +74,7 @@ func (r *room) archiveSent(c *router.Ctx, p *stanza.Packet) {
 	}
 	put := message.Put{From: from.String(), To: r.jid.String(), XML: p.AppendTo(nil), Origin: origin(p.To, &question{packet: p}), KeepSent: true}
 	put.SenderID, put.RecipientID = archiveIDs()
+	put.Check = message.CheckAccounts(c.State(), put.From)
 	c.ProposeMessage(func(_ *router.Ctx, res fsm.Result) {
 		if res.Err != nil {
 			r.f.r.Logger().Warn("private_message_not_archived", "user", from, "room", r.jid, "error", res.Err)

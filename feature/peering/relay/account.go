@@ -11,7 +11,7 @@ import (
 func (f *Feature) checkAccount(peerID string, p *stanza.Packet) verdict {
 	switch name := p.To.Bare().String(); {
 	case f.mesh.Withheld(peerID, p.To):
-		return verdict{outcome: deferred, reason: name + " is a new account, which the sending cluster has not learned yet"}
+		return newAccount(name)
 	case user.ArrivalOf(f.r.State(), name) != user.NotArriving:
 		return verdict{outcome: deferred, reason: name + " is being moved between clusters"}
 	case p.Type == stanza.TypeChat && p.Has(stanza.NSBot, "bot"):

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/feature/peering"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
 	"muster/router"
@@ -25,7 +27,7 @@ const (
 	receiveWait   = 20 * time.Second // for this cluster to accept a stanza; then the peer tries another node
 	retryPause    = 100 * time.Millisecond
 	maxBatch      = 32      // stanzas of one sender that are handed over together
-	maxDeferred   = 100_000 // conversations with a deferred stanza, after which the stream starts afresh
+	maxDeferred   = 100_000 // conversations with a deferred stanza, or released JIDs, after which the stream starts afresh
 )
 
 // inbound is a stream that a peer's node has opened. Each sender's stanzas are handled in order, and senders in parallel.
@@ -39,6 +41,7 @@ type inbound struct {
 	freed  chan struct{}
 
 	unstarted []jid.JID // lanes without a goroutine yet; owned by the reader
+	accounts  *accounts // of the next stanza; owned by the reader
 
 	mu           sync.Mutex
 	lanes        map[jid.JID][]*incoming // by bare sender; each has a goroutine
@@ -53,9 +56,12 @@ type pair struct{ from, to jid.JID }
 
 type incoming struct {
 	header
-	p       *stanza.Packet
-	size    int
-	arrived time.Time
+	accounts *accounts // nil from an earlier release
+	p        *stanza.Packet
+	size     int
+	arrived  time.Time
+
+	afterConfirmation bool // predatesConfirmation has deferred it
 }
 
 func (it *incoming) pair() pair { return pair{it.p.From.Bare(), it.p.To.Bare()} }
@@ -74,8 +80,8 @@ func (f *Feature) serveStream(from peering.Peer, s *stream) {
 		return
 	}
 	in := &inbound{f: f, peer: from.ID, stream: s, freed: make(chan struct{}, 1), lanes: map[jid.JID][]*incoming{}, deferredAt: map[pair]uint64{}, released: map[string]uint64{}}
-	defer in.trackReleased()()
 	in.ctx, in.cancel = context.WithCancel(f.ctx)
+	defer in.trackReleased()()
 	s.idle = in.startLanes
 	context.AfterFunc(in.ctx, s.close)
 	defer in.wg.Wait()
@@ -121,6 +127,9 @@ func (in *inbound) readAll() error {
 		switch kind {
 		case frameStanza:
 			err = in.take(body)
+			in.accounts = nil
+		case frameAccounts:
+			in.accounts, err = parseAccounts(body)
 		case frameResync:
 			in.f.spawn(func() { in.f.resyncCluster(in.peer) })
 		case frameAnnounce:
@@ -148,7 +157,7 @@ func (in *inbound) take(body []byte) error {
 		in.ack(h.seq, refused, "it is malformed, too large or not allowed between users")
 		return nil
 	}
-	it := &incoming{header: h, p: stanza.StripForgedPeer(in.f.inward(p), in.f.r.Serves), size: len(xml), arrived: time.Now()}
+	it := &incoming{header: h, accounts: in.accounts, p: stanza.StripForgedPeer(in.f.inward(p), in.f.r.Serves), size: len(xml), arrived: time.Now()}
 	sender := it.p.From.Bare()
 	in.mu.Lock()
 	lane, running := in.lanes[sender]
@@ -230,13 +239,21 @@ func (in *inbound) drain(sender jid.JID) bool {
 // admit returns the stanzas at the head of a lane that may pass, or else the verdict on the first.
 func (in *inbound) admit(lane []*incoming) ([]*incoming, verdict) {
 	lane = lane[:min(len(lane), maxBatch)]
+	var checked uint64 // read before the checks, so that the logs refuse a stanza if a release has followed them
+	if info, _ := cluster.Get(in.f.r.State()); info.Version >= user.SinceHandover {
+		checked = in.f.r.State().Index()
+	}
 	for i, it := range lane {
+		it.id.Checked = checked
 		v := in.f.checkStanza(in.peer, it.p, it.queued)
+		if v.outcome == accepted && it.accounts != nil {
+			v = in.f.checkBinding(in.peer, it.p, it.accounts)
+		}
 		if v.outcome == accepted && it.queued {
 			v = in.f.checkAccount(in.peer, it.p)
 		}
-		if v.outcome == accepted && it.queued && in.predatesConfirmation(it) {
-			v = verdict{outcome: deferred, reason: "it may be meant for the previous holder of " + it.p.To.Bare().String()}
+		if v.outcome == accepted && it.queued && (it.accounts == nil || checked == 0) && in.predatesConfirmation(it) {
+			v = newAccount(it.p.To.Bare().String())
 		}
 		if v.outcome == accepted && it.queued && in.overtakes(it) {
 			v = verdict{outcome: deferred, reason: "an earlier message was deferred"}
@@ -304,6 +321,9 @@ func (in *inbound) finish(done []*incoming, v verdict) {
 func (in *inbound) noteDeferral(it *incoming) {
 	if in.deferrals++; it.queued {
 		in.deferredAt[it.pair()] = in.deferrals
+	}
+	if name := it.p.To.Bare().String(); it.afterConfirmation && in.released[name] == 0 {
+		in.released[name] = in.deferrals
 	}
 	if len(in.deferredAt) > maxDeferred {
 		in.cancel()

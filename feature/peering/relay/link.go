@@ -56,8 +56,9 @@ type link struct {
 // outgoing is a stanza that the peer has not acknowledged.
 type outgoing struct {
 	header
-	xml  []byte
-	done func(error)
+	accounts accounts
+	xml      []byte
+	done     func(error)
 }
 
 func newLink(f *Feature, p peering.Peer) *link {
@@ -81,7 +82,7 @@ func (l *link) unreachable() error {
 // send transmits a stanza. id is zero for a transient one, and number is that of a room's persisted message.
 // Without a stream a queued stanza fails at once, and a transient one waits until the link is down.
 func (l *link) send(p *stanza.Packet, id router.Transfer, number uint64, done func(error)) {
-	o := &outgoing{header: header{id: id, queued: id.Time != 0}, xml: p.AppendTo(make([]byte, 0, p.Size())), done: done}
+	o := &outgoing{header: header{id: id, queued: id.Time != 0}, accounts: l.f.accountsOf(l.id, p, id.Recipient), xml: p.AppendTo(make([]byte, 0, p.Size())), done: done}
 	switch {
 	case o.queued || p.Kind != stanza.KindMessage:
 	case number != 0:
@@ -122,6 +123,7 @@ func (l *link) transmit(o *outgoing) {
 	}
 	var room [40]byte
 	o.deferrals = l.deferrals
+	l.stream.write(frameAccounts, o.accounts.appendTo(room[:0]))
 	l.stream.write(frameStanza, o.appendTo(room[:0]), o.xml)
 	o.again = true
 }

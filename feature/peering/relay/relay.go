@@ -78,7 +78,7 @@ var _ router.Feature = (*Feature)(nil)
 // that clients have already, from which the others rebuild their state.
 func New(mesh *peering.Feature, queue *remote.Feature, rooms Rooms, presence Presence, composed Composed) *Feature {
 	f := &Feature{mesh: mesh, queue: queue, rooms: rooms, presence: presence, composed: composed, links: map[string]*link{}}
-	queue.Register(router.Transport{Name: peering.Transport, Serves: f.serves, SendOnce: f.send, Destination: f.destination})
+	queue.Register(router.Transport{Name: peering.Transport, Serves: f.serves, SendOnce: f.send, Bind: f.bind, Destination: f.destination})
 	queue.Observe(f.observe)
 	return f
 }
@@ -179,6 +179,8 @@ func (f *Feature) allLinks() (all []*link) {
 func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	peer, routed := f.route(p.To)
 	switch class := f.r.Resolve(p.From).Class; {
+	case routed && id.Time != 0 && id.Recipient.Peer != peer.ID:
+		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "the route to "+p.To.Bare().String()+" has just changed"))
 	case routed && f.external(p.From) && f.r.IsMeshUser(p.To.Bare()):
 		f.linkTo(peer).send(f.outward(p), id, 0, done)
 	case class != router.LocalJID && !f.external(p.From) && class != router.ServiceJID:

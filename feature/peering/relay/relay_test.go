@@ -94,6 +94,7 @@ func FuzzFrames(f *testing.F) {
 				t.Fatalf("a body of %d bytes", len(body))
 			}
 			parseHeader(body)
+			_, _ = parseAccounts(body)
 			readPair(&wire.Reader{B: body})
 		}
 	})

@@ -5,6 +5,8 @@ import (
 	"muster/fsm"
 )
 
+// This file is the fallback for binding.go while either cluster is not upgraded. It cannot detect a lagging node.
+//
 // A peer confirms a deletion or rename on another stream than its stanzas use, so the confirmation can overtake a
 // stanza for the JID's previous holder. Each stream that was open meanwhile therefore defers its first queued stanza
 // for that JID after the confirmation. A stanza whose header counts that deferral was sent after the confirmation.
@@ -34,7 +36,9 @@ func (in *inbound) noteReleased(key []byte) {
 	if parts := fsm.SplitKey(key); parts[0] == in.peer {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.released[parts[1]] = 0
+		if in.released[parts[1]] = 0; len(in.released) > maxDeferred {
+			in.cancel()
+		}
 	}
 }
 
@@ -46,9 +50,7 @@ func (in *inbound) predatesConfirmation(it *incoming) bool {
 	if len(in.released) == 0 {
 		return false
 	}
-	name := it.p.To.Bare().String()
-	if required, ok := in.released[name]; ok && required == 0 {
-		in.released[name] = in.deferrals + 1
-	}
-	return it.deferrals < in.released[name]
+	required, ok := in.released[it.p.To.Bare().String()]
+	it.afterConfirmation = ok && (required == 0 || it.deferrals < required)
+	return it.afterConfirmation
 }

@@ -149,9 +149,6 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry) error {
 		homes := Homes(tx, name)
 		if i := slices.Index(homes, body.Id); i >= 0 {
 			setListedIdentity(tx, body.Id, name, 0)
-			if i == 0 && len(homes) > 1 && peer != nil && !identified { // the user may have been renamed
-				putIdentity(tx, grantees, user.PeerRightsJID(tx, name), 0)
-			}
 			if err := setHomes(tx, name, slices.Delete(homes, i, i+1)); err != nil {
 				return err
 			}

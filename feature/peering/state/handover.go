@@ -34,7 +34,7 @@ func handOver(tx *fsm.Tx, name string, homes []string) error {
 	if key == "" || grantee != 0 && slices.ContainsFunc(homes, func(id string) bool { return ListedIdentity(tx, id, name) == grantee }) {
 		return nil
 	}
-	if replaces(next, grantee) || previous != "" && Peer(tx, previous) == nil && peerName(tx, previous) != peerName(tx, homes[0]) {
+	if Replaces(next, grantee) || previous != "" && Peer(tx, previous) == nil && peerName(tx, previous) != peerName(tx, homes[0]) {
 		if err := user.RevokePeerUser(tx, name); err != nil {
 			return err
 		}

@@ -24,8 +24,8 @@ func inexactIdentity(created time.Time) uint64 { return uint64(created.UnixMilli
 
 func isExact(identity uint64) bool { return identity%(1<<tagBits) != 0 }
 
-// replaces reports whether next is certainly another account than previous.
-func replaces(next, previous uint64) bool {
+// Replaces reports whether next is certainly another account than previous.
+func Replaces(next, previous uint64) bool {
 	return previous != 0 && next != previous && isExact(next) && (isExact(previous) || next > previous)
 }
 
@@ -61,6 +61,20 @@ func ListedIdentity(r fsm.Reader, id, name string) uint64 {
 	return number(r, listedIdentities, []byte(id+name))
 }
 
+// KnownIdentity is ListedIdentity, or else the identity of the peer's user who has the JID's rights here.
+func KnownIdentity(r fsm.Reader, id, name string) uint64 {
+	if identity := ListedIdentity(r, id, name); identity != 0 {
+		return identity
+	}
+	return number(r, grantees, []byte(name))
+}
+
+// PassesToDuplicate reports whether a JID would be routed to another account if a peer no longer listed it.
+func PassesToDuplicate(r fsm.Reader, id, name string) bool {
+	homes, identity := Homes(r, name), ListedIdentity(r, id, name)
+	return len(homes) > 1 && homes[0] == id && identity != 0 && identity != ListedIdentity(r, homes[1], name)
+}
+
 // HolderIdentity returns the identity of the local or peer account that has a JID, or 0.
 func HolderIdentity(r fsm.Reader, name string) uint64 {
 	if identity := Identity(r, name); identity != 0 {
@@ -80,7 +94,7 @@ func Reassigned(r fsm.Reader, name string, identity uint64) bool {
 	case now == 0: // the peer reports no identities, or none since it deleted the user
 		return user.QueueCutoff(r, name).After(time.UnixMilli(int64(identity >> tagBits)))
 	default:
-		return user.Exists(r, name) || replaces(now, identity)
+		return user.Exists(r, name) || Replaces(now, identity)
 	}
 }
 

@@ -32,6 +32,7 @@ func (f *Feature) archiveMissed(c *router.Ctx, caller jid.JID, s jingle.Signal) 
 					f.r.Logger().Warn("missed_call_not_archived", "user", u, "error", res.Err)
 				}
 			}, message.PutEntry(message.Put{From: caller.Bare().String(), To: u.String(), XML: p.AppendTo(nil), Limit: maxQueued,
+				Check:    message.CheckAccounts(c.State(), u.String()),
 				SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:]),
 				KeepReceived: archive.Keeps(f.r.Live(), c.State(), u, caller)}))
 		}

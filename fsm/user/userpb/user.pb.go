@@ -739,7 +739,8 @@ func (x *SetDirectory) GetDirectory() *Directory {
 type Purged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // log index of the deletion
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`                                   // log index of the deletion
+	MessageIndex  uint64                 `protobuf:"varint,3,opt,name=message_index,json=messageIndex,proto3" json:"message_index,omitempty"` // of the message log after the purge; from cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +785,13 @@ func (x *Purged) GetName() string {
 func (x *Purged) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
+	}
+	return 0
+}
+
+func (x *Purged) GetMessageIndex() uint64 {
+	if x != nil {
+		return x.MessageIndex
 	}
 	return 0
 }
@@ -845,9 +853,10 @@ type Rename struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`      // log index of the user.rename entry; unset in that entry's body
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`        // time of the user.rename entry, Unix nanoseconds; only in rows
-	Contacts      []string               `protobuf:"bytes,5,rep,name=contacts,proto3" json:"contacts,omitempty"` // for a peer cluster's user: the local contacts
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                                   // log index of the user.rename entry; unset in that entry's body
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`                                     // time of the user.rename entry, Unix nanoseconds; only in rows
+	Contacts      []string               `protobuf:"bytes,5,rep,name=contacts,proto3" json:"contacts,omitempty"`                              // for a peer cluster's user: the local contacts
+	MessageIndex  uint64                 `protobuf:"varint,6,opt,name=message_index,json=messageIndex,proto3" json:"message_index,omitempty"` // of the message log after the messages were moved; only in user.renamed, from cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -915,6 +924,13 @@ func (x *Rename) GetContacts() []string {
 		return x.Contacts
 	}
 	return nil
+}
+
+func (x *Rename) GetMessageIndex() uint64 {
+	if x != nil {
+		return x.MessageIndex
+	}
+	return 0
 }
 
 // RemoteRenames are renames of a peer cluster's users. Their index is that cluster's position.
@@ -1075,6 +1091,75 @@ func (x *Admit) GetAccount() []byte {
 	return nil
 }
 
+// Release is a row of user.releases. Times are Unix nanoseconds.
+type Release struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Settled       int64                  `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	MessageIndex  uint64                 `protobuf:"varint,3,opt,name=message_index,json=messageIndex,proto3" json:"message_index,omitempty"`
+	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Release) Reset() {
+	*x = Release{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Release) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Release) ProtoMessage() {}
+
+func (x *Release) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Release.ProtoReflect.Descriptor instead.
+func (*Release) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Release) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Release) GetSettled() int64 {
+	if x != nil {
+		return x.Settled
+	}
+	return 0
+}
+
+func (x *Release) GetMessageIndex() uint64 {
+	if x != nil {
+		return x.MessageIndex
+	}
+	return 0
+}
+
+func (x *Release) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 var File_fsm_user_userpb_user_proto protoreflect.FileDescriptor
 
 const file_fsm_user_userpb_user_proto_rawDesc = "" +
@@ -1150,19 +1235,21 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\fpassword_set\x18\x03 \x01(\x03R\vpasswordSet\"\\\n" +
 	"\fSetDirectory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
-	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"2\n" +
+	"\tdirectory\x18\x02 \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"W\n" +
 	"\x06Purged\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"=\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12#\n" +
+	"\rmessage_index\x18\x03 \x01(\x04R\fmessageIndex\"=\n" +
 	"\tSetRemote\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\ttransport\x18\x02 \x01(\tR\ttransport\"r\n" +
+	"\ttransport\x18\x02 \x01(\tR\ttransport\"\x97\x01\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x1a\n" +
-	"\bcontacts\x18\x05 \x03(\tR\bcontacts\"V\n" +
+	"\bcontacts\x18\x05 \x03(\tR\bcontacts\x12#\n" +
+	"\rmessage_index\x18\x06 \x01(\x04R\fmessageIndex\"V\n" +
 	"\rRemoteRenames\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x121\n" +
 	"\arenames\x18\x02 \x03(\v2\x17.muster.fsm.user.RenameR\arenames\":\n" +
@@ -1171,7 +1258,12 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\bdeparted\x18\x02 \x01(\bR\bdeparted\"5\n" +
 	"\x05Admit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aaccount\x18\x02 \x01(\fR\aaccountB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
+	"\aaccount\x18\x02 \x01(\fR\aaccount\"t\n" +
+	"\aRelease\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
+	"\asettled\x18\x02 \x01(\x03R\asettled\x12#\n" +
+	"\rmessage_index\x18\x03 \x01(\x04R\fmessageIndex\x12\x14\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05sinceB\x18Z\x16muster/fsm/user/userpbb\x06proto3"
 
 var (
 	file_fsm_user_userpb_user_proto_rawDescOnce sync.Once
@@ -1185,7 +1277,7 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),      // 0: muster.fsm.user.Verifier
 	(*Create)(nil),        // 1: muster.fsm.user.Create
@@ -1202,6 +1294,7 @@ var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*RemoteRenames)(nil), // 12: muster.fsm.user.RemoteRenames
 	(*Move)(nil),          // 13: muster.fsm.user.Move
 	(*Admit)(nil),         // 14: muster.fsm.user.Admit
+	(*Release)(nil),       // 15: muster.fsm.user.Release
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0,  // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
@@ -1232,7 +1325,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -94,6 +94,9 @@ func subscribe(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Payload) > MaxRequest {
 		return fault.New(fault.TooLarge, "roster.subscription", body.From, "the stanza is too large to be kept")
 	}
+	if user.ReleasedAfter(tx, body.Checked, body.From, body.To) {
+		return user.ErrReleased("roster.subscription", body.To)
+	}
 	f := &flow{tx: tx, payload: body.Payload, approve: body.Approve && tx.Version() >= 5}
 	if err := f.request(from, to, Type(body.Type), body.Blocked); err != nil {
 		return err

@@ -108,6 +108,7 @@ type Request struct {
 	Payload  []byte // the complete stanza, of which at most MaxRequest bytes are kept: a longer one is kept without it
 	Blocked  bool   // the recipient's blocking list refuses the sender: only the sender's roster changes
 	Approve  bool   // a request is approved without asking the recipient
+	Checked  uint64 // if not 0, the entry fails with Unavailable if either JID was released after this control log index
 }
 
 // SubscriptionEntry applies a subscription stanza to the rosters of both sides,
@@ -117,7 +118,7 @@ func SubscriptionEntry(r Request) *log.Entry {
 		r.Payload = nil
 	}
 	return log.New(log.Subscription, &rosterpb.Subscription{
-		From: r.From.Bare().String(), To: r.To.Bare().String(), Type: uint32(r.Type), Payload: r.Payload, Blocked: r.Blocked, Approve: r.Approve,
+		From: r.From.Bare().String(), To: r.To.Bare().String(), Type: uint32(r.Type), Payload: r.Payload, Blocked: r.Blocked, Approve: r.Approve, Checked: r.Checked,
 	})
 }
 

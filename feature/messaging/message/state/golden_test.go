@@ -49,5 +49,6 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.MoveEntry(4<<12, 1)),
 		goldentest.Setup(cluster.MessageVersionEntry(6)),
 		goldentest.Record(state.EndHoldEntry(7)),
+		goldentest.Record(state.FenceEntry(bob.String(), 9)),
 	)
 }

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"math"
 	"slices"
+	"time"
 
 	"muster/fsm"
 	"muster/fsm/user"
@@ -12,22 +14,71 @@ func (m *Message) ForOtherAccount(control fsm.Reader) bool {
 	return m.ForPeer && !m.Time.After(user.QueueCutoff(control, m.To))
 }
 
-// OwnInbox is Inbox without the messages for other accounts with the same JID: a peer cluster's user, or a deleted
-// account whose messages are not purged yet.
+// CheckedBefore reports whether m's accounts were checked before a control log index.
+func (m *Message) CheckedBefore(index uint64) bool { return m.checked != 0 && m.checked < index }
+
+// InFlight returns the messages of a deleted account that were checked before its deletion and stored at or after a
+// message number, in order. The JID's fence bounds the search.
+func InFlight(messages fsm.Reader, owner string, deletion, from uint64) (late []Message) {
+	end := FenceNumber(messages, owner, deletion)
+	numbers := slices.DeleteFunc(Inbox(messages, owner), func(n uint64) bool { return n < from || n >= end })
+	messages.Scan(archives, fsm.Prefix(owner), archiveKey(owner, from), func(k, _ []byte) bool {
+		if numberOf(k) >= end {
+			return false
+		}
+		numbers = append(numbers, numberOf(k))
+		return true
+	})
+	slices.Sort(numbers)
+	for _, n := range slices.Compact(numbers) {
+		if m, _ := ByNumber(messages, n); m.CheckedBefore(deletion) && !(m.ForPeer && m.To == owner) {
+			late = append(late, m)
+		}
+	}
+	return late
+}
+
+// FenceNumber returns the message number at which the fence for a release was set, or the maximum if it is not set.
+func FenceNumber(messages fsm.Reader, owner string, release uint64) uint64 {
+	if f := fenceOf(messages, owner); f != nil && f.Index == release {
+		return f.Number
+	}
+	return math.MaxUint64
+}
+
+// OwnStart returns the number and the time before which a JID's messages belong to a previous holder. Both are zero
+// once this node has moved or purged those messages, so call it before reading any.
+func OwnStart(control, messages fsm.Reader, owner string) (first uint64, since time.Time) {
+	since = user.MessagesSince(control, owner)
+	release := user.ReleaseOf(control, owner)
+	if release.Lags(messages) {
+		since = release.Since
+	}
+	if since.IsZero() {
+		return 0, since
+	}
+	first = min(FirstSince(messages, since), FenceNumber(messages, owner, release.Index))
+	for _, m := range InFlight(messages, owner, release.Index, first) {
+		first, since = m.Number+1, m.Time.Add(1)
+	}
+	return first, since
+}
+
+// OwnSince returns the time of OwnStart.
+func OwnSince(control, messages fsm.Reader, owner string) time.Time {
+	_, since := OwnStart(control, messages, owner)
+	return since
+}
+
+// OwnInbox is Inbox without the messages for other accounts with the same JID: a peer cluster's user, or a previous holder.
 func OwnInbox(control, messages fsm.Reader, owner string) []uint64 {
-	waiting := Inbox(messages, owner)
-	if len(waiting) == 0 {
-		return waiting
-	}
-	if !user.QueueCutoff(control, owner).IsZero() {
-		waiting = slices.DeleteFunc(waiting, func(n uint64) bool {
-			m, _ := ByNumber(messages, n)
-			return m.ForOtherAccount(control)
-		})
-	}
-	if since := user.MessagesSince(control, owner); !since.IsZero() {
-		first, _ := slices.BinarySearch(waiting, FirstSince(messages, since))
-		return waiting[first:]
-	}
-	return waiting
+	first, _ := OwnStart(control, messages, owner)
+	shared := !user.QueueCutoff(control, owner).IsZero()
+	return slices.DeleteFunc(Inbox(messages, owner), func(n uint64) bool {
+		if n < first || !shared {
+			return n < first
+		}
+		m, _ := ByNumber(messages, n)
+		return m.ForOtherAccount(control)
+	})
 }

@@ -56,10 +56,10 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, transfers, keyTable, keyOrder},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageAck: taken, log.SessionDelete: forget,
 			log.MessageTrim: trim, log.MessageEndHold: endHold, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
-			log.SessionPut: putSession, log.SessionClaim: claim},
+			log.SessionPut: putSession, log.SessionClaim: claim, log.MessageFence: applyFence},
 	}
 }
 
@@ -82,15 +82,16 @@ type Put struct {
 	Hold                   uint64 // if not 0, the message is held unless EndHoldEntry has ended this hold
 
 	Idempotency *Idempotency // nil: none
+	Check       Check
 }
 
 // PutEntry keeps a message. Its result is decoded by PutResult. Faults:
 // Overloaded if too many messages wait for the recipient; Stale if the session was
-// claimed since (ClaimEntry): what its client sends there has other numbers; BadRequest.
+// claimed since (ClaimEntry): what its client sends there has other numbers; Unavailable if its Check is outdated; BadRequest.
 func PutEntry(p Put) *log.Entry {
 	body := &messagepb.Put{From: p.From, To: p.To, Xml: p.XML, SenderId: p.SenderID, RecipientId: p.RecipientID,
 		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals, Record: p.Record,
-		TransferTime: p.TransferTime, TransferId: p.TransferID, ForPeer: p.ForPeer, Idempotency: p.Idempotency}
+		TransferTime: p.TransferTime, TransferId: p.TransferID, ForPeer: p.ForPeer, Idempotency: p.Idempotency, Checked: p.Check.Index, Fences: p.Check.fences}
 	if p.Hold != 0 {
 		body.Hold = &messagepb.Hold{Id: p.Hold, KeepReceived: p.KeepReceived}
 		body.ForPeer, body.KeepReceived = true, false
@@ -255,6 +256,9 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 			return err
 		}
 	}
+	if err := passFences(tx, &body); err != nil {
+		return err
+	}
 	n := tx.Number()
 	if body.Limit > 0 {
 		in := inboxOf(tx, body.To)
@@ -272,7 +276,7 @@ func put(tx *fsm.Tx, e *log.Entry) error {
 		tx.Put(origins, numberKey(body.Origin), numberKey(n))
 	}
 	row := &messagepb.MessageRow{Xml: body.Xml, Time: tx.Time().UnixNano(), From: body.From, To: body.To,
-		SenderId: body.SenderId, RecipientId: body.RecipientId, Origin: body.Origin, KeepSent: body.KeepSent, KeepReceived: body.KeepReceived}
+		SenderId: body.SenderId, RecipientId: body.RecipientId, Origin: body.Origin, KeepSent: body.KeepSent, KeepReceived: body.KeepReceived, Checked: body.Checked}
 	if tx.Version() >= peersSince {
 		row.ForPeer = body.ForPeer
 		noteTransfer(tx, &body, n)

@@ -32,6 +32,7 @@ type Message struct {
 	ForPeer        bool      // it was queued for a peer cluster
 
 	senderID, recipientID uint64
+	checked               uint64 // Check.Index
 
 	past   place  // of a message from another server
 	pastID string // that it had there
@@ -94,7 +95,7 @@ func ByNumber(r fsm.Reader, n uint64) (Message, bool) {
 
 func message(n uint64, row *messagepb.MessageRow) Message {
 	return Message{Number: n, Time: time.Unix(0, row.Time).UTC(), From: row.From, To: row.To, XML: row.Xml, Session: row.Session, Input: row.Input,
-		ForPeer: row.ForPeer, senderID: row.SenderId, recipientID: row.RecipientId}
+		ForPeer: row.ForPeer, checked: row.Checked, senderID: row.SenderId, recipientID: row.RecipientId}
 }
 
 // Inbox returns the numbers of the messages that wait for an owner, in order.

@@ -77,6 +77,7 @@ func TestIdentityDecidesHandover(t *testing.T) {
 	}{
 		"re-created":                            {entries: []*log.Entry{list(second)}},
 		"lost, then re-created":                 {entries: []*log.Entry{unlist, list(second)}},
+		"lost, a duplicate remains":             {entries: []*log.Entry{listBy(peering.ID(south), mo, second, 0), unlist}},
 		"lost, created on another peer":         {entries: []*log.Entry{unlist, listBy(peering.ID(south), mo, second, 0)}},
 		"reinstalled":                           {entries: []*log.Entry{unpair, unlist, peering.AddEntry(reinstalled, "local", nil), listBy(peering.ID(reinstalled), mo, second, 0)}},
 		"re-created behind a duplicate":         {entries: []*log.Entry{create(mo), list(second), user.DeleteEntry(name)}},

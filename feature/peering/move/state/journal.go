@@ -16,8 +16,9 @@ import (
 
 // The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
-	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)    // position → Rename
-	successors   = fsm.NewTable("move.successors").Since(peering.Since) // old JID → position of its latest rename
+	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)       // position → Rename
+	successors   = fsm.NewTable("move.successors").Since(peering.Since)    // old JID → position of its latest rename
+	releases     = fsm.NewTable("move.releases").Since(user.SinceHandover) // old JID → position of its latest rename or deletion
 )
 
 // maxSuccessors is how many consecutive renames of one user Successors follows.
@@ -34,6 +35,19 @@ func RenamesAfter(r fsm.Reader, peerID string, position uint64, limit, maxBytes 
 		return len(all) < limit && maxBytes > 0
 	})
 	return all
+}
+
+// ReleasePosition returns the position of the latest rename or deletion of a JID if it concerns a peer, and otherwise 0.
+func ReleasePosition(r fsm.Reader, peerID, name string) uint64 {
+	key, ok := r.Get(releases, []byte(name))
+	if !ok {
+		return 0
+	}
+	var row movepb.Rename
+	if fsm.Load(r, JournalTable, key, &row); !slices.Contains(row.Peers, peerID) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(key)
 }
 
 // Successors returns a JID and those that its user got by recent renames. A peer may know the user by any of them.
@@ -111,6 +125,9 @@ func journal(tx *fsm.Tx, row *movepb.Rename) {
 	expire(tx)
 	key := binary.BigEndian.AppendUint64(nil, position)
 	tx.Save(JournalTable, key, row)
+	if tx.Version() >= user.SinceHandover {
+		tx.Put(releases, []byte(row.From), key)
+	}
 	if deleted {
 		tx.Delete(successors, []byte(row.From))
 	} else {
@@ -133,8 +150,10 @@ func expire(tx *fsm.Tx) {
 		if slices.ContainsFunc(row.Peers, func(id string) bool { return peering.Unconfirmed(tx, id, row.From) }) {
 			return false
 		}
-		if latest, _ := tx.Get(successors, []byte(row.From)); slices.Equal(latest, k) {
-			tx.Delete(successors, []byte(row.From))
+		for _, t := range []*fsm.Table{successors, releases} {
+			if latest, _ := tx.Get(t, []byte(row.From)); slices.Equal(latest, k) {
+				tx.Delete(t, []byte(row.From))
+			}
 		}
 		tx.Delete(JournalTable, slices.Clone(k))
 		return true

@@ -151,6 +151,7 @@ type Subscription struct {
 	Payload       []byte                 `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`  // the complete stanza, kept for later delivery
 	Blocked       bool                   `protobuf:"varint,5,opt,name=blocked,proto3" json:"blocked,omitempty"` // the recipient's blocking list refuses the sender
 	Approve       bool                   `protobuf:"varint,6,opt,name=approve,proto3" json:"approve,omitempty"` // the server approves a request in the recipient's name; since cluster version 5
+	Checked       uint64                 `protobuf:"varint,7,opt,name=checked,proto3" json:"checked,omitempty"` // control log index at which a peer cluster's stanza was checked; since cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -225,6 +226,13 @@ func (x *Subscription) GetApprove() bool {
 		return x.Approve
 	}
 	return false
+}
+
+func (x *Subscription) GetChecked() uint64 {
+	if x != nil {
+		return x.Checked
+	}
+	return 0
 }
 
 // Connect subscribes two local users to each other; since cluster version 5.
@@ -785,14 +793,15 @@ const file_feature_contacts_roster_state_rosterpb_roster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\"6\n" +
 	"\x06Remove\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
-	"\acontact\x18\x02 \x01(\tR\acontact\"\x94\x01\n" +
+	"\acontact\x18\x02 \x01(\tR\acontact\"\xae\x01\n" +
 	"\fSubscription\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\rR\x04type\x12\x18\n" +
 	"\apayload\x18\x04 \x01(\fR\apayload\x12\x18\n" +
 	"\ablocked\x18\x05 \x01(\bR\ablocked\x12\x18\n" +
-	"\aapprove\x18\x06 \x01(\bR\aapprove\"P\n" +
+	"\aapprove\x18\x06 \x01(\bR\aapprove\x12\x18\n" +
+	"\achecked\x18\a \x01(\x04R\achecked\"P\n" +
 	"\aConnect\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\acontact\x18\x02 \x01(\tR\acontact\x12\x17\n" +

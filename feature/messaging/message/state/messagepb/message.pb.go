@@ -45,6 +45,8 @@ type Put struct {
 	ForPeer       bool                   `protobuf:"varint,18,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"` // it is queued for a peer cluster, from cluster version 5
 	Hold          *Hold                  `protobuf:"bytes,40,opt,name=hold,proto3" json:"hold,omitempty"`                       // from cluster version 6
 	Idempotency   *Idempotency           `protobuf:"bytes,41,opt,name=idempotency,proto3" json:"idempotency,omitempty"`         // from cluster version 6
+	Checked       uint64                 `protobuf:"varint,42,opt,name=checked,proto3" json:"checked,omitempty"`                // control log index at which both accounts were checked, from cluster version 6; 0: not checked
+	Fences        []*Fence               `protobuf:"bytes,43,rep,name=fences,proto3" json:"fences,omitempty"`                   // set before the message is stored; from cluster version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -219,6 +221,20 @@ func (x *Put) GetIdempotency() *Idempotency {
 	return nil
 }
 
+func (x *Put) GetChecked() uint64 {
+	if x != nil {
+		return x.Checked
+	}
+	return 0
+}
+
+func (x *Put) GetFences() []*Fence {
+	if x != nil {
+		return x.Fences
+	}
+	return nil
+}
+
 // Idempotency is part of Put, and the row of a key.
 type Idempotency struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -310,6 +326,7 @@ type MessageRow struct {
 	Session       uint64                 `protobuf:"varint,10,opt,name=session,proto3" json:"session,omitempty"` // of a message that follows
 	Input         uint64                 `protobuf:"varint,11,opt,name=input,proto3" json:"input,omitempty"`
 	ForPeer       bool                   `protobuf:"varint,12,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"`
+	Checked       uint64                 `protobuf:"varint,13,opt,name=checked,proto3" json:"checked,omitempty"` // as in Put
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +443,13 @@ func (x *MessageRow) GetForPeer() bool {
 		return x.ForPeer
 	}
 	return false
+}
+
+func (x *MessageRow) GetChecked() uint64 {
+	if x != nil {
+		return x.Checked
+	}
+	return 0
 }
 
 type Taken struct {
@@ -1796,11 +1820,80 @@ func (x *Hold) GetKeepReceived() bool {
 	return false
 }
 
+// Fence is the body of message.fence, part of Put, and the row of a JID.
+type Fence struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`      // bare JID; in entries only
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`   // control log index at which the JID was released
+	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"` // of the entry that set the fence; in rows only
+	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`    // of that entry, Unix nanoseconds; in rows only
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fence) Reset() {
+	*x = Fence{}
+	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fence) ProtoMessage() {}
+
+func (x *Fence) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_message_state_messagepb_message_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fence.ProtoReflect.Descriptor instead.
+func (*Fence) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Fence) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Fence) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Fence) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Fence) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 var File_feature_messaging_message_state_messagepb_message_proto protoreflect.FileDescriptor
 
 const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" +
 	"\n" +
-	"7feature/messaging/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xdb\x04\n" +
+	"7feature/messaging/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xac\x05\n" +
 	"\x03Put\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x10\n" +
@@ -1823,13 +1916,15 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"transferId\x12\x19\n" +
 	"\bfor_peer\x18\x12 \x01(\bR\aforPeer\x120\n" +
 	"\x04hold\x18( \x01(\v2\x1c.muster.feature.message.HoldR\x04hold\x12E\n" +
-	"\vidempotency\x18) \x01(\v2#.muster.feature.message.IdempotencyR\vidempotency\"s\n" +
+	"\vidempotency\x18) \x01(\v2#.muster.feature.message.IdempotencyR\vidempotency\x12\x18\n" +
+	"\achecked\x18* \x01(\x04R\achecked\x125\n" +
+	"\x06fences\x18+ \x03(\v2\x1d.muster.feature.message.FenceR\x06fences\"s\n" +
 	"\vIdempotency\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x16\n" +
-	"\x06number\x18\x05 \x01(\x04R\x06number\"\xbb\x02\n" +
+	"\x06number\x18\x05 \x01(\x04R\x06number\"\xd5\x02\n" +
 	"\n" +
 	"MessageRow\x12\x10\n" +
 	"\x03xml\x18\x01 \x01(\fR\x03xml\x12\x12\n" +
@@ -1844,7 +1939,8 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\asession\x18\n" +
 	" \x01(\x04R\asession\x12\x14\n" +
 	"\x05input\x18\v \x01(\x04R\x05input\x12\x19\n" +
-	"\bfor_peer\x18\f \x01(\bR\aforPeer\"~\n" +
+	"\bfor_peer\x18\f \x01(\bR\aforPeer\x12\x18\n" +
+	"\achecked\x18\r \x01(\x04R\achecked\"~\n" +
 	"\x05Taken\x127\n" +
 	"\ainboxes\x18\x01 \x03(\v2\x1d.muster.feature.message.InboxR\ainboxes\x12<\n" +
 	"\bprogress\x18\x02 \x03(\v2 .muster.feature.message.ProgressR\bprogress\"\xa2\x01\n" +
@@ -1950,7 +2046,12 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04time\x18\x04 \x01(\x10R\x04time\";\n" +
 	"\x04Hold\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12#\n" +
-	"\rkeep_received\x18\x02 \x01(\bR\fkeepReceivedB2Z0muster/feature/messaging/message/state/messagepbb\x06proto3"
+	"\rkeep_received\x18\x02 \x01(\bR\fkeepReceived\"]\n" +
+	"\x05Fence\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04timeB2Z0muster/feature/messaging/message/state/messagepbb\x06proto3"
 
 var (
 	file_feature_messaging_message_state_messagepb_message_proto_rawDescOnce sync.Once
@@ -1964,7 +2065,7 @@ func file_feature_messaging_message_state_messagepb_message_proto_rawDescGZIP() 
 	return file_feature_messaging_message_state_messagepb_message_proto_rawDescData
 }
 
-var file_feature_messaging_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_feature_messaging_message_state_messagepb_message_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_feature_messaging_message_state_messagepb_message_proto_goTypes = []any{
 	(*Put)(nil),         // 0: muster.feature.message.Put
 	(*Idempotency)(nil), // 1: muster.feature.message.Idempotency
@@ -1989,18 +2090,20 @@ var file_feature_messaging_message_state_messagepb_message_proto_goTypes = []any
 	(*BoundaryRow)(nil), // 20: muster.feature.message.BoundaryRow
 	(*EditRow)(nil),     // 21: muster.feature.message.EditRow
 	(*Hold)(nil),        // 22: muster.feature.message.Hold
+	(*Fence)(nil),       // 23: muster.feature.message.Fence
 }
 var file_feature_messaging_message_state_messagepb_message_proto_depIdxs = []int32{
 	22, // 0: muster.feature.message.Put.hold:type_name -> muster.feature.message.Hold
 	1,  // 1: muster.feature.message.Put.idempotency:type_name -> muster.feature.message.Idempotency
-	9,  // 2: muster.feature.message.Taken.inboxes:type_name -> muster.feature.message.Inbox
-	4,  // 3: muster.feature.message.Taken.progress:type_name -> muster.feature.message.Progress
-	7,  // 4: muster.feature.message.Session.marks:type_name -> muster.feature.message.Mark
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	23, // 2: muster.feature.message.Put.fences:type_name -> muster.feature.message.Fence
+	9,  // 3: muster.feature.message.Taken.inboxes:type_name -> muster.feature.message.Inbox
+	4,  // 4: muster.feature.message.Taken.progress:type_name -> muster.feature.message.Progress
+	7,  // 5: muster.feature.message.Session.marks:type_name -> muster.feature.message.Mark
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_feature_messaging_message_state_messagepb_message_proto_init() }
@@ -2014,7 +2117,7 @@ func file_feature_messaging_message_state_messagepb_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_message_state_messagepb_message_proto_rawDesc), len(file_feature_messaging_message_state_messagepb_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

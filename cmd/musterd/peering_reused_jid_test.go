@@ -1,0 +1,149 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/simnode"
+	"muster/feature/federation/remote"
+	message "muster/feature/messaging/message/state"
+	"muster/feature/peering"
+	peers "muster/feature/peering/state"
+	"muster/fsm/user"
+	"muster/internal/fault"
+)
+
+func renameAndSettle(c *simnode.Cluster, from, to string) {
+	if res, err := c.Leader().Propose(user.RenameEntry(from, to)); err != nil || res[0].Err != nil {
+		panic(fmt.Sprint(res, err))
+	}
+	c.Until("the JID is free", trafficWait, func() bool { return user.MessagesSettled(c.Leader().Node().Router().State(), from) })
+}
+
+func createAtLeader(c *simnode.Cluster, name string) {
+	if res, err := c.Leader().Propose(user.CreateEntry(user.User{Name: name, IM: true, Presence: true})); err != nil || res[0].Err != nil {
+		panic(fmt.Sprint(res, err))
+	}
+}
+
+func lastFollower(c *simnode.Cluster) *simnode.Host {
+	followers := slices.DeleteFunc(c.Hosts(), func(h *simnode.Host) bool { return h == c.Leader() })
+	return followers[len(followers)-1]
+}
+
+// userHandledBy creates users on a peer, and returns one whose outbound queue and inbound stanzas a node handles.
+func userHandledBy(t *testing.T, m *simnode.Mesh, peer, c *simnode.Cluster, h *simnode.Host) string {
+	names := strings.Fields("u0 u1 u2 u3 u4 u5 u6 u7 u8 u9 u10 u11 u12 u13 u14 u15")
+	peer.CreateUsers(names...)
+	m.Peer(peer, c)
+	time.Sleep(2 * time.Second) // the first resynchronization
+	for _, name := range names {
+		if node, _ := h.Node().Router().ServiceHome(simnode.User(name)); node == h.Node().Router().Node() {
+			return name
+		}
+	}
+	t.Fatal("the node handles none of the users")
+	return ""
+}
+
+func TestReusedJIDWithLaggingSender(t *testing.T) {
+	for _, messageLog := range []bool{false, true} {
+		t.Run(fmt.Sprint("message log ", messageLog), func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, c := m.Add("a", 1), m.Add("c", 3)
+				c.CreateUsers("carol")
+				slow := lastFollower(c)
+				name := userHandledBy(t, m, a, c, slow)
+				old, carol := simnode.User(name).String(), c.Login("carol", "desk", nil)
+				m.Cut(a, c)
+				time.Sleep(10 * time.Second)
+				renameAndSettle(a, old, "renamed@sim.test")
+				a.CreateUsers(name)
+				chatTo(carol, name, "m old")
+				time.Sleep(500 * time.Millisecond)
+				slow.Lag(messageLog)
+				m.Heal(a, c)
+				for range 36 { // for less than monitor.BehindLag, without the queue's backoff
+					time.Sleep(250 * time.Millisecond)
+					simnode.FeatureOf[*remote.Feature](slow).Resume(simnode.User(name))
+				}
+				slow.Stall(false)
+				expectOnce(t, a.Login(name, "desk", nil), "m ", nil)
+				expectOnce(t, a.Login("renamed", "desk", nil), "m ", []string{"m old"})
+			})
+		})
+	}
+}
+
+func TestReusedJIDWithLaggingReceiver(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, c := m.Add("a", 3), m.Add("c", 1)
+		a.CreateUsers("alice")
+		slow := lastFollower(a)
+		chatTo(c.Login(userHandledBy(t, m, c, a, slow), "desk", nil), "alice", "m old")
+		r := slow.Node().Router()
+		a.Until("the message is stored", trafficWait, func() bool { return len(message.Inbox(r.Messages(), mover)) == 1 })
+		slow.Lag(true)
+		renameAndSettle(a, mover, "alicia@sim.test")
+		createAtLeader(a, mover)
+		a.Until("the node knows the new account", trafficWait, func() bool { return user.Exists(r.State(), mover) && user.MessagesSettled(r.State(), mover) })
+		if all, own := message.Inbox(r.Messages(), mover), message.OwnInbox(r.State(), r.Messages(), mover); len(all) != 1 || len(own) != 0 {
+			t.Errorf("the lagging node has the offline messages %v, and offers %v to the new account", all, own)
+		}
+		slow.Stall(false)
+		expectOnce(t, a.Login("alicia", "desk", nil), "m ", []string{"m old"})
+	})
+}
+
+func TestReusedJIDBeforeDirectorySync(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		_, carol := grantRights(t, a, c)
+		m.Cut(a, c)
+		time.Sleep(20 * time.Second)
+		chatTo(carol, "alice", "m old")
+		peeringOf(a.AnyReady()).Handle("directory.pull", func(context.Context, peering.Peer, []byte) ([]byte, error) {
+			return nil, fault.New(fault.Unavailable, "test", "", "not yet")
+		})
+		// As after a restore, the account is replaced without a journal row for the peer.
+		peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
+		a.Must(peers.RemoveEntry(peer.ID), user.DeleteEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
+		a.CreateUsers("alice")
+		m.Heal(a, c)
+		time.Sleep(20 * time.Second)
+		alice := a.Login("alice", "new", nil)
+		mustContain(t, "reading the PEP node", askIQ(alice, "get", "carol@sim.test", pepItems), "is a new account")
+		expectOnce(t, alice, "m ", nil)
+
+		a.KillAll()
+		a.StartAll()
+		c.Until("the message bounces", 3*trafficWait, func() bool { return len(carol.Received("<message", "remote-server-not-found")) > 0 })
+		chatTo(carol, "alice", "m new")
+		expectOnce(t, a.Login("alice", "again", nil), "m ", []string{"m new"})
+	})
+}
+
+func TestReusedJIDOnAThirdCluster(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		a.CreateUsers("u0")
+		_, carol := grantRights(t, a, c)
+		m.Cut(a, c)
+		time.Sleep(10 * time.Second)
+		chatTo(carol, "alice", "m old")
+		for i := range 4 { // c applies these one by one, so the directory arrives before the last rename
+			renameAndSettle(a, fmt.Sprintf("u%d@sim.test", i), fmt.Sprintf("u%d@sim.test", i+1))
+		}
+		renameAndSettle(a, mover, "alicia@sim.test")
+		b.CreateUsers("alice")
+		c.Until("both list the JID", trafficWait, func() bool { return len(peers.Homes(controlOf(c), mover)) == 2 })
+		m.Heal(a, c)
+		awaitRoster(c, "carol", "alicia@sim.test both")
+		expectOnce(t, a.Login("alicia", "desk", nil), "m ", []string{"m old"})
+		expectOnce(t, b.Login("alice", "desk", nil), "m ", nil)
+	})
+}

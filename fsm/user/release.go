@@ -1,0 +1,78 @@
+package user
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+)
+
+// An account releases its JID when it is deleted or renamed, or has moved to a peer cluster. Nodes apply the control
+// log and the message log independently, so a release records its position in both (docs/adr/0018-reused-jids.md).
+var releases = fsm.NewTable("user.releases").Since(SinceHandover) // ReleaseKey → Release
+
+// MaxReleaseLag is how long after a release a lagging log can cause messages to be refused or delayed. The data monitor stops a
+// lagging node much earlier. Without a limit, a log that has lost entries in a forced recovery could block the JID.
+const MaxReleaseLag = 10 * time.Minute
+
+// Release is the latest release of a JID. It is zero if there was none since cluster version 6.
+type Release struct {
+	Index        uint64    // in the control log
+	Settled      time.Time // when the account's messages had been moved or purged; zero until then
+	MessageIndex uint64    // of the message log at that time
+	Since        time.Time // until MessageIndex, the JID's older messages are the previous holder's
+}
+
+// ReleaseKey returns a hash of a JID, for rows that outlive a deleted user.
+func ReleaseKey(name string) []byte {
+	sum := sha256.Sum256([]byte(name))
+	return sum[:16]
+}
+
+// ReleaseOf returns the latest release of a JID.
+func ReleaseOf(r fsm.Reader, name string) Release {
+	b, ok := r.Get(releases, ReleaseKey(name))
+	if !ok {
+		return Release{}
+	}
+	var row userpb.Release
+	if fsm.Decode(releases, b, &row); row.Settled == 0 {
+		return Release{Index: row.Index}
+	}
+	return Release{row.Index, time.Unix(0, row.Settled), row.MessageIndex, time.Unix(0, row.Since)}
+}
+
+// ReleasedAfter reports whether a stanza's sender or recipient has released its JID after the control log index at
+// which the stanza was checked. The index 0 means that it was not checked.
+func ReleasedAfter(r fsm.Reader, checked uint64, from, to string) bool {
+	return checked != 0 && (ReleaseOf(r, to).Index > checked || ReleaseOf(r, from).Index > checked)
+}
+
+// ErrReleased returns the temporary error for a stanza that was checked before a release.
+func ErrReleased(op, to string) error {
+	return fault.New(fault.Unavailable, op, to, "the sender or the recipient has just been renamed, moved or deleted; check the JID and try again")
+}
+
+// Lags reports whether a node's message log still has messages that its control log reports as moved or purged.
+func (rel Release) Lags(messages fsm.Reader) bool {
+	return messages.Index() < rel.MessageIndex
+}
+
+func release(tx *fsm.Tx, name string) {
+	if tx.Version() >= SinceHandover {
+		tx.Save(releases, ReleaseKey(name), &userpb.Release{Index: tx.Index()})
+	}
+}
+
+func settleRelease(tx *fsm.Tx, name string, index, messageIndex uint64) {
+	if tx.Version() < SinceHandover || ReleaseOf(tx, name).Index != index {
+		return
+	}
+	since := tx.Time()
+	if u, ok := Get(tx, name); ok {
+		since = u.Created
+	}
+	tx.Save(releases, ReleaseKey(name), &userpb.Release{Index: index, Settled: tx.Time().UnixNano(), MessageIndex: messageIndex, Since: since.UnixNano()})
+}
