@@ -65,11 +65,12 @@ func TestReusedJIDWithLaggingSender(t *testing.T) {
 				a.CreateUsers(name)
 				chatTo(carol, name, "m old")
 				time.Sleep(500 * time.Millisecond)
+				queue := simnode.FeatureOf[*remote.Feature](slow)
 				slow.Lag(messageLog)
 				m.Heal(a, c)
 				for range 36 { // for less than monitor.BehindLag, without the queue's backoff
 					time.Sleep(250 * time.Millisecond)
-					simnode.FeatureOf[*remote.Feature](slow).Resume(simnode.User(name))
+					queue.Resume(simnode.User(name))
 				}
 				slow.Stall(false)
 				expectOnce(t, a.Login(name, "desk", nil), "m ", nil)
@@ -145,5 +146,30 @@ func TestReusedJIDOnAThirdCluster(t *testing.T) {
 		awaitRoster(c, "carol", "alicia@sim.test both")
 		expectOnce(t, a.Login("alicia", "desk", nil), "m ", []string{"m old"})
 		expectOnce(t, b.Login("alice", "desk", nil), "m ", nil)
+	})
+}
+
+func TestReusedJIDOfASender(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		alice, carol := a.Login("alice", "desk", nil), c.Login("carol", "desk", nil)
+		m.Cut(a, c)
+		time.Sleep(10 * time.Second)
+		alice.Send("<presence type='subscribe' to='carol@sim.test'/>")
+		chatTo(alice, "carol", "m old")
+		chatTo(alice, "dave@c.example", "m bounces")
+		time.Sleep(time.Second)
+		c.Must(user.DeleteEntry("dave@c.example"))
+		a.Must(user.DeleteEntry(mover))
+		a.CreateUsers("alice")
+		m.Heal(a, c)
+		expectOnce(t, carol, "m ", []string{"m old"})
+		a.Until("the message has bounced", trafficWait, func() bool {
+			return len(message.Inbox(a.AnyReady().Node().Router().Messages(), "dave@c.example")) == 0
+		})
+		if got := carol.Received(`type="subscribe"`); len(got) > 0 {
+			t.Errorf("the deleted account's request arrived in the new one's name: %v", got)
+		}
+		expectOnce(t, a.Login("alice", "new", nil), "Your message", nil)
 	})
 }

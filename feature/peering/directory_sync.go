@@ -295,8 +295,11 @@ func (f *Feature) resync(ctx context.Context, in *Named) (*Synced, error) {
 // Sync pulls a peer's pending directory changes now. When it returns, this node's state has
 // every change that the peer's node had applied at the time of the call.
 func (f *Feature) Sync(ctx context.Context, peerID string) (err error) {
-	for more := true; more && err == nil; {
-		more, _, err = f.pull(ctx, peerID, state.Digests(f.router.State(), peerID), false)
+	for more, changes := true, 1; more && err == nil; {
+		if changes == 0 { // a removal waits for the peer's renames
+			pause(ctx, pullInterval, nil)
+		}
+		more, changes, err = f.pull(ctx, peerID, state.Digests(f.router.State(), peerID), false)
 	}
 	return err
 }

@@ -13,9 +13,13 @@ import (
 // log and the message log independently, so a release records its position in both (docs/adr/0018-reused-jids.md).
 var releases = fsm.NewTable("user.releases").Since(SinceHandover) // ReleaseKey → Release
 
-// MaxReleaseLag is how long after a release a lagging log can cause messages to be refused or delayed. The data monitor stops a
-// lagging node much earlier. Without a limit, a log that has lost entries in a forced recovery could block the JID.
+// MaxReleaseLag is how long after a release a lagging log can cause messages to be refused, delayed or hidden.
+// The data monitor stops a lagging node much earlier. Without a limit, a log that has lost entries in a forced recovery
+// could block the JID.
 const MaxReleaseLag = 10 * time.Minute
+
+// ReleaseLagRetry is the pause before delivery checks Release.Lags again.
+const ReleaseLagRetry = 100 * time.Millisecond
 
 // Release is the latest release of a JID. It is zero if there was none since cluster version 6.
 type Release struct {
@@ -50,14 +54,19 @@ func ReleasedAfter(r fsm.Reader, checked uint64, from, to string) bool {
 	return checked != 0 && (ReleaseOf(r, to).Index > checked || ReleaseOf(r, from).Index > checked)
 }
 
+const releasedText = "the sender or the recipient has just been renamed, moved or deleted; check the JID and try again"
+
 // ErrReleased returns the temporary error for a stanza that was checked before a release.
-func ErrReleased(op, to string) error {
-	return fault.New(fault.Unavailable, op, to, "the sender or the recipient has just been renamed, moved or deleted; check the JID and try again")
+func ErrReleased(op, to string) error { return fault.New(fault.Unavailable, op, to, releasedText) }
+
+// IsReleased recognizes ErrReleased, also in the result of a log entry.
+func IsReleased(err error) bool {
+	return fault.Is(err, fault.Unavailable) && fault.Public(err) == releasedText
 }
 
 // Lags reports whether a node's message log still has messages that its control log reports as moved or purged.
-func (rel Release) Lags(messages fsm.Reader) bool {
-	return messages.Index() < rel.MessageIndex
+func (rel Release) Lags(messages fsm.Reader, now time.Time) bool {
+	return messages.Index() < rel.MessageIndex && now.Sub(rel.Settled) < MaxReleaseLag
 }
 
 func release(tx *fsm.Tx, name string) {

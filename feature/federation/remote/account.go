@@ -1,8 +1,6 @@
 package remote
 
 import (
-	"time"
-
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -20,15 +18,6 @@ func queueChangesOwner(r fsm.Reader, name string) bool {
 	return renaming || user.Departing(r, name)
 }
 
-// lagRetry is the pause before a queue checks again whether this node's message log has caught up.
-const lagRetry = 100 * time.Millisecond
-
-// queueLags reports whether this node's copy of a queue may still have stanzas that a rename or a purge has removed.
-func queueLags(c *router.Ctx) bool {
-	release := user.ReleaseOf(c.State(), c.User().String())
-	return release.Lags(c.Messages()) && time.Since(release.Settled) < user.MaxReleaseLag
-}
-
 func (f *Feature) bind(to jid.JID) router.Binding {
 	if t := f.named(f.r.Resolve(to).Transport); t != nil && t.Bind != nil {
 		return t.Bind(to)
@@ -39,6 +28,11 @@ func (f *Feature) bind(to jid.JID) router.Binding {
 // outdated reports whether an inbound stanza's sender or recipient has released its JID since the transport checked it.
 func (at arrival) outdated(r fsm.Reader) bool {
 	return at.id.Checked != 0 && at.id.Checked < r.Index() && user.ReleasedAfter(r, at.id.Checked, at.p.From.Bare().String(), at.p.To.Bare().String())
+}
+
+// grantsRights reports whether a stanza starts a subscription, which would be the JID's present holder's.
+func grantsRights(p *stanza.Packet) bool {
+	return p.Kind == stanza.KindPresence && (p.Type == stanza.TypeSubscribe || p.Type == stanza.TypeSubscribed)
 }
 
 // transmitQueued is transmit for a queued stanza. It fails for an earlier holder's, including a deleted duplicate's offline message.

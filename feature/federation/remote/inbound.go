@@ -273,7 +273,7 @@ func (f *Feature) Inject(c *router.Ctx, p *stanza.Packet) {
 
 // settled notes what became of a stanza. One that may succeed in a moment has to come again, with all behind it.
 func (f *Feature) settled(c *router.Ctx, a *sender, at arrival, err error) {
-	if err != nil && !passing(err) {
+	if err != nil && !passing(err) || at.id.Checked == 0 && user.IsReleased(err) { // only a peer's retry is checked again, and deduplicated
 		c.Reply(at.p.ErrorReply(stanza.FromFault(err)))
 		err = nil
 	}

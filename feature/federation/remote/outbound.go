@@ -11,6 +11,7 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -61,7 +62,9 @@ const (
 // enqueue persists a subscription stanza. If the log refuses it, it is sent as a transient stanza, which bounces on failure.
 func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
-		if res.Err != nil {
+		if user.IsReleased(res.Err) {
+			f.bounce(p, res.Err)
+		} else if res.Err != nil {
 			c.Route(p)
 		}
 	}, f.subscriptionEntry(p))
@@ -70,7 +73,7 @@ func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
 func (f *Feature) subscriptionEntry(p *stanza.Packet) *log.Entry {
 	return message.PutEntry(message.Put{
 		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil),
-		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To),
+		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To), Check: message.Check{Index: f.r.State().Index()},
 	})
 }
 
@@ -104,8 +107,8 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
-	if queueLags(c) {
-		f.pause(c, lagRetry)
+	if user.ReleaseOf(c.State(), to.String()).Lags(c.Messages(), time.Now()) {
+		f.pause(c, user.ReleaseLagRetry)
 		f.releaseHeld(c, q, math.MaxUint64)
 		return
 	}
@@ -144,7 +147,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 	to := c.User()
 	q.flying[m.Number] = true
 	p, err := stanza.ParsePacket(m.XML)
-	if err != nil {
+	if err != nil || grantsRights(p) && m.FromOtherAccount(c.State(), c.Messages()) {
 		f.windows.release(destination, len(m.XML))
 		f.r.AcknowledgeMessages(to, m.Number)
 		return
@@ -195,7 +198,7 @@ func (f *Feature) failed(c *router.Ctx, p *stanza.Packet, m *message.Message, er
 	}
 	if permanent(err) || q.breaks[m.Number] >= maxBreaks || f.expired(m) {
 		delete(q.breaks, m.Number)
-		f.bounce(p, err)
+		f.bounceQueued(p, m, err)
 		if e := f.notice(p, m, err); e != nil {
 			c.ProposeMessage(func(c *router.Ctx, _ fsm.Result) { f.r.AcknowledgeMessages(c.User(), m.Number) }, e) // the trace has the bounce in any case
 		} else {
@@ -229,6 +232,16 @@ func permanent(err error) bool {
 	return fault.Is(err, fault.NotFound) || fault.Is(err, fault.TooLarge) || fault.Is(err, fault.NotAcceptable)
 }
 
+// bounceQueued is bounce for a queued stanza. The next holder of the sender's JID is not told.
+func (f *Feature) bounceQueued(p *stanza.Packet, m *message.Message, err error) {
+	if f.onBounce != nil && p.Kind == stanza.KindMessage {
+		f.onBounce(p, fault.Public(err))
+	}
+	if !m.FromOtherAccount(f.r.State(), f.r.Messages()) {
+		f.bounce(p, err)
+	}
+}
+
 // bounce tells the sender why a stanza was not delivered. Presence bounces only if the sender awaits an answer.
 func (f *Feature) bounce(p *stanza.Packet, err error) {
 	if p.Kind == stanza.KindPresence && (p.Type == "" && !p.Has(stanza.NSMUC, "x") || p.Type == stanza.TypeUnavailable || p.Type == stanza.TypeProbe) {
@@ -245,9 +258,6 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 	}
 	if given, ok := errors.AsType[*stanza.Error](err); ok { // the transport has mapped the peer's own error
 		e = given
-	}
-	if f.onBounce != nil && p.Kind == stanza.KindMessage && p.Number != 0 {
-		f.onBounce(p, fault.Public(err))
 	}
 	if reply := p.ErrorReply(e); reply != nil {
 		if f.r.Separated(p.From, p.To) && f.r.IsLocal(p.From) { // the wall would drop an error from the remote JID

@@ -297,7 +297,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) error {
 						return err
 					}
 				}
-				f.bounce(p, cause)
+				f.bounceQueued(p, &m, cause)
 			}
 			f.r.AcknowledgeMessages(owner, n)
 		}

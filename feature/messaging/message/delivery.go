@@ -2,10 +2,13 @@ package message
 
 import (
 	"iter"
+	"slices"
 	"strconv"
+	"time"
 
 	"muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -63,6 +66,10 @@ const (
 // offer gives the session the next portion of what it was not offered yet.
 func (f *Feature) offer(c *router.Ctx, mode string) {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
+	if user.ReleaseOf(c.State(), owner).Lags(r, time.Now()) {
+		f.offerLater(c, mode)
+		return
+	}
 	last, read := state.Last(r), numberMark(at, router.ArchiveAttr)
 	first, _ := state.OwnStart(c.State(), r, owner)
 	var reads []uint64
@@ -111,6 +118,16 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		f.taken.add(router.Acknowledged{User: c.User(), Numbers: reads})
 	}
 	_ = c.SetAttr(at, backlog, mode) // a few bytes: there is room
+}
+
+// offerLater repeats offer after a pause. New messages wait behind the backlog meanwhile.
+func (f *Feature) offerLater(c *router.Ctx, mode string) {
+	_ = c.SetAttr(c.Session, backlog, mode) // a few bytes: there is room
+	c.After(user.ReleaseLagRetry, func(*router.Ctx) {
+		if at := c.Session; slices.Contains(c.Sessions(), at) && at.Eligible() && at.Attr(backlog) != "" {
+			f.offer(c, at.Attr(backlog))
+		}
+	})
 }
 
 type queueRevisionsKey struct{}

@@ -72,7 +72,7 @@ func KnownIdentity(r fsm.Reader, id, name string) uint64 {
 // PassesToDuplicate reports whether a JID would be routed to another account if a peer no longer listed it.
 func PassesToDuplicate(r fsm.Reader, id, name string) bool {
 	homes, identity := Homes(r, name), ListedIdentity(r, id, name)
-	return len(homes) > 1 && homes[0] == id && identity != 0 && identity != ListedIdentity(r, homes[1], name)
+	return len(homes) > 1 && homes[0] == id && Replaces(ListedIdentity(r, homes[1], name), identity)
 }
 
 // HolderIdentity returns the identity of the local or peer account that has a JID, or 0.

@@ -17,9 +17,21 @@ func (m *Message) ForOtherAccount(control fsm.Reader) bool {
 // CheckedBefore reports whether m's accounts were checked before a control log index.
 func (m *Message) CheckedBefore(index uint64) bool { return m.checked != 0 && m.checked < index }
 
+// FromOtherAccount reports whether the JID of m's local sender has passed to another account.
+func (m *Message) FromOtherAccount(control, messages fsm.Reader) bool {
+	if !m.CheckedBefore(user.ReleaseOf(control, m.From).Index) || !user.Exists(control, m.From) {
+		return false
+	}
+	first, _ := OwnStart(control, messages, m.From)
+	return m.Number < first || !Archived(messages, m.From, m.Number) // else a rename has given the message this sender
+}
+
 // InFlight returns the messages of a deleted account that were checked before its deletion and stored at or after a
 // message number, in order. The JID's fence bounds the search.
 func InFlight(messages fsm.Reader, owner string, deletion, from uint64) (late []Message) {
+	if deletion == 0 { // before cluster version 6, which has no fences
+		return nil
+	}
 	end := FenceNumber(messages, owner, deletion)
 	numbers := slices.DeleteFunc(Inbox(messages, owner), func(n uint64) bool { return n < from || n >= end })
 	messages.Scan(archives, fsm.Prefix(owner), archiveKey(owner, from), func(k, _ []byte) bool {
@@ -51,8 +63,10 @@ func FenceNumber(messages fsm.Reader, owner string, release uint64) uint64 {
 func OwnStart(control, messages fsm.Reader, owner string) (first uint64, since time.Time) {
 	since = user.MessagesSince(control, owner)
 	release := user.ReleaseOf(control, owner)
-	if release.Lags(messages) {
-		since = release.Since
+	if release.Lags(messages, release.Settled) {
+		if newest, _ := Newest(messages); release.Lags(messages, newest.Time) { // this package has no clock
+			since = release.Since
+		}
 	}
 	if since.IsZero() {
 		return 0, since
