@@ -68,7 +68,7 @@ func TestReusedJIDWithLaggingSender(t *testing.T) {
 				queue := simnode.FeatureOf[*remote.Feature](slow)
 				slow.Lag(messageLog)
 				m.Heal(a, c)
-				for range 36 { // for less than monitor.BehindLag, without the queue's backoff
+				for range 36 { // without backoff, because the node exits after five seconds in one write
 					time.Sleep(250 * time.Millisecond)
 					queue.Resume(simnode.User(name))
 				}

@@ -82,7 +82,7 @@ func (v *conversation) replacesReaction(id string) (found bool) {
 	return found
 }
 
-func (v *conversation) ownSince() time.Time { return user.MessagesSince(v.control, v.name) }
+func (v *conversation) ownSince() time.Time { return message.OwnSince(v.control, v.messages, v.name) }
 
 // own returns the newest message with an ID in the account's own archive, or nil.
 func (v *conversation) own(id string) *sent {
