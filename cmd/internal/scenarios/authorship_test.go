@@ -22,7 +22,7 @@ import (
 
 const (
 	longID    = "0b9f3a52-7c1e-4d68-9a40-5e2f8c6d1b73"
-	holderTag = "urn:muster:holder:0"
+	holderTag = "urn:xmpp:occupant-id:0"
 )
 
 func reactionXML(id, emoji string) string {
@@ -150,7 +150,7 @@ func TestNextHolderAmendsOnlyItsOwnMessages(t *testing.T) {
 			}
 			for _, id := range ids { // the decoy is not archived, so only the tag separates the accounts
 				r.write(at("bob"), id, bodyXML("decoy")+"<no-permanent-store xmlns='urn:xmpp:hints'/>")
-				r.write(at("bob"), "y", retractionXML(id)+"<holder xmlns='"+holderTag+"' id=''/>")
+				r.write(at("bob"), "y", retractionXML(id)+"<occupant-id xmlns='"+holderTag+"' id=''/>")
 			}
 			got := r.history("bob")
 			r.has(got, "agreed", "corrected")
@@ -166,7 +166,7 @@ func TestReusedJID(t *testing.T) {
 		withReuse(t, name, func(r *reuseRig) {
 			r.chat("carol", "bob", "old", bodyXML("same ID"))
 			r.create()
-			r.lacks(r.write(bob, "old", bodyXML("agreed")), holderTag)
+			r.lacks(r.write(bob, "old", bodyXML("agreed")+"<occupant-id xmlns='"+holderTag+"' id='forged'/>"), holderTag)
 			r.write(bob, "r", reactionXML("question", "yes"))
 			r.delete()
 			r.purge()
@@ -216,18 +216,32 @@ func TestReusedJID(t *testing.T) {
 		r.store(message.PastEntry(message.Past{Owner: m.From, Other: bob, Sent: true, ID: "imported", Time: m.Time, XML: m.XML}))
 		r.has(r.write(bob, "1", correctionXML("own", "corrected")), "<replace")
 	})
+	reused("carbons", func(r *reuseRig) {
+		r.create()
+		phone := r.login("erin/phone")
+		phone.send("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>")
+		phone.send("<presence/>")
+		tag, got := r.idOf("occupant-id", r.write(bob, "1", bodyXML("text"))), ""
+		for _, p := range phone.take() {
+			got += string(p.AppendTo(nil))
+		}
+		r.has(got, "<sent", tag)
+	})
 	reused("local room", func(r *reuseRig) {
+		var tag, occupant string
 		for _, inner := range []string{bodyXML("minutes"), retractionXML("1")} {
 			r.create()
+			tag = r.idOf("occupant-id", r.write(bob, "direct", bodyXML("text")))
 			r.join("erin", "")
 			r.post("erin", "1", inner)
+			occupant = r.idOf("occupant-id", string(r.newest().XML))
 			r.send("erin", "<message type='chat' id='1' to='%s/alice'>%s</message>", r.room, inner)
 			r.leave("erin")
 			r.delete()
 		}
 		for _, got := range []string{r.iq("alice", "set", mamQuery), r.history("alice")} {
-			r.has(got, "minutes", "<retract ")
-			r.lacks(got, holderTag)
+			r.has(got, "minutes", "<retract ", occupant)
+			r.lacks(got, tag)
 		}
 	})
 	reused("federated room", func(r *reuseRig) {
@@ -314,7 +328,7 @@ func TestReusedJIDBetweenClusters(t *testing.T) {
 	await(erin, "<forbidden")
 	write(longID, bodyXML("typo"))
 	write("2", correctionXML(longID, "corrected"))
-	await(bob, "<replace")
+	wantIn(t, await(bob, "<replace"), holderTag)
 	bob.send("<iq type='set' id='q'>" + mamQuery + "</iq>")
 	if got := await(bob, "<fin"); !strings.Contains(got, "agreed") || strings.Contains(got, "typo") {
 		t.Errorf("the archive returns %s", got)

@@ -1,6 +1,6 @@
 // Package authorship keeps the next holder of a JID from amending the messages of its predecessors.
 //
-// The messages of an account with a reused JID carry a holder tag (revision.NSHolder). It stays with them through
+// The messages of an account with a reused JID carry a tag in <occupant-id/> (XEP-0421). It stays with them through
 // renames, moves and exports, and package revision and the web chat treat it as part of the author. Other clients and
 // servers know only the JID, so a correction or retraction also needs proof that the account has sent its target.
 //
@@ -24,7 +24,7 @@ import (
 func Setup(reg *router.Registry) {
 	reg.FilterOut(filterOut)
 	reg.RewriteMessage(func(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
-		return revision.WithHolder(p, senderOf(c).nextTag)
+		return revision.WithOccupantID(p, senderOf(c).nextTag)
 	})
 	reg.FilterIn(noteReflection)
 }
@@ -52,7 +52,7 @@ func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 		return p
 	}
 	homes := peers.Homes(c.State(), s.name)
-	if len(homes) == 0 || revision.Holder(p) != "" && peers.ReportsIdentities(c.State(), homes[0]) {
+	if len(homes) == 0 || revision.OccupantID(p) != "" && peers.ReportsIdentities(c.State(), homes[0]) {
 		return p
 	}
 	tag, ok := s.check(c, p)
@@ -60,7 +60,7 @@ func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 		p = revision.AsOriginal(p)
 		tag, _ = s.check(c, p)
 	}
-	return revision.WithHolder(p, tag)
+	return revision.WithOccupantID(p, tag)
 }
 
 // check returns the tag for a message, and false if the message amends one that may be a predecessor's.

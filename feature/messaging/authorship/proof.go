@@ -76,7 +76,7 @@ func (v *conversation) replacesReaction(id string) (found bool) {
 		return false
 	}
 	v.walk(v.with, v.name, func(_ *message.Message, p *stanza.Packet) bool {
-		found = revision.ReactionTarget(p) == id && revision.Holder(p) != v.tag
+		found = revision.ReactionTarget(p) == id && revision.OccupantID(p) != v.tag
 		return !found
 	})
 	return found
@@ -106,7 +106,7 @@ func (v *conversation) received(id string, limit int) []sent {
 func (v *conversation) find(owner, with, id string, limit int) (found []sent) {
 	v.walk(owner, with, func(m *message.Message, p *stanza.Packet) bool {
 		if slices.Contains(revision.IDs(p), id) || m.ID(owner) == id {
-			found = append(found, sent{m.Number, m.Time, revision.Holder(p)})
+			found = append(found, sent{m.Number, m.Time, revision.OccupantID(p)})
 		}
 		return len(found) < limit
 	})

@@ -122,11 +122,11 @@ func readHeader(m *message.Message, owner string) *header {
 	if h.hasText = hasText(p); h.hasText {
 		h.replaces = childID(p, stanza.NSCorrect, "replace")
 	}
-	occupant := childID(p, stanza.NSOccupantID, "occupant-id")
+	occupant := OccupantID(p)
 	if occupant == "" && m.To == owner && (h.groupchat || p.Has(stanza.NSMUCUser, "x")) {
 		occupant = "/" + p.From.Resource
 	}
-	if h.author = m.From + "\x00" + m.To + "\x00" + occupant + "\x00" + Holder(p); h.groupchat && p.From.String() == owner {
+	if h.author = m.From + "\x00" + m.To + "\x00" + occupant; h.groupchat && p.From.String() == owner {
 		h.author = byRoom
 	}
 	return h
@@ -142,7 +142,7 @@ func position(m *message.Message) *message.Message {
 
 // identifies reports whether an element belongs to a message's identity instead of its content.
 func identifies(ch *stanza.Child) bool {
-	return ch.Space == stanza.NSStanzaID || ch.Space == stanza.NSOccupantID || ch.Space == NSHolder || ch.Space == stanza.NSCorrect || ch.Space == stanza.NSDelay
+	return ch.Space == stanza.NSStanzaID || ch.Space == stanza.NSOccupantID || ch.Space == stanza.NSCorrect || ch.Space == stanza.NSDelay
 }
 
 // withContent returns a message with the content of its correction. Encrypted payloads stay where they are,

@@ -33,7 +33,6 @@ export function read(el) {
       case `${ns.sfs} file-sharing`: m.file = { ...describe(child(c, 'file', ns.file)), ...m.file }; break;
       case 'urn:xmpp:styling:0 unstyled': m.unstyled = true; break;
       case `${ns.occupant} occupant-id`: m.occupant = id; break;
-      case 'urn:muster:holder:0 holder': m.holder ??= id; break;
       case 'urn:muster:bot:0 bot': m.bot = true; break;
       case `${ns.invite} x`: m.invites = true; break;
     }

@@ -9,7 +9,7 @@ import { authorOf } from './timeline.js';
 export function outdatedFilter() {
   const superseded = new Set();
   return (m) => {
-    const author = m.type === 'groupchat' ? authorOf(m) : `${bare(m.from)} ${bare(m.to)} ${m.holder} ${m.occupant}`;
+    const author = m.type === 'groupchat' ? authorOf(m) : `${bare(m.from)} ${bare(m.to)} ${m.occupant}`;
     const names = [m.sid, m.id, m.origin, m.replaces].filter(Boolean).map((id) => `${author}\0${id}`);
     const outdated = superseded.has(m.sid) || names.some((name) => superseded.has(name));
     if (m.moderated) superseded.add(m.retracts);

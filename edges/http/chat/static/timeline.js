@@ -15,8 +15,7 @@ import { Ranges } from './ranges.js';
  * @property {string} from
  * @property {string} [to]
  * @property {string} [type]
- * @property {string} [occupant] occupant ID (XEP-0421)
- * @property {string} [holder] distinguishes the accounts that have had the sender's JID
+ * @property {string} [occupant] occupant ID (XEP-0421); in a chat, it distinguishes the accounts that have had the sender's JID
  * @property {number} time
  * @property {boolean} [mine]
  * @property {boolean} [bot] the server marked it as a bot's or a webhook's
@@ -56,7 +55,7 @@ import { Ranges } from './ranges.js';
 /** @typedef {{messages: Message[], older?: Cursor, newer?: Cursor}} Section Messages without a gap, and the queries for the gaps around them. */
 
 /** The fields that a correction does not replace. */
-const fixed = new Set(['key', 'id', 'origin', 'sid', 'from', 'to', 'type', 'occupant', 'holder', 'time', 'mine', 'live', 'file', 'reply', 'markable', 'replaces', 'bot',
+const fixed = new Set(['key', 'id', 'origin', 'sid', 'from', 'to', 'type', 'occupant', 'time', 'mine', 'live', 'file', 'reply', 'markable', 'replaces', 'bot',
   'state', 'when', 'problem', 'sent']);
 
 /** @type {(m: Message) => Partial<Message>} */
@@ -72,7 +71,7 @@ export const hasContent = (m) => !m.retracts && !m.reacts && !!(m.text || m.file
 export const authorOf = (m) => (m.mine ? 'me' : m.type !== 'groupchat' ? 'peer' : m.occupant ? `id ${m.occupant}` : `jid ${m.from}`);
 
 /** @type {(m: Message) => string} Like authorOf, but also distinguishes the accounts that have had a chat partner's JID or nickname. */
-const accountOf = (m) => (authorOf(m) === 'peer' ? ['peer', m.holder, m.occupant].filter(Boolean).join(' ') : authorOf(m));
+const accountOf = (m) => (authorOf(m) === 'peer' && m.occupant ? `peer ${m.occupant}` : authorOf(m));
 
 /** @type {(m: Message) => string | undefined} The name by which a call's updates refer to it. No ID in XML can equal it. */
 const callKey = (m) => m.call && `\0${m.call.id}`;
