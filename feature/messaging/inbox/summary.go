@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/archive"
+	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms"
@@ -201,7 +202,7 @@ func (s *scan) count(ctx context.Context) {
 				u.packet = p
 			}
 		}
-		if u.entry.unread++; s.room != nil && s.member(s.room).In(u.packet) {
+		if u.entry.unread++; s.room != nil && s.member(s.room).In(mention.Parse(u.packet)) {
 			u.entry.mentions++
 		}
 	}

@@ -31,36 +31,63 @@ type User struct {
 	Present    bool     // @here applies
 }
 
-// In reports whether a message mentions the user.
-func (u User) In(p *stanza.Packet) bool {
-	explicit := false // the sender's client has resolved short names
+// Message is what a message mentions, parsed once for all members of its room.
+type Message struct {
+	room     jid.JID
+	targets  []target
+	explicit bool // the sender's client has resolved short names
+	text     string
+}
+
+// target is a reference or an explicit mention.
+type target struct {
+	jid        jid.JID // real or occupant JID; zero if missing or malformed
+	occupantID string
+	everybody  bool
+	noPing     bool
+	activeOnly bool
+}
+
+// Parse reads the mentions of a room's message.
+func Parse(p *stanza.Packet) *Message {
+	m := &Message{room: p.From.Bare(), text: unquoted(p)}
 	for _, ch := range p.Children {
 		switch {
 		case ch.Space == nsReference && ch.Local == "reference":
 			if el := p.Element(ch); el.Attr("type") == "mention" {
-				if explicit = true; u.hasJID(jidOfURI(el.Attr("uri")), p.From) {
-					return true
-				}
+				j, _ := jid.Parse(jidOfURI(el.Attr("uri")))
+				m.targets, m.explicit = append(m.targets, target{jid: j}), true
 			}
 		case ch.Space == nsMentions && ch.Local == "mention":
 			el := p.Element(ch)
-			group, quiet := el.Attr("mentions"), el.Find(nsMentions, "noping") != nil || !u.Present && el.Find(nsMentions, "active") != nil
-			personal := group == "" && (u.OccupantID != "" && el.Attr("occupantid") == u.OccupantID || u.hasJID(el.Attr("jid"), p.From))
-			if personal || group == channel && !quiet {
-				return !quiet
+			group := el.Attr("mentions")
+			t := target{everybody: group == channel, noPing: el.Find(nsMentions, "noping") != nil, activeOnly: el.Find(nsMentions, "active") != nil}
+			if group == "" {
+				t.jid, _ = jid.Parse(el.Attr("jid"))
+				t.occupantID, m.explicit = el.Attr("occupantid"), true
 			}
-			explicit = explicit || group == ""
+			m.targets = append(m.targets, t)
 		}
 	}
-	text := unquoted(p)
+	return m
+}
+
+// In reports whether a message mentions the user. The zero User is mentioned only by @all.
+func (u User) In(m *Message) bool {
+	for _, t := range m.targets {
+		quiet := t.noPing || t.activeOnly && !u.Present
+		if t.everybody && !quiet || u.OccupantID != "" && t.occupantID == u.OccupantID || u.hasJID(t.jid, m.room) {
+			return !quiet
+		}
+	}
 	for _, name := range u.Names {
 		name = strings.ToLower(name)
 		first, _, _ := strings.Cut(name, " ")
-		if first != "" && (hasWord(text, name) || !explicit && hasWord(text, "@"+first)) {
+		if first != "" && (hasWord(m.text, name) || !m.explicit && hasWord(m.text, "@"+first)) {
 			return true
 		}
 	}
-	return !explicit && hasWord(text, "@"+jid.Unescape(u.JID.Local))
+	return !m.explicit && u.JID.Local != "" && hasWord(m.text, "@"+jid.Unescape(u.JID.Local))
 }
 
 func jidOfURI(uri string) string {
@@ -75,10 +102,9 @@ func jidOfURI(uri string) string {
 	return address
 }
 
-// hasJID reports whether an address is the user's real JID or occupant JID.
-func (u User) hasJID(address string, room jid.JID) bool {
-	j, err := jid.Parse(address)
-	return err == nil && (j.Bare() == u.JID || j.Bare() == room.Bare() && j.Resource != "" && slices.Contains(u.Names, j.Resource))
+// hasJID reports whether j is the user's real JID or occupant JID.
+func (u User) hasJID(j, room jid.JID) bool {
+	return !j.IsZero() && (j.Bare() == u.JID || j.Bare() == room && j.Resource != "" && slices.Contains(u.Names, j.Resource))
 }
 
 // Enforce applies a room's permission to mention groups. Without it, such mentions are removed. With it, @all or @here

@@ -23,6 +23,7 @@ func TestIn(t *testing.T) {
 	for inner, want := range map[string]bool{
 		"<body>ann lee: lunch?</body>":                 true,
 		"<body>@Ann, lunch?</body>":                    true,
+		"<body>meet @ 5</body>":                        false,
 		"<body>@alee</body>":                           true,
 		"<body>请李安看看</body>":                           true,
 		"<body>Ann, @Anna, x@ann.example, @all</body>": false,
@@ -33,8 +34,11 @@ func TestIn(t *testing.T) {
 		"<mention xmlns='urn:xmpp:mentions:0' occupantid='o1'/>":                                                 true,
 		"<body>Ann Lee</body><mention xmlns='urn:xmpp:mentions:0' jid='alee@example.com'><noping/></mention>":    false,
 	} {
-		if got := ann.In(groupchat(t, inner)); got != want {
+		if got := ann.In(Parse(groupchat(t, inner))); got != want {
 			t.Errorf("%s: %v", inner, got)
+		}
+		if (User{}).In(Parse(groupchat(t, inner))) {
+			t.Errorf("%s mentions the zero user", inner)
 		}
 	}
 }
@@ -50,10 +54,10 @@ func TestEnforce(t *testing.T) {
 		"<body>`@all` x@all.example @allison\n&gt; @all\n```\n@here\n```</body>": {false, false},
 	} {
 		p := groupchat(t, inner)
-		if got := [2]bool{ann.In(Enforce(p, true)), present.In(Enforce(p, true))}; got != want {
+		if got := [2]bool{ann.In(Parse(Enforce(p, true))), present.In(Parse(Enforce(p, true)))}; got != want {
 			t.Errorf("%s: %v", inner, got)
 		}
-		if present.In(Enforce(p, false)) {
+		if present.In(Parse(Enforce(p, false))) {
 			t.Errorf("%s mentions without permission", inner)
 		}
 	}

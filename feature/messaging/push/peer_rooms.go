@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/messaging/mention"
+	"muster/feature/messaging/push/web"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -66,17 +68,17 @@ func (f *Feature) setupPeers(reg *router.Registry) {
 }
 
 // reportToPeers queues a message of a room on this node for the clusters of its members.
-func (f *Feature) reportToPeers(m roomMessage, members []member) {
+func (f *Feature) reportToPeers(m roomMessage, members web.Members) {
 	if node, ok := f.r.ServiceHome(m.p.From.Bare()); !ok || node != f.r.Node() {
 		return
 	}
 	byPeer := map[string]map[string]string{}
-	for _, who := range members {
-		if id := f.peers.PeerID(who.jid); id != "" && f.mayNotify(m, who.jid) {
+	for who, nick := range members {
+		if id := f.peers.PeerID(who); id != "" && f.mayNotify(m, who) {
 			if byPeer[id] == nil {
 				byPeer[id] = map[string]string{}
 			}
-			byPeer[id][who.jid.String()] = who.nick
+			byPeer[id][who.String()] = nick
 		}
 	}
 	for id, theirs := range byPeer {
@@ -158,19 +160,23 @@ func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (
 func (f *Feature) notifyReported(body []byte) []byte {
 	all, _ := decodeReports(body) // takeReports has validated it
 	for _, r := range all {
-		f.browsers.RoomMessage(r.forAbsent(), r.Author, r.Members)
+		members := web.Members{}
+		r.mentions = mention.Parse(r.p)
 		for name, nick := range r.Members {
 			if who, err := jid.Parse(name); err == nil {
+				members[who] = nick
 				f.notifyMember(r.roomMessage, member{who, nick})
 			}
 		}
+		f.browsers.RoomMessage(r.forAbsent(), r.Author, members)
 	}
 	return nil
 }
 
 // missedOnDelivery reports whether a session is in a peer's room and heard skips a message that concerns its user,
 // because this cluster knows neither the room's configuration nor its reserved nicknames.
-func (f *Feature) missedOnDelivery(c *router.Ctx, at *router.Attached, p *stanza.Packet) bool {
-	nick := remoteNick(at, p.From)
-	return nick != "" && f.r.IsPeerService(p.From) && !f.concerns(p, false, member{jid: c.User()}, nick)
+func (f *Feature) missedOnDelivery(c *router.Ctx, at *router.Attached, m roomMessage) bool {
+	m.MembersOnly = false
+	nick := remoteNick(at, m.p.From)
+	return nick != "" && f.r.IsPeerService(m.p.From) && !f.concerns(m, member{jid: c.User()}, nick)
 }

@@ -8,6 +8,7 @@ import (
 	"muster/feature/messaging/mention"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/state"
+	"muster/feature/messaging/push/web"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -29,7 +30,7 @@ type followed struct {
 
 	mu  sync.Mutex
 	as  uint64 // of changes
-	who map[jid.JID][]member
+	who map[jid.JID]web.Members
 }
 
 // maxFollowed bounds what is remembered.
@@ -49,8 +50,9 @@ type roomMessage struct {
 	MembersOnly bool
 	Password    bool // the room requires one
 
-	p      *stanza.Packet
-	number uint64 // 0 in a peer's room
+	p        *stanza.Packet
+	number   uint64 // 0 in a peer's room
+	mentions *mention.Message
 }
 
 // forAbsent returns the message as absent members may see it: they may not know the room's password.
@@ -62,12 +64,13 @@ func (m roomMessage) forAbsent() *stanza.Packet {
 }
 
 // of returns the members of a room who have a push registration or are on a peer cluster.
-func (f *followed) of(r fsm.Reader, room jid.JID, onPeer func(jid.JID) bool) []member {
-	return f.remembered(room, func() (all []member) {
+func (f *followed) of(r fsm.Reader, room jid.JID, onPeer func(jid.JID) bool) web.Members {
+	return f.remembered(room, func() web.Members {
+		all := web.Members{}
 		for _, p := range rooms.People(r, room) {
 			who, err := jid.Parse(p.JID)
 			if err == nil && who.Local != "" && p.Affiliation >= rooms.Member && (len(state.List(r, who))+len(state.Browsers(r, who)) > 0 || onPeer(who)) {
-				all = append(all, member{who, p.Nick})
+				all[who] = p.Nick
 			}
 		}
 		return all
@@ -76,20 +79,20 @@ func (f *followed) of(r fsm.Reader, room jid.JID, onPeer func(jid.JID) bool) []m
 
 // wakeable reports whether a user has a client that can be woken.
 func (f *followed) wakeable(r fsm.Reader, user jid.JID) bool {
-	return len(f.remembered(user, func() []member {
+	return len(f.remembered(user, func() web.Members {
 		if len(state.List(r, user)) == 0 {
 			return nil
 		}
-		return []member{{jid: user}}
+		return web.Members{user: ""}
 	})) > 0
 }
 
 // remembered returns what was found for an address since the last change, or finds it now.
-func (f *followed) remembered(address jid.JID, find func() []member) []member {
+func (f *followed) remembered(address jid.JID, find func() web.Members) web.Members {
 	now := f.changes.Load()
 	f.mu.Lock()
 	if f.who == nil || f.as != now || len(f.who) >= maxFollowed {
-		f.as, f.who = now, map[jid.JID][]member{}
+		f.as, f.who = now, map[jid.JID]web.Members{}
 	}
 	all, known := f.who[address]
 	f.mu.Unlock()
@@ -115,17 +118,13 @@ func (f *Feature) said(m *message.Message, room jid.JID) {
 	if err != nil || p.MessageType() != stanza.TypeGroupchat || !readable(p) {
 		return
 	}
-	if p.From.Bare() == room && f.browsers.Enabled() {
-		nicks := make(map[string]string, len(members))
-		for _, who := range members {
-			nicks[who.jid.String()] = who.nick
-		}
-		f.browsers.RoomMessage(p, m.From, nicks)
+	if p.From.Bare() == room {
+		f.browsers.RoomMessage(p, m.From, members)
 	}
 	stored, _ := rooms.Get(f.r.State(), room)
-	posted := roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), Password: stored.Config.GetPassword() != "", p: p, number: m.Number}
-	for _, who := range members {
-		f.notifyMember(posted, who)
+	posted := roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), Password: stored.Config.GetPassword() != "", p: p, number: m.Number, mentions: mention.Parse(p)}
+	for who, nick := range members {
+		f.notifyMember(posted, member{who, nick})
 	}
 	f.reportToPeers(posted, members)
 }
@@ -143,7 +142,7 @@ func (f *Feature) notifyMember(m roomMessage, who member) {
 		return
 	}
 	home, ok := f.r.HomeOf(who.jid)
-	if !ok || home.Node != f.r.Node() || !f.mayNotify(m, who.jid) || !f.r.FilterPersisted(who.jid, m.p).Passes() || !f.concerns(m.p, m.MembersOnly, who, "") {
+	if !ok || home.Node != f.r.Node() || !f.mayNotify(m, who.jid) || !f.r.FilterPersisted(who.jid, m.p).Passes() || !f.concerns(m, who, "") {
 		return
 	}
 	n := note{m.forAbsent(), m.number}
@@ -151,7 +150,7 @@ func (f *Feature) notifyMember(m roomMessage, who member) {
 		for _, s := range state.List(c.State(), c.User()) {
 			if at := c.SessionByResource(s.Resource); at == nil {
 				f.tell(c, s, n)
-			} else if f.missedOnDelivery(c, at, m.p) {
+			} else if f.missedOnDelivery(c, at, m) {
 				f.wake(c, s, at, n, func(*router.Ctx) {})
 			}
 		}
@@ -189,9 +188,10 @@ func (f *Feature) heard(c *router.Ctx, p *stanza.Packet, to []*router.Attached) 
 	}
 	room, _ := rooms.Get(c.State(), p.From.Bare())
 	who := member{c.User(), rooms.PersonOf(c.State(), p.From, c.User()).Nick}
+	posted := roomMessage{MembersOnly: room.Config.GetMembersOnly(), p: p, mentions: mention.Parse(p)}
 	for _, at := range to {
 		nick := cmp.Or(nickOf(at, p.From), remoteNick(at, p.From))
-		if !stored && (nick == "" || nick == p.From.Resource) || !f.concerns(p, room.Config.GetMembersOnly(), who, nick) {
+		if !stored && (nick == "" || nick == p.From.Resource) || !f.concerns(posted, who, nick) {
 			continue
 		}
 		for _, s := range all {
@@ -239,24 +239,24 @@ func readable(p *stanza.Packet) bool {
 }
 
 // concerns reports whether a message of a room is to wake a user. Nobody but its readers knows whom an encrypted one mentions.
-func (f *Feature) concerns(p *stanza.Packet, membersOnly bool, who member, nick string) bool {
+func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
 	switch f.r.Live().String(forRooms) {
 	case "none":
 		return false
 	case "all":
 		return true
 	case "groups":
-		if membersOnly {
+		if m.MembersOnly {
 			return true
 		}
 	}
-	if encrypted(p) {
+	if encrypted(m.p) {
 		return true
 	}
-	return mentions(p, who.jid, nick, who.nick, jid.Unescape(who.jid.Local))
+	return mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local))
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.
-func mentions(p *stanza.Packet, who jid.JID, names ...string) bool {
-	return mention.User{JID: who, Names: names, Present: len(names) > 0 && names[0] != ""}.In(p)
+func mentions(m *mention.Message, who jid.JID, names ...string) bool {
+	return mention.User{JID: who, Names: names, Present: len(names) > 0 && names[0] != ""}.In(m)
 }

@@ -3,6 +3,7 @@ package push
 import (
 	"testing"
 
+	"muster/feature/messaging/mention"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -29,7 +30,7 @@ func TestMentions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := mentions(p, jid.MustParse("alice@example.com"), "Ali Lee", "", "alice"); got != want {
+		if got := mentions(mention.Parse(p), jid.MustParse("alice@example.com"), "Ali Lee", "", "alice"); got != want {
 			t.Errorf("%s mentions alice: %v", inner, got)
 		}
 	}

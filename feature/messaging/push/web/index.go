@@ -42,12 +42,11 @@ func (s *Sender) Follows(j jid.JID) bool {
 }
 
 // readersOf returns the subscribed users who have joined a room or are among its members.
-func (x *index) readersOf(room jid.JID, members map[string]string) map[jid.JID]bookmark {
+func (x *index) readersOf(room jid.JID, members Members) map[jid.JID]bookmark {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	all := map[jid.JID]bookmark{}
-	for name, nick := range members {
-		u, _ := jid.Parse(name) // the zero JID has no subscription
+	for u, nick := range members {
 		if _, subscribed := x.users[u]; subscribed {
 			all[u] = bookmark{nick: nick}
 		}

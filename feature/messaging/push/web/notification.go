@@ -79,9 +79,11 @@ func (s *Sender) Message(to jid.JID, p *stanza.Packet) {
 	})
 }
 
-// RoomMessage reports a message of a room. members maps its members' bare JIDs to their reserved nicknames; in a
-// peer cluster's room, only they may read it. It does not block.
-func (s *Sender) RoomMessage(p *stanza.Packet, author string, members map[string]string) {
+// Members maps the bare JIDs of a room's members to their reserved nicknames. It is shared, and never modified once built.
+type Members map[jid.JID]string
+
+// RoomMessage reports a message of a room. In a peer cluster's room, only members may read it. It does not block.
+func (s *Sender) RoomMessage(p *stanza.Packet, author string, members Members) {
 	room := p.From.Bare()
 	if !s.Enabled() || len(members) == 0 && !s.Follows(room) || revision.Amends(p) {
 		return
@@ -89,14 +91,14 @@ func (s *Sender) RoomMessage(p *stanza.Packet, author string, members map[string
 	s.post(func() {
 		stored, _ := rooms.Get(s.r.State(), room)
 		by, _ := jid.Parse(author) // zero: no wall applies
-		text, local := bodyOf(p), s.r.Resolve(room).Class == router.ServiceJID
+		text, mentions, local := bodyOf(p), mention.Parse(p), s.r.Resolve(room).Class == router.ServiceJID
 		for u, b := range s.index.readersOf(room, members) {
-			_, member := members[u.String()]
+			_, member := members[u]
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || b.muted || !local && !member {
 				continue
 			}
 			account, _ := user.Get(s.r.State(), u.String())
-			if b.always || (mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}).In(p) {
+			if b.always || (mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}).In(mentions) {
 				s.enqueue(u, &notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
 					Room: cmp.Or(stored.Config.GetName(), b.name, room.Local), Text: text, p: p, author: by, password: b.password})
 			}
