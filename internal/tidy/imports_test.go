@@ -145,6 +145,7 @@ feature/compliance/postgres -> feature/messaging/rooms/state: persistent rooms a
 feature/operations/migration -> feature/messaging/archive: an export includes the external archive
 feature/messaging/rooms -> feature/messaging/archive: rooms serve their archives
 feature/messaging/inbox -> feature/messaging/archive: previews are MAM results
+feature/messaging/inbox -> feature/messaging/archive/state: a reused JID's earlier mentions are not counted
 feature/messaging/inbox -> feature/messaging/mention: mentions are counted
 feature/messaging/inbox -> feature/messaging/message/state: the list is derived from the archives
 feature/messaging/inbox -> feature/messaging/pubsub/state: read markers and bookmarks are PEP items

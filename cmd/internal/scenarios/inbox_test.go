@@ -198,6 +198,48 @@ func TestInboxRooms(t *testing.T) {
 		m.configure("alice", "enablelogging=0")
 		m.wantInbox("bob", "")
 	})
+	withRoom(t, "mentions of former JIDs", "", func(m *mucRig) {
+		m.startRecording(false)
+		rename := func(from, to string) {
+			m.step("wait 5s")
+			m.must(user.RenameEntry(from+"@"+domain, to+"@"+domain))
+			if pending, ok := user.PendingRename(m.nodes[1].router.State(), to+"@"+domain); ok {
+				m.store(message.RenameEntry(pending, pending.From))
+				m.must(user.RenamedEntry(pending))
+			}
+			m.step("wait 5s")
+			m.step("online " + to + "/pc")
+		}
+		m.affiliate("bob@"+domain, "member")
+		m.affiliate("carol@"+domain, "member")
+		m.post("alice", "1", bodyXML("@bob"))
+		m.post("alice", "2", bodyXML("you")+"<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:bob@"+domain+"'/>")
+		rename("bob", "rob")
+		m.post("alice", "3", bodyXML("@rob"))
+		rename("rob", "robert")
+		m.wantInbox("robert", "room 3/3 @rob")
+
+		rename("carol", "rob")
+		m.step("users bob")
+		m.step("name bob Bob New")
+		m.step("online bob/pc")
+		m.affiliate("bob@"+domain, "member")
+		m.post("alice", "4", bodyXML("@bob @rob"))
+		m.wantInbox("robert", "room 4/3 @bob @rob")
+		m.wantInbox("rob", "room 4/1 @bob @rob")
+		m.wantInbox("bob", "room 4/1 @bob @rob")
+		for _, line := range []string{"wait 5s", "delete bob", "wait 5s", "users bob", "online bob/pc"} {
+			m.step(line)
+		}
+		m.affiliate("bob@"+domain, "member")
+		m.wantInbox("bob", "room 4/0 @bob @rob")
+
+		const query = "<iq type='get' id='f' to='rob@" + domain + "'><former-jids xmlns='urn:muster:inbox:0'/></iq>"
+		own := m.send("rob", query)
+		m.has(own, `<item jid="carol@`+domain+`" until="`)
+		m.lacks(own, "bob@")
+		m.lacks(m.send("alice", query), iqAccepted, "carol@")
+	})
 	withRoom(t, "password and private messages", "passwordprotectedroom=1 roomsecret=x", func(m *mucRig) {
 		m.bookmark("bob")
 		m.step("wait 1m")

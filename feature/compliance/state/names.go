@@ -33,6 +33,24 @@ func LastRenamed(control fsm.Reader, j string, before time.Time) (last time.Time
 	return last, ok
 }
 
+// FormerNames returns the JIDs that one account had before its present one, oldest first, each with the time of its
+// rename. Unlike Names, it leaves out the other holders of those JIDs.
+func FormerNames(control fsm.Reader, present string, created time.Time) (all []Party) {
+	for next := (Party{JID: present}); ; {
+		var last Party
+		control.Scan(formerNames, fsm.Prefix(next.JID), nil, func(k, old []byte) bool {
+			if at := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:]))); at.After(created) && (next.Until.IsZero() || at.Before(next.Until)) {
+				last = Party{string(old), at}
+			}
+			return true
+		})
+		if last.JID == "" {
+			return all
+		}
+		all, next = slices.Insert(all, 0, last), last
+	}
+}
+
 // eachRename calls fn for each rename from j.
 func eachRename(control fsm.Reader, j string, fn func(to string, at time.Time)) {
 	for _, link := range fsm.Keys(control, formerNames, fsm.Prefix("", j)) {

@@ -35,6 +35,7 @@ type account struct {
 	displayName string
 	since       time.Time // older messages belong to a deleted account with the same JID
 	recent      time.Time // start of recentPeriod
+	earlierJIDs []compliance.Party
 
 	rooms       map[string]*rooms.Readable
 	bookmarks   map[jid.JID]bookmark        // those with autojoin
@@ -60,7 +61,7 @@ func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 	name := c.User().String()
 	u, _ := user.Get(c.State(), name)
 	a := &account{control: c.Router().State(), jid: c.User(), name: name, displayName: u.DisplayName, since: message.OwnSince(c.State(), c.Messages(), name),
-		recent: time.Now().Add(-recentPeriod), withinWalls: archive.WithinWalls(c.Router(), c.User(), nil),
+		recent: time.Now().Add(-recentPeriod), withinWalls: archive.WithinWalls(c.Router(), c.User(), nil), earlierJIDs: formerJIDs(c.State(), u),
 		rooms: map[string]*rooms.Readable{}, bookmarks: map[jid.JID]bookmark{}, formerJID: map[string]bool{}}
 	a.eachItem(nsBookmarks, func(id jid.JID, el *stanza.Element, published time.Time) {
 		if isTrue(el.Attr("autojoin")) {
@@ -107,8 +108,15 @@ func (a *account) unreadSince(room jid.JID) time.Time {
 	return b.time
 }
 
-func (a *account) member(room *rooms.Readable) mention.User {
-	return mention.User{JID: a.jid, OccupantID: room.OccupantID, Names: append([]string{a.bookmarks[room.JID].nick, a.displayName}, room.Nicks...)}
+// member returns the user as a message of that time would mention them.
+func (a *account) member(room *rooms.Readable, at time.Time) mention.User {
+	held := a.jid
+	if i := slices.IndexFunc(a.earlierJIDs, func(p compliance.Party) bool { return at.Before(p.Until) }); i >= 0 {
+		if held, _ = jid.Parse(a.earlierJIDs[i].JID); held.IsZero() {
+			return mention.User{}
+		}
+	}
+	return mention.User{JID: held, OccupantID: room.OccupantID, Names: append([]string{a.bookmarks[room.JID].nick, a.displayName}, room.Nicks...)}
 }
 
 // wrote reports whether the user is the author of a room's message. The room's archive keeps the JID from before a rename.

@@ -43,6 +43,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // no message log: nothing is archived
 	}
 	reg.HandleIQ(router.Account, nsInbox, "inbox", f.query)
+	reg.HandleIQ(router.Account, nsDetails, "former-jids", queryFormerJIDs)
 	reg.Advertise(router.Account, nsInbox)
 	return nil
 }

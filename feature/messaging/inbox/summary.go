@@ -202,7 +202,7 @@ func (s *scan) count(ctx context.Context) {
 				u.packet = p
 			}
 		}
-		if u.entry.unread++; s.room != nil && s.member(s.room).In(mention.Parse(u.packet)) {
+		if u.entry.unread++; s.room != nil && s.member(s.room, u.message.Time).In(mention.Parse(u.packet)) {
 			u.entry.mentions++
 		}
 	}

@@ -2,7 +2,8 @@ import './browser.mjs';
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { findMentions, matchMembers, mentionElements, mentionQuery, mentionsUser, readMentions, roomMembers } from '../static/mentions.js';
+import { Inbox } from '../static/inbox.js';
+import { findMentions, matchMembers, mentionElements, mentionQuery, mentionsUser, ownIdentity, readMentions, roomMembers } from '../static/mentions.js';
 import { readLevel, writeExtensions } from '../static/notification-level.js';
 import { parse, xml } from '../static/xml.js';
 
@@ -26,6 +27,17 @@ test('who counts as mentioned', () => {
     const mentioned = readMentions(parse(String(xml`<message>${mentionElements(text, known, permitted)(0)}</message>`)));
     assert.equal(mentionsUser(ben, { text, mentioned, live }), want, text);
   }
+});
+
+test('a message mentions the user by the JID of its time', async () => {
+  const inbox = new Inbox({ stream: { get: async () => parse(`<iq><former-jids xmlns='urn:muster:inbox:0'>
+    <item until='1970-01-01T00:00:01Z'/><item jid='bob@x' until='1970-01-01T00:00:02.000000001Z'/></former-jids></iq>`) } });
+  await inbox.loadFormerJIDs();
+  const session = { me: 'rob@x', inbox, people: { name: () => 'rob' }, rooms: { at: () => undefined } };
+  for (const [message, want] of [
+    [{ text: '@bob' }, [1500]], [{ text: '@rob' }, [2500]], [{ mentioned: { users: ['bob@x'] } }, [1500]], [{ text: 'meet @ 5' }, []],
+    [{ mentioned: { users: [], group: 'all' } }, [500, 1500, 2500]],
+  ]) assert.deepEqual([500, 1500, 2500].filter((time) => mentionsUser(ownIdentity(session, 'r@muc', { time }), message)), want);
 });
 
 test("a moderator's mention does not disclose a JID in a semi-anonymous room", () => {

@@ -23,6 +23,8 @@ const attribute = (el, name) => el?.getAttribute(name) ?? '';
 export class Inbox {
   /** @type {Map<string, Entry[]>} by query ID */
   #queries = new Map();
+  /** @type {{jid: string, until: number}[]} the user's JIDs before renames, oldest first; '' for the time of the JID's previous holder */
+  formerJIDs = [];
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -49,6 +51,13 @@ export class Inbox {
       })),
     });
     return true;
+  }
+
+  /** Call it before room messages are loaded, since their mentions depend on it. */
+  async loadFormerJIDs() {
+    const answer = await this.session.stream.get(xml`<former-jids xmlns='${nsDetails}'/>`);
+    this.formerJIDs = children(child(answer, 'former-jids', nsDetails), 'item')
+      .map((el) => ({ jid: attribute(el, 'jid'), until: Date.parse(attribute(el, 'until')) }));
   }
 
   /** @returns {Promise<Entry[]>} the recent conversations, and all that are unread */

@@ -108,9 +108,14 @@ export const readMentions = (stanza) => {
   return mentioned.users.length || mentioned.group ? mentioned : undefined;
 };
 
-/** @type {(session: any, room: string) => Identity} */
-export const ownIdentity = ({ me, rooms, people }, room) => (
-  { names: [rooms.nick(room), people.name(me)], localpart: me.split('@')[0], ids: [me, `${room}/${rooms.nick(room)}`, rooms.at(room)?.me].filter(Boolean) });
+/** @type {(session: any, room: string, message: {time: number, live?: boolean}) => Identity} The user at the time of a message. */
+export const ownIdentity = ({ me, rooms, people, inbox }, room, { time, live }) => {
+  const former = !live && inbox.formerJIDs.find((/** @type {{until: number}} */ { until }) => time < until);
+  const jid = former ? former.jid : me, localpart = jid.split('@')[0];
+  if (!jid) return { names: [], localpart, ids: [] };
+  const name = people.name(me) === me.split('@')[0] ? localpart : people.name(me), nick = rooms.at(room)?.nick ?? name;
+  return { names: [nick, name], localpart, ids: [jid, `${room}/${nick}`, rooms.at(room)?.me].filter(Boolean) };
+};
 
 /** @type {(identity: Identity, mentioned?: Mentioned) => boolean} */
 const isReferenced = ({ ids }, mentioned) => !!mentioned?.users.some((user) => ids.some((id) => id.toLowerCase() === user.toLowerCase()));
@@ -120,8 +125,8 @@ export const mentionPattern = (identity, mentioned) => {
   const { names, localpart } = identity, referenced = isReferenced(identity, mentioned);
   const short = referenced || !mentioned?.users.length ? [localpart, ...names.map((name) => name.split(' ')[0])] : [];
   const prefixed = [...names, ...short, ...referenced ? names.map(firstName) : [], ...mentioned?.group ? ['all', 'here'] : []];
-  const words = [...prefixed.map((name) => `@${name}`), ...names].map((word) => word.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'));
-  return new RegExp(`(?<!${letter})(${words.join('|')})(?!${letter})`, 'iu');
+  const words = [...prefixed.filter(Boolean).map((name) => `@${name}`), ...names].map((word) => word.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'));
+  return new RegExp(`(?<!${letter})(${words.join('|') || '(?!)'})(?!${letter})`, 'iu');
 };
 
 /** @type {(identity: Identity, message: {text?: string, mentioned?: Mentioned, live?: boolean}) => boolean} */

@@ -100,7 +100,7 @@ const content = (s, talk, m) => {
     return h('p.call-entry', { class: missed ? 'missed' : '' }, icon(m.call.media.includes('video') ? 'camera' : 'phone'), m.text);
   }
   if (m.notice) return h('p.mute', null, m.text);
-  const pattern = m.mentions && mentionPattern(ownIdentity(s, talk.jid), m.mentioned);
+  const pattern = m.mentions && mentionPattern(ownIdentity(s, talk.jid, m), m.mentioned);
   return [attachment(m), styledText(m, (text) => (pattern ? text.split(pattern).map((part, n) => (n % 2 ? h('span.at.you', null, part) : part)) : [text]))];
 };
 

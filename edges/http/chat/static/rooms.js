@@ -44,7 +44,7 @@ export class Rooms {
     const room = this.all.get(jid);
     return room?.me && m.occupant ? m.occupant === room.me : resource(m.from) === this.nick(jid);
   }
-  mentions(jid, text, m) { return mentionsUser(ownIdentity(this.session, jid), { ...m, text }); }
+  mentions(jid, text, m) { return mentionsUser(ownIdentity(this.session, jid, m), { ...m, text }); }
 
   /** Takes the bookmarks, as a whole or one that changed. */
   bookmarked(items) {

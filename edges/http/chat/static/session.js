@@ -112,6 +112,7 @@ export class Session {
       this.#items(statusNode).then(([item]) => this.status.take(item)),
       people.load(),
       this.blocking.load(),
+      this.inbox.loadFormerJIDs(),
       this.#items(ns.displayed).then((items) => { for (const i of items) this.#mark(i); }),
       people.learn(this.me), // rooms are told
       this.#services(),
