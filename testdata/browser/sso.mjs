@@ -8,8 +8,9 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 
-import { browse, cluster, console_, logIn, muster } from "./desk.mjs";
+import { browse, chat, cluster, console_, logIn, muster, xml } from "./desk.mjs";
 import { driver, freePort, origin, step, until } from "./identity.mjs";
+import { startPushService } from "./push-service.mjs";
 
 const { domain, admin, nodes } = cluster();
 const dir = mkdtempSync(join(dirname(process.env.CLUSTER), "idp-")), port = await freePort(), idp = `http://localhost:${port}`;
@@ -29,7 +30,7 @@ const server = spawn("php", ["-d", "display_errors=0", "-S", `127.0.0.1:${port}`
 process.on("exit", () => server.kill());
 
 const problems = [];
-const { browser, page } = await browse((text) => { if (!text.startsWith(idp)) problems.push(text); });
+const { browser, page } = await browse((text) => { if (!text.startsWith(idp)) problems.push(text); }, ["--ignore-certificate-errors"]);
 const d = driver(page), alias = origin(1).replace("127.0.0.1", "localhost");
 let metadata;
 /** Registers the SP at the IdP. The IdP answers at the first remaining ACS URL if the requested one is left out. */
@@ -92,7 +93,48 @@ try {
     await Promise.all([page.waitForRequest((r) => r.url().includes("/sso/slo?SAMLResponse")), page.locator('[data-do="log-out"]').click()]);
     await d.click("Log in with single sign-on");
     await d.authenticate(boss);
-    await d.online(jid);
+    await d.reaches("Room directory");
+  });
+
+  await step("a message is pushed while the tab is closed, until logout", async () => {
+    const service = await startPushService(dir), sender = await chat(admin);
+    const site = new URL(page.url()).origin; // the cookie is for the host name that the IdP has returned to
+    const settings = { "sso.require_for_chat": "true", "push.web_hosts": service.host, "push.web_authorities": service.cert, "push.web": "true" };
+    const write = () => sender.send(xml("message", { to: jid, type: "chat" }, xml("body", {}, "hello")));
+    const subscribed = () => muster("push", "status").includes(service.host);
+    const installations = () => [...muster("sessions", "list", jid).matchAll(/chat(?:-\d+)?\/(\S+)/g)].map((m) => m[1]);
+    const openSettings = async () => {
+      await page.goto(site + "/chat/");
+      await d.reaches("Room directory");
+      await page.locator('.me [data-do="settings"]').click();
+      await d.reaches("You are also notified");
+    };
+    await page.goto(site + "/console/login");
+    await page.evaluateOnNewDocument((json) => { // the browser must not contact its vendor
+      PushManager.prototype.getSubscription = async () => null;
+      PushManager.prototype.subscribe = async () => ({ toJSON: () => json });
+    }, service.subscription);
+    await browser.defaultBrowserContext().overridePermissions(site, ["notifications"]);
+    try {
+      for (const [name, value] of Object.entries(settings)) muster("settings", "set", "--", name, value);
+      await openSettings();
+      assert.doesNotMatch(await page.evaluate(() => JSON.stringify(localStorage)), /muster-sso|token/, "a credential is on the disk");
+      const known = installations();
+      await page.goto(site + "/console/login");
+      await until("a notification arrives", async () => { await write(); return service.received.length; });
+      assert.equal(JSON.parse(service.received[0].payload).jid, admin.jid);
+      await page.evaluate(() => sessionStorage.clear()); // as in a new tab
+      await openSettings();
+      assert.ok(known.length && installations().every((id) => known.includes(id)), "the server cannot tell that the subscribed browser has an open tab");
+      await Promise.all([page.waitForRequest((r) => r.url().includes("/sso/slo?SAMLResponse")), page.locator('[data-do="log-out"]').click()]);
+      await until("the subscription is deleted", async () => { await write(); return !subscribed(); });
+    } finally {
+      await sender.stop();
+      for (const name of Object.keys(settings)) muster("settings", "reset", name);
+    }
+    await d.click("Log in with single sign-on");
+    await d.authenticate(boss);
+    await d.reaches("Room directory");
   });
 
   await step("a logout at the IdP ends the chat session", async () => {

@@ -122,6 +122,7 @@ func Features(release string) []router.Feature {
 	rosters := roster.New()
 	ldap := directory.New(peers)
 	staff.UseLDAP(ldap)
+	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
 	rosters.UseImportPeers(relayed)
 	index := aliases.New(relayed)
@@ -150,7 +151,7 @@ func Features(release string) []router.Feature {
 		nodes,
 		marks,
 		displayed.New(),
-		push.New(webpush.New(groups, presences)).UseFederation(federated.Reaches).UsePeers(relayed),
+		push.New(webpush.New(groups, presences, singleSignOn)).UseFederation(federated.Reaches).UsePeers(relayed),
 		turn.New(),
 		reports.New(),
 		abuse.New(),
@@ -182,7 +183,7 @@ func Features(release string) []router.Feature {
 		scheme.New(),
 		index,
 		staff,
-		sso.New(staff.Role, ldap),
+		singleSignOn,
 		peers,
 		relayed,
 		login.New(peers),

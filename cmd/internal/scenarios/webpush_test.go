@@ -21,6 +21,8 @@ import (
 
 	_ "muster/edges/http/chat" // declares chat.notify_text
 	_ "muster/edges/xmpp"      // declares c2s.token_lifetime
+	sso "muster/feature/identity/sso/state"
+	"muster/feature/identity/sso/state/ssopb"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/state"
 	"muster/fsm/token"
@@ -42,6 +44,8 @@ type webPushWorld struct {
 	bob *client
 	hub *outside.Hub
 	key *ecdh.PrivateKey
+
+	ssoSession string // "": the browser has a login token
 
 	serviceMu sync.Mutex
 	response  int // 0: none
@@ -104,8 +108,8 @@ func (w *webPushWorld) fromTab(payload string) bool {
 
 func (w *webPushWorld) subscribe(endpoint, auth string) bool {
 	encode := base64.RawURLEncoding.EncodeToString
-	return w.fromTab(fmt.Sprintf("<push xmlns='urn:muster:chat' agent='%s' token-age='0' endpoint='%s' p256dh='%s' auth='%s'/>",
-		browserAgent, endpoint, encode(w.key.PublicKey().Bytes()), encode([]byte(auth))))
+	return w.fromTab(fmt.Sprintf("<push xmlns='urn:muster:chat' agent='%s' sso-session='%s' token-age='0' endpoint='%s' p256dh='%s' auth='%s'/>",
+		browserAgent, w.ssoSession, endpoint, encode(w.key.PublicKey().Bytes()), encode([]byte(auth))))
 }
 
 func (w *webPushWorld) publishItem(node, id, payload string) {
@@ -231,15 +235,16 @@ func TestWebPushRooms(t *testing.T) {
 	})
 }
 
+func (w *webPushWorld) changePassword() {
+	verifier := func(size int) user.Verifier {
+		key := bytes.Repeat([]byte{7}, size)
+		return user.Verifier{Salt: key[:16], Iterations: 10000, StoredKey: key, ServerKey: key}
+	}
+	w.must(user.PasswordEntry("alice@example.com", verifier(32), verifier(20)))
+}
+
 // TestWebPushRevocation ends a subscription while a notification awaits its retry.
 func TestWebPushRevocation(t *testing.T) {
-	password := func(w *webPushWorld) {
-		verifier := func(size int) user.Verifier {
-			key := bytes.Repeat([]byte{7}, size)
-			return user.Verifier{Salt: key[:16], Iterations: 10000, StoredKey: key, ServerKey: key}
-		}
-		w.must(user.PasswordEntry("alice@example.com", verifier(32), verifier(20)))
-	}
 	for name, c := range map[string]struct {
 		revoke   func(*webPushWorld)
 		retained bool
@@ -247,8 +252,8 @@ func TestWebPushRevocation(t *testing.T) {
 		"unsubscribed":   {revoke: func(w *webPushWorld) { w.subscribe("", "") }},
 		"logout":         {revoke: func(w *webPushWorld) { w.revokeTokens(token.DayOf(time.Now()) + 1) }},
 		"tokens off":     {revoke: func(w *webPushWorld) { w.step("set c2s.token_lifetime 0s") }},
-		"password":       {revoke: password},
-		"password alone": {revoke: func(w *webPushWorld) { w.step("set account.end_sessions_on_password false"); password(w) }},
+		"password":       {revoke: (*webPushWorld).changePassword},
+		"password alone": {revoke: func(w *webPushWorld) { w.step("set account.end_sessions_on_password false"); w.changePassword() }},
 		"disabled":       {revoke: func(w *webPushWorld) { w.step("disable alice") }},
 		"re-created":     {revoke: func(w *webPushWorld) { w.step("delete alice"); w.step("wait 5s"); w.step("users alice") }},
 		"off":            {func(w *webPushWorld) { w.step("set push.web false") }, true},
@@ -265,6 +270,64 @@ func TestWebPushRevocation(t *testing.T) {
 				w.step("wait 61s")
 				if w.wantPushed(); w.subscribed() != c.retained {
 					w.t.Errorf("subscribed: %t", w.subscribed())
+				}
+			})
+		})
+	}
+}
+
+func (w *webPushWorld) account(name string) user.User {
+	u, _ := user.Get(w.living().router.State(), name+"@example.com")
+	return u
+}
+
+// requireSSO gives alice and bob a session of five minutes each, whose ID is their name.
+func (w *webPushWorld) requireSSO() {
+	tested, end := []byte("tested"), time.Now().Add(5*time.Minute)
+	w.must(sso.ConfigureEntry(&ssopb.Configure{Provider: &ssopb.Provider{EntityId: "urn:test:idp"}, Tested: tested}))
+	w.must(sso.ConfigureEntry(&ssopb.Configure{Enabled: new(true), Tested: tested}))
+	w.step("set sso.require_for_chat true")
+	for _, name := range []string{"alice", "bob"} {
+		w.must(sso.LoginEntry(w.account(name), name, end, &ssopb.Session{Id: name, Expires: end.Unix()}))
+	}
+}
+
+func TestWebPushSingleSignOn(t *testing.T) {
+	for name, end := range map[string]func(*webPushWorld){
+		"logout":     func(w *webPushWorld) { w.must(sso.EndEntry(&ssopb.End_Key{User: "alice@example.com", Id: "alice"})) },
+		"expired":    func(w *webPushWorld) { w.step("wait 5m") },
+		"SAML off":   func(w *webPushWorld) { w.must(sso.ConfigureEntry(&ssopb.Configure{Enabled: new(false)})) },
+		"password":   (*webPushWorld).changePassword,
+		"disabled":   func(w *webPushWorld) { w.step("disable alice") },
+		"re-created": func(w *webPushWorld) { w.step("delete alice"); w.step("wait 5s"); w.step("users alice") },
+		"suspended in LDAP": func(w *webPushWorld) {
+			for _, status := range []user.DirectoryStatus{user.DirectoryDisabled, user.DirectoryActive} {
+				w.must(user.DirectoryEntry(w.account("alice"), user.Directory{Status: status}))
+				w.settle()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWebPush(t, func(w *webPushWorld) {
+				w.must(user.PasswordEntry("alice@example.com", user.Verifier{}, user.Verifier{})) // an LDAP user
+				if !w.subscribe(browserEndpoint, browserAuth) {
+					w.t.Fatal("the subscription was refused")
+				}
+				w.requireSSO()
+				w.bob.write("the login token no longer applies")
+				w.wantPushed()
+				for _, w.ssoSession = range []string{"", "unknown", "bob", "alice"} {
+					if accepted := w.subscribe(browserEndpoint, browserAuth); accepted != (w.ssoSession == "alice") {
+						w.t.Fatalf("session %q accepted: %t", w.ssoSession, accepted)
+					}
+				}
+				w.step("set c2s.token_lifetime 0s")
+				w.bob.write("one")
+				w.wantPushed("chat")
+				end(w)
+				w.bob.write("two")
+				if w.wantPushed(); w.subscribed() || w.account("alice").Active() && w.subscribe(browserEndpoint, browserAuth) {
+					w.t.Error("the subscription outlives its session")
 				}
 			})
 		})

@@ -319,14 +319,14 @@ func (q *request) sendJSON(fields map[string]string) error {
 	return nil
 }
 
-// chatSession gives the web chat's script the token for OAUTHBEARER, if the browser has a session.
+// chatSession gives the web chat's script the token for OAUTHBEARER and the session ID for Web Push, if the browser has a session.
 func chatSession(q *request) error {
 	token := q.cookieValue(chatCookie)
 	who, err := q.c.o.SAML.ChatIdentity(token)
 	if err != nil {
 		return q.sendJSON(map[string]string{})
 	}
-	return q.sendJSON(map[string]string{"jid": who.User.String(), "token": token})
+	return q.sendJSON(map[string]string{"jid": who.User.String(), "token": token, "session": who.Session})
 }
 
 func chatLogout(q *request) error {

@@ -139,7 +139,7 @@ async function begin(jid, how) {
     closed: () => { history.replaceState(null, '', location.pathname + location.search); route(); },
     ended: (reason) => {
       followRedirect(reason);
-      if (how.stay) unsubscribe().catch(() => {});
+      ui.session?.push.end().catch(() => {});
       if (['not-authorized', 'credentials-expired'].includes(reason.condition)) kept.set(undefined);
       door(reason.withToken ? tr`Your session on this device has expired. Please log in again.` : !reason.ended ? told(reason) : reason.text ? tr`You were logged out: ${reason.text.replace(/^ended by/, 'by')}.` : tr`You were logged out.`);
     },
@@ -153,6 +153,13 @@ async function begin(jid, how) {
   $('#door').hidden = true;
   $('#chat').hidden = false;
   route();
+}
+
+async function resumeSingleSignOn() {
+  const s = await ssoSession();
+  if (s) return begin(s.jid, { bearer: s.token, sso: s.session, stay: false });
+  door();
+  return unsubscribe().catch(() => {}); // the cookie ended with the browser, which another user may have opened
 }
 
 async function logOut() {
@@ -624,6 +631,6 @@ const login = $('#pass') && kept.get(); // no password field: single sign-on is 
 const redirected = new URLSearchParams(location.hash.slice(1)).get('login');
 if (redirected) continueLogin(redirected);
 else if (login) begin(login.jid, { stay: true, login }).catch((error) => door(told(error)));
-else if ($('#sso')) ssoSession().then((s) => (s ? begin(s.jid, { bearer: s.token, stay: false }) : door())).catch((error) => door(told(error)));
+else if ($('#sso')) resumeSingleSignOn().catch((error) => door(told(error)));
 else door();
 

@@ -29,10 +29,11 @@ const identity = 'client/web//Muster chat';
 
 export class Session {
   /** on: changed(), message(talk, m), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, ended(reason). */
-  constructor(jid, { stay, agent, token, place: n }, nodes, on) {
-    Object.assign(this, { on, stay, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, log: {} });
+  constructor(jid, { stay, sso, agent, token, place: n }, nodes, on) {
+    Object.assign(this, { on, stay, sso, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, log: {} });
     this.store = new Store(jid, stay);
-    this.settings = { receipts: true, typing: true, notify: 'all', show: 'auto', line: '', ...this.store.get('settings') };
+    this.shared = new Store(jid, stay || !!sso); // by the tabs of this login
+    this.settings = { receipts: true, typing: true, notify: 'all', show: 'auto', line: '', ...this.shared.get('settings') };
     this.archive = new Archive(this);
     this.announcements = new Announcements(this);
     this.blocking = new Blocking(this);
@@ -49,13 +50,17 @@ export class Session {
     this.services = { rooms: `conference.${this.domain}`, otherRooms: [], peerRooms: [] };
   }
 
-  /** Logs in with a password, a single sign-on session's bearer token, or the token that this device has. */
-  static async enter(jid, { password, bearer, stay, login }, nodes, on) {
+  /** Logs in with a password, a single sign-on session (its bearer token and ID), or the token that this device has. */
+  static async enter(jid, { password, bearer, sso, stay, login }, nodes, on) {
     const store = new Store(jid, stay);
     const agent = login?.agent ?? store.get('agent') ?? crypto.randomUUID();
     store.set('agent', agent);
-    const s = new Session(jid, { stay, agent, token: login?.token, place: await place(agent) }, nodes, on);
-    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent, tag: s.place ? `chat-${s.place + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
+    const s = new Session(jid, { stay, sso, agent, token: login?.token, place: await place(agent) }, nodes, on);
+    // Single sign-on tabs have their own drafts and outboxes, but one user agent ID, by which Web Push finds an open tab.
+    s.userAgent = sso ? s.shared.get('agent') ?? crypto.randomUUID() : agent;
+    s.shared.set('agent', s.userAgent);
+    const tab = sso ? await place(s.userAgent) : s.place;
+    s.stream = new Stream({ local: jid.split('@')[0], domain: s.domain, password, bearer, agent: s.userAgent, tag: tab ? `chat-${tab + 1}` : 'chat', token: () => (stay && kept.get()?.token) || s.token }, nodes, {
       online: (fresh, moved) => s.#online(fresh, moved),
       offline: () => { s.away = Date.now(); s.talks.interrupt(); s.changed(); },
       retry: (at) => { s.next = at; s.changed(); },
@@ -264,7 +269,7 @@ export class Session {
 
   set(changes) {
     Object.assign(this.settings, changes);
-    this.store.set('settings', { ...this.store.get('settings'), ...changes }); // other tabs' changes stay
+    this.shared.set('settings', { ...this.shared.get('settings'), ...changes }); // other tabs' changes stay
     this.changed();
   }
 

@@ -6,7 +6,7 @@ async function post(path) {
   return response.json();
 }
 
-/** Returns {jid, token} of this browser's session; undefined if it has none. */
+/** Returns {jid, token, session} of this browser's session; undefined if it has none. */
 export const ssoSession = () => post('session').then((s) => (s.token ? s : undefined));
 
 /** Ends the session, and goes on to the identity provider's logout if it has one. */

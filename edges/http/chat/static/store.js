@@ -29,6 +29,9 @@ export const forget = () => {
   for (const area of [localStorage, sessionStorage]) for (const key of Object.keys(area)) if (key.startsWith(prefix)) area.removeItem(key);
 };
 
+/** The login that the browser's Web Push subscription belongs to: a single sign-on session ID or a user agent ID. Neither is a credential. */
+export const pushLogin = { get: () => read(localStorage, 'push-login'), set: (id) => write(localStorage, 'push-login', id) };
+
 export const theme = { get: () => read(localStorage, 'theme'), set: (name) => write(localStorage, 'theme', name) };
 
 export const language = { get: () => read(localStorage, 'language'), set: (name) => write(localStorage, 'language', name) };

@@ -2,6 +2,7 @@
 
 import { keepPage } from './offline.js';
 import { toBase64 } from './scram.js';
+import { pushLogin } from './store.js';
 import { tongue, tr } from './texts.js';
 import { child, ns, xml } from './xml.js';
 
@@ -28,6 +29,7 @@ export class WebPush {
   /** The state for the settings dialog; '' if there is nothing to say. */
   note = '';
   #queue = Promise.resolve();
+  #started = false;
 
   /** @param {any} session */
   constructor(session) { this.session = session; }
@@ -39,19 +41,37 @@ export class WebPush {
       .then((note) => { this.note = note; });
   }
 
+  get #login() { return this.session.sso ?? this.session.agent; }
+
+  /** Ends the subscription, unless a later login in another tab has taken it over. */
+  async end() { if (pushLogin.get() === this.#login) await unsubscribe(); }
+
+  /** Ends an earlier login's subscription, which may be another user's. */
+  async #takeOver() {
+    if (!this.#started && pushLogin.get() !== this.#login) {
+      await unsubscribe();
+      pushLogin.set(this.#login);
+    }
+    this.#started = true;
+  }
+
   /** @returns {Promise<string>} the note */
   async #register() {
-    const { stream, store, settings, stay, token, agent } = this.session;
+    const { stream, store, shared, settings, stay, sso, token, userAgent: agent } = this.session;
     if (globalThis.Notification?.permission !== 'granted') return '';
-    const wanted = (store.get('settings') ?? settings).notify !== 'never'; // another tab may have changed it
-    if (stay && !wanted) await unsubscribe();
+    if (stay || sso) {
+      await this.#takeOver();
+      if (pushLogin.get() !== this.#login) return '';
+    }
+    const wanted = (shared.get('settings') ?? settings).notify !== 'never'; // another tab may have changed it
+    if (!wanted) await this.end();
     const key = child(await stream.get(xml`<push xmlns='${ns.chat}'/>`).catch(() => null), 'push')?.getAttribute('key');
     if (!key) return ''; // the browser contacts its vendor only if the administrator allows it
     if (!wanted) return stream.set(xml`<push xmlns='${ns.chat}' agent='${agent}'/>`).then(() => '');
-    if (!stay || !token) return tr`To be notified while the chat is closed, choose “Stay logged in on this device” when you log in.`;
+    if (!sso && !(stay && token)) return tr`To be notified while the chat is closed, choose “Stay logged in on this device” when you log in.`;
     const { endpoint, keys } = (await subscribe(key)).toJSON();
     const issued = store.get('token-issued'), age = issued && Math.max(0, Math.round((Date.now() - issued) / 1000));
-    await stream.set(xml`<push xmlns='${ns.chat}' agent='${agent}' token-age='${age}' language='${tongue()}'
+    await stream.set(xml`<push xmlns='${ns.chat}' agent='${agent}' sso-session='${sso}' token-age='${age}' language='${tongue()}'
       endpoint='${endpoint}' p256dh='${keys?.p256dh}' auth='${keys?.auth}'/>`);
     return tr`You are also notified while the chat is closed.`;
   }

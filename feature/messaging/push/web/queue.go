@@ -153,7 +153,7 @@ func (s *Sender) subscription(t target) (sub state.Service, host string, ok bool
 	if account, _ := user.Get(r, t.user.String()); i < 0 || !account.Active() || !s.Enabled() {
 		return sub, "", false
 	}
-	if sub = all[i]; !loggedIn(r, t.user, sub.Browser) {
+	if sub = all[i]; !s.loggedIn(r, t.user, sub.Browser) {
 		s.remove(t.user, sub)
 		return sub, "", false
 	}

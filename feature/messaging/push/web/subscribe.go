@@ -91,13 +91,15 @@ func (s *Sender) parse(c *router.Ctx, el *stanza.Element) (*state.Browser, *stan
 	if _, err := ecdh.P256().NewPublicKey(b.PublicKey); err != nil || len(b.Auth) != authBytes || len(b.Language) > maxLanguage {
 		return nil, stanza.NewError(stanza.BadRequest, "the subscription's keys or language are malformed")
 	}
-	// The cutoff is the day of the last token that was used. Only the client knows whether it holds a newer one.
-	b.Credentials, b.TokenDay = loginOf(c.State(), c.User(), agent)
-	if age, err := strconv.ParseUint(el.Attr("token-age"), 10, 32); err == nil {
-		b.TokenDay = max(b.TokenDay, token.DayOf(time.Now().Add(-time.Duration(age)*time.Second)))
+	if b.SsoSession = el.Attr("sso-session"); b.SsoSession == "" {
+		// The cutoff is the day of the last token that was used. Only the client knows whether it holds a newer one.
+		b.Credentials, b.TokenDay = loginOf(c.State(), c.User(), agent)
+		if age, err := strconv.ParseUint(el.Attr("token-age"), 10, 32); err == nil {
+			b.TokenDay = max(b.TokenDay, token.DayOf(time.Now().Add(-time.Duration(age)*time.Second)))
+		}
 	}
-	if !loggedIn(c.State(), c.User(), b) {
-		return nil, stanza.NewError(stanza.NotAllowed, "Web Push requires a valid login token")
+	if !s.loggedIn(c.State(), c.User(), b) {
+		return nil, stanza.NewError(stanza.NotAllowed, "Web Push requires a valid login token or single sign-on session; log in again")
 	}
 	return b, nil
 }
@@ -110,8 +112,11 @@ func loginOf(r fsm.Reader, u jid.JID, agent token.Agent) (digest []byte, cutoff 
 	return sum[:], validity.Before
 }
 
-// loggedIn reports whether the browser's login token (XEP-0484) is neither revoked nor expired.
-func loggedIn(r fsm.Reader, u jid.JID, b *state.Browser) bool {
+// loggedIn reports whether the browser's single sign-on session or login token (XEP-0484) is neither revoked nor expired.
+func (s *Sender) loggedIn(r fsm.Reader, u jid.JID, b *state.Browser) bool {
+	if b.SsoSession != "" || s.sso.RequiredForChat() {
+		return s.sso.SessionValid(u.String(), b.SsoSession)
+	}
 	var agent token.Agent
 	copy(agent[:], b.Agent)
 	digest, cutoff := loginOf(r, u, agent)

@@ -4,7 +4,8 @@
 // sends. Notifications are not persisted: after a node failure, the next message makes up for a lost one.
 //
 // Invariants: requests go only to push.web_hosts, over HTTPS, without redirects; a subscription is valid no longer than
-// its browser's login token; rights are checked before every attempt; no actor or change feed waits for a push service.
+// its browser's login token or single sign-on session, and is no credential; rights are checked before every attempt;
+// no actor or change feed waits for a push service.
 //
 // Scenario tests are in cmd/internal/scenarios/webpush_test.go.
 package web
@@ -46,6 +47,14 @@ type Rooms interface {
 // Presence is the composed presence.
 type Presence interface{ DoNotDisturb(u jid.JID) bool }
 
+// SingleSignOn is the SAML login of the web chat.
+type SingleSignOn interface {
+	// SessionValid reports whether a user's session has neither ended nor expired.
+	SessionValid(user, session string) bool
+	// RequiredForChat reports whether the web chat refuses passwords and login tokens.
+	RequiredForChat() bool
+}
+
 // Asleep reports whether a session is disconnected or inactive.
 type Asleep func(ctx context.Context, node uint32, session uint64) bool
 
@@ -54,6 +63,7 @@ type Sender struct {
 	r        *router.Router
 	rooms    Rooms
 	presence Presence
+	sso      SingleSignOn
 	asleep   Asleep
 	key      *ecdh.PrivateKey // VAPID; nil on a router without a cluster key
 	index    index
@@ -69,8 +79,8 @@ type Sender struct {
 }
 
 // New returns a sender.
-func New(rooms Rooms, presence Presence) *Sender {
-	return &Sender{rooms: rooms, presence: presence, queues: map[target][]*notification{}}
+func New(rooms Rooms, presence Presence, sso SingleSignOn) *Sender {
+	return &Sender{rooms: rooms, presence: presence, sso: sso, queues: map[target][]*notification{}}
 }
 
 // Setup registers the sender's handlers.

@@ -190,9 +190,10 @@ type Browser struct {
 	PublicKey     []byte                 `protobuf:"bytes,2,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	Auth          []byte                 `protobuf:"bytes,3,opt,name=auth,proto3" json:"auth,omitempty"`
 	Language      string                 `protobuf:"bytes,4,opt,name=language,proto3" json:"language,omitempty"`
-	Agent         []byte                 `protobuf:"bytes,5,opt,name=agent,proto3" json:"agent,omitempty"`                        // SASL2 user agent ID
-	TokenDay      uint32                 `protobuf:"varint,6,opt,name=token_day,json=tokenDay,proto3" json:"token_day,omitempty"` // on which the browser's login token was issued
-	Credentials   []byte                 `protobuf:"bytes,7,opt,name=credentials,proto3" json:"credentials,omitempty"`            // digest of what that token depends on
+	Agent         []byte                 `protobuf:"bytes,5,opt,name=agent,proto3" json:"agent,omitempty"`                             // SASL2 user agent ID
+	TokenDay      uint32                 `protobuf:"varint,6,opt,name=token_day,json=tokenDay,proto3" json:"token_day,omitempty"`      // on which the browser's login token was issued
+	Credentials   []byte                 `protobuf:"bytes,7,opt,name=credentials,proto3" json:"credentials,omitempty"`                 // digest of what that token depends on
+	SsoSession    string                 `protobuf:"bytes,8,opt,name=sso_session,json=ssoSession,proto3" json:"sso_session,omitempty"` // ID of the SAML session, which replaces the login token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +277,13 @@ func (x *Browser) GetCredentials() []byte {
 	return nil
 }
 
+func (x *Browser) GetSsoSession() string {
+	if x != nil {
+		return x.SsoSession
+	}
+	return ""
+}
+
 var File_feature_messaging_push_state_pushpb_push_proto protoreflect.FileDescriptor
 
 const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
@@ -293,7 +301,7 @@ const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x18\n" +
 	"\aoptions\x18\x02 \x01(\fR\aoptions\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x126\n" +
-	"\abrowser\x18\x04 \x01(\v2\x1c.muster.feature.push.BrowserR\abrowser\"\xc9\x01\n" +
+	"\abrowser\x18\x04 \x01(\v2\x1c.muster.feature.push.BrowserR\abrowser\"\xea\x01\n" +
 	"\aBrowser\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1d\n" +
 	"\n" +
@@ -302,7 +310,9 @@ const file_feature_messaging_push_state_pushpb_push_proto_rawDesc = "" +
 	"\blanguage\x18\x04 \x01(\tR\blanguage\x12\x14\n" +
 	"\x05agent\x18\x05 \x01(\fR\x05agent\x12\x1b\n" +
 	"\ttoken_day\x18\x06 \x01(\rR\btokenDay\x12 \n" +
-	"\vcredentials\x18\a \x01(\fR\vcredentialsB,Z*muster/feature/messaging/push/state/pushpbb\x06proto3"
+	"\vcredentials\x18\a \x01(\fR\vcredentials\x12\x1f\n" +
+	"\vsso_session\x18\b \x01(\tR\n" +
+	"ssoSessionB,Z*muster/feature/messaging/push/state/pushpbb\x06proto3"
 
 var (
 	file_feature_messaging_push_state_pushpb_push_proto_rawDescOnce sync.Once
