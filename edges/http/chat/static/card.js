@@ -1,6 +1,6 @@
 // The card beside a conversation: a person and the ways to reach them, or a room's topic and people.
 
-import { $, briefly, face, fill, h, icon, put } from './dom.js';
+import { $, briefly, face, fill, h, icon, part, put } from './dom.js';
 import { notificationLevel } from './notification-level.js';
 import { isOwner, mayManage } from './owner.js';
 import { compareNames } from './names.js';
@@ -8,7 +8,7 @@ import { VisibleRows } from './visible-rows.js';
 import { states } from './people.js';
 import { link, person } from './list.js';
 import { near } from './files.js';
-import { tr } from './texts.js';
+import { tongue, tr } from './texts.js';
 import { glyph, nameOf } from './message-view.js';
 
 const listed = 50; // people of a room who are not there
@@ -24,7 +24,8 @@ function drawCard(s) {
   if (!s.open || el.hidden) return;
   const name = s.name(s.open.jid);
   put(el, { ariaLabel: tr`About ${name}` });
-  fill(el, [h('button.tool.back', { 'data-do': 'card', 'aria-label': tr`Back to the conversation`, 'data-key': 'back' }, icon('close')), ...(s.open.room ? room(s, s.open.jid, name) : somebody(s, s.open.jid, name))]);
+  fill(el, [part('back', tongue(), () => h('button.tool.back', { 'data-do': 'card', 'aria-label': tr`Back to the conversation` }, icon('close'))),
+    ...(s.open.room ? room(s, s.open.jid, name) : somebody(s, s.open.jid, name))]);
   if ($('#notify') && !s.savingLevel) put($('#notify'), { value: notificationLevel(s, s.open.jid) }); // once used, a select ignores its options' attributes
 }
 
@@ -65,19 +66,27 @@ function room(s, jid, name) {
   const shape = (p) => (p.jid && s.people.state(p.jid)) || { dnd: states.dnd, away: states.away, xa: states.away }[p.show] || states.free;
   const people = [...r.people.values()].sort((a, b) => compareNames(a.nick, b.nick));
   const absent = s.rooms.absent(jid).map((p) => ({ ...p, name: s.name(p.jid) })).sort((a, b) => compareNames(a.name, b.name));
+  const occupant = (p) => h('li', { 'data-key': p.nick }, p.jid && p.jid !== s.me
+    ? person(link(p.jid), named(p.nick), shape(p)) : h('a', null, icon(shape(p).icon, `mark ${shape(p).look}`), h('b.clip', null, named(p.nick)), p.nick === r.nick && h('span', null, tr`You`)));
+  const occupants = visible.part('ul.roster', 'occupants', people, occupant, (p) => [p.nick, p.jid, named(p.nick), shape(p)]);
+  const section = (key, inputs, make) => part(key, [tongue(), jid, inputs], make);
   return [
-    h('section.reach', null, h('h3', null, r.topic || name), r.topic && r.topicBy && h('p', null, tr`Set by ${named(r.topicBy)}.`), r.closed && h('p', null, tr`Invite-only room`),
-      h('button.button', { 'data-do': 'topic' }, icon('pen'), r.topic ? tr`Change topic` : tr`Set topic`)),
-    h('section', { 'aria-labelledby': 'here' }, h('h3', { id: 'here' }, tr`Occupants`, ' ', h('span.faint', null, String(people.length))), visible.list('ul.roster', 'occupants', people, (p) => h('li', { 'data-key': p.nick }, p.jid && p.jid !== s.me
-      ? person(link(p.jid), named(p.nick), shape(p)) : h('a', null, icon(shape(p).icon, `mark ${shape(p).look}`), h('b.clip', null, named(p.nick)), p.nick === r.nick && h('span', null, tr`You`)))),
-      h('button.button', { 'data-do': 'invite' }, icon('plus'), tr`Invite a user`)),
-    absent.length > 0 && h('section', { 'aria-labelledby': 'absent', 'data-key': 'absent' }, h('h3', { id: 'absent' }, tr`Absent members`, ' ', h('span.faint', null, String(absent.length))),
-      h('ul.roster', null, absent.slice(0, listed).map((p) => h('li', { 'data-key': p.jid }, person(link(p.jid), p.name, s.people.state(p.jid) ?? states.off, p.asked && tr`Invited`))), absent.length > listed && h('li.faint', { 'data-key': 'more' }, h('a', null, tr`${absent.length - listed} more`)))),
+    section('topic', [name, r.topic, r.topicBy && named(r.topicBy), r.closed], () => h('section.reach', null,
+      h('h3', null, r.topic || name), r.topic && r.topicBy && h('p', null, tr`Set by ${named(r.topicBy)}.`), r.closed && h('p', null, tr`Invite-only room`),
+      h('button.button', { 'data-do': 'topic' }, icon('pen'), r.topic ? tr`Change topic` : tr`Set topic`))),
+    section('here', [occupants.from, r.nick, s.me], () => h('section', { 'aria-labelledby': 'here' },
+      h('h3', { id: 'here' }, tr`Occupants`, ' ', h('span.faint', null, String(people.length))), occupants.make(),
+      h('button.button', { 'data-do': 'invite' }, icon('plus'), tr`Invite a user`))),
+    absent.length > 0 && section('absent', [absent.length, absent.slice(0, listed).map((p) => [p, s.people.state(p.jid)])], () => h('section', { 'aria-labelledby': 'absent' },
+      h('h3', { id: 'absent' }, tr`Absent members`, ' ', h('span.faint', null, String(absent.length))),
+      h('ul.roster', null, absent.slice(0, listed).map((p) => h('li', { 'data-key': p.jid }, person(link(p.jid), p.name, s.people.state(p.jid) ?? states.off, p.asked && tr`Invited`))), absent.length > listed && h('li.faint', { 'data-key': 'more' }, h('a', null, tr`${absent.length - listed} more`))))),
     files(s),
-    h('section', null, h('label.field', null, h('span', null, h('b', null, tr`Notify me`)), h('select', { 'data-change': 'notify', id: 'notify' }, Object.entries({ mention: tr`When I am mentioned`, all: tr`For every message`, never: tr`Never` }).map(([v, t]) => h('option', { value: v, selected: notificationLevel(s, jid) === v }, t))))),
-    h('section', null, isOwner(r) && h('button.button', { 'data-do': 'room-settings' }, icon('sliders'), tr`Room settings`),
+    section('level', notificationLevel(s, jid), () => h('section', null,
+      h('label.field', null, h('span', null, h('b', null, tr`Notify me`)), h('select', { 'data-change': 'notify', id: 'notify' }, Object.entries({ mention: tr`When I am mentioned`, all: tr`For every message`, never: tr`Never` }).map(([v, t]) => h('option', { value: v, selected: notificationLevel(s, jid) === v }, t)))))),
+    section('actions', [isOwner(r), mayManage(r), s.commands.offers('webhook.owner-list')], () => h('section', null,
+      isOwner(r) && h('button.button', { 'data-do': 'room-settings' }, icon('sliders'), tr`Room settings`),
       mayManage(r) && h('button.button', { 'data-do': 'members' }, icon('people'), tr`Manage members`),
       isOwner(r) && s.commands.offers('webhook.owner-list') && h('button.button', { 'data-do': 'webhooks', 'data-jid': jid }, icon('plus'), tr`Webhooks`),
-      h('button.button', { 'data-do': 'leave-room' }, icon('leave'), tr`Leave room`)),
+      h('button.button', { 'data-do': 'leave-room' }, icon('leave'), tr`Leave room`))),
   ];
 }

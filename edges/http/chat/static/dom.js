@@ -40,6 +40,7 @@ export const part = (key, from, make) => ({ key, from: JSON.stringify(from), mak
 /** Makes an element's children what they shall be. Those with the same data-key stay the same elements. */
 export function fill(parent, fresh) {
   fresh = [fresh].flat(3).filter((c) => c !== undefined && c !== null && c !== false && c !== '').map((c) => (typeof c === 'object' ? c : document.createTextNode(String(c))));
+  if (!fresh.length && !parent.firstChild) return;
   const keys = new Set(fresh.map(keyOf).filter(Boolean));
   const old = new Map();
   for (const c of [...parent.childNodes]) {
@@ -64,7 +65,7 @@ export function fill(parent, fresh) {
   while (at) { const next = at.nextSibling; at.remove(); at = next; }
 }
 
-export const keyOf = (node) => (node.make ? node.key : node.dataset?.key);
+export const keyOf = (node) => (node.make ? node.key : node.getAttribute?.('data-key') ?? undefined);
 
 function sync(old, fresh) {
   if (old.isEqualNode(fresh)) return;

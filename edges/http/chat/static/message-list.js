@@ -15,7 +15,8 @@ import { tongue, tr } from './texts.js';
 const turnLength = 5 * 60_000; // ms between two messages of a turn
 const minRowHeight = 38; // px
 const screens = 4; // in the window: the visible one, a reserve on each side, and one to move by
-const screensAtEnd = 2.5; // while it follows the newest message, which moves every row
+const screensAtEnd = 2.5; // while it follows the newest message
+const trimStep = 8; // messages that then leave it together: each removal moves and repaints all other rows
 const scrolledUp = 100; // px above the end at which the newest message counts as out of view
 
 export class MessageList {
@@ -145,8 +146,8 @@ export class MessageList {
         if (at >= 0) return { section, from: Math.max(0, to - size), to };
       }
     }
-    const to = timeline.newest.messages.length;
-    return { section: timeline.newest, from: Math.max(0, to - Math.ceil(this.#perScreen * screensAtEnd)), to };
+    const to = timeline.newest.messages.length, from = Math.max(0, to - Math.ceil(this.#perScreen * screensAtEnd));
+    return { section: timeline.newest, from: from - from % trimStep, to };
   }
 
   #scrolled() {
@@ -195,10 +196,10 @@ export class MessageList {
     const rows = [];
     /** @type {Turn[]} */
     const turns = [];
-    const keys = new Set();
+    const keys = new Set(), dates = messages.map((m) => dayOf(m.time));
     messages.forEach((m, n) => {
-      const previous = messages[n - 1], date = dayOf(m.time), pending = isPending(this.ui.session, m);
-      const newDay = !previous || dayOf(previous.time) !== date, divider = m === talk.fresh?.first;
+      const previous = messages[n - 1], date = dates[n], pending = isPending(this.ui.session, m);
+      const newDay = dates[n - 1] !== date, divider = m === talk.fresh?.first;
       if (newDay) {
         const key = keys.has(date) ? `day ${m.key}` : `day ${date}`; // timestamps need not ascend
         keys.add(date);
@@ -245,8 +246,9 @@ export class MessageList {
    */
   #edge({ history }, direction) {
     const label = history.loading ? tr`Loading messages …` : direction === 'older' ? tr`Load older messages` : tr`Load newer messages`;
-    return h('li.date', { 'data-key': direction }, h('button.button.quiet.small', { 'data-do': direction, 'aria-live': 'off' }, label),
-      history.error && h('p', null, tr`Messages could not be loaded: ${history.error.message}`));
+    return part(direction, [label, history.error?.message], () => h('li.date', null,
+      h('button.button.quiet.small', { 'data-do': direction, 'aria-live': 'off' }, label),
+      history.error && h('p', null, tr`Messages could not be loaded: ${history.error.message}`)));
   }
 
   /** @param {Conversation} talk */

@@ -1,6 +1,6 @@
 // The button and the dialog that list a room's pinned messages.
 
-import { $, exactly, fill, h, icon } from './dom.js';
+import { $, exactly, fill, h, icon, part } from './dom.js';
 import { summary } from './list.js';
 import { authorName } from './message-view.js';
 import { permitted } from './owner.js';
@@ -14,8 +14,8 @@ const fetched = new WeakMap();
 /** @type {(session: any, talk: any) => Node | undefined} */
 export const pinsButton = (session, talk) => {
   const count = pinnedIDs(session, talk).length, label = tr`Pinned messages`;
-  return session.rooms.at(talk.jid)?.pins && h('button.tool.pins-button',
-    { 'data-key': 'pins', 'data-do': 'pins', 'aria-label': `${label}: ${count}`, title: label }, icon('pin'), count > 0 && String(count));
+  return session.rooms.at(talk.jid)?.pins && part('pins', [label, count], () => h('button.tool.pins-button',
+    { 'data-do': 'pins', 'aria-label': `${label}: ${count}`, title: label }, icon('pin'), count > 0 && String(count)));
 };
 
 /** @type {(session: any) => Promise<void>} */

@@ -1,11 +1,11 @@
 // The frame of the open conversation: header, connection status and typing indicator. Its messages are in message-list.js.
 
-import { $, clock, face, fill, h, icon, put, strokes } from './dom.js';
+import { $, clock, face, fill, h, icon, part, put, strokes } from './dom.js';
 import { callButtons } from './call-view.js';
 import { pinsButton } from './pin-list.js';
 import { link } from './list.js';
 import { shortName } from './names.js';
-import { tr } from './texts.js';
+import { tongue, tr } from './texts.js';
 
 const longWait = 60_000; // after which people hear that the server takes no messages
 
@@ -46,14 +46,17 @@ function head(s, talk, name) {
   const state = talk.room ? undefined : s.people.state(talk.jid);
   const room = s.rooms.at(talk.jid);
   const carded = !$('.card-side').hidden;
+  const picture = s.people.picture(talk.jid), line = talk.room ? room?.problem ?? room?.topic ?? '' : state?.line ?? talk.jid;
   fill($('#talk > header'), [
-    h('a.tool.back', { href: '#', 'aria-label': tr`All conversations` }, icon('back')),
-    face(talk.jid, name, { room: talk.room, state, picture: s.people.picture(talk.jid) }),
-    h('div', null, h('h1.clip', null, name), h('p.clip', null, talk.room ? room?.problem ?? room?.topic ?? '' : state?.line ?? talk.jid)),
+    part('back', tongue(), () => h('a.tool.back', { href: '#', 'aria-label': tr`All conversations` }, icon('back'))),
+    part('face', [talk.jid, name, talk.room, state, picture], () => face(talk.jid, name, { room: talk.room, state, picture })),
+    part('title', [name, line], () => h('div', null, h('h1.clip', null, name), h('p.clip', null, line))),
     callButtons(s, talk),
     pinsButton(s, talk),
-    h('button.tool', { 'data-do': 'search-here', 'aria-label': talk.room ? tr`Search in this room` : tr`Search in this conversation`, title: tr`Search messages` }, icon('search')),
-    h('button.tool', { 'data-do': 'card', 'aria-pressed': String(carded), 'aria-label': talk.room ? tr`Room details` : tr`Details of ${name}`, title: talk.room ? tr`Room details` : tr`Details` }, icon(talk.room ? 'people' : 'panel')),
+    part('search', [tongue(), talk.room], () => h('button.tool',
+      { 'data-do': 'search-here', 'aria-label': talk.room ? tr`Search in this room` : tr`Search in this conversation`, title: tr`Search messages` }, icon('search'))),
+    part('card', [tongue(), talk.room, name, carded], () => h('button.tool',
+      { 'data-do': 'card', 'aria-pressed': String(carded), 'aria-label': talk.room ? tr`Room details` : tr`Details of ${name}`, title: talk.room ? tr`Room details` : tr`Details` }, icon(talk.room ? 'people' : 'panel'))),
   ]);
 }
 
