@@ -167,6 +167,9 @@ feature/messaging/rooms -> feature/messaging/mention: rooms enforce the permissi
 feature/messaging/push -> feature/messaging/mention: mentions trigger notifications
 feature/messaging/archive -> feature/messaging/authorship: archives prove who may amend a message
 feature/federation/remote -> feature/messaging/authorship: amendments from peer clusters are checked
+feature/messaging/message -> feature/messaging/authorship: a rename onto a reused JID tags messages
+feature/messaging/message/state -> router/stanza: a rename tags only messages without an occupant ID
+feature/messaging/archive/state -> feature/peering/state: a rename's tag derives from the account's identity
 feature/messaging/authorship -> feature/messaging/archive/state: it lists the reused JIDs
 feature/messaging/authorship -> feature/messaging/message/state: archives prove who may amend a message
 feature/messaging/authorship -> feature/messaging/revision: it reads amendments and holder tags

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	archive "muster/feature/messaging/archive/state"
+	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering/relay"
 	peers "muster/feature/peering/state"
@@ -18,6 +19,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/testutil/simnet"
 	"muster/log"
+	"muster/router/stanza"
 )
 
 const (
@@ -67,10 +69,15 @@ func (r *reuseRig) purge() {
 
 func (r *reuseRig) rename(from, to string) {
 	r.must(user.RenameEntry(at(from), at(to)))
-	pending := user.PendingRenames(r.machine)[0]
-	r.store(message.RenameEntry(pending, pending.From), message.RenameEntry(pending, at("bob")))
-	r.must(user.RenamedEntry(pending))
+	r.finishRename()
 	r.step("online " + to + "/pc")
+}
+
+func (r *reuseRig) finishRename() {
+	pending := user.PendingRenames(r.machine)[0]
+	tagging := authorship.ForRename(r.machine, pending)
+	r.store(tagging.RenameEntry(pending, pending.From), tagging.RenameEntry(pending, at("bob")))
+	r.must(user.RenamedEntry(pending))
 }
 
 func (r *reuseRig) list() { r.must(peers.DirectoryEntry(r.peer, []string{at("erin")}, nil)) }
@@ -202,9 +209,71 @@ func TestReusedJID(t *testing.T) {
 	})
 	reused("messages from before the account got the JID", func(r *reuseRig) {
 		r.chat("carol", "bob", "own", bodyXML("typo"))
+		r.chat("carol", "remy", "own", bodyXML("typo"))
+		r.chat("carol", "carol", "own", bodyXML("typo"))
 		r.rename("carol", "erin")
-		r.has(r.write(bob, "1", correctionXML("own", "corrected")), "<replace")
-		r.lacks(r.write(bob, "2", retractionXML("old")), "<retract")
+		for _, to := range []string{bob, at("remy"), at("erin")} {
+			r.has(r.write(to, "1", correctionXML("own", "corrected")), "<replace")
+		}
+		r.write(bob, "2", retractionXML("old"))
+		r.lacks(r.history("bob"), "same ID")
+		r.lacks(r.history("erin"), "typo")
+	})
+	revisions := []string{retractionXML("old"), bodyXML("typo"), correctionXML("1", "corrected"), bodyXML("typo"), retractionXML("3"), bodyXML("typo")}
+	reused("revisions from before a rename", func(r *reuseRig) {
+		for i, inner := range revisions {
+			r.chat("alice", "bob", fmt.Sprint(i), inner)
+		}
+		r.rename("alice", "erin")
+		r.write(bob, "6", retractionXML("5"))
+	})
+	for _, identity := range []uint64{0, 1<<40 | 1} {
+		reused(fmt.Sprint("revisions from before a rename on a peer, identity ", identity), func(r *reuseRig) {
+			list := func(name string) {
+				r.must(log.New(log.PeerDirectory, &peeringpb.Directory{Id: r.peer, Add: []string{at(name)},
+					Identities: &peeringpb.Identities{RenameCursor: user.RenameCursor(r.machine, r.peer), Added: []uint64{identity}}}))
+			}
+			list("remy")
+			for i, inner := range revisions {
+				r.fromPeer(fmt.Sprintf("<message type='chat' from='%s/pc' to='%s' id='%d'>%s</message>", at("remy"), bob, i, inner))
+			}
+			r.must(user.RemoteRenamesEntry(r.peer, []user.RemoteRename{{Position: 1, From: at("remy"), To: at("erin")}}))
+			r.finishRename() // before the directory has the new JID
+			list("erin")
+			r.write(bob, "6", retractionXML("5"))
+		})
+	}
+	reused("rename from another reused JID", func(r *reuseRig) {
+		r.chat("carol", "bob", "1", retractionXML("old"))
+		r.chat("carol", "bob", "2", bodyXML("minutes"))
+		r.must(user.DeleteEntry(at("carol")))
+		r.store(message.PurgeEntry(at("carol"), message.Last(r.messages)+1))
+		r.must(user.PurgedEntry(user.Tombstones(r.machine, 1)[0]))
+		r.rename("alice", "carol")
+		r.rename("carol", "erin")
+		r.lacks(r.write(bob, "3", retractionXML("2")), "<retract")
+		r.has(r.history("bob"), "minutes")
+	})
+	withReuse(t, "a predecessor's queued message", func(r *reuseRig) {
+		r.must(log.New(log.PeerDirectory, &peeringpb.Directory{Id: r.peer, Add: []string{at("remy")}, Identities: &peeringpb.Identities{Added: []uint64{1}}}))
+		transmitted := func(m message.Message) string {
+			p, err := stanza.ParsePacket(m.XML)
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			return string(authorship.ToPeer(r.machine, r.messages, &m, p).AppendTo(nil))
+		}
+		r.create()
+		r.write(at("remy"), "1", bodyXML("agreed"))
+		queued := r.newest()
+		r.lacks(transmitted(queued), holderTag)
+		r.delete()
+		r.purge()
+		r.create()
+		tag := r.idOf("occupant-id", r.write(at("remy"), "2", bodyXML("text")))
+		r.has(transmitted(r.newest()), tag)
+		r.has(transmitted(queued), holderTag)
+		r.lacks(transmitted(queued), tag)
 	})
 	reused("import", func(r *reuseRig) {
 		r.create()

@@ -71,6 +71,7 @@ type movedArchive struct {
 	since  time.Time
 
 	checked     bool
+	schema      int
 	skipRenamed bool
 	purged      uint64 // messages below it are hidden by a purge that PostgreSQL has yet to repeat
 	err         error  // the first failure
@@ -111,7 +112,7 @@ func (a *movedArchive) query(work func(ctx context.Context, conn *pgx.Conn) erro
 					a.since = latest(a.since, until)
 				}
 			}
-			a.checked = true
+			a.checked, a.schema = true, p.version
 		}
 		return work(ctx, conn)
 	})
@@ -160,15 +161,23 @@ const archiveColumns = `sent_at, number, sender, recipient, coalesce(room, '') A
 	coalesce(archive_to, recipient) AS owner_to, CASE WHEN in_sender_archive THEN sender_id ELSE '' END AS sender_id,
 	CASE WHEN in_recipient_archive THEN recipient_id ELSE '' END AS recipient_id, stanza`
 
+// columns returns what scanArchived reads.
+func (a *movedArchive) columns() string {
+	if a.schema < tagSchema {
+		return archiveColumns + `, ''::text AS tag`
+	}
+	return archiveColumns + `, coalesce(archive_tag, '') AS tag`
+}
+
 func scanArchived(r pgx.CollectableRow) (messagestate.Message, error) {
 	var (
-		a                       messagestate.Archival
-		sender, recipient, room string
+		a                            messagestate.Archival
+		sender, recipient, room, tag string
 	)
-	if err := r.Scan(&a.Time, &a.Number, &sender, &recipient, &room, &a.From, &a.To, &a.SenderID, &a.RecipientID, &a.XML); err != nil {
+	if err := r.Scan(&a.Time, &a.Number, &sender, &recipient, &room, &a.From, &a.To, &a.SenderID, &a.RecipientID, &a.XML, &tag); err != nil {
 		return messagestate.Message{}, err
 	}
-	a.Time = a.Time.UTC()
+	a.Time, a.XML = a.Time.UTC(), messagestate.WithTag(a.XML, tag)
 	if fromRenamed, toRenamed := a.From != sender && sender != room, a.To != recipient && recipient != room; fromRenamed && toRenamed && sender != recipient {
 		const between = "\x01" // no JID, in case the sender now has the recipient's former JID
 		a.XML = user.RenameInStanza(user.RenameInStanza(user.RenameInStanza(a.XML, sender, between), recipient, a.To), between, a.From)
@@ -185,7 +194,7 @@ func (a *movedArchive) Walk(s messagestate.Selection, fn func(*messagestate.Mess
 	for limit := firstFetch; ; limit = maxFetch {
 		var page []messagestate.Message
 		ok := a.query(func(ctx context.Context, conn *pgx.Conn) (err error) {
-			sql, args := a.selection(s, archiveColumns, limit)
+			sql, args := a.selection(s, a.columns(), limit)
 			rows, _ := conn.Query(ctx, sql, args...)
 			page, err = pgx.CollectRows(rows, scanArchived)
 			return err

@@ -48,6 +48,8 @@ func TestDatabase(t *testing.T) {
 		{"two exporters", testTwoExporters},
 		{"rejected text", testRejectedText},
 		{"deleted and renamed users", testEdits},
+		{"rename onto a reused JID", testRenameTags},
+		{"archive without the tag column", testArchiveBeforeTags},
 		{"moderation", testModeration},
 		{"corrections", testCorrections},
 		{"retention and holds", testRetention},

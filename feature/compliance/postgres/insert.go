@@ -38,6 +38,9 @@ func (w *inserter) insert(ctx context.Context, tx pgx.Tx, rows []row) error {
 	if err := w.copyHalving(ctx, tx, rows); err != nil {
 		return err
 	}
+	if err := storeTags(ctx, tx, rows); err != nil {
+		return err
+	}
 	return indexText(ctx, tx, rows)
 }
 

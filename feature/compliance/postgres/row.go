@@ -26,6 +26,7 @@ type row struct {
 	recorded               bool
 	inSender, inRecipient  bool
 	archiveFrom, archiveTo string // "": as in the record
+	archiveTag             string // likewise
 	superseded             bool
 	rawOnly                bool
 
@@ -79,6 +80,9 @@ func (r *row) archive(a *message.Archival) {
 	}
 	if a.To != r.Recipient() {
 		r.archiveTo = a.To
+	}
+	if r.Room == "" && !bytes.Equal(a.XML, r.XML) && message.TagOf(r.XML) == "" {
+		r.archiveTag = message.TagOf(a.XML)
 	}
 }
 

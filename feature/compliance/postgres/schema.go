@@ -25,6 +25,9 @@ const releasedSchema = 1
 // handoverSchema is the first schema with muster.handovers.
 const handoverSchema = 3
 
+// tagSchema is the first schema with muster.messages.archive_tag.
+const tagSchema = 4
+
 // schemaFor returns the newest schema that every node of the cluster accepts.
 func schemaFor(control fsm.Reader) int {
 	if !compliance.HasGuard(control) {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -46,7 +47,7 @@ func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, to router
 		done(errOtherAccount(m.To))
 		return
 	}
-	f.transmit(p, router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID(), Recipient: to}, done)
+	f.transmit(authorship.ToPeer(r, f.r.Messages(), m, p), router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID(), Recipient: to}, done)
 }
 
 func errOtherAccount(name string) *fault.Error {

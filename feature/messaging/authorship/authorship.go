@@ -4,7 +4,7 @@
 // renames, moves and exports, and package revision and the web chat treat it as part of the author. Other clients and
 // servers know only the JID, so a correction or retraction also needs proof that the account has sent its target.
 //
-// Callers: the archive feature for local senders, and the inbound path of remote JIDs for peer clusters' users.
+// Callers: the archive feature for local senders, package remote for messages from and to peer clusters, and renames.
 //
 // Invariants: clients cannot choose a tag; tags reach only local and peer users, so they cannot identify an occupant of
 // an anonymous MUC room; a refused correction is bounced or delivered as a new message.
@@ -51,8 +51,7 @@ func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 	if s.tag == "" {
 		return p
 	}
-	homes := peers.Homes(c.State(), s.name)
-	if len(homes) == 0 || revision.OccupantID(p) != "" && peers.ReportsIdentities(c.State(), homes[0]) {
+	if len(peers.Homes(c.State(), s.name)) == 0 || revision.OccupantID(p) != "" && tagsMessages(c.State(), s.name) {
 		return p
 	}
 	tag, ok := s.check(c, p)
@@ -66,7 +65,10 @@ func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
 // check returns the tag for a message, and false if the message amends one that may be a predecessor's.
 func (s *sender) check(c *router.Ctx, p *stanza.Packet) (tag string, ok bool) {
 	targets, to := revision.Targets(p), p.To.Bare()
-	if s.tag == "" && len(targets) == 0 || to.IsZero() || to == c.User() || p.IsError() {
+	if to.IsZero() {
+		to = c.User()
+	}
+	if s.tag == "" && (len(targets) == 0 || to == c.User()) || p.IsError() {
 		return "", true
 	}
 	v := conversation{sender: s, control: c.State(), messages: c.Messages(), with: to.String(), local: c.Router().IsUser(to)}

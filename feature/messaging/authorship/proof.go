@@ -41,10 +41,11 @@ func (v *conversation) prove(id, tag string) (string, bool) {
 		return tag, true
 	}
 	received := v.received(id, 2)
-	if len(received) > 0 && received[0].tag == tag {
+	// A rename also tags the messages of an unrecorded predecessor, which are older than the account.
+	if len(received) > 0 && received[0].tag == tag && !received[0].time.Before(peers.Created(v.control, v.name)) {
 		return tag, true
 	}
-	// The message is from before the account got the JID, or was imported. A predecessor's may have the same tag, so the ID must be unambiguous.
+	// The message was imported. A predecessor's may have the same tag, so the ID must be unambiguous.
 	if own != nil && len(received) == 1 && own.same(received[0]) {
 		return received[0].tag, true
 	}

@@ -1,10 +1,6 @@
 package authorship
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
 	"hash/maphash"
 	"slices"
 	"time"
@@ -34,9 +30,8 @@ func senderOf(c *router.Ctx) *sender {
 	r := c.State()
 	if index := r.Index(); index != s.index {
 		since, tag := archive.HolderChanged(r, s.name), ""
-		if !since.IsZero() { // an identity is the same on all clusters, but earlier releases report none
-			sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, cmp.Or(peers.HolderIdentity(r, s.name), uint64(since.UnixNano()))))
-			tag = base64.RawURLEncoding.EncodeToString(sum[:9])
+		if !since.IsZero() {
+			tag = tagOf(archive.Author(peers.HolderIdentity(r, s.name), since))
 		}
 		if tag != s.tag {
 			s.recent = nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	roster "muster/feature/contacts/roster/state"
+	"muster/feature/messaging/authorship"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -30,9 +31,12 @@ func (t *Retention) renaming(name string) bool {
 func (t *Retention) moveRenamed(ctx context.Context) error {
 	pending, settled := user.PendingRenames(t.Control), time.Now().Add(renameGrace)
 	for _, r := range pending {
+		tagging := authorship.ForRename(t.Control, r)
 		if time.Now().Before(settled) {
-			if err := t.moveMessages(ctx, r); err != nil {
-				return err
+			if tagging.Tag == "" { // tags wait for the fence, which proves that the message log has cluster version 6
+				if err := t.moveMessages(ctx, r, tagging); err != nil {
+					return err
+				}
 			}
 			select {
 			case <-time.After(time.Until(settled)):
@@ -43,7 +47,7 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 		if err := t.fence(ctx, r.From, r.Index); err != nil {
 			return err
 		}
-		if err := t.moveMessages(ctx, r); err != nil {
+		if err := t.moveMessages(ctx, r, tagging); err != nil {
 			return err
 		}
 		r.MessageIndex = t.Messages.Index()
@@ -59,8 +63,8 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 }
 
 // moveMessages rewrites the user's own messages, then those that only a local correspondent or contact has archived.
-func (t *Retention) moveMessages(ctx context.Context, r user.Rename) error {
-	if err := t.steps(ctx, func() *log.Entry { return state.RenameEntry(r, r.From) }); err != nil {
+func (t *Retention) moveMessages(ctx context.Context, r user.Rename, tagging state.Tagging) error {
+	if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, r.From) }); err != nil {
 		return err
 	}
 	others := append(state.Correspondents(t.Messages, r.To), r.Contacts...)
@@ -72,7 +76,7 @@ func (t *Retention) moveMessages(ctx context.Context, r user.Rename) error {
 		if !state.HasWith(t.Messages, other, r.From) || !t.isAccount(other) { // a MUC room's archive keeps the author's JID of the time
 			continue
 		}
-		if err := t.steps(ctx, func() *log.Entry { return state.RenameEntry(r, other) }); err != nil {
+		if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, other) }); err != nil {
 			return err
 		}
 	}

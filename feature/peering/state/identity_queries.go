@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"time"
 
 	"muster/fsm"
@@ -15,4 +16,9 @@ func Created(r fsm.Reader, name string) time.Time {
 func ReportsIdentities(r fsm.Reader, id string) (found bool) {
 	r.Scan(listedIdentities, []byte(id), nil, func(_, _ []byte) bool { found = true; return false })
 	return found
+}
+
+// RenamedIdentity returns the identity of a local or peer account in a hook of its rename, in any order of the hooks; 0 if it is unknown.
+func RenamedIdentity(tx *fsm.Tx, from, to string) uint64 {
+	return cmp.Or(Identity(tx, from), number(tx, grantees, []byte(from)), number(tx, grantees, []byte(to)))
 }

@@ -2,10 +2,12 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"time"
 
+	peers "muster/feature/peering/state"
 	"muster/fsm"
 	"muster/fsm/user"
 )
@@ -14,6 +16,7 @@ import (
 // cluster. A move to a peer cluster adds no row. Rows outlive deleted users, so JIDs are hashed.
 //
 // The value is a time in Unix nanoseconds. If the JID's only holder so far was renamed, the hash of its new JID follows.
+// Under mergeKey, the value is the log index of the latest rename onto the reused JID, and the result of Merges.
 var reusedJIDs = fsm.NewTable("archive.reused-jids").Since(user.SinceHandover)
 
 func hashJID(name string) []byte {
@@ -35,6 +38,31 @@ func putHolderChange(tx *fsm.Tx, name string, at time.Time, renamedTo []byte) {
 	}
 }
 
+func mergeKey(name string) []byte { return append(hashJID(name), 'm') }
+
+// Merges reports whether a pending rename merges conversations with those of the new JID's earlier holders. author
+// identifies the sender of the old JID's untagged messages. It stays the same if the account is deleted meanwhile.
+func Merges(r fsm.Reader, pending user.Rename) (author uint64, ok bool) {
+	v, ok := r.Get(reusedJIDs, mergeKey(pending.To))
+	if !ok || binary.BigEndian.Uint64(v) != pending.Index {
+		return 0, false
+	}
+	return binary.BigEndian.Uint64(v[8:]), true
+}
+
+// Author identifies an account with a reused JID. An identity is the same on all clusters, but earlier releases report none.
+func Author(identity uint64, holderChanged time.Time) uint64 {
+	return cmp.Or(identity, uint64(holderChanged.UnixNano()))
+}
+
+func putMerge(tx *fsm.Tx, from, to string, firstHolder bool) {
+	author := tx.Index() // no account's: the untagged messages are a predecessor's
+	if firstHolder {
+		author = Author(peers.RenamedIdentity(tx, from, to), tx.Time())
+	}
+	tx.Put(reusedJIDs, mergeKey(to), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, tx.Index()), author))
+}
+
 func holderLeft(tx *fsm.Tx, name string) error {
 	putHolderChange(tx, name, tx.Time(), nil)
 	return nil
@@ -46,6 +74,7 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 	case reused && changed.IsZero() && bytes.Equal(v[8:], hashJID(from)): // the rename is undone
 		tx.Delete(reusedJIDs, hashJID(to))
 	case reused:
+		putMerge(tx, from, to, changed.IsZero())
 		putHolderChange(tx, to, tx.Time(), nil)
 	case !changed.IsZero(): // in correspondents' archives, the predecessor's messages get the new JID too
 		putHolderChange(tx, to, changed, nil)

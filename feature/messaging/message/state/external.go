@@ -129,8 +129,9 @@ type Edit struct {
 	Number    uint64 // of its entry
 	Time      time.Time
 	Owner     string
-	Before    uint64 // of a purge: the first message that stays
-	RenamedTo string // "": it is a purge
+	Before    uint64  // of a purge: the first message that stays
+	RenamedTo string  // "": it is a purge
+	Tagging   Tagging // of a rename
 }
 
 func journal(tx *fsm.Tx, row *messagepb.EditRow) {
@@ -145,7 +146,7 @@ func EachEdit(r fsm.Reader, from uint64, fn func(Edit) bool) {
 	r.Scan(edits, nil, numberKey(from), func(k, v []byte) bool {
 		var row messagepb.EditRow
 		fsm.Decode(edits, v, &row)
-		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo})
+		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo, Tagging{row.Tag, row.TagDomains}})
 	})
 }
 

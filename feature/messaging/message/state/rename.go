@@ -26,7 +26,12 @@ const renameBytes = 2 << 20
 // if owner is the old JID, and otherwise the owner's archived messages with the user. More decodes the result.
 // Renames must be worked off oldest first. An entry of an older one is ignored, because its JIDs may have new holders.
 func RenameEntry(r user.Rename, owner string) *log.Entry {
-	return log.New(log.MessageRename, &messagepb.Rename{From: r.From, To: r.To, Owner: owner, Time: r.Time.UnixNano()})
+	return Tagging{}.RenameEntry(r, owner)
+}
+
+// RenameEntry returns a rename entry that also tags the messages, from cluster version 6.
+func (t Tagging) RenameEntry(r user.Rename, owner string) *log.Entry {
+	return log.New(log.MessageRename, &messagepb.Rename{From: r.From, To: r.To, Owner: owner, Time: r.Time.UnixNano(), Tag: t.Tag, TagDomains: t.Domains})
 }
 
 // Rewritten returns a number that changes whenever a rename rewrites messages, for caches of their JIDs.
@@ -65,6 +70,7 @@ func HasWith(r fsm.Reader, owner, other string) (has bool) {
 type rewriter struct {
 	tx       *fsm.Tx
 	from, to string
+	tagging  Tagging
 	rows     int
 	bytes    int
 	moved    []uint64 // messages whose recipient was renamed
@@ -86,13 +92,16 @@ func rename(tx *fsm.Tx, e *log.Entry) error {
 		return nil
 	}
 	w := &rewriter{tx: tx, from: body.From, to: body.To}
+	if tx.Version() >= user.SinceHandover {
+		w.tagging = Tagging{body.Tag, body.TagDomains}
+	}
 	w.rewriteNext(body.Owner)
 	if last.Time = body.Time; w.rows > 0 {
 		last.Index = tx.Index()
 	}
 	tx.Save(renames, renamesKey, &last)
 	if body.Owner == body.From && !w.full() {
-		journal(tx, &messagepb.EditRow{Owner: body.From, RenamedTo: body.To})
+		journal(tx, &messagepb.EditRow{Owner: body.From, RenamedTo: body.To, Tag: w.tagging.Tag, TagDomains: w.tagging.Domains})
 	}
 	tx.SetResult(moreResult(w.full()))
 	return nil
@@ -138,7 +147,7 @@ func (w *rewriter) rewrite(n uint64) {
 	}
 	if row.From == w.from {
 		discard(tx, n, &row) // for its origin-id, which must not suppress a message of the JID's next holder
-		row.From, row.Origin = w.to, 0
+		row.From, row.Origin, row.Xml = w.to, 0, w.tagging.apply(row.Xml, row.To)
 		if row.To == w.to { // to an earlier holder of the new JID: Message.ID now takes the owner for the recipient
 			row.RecipientId = row.SenderId
 		}
@@ -191,6 +200,13 @@ func (w *rewriter) rewritePast(owner string, at place) {
 	tx.Delete(PastMessages, pastKey(owner, at))
 	tx.Delete(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...))
 	tx.Delete(pastIDs, fsm.Key(owner, row.Id))
+	sender, recipient := row.Other, owner
+	if row.Sent {
+		sender, recipient = recipient, sender
+	}
+	if sender == w.from {
+		row.Xml = w.tagging.apply(row.Xml, recipient)
+	}
 	owner, row.Other = user.RenameJID(owner, w.from, w.to), user.RenameJID(row.Other, w.from, w.to)
 	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
 	tx.Save(PastMessages, pastKey(owner, at), &row)

@@ -1448,6 +1448,8 @@ type Rename struct {
 	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // whose messages; from, or a user who exchanged messages with from
 	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"` // of user.rename, Unix nanoseconds
+	Tag           string                 `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`     // with tag_domains: state.Tagging; from cluster version 6
+	TagDomains    []string               `protobuf:"bytes,6,rep,name=tag_domains,json=tagDomains,proto3" json:"tag_domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1508,6 +1510,20 @@ func (x *Rename) GetTime() int64 {
 		return x.Time
 	}
 	return 0
+}
+
+func (x *Rename) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *Rename) GetTagDomains() []string {
+	if x != nil {
+		return x.TagDomains
+	}
+	return nil
 }
 
 type RenameRow struct {
@@ -1705,6 +1721,8 @@ type EditRow struct {
 	Before        uint64                 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`                       // of a purge
 	RenamedTo     string                 `protobuf:"bytes,3,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // empty: a purge
 	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`                          // Unix nanoseconds
+	Tag           string                 `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`                              // with tag_domains: as in Rename
+	TagDomains    []string               `protobuf:"bytes,6,rep,name=tag_domains,json=tagDomains,proto3" json:"tag_domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1765,6 +1783,20 @@ func (x *EditRow) GetTime() int64 {
 		return x.Time
 	}
 	return 0
+}
+
+func (x *EditRow) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *EditRow) GetTagDomains() []string {
+	if x != nil {
+		return x.TagDomains
+	}
+	return nil
 }
 
 // Hold marks a message that is held for an account that is moving here. It is also the body of message.end-hold.
@@ -2017,12 +2049,15 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
 	"\x05older\x18\x04 \x01(\x10R\x05older\x12\x12\n" +
-	"\x04most\x18\x05 \x01(\rR\x04most\"V\n" +
+	"\x04most\x18\x05 \x01(\rR\x04most\"\x89\x01\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x10R\x04time\"5\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x10\n" +
+	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x1f\n" +
+	"\vtag_domains\x18\x06 \x03(\tR\n" +
+	"tagDomains\"5\n" +
 	"\tRenameRow\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"v\n" +
@@ -2037,13 +2072,16 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x14\n" +
 	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1d\n" +
 	"\n" +
-	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"j\n" +
+	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"\x9d\x01\n" +
 	"\aEditRow\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x1d\n" +
 	"\n" +
 	"renamed_to\x18\x03 \x01(\tR\trenamedTo\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x10R\x04time\";\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x10\n" +
+	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x1f\n" +
+	"\vtag_domains\x18\x06 \x03(\tR\n" +
+	"tagDomains\";\n" +
 	"\x04Hold\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12#\n" +
 	"\rkeep_received\x18\x02 \x01(\bR\fkeepReceived\"]\n" +
