@@ -170,6 +170,17 @@ func TestReusedJIDOfASender(t *testing.T) {
 		if got := carol.Received(`type="subscribe"`); len(got) > 0 {
 			t.Errorf("the deleted account's request arrived in the new one's name: %v", got)
 		}
-		expectOnce(t, a.Login("alice", "new", nil), "Your message", nil)
+		next := a.Login("alice", "new", nil)
+		expectOnce(t, next, "Your message", nil)
+		chatTo(next, "carol", "m new")
+		expectOnce(t, carol, "m ", []string{"m old", "m new"})
+		var tags []string
+		message.Walk(c.AnyReady().Node().Router().Messages(), message.Range{Owner: "carol@sim.test", With: mover}, func(m *message.Message) bool {
+			tags = append(tags, message.TagOf(m.XML))
+			return true
+		})
+		if len(tags) != 2 || tags[0] == tags[1] {
+			t.Errorf("the messages of the two accounts have the tags %q", tags)
+		}
 	})
 }
