@@ -21,16 +21,17 @@ import (
 
 // queue is the outbound state of a remote JID's actor. The queue itself is the JID's inbox in the message log.
 type queue struct {
-	sent     uint64          // the stanzas up to this number need not be sent again
-	flying   map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
-	breaks   map[uint64]int  // how often a stanza has broken the connection
-	failures atomic.Int32    // consecutive failed attempts
-	inFlight atomic.Int32    // stanzas whose outcome is not yet handled
-	stalled  atomic.Bool     // one has failed: nothing is sent until all have an outcome, so that the retry keeps the order
-	paused   bool            // until the next attempt
-	blocked  bool            // the window is full
-	held     []held          // transient stanzas behind a blocked backlog, in order
-	began    time.Time       // on this node; another node may have sent what was queued before
+	sent      uint64          // the stanzas up to this number need not be sent again
+	flying    map[uint64]bool // sent and unconfirmed, or finished and not yet removed from the log
+	breaks    map[uint64]int  // how often a stanza has broken the connection
+	failures  atomic.Int32    // consecutive failed attempts
+	inFlight  atomic.Int32    // stanzas whose outcome is not yet handled
+	stalled   atomic.Bool     // one has failed: nothing is sent until all have an outcome, so that the retry keeps the order
+	paused    bool            // until the next attempt
+	blocked   bool            // the window is full
+	held      []held          // transient stanzas behind a blocked backlog, in order
+	began     time.Time       // on this node; another node may have sent what was queued before
+	rewritten uint64          // message.Rewritten when sent was last reset
 }
 
 type held struct {
@@ -115,6 +116,9 @@ func (f *Feature) drain(c *router.Ctx, turn bool) {
 	if q.inFlight.Load() == 0 {
 		q.stalled.Store(false)
 		f.stalled.Delete(to)
+	}
+	if now := message.Rewritten(c.Messages()); now != q.rewritten { // a rename may have added older stanzas
+		q.sent, q.rewritten = 0, now
 	}
 	inbox := message.Inbox(c.Messages(), to.String())
 	if len(q.flying) > 2*len(inbox)+maxFinished {

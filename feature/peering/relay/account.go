@@ -9,7 +9,11 @@ import (
 // messages which the source of a move has yet to forward. It refuses a bot's message for a disabled user, as the
 // bot's cluster does for its own users.
 func (f *Feature) checkAccount(peerID string, p *stanza.Packet) verdict {
+	sender := p.From.Bare().String()
+	rename, _ := user.PendingRename(f.r.State(), sender)
 	switch name := p.To.Bare().String(); {
+	case rename.From == sender: // a message of the JID's next holder would be attributed to the renamed user
+		return verdict{outcome: deferred, reason: "it is still renaming " + sender + " in its archives", wait: true}
 	case f.mesh.Withheld(peerID, p.To):
 		return newAccount(name)
 	case user.ArrivalOf(f.r.State(), name) != user.NotArriving:
