@@ -51,6 +51,8 @@ type Module struct {
 	// ContactRenamed updates the module's rows when a user of a peer cluster gets a new JID. It is nil if the module
 	// stores no such JIDs.
 	ContactRenamed ContactHook
+	// ContactRenaming runs before the rights of a peer cluster's user move to a new JID. It may be nil.
+	ContactRenaming func(tx *Tx, from, to string) error
 	// UserDeleting is called before any module's UserDeleted hook when a user is deleted. It is not called for a rename
 	// or a move to another cluster. It may be nil.
 	UserDeleting func(tx *Tx, user string) error

@@ -12,6 +12,7 @@ import (
 	"muster/feature/federation/remote"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering"
+	"muster/feature/peering/move"
 	peers "muster/feature/peering/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -110,9 +111,7 @@ func TestReusedJIDBeforeDirectorySync(t *testing.T) {
 		peeringOf(a.AnyReady()).Handle("directory.pull", func(context.Context, peering.Peer, []byte) ([]byte, error) {
 			return nil, fault.New(fault.Unavailable, "test", "", "not yet")
 		})
-		// As after a restore, the account is replaced without a journal row for the peer.
-		peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
-		a.Must(peers.RemoveEntry(peer.ID), user.DeleteEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
+		loseAccount(a)
 		a.CreateUsers("alice")
 		m.Heal(a, c)
 		time.Sleep(20 * time.Second)
@@ -181,6 +180,58 @@ func TestReusedJIDOfASender(t *testing.T) {
 		})
 		if len(tags) != 2 || tags[0] == tags[1] {
 			t.Errorf("the messages of the two accounts have the tags %q", tags)
+		}
+	})
+}
+
+// loseAccount removes alice as a restore does: without a journal row for the peer c.
+func loseAccount(a *simnode.Cluster) {
+	peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
+	a.Must(peers.RemoveEntry(peer.ID), user.DeleteEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
+}
+
+func TestReconcileCancelsSubscriptionsWithLostAccounts(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		grantRights(t, a, c)
+		loseAccount(a)
+		m.Settle(a, c)
+		peer, _ := peeringOf(c.AnyReady()).PeerByName("a")
+		c.Until("the rosters are compared", trafficWait, func() bool {
+			return simnode.FeatureOf[*move.Feature](c.AnyReady()).Reconcile(t.Context(), peer.ID) == nil
+		})
+		awaitRoster(c, "carol", mover+" none")
+	})
+}
+
+func TestReusedJIDKeepsAuthorsAndOrder(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		a.CreateUsers("anne")
+		awaitIdentity(c, a, "anne@sim.test")
+		_, carol := grantRights(t, a, c)
+		m.Cut(a, c)
+		time.Sleep(10 * time.Second)
+		chatTo(carol, "anne", "m 1")
+		chatTo(carol, "alice", "m for alicia")
+		chatTo(carol, "anne", "m 2")
+		renameAndSettle(a, mover, "alicia@sim.test")
+		renameAndSettle(a, "anne@sim.test", mover)
+		next, want := a.Login("alice", "next", nil), numbered("next", 40)
+		m.Heal(a, c)
+		for _, body := range want {
+			chatTo(next, "carol", body)
+			simnode.FeatureOf[*remote.Feature](a.AnyReady()).Resume(carol.User)
+			time.Sleep(300 * time.Millisecond)
+		}
+		expectOnce(t, carol, "next", want)
+		next.Expect("<body>m 2<")
+		if got := bodiesOf(next, "m "); !slices.Equal(got, []string{"m 1", "m 2"}) {
+			t.Errorf("the renamed account received %v", got)
+		}
+		page, _ := message.Read(c.AnyReady().Node().Router().Messages(), message.Query{Owner: "carol@sim.test", With: "alicia@sim.test", Max: 100})
+		if len(page.Messages) != 1 {
+			t.Errorf("the conversation with the previous holder has %d messages, want 1", len(page.Messages))
 		}
 	})
 }

@@ -63,7 +63,7 @@ func (h Hooks) followShelved(tx *fsm.Tx, from, to string) error {
 	case to == "":
 		return h.deleteContact(tx, placeholder(from), nil)
 	case IsAccountJID(to) && !Exists(tx, to):
-		if err := h.takeOver(tx, to, false); err != nil {
+		if err := h.vacate(tx, placeholder(from), to); err != nil {
 			return err
 		}
 		return h.moveRights(tx, placeholder(from), to)
@@ -80,10 +80,8 @@ func becomesDuplicate(tx *fsm.Tx, to string) bool {
 
 // shelveRenamed moves the rights of a peer cluster's user to the placeholder of the new JID, which a local account has.
 func (h Hooks) shelveRenamed(tx *fsm.Tx, from, to string) error {
-	if TakeFormerPeer(tx, to) != "" {
-		if err := h.followShelved(tx, to, ""); err != nil {
-			return err
-		}
+	if err := h.vacate(tx, from, to); err != nil {
+		return err
 	}
 	tx.Put(shelved, []byte(to), nil)
 	return h.moveRights(tx, from, placeholder(to))

@@ -28,6 +28,12 @@ func Unlisted(tx *fsm.Tx, name, peerID string) {
 	}
 }
 
+// FormerPeer returns the peer ID that Unlisted has recorded, or "".
+func FormerPeer(r fsm.Reader, name string) string {
+	id, _ := r.Get(former, []byte(name))
+	return string(id)
+}
+
 // TakeFormerPeer deletes the record of Unlisted and returns its peer ID, or "" if there is none.
 func TakeFormerPeer(tx *fsm.Tx, name string) string {
 	id, ok := tx.Get(former, []byte(name))
@@ -58,6 +64,22 @@ func (h Hooks) takeOver(tx *fsm.Tx, name string, local bool) error {
 		return err
 	}
 	putHandover(tx, name, tx.Time().UnixNano(), local)
+	return nil
+}
+
+// vacate runs before the rights of a peer cluster's user move to a new JID. It revokes those of that JID's earlier holder.
+func (h Hooks) vacate(tx *fsm.Tx, from, to string) error {
+	for _, fn := range h.RenamingContact {
+		if err := fn(tx, from, to); err != nil {
+			return err
+		}
+	}
+	if !Exists(tx, to) {
+		return h.takeOver(tx, to, false)
+	}
+	if TakeFormerPeer(tx, to) != "" {
+		return h.followShelved(tx, to, "")
+	}
 	return nil
 }
 

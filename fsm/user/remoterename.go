@@ -88,7 +88,7 @@ func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
 }
 
 func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
-	if err := h.takeOver(tx, r.To, false); err != nil {
+	if err := h.vacate(tx, r.From, r.To); err != nil {
 		return err
 	}
 	copyHandover(tx, r.From, r.To)

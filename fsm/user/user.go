@@ -53,11 +53,12 @@ type Hooks struct {
 	Revoke  []fsm.RevokeHook // called when a user loses rights
 	Rename  []fsm.RenameHook // called when a user gets a new JID; the Delete hooks then run for the old JID
 
-	Depart        []Hook             // called when a user moves to a peer cluster
-	RenameContact []fsm.ContactHook  // called when a peer cluster's user gets a new JID
-	DeleteContact []fsm.DeletionHook // called when a peer cluster's user is deleted
-	Shelve        []fsm.RenameHook   // called to set a peer cluster user's rights aside while a local account has the same JID, and to restore them; see duplicate.go
-	Deleting      []Hook             // called before the Delete hooks when a user is deleted, but not for a rename
+	Depart          []Hook                                    // called when a user moves to a peer cluster
+	RenameContact   []fsm.ContactHook                         // called when a peer cluster's user gets a new JID
+	RenamingContact []func(tx *fsm.Tx, from, to string) error // called before that
+	DeleteContact   []fsm.DeletionHook                        // called when a peer cluster's user is deleted
+	Shelve          []fsm.RenameHook                          // called to set a peer cluster user's rights aside while a local account has the same JID, and to restore them; see duplicate.go
+	Deleting        []Hook                                    // called before the Delete hooks when a user is deleted, but not for a rename
 }
 
 // HooksOf collects the callbacks that the given modules define for user events, such as creation and deletion. The
@@ -74,6 +75,9 @@ func HooksOf(modules ...fsm.Module) (h Hooks) {
 			h.Depart = append(h.Depart, m.UserDeparted)
 		} else if m.UserDeleted != nil {
 			h.Depart = append(h.Depart, m.UserDeleted)
+		}
+		if m.ContactRenaming != nil {
+			h.RenamingContact = append(h.RenamingContact, m.ContactRenaming)
 		}
 		if m.ContactRenamed != nil {
 			h.RenameContact = append(h.RenameContact, m.ContactRenamed)

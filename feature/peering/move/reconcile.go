@@ -73,7 +73,7 @@ func (f *Feature) Reconcile(ctx context.Context, peerID string) error {
 	owners := fsm.Keys(r, user.Table, nil)
 	for i, owner := range owners {
 		for _, item := range roster.OwnItems(r, jid.MustParse(string(owner))) {
-			if home, _ := f.mesh.HomeOf(item.Contact); home.ID == peerID && item.Sub != roster.None {
+			if item.Sub != roster.None && f.lastListedBy(peerID, item.Contact) {
 				pairs = append(pairs, rosterPair{string(owner), item.Contact.String(), item.Revision})
 			}
 		}
@@ -88,6 +88,12 @@ func (f *Feature) Reconcile(ctx context.Context, peerID string) error {
 		pairs = nil
 	}
 	return nil
+}
+
+// lastListedBy reports whether a JID is routed to a peer, or was until it left the directory.
+func (f *Feature) lastListedBy(peerID string, j jid.JID) bool {
+	home, _ := f.mesh.HomeOf(j)
+	return home.ID == peerID || !f.r.IsUser(j) && user.FormerPeer(f.r.State(), j.String()) == peerID
 }
 
 func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []rosterPair) error {
@@ -106,15 +112,15 @@ func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []ros
 		owner, contact := jid.MustParse(pair.User), jid.MustParse(pair.Contact)
 		item, _ := roster.Own(r, owner, contact)
 		missing := item.Sub & reply.Missing[i] & roster.Both
-		if missing == roster.None || item.Revision != pair.revision || user.Moving(r, pair.User) || !f.r.IsPeer(contact) {
+		if missing == roster.None || item.Revision != pair.revision || user.Moving(r, pair.User) || !f.lastListedBy(peerID, contact) {
 			continue
 		}
 		var entries []*log.Entry
 		if missing.HasTo() {
-			entries = append(entries, roster.SubscriptionEntry(roster.Request{From: contact, To: owner, Type: roster.Unsubscribed}))
+			entries = append(entries, roster.SubscriptionEntry(roster.Request{From: owner, To: contact, Type: roster.Unsubscribe}))
 		}
 		if missing.HasFrom() {
-			entries = append(entries, roster.SubscriptionEntry(roster.Request{From: contact, To: owner, Type: roster.Unsubscribe}))
+			entries = append(entries, roster.SubscriptionEntry(roster.Request{From: owner, To: contact, Type: roster.Unsubscribed}))
 		}
 		if err := f.propose(ctx, entries...); err != nil {
 			return err
@@ -138,7 +144,8 @@ func (f *Feature) compare(_ context.Context, from peering.Peer, in *rosterPairs)
 		}
 		theirs := jid.MustParse(pair.User)
 		item, _ := roster.Get(r, jid.MustParse(pair.Contact), theirs)
-		if !f.mayName(from, theirs) || user.Exists(r, pair.User) || !user.Exists(r, pair.Contact) || user.Moving(r, pair.Contact) {
+		elsewhere := !user.Exists(r, pair.Contact) && (user.HeldByPeer(r, pair.Contact) || state.Finished(r, pair.Contact) != nil)
+		if !f.mayName(from, theirs) || user.Exists(r, pair.User) || elsewhere || user.Moving(r, pair.Contact) {
 			continue
 		}
 		if !item.Sub.HasFrom() {

@@ -46,9 +46,21 @@ func handOver(tx *fsm.Tx, name string, homes []string) error {
 	return nil
 }
 
+// revokeReplaced runs before a peer's user is renamed. Another account can still have the new JID's rights if a restore
+// has lost it, because the peer then reports no deletion.
+func revokeReplaced(tx *fsm.Tx, from, to string) error {
+	renamed, holder := number(tx, grantees, []byte(from)), number(tx, grantees, []byte(user.PeerRightsJID(tx, to)))
+	if renamed == 0 || holder == 0 || renamed == holder {
+		return nil
+	}
+	return user.RevokePeerUser(tx, to)
+}
+
 // moveGrantee runs when the rights of a peer's user move to another JID.
 func moveGrantee(tx *fsm.Tx, from, to string) error {
-	putIdentity(tx, grantees, to, number(tx, grantees, []byte(from)))
+	if identity := number(tx, grantees, []byte(from)); identity != 0 { // else the next listing shows whether the account has changed
+		putIdentity(tx, grantees, to, identity)
+	}
 	expireIdentities(tx, to)
 	return deleteGrantee(tx, from)
 }

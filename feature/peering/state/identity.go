@@ -26,7 +26,13 @@ func isExact(identity uint64) bool { return identity%(1<<tagBits) != 0 }
 
 // Replaces reports whether next is certainly another account than previous.
 func Replaces(next, previous uint64) bool {
-	return previous != 0 && next != previous && isExact(next) && (isExact(previous) || next > previous)
+	switch {
+	case previous == 0 || next == 0 || next == previous:
+		return false
+	case isExact(next):
+		return isExact(previous) || next > previous
+	}
+	return isExact(previous) && next>>tagBits < previous>>tagBits // a move cannot precede the creation
 }
 
 // Identity returns the identity of a local account, or 0 if there is no account.

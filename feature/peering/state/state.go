@@ -55,13 +55,14 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PeerInvite: invite, log.PeerAdd: add, log.PeerUpdate: update, log.PeerRemove: remove, log.PeerDirectory: applyDirectory,
 		},
-		UserCreated:    userCreated,
-		UserDeleted:    userDeleted,
-		UserRenamed:    userRenamed,
-		UserDeparted:   userDeparted,
-		ContactRenamed: fsm.ForContacts(moveGrantee),
-		RightsShelved:  moveGrantee,
-		ContactDeleted: fsm.AsForUsers(deleteGrantee),
+		UserCreated:     userCreated,
+		UserDeleted:     userDeleted,
+		UserRenamed:     userRenamed,
+		UserDeparted:    userDeparted,
+		ContactRenamed:  fsm.ForContacts(moveGrantee),
+		ContactRenaming: revokeReplaced,
+		RightsShelved:   moveGrantee,
+		ContactDeleted:  fsm.AsForUsers(deleteGrantee),
 	}
 }
 
