@@ -196,6 +196,54 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 	})
 }
 
+// Several messages arrive in each round trip between the clusters, until the move has ended on both.
+func TestMoveEndsWhileMessagesArrive(t *testing.T) {
+	for _, event := range []string{"none", "target crash", "source crash", "cancellation"} {
+		t.Run(event, func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, b := m.Add("a", 1), m.Add("b", 1)
+				a.CreateUsers("alice", "anne")
+				m.Peer(a, b)
+				acceptMoves(b, "a")
+				anne, home := a.Login("anne", "desk", nil), b
+				a.SetDelay(150*time.Millisecond, time.Millisecond)
+				bodies, sent := numbered("busy", 600), 0
+				sendUntil := func(what string, reached func() bool) {
+					t.Helper()
+					for ; !reached(); sent++ {
+						if sent == len(bodies) {
+							t.Fatalf("timed out waiting until %s: %v", what, moves.Active(controlOf(a), mover))
+						}
+						chatTo(anne, "alice", bodies[sent])
+						time.Sleep(100 * time.Millisecond)
+					}
+				}
+				startMove(a, b, mover)
+				sendUntil("a batch is copied", func() bool { return moves.Active(controlOf(a), mover).GetForwarded() > 0 })
+				switch event {
+				case "target crash":
+					b.KillAll()
+					b.StartAll()
+				case "source crash":
+					sendUntil("the account has left", func() bool { return user.Departing(controlOf(a), mover) })
+					a.KillAll()
+					a.StartAll()
+					anne = a.Login("anne", "phone", nil)
+				case "cancellation":
+					a.MustDo("move.cancel", move.Cancellation{All: true}, nil)
+					home = a
+				}
+				sendUntil("the move has ended", func() bool { return !user.Moving(controlOf(a), mover) && !user.Moving(controlOf(b), mover) })
+				alice, want := home.Login("alice", "desk", nil), bodies[:sent]
+				expectOnce(t, alice, "busy", want)
+				if got, archived := bodiesOf(alice, "busy"), archiveOf(home, mover); !slices.Equal(got, want) || !slices.Equal(archived, want) {
+					t.Errorf("of %d messages, received %v, archived %v", sent, got, archived)
+				}
+			})
+		})
+	}
+}
+
 func TestMoveIsRefused(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)

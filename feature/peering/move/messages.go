@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -29,11 +30,22 @@ const (
 	maxOffline    = 50_000    // for one user: above any offline.max_messages, so that no copy is refused
 )
 
-// copyMessages sends all offline and archived messages that the target lacks.
+// copyLimit returns the highest message number for a copy pass that starts now. While the account is here, messages can
+// arrive faster than the peer confirms them, so the pass leaves new ones to the next. Once the account has left, new
+// messages go to the outbound queue, and the last pass has no limit.
+func (f *Feature) copyLimit(m *state.Move) uint64 {
+	if user.Departing(f.r.State(), m.User) {
+		return math.MaxUint64
+	}
+	return message.Last(f.r.Messages())
+}
+
+// copyMessages sends the offline and archived messages up to copyLimit that the target lacks.
 func (f *Feature) copyMessages(ctx context.Context, m *state.Move) (err error) {
+	limit := f.copyLimit(m)
 	for done := false; !done && err == nil; {
-		if err = f.copyOffline(ctx, m); err == nil {
-			done, err = f.copyArchive(ctx, m)
+		if err = f.copyOffline(ctx, m, limit); err == nil {
+			done, err = f.copyArchive(ctx, m, limit)
 		}
 	}
 	return err
@@ -55,11 +67,12 @@ func uncopied(m *state.Move, stored *message.Message) bool {
 	return stored.Number > m.Forwarded && stored.SenderID() != m.Id
 }
 
-func (f *Feature) copyOffline(ctx context.Context, m *state.Move) error {
+// copyOffline sends the offline messages with numbers up to limit that the peer lacks.
+func (f *Feature) copyOffline(ctx context.Context, m *state.Move, limit uint64) error {
 	for {
 		batch, size, last := messageBatch{ref: refOf(m)}, 0, m.Forwarded
 		f.eachOffline(m, func(stored *message.Message) bool {
-			if uncopied(m, stored) {
+			if stored.Number <= limit && uncopied(m, stored) {
 				out := f.outgoing(m, stored)
 				_, out.Archived = message.ByID(f.r.Messages(), m.User, out.ID)
 				batch.Offline, size, last = append(batch.Offline, out), size+len(out.XML), stored.Number
@@ -78,8 +91,9 @@ func (f *Feature) copyOffline(ctx context.Context, m *state.Move) error {
 	}
 }
 
-// copyArchive sends the archive from where it stopped. done is false if it has reached an offline message that is not copied yet.
-func (f *Feature) copyArchive(ctx context.Context, m *state.Move) (done bool, err error) {
+// copyArchive sends the archive from where it stopped, up to the message number limit.
+// done is false if it has reached an offline message that is not copied yet.
+func (f *Feature) copyArchive(ctx context.Context, m *state.Move, limit uint64) (done bool, err error) {
 	for after := m.Archived; ; after = m.Archived {
 		q := message.Query{Owner: m.User, After: after, Max: batchMessages, MaxBytes: batchBytes}
 		page, err := f.accounts.ReadArchive(ctx, q)
@@ -89,6 +103,9 @@ func (f *Feature) copyArchive(ctx context.Context, m *state.Move) (done bool, er
 		}
 		if err != nil {
 			return false, &fault.Error{Code: fault.Unavailable, Op: "move.copy", Text: "the archive cannot be read: " + fault.Public(err), Err: err}
+		}
+		if i := slices.IndexFunc(page.Messages, func(stored message.Message) bool { return stored.Number > limit }); i >= 0 {
+			page.Messages, page.Complete = page.Messages[:i], true
 		}
 		batch, offline, fresh := messageBatch{ref: refOf(m)}, message.Inbox(f.r.Messages(), m.User), uint64(0)
 		for i := range page.Messages {

@@ -77,7 +77,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		}
 	}
 	if m.Phase == state.Copying {
-		if _, err := f.copyArchive(ctx, m); err != nil {
+		if _, err := f.copyArchive(ctx, m, f.copyLimit(m)); err != nil {
 			return err
 		}
 		if err := f.checkSent(m.User); err != nil {

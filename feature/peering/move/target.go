@@ -204,7 +204,7 @@ func (f *Feature) giveBack(ctx context.Context, m *state.Move) error {
 	if user.Departing(f.r.State(), m.User) {
 		_ = pause.For(ctx, settleTime)
 		if peers.Peer(f.r.State(), m.Peer) != nil {
-			if err := f.copyOffline(ctx, m); err != nil && !permanent(err) {
+			if err := f.copyOffline(ctx, m, f.copyLimit(m)); err != nil && !permanent(err) {
 				return err
 			}
 		}
