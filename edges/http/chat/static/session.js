@@ -203,9 +203,12 @@ export class Session {
 
   /** Keeps something for all devices, which nobody else may read. */
   publish(node, id, content) {
-    const options = { persist_items: 'true', max_items: 'max', send_last_published_item: 'never', access_model: 'whitelist' };
-    return this.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><publish node='${node}'><item id='${id}'>${content}</item></publish><publish-options><x xmlns='${ns.data}' type='submit'><field var='FORM_TYPE' type='hidden'><value>${ns.publishOptions}</value></field>${
-      Object.entries(options).map(([k, v]) => xml`<field var='pubsub#${k}'><value>${v}</value></field>`)}</x></publish-options></pubsub>`);
+    const send = (options) => this.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><publish node='${node}'><item id='${id}'>${content}</item></publish><publish-options>${form(ns.publishOptions, options)}</publish-options></pubsub>`);
+    const required = { 'pubsub#persist_items': 'true', 'pubsub#max_items': 'max', 'pubsub#access_model': 'whitelist' };
+    return send({ ...required, 'pubsub#send_last_published_item': 'never' }).catch((error) => { // another client may have created the node
+      if (error.condition !== 'conflict') throw error;
+      return send(required);
+    });
   }
 
   #take(el) {
