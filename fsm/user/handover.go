@@ -16,9 +16,10 @@ import (
 // SinceHandover is the cluster version from which a JID's next holder inherits nothing from a peer cluster's user.
 const SinceHandover log.ClusterVersion = 6
 
+// Tables of handovers.
 var (
-	former    = fsm.NewTable("user.former").Since(SinceHandover)    // JID that no peer lists any more → ID of the peer that it was routed to
-	handovers = fsm.NewTable("user.handovers").Since(SinceHandover) // JID → Unix nanoseconds of its latest handover, plus one byte if a local account took it
+	former        = fsm.NewTable("user.former").Since(SinceHandover)    // JID that no peer lists any more → ID of the peer that it was routed to
+	HandoverTable = fsm.NewTable("user.handovers").Since(SinceHandover) // JID → Unix nanoseconds of its latest handover, plus one byte if a local account took it
 )
 
 // Unlisted records that the last peer cluster that listed a JID no longer does.
@@ -84,7 +85,7 @@ func (h Hooks) vacate(tx *fsm.Tx, from, to string) error {
 }
 
 func handoverOf(r fsm.Reader, name string) (at int64, local bool) {
-	v, ok := r.Get(handovers, []byte(name))
+	v, ok := r.Get(HandoverTable, []byte(name))
 	if !ok {
 		return 0, false
 	}
@@ -99,7 +100,7 @@ func putHandover(tx *fsm.Tx, name string, at int64, local bool) {
 	if local {
 		value = append(value, 1)
 	}
-	tx.Put(handovers, []byte(name), value)
+	tx.Put(HandoverTable, []byte(name), value)
 }
 
 // copyHandover runs at a rename, which takes along the whole queue of the old JID, including stanzas for other accounts.

@@ -111,7 +111,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, handovers, arriving, releases, federatedContacts},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        h.create,
 			log.UserAdmit:         h.admit,

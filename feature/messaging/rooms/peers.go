@@ -3,6 +3,8 @@ package rooms
 import (
 	"slices"
 
+	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -28,20 +30,44 @@ func (f *Feature) ProbePeers() {
 }
 
 // ProbeUser is ProbePeers for a user whose routing has changed.
-func (f *Feature) ProbeUser(user jid.JID) {
+func (f *Feature) ProbeUser(who jid.JID) {
+	f.eachJoined(who, func(c *router.Ctx, r *room) {
+		for _, s := range r.everybody() {
+			if s.isRemote() && s.jid.Bare() == who {
+				r.probe(c, s)
+			}
+		}
+	})
+}
+
+// watchHolders removes a peer's user from this node's rooms when the account loses its JID. The routing does not change
+// if the JID is reused at once.
+func (f *Feature) watchHolders(reg *router.Registry) {
+	changed := func(ch fsm.Change) {
+		if who, err := jid.Parse(string(ch.Key)); err == nil && ch.After != nil {
+			f.eachJoined(who, func(c *router.Ctx, r *room) { r.expelPredecessor(c, who) })
+		}
+	}
+	reg.Watch(user.HandoverTable, changed)
+	reg.Watch(user.RenameTable, changed)
+}
+
+// expelPredecessor removes the remote occupants who joined as an earlier account with a bare JID.
+func (r *room) expelPredecessor(c *router.Ctx, who jid.JID) {
+	for _, o := range slices.Clone(r.occupants) {
+		if o.user == who && o.seats[0].isRemote() && o.id != r.occupantID(c, who) {
+			r.expel(c, o, event{codes: []int{isLost}})
+		}
+	}
+}
+
+// eachJoined runs fn in every room on this node in which a user is an occupant.
+func (f *Feature) eachJoined(who jid.JID, fn func(c *router.Ctx, r *room)) {
 	f.mu.Lock()
-	rooms := slices.Clone(f.joined[user])
+	rooms := slices.Clone(f.joined[who])
 	f.mu.Unlock()
 	for _, where := range rooms {
-		f.r.Active(where, func(c *router.Ctx) {
-			f.in(c, func(c *router.Ctx, r *room) {
-				for _, s := range r.everybody() {
-					if s.isRemote() && s.jid.Bare() == user {
-						r.probe(c, s)
-					}
-				}
-			})
-		})
+		f.r.Active(where, func(c *router.Ctx) { f.in(c, fn) })
 	}
 }
 

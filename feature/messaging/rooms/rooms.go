@@ -191,6 +191,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Affiliations, f.personChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
+	f.watchHolders(reg)
 	reg.OnRevoke(f.revoked)
 	reg.OnWalls(f.wallsChanged)
 	reg.Schedule(router.Job{Name: "rooms", Every: tidyEvery, Delayed: true, Step: f.tidy})
