@@ -178,7 +178,8 @@ var otherTables = map[string]string{
 	"scheme.user-ids": "written by a scheme change; TestConflictingNames",
 	"scheme.progress scheme.planned scheme.skipped sipfederation.arrivals": "progress of background work, which continues",
 
-	"archive.reused-jids": "written by a deletion or rename; TestNextHolderAmendsOnlyItsOwnMessages",
+	"archive.reused-jids":    "written by a deletion or rename; TestNextHolderAmendsOnlyItsOwnMessages",
+	"archive.occupant-seeds": "written by a rename or move; TestOccupantIDFollowsTheAccount",
 
 	"sipfederation.dialogs": "the partner subscribes again when a dialog expires",
 

@@ -113,7 +113,7 @@ func (s *scan) take(m *message.Message) {
 	id, own := m.ID(s.owner), m.From == s.name
 	in, invites := readInvitation(p)
 	if s.room != nil {
-		own, invites = s.wrote(m) && !p.Has(stanza.NSBot, "bot"), false // a webhook posts under its creator's JID
+		own, invites = revision.OccupantID(p) == s.room.OccupantID || s.wrote(m) && !p.Has(stanza.NSBot, "bot"), false // a webhook posts under its creator's JID
 	}
 	e := s.entryOf(p, own, id)
 	// A marker under the room's JID answers an invitation and says nothing about the chat that carried it.

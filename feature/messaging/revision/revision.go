@@ -8,6 +8,7 @@
 package revision
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -177,7 +178,7 @@ func (v *View) earliest(c *conversation, h *header) *header {
 }
 
 func (v *View) bySameAuthor(m *message.Message, as *header) *header {
-	if m.From != as.at.From {
+	if m.From != as.at.From && (as.occupantID == nil || !bytes.Contains(m.XML, as.occupantID)) {
 		return nil
 	}
 	if h := readHeader(m, v.owner); h != nil && h.author == as.author {

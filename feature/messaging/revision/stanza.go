@@ -100,6 +100,7 @@ type header struct {
 	at                 *message.Message // without its XML
 	archiveID          string
 	author             string    // within one conversation; byRoom for the room's own messages
+	occupantID         []byte    // set if it alone identifies the author: a room's archive keeps the JID from before a rename
 	ids                [2]string // id and origin-id; either may be empty
 	replaces, retracts string
 	groupchat, hasText bool
@@ -123,6 +124,10 @@ func readHeader(m *message.Message, owner string) *header {
 		h.replaces = childID(p, stanza.NSCorrect, "replace")
 	}
 	occupant := OccupantID(p)
+	if h.groupchat && occupant != "" && p.From.Resource != "" && p.From.Bare().String() == owner {
+		h.author, h.occupantID = "\x00"+occupant, []byte(occupant)
+		return h
+	}
 	if occupant == "" && m.To == owner && (h.groupchat || p.Has(stanza.NSMUCUser, "x")) {
 		occupant = "/" + p.From.Resource
 	}

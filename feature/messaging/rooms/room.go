@@ -15,7 +15,6 @@ import (
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -189,7 +188,7 @@ func (r *room) roleFor(is state.Affiliation) role {
 	return visitor
 }
 
-// occupantID names a user in this room for ever, and tells nobody who it is.
+// occupantID identifies an account in this room without disclosing its JID (XEP-0421).
 func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
 	return occupantID(c.State(), r.jid, who)
 }
@@ -197,12 +196,7 @@ func (r *room) occupantID(c *router.Ctx, who jid.JID) string {
 func occupantID(state fsm.Reader, room, who jid.JID) string {
 	secret, _ := cluster.Secret(state, "auth.fake-salt")
 	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("occupant\x00" + room.String() + "\x00" + who.Bare().String()))
-	if n := user.Generation(state, who.Bare().String()); n > 0 {
-		mac.Write([]byte("\x00" + strconv.FormatUint(n, 10)))
-	} else if changed := archivestate.HolderChanged(state, who.Bare().String()); !changed.IsZero() && !user.Exists(state, who.Bare().String()) { // a peer cluster's user
-		mac.Write([]byte("\x00" + strconv.FormatInt(changed.UnixNano(), 10)))
-	}
+	mac.Write([]byte("occupant\x00" + room.String() + "\x00" + archivestate.OccupantSeed(state, who.Bare().String())))
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18])
 }
 

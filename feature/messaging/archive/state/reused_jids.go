@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"time"
 
@@ -19,26 +18,24 @@ import (
 // Under mergeKey, the value is the log index of the latest rename onto the reused JID, and the result of Merges.
 var reusedJIDs = fsm.NewTable("archive.reused-jids").Since(user.SinceHandover)
 
-func hashJID(name string) []byte {
-	sum := sha256.Sum256([]byte(name))
-	return sum[:16]
-}
-
 // HolderChanged returns when a JID last changed its holder, or the zero time if no change is recorded.
 func HolderChanged(r fsm.Reader, name string) time.Time {
-	if v, ok := r.Get(reusedJIDs, hashJID(name)); ok {
+	if v, ok := r.Get(reusedJIDs, user.ReleaseKey(name)); ok {
 		return time.Unix(0, int64(binary.BigEndian.Uint64(v)))
 	}
 	return time.Time{}
 }
 
 func putHolderChange(tx *fsm.Tx, name string, at time.Time, renamedTo []byte) {
+	if last := HolderChanged(tx, name); !at.After(last) { // the time distinguishes holders, also within one entry
+		at = last.Add(1)
+	}
 	if tx.Version() >= user.SinceHandover && !user.IsPlaceholder(name) {
-		tx.Put(reusedJIDs, hashJID(name), append(binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())), renamedTo...))
+		tx.Put(reusedJIDs, user.ReleaseKey(name), append(binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())), renamedTo...))
 	}
 }
 
-func mergeKey(name string) []byte { return append(hashJID(name), 'm') }
+func mergeKey(name string) []byte { return append(user.ReleaseKey(name), 'm') }
 
 // Merges reports whether a pending rename merges conversations with those of the new JID's earlier holders. author
 // identifies the sender of the old JID's untagged messages. It stays the same if the account is deleted meanwhile.
@@ -64,15 +61,17 @@ func putMerge(tx *fsm.Tx, from, to string, firstHolder bool) {
 }
 
 func holderLeft(tx *fsm.Tx, name string) error {
+	deleteSeed(tx, name)
 	putHolderChange(tx, name, tx.Time(), nil)
 	return nil
 }
 
 func holderRenamed(tx *fsm.Tx, from, to string) {
+	renameSeed(tx, from, to)
 	changed := HolderChanged(tx, from)
-	switch v, reused := tx.Get(reusedJIDs, hashJID(to)); {
-	case reused && changed.IsZero() && bytes.Equal(v[8:], hashJID(from)): // the rename is undone
-		tx.Delete(reusedJIDs, hashJID(to))
+	switch v, reused := tx.Get(reusedJIDs, user.ReleaseKey(to)); {
+	case reused && changed.IsZero() && bytes.Equal(v[8:], user.ReleaseKey(from)): // the rename is undone
+		tx.Delete(reusedJIDs, user.ReleaseKey(to))
 	case reused:
 		putMerge(tx, from, to, changed.IsZero())
 		putHolderChange(tx, to, tx.Time(), nil)
@@ -81,7 +80,7 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 	}
 	var renamedTo []byte
 	if changed.IsZero() {
-		renamedTo = hashJID(to)
+		renamedTo = user.ReleaseKey(to)
 	}
 	putHolderChange(tx, from, tx.Time(), renamedTo)
 }

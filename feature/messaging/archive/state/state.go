@@ -66,12 +66,14 @@ var Table = fsm.NewTable("archive.prefs") // user → Prefs
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/archive/state",
-		Tables:         []*fsm.Table{Table, mentions.Table, reusedJIDs},
+		Tables:         []*fsm.Table{Table, mentions.Table, reusedJIDs, occupantSeeds},
 		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: set},
 		UserDeleted:    DeleteUser,
 		UserDeleting:   holderLeft,
 		ContactDeleted: func(tx *fsm.Tx, name string, _ []string) error { return holderLeft(tx, name) },
-		RightsShelved:  func(tx *fsm.Tx, from, _ string) error { return holderLeft(tx, from) },
+		RightsShelved:  rightsShelved,
+		UserCreated:    userCreated,
+		UserDeparted:   userDeparted,
 		UserRenamed:    renameUser,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}
