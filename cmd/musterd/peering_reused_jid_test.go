@@ -240,8 +240,7 @@ func TestReusedJIDLeavesThePeersRooms(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		carol := c.Login("carol", "desk", nil)
-		joinRoom(carol, privateRoom)
-		askIQ(carol, "set", privateRoom, "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>")
+		createRoom(carol, privateRoom)
 		mustContain(t, "joining", joinRoom(a.Login("alice", "desk", nil), privateRoomOnC), `role="participant"`)
 		a.Must(user.DeleteEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
 		carol.Expect(`from="`+privateRoom+`/alice"`, `type="unavailable"`)

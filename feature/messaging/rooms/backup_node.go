@@ -24,8 +24,9 @@ type copied struct {
 	Heard uint64 `json:"heard,omitempty"` // number of the last message that the client has confirmed
 
 	// Of somebody at another server there is no session that has it.
-	Mark     string `json:"mark,omitempty"`
-	Presence []byte `json:"presence,omitempty"`
+	Mark       string `json:"mark,omitempty"`
+	Presence   []byte `json:"presence,omitempty"`
+	OccupantID string `json:"occupant_id,omitempty"`
 }
 
 // update is what the backup is told.

@@ -31,7 +31,8 @@ type guest struct {
 	Presence []byte `json:"presence,omitempty"` // what it says there
 	Away     bool   `json:"away,omitempty"`     // its node is gone; it may be resumed
 
-	recorded time.Time // of one that is away: when its record was written
+	occupantID string    // of a remote occupant; empty if an earlier release wrote the copy
+	recorded   time.Time // of one that is away: when its record was written
 }
 
 // present is what a node knows of who is in a room.
@@ -148,6 +149,7 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 			is = state.Owner // as last announced; reviewed below
 		}
 		o := r.add(c, s, m.nick, is, m.role)
+		o.id = cmp.Or(g.occupantID, o.id)
 		if len(g.Presence) > 0 {
 			o.inner = r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
 		}
@@ -155,6 +157,7 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 			r.expect(c, s)
 		}
 	}
+	r.expelPredecessors(c)
 	if r.row { // rights may have changed while the room had no home
 		for _, o := range slices.Clone(r.occupants) {
 			r.review(c, o, "")

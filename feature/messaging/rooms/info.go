@@ -52,7 +52,7 @@ func (f *Feature) receive(c *router.Ctx, p *stanza.Packet) {
 		}
 		return
 	}
-	f.in(c, func(c *router.Ctx, r *room) {
+	f.inFrom(c, p.From, func(c *router.Ctx, r *room) {
 		switch {
 		case p.Type == stanza.TypeError && p.Kind != stanza.KindIQ:
 			r.bounced(c, p)

@@ -50,15 +50,41 @@ func (f *Feature) watchHolders(reg *router.Registry) {
 	}
 	reg.Watch(user.HandoverTable, changed)
 	reg.Watch(user.RenameTable, changed)
+	reg.OnReload(func() { f.eachOpen(func(c *router.Ctx, r *room) { r.expelPredecessors(c) }) })
 }
 
 // expelPredecessor removes the remote occupants who joined as an earlier account with a bare JID.
 func (r *room) expelPredecessor(c *router.Ctx, who jid.JID) {
+	for {
+		i := slices.IndexFunc(r.occupants, func(o *occupant) bool { return o.user == who && r.replaced(c, o) })
+		if i < 0 {
+			return
+		}
+		r.expel(c, r.occupants[i], event{codes: []int{isLost}})
+	}
+}
+
+// expelPredecessors is expelPredecessor for all JIDs, after a snapshot or a failover may have hidden a change.
+func (r *room) expelPredecessors(c *router.Ctx) {
 	for _, o := range slices.Clone(r.occupants) {
-		if o.user == who && o.seats[0].isRemote() && o.id != r.occupantID(c, who) {
+		if r.replaced(c, o) {
 			r.expel(c, o, event{codes: []int{isLost}})
 		}
 	}
+}
+
+func (r *room) replaced(c *router.Ctx, o *occupant) bool {
+	return len(o.seats) > 0 && o.seats[0].isRemote() && o.id != r.occupantID(c, o.user)
+}
+
+// inFrom is in for a stanza, which may arrive before watchHolders has reported that its sender's JID has a new holder.
+func (f *Feature) inFrom(c *router.Ctx, sender jid.JID, fn func(c *router.Ctx, r *room)) {
+	f.in(c, func(c *router.Ctx, r *room) {
+		if s := r.seats[sender]; s == nil || s.isRemote() {
+			r.expelPredecessor(c, sender.Bare())
+		}
+		fn(c, r)
+	})
 }
 
 // eachJoined runs fn in every room on this node in which a user is an occupant.

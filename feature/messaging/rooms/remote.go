@@ -41,6 +41,7 @@ func copyOf(s *seat) copied {
 	had := copied{JID: s.jid.String(), Nick: s.who.nick, Heard: s.heard}
 	if s.isRemote() {
 		had.Mark, had.Presence = sessionAttr{since: s.heard, role: s.who.role, nick: s.who.nick}.String(), s.who.inner
+		had.OccupantID = s.who.id
 	}
 	return had
 }
@@ -49,7 +50,7 @@ func copyOf(s *seat) copied {
 func remoteGuests(all []copied) (found []guest) {
 	for _, had := range all {
 		if had.Mark != "" {
-			found = append(found, guest{JID: had.JID, Mark: had.Mark, Heard: had.Heard, Presence: had.Presence})
+			found = append(found, guest{JID: had.JID, Mark: had.Mark, Heard: had.Heard, Presence: had.Presence, occupantID: had.OccupantID})
 		}
 	}
 	return found

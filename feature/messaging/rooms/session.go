@@ -29,7 +29,7 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 			reply(nil, err)
 			return
 		}
-		f.in(c, func(c *router.Ctx, r *room) {
+		f.inFrom(c, q.packet.From, func(c *router.Ctx, r *room) {
 			if q.packet.Type == stanza.TypeUnavailable { // creates no room
 				take(c, r, q, reply)
 				return
