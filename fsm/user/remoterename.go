@@ -19,7 +19,7 @@ var renameCursors = fsm.NewTable("user.rename-cursors").Since(SinceRename) // pe
 type RemoteRename struct {
 	Position uint64   // sequence number, which increases with each rename in the peer cluster
 	From, To string   // old and new bare JID; To is empty if the user was deleted; if both are empty, only the sequence number is recorded
-	Contacts []string // local users who may have the old JID in their rosters
+	Contacts []string // local users who may have the old JID in their rosters or archives
 }
 
 // RemoteRenamesEntry returns the log entry that updates this cluster after a peer cluster has renamed or deleted users.

@@ -31,7 +31,7 @@ type Rename struct {
 	From, To string // old and new bare JID
 	Index    uint64 // log index of the rename entry
 	Time     time.Time
-	Contacts []string // if the renamed user belongs to a peer cluster, the local users who may have the old JID in their rosters; otherwise empty
+	Contacts []string // if the renamed user belongs to a peer cluster, the local users who may have the old JID in their rosters or archives; otherwise empty
 
 	MessageIndex uint64 // for RenamedEntry: the message log's index after the messages were moved
 }

@@ -91,7 +91,7 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 		if n := len(batch.Renames); n > 0 && position < batch.Renames[n-1].Position {
 			return position, false
 		}
-		if batch.Renames = state.RenamesAfter(r, peerID, position, batchRenames, batchBytes); len(batch.Renames) == 0 {
+		if batch.Renames = f.withCorrespondents(peerID, state.RenamesAfter(r, peerID, position, batchRenames, batchBytes)); len(batch.Renames) == 0 {
 			return position, true
 		}
 	}

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/simnode"
+	message "muster/feature/messaging/message/state"
+	"muster/fsm/user"
+)
+
+func postText(cl *simnode.Client, typ, to, id, text, inner string) {
+	cl.Send(fmt.Sprintf("<message type='%s' to='%s' id='%s'><body>%s</body>%s</message>", typ, to, id, text, inner))
+}
+
+func correctionOf(id string) string {
+	return "<replace xmlns='urn:xmpp:message-correct:0' id='" + id + "'/>"
+}
+
+func historyOf(cl *simnode.Client, owner string) string {
+	cl.Forget()
+	askIQ(cl, "set", owner, "<query xmlns='urn:xmpp:mam:2'/>")
+	return strings.Join(cl.Received("<forwarded"), "")
+}
+
+func awaitPeerRenames(from *simnode.Cluster, peers ...*simnode.Cluster) {
+	for _, c := range peers {
+		awaitConfirmation(from, c)
+		c.Until("the archives are renamed", trafficWait, func() bool { return len(user.PendingRenames(controlOf(c))) == 0 })
+	}
+}
+
+func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		t.Run(fmt.Sprint("link down ", cut), func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+				a, _, c := meshOfThree(m, 1, 1)
+				carol := c.Login("carol", "desk", nil)
+				archivedWith := func(owner, other string) bool {
+					return message.HasWith(c.AnyReady().Node().Router().Messages(), owner, other)
+				}
+				chatTo(a.Login("alice", "first", nil), "dave@c.example", "from the predecessor")
+				c.Until("the message is stored", trafficWait, func() bool { return archivedWith("dave@c.example", mover) })
+				a.Must(user.DeleteEntry(mover))
+				a.Until("the JID is free", trafficWait, func() bool { return user.MessagesSettled(controlOf(a), mover) })
+				a.CreateUsers("alice")
+				postText(a.Login("alice", "desk", nil), "chat", "carol@sim.test", "1", "secret", "")
+				carol.Expect("<body>secret<")
+				if cut {
+					m.Cut(a, c)
+				}
+				renameAndSettle(a, mover, "alicia@sim.test")
+				renameAndSettle(a, "alicia@sim.test", "alix@sim.test")
+				m.Heal(a, c)
+				postText(a.Login("alix", "desk", nil), "chat", "carol@sim.test", "2", "corrected", correctionOf("1"))
+				c.Until("the correction applies", trafficWait, func() bool {
+					got := historyOf(carol, "carol@sim.test")
+					return strings.Contains(got, "corrected") && !strings.Contains(got, "secret")
+				})
+				awaitPeerRenames(a, c)
+				if !archivedWith("dave@c.example", mover) || rosterOf(c, "carol") != "" {
+					t.Errorf("the predecessor's conversation was renamed, or the roster %q changed", rosterOf(c, "carol"))
+				}
+			})
+		})
+	}
+}
+
+// The rooms are on the source of the move, its target and a third cluster.
+func TestOccupantIDFollowsTheAccount(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		clusters, owners := []*simnode.Cluster{a, b, c}, map[*simnode.Cluster]*simnode.Client{}
+		for _, host := range clusters {
+			host.CreateUsers("owner" + host.Name())
+			owners[host] = host.Login("owner"+host.Name(), "desk", nil)
+			createRoom(owners[host], privateRoom)
+		}
+		// speak posts a version of the message 1 in all rooms, and checks its current text.
+		speak := func(home *simnode.Cluster, name, text, want string) {
+			t.Helper()
+			time.Sleep(10 * time.Second) // the peers learn of the change
+			cl, id, inner := home.Login(name, text, nil), text, correctionOf("1")
+			if text == "original" {
+				id, inner = "1", ""
+			}
+			for _, host := range clusters {
+				room := privateRoom
+				if host != home {
+					room = "team@conference-" + host.Name() + ".sim.test"
+				}
+				mustContain(t, "joining", joinRoom(cl, room), `role="participant"`)
+				postText(cl, "groupchat", room, id, text, inner)
+				owners[host].Expect("<body>" + text + "<")
+				if _, got, _ := strings.Cut(historyOf(owners[host], privateRoom), "<body>"); !strings.HasPrefix(got, want+"<") {
+					t.Errorf("after %q, the message on %s is %.20q, want %q", text, host.Name(), got, want)
+				}
+			}
+		}
+		speak(a, "alice", "original", "original")
+		acceptMoves(b, "a")
+		startMove(a, b, mover)
+		awaitPhase(a, "done")
+		speak(b, "alice", "moved", "moved")
+		renameAndSettle(b, mover, "alicia@sim.test")
+		speak(b, "alicia", "renamed", "renamed")
+		a.CreateUsers("alice")
+		speak(a, "alice", "successor", "renamed")
+		c.CreateUsers("alicia") // a duplicate, which shelves the rights on c
+		c.Must(user.DeleteEntry("alicia@sim.test"))
+		speak(b, "alicia", "unshelved", "unshelved")
+		b.Must(user.DeleteEntry("alicia@sim.test"))
+		b.CreateUsers("alicia")
+		speak(b, "alicia", "recreated", "unshelved")
+	})
+}
