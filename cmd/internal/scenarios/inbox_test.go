@@ -228,6 +228,8 @@ func TestInboxRooms(t *testing.T) {
 		m.wantInbox("robert", "room 4/3 @bob @rob")
 		m.wantInbox("rob", "room 4/1 @bob @rob")
 		m.wantInbox("bob", "room 4/1 @bob @rob")
+		m.join("rob", "")
+		m.wantInbox("rob", "room 4/1 @bob @rob")
 		for _, line := range []string{"wait 5s", "delete bob", "wait 5s", "users bob", "online bob/pc"} {
 			m.step(line)
 		}

@@ -116,7 +116,13 @@ func (a *account) member(room *rooms.Readable, at time.Time) mention.User {
 			return mention.User{}
 		}
 	}
-	return mention.User{JID: held, OccupantID: room.OccupantID, Names: append([]string{a.bookmarks[room.JID].nick, a.displayName}, room.Nicks...)}
+	nicks := append([]string{a.bookmarks[room.JID].nick}, room.Nicks...)
+	for i, nick := range nicks {
+		if nick == jid.Unescape(a.jid.Local) { // the default nickname changes with the JID
+			nicks[i] = jid.Unescape(held.Local)
+		}
+	}
+	return mention.User{JID: held, OccupantID: room.OccupantID, Names: append(nicks, a.displayName)}
 }
 
 // wrote reports whether the user is the author of a room's message. The room's archive keeps the JID from before a rename.

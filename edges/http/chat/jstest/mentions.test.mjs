@@ -33,7 +33,7 @@ test('a message mentions the user by the JID of its time', async () => {
   const inbox = new Inbox({ stream: { get: async () => parse(`<iq><former-jids xmlns='urn:muster:inbox:0'>
     <item until='1970-01-01T00:00:01Z'/><item jid='bob@x' until='1970-01-01T00:00:02.000000001Z'/></former-jids></iq>`) } });
   await inbox.loadFormerJIDs();
-  const session = { me: 'rob@x', inbox, people: { name: () => 'rob' }, rooms: { at: () => undefined } };
+  const session = { me: 'rob@x', inbox, people: { name: () => 'rob' }, rooms: { at: () => ({ nick: 'rob' }) } };
   for (const [message, want] of [
     [{ text: '@bob' }, [1500]], [{ text: '@rob' }, [2500]], [{ mentioned: { users: ['bob@x'] } }, [1500]], [{ text: 'meet @ 5' }, []],
     [{ mentioned: { users: [], group: 'all' } }, [500, 1500, 2500]],

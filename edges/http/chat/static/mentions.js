@@ -113,7 +113,8 @@ export const ownIdentity = ({ me, rooms, people, inbox }, room, { time, live }) 
   const former = !live && inbox.formerJIDs.find((/** @type {{until: number}} */ { until }) => time < until);
   const jid = former ? former.jid : me, localpart = jid.split('@')[0];
   if (!jid) return { names: [], localpart, ids: [] };
-  const name = people.name(me) === me.split('@')[0] ? localpart : people.name(me), nick = rooms.at(room)?.nick ?? name;
+  const [name, nick] = [people.name(me), rooms.at(room)?.nick ?? people.name(me)]
+    .map((text) => (text === me.split('@')[0] ? localpart : text)); // a default name changes with the JID
   return { names: [nick, name], localpart, ids: [jid, `${room}/${nick}`, rooms.at(room)?.me].filter(Boolean) };
 };
 
