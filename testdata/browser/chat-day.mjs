@@ -214,6 +214,24 @@ try {
     await expectUnread(ann, { [ben.jid]: 3, [carla.jid]: 260 });
     await expectUnread(ben, { [team]: 1204 });
   });
+  await step("a renamed colleague corrects earlier messages", async () => {
+    const renamed = { ...carla, jid: "new-" + carla.jid }, { page } = annLaptop;
+    await annLaptop.open(carla.jid);
+    const sent = [[ann.jid, await peer.post(ann.jid, ["PIN 1234"])], [team, await peer.post(team, ["PIN 1234"])]];
+    await annLaptop.shows("PIN 1234");
+    await page.type("#text", "Draft");
+    await peer.client.stop();
+    muster("user", "rename", carla.jid, renamed.jid);
+    await eventually(async () => { peer = await colleague(renamed); });
+    await peer.join(team);
+    for (const [to, id] of sent) await peer.post(to, ["No PIN here"], xml("replace", { xmlns: CORRECT, id }));
+    for (const on of [annLaptop, annPhone]) {
+      await on.shows("No PIN here");
+      await on.wait((key) => !document.querySelector(`.talks [data-key="${key}"]`) && !document.body.innerText.includes("PIN 1234"), carla.jid);
+    }
+    assert.equal(await page.$eval("#text", (el) => el.value), "Draft");
+    await expectUnread(ann, { [ben.jid]: 3 });
+  });
 } catch (e) {
   problems.push(e.stack);
   for (const { page } of devices) problems.push((await page.evaluate(() => document.body.innerText).catch(() => "")).replace(/\n+/g, " | ").slice(0, 600));

@@ -145,8 +145,9 @@ export class Server {
     return last ? [{ jid: this.jid, room: this.room, counts: { ...this.counts(), id: this.archive.at(-1).sid }, last, invitations: [] }] : [];
   }
 
-  /** @param {{before?: string, after?: string}} query */
-  #page({ before, after }) {
+  /** @param {{before?: string, after?: string, ids?: string[]}} query */
+  #page({ before, after, ids }) {
+    if (ids) return { results: this.archive.filter((r) => ids.includes(r.sid)) };
     const at = this.archive.findIndex((r) => r.sid === (before || after));
     if (at < 0 && (before || after)) refuse('item-not-found');
     const rest = before === undefined ? this.archive.slice(at + 1) : this.archive.slice(0, before ? at : undefined);

@@ -29,15 +29,15 @@ export class Archive {
 
   /**
    * Returns messages, oldest first, and whether there are no further ones. room: whose archive, else one's own;
-   * person: what was exchanged with them; text: only what has these words; before or after: an id, '' for the end.
+   * person: what was exchanged with them; text: only what has these words; ids: only these archive IDs; before or after: an id, '' for the end.
    */
-  async page({ room, person, text, before, after, max = 50 }) {
+  async page({ room, person, text, ids, before, after, max = 50 }) {
     const query = this.session.stream.id();
     this.pages.set(query, { owner: room ?? this.session.me, results: [] });
-    const fields = [person && ['with', person], text && [fulltext, text]].filter(Boolean);
+    const fields = [person && ['with', person], text && [fulltext, text], ids && ['ids', ...ids]].filter(Boolean);
     try {
       const answer = await this.session.stream.set(xml`<query xmlns='${ns.mam}' queryid='${query}'>${
-        fields.length > 0 && xml`<x xmlns='${ns.data}' type='submit'><field var='FORM_TYPE' type='hidden'><value>${ns.mam}</value></field>${fields.map(([name, value]) => xml`<field var='${name}'><value>${value}</value></field>`)}</x>`}
+        fields.length > 0 && xml`<x xmlns='${ns.data}' type='submit'><field var='FORM_TYPE' type='hidden'><value>${ns.mam}</value></field>${fields.map(([name, ...values]) => xml`<field var='${name}'>${values.map((value) => xml`<value>${value}</value>`)}</field>`)}</x>`}
         <set xmlns='${ns.rsm}'><max>${max}</max>${before !== undefined && xml`<before>${before}</before>`}${after && xml`<after>${after}</after>`}</set></query>`, room);
       const fin = child(answer, 'fin', ns.mam);
       const { results } = this.pages.get(query), set = child(fin, 'set', ns.rsm);

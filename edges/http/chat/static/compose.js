@@ -55,6 +55,16 @@ export class Composer {
     this.show();
   }
 
+  /** Moves the attachments of chats whose partners were renamed. moves maps each old conversation to the new one. */
+  moveFiles(moves) {
+    const before = this.files;
+    this.files = new Map();
+    for (const [talk, files] of before) {
+      const to = moves.get(talk) ?? talk;
+      this.files.set(to, [...this.files.get(to) ?? [], ...files]);
+    }
+  }
+
   typed() {
     const { talks } = this.ui.session;
     if (!this.edits) talks.draft(this.talk, this.text.value);

@@ -87,6 +87,15 @@ export class Conversation {
     this.history = new History(this.timeline, query, loaded);
   }
 
+  /** Discards the messages that the archive has, so that they are loaded again. */
+  unload() {
+    const unarchived = this.messages.filter((m) => !m.sid && (!m.mine || unsent(m)));
+    this.timeline = new Timeline();
+    this.history = new History(this.timeline, this.history.query, this.history.changed);
+    this.fresh = this.found = this.backlog = this.since = undefined;
+    for (const m of unarchived) this.timeline.add(m);
+  }
+
   get messages() { return this.timeline.messages; }
   get time() { return this.latest?.time ?? this.since ?? 0; }
 

@@ -6,6 +6,7 @@ import { backlogOf } from './first-unread.js';
 import { archiveID, bare, read, stamp, write } from './message.js';
 import { Outbox } from './outbox.js';
 import { ReadMarkers } from './read-markers.js';
+import { RenamedChats } from './renamed-chats.js';
 import { tr } from './texts.js';
 import { hasContent } from './timeline.js';
 import { child, ns, parse, textOf, xml } from './xml.js';
@@ -35,6 +36,8 @@ export class Conversations {
     this.markers = new ReadMarkers(session);
     /** @type {ConversationSync} */
     this.sync = new ConversationSync(this);
+    /** @type {RenamedChats} */
+    this.renames = new RenamedChats(this);
     this.outbox = new Outbox(session, ({ to, text }) => this.ready && (!isGroupchat(text) || session.rooms.joined(to)));
   }
 
@@ -105,6 +108,7 @@ export class Conversations {
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
     const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
+    if (isNew || changes) this.renames.received(talk, m);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);
     this.count(talk);
@@ -153,6 +157,7 @@ export class Conversations {
   /** Catches up after a login or a resumption. */
   async resume() {
     this.markers.resend();
+    if (this.sync.loaded) this.renames.schedule();
     for (const talk of this.all.values()) this.#load(talk);
     await this.sync.refresh();
   }
@@ -390,6 +395,7 @@ export class Conversations {
     const talk = this.all.get(jid);
     const m = talk?.timeline.own(id);
     if (!talk || !m || (talk.room && m.sid)) return;
+    this.renames.schedule();
     const error = child(el, 'error');
     if (error?.getAttribute('type') === 'wait' && m.sent) {
       talk.timeline.setState(m, 'waiting');
@@ -450,6 +456,7 @@ export class Conversations {
    * @param {boolean} composing
    */
   writing(talk, composing) {
+    if (composing) this.renames.composing(talk);
     if (talk.wrote === composing || !this.session.settings.typing) return;
     talk.wrote = composing;
     const state = composing ? xml`<composing xmlns='${ns.states}'/>` : xml`<active xmlns='${ns.states}'/>`;

@@ -84,7 +84,10 @@ export class People {
 
   /** A change of the contact list that the server tells. */
   pushed(query) {
-    for (const item of children(query, 'item')) this.#entry(item);
+    for (const item of children(query, 'item')) {
+      this.#entry(item);
+      if (this.session.talks.all.has(item.getAttribute('jid'))) this.session.talks.renames.schedule();
+    }
     this.changed();
   }
 
@@ -168,6 +171,14 @@ export class People {
       const found = (await this.#search(xml`<nick>${word}*</nick>`)).find((p) => p.jid === jid) ?? (await this.#search(xml`<last>${word}</last>`)).find((p) => p.jid === jid);
       if (found?.name) { this.names.set(jid, found.name); this.changed(); return; }
     }
+  }
+
+  /** Looks up the name again, because the JID may now be another user's. */
+  relearn(jid) {
+    this.names.delete(jid);
+    this.cards.delete(jid);
+    this.portrayed(jid);
+    this.learn(jid);
   }
 
   #search(fields) {

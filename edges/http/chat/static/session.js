@@ -11,6 +11,7 @@ import { Uploads } from './files.js';
 import { Inbox } from './inbox.js';
 import { jingleFeatures } from './jingle-sdp.js';
 import { People } from './people.js';
+import { publishItem } from './pep.js';
 import { takePinEvent } from './pins.js';
 import { isExternalRoom, markExternal } from './names.js';
 import { Status, statusNode } from './status.js';
@@ -20,7 +21,7 @@ import { Rooms } from './rooms.js';
 import { Store, kept, leave, place } from './store.js';
 import { Stream } from './stream.js';
 import { toBase64 } from './scram.js';
-import { child, children, form, ns, textOf, xml } from './xml.js';
+import { child, children, ns, textOf, xml } from './xml.js';
 
 const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.correct, ns.reactions, ns.reply, ns.retract, ns.invite, ns.ping, 'urn:xmpp:styling:0',
   `${ns.bookmarks}+notify`, `${ns.displayed}+notify`, `${statusNode}+notify`, ...callsSupported() ? jingleFeatures : []].sort();
@@ -28,7 +29,7 @@ export const portraitSide = 256; // px of one's own picture
 const identity = 'client/web//Muster chat';
 
 export class Session {
-  /** on: changed(), message(talk, m), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, ended(reason). */
+  /** on: changed(), message(talk, m), composed(talk), rejected(text), asked(invitation), announced(announcement), free(jid), closed() when the open room is left, renamed(moves), ended(reason). */
   constructor(jid, { stay, sso, agent, token, place: n }, nodes, on) {
     Object.assign(this, { on, stay, sso, agent, token, nodes, place: n, me: jid, domain: jid.split('@')[1], services: {}, open: null, log: {} });
     this.store = new Store(jid, stay);
@@ -182,12 +183,7 @@ export class Session {
 
   /** Shows others a picture of oneself (XEP-0084), undefined for none. */
   async portray(blob) {
-    const open = form(ns.publishOptions, { 'pubsub#access_model': 'open' }); // colleagues see it who are no contacts, too
-    const send = (node, id, content, options) => this.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><publish node='${node}'><item id='${id}'>${content}</item></publish>${options && xml`<publish-options>${options}</publish-options>`}</pubsub>`);
-    const publish = (...what) => send(...what, open).catch((error) => { // another client has chosen who may see it
-      if (error.condition !== 'conflict') throw error;
-      return send(...what);
-    });
+    const publish = (...item) => publishItem(this.stream, ...item, {}, { 'pubsub#access_model': 'open' }); // also for non-contacts
     if (!blob) return publish(ns.avatarMeta, 'none', xml`<metadata xmlns='${ns.avatarMeta}'/>`);
     const bytes = new Uint8Array(await blob.arrayBuffer());
     const id = [...new Uint8Array(await crypto.subtle.digest('SHA-1', bytes))].map((b) => b.toString(16).padStart(2, '0')).join('');
@@ -203,12 +199,8 @@ export class Session {
 
   /** Keeps something for all devices, which nobody else may read. */
   publish(node, id, content) {
-    const send = (options) => this.stream.set(xml`<pubsub xmlns='${ns.pubsub}'><publish node='${node}'><item id='${id}'>${content}</item></publish><publish-options>${form(ns.publishOptions, options)}</publish-options></pubsub>`);
     const required = { 'pubsub#persist_items': 'true', 'pubsub#max_items': 'max', 'pubsub#access_model': 'whitelist' };
-    return send({ ...required, 'pubsub#send_last_published_item': 'never' }).catch((error) => { // another client may have created the node
-      if (error.condition !== 'conflict') throw error;
-      return send(required);
-    });
+    return publishItem(this.stream, node, id, content, required, { 'pubsub#send_last_published_item': 'never' });
   }
 
   #take(el) {

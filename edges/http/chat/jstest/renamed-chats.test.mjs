@@ -1,0 +1,88 @@
+import { Server, me } from './simulated-server.mjs';
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { ns, parse } from '../static/xml.js';
+
+const timers = [];
+globalThis.setTimeout = (fn) => timers.push(fn);
+
+/** An archive with several chats, and a page that has loaded the one with ben. */
+async function setUp() {
+  const server = new Server(), { session, talks } = server, rows = [];
+  const result = ({ sid, jid, inner }) => ({ sid, time: Number(sid), el: parse(`<message xmlns='${ns.client}' type='chat' id='m${sid}' from='${jid}' to='${me}'>
+    ${inner}<stanza-id xmlns='${ns.sid}' by='${me}' id='${sid}'/></message>`) });
+  session.people.relearn = () => {};
+  session.on.renamed = (moves) => { session.open = moves.get(session.open) ?? session.open; };
+  session.archive.page = async ({ person, ids, before, after }) => {
+    if (ids?.some((id) => !rows.some((r) => r.sid === id))) throw Object.assign(new Error(), { condition: 'item-not-found' });
+    const results = rows.filter((r) => (ids?.includes(r.sid) ?? r.jid === person) && !(before && r.sid >= before) && !(after && r.sid <= after)).map(result);
+    return { results, first: results[0]?.sid ?? '', last: results.at(-1)?.sid ?? '', complete: true };
+  };
+  session.inbox.list = async () => [...new Map(rows.map((r) => [r.jid, r])).values()]
+    .map((r) => ({ jid: r.jid, room: false, counts: { id: r.sid, unread: 0 }, last: result(r), invitations: [] }));
+  let sids = 0;
+  const page = {
+    server, session, talks, rows,
+    post: (jid, text, extra = '') => talks.take(result(rows[rows.push({ sid: String(++sids), jid, inner: `<body>${text}</body>${extra}` }) - 1]).el),
+    rename: (names) => { for (const row of rows) row.jid = names[row.jid] ?? row.jid; },
+    async chats() {
+      await server.settle(() => { for (const fn of timers.splice(0)) fn(); });
+      return Object.fromEntries(talks.recent().map((t) => [t.jid, t.messages.map((m) => m.text).join()]));
+    },
+  };
+  session.open = talks.get('ben@x');
+  page.post('ben@x', 'hello');
+  page.post('ben@x', 'secret');
+  server.connect();
+  await page.chats();
+  talks.draft(session.open, 'for Ben');
+  return page;
+}
+
+const tag = (id) => `<occupant-id xmlns='${ns.occupant}' id='${id}'/>`;
+
+test('a correction from the new JID moves the open chat and its draft', async () => {
+  const { post, rename, chats, session } = await setUp();
+  rename({ 'ben@x': 'benny@x' });
+  post('benny@x', 'corrected', `<replace xmlns='${ns.correct}' id='m2'/>`);
+  assert.deepEqual(await chats(), { 'benny@x': 'hello,corrected' });
+  assert.deepEqual([session.open.jid, session.open.draft], ['benny@x', 'for Ben']);
+});
+
+test('a rename during sleep is found, although the oldest message has expired', async () => {
+  const { server, rows, rename, chats } = await setUp();
+  server.disconnect();
+  rename({ 'ben@x': 'benny@x' });
+  rows.shift();
+  server.connect();
+  assert.deepEqual(await chats(), { 'benny@x': 'secret' });
+});
+
+test("the next holder's chat loses the renamed user's messages, and stays open", async () => {
+  const { post, rename, chats, session } = await setUp();
+  rename({ 'ben@x': 'benny@x' });
+  post('ben@x', 'new here', tag('next'));
+  assert.deepEqual(await chats(), { 'ben@x': 'new here', 'benny@x': 'hello,secret' });
+  assert.equal(session.open.jid, 'ben@x');
+});
+
+test('drafts follow two users who swap JIDs', async () => {
+  const { post, rename, chats, session, talks } = await setUp();
+  post('eve@x', 'from Eve');
+  talks.draft(talks.get('eve@x'), 'for Eve');
+  rename({ 'ben@x': 'eve@x', 'eve@x': 'ben@x' });
+  talks.writing(session.open, true);
+  assert.deepEqual(await chats(), { 'ben@x': 'from Eve', 'eve@x': 'hello,secret' });
+  assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], ['eve@x', 'for Ben', 'for Eve']);
+});
+
+test('a message that bounces from the old JID stays visible there, and the chat stays open', async () => {
+  const { server, rename, chats, session, talks } = await setUp();
+  rename({ 'ben@x': 'benny@x' });
+  Object.assign(server, { jid: 'ben@x', bounce: () => 'cancel' });
+  const m = talks.say(session.open, { text: 'undelivered' });
+  assert.deepEqual(await chats(), { 'ben@x': 'undelivered', 'benny@x': 'hello,secret' });
+  assert.deepEqual([m.state, session.open.jid], ['failed', 'ben@x']);
+});
