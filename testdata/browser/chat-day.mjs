@@ -216,10 +216,11 @@ try {
   });
   await step("a renamed colleague corrects earlier messages", async () => {
     const renamed = { ...carla, jid: "new-" + carla.jid }, { page } = annLaptop;
-    await annLaptop.open(carla.jid);
+    await annLaptop.say(carla.jid, "Thanks");
     const sent = [[ann.jid, await peer.post(ann.jid, ["PIN 1234"])], [team, await peer.post(team, ["PIN 1234"])]];
     await annLaptop.shows("PIN 1234");
-    await page.type("#text", "Draft");
+    await page.keyboard.press("ArrowUp"); // edits the last own message
+    await page.keyboard.type(" a lot");
     await peer.client.stop();
     muster("user", "rename", carla.jid, renamed.jid);
     await eventually(async () => { peer = await colleague(renamed); });
@@ -229,7 +230,9 @@ try {
       await on.shows("No PIN here");
       await on.wait((key) => !document.querySelector(`.talks [data-key="${key}"]`) && !document.body.innerText.includes("PIN 1234"), carla.jid);
     }
-    assert.equal(await page.$eval("#text", (el) => el.value), "Draft");
+    await page.keyboard.press("Enter");
+    await annLaptop.shows("Thanks a lot");
+    assert.equal(await page.$eval(".words", (el) => el.textContent.match(/Thanks/g).length), 1);
     await expectUnread(ann, { [ben.jid]: 3 });
   });
 } catch (e) {

@@ -11,8 +11,8 @@ globalThis.setTimeout = (fn) => timers.push(fn);
 /** An archive with several chats, and a page that has loaded the one with ben. */
 async function setUp() {
   const server = new Server(), { session, talks } = server, rows = [];
-  const result = ({ sid, jid, inner }) => ({ sid, time: Number(sid), el: parse(`<message xmlns='${ns.client}' type='chat' id='m${sid}' from='${jid}' to='${me}'>
-    ${inner}<stanza-id xmlns='${ns.sid}' by='${me}' id='${sid}'/></message>`) });
+  const result = ({ sid, id, jid, inner }) => ({ sid, time: Number(sid), el: parse(`<message xmlns='${ns.client}' type='chat'
+    id='${id ?? `m${sid}`}' from='${id ? me : jid}' to='${id ? jid : me}'>${inner}<stanza-id xmlns='${ns.sid}' by='${me}' id='${sid}'/></message>`) });
   session.people.relearn = () => {};
   session.on.renamed = (moves) => { session.open = moves.get(session.open) ?? session.open; };
   session.archive.page = async ({ person, ids, before, after }) => {
@@ -60,21 +60,41 @@ test('a rename during sleep is found, although the oldest message has expired', 
   assert.deepEqual(await chats(), { 'benny@x': 'secret' });
 });
 
-test("the next holder's chat loses the renamed user's messages, and stays open", async () => {
-  const { post, rename, chats, session } = await setUp();
-  rename({ 'ben@x': 'benny@x' });
-  post('ben@x', 'new here', tag('next'));
-  assert.deepEqual(await chats(), { 'ben@x': 'new here', 'benny@x': 'hello,secret' });
-  assert.equal(session.open.jid, 'ben@x');
-});
+for (const [draft, open] of [['', 'ben@x'], ['for Ben', 'benny@x']]) {
+  test(`the next holder gets neither the renamed user's messages nor the draft "${draft}"`, async () => {
+    const { post, rename, chats, session, talks } = await setUp();
+    talks.draft(session.open, draft);
+    rename({ 'ben@x': 'benny@x' });
+    post('ben@x', 'new here', tag('next'));
+    assert.deepEqual(await chats(), { 'ben@x': 'new here', 'benny@x': 'hello,secret' });
+    assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], [open, draft, '']);
+  });
+}
+
+for (const [holder, want, open] of [
+  ['benny@x', { 'benny@x': 'hello,secret,mine' }, 'benny@x'],
+  ['ben@x', { 'ben@x': 'mine', 'benny@x': 'hello,secret' }, 'ben@x'],
+  [undefined, { 'ben@x': 'mine', 'benny@x': 'hello,secret' }, 'benny@x'],
+]) {
+  test(`a sent message that is archived with ${holder ?? 'no JID'} is displayed once`, async () => {
+    const { rows, rename, chats, session, talks } = await setUp();
+    talks.draft(session.open, '');
+    const { id } = talks.say(session.open, { text: 'mine' });
+    await chats();
+    rename({ 'ben@x': 'benny@x' });
+    if (holder) rows.push({ sid: '9', id, jid: holder, inner: '<body>mine</body>' });
+    talks.writing(session.open, true);
+    assert.deepEqual([await chats(), session.open.jid], [want, open]);
+  });
+}
 
 test('drafts follow two users who swap JIDs', async () => {
   const { post, rename, chats, session, talks } = await setUp();
   post('eve@x', 'from Eve');
   talks.draft(talks.get('eve@x'), 'for Eve');
   rename({ 'ben@x': 'eve@x', 'eve@x': 'ben@x' });
-  talks.writing(session.open, true);
-  assert.deepEqual(await chats(), { 'ben@x': 'from Eve', 'eve@x': 'hello,secret' });
+  post('ben@x', 'again', tag('eve'));
+  assert.deepEqual(await chats(), { 'ben@x': 'from Eve,again', 'eve@x': 'hello,secret' });
   assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], ['eve@x', 'for Ben', 'for Eve']);
 });
 
@@ -82,6 +102,7 @@ test('a message that bounces from the old JID stays visible there, and the chat 
   const { server, rename, chats, session, talks } = await setUp();
   rename({ 'ben@x': 'benny@x' });
   Object.assign(server, { jid: 'ben@x', bounce: () => 'cancel' });
+  talks.draft(session.open, '');
   const m = talks.say(session.open, { text: 'undelivered' });
   assert.deepEqual(await chats(), { 'ben@x': 'undelivered', 'benny@x': 'hello,secret' });
   assert.deepEqual([m.state, session.open.jid], ['failed', 'ben@x']);

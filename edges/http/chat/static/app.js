@@ -137,11 +137,7 @@ async function begin(jid, how) {
     announced: (a) => pop(tr`Announcement`, page.hasAttribute('data-preview') ? a.text || a.subject : tr`Open the chat to read it.`, '#', open),
     composed: (talk) => { if (talk === s.open) messageList.toEnd(); }, rejected: (text) => sheets.problem(text),
     closed: () => { history.replaceState(null, '', location.pathname + location.search); route(); },
-    renamed: (moves) => {
-      composer.moveFiles(moves);
-      if (moves.has(s.open)) { history.replaceState(null, '', link(moves.get(s.open).jid)); route(); }
-      else if (s.open && !composer.edits && composer.text.value !== s.open.draft) composer.turn();
-    },
+    renamed: (moves) => composer.follow(moves, (talk) => { history.replaceState(null, '', link(talk.jid)); route(); }),
     ended: (reason) => {
       followRedirect(reason);
       ui.session?.push.end().catch(() => {});

@@ -55,14 +55,20 @@ export class Composer {
     this.show();
   }
 
-  /** Moves the attachments of chats whose partners were renamed. moves maps each old conversation to the new one. */
-  moveFiles(moves) {
-    const before = this.files;
+  /** Keeps what is being written when chat partners are renamed. moves maps old conversations to new ones; open(talk) displays one. */
+  follow(moves, open) {
+    const { files, reply, edits, text: { value, selectionStart, selectionEnd } } = this;
     this.files = new Map();
-    for (const [talk, files] of before) {
+    for (const [talk, attached] of files) {
       const to = moves.get(talk) ?? talk;
-      this.files.set(to, [...this.files.get(to) ?? [], ...files]);
+      this.files.set(to, [...this.files.get(to) ?? [], ...attached]);
     }
+    if (!this.talk) return;
+    if (moves.has(this.talk)) open(moves.get(this.talk));
+    Object.assign(this, { reply, edits });
+    this.text.value = edits ? value : this.talk.draft;
+    if (this.text.value === value) this.text.setSelectionRange(selectionStart, selectionEnd);
+    this.show();
   }
 
   typed() {

@@ -221,6 +221,7 @@ export class Conversations {
 
   /** @param {Conversation} talk */
   #loaded(talk) {
+    this.renames.drafted(talk);
     if ((talk.history.error || talk.history.unstable) && !this.#paused.has(talk)) {
       this.#paused.add(talk);
       setTimeout(() => {
@@ -447,6 +448,7 @@ export class Conversations {
    */
   draft(talk, text) {
     talk.draft = text;
+    this.renames.drafted(talk);
     this.session.store.set(`draft.${this.session.place}.${talk.jid}`, text || undefined);
   }
 

@@ -19,6 +19,8 @@ export class RenamedChats {
   #senders = new WeakMap();
   /** @type {Set<string | undefined>} archive IDs that have expired */
   #missing = new Set();
+  /** @type {WeakMap<Conversation, Message | undefined>} the newest message when a draft began, which identifies its recipient */
+  #answered = new WeakMap();
   #composed = 0;
 
   /** @param {Conversations} talks */
@@ -37,6 +39,15 @@ export class RenamedChats {
     if (!isChat(talk) || m.mine || !m.sid || this.#senders.get(talk) === tag) return;
     this.#senders.set(talk, tag);
     this.schedule(tag || !talk.summary?.id ? [[talk, m.sid]] : []);
+  }
+
+  /**
+   * Call this when a chat's draft has changed or its history has loaded.
+   * @param {Conversation} talk
+   */
+  drafted(talk) {
+    if (!talk.draft) this.#answered.delete(talk);
+    else if (!this.#answered.get(talk)) this.#answered.set(talk, talk.messages.findLast((m) => this.#locatable(m)));
   }
 
   /**
@@ -78,20 +89,26 @@ export class RenamedChats {
     const chats = [...this.talks.all.values()].filter(isChat).map((talk) => ({ talk, timeline: talk.timeline, ends: this.#ends(talk) }));
     const ids = [...new Set(chats.flatMap(({ ends }) => ends.flatMap((m) => m.sid ?? [])))];
     while (ids.length) await this.#locate(ids.splice(0, maxIDs), found);
-    const moves = chats.filter((chat) => chat.timeline === chat.talk.timeline).flatMap(({ talk, ends }) => {
-      const jids = ends.map((m) => found.get(m.sid ?? m.id) ?? talk.jid);
-      return [...new Set(jids)].filter((jid) => jid !== talk.jid).map((jid) => ({ from: talk, to: this.talks.get(jid), whole: jid === jids.at(-1) }));
+    const moved = () => chats.filter((chat) => chat.timeline === chat.talk.timeline).flatMap(({ talk, ends }) => {
+      const jids = ends.flatMap((m) => found.get(m.sid ?? m.id) ?? []);
+      return [...new Set(jids)].filter((jid) => jid !== talk.jid).map((jid) => ({ from: talk, to: this.talks.get(jid), follow: jid === jids.at(-1) }));
     });
-    if (moves.length) this.#apply(moves);
+    // The page has no archive IDs for the messages that it has sent.
+    for (const talk of new Set(moved().flatMap(({ from, to }) => [from, to]))) await this.#read({ person: talk.jid, before: '', max: maxIDs }, found);
+    if (moved().length) this.#apply(moved(), found);
   }
 
+  /** @param {Message} m */
+  #locatable(m) { return m.sid ? !this.#missing.has(m.sid) : !!m.mine && !unsent(m); }
+
   /**
-   * Returns a chat's oldest and newest loaded messages. The newest may be from the JID's next holder.
+   * Returns a chat's oldest and newest messages, or for a draft those of its time. Later ones may be the next holder's.
    * @param {Conversation} talk
    */
   #ends(talk) {
-    const archived = talk.messages.filter((m) => m.sid && !this.#missing.has(m.sid));
-    return archived.length ? [archived[0], ...archived.slice(-1)] : talk.messages.filter((m) => m.mine && !m.sid && !unsent(m)).slice(-1);
+    const answered = this.#answered.get(talk), end = answered && talk.messages.indexOf(answered) + 1;
+    const all = talk.messages.slice(0, end || undefined).filter((m) => this.#locatable(m)), archived = all.filter((m) => m.sid);
+    return [...archived.slice(0, 1), ...archived.slice(-1), ...all.slice(-1)];
   }
 
   /**
@@ -101,7 +118,7 @@ export class RenamedChats {
   async #locate(ids, found) {
     if (await this.#read({ ids, max: maxIDs }, found)) return;
     if (ids.length === 1) this.#missing.add(ids[0]);
-    else for (const id of ids) await this.#locate([id], found);
+    else for (const half of [ids.slice(0, ids.length / 2), ids.slice(ids.length / 2)]) await this.#locate(half, found);
   }
 
   /**
@@ -121,20 +138,23 @@ export class RenamedChats {
   }
 
   /**
-   * Reloads the chats, all at once, because two users may have swapped JIDs. Unsent messages keep their address, and stay in view.
-   * @param {{from: Conversation, to: Conversation, whole: boolean}[]} moves whole: the newest message has moved too
+   * Reloads the chats, all at once, because two users may have swapped JIDs. Unsent messages keep their address.
+   * @param {{from: Conversation, to: Conversation, follow: boolean}[]} moves follow: the user is writing to the renamed account
+   * @param {Map<string | undefined, string>} found
    */
-  #apply(moves) {
+  #apply(moves, found) {
     const { talks, session } = this;
-    const followed = moves.filter(({ from, whole }) => whole && !from.messages.some(unsent)).map((move) => ({ ...move, draft: move.from.draft }));
-    for (const { from } of followed) talks.draft(from, '');
-    for (const { to, draft } of followed) talks.draft(to, [to.draft, draft].filter(Boolean).join('\n'));
+    const followed = moves.filter(({ from, follow }) => follow && (from.draft || !from.messages.some(unsent))) // else a bounce stays in view
+      .map((move) => ({ ...move, draft: move.from.draft }));
     for (const talk of new Set(moves.flatMap(({ from, to }) => [from, to]))) {
       this.#senders.delete(talk);
       session.people.relearn(talk.jid);
-      talk.unload();
+      this.#answered.delete(talk);
+      talk.unload(talk.messages.findLastIndex((m) => m.sid || (m.mine && found.has(m.id))));
       talk.history.catchUp();
     }
+    for (const { from } of followed) talks.draft(from, '');
+    for (const { to, draft } of followed) talks.draft(to, [to.draft, draft].filter(Boolean).join('\n'));
     session.on.renamed(new Map(followed.map(({ from, to }) => [from, to])));
     talks.sync.refresh();
   }
