@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,7 +9,10 @@ import (
 
 	"muster/cmd/internal/simnode"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/peering"
 	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
 )
 
 func postText(cl *simnode.Client, typ, to, id, text, inner string) {
@@ -53,6 +57,11 @@ func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
 				}
 				renameAndSettle(a, mover, "alicia@sim.test")
 				renameAndSettle(a, "alicia@sim.test", "alix@sim.test")
+				a.CreateUsers("anne") // another account passes through the same JID
+				chatTo(a.Login("anne", "desk", nil), "dave@c.example", "from anne")
+				time.Sleep(time.Second)
+				renameAndSettle(a, "anne@sim.test", "alicia@sim.test")
+				renameAndSettle(a, "alicia@sim.test", "annie@sim.test")
 				m.Heal(a, c)
 				postText(a.Login("alix", "desk", nil), "chat", "carol@sim.test", "2", "corrected", correctionOf("1"))
 				c.Until("the correction applies", trafficWait, func() bool {
@@ -114,5 +123,55 @@ func TestOccupantIDFollowsTheAccount(t *testing.T) {
 		b.Must(user.DeleteEntry("alicia@sim.test"))
 		b.CreateUsers("alicia")
 		speak(b, "alicia", "recreated", "unshelved")
+	})
+}
+
+func TestPeerRoomWaitsForTheRename(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		createRoom(c.Login("carol", "desk", nil), privateRoom)
+		id := attributeOf(joinRoom(a.Login("alice", "desk", nil), privateRoomOnC), "occupant-id", "id")
+		peeringOf(c.AnyReady()).Handle("user.renames", func(context.Context, peering.Peer, []byte) ([]byte, error) {
+			return nil, fault.New(fault.Unavailable, "test", "", "not yet")
+		})
+		renameAndSettle(a, mover, "alicia@sim.test")
+		c.Until("the directory lists the new JID", trafficWait, func() bool { return c.AnyReady().Node().Router().IsPeer(simnode.User("alicia")) })
+		alicia := a.Login("alicia", "desk", nil)
+		mustContain(t, "joining early", joinRoom(alicia, privateRoomOnC), `type="wait"`)
+		c.KillAll()
+		c.StartAll()
+		c.Until("the user has joined with the same ID", trafficWait, func() bool { return strings.Contains(joinRoom(alicia, privateRoomOnC), id) })
+	})
+}
+
+func TestReusedJIDLeavesARoomThatFailsOver(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, c := m.Add("a", 1), m.Add("c", 3)
+		a.CreateUsers("alice", "anne")
+		c.CreateUsers("carol")
+		m.Peer(a, c)
+		home, name := lastFollower(c), "team"
+		for r := home.Node().Router(); ; name += "x" {
+			if node, _ := r.ServiceHome(jid.MustParse(name + "@conference.sim.test")); node == r.Node() {
+				break
+			}
+		}
+		room := name + "@conference.sim.test"
+		createRoom(c.Login("carol", "desk", c.Leader()), room)
+		for _, who := range []string{"alice", "anne"} {
+			mustContain(t, "joining", joinRoom(a.Login(who, "desk", nil), name+"@conference-c.sim.test"), `role="participant"`)
+		}
+		time.Sleep(time.Second) // the backup has the occupants
+		peer, _ := peeringOf(c.Leader()).PeerByName("a")
+		home.Kill(0)
+		if res, err := c.Leader().Propose(user.RemoteRenamesEntry(peer.ID, []user.RemoteRename{{Position: 1, From: mover}})); err != nil || res[0].Err != nil {
+			t.Fatal(res, err)
+		}
+		time.Sleep(10 * time.Second)
+		carol := c.Login("carol", "later", nil)
+		joinRoom(carol, room)
+		if alice, anne := carol.Received(room+"/alice"), carol.Received(room+"/anne"); len(alice) > 0 || len(anne) == 0 {
+			t.Errorf("the deleted user is listed as %v, and the other as %v", alice, anne)
+		}
 	})
 }

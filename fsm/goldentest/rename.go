@@ -14,8 +14,8 @@ var (
 	endedByRename = []string{"token.clients", "roles.tokens", "push.services", "pubsub.retracted", "config.history", "pws.sessions", "pws.subscriptions",
 		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped", "peering.duplicates", "sipfederation.dialogs"}
 	// removalTables lists the tables that may still contain a renamed user's old JID. They record that the JID was
-	// removed from a roster, so that clients can be notified, or the user ID that the account retains.
-	removalTables = []string{"roster.removed", "scheme.user-ids"}
+	// removed from a roster, so that clients can be notified, or an identifier that the account retains.
+	removalTables = []string{"roster.removed", "scheme.user-ids", "archive.occupant-seeds"}
 )
 
 // rowsNaming returns, for each table, the number of rows that contain the given JID.

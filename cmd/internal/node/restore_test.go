@@ -171,7 +171,7 @@ var otherTables = map[string]string{
 
 	"user.remote peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates peering.counts": "they need a second cluster; TestPeeringSurvivesRestore",
 
-	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases message.transfers": "progress of exchanges with a second cluster",
+	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases move.acquisitions message.transfers": "progress of exchanges with a second cluster",
 
 	"user.releases message.fences": "they order messages that are in flight; TestFenceExpires",
 

@@ -83,7 +83,7 @@ func (f *Feature) inFrom(c *router.Ctx, sender jid.JID, fn func(c *router.Ctx, r
 		if s := r.seats[sender]; s == nil || s.isRemote() {
 			r.expelPredecessor(c, sender.Bare())
 		}
-		fn(c, r)
+		f.in(c, fn) // the removal of the last occupant may be destroying the room
 	})
 }
 

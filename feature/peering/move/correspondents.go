@@ -44,8 +44,11 @@ func (f *Feature) correspondents(peerID string, one *user.RemoteRename) (all []s
 	if messages == nil {
 		return nil
 	}
-	for _, owner := range append([]string{one.From}, state.Successors(control, one.To)...) {
-		all = append(all, message.Correspondents(messages, owner)...)
+	owners := append([]string{one.From}, state.LaterJIDs(control, one.To, one.Position)...)
+	for i, owner := range owners {
+		if reused := i < len(owners)-1 && user.Exists(control, owner); !reused && owner != "" {
+			all = append(all, message.Correspondents(messages, owner)...)
+		}
 	}
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(name string) bool {

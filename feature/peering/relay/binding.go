@@ -57,6 +57,9 @@ func (f *Feature) accountsOf(peerID string, p *stanza.Packet, to router.Binding)
 	if from := p.From.Bare(); p.Type != stanza.TypeUnavailable && f.r.IsUser(from) { // unavailable presence uses no rights
 		r, name := f.r.State(), from.String()
 		a.position, a.sender = moves.ReleasePosition(r, peerID, name), state.Identity(r, name)
+		if f.r.IsPeerService(p.To) { // a MUC room needs the rename for the sender's occupant ID and affiliation
+			a.position = max(a.position, moves.AcquisitionPosition(r, peerID, name))
+		}
 	}
 	return a
 }

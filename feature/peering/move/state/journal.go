@@ -16,9 +16,10 @@ import (
 
 // The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
-	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)       // position → Rename
-	successors   = fsm.NewTable("move.successors").Since(peering.Since)    // old JID → position of its latest rename
-	releases     = fsm.NewTable("move.releases").Since(user.SinceHandover) // old JID → position of its latest rename or deletion
+	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)           // position → Rename
+	successors   = fsm.NewTable("move.successors").Since(peering.Since)        // old JID → position of its latest rename
+	releases     = fsm.NewTable("move.releases").Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
+	acquisitions = fsm.NewTable("move.acquisitions").Since(user.SinceHandover) // new JID → position of the latest rename to it
 )
 
 // maxSuccessors is how many consecutive renames of one user Successors follows.
@@ -39,7 +40,16 @@ func RenamesAfter(r fsm.Reader, peerID string, position uint64, limit, maxBytes 
 
 // ReleasePosition returns the position of the latest rename or deletion of a JID if it concerns a peer, and otherwise 0.
 func ReleasePosition(r fsm.Reader, peerID, name string) uint64 {
-	key, ok := r.Get(releases, []byte(name))
+	return positionIn(r, releases, peerID, name)
+}
+
+// AcquisitionPosition is ReleasePosition for the latest rename to a JID.
+func AcquisitionPosition(r fsm.Reader, peerID, name string) uint64 {
+	return positionIn(r, acquisitions, peerID, name)
+}
+
+func positionIn(r fsm.Reader, index *fsm.Table, peerID, name string) uint64 {
+	key, ok := r.Get(index, []byte(name))
 	if !ok {
 		return 0
 	}
@@ -60,6 +70,35 @@ func Successors(r fsm.Reader, name string) []string {
 			break
 		}
 		all = append(all, row.To)
+	}
+	return all
+}
+
+// nextReleaseReach is how many journal rows LaterJIDs searches for a JID's next release before it assumes the latest.
+const nextReleaseReach = 200
+
+// LaterJIDs returns the JID that an account got at a position, and those that it has had since. The last is "" if it was deleted.
+func LaterJIDs(r fsm.Reader, name string, position uint64) []string {
+	all := []string{name}
+	for name != "" && len(all) <= maxSuccessors {
+		key, ok := r.Get(releases, []byte(name))
+		if !ok {
+			key, ok = r.Get(successors, []byte(name)) // before cluster version 6
+		}
+		if !ok || binary.BigEndian.Uint64(key) <= position {
+			break
+		}
+		var row movepb.Rename
+		left := nextReleaseReach
+		r.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, position+1), func(k, v []byte) bool {
+			if fsm.Decode(JournalTable, v, &row); row.From == name {
+				key = slices.Clone(k)
+			}
+			left--
+			return row.From != name && left > 0
+		})
+		fsm.Load(r, JournalTable, key, &row)
+		name, position, all = row.To, binary.BigEndian.Uint64(key), append(all, row.To)
 	}
 	return all
 }
@@ -127,6 +166,9 @@ func journal(tx *fsm.Tx, row *movepb.Rename) {
 	tx.Save(JournalTable, key, row)
 	if tx.Version() >= user.SinceHandover {
 		tx.Put(releases, []byte(row.From), key)
+		if !deleted {
+			tx.Put(acquisitions, []byte(row.To), key)
+		}
 	}
 	if deleted {
 		tx.Delete(successors, []byte(row.From))
@@ -150,11 +192,14 @@ func expire(tx *fsm.Tx) {
 		if slices.ContainsFunc(row.Peers, func(id string) bool { return peering.Unconfirmed(tx, id, row.From) }) {
 			return false
 		}
-		for _, t := range []*fsm.Table{successors, releases} {
-			if latest, _ := tx.Get(t, []byte(row.From)); slices.Equal(latest, k) {
-				tx.Delete(t, []byte(row.From))
+		unindex := func(t *fsm.Table, name string) {
+			if latest, _ := tx.Get(t, []byte(name)); slices.Equal(latest, k) {
+				tx.Delete(t, []byte(name))
 			}
 		}
+		unindex(successors, row.From)
+		unindex(releases, row.From)
+		unindex(acquisitions, row.To)
 		tx.Delete(JournalTable, slices.Clone(k))
 		return true
 	})

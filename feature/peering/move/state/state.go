@@ -39,7 +39,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/peering/move/state",
-		Tables:       []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors, releases},
+		Tables:       []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors, releases, acquisitions},
 		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster, log.MoveConfirm: confirm},
 		UserDeleting: journalDeletion,
 		UserRenamed:  journalRename,
