@@ -83,7 +83,7 @@ for (const [holder, want, open] of [
     await chats();
     rename({ 'ben@x': 'benny@x' });
     if (holder) rows.push({ sid: '9', id, jid: holder, inner: '<body>mine</body>' });
-    talks.writing(session.open, true);
+    talks.resume();
     assert.deepEqual([await chats(), session.open.jid], [want, open]);
   });
 }
@@ -98,12 +98,31 @@ test('drafts follow two users who swap JIDs', async () => {
   assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], ['eve@x', 'for Ben', 'for Eve']);
 });
 
-test('a message that bounces from the old JID stays visible there, and the chat stays open', async () => {
-  const { server, rename, chats, session, talks } = await setUp();
-  rename({ 'ben@x': 'benny@x' });
-  Object.assign(server, { jid: 'ben@x', bounce: () => 'cancel' });
-  talks.draft(session.open, '');
-  const m = talks.say(session.open, { text: 'undelivered' });
-  assert.deepEqual(await chats(), { 'ben@x': 'undelivered', 'benny@x': 'hello,secret' });
-  assert.deepEqual([m.state, session.open.jid], ['failed', 'ben@x']);
+for (const when of ['online', 'offline', 'in a closed page']) {
+  test(`a message that was written ${when} is not sent to the old JID`, async () => {
+    const { server, rename, chats, session, talks } = await setUp();
+    rename({ 'ben@x': 'benny@x' });
+    if (when !== 'online') server.disconnect();
+    const m = talks.say(session.open, { text: 'private' }), stored = session.store.get('waiting.0');
+    if (when === 'in a closed page') {
+      talks.drop(session.open, m);
+      talks.restore(stored);
+    }
+    if (when !== 'online') server.connect();
+    assert.deepEqual(await chats(), { 'benny@x': 'hello,secret,private' });
+    assert.deepEqual([server.archive, server.rejected], [[], ['Not sent: ben@x was renamed to benny@x.']]);
+    const again = talks.retry(session.open, session.open.messages.at(-1));
+    await chats();
+    assert.deepEqual([again.to, again.state], ['benny@x', 'sent']);
+  });
+}
+
+test('a failing or hanging archive does not stop messages', async () => {
+  for (const page of [() => Promise.reject(new Error('failed')), () => new Promise(() => {})]) {
+    const { chats, session, talks } = await setUp();
+    session.archive.page = page;
+    const m = talks.say(session.open, { text: 'urgent' });
+    await chats();
+    assert.equal(m.state, 'sent');
+  }
 });

@@ -6,6 +6,7 @@ import { backlogOf } from './first-unread.js';
 import { archiveID, bare, read, stamp, write } from './message.js';
 import { Outbox } from './outbox.js';
 import { ReadMarkers } from './read-markers.js';
+import { RecipientCheck } from './recipient-check.js';
 import { RenamedChats } from './renamed-chats.js';
 import { tr } from './texts.js';
 import { hasContent } from './timeline.js';
@@ -38,7 +39,10 @@ export class Conversations {
     this.sync = new ConversationSync(this);
     /** @type {RenamedChats} */
     this.renames = new RenamedChats(this);
-    this.outbox = new Outbox(session, ({ to, text }) => this.ready && (!isGroupchat(text) || session.rooms.joined(to)));
+    /** @type {RecipientCheck} */
+    this.recipients = new RecipientCheck(this, (item, jid) => this.#recipientRenamed(item, jid));
+    /** @type {Outbox} */
+    this.outbox = new Outbox(session, (item) => this.ready && (isGroupchat(item.text) ? session.rooms.joined(item.to) : this.recipients.passed(item)));
   }
 
   get waiting() { return this.outbox.items; }
@@ -150,6 +154,7 @@ export class Conversations {
 
   /** Records that the connection is lost. Even a resumed session may have missed carbon copies. */
   interrupt() {
+    this.recipients.interrupt();
     this.#paused = new WeakSet();
     for (const talk of this.all.values()) talk.history.interrupt();
   }
@@ -296,9 +301,9 @@ export class Conversations {
    * @param {Conversation} talk
    * @param {object} what see write() in message.js
    */
-  say(talk, what) {
+  say(talk, what, after = this.renames.reference(talk)) {
     const id = crypto.randomUUID();
-    return this.send(talk, id, String(write(id, talk.jid, talk.room, what)));
+    return this.send(talk, id, String(write(id, talk.jid, talk.room, what)), after);
   }
 
   /**
@@ -309,19 +314,21 @@ export class Conversations {
   retry(talk, m) {
     const id = crypto.randomUUID();
     this.drop(talk, m);
-    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id)) : this.say(talk, m.file ? { file: m.file } : { text: m.text });
+    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id), m.after)
+      : this.say(talk, m.file ? { file: m.file } : { text: m.text }, m.after);
   }
 
   /**
    * @param {Conversation} talk
    * @param {string} id
    * @param {string} stanza
+   * @param {string} [after] see Stored
    */
-  send(talk, id, stanza) {
-    const m = this.#own(talk, stanza);
+  send(talk, id, stanza, after) {
+    const m = { ...this.#own(talk, stanza), after };
     this.show(talk, m);
     if (new Blob([stanza]).size > this.session.stream.limit) this.#fail(talk, m, tr`the message is too long. Send it in parts.`);
-    else this.outbox.add({ id, to: talk.jid, text: stanza });
+    else this.outbox.add({ id, to: talk.jid, text: stanza, after });
     this.outbox.flush();
     return m;
   }
@@ -344,7 +351,7 @@ export class Conversations {
   restore(items) {
     for (const item of items) {
       const talk = this.get(item.to, isGroupchat(item.text));
-      talk.timeline.add(this.#own(talk, item.text));
+      talk.timeline.add({ ...this.#own(talk, item.text), after: item.after });
       this.outbox.add(item).repeat = true;
     }
     this.outbox.flush();
@@ -356,9 +363,10 @@ export class Conversations {
     const talk = item && this.all.get(item.to);
     if (!talk) return;
     const misplaced = item.repeat || (!talk.room && talk.unread > 0); // only the archive knows which messages precede it
-    if (misplaced) talk.history.interrupt();
+    const reload = misplaced || (!talk.room && !talk.messages.some((m) => m.sid)); // RecipientCheck needs an archive ID
+    if (reload) talk.history.interrupt();
     this.#sent(talk, item.id);
-    this.#load(talk, misplaced);
+    this.#load(talk, reload);
     this.session.changed();
   }
 
@@ -400,9 +408,24 @@ export class Conversations {
     const error = child(el, 'error');
     if (error?.getAttribute('type') === 'wait' && m.sent) {
       talk.timeline.setState(m, 'waiting');
-      this.outbox.defer({ id, to: jid, text: m.sent }, m.time);
+      this.outbox.defer({ id, to: jid, text: m.sent, after: m.after }, m.time);
     } else this.#fail(talk, m, textOf(error, 'text', ns.stanzas) || tr`the message could not be delivered to ${this.session.name(jid)}.`);
     this.count(talk);
+  }
+
+  /**
+   * Moves an unsent message to its recipient's new JID. The user decides, and may have meant the old JID's next holder.
+   * @param {Stored} item
+   * @param {string} jid
+   */
+  #recipientRenamed({ id, to, text, after }, jid) {
+    const from = this.get(to), talk = this.get(jid), old = from.timeline.own(id), problem = tr`${to} was renamed to ${jid}.`;
+    const m = { ...this.#own(talk, text.replace(/ to='.*?'/, () => String(xml` to='${jid}'`))), after };
+    if (old) this.drop(from, old);
+    this.show(talk, m);
+    this.#fail(talk, m, problem);
+    if (m.state === 'failed') this.session.on.rejected(tr`Not sent: ${problem}`);
+    this.renames.schedule([], [0]);
   }
 
   /**
@@ -458,7 +481,6 @@ export class Conversations {
    * @param {boolean} composing
    */
   writing(talk, composing) {
-    if (composing) this.renames.composing(talk);
     if (talk.wrote === composing || !this.session.settings.typing) return;
     talk.wrote = composing;
     const state = composing ? xml`<composing xmlns='${ns.states}'/>` : xml`<active xmlns='${ns.states}'/>`;

@@ -10,7 +10,6 @@ import { unsent } from './timeline.js';
 
 const delays = [1000, 15_000]; // ms before each check; the server may still be moving the archive at the first
 const maxIDs = 50; // per query
-const composingInterval = 120_000; // minimum ms between the checks that typing causes
 
 export class RenamedChats {
   /** @type {Map<number, Map<Conversation, string>>} for each scheduled check, the archive IDs of new senders' first messages */
@@ -21,7 +20,6 @@ export class RenamedChats {
   #missing = new Set();
   /** @type {WeakMap<Conversation, Message | undefined>} the newest message when a draft began, which identifies its recipient */
   #answered = new WeakMap();
-  #composed = 0;
 
   /** @param {Conversations} talks */
   constructor(talks) {
@@ -51,14 +49,10 @@ export class RenamedChats {
   }
 
   /**
-   * Checks while the user types, because a message to a reused JID does not bounce.
+   * Returns the archive ID of a message with the account that the user is writing to.
    * @param {Conversation} talk
    */
-  composing(talk) {
-    if (!isChat(talk) || Math.abs(Date.now() - this.#composed) < composingInterval) return;
-    this.#composed = Date.now();
-    this.schedule([], [0]);
-  }
+  reference(talk) { return isChat(talk) ? this.#ends(talk).findLast((m) => m.sid)?.sid : undefined; }
 
   /** @param {Iterable<[Conversation, string]>} started chats that may have a history which the conversation list lacks */
   schedule(started = [], after = delays) {
@@ -138,7 +132,7 @@ export class RenamedChats {
   }
 
   /**
-   * Reloads the chats, all at once, because two users may have swapped JIDs. Unsent messages keep their address.
+   * Reloads the chats, all at once, because two users may have swapped JIDs.
    * @param {{from: Conversation, to: Conversation, follow: boolean}[]} moves follow: the user is writing to the renamed account
    * @param {Map<string | undefined, string>} found
    */

@@ -401,6 +401,7 @@ const texts = [
   ['{} and {} are typing', '{} 和 {} 正在输入'],
   ['{} is typing', '{} 正在输入'],
   ['the message could not be delivered to {}.', '消息无法送达 {}。'],
+  ['{} was renamed to {}.', '{} 已更名为 {}。'],
   ['the message is too long. Send it in parts.', '消息过长，请分段发送。'],
   ['Username', '用户名'],
   ['Announcement', '公告'],
