@@ -67,6 +67,11 @@ func holderLeft(tx *fsm.Tx, name string) error {
 }
 
 func holderRenamed(tx *fsm.Tx, from, to string) {
+	if _, held := storedSeed(tx, to, 0); held && !user.Exists(tx, to) {
+		// A restored peer repeats a rename. Another account with the new JID would have lost its seed with its rights.
+		_ = holderLeft(tx, from) // it cannot fail
+		return
+	}
 	renameSeed(tx, from, to)
 	changed := HolderChanged(tx, from)
 	switch v, reused := tx.Get(reusedJIDs, user.ReleaseKey(to)); {
