@@ -115,8 +115,11 @@ func TestOccupantIDFollowsTheAccount(t *testing.T) {
 		speak(b, "alice", "moved", "moved")
 		renameAndSettle(b, mover, "alicia@sim.test")
 		speak(b, "alicia", "renamed", "renamed")
+		peer, _ := peeringOf(c.AnyReady()).PeerByName("b") // as after a restore of b
+		c.Must(user.RemoteRenamesEntry(peer.ID, []user.RemoteRename{{Position: user.RenameCursor(controlOf(c), peer.ID) + 1, From: mover, To: "alicia@sim.test"}}))
+		speak(b, "alicia", "repeated", "repeated")
 		a.CreateUsers("alice")
-		speak(a, "alice", "successor", "renamed")
+		speak(a, "alice", "successor", "repeated")
 		c.CreateUsers("alicia") // a duplicate, which shelves the rights on c
 		c.Must(user.DeleteEntry("alicia@sim.test"))
 		speak(b, "alicia", "unshelved", "unshelved")
@@ -172,6 +175,25 @@ func TestReusedJIDLeavesARoomThatFailsOver(t *testing.T) {
 		joinRoom(carol, room)
 		if alice, anne := carol.Received(room+"/alice"), carol.Received(room+"/anne"); len(alice) > 0 || len(anne) == 0 {
 			t.Errorf("the deleted user is listed as %v, and the other as %v", alice, anne)
+		}
+	})
+}
+
+func TestReadMarkersFollowARename(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+		a, _, c := meshOfThree(m, 1, 1)
+		a.CreateUsers("anne")
+		alice, readers := a.Login("alice", "desk", nil), []*simnode.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
+		for _, cl := range readers {
+			chatTo(alice, cl.User.Local, "hello")
+			markRead(cl, mover, attributeOf(cl.Expect("<body>hello<"), "stanza-id", "id"))
+		}
+		renameAndSettle(a, mover, "alicia@sim.test")
+		awaitPeerRenames(a, c)
+		for _, cl := range readers {
+			markRead(cl, mover, "of-the-next-holder")
+			askIQ(cl, "get", cl.User.String(), "<inbox xmlns='urn:xmpp:inbox:1'/>")
+			mustContain(t, "the conversation list", cl.Expect("<entry"), `jid="alicia@sim.test"`, `unread="0"`)
 		}
 	})
 }

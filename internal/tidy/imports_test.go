@@ -168,6 +168,7 @@ feature/messaging/push -> feature/messaging/mention: mentions trigger notificati
 feature/messaging/archive -> feature/messaging/authorship: archives prove who may amend a message
 feature/federation/remote -> feature/messaging/authorship: amendments from peer clusters are checked
 feature/messaging/message -> feature/messaging/authorship: a rename onto a reused JID tags messages
+feature/messaging/message -> feature/messaging/displayed: a rename moves read markers
 feature/messaging/message/state -> router/stanza: a rename tags only messages without an occupant ID
 feature/messaging/archive/state -> feature/peering/state: a rename's tag derives from the account's identity
 feature/messaging/authorship -> feature/messaging/archive/state: it lists the reused JIDs

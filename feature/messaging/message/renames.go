@@ -8,6 +8,7 @@ import (
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/messaging/authorship"
+	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -62,7 +63,8 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 	return nil
 }
 
-// moveMessages rewrites the user's own messages, then those that only a local correspondent or contact has archived.
+// moveMessages rewrites the user's own messages, then those that only a local correspondent or contact has archived,
+// and moves those users' read markers.
 func (t *Retention) moveMessages(ctx context.Context, r user.Rename, tagging state.Tagging) error {
 	if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, r.From) }); err != nil {
 		return err
@@ -72,11 +74,17 @@ func (t *Retention) moveMessages(ctx context.Context, r user.Rename, tagging sta
 		others = append(others, item.Contact.String())
 	}
 	slices.Sort(others)
-	for _, other := range slices.Compact(others) {
+	others = slices.Compact(others)
+	for _, other := range others {
 		if !state.HasWith(t.Messages, other, r.From) || !t.isAccount(other) { // a MUC room's archive keeps the author's JID of the time
 			continue
 		}
 		if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, other) }); err != nil {
+			return err
+		}
+	}
+	for part := range slices.Chunk(others, state.MaxSweep) {
+		if err := t.withTimeout(ctx, func(ctx context.Context) error { return displayed.Rename(ctx, t.Control, t.ControlLog, r, part) }); err != nil {
 			return err
 		}
 	}
