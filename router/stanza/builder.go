@@ -32,6 +32,9 @@ func (b *Builder) scope() string {
 	return b.root
 }
 
+// typicalElement is a Builder's initial capacity in bytes. It fits a stanza-id, which each message gets.
+const typicalElement = 128
+
 // Open starts an element. attrs holds name, value pairs; pairs with an empty value are omitted. If the namespace
 // (space) is empty, the element inherits its parent's.
 func (b *Builder) Open(local, space string, attrs ...string) *Builder {
@@ -39,6 +42,9 @@ func (b *Builder) Open(local, space string, attrs ...string) *Builder {
 	scope := b.scope()
 	if space == "" {
 		space = scope
+	}
+	if b.buf == nil {
+		b.buf = make([]byte, 0, typicalElement)
 	}
 	b.buf = append(append(b.buf, '<'), local...)
 	if space != scope {

@@ -91,8 +91,9 @@ func Get(r fsm.Reader, owner string) Prefs {
 }
 
 func get(r fsm.Reader, owner string, choose bool, policy string) Prefs {
-	var row archivepb.Prefs
-	if choose && fsm.Load(r, Table, []byte(owner), &row) {
+	if value, ok := r.Get(Table, []byte(owner)); ok && choose { // fsm.Load would allocate a row for each message
+		var row archivepb.Prefs
+		fsm.Decode(Table, value, &row)
 		return Prefs{Default: Policy(row.Default), Always: row.Always, Never: row.Never}
 	}
 	parsed, _ := ParsePolicy(policy)
