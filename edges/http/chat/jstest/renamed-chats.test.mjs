@@ -3,6 +3,7 @@ import { Server, me } from './simulated-server.mjs';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { Conversations } from '../static/conversations.js';
 import { ns, parse } from '../static/xml.js';
 
 const timers = [];
@@ -125,4 +126,17 @@ test('a failing or hanging archive does not stop messages', async () => {
     await chats();
     assert.equal(m.state, 'sent');
   }
+});
+
+test('a stored draft follows a rename that happened while the page was closed', async () => {
+  const { rows, rename, chats, session } = await setUp();
+  rename({ 'ben@x': 'benny@x' });
+  rows.push({ sid: '9', jid: 'ben@x', inner: '<body>new here</body>' });
+  const talks = new Conversations(session);
+  talks.renames.restore();
+  session.open = talks.get('ben@x');
+  assert.equal(talks.renames.reference(session.open), '2');
+  talks.resume();
+  await chats();
+  assert.deepEqual([talks.get('ben@x').draft, talks.get('benny@x').draft], ['', 'for Ben']);
 });

@@ -162,7 +162,7 @@ export class Conversations {
   /** Catches up after a login or a resumption. */
   async resume() {
     this.markers.resend();
-    if (this.sync.loaded) this.renames.schedule();
+    if (this.sync.loaded || [...this.all.values()].some((t) => t.draft)) this.renames.schedule();
     for (const talk of this.all.values()) this.#load(talk);
     await this.sync.refresh();
   }

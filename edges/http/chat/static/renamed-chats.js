@@ -45,8 +45,20 @@ export class RenamedChats {
    */
   drafted(talk) {
     if (!talk.draft) this.#answered.delete(talk);
-    else if (!this.#answered.get(talk)) this.#answered.set(talk, talk.messages.findLast((m) => this.#locatable(m)));
+    else if (this.#answered.get(talk)) return;
+    else this.#answered.set(talk, talk.messages.findLast((m) => this.#locatable(m)));
+    this.session.store.set(this.#storePrefix + talk.jid, talk.draft ? this.reference(talk) : undefined);
   }
+
+  /** Reads which accounts the stored drafts were written for. */
+  restore() {
+    const { store } = this.session;
+    for (const key of [...store.keys()].filter((k) => k.startsWith(this.#storePrefix) && store.get(k))) {
+      this.#answered.set(this.talks.get(key.slice(this.#storePrefix.length)), /** @type {Message} */ ({ sid: store.get(key) }));
+    }
+  }
+
+  get #storePrefix() { return `draft-after.${this.session.place}.`; }
 
   /**
    * Returns the archive ID of a message with the account that the user is writing to.
@@ -101,6 +113,7 @@ export class RenamedChats {
    */
   #ends(talk) {
     const answered = this.#answered.get(talk), end = answered && talk.messages.indexOf(answered) + 1;
+    if (!end && answered?.sid && this.#locatable(answered)) return [answered]; // the draft is older than the page
     const all = talk.messages.slice(0, end || undefined).filter((m) => this.#locatable(m)), archived = all.filter((m) => m.sid);
     return [...archived.slice(0, 1), ...archived.slice(-1), ...all.slice(-1)];
   }

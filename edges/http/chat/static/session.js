@@ -80,6 +80,7 @@ export class Session {
 
   /** What waited when this tab or another one was closed. */
   #takeUp() {
+    this.talks.renames.restore();
     for (const key of this.store.keys().filter((k) => k.startsWith('waiting.'))) {
       const n = Number(key.slice(8));
       const take = () => {
