@@ -84,7 +84,9 @@ func TestDatabase(t *testing.T) {
 		{"one server rejects the password", testOneServerRejects},
 		{"silent server", testSilentServer},
 		{"Cisco's queries", testCiscoQueries},
-		{"views of the previous release", testViewsUpgrade},
+		{"views of release 1.5.0", testViewsUpgrade},
+		{"patterns on the transfer method", testMethodPatterns},
+		{"patterns without ICU", testMethodPatternsWithoutICU},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, newRig(t, server)) })
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // viewsRevision increases with each change of views.sql.
-const viewsRevision = 1
+const viewsRevision = 2
 
 // Muster does not read the views of views.sql, so they are not part of the schema version: nodes of an earlier release,
 // which refuse a newer schema, keep working with the database during a rolling upgrade.

@@ -72,17 +72,41 @@ EXCEPTION WHEN feature_not_supported THEN
     CREATE COLLATION muster.any_case FROM "C";
 END $$;
 
--- A column's collation cannot be replaced, so the first aft_log makes way.
+-- PostgreSQL's pattern operators refuse such a collation, so the column has a domain with its own, which ignore case too.
+-- Without ICU, so do = and <>. Operators are found through search_path, so they are also created in public if that is permitted.
+DO $$ DECLARE op record; operand text; home text; BEGIN
+    IF to_regtype('muster.transfer_method') IS NOT NULL THEN
+        RETURN;
+    END IF;
+    CREATE DOMAIN muster.transfer_method AS text COLLATE muster.any_case;
+    FOR op IN VALUES ('~~', 'like', '%s ~~* %s'), ('~~*', 'like', '%s ~~* %s'), ('!~~', 'not_like', '%s !~~* %s'), ('!~~*', 'not_like', '%s !~~* %s'),
+                     ('~', 'match', '%s ~* %s'), ('~*', 'match', '%s ~* %s'), ('!~', 'not_match', '%s !~* %s'), ('!~*', 'not_match', '%s !~* %s'),
+                     ('=', 'equal', 'lower(%s) = lower(%s)'), ('<>', 'not_equal', 'lower(%s) <> lower(%s)') LOOP
+        CONTINUE WHEN op.column1 IN ('=', '<>') AND 'Post' = 'POST' COLLATE muster.any_case;
+        -- An operator on a domain is chosen only if both types match exactly. A literal counts as the domain, and JDBC sends varchar.
+        FOREACH operand IN ARRAY ARRAY['muster.transfer_method', 'text', 'varchar'] LOOP
+            EXECUTE format('CREATE OR REPLACE FUNCTION muster.method_%1$s(muster.transfer_method, %2$s) RETURNS boolean LANGUAGE sql IMMUTABLE PARALLEL SAFE AS %3$L;
+                            GRANT EXECUTE ON FUNCTION muster.method_%1$s(muster.transfer_method, %2$s) TO PUBLIC',
+                           op.column2, operand, 'SELECT ' || format(op.column3, '$1::text COLLATE "C"', '$2::text COLLATE "C"'));
+            FOR home IN SELECT nspname FROM pg_namespace WHERE nspname IN ('muster', 'public') AND has_schema_privilege(oid, 'CREATE') LOOP
+                EXECUTE format('CREATE OPERATOR %I.%s (LEFTARG = muster.transfer_method, RIGHTARG = %s, FUNCTION = muster.method_%s)',
+                               home, op.column1, operand, op.column2);
+            END LOOP;
+        END LOOP;
+    END LOOP;
+END $$;
+
+-- A column's type cannot be replaced, so an aft_log of an earlier revision is renamed.
 DO $$ BEGIN
-    IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('muster.aft_log') AND attname = 'to_jid') THEN
-        ALTER VIEW IF EXISTS muster.aft_log RENAME TO aft_log_previous;
+    IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('muster.aft_log') AND atttypid = 'muster.transfer_method'::regtype) THEN
+        ALTER VIEW IF EXISTS muster.aft_log RENAME TO aft_log_replaced;
     END IF;
 END $$;
 
 -- A file has no recipient until a message links to it. Reports compare timestampvalue with whole seconds.
 CREATE OR REPLACE VIEW muster.aft_log AS
 SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid END AS jid, files->'ids'->>0 AS filename,
-       files->'transfer'->>'name' AS real_filename, CASE type WHEN 'upload' THEN 'Post' ELSE 'Get' END COLLATE muster.any_case AS method,
+       files->'transfer'->>'name' AS real_filename, CASE type WHEN 'upload' THEN 'Post' ELSE 'Get' END::muster.transfer_method AS method,
        (files->'transfer'->>'size')::bigint AS bytes_transferred, files->'transfer'->>'sha256' AS sha256,
        files->'transfer'->>'ip' AS ip_address, date_trunc('second', sent_at AT TIME ZONE 'UTC') AS timestampvalue, sent_at,
        coalesce(link.recipients[coalesce(array_position(link.recipients, recipient), 1)], '') AS to_jid,
@@ -98,17 +122,20 @@ SELECT number AS aft_index, CASE type WHEN 'upload' THEN from_jid ELSE to_jid EN
          GROUP BY id) link ON link.id = files->'ids'->>0
  WHERE files IS NOT NULL AND type IN ('upload', 'download');
 
--- Its readers keep their access, and it stays if views of their own depend on it.
-DO $$ DECLARE reader text; BEGIN
-    IF to_regclass('muster.aft_log_previous') IS NULL OR obj_description('muster.tc_messages'::regclass, 'pg_class') IS NOT NULL THEN -- done before
+-- The readers of the replaced view keep their access, and it stays if views of their own depend on it.
+DO $$ DECLARE replaced oid := to_regclass('muster.aft_log_replaced'); g record; BEGIN
+    IF replaced IS NULL THEN
         RETURN;
     END IF;
-    FOR reader IN SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
-                    FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = 'muster.aft_log_previous'::regclass AND a.privilege_type = 'SELECT' LOOP
-        EXECUTE 'GRANT SELECT ON muster.aft_log TO ' || reader;
+    FOR g IN SELECT * FROM (SELECT '', relacl FROM pg_class WHERE oid = replaced
+                            UNION ALL SELECT format('(%I)', attname), attacl FROM pg_attribute WHERE attrelid = replaced) o(scope, acl), aclexplode(acl)
+              WHERE privilege_type = 'SELECT' LOOP
+        EXECUTE format('GRANT SELECT %s ON muster.aft_log TO %s %s', g.scope, CASE g.grantee WHEN 0 THEN 'PUBLIC' ELSE g.grantee::regrole::text END,
+                       CASE WHEN g.is_grantable THEN 'WITH GRANT OPTION' END);
     END LOOP;
     BEGIN
-        DROP VIEW muster.aft_log_previous;
-    EXCEPTION WHEN dependent_objects_still_exist THEN NULL;
+        DROP VIEW muster.aft_log_replaced;
+    EXCEPTION WHEN dependent_objects_still_exist THEN
+        EXECUTE format('ALTER VIEW muster.aft_log_replaced RENAME TO aft_log_previous%s', CASE WHEN to_regclass('muster.aft_log_previous') IS NOT NULL THEN '_' || replaced END);
     END;
 END $$;

@@ -3,6 +3,8 @@
 package postgres
 
 import (
+	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,7 +68,7 @@ func testCiscoQueries(t *testing.T, r *rig) {
 	}
 }
 
-// testViewsUpgrade starts from a database as the previous release leaves it, with a DBA's grant and view.
+// testViewsUpgrade starts from a database as release 1.5.0 leaves it, with a DBA's grant and view.
 func testViewsUpgrade(t *testing.T, r *rig) {
 	first, err := schemaFiles.ReadFile(migrations[0])
 	if err != nil {
@@ -88,4 +90,44 @@ func testViewsUpgrade(t *testing.T, r *rig) {
 	r.wantSQL(`SELECT method || file_type FROM muster.aft_log`, "Postpdf")
 	r.wantSQL(`SELECT has_table_privilege('public', 'muster.aft_log', 'SELECT')`, "t")
 	r.wantSQL(`SELECT jid FROM muster.uploads`, alice)
+}
+
+// testMethodPatterns starts from the views of release 1.6.0, with a DBA's grant and views.
+func testMethodPatterns(t *testing.T, r *rig) { checkMethodPatterns(t, r, "") }
+
+func testMethodPatternsWithoutICU(t *testing.T, r *rig) {
+	checkMethodPatterns(t, r, `CREATE COLLATION muster.any_case FROM "C";`)
+}
+
+func checkMethodPatterns(t *testing.T, r *rig, setup string) {
+	released, err := exec.Command("git", "show", "d9ce7422:feature/compliance/postgres/views.sql").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := initialize(t.Context(), r.db, identityOf(r.control), len(migrations)); err != nil {
+		t.Fatal(err)
+	}
+	r.exec(setup + `CREATE VIEW muster.report_15 AS SELECT jid FROM muster.aft_log WHERE method = 'POST';` +
+		strings.Replace(string(released), "/* directions */", "('I')", 1) + `
+		COMMENT ON VIEW muster.tc_messages IS $$Muster views, revision 1, directions ('I')$$;
+		GRANT SELECT (jid) ON muster.aft_log TO PUBLIC;
+		CREATE VIEW muster.report_16 AS SELECT jid FROM muster.aft_log WHERE method = 'Post'`)
+	for i, rec := range []compliance.Record{{Type: compliance.Upload, From: alice}, {Type: compliance.Download, To: bob}} {
+		rec.Files, rec.Transfer = []string{"f1"}, &compliance.Transfer{Name: "a.pdf"}
+		r.apply(compliance.RecordEntry(rec, []byte{byte(i)}))
+	}
+	r.drain()
+	for _, path := range []string{"muster", "public", "muster, public"} {
+		r.exec("SET search_path = " + path)
+		for _, condition := range []string{
+			`= 'Post'`, `= 'POST'`, `= 'POST'::varchar`, `<> 'GET'`, `IN ('POST', 'PUT')`, `NOT IN ('GET', 'HEAD')`,
+			`LIKE 'P%'`, `LIKE 'POS_'`, `LIKE 'Pos_'`, `LIKE 'P%'::varchar`, `LIKE 'P' || '%'`, `LIKE 'P%' ESCAPE '!'`, `LIKE ANY (ARRAY['P%', 'X%'])`,
+			`NOT LIKE 'GE%'`, `ILIKE 'p%'`, `NOT ILIKE 'g%'`, `~ '^PO'`, `~* '^po'`, `!~ '^GE'`, `!~* '^ge'`, `SIMILAR TO '(POST|PUT)'`,
+		} {
+			r.wantSQL(`SELECT method FROM muster.aft_log WHERE method `+condition, "Post")
+		}
+	}
+	r.wantSQL(`SELECT method FROM muster.aft_log WHERE lower(method COLLATE "C") LIKE 'p%'`, "Post")
+	r.wantSQL(`SELECT jid FROM muster.report_15 UNION ALL SELECT jid FROM muster.report_16`, alice+" "+alice)
+	r.wantSQL(`SELECT has_column_privilege('public', 'muster.aft_log', c, 'SELECT') FROM unnest(ARRAY['jid', 'method']) c`, "t f")
 }
