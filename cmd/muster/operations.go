@@ -15,7 +15,6 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/format/text"
-	"muster/internal/format/timetext"
 	"muster/internal/operation"
 )
 
@@ -198,7 +197,7 @@ func selectedOperation(cmd *kong.Context, all []operation.Operation) (operation.
 
 // do runs an operation on the node and prints what comes of it.
 func (a *app) do(o operation.Operation, flags reflect.Value) error {
-	in := reflect.New(o.Input())
+	in, span := reflect.New(o.Input()), timeRange{zone: time.Local}
 	for i, f := range o.Fields() {
 		if o.Input().Field(i).Tag.Get("file") != "" && !flags.Field(i).IsZero() {
 			content, err := readTextFile(flags.Field(i).String())
@@ -207,7 +206,7 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 			}
 			in.Elem().Field(i).SetString(content)
 		} else if edge := o.Input().Field(i).Tag.Get("time"); edge != "" { // read in the zone in which times are printed
-			in.Elem().Field(i).SetString(timetext.Resolve(flags.Field(i).String(), time.Local, edge == "end"))
+			in.Elem().Field(i).SetString(span.resolve(flags.Field(i).String(), edge == "end"))
 		} else if !f.Secret {
 			in.Elem().Field(i).Set(flags.Field(i))
 		} else if !f.Optional || flags.Field(i).Bool() {
@@ -227,6 +226,7 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 	if err := a.node.Call(a.ctx, http.MethodPost, "/operations/"+o.Name, in.Interface(), out.Interface()); err != nil {
 		return err
 	}
+	fmt.Fprint(a.errs, span.notice())
 	if flags.FieldByName("AsJSON").Bool() {
 		if err := printJSON(a.out, out.Interface()); err != nil {
 			return err
