@@ -126,6 +126,27 @@ def fill_fifth(muster: Callable[..., str]) -> None:
     muster('compliance', 'hold', 'case-5', 'bob@example.test', '--reason', 'Release test')
 
 
+def fill_sixth(port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 6: a setting, a bot, a webhook, a local roster group, and a renamed user whose JID is reused."""
+    muster('settings', 'set', 'bots.message_rate', '7')
+    muster('bot', 'create', 'alerts-bot@example.test', '--name', 'Alerts')
+    for user in 'erin', 'frank':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+    muster('webhook', 'create', 'Monitoring', '--to', 'frank@example.test', '--bot', 'alerts-bot@example.test')
+    muster('roster', 'group-add', 'Traders', 'erin@example.test', 'frank@example.test')
+
+    def write_as_erin(body: str) -> None:
+        erin = Client(port, 'erin')
+        erin.ask(f"<message type='chat' to='frank@example.test' id='{body}'><body>{body}</body></message><iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>", 'iq')
+        erin.leave()
+
+    write_as_erin('first holder')
+    muster('user', 'rename', 'erin@example.test', 'erin.new')
+    time.sleep(5)  # the JID is reserved until the archives are renamed
+    muster('user', 'create', 'erin', '--stdin', stdin='pw-erin\n')
+    write_as_erin('second holder')
+
+
 def main():
     home = tempfile.mkdtemp(prefix='release-')
     os.chdir(home)
@@ -156,6 +177,8 @@ def main():
             fill_fourth(port, muster)
         if 'ha.cross_group_failover' in muster('settings', 'list', '--json'):
             fill_fifth(muster)
+        if 'bots.message_rate' in muster('settings', 'list', '--json'):
+            fill_sixth(port, muster)
         os.makedirs(TARGET, exist_ok=True)
         muster('backup', '-q', 'backup.mbk')
         shutil.move('backup.mbk', TARGET + '/backup.mbk')

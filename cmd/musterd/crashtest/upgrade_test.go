@@ -108,34 +108,16 @@ func root(t *testing.T) string {
 	return dir
 }
 
-// buildRelease builds the binaries of a released commit from the repository's own history, and returns their folder.
+// buildRelease returns the directory with the binaries of a released commit.
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
-	root, dir := root(t), t.TempDir()
-	run := func(name string, args ...string) error {
-		cmd := exec.Command(name, args...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
-		}
-		return nil
+	build := exec.Command(filepath.Join(root(t), "testdata", "release", "build.sh"), commit)
+	build.Stderr = os.Stderr
+	dir, err := build.Output()
+	if err != nil {
+		t.Fatalf("building release %s: %v", commit, err)
 	}
-	if err := run("git", "-C", root, "cat-file", "-e", commit+"^{commit}"); err != nil {
-		t.Fatalf("this repository's history lacks the released commit %s, which docs/releases.md names; git fetch --unshallow brings it: %v", commit, err)
-	}
-	archive := filepath.Join(dir, "release.tar")
-	for _, step := range [][]string{
-		{"git", "-C", root, "archive", "--format=tar", "-o", archive, commit},
-		{"tar", "-x", "-C", dir, "-f", archive},
-	} {
-		if err := run(step[0], step[1:]...); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := run("go", "build", "-C", dir, "-mod=mod", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./cmd/musterd", "./cmd/muster"); err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(dir, "bin")
+	return strings.TrimSpace(string(dir))
 }
 
 // upgrade is a cluster whose nodes are replaced.
