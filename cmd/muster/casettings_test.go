@@ -88,9 +88,11 @@ func TestCASettings(t *testing.T) {
 	}
 	interfaces["REST"](names[0], strings.Join(strings.Split(key, "\n")[1:4], "\n")) // a key without its BEGIN line
 	for via, send := range interfaces {
-		if ok, answer := send("directory.domains", "X.test, other.test"); ok || !strings.Contains(answer, "other.test is not an IM domain") {
+		if ok, answer := send("directory.domains", "X.test, other.test"); !ok || via != "console" && !strings.Contains(answer, "other.test is not an IM domain") {
 			t.Errorf("an unknown domain via %s: %.300q", via, answer)
 		}
+		r.wantSetting("directory.domains", "x.test, other.test")
+		cli("settings", "reset", "directory.domains")
 	}
 
 	// These are the entries that earlier releases wrote.

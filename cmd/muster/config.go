@@ -102,6 +102,9 @@ func (c configFlags) send(a *app, route string, acceptDeletion bool) (plan confi
 	for _, deletion := range plan.Deletions {
 		fmt.Fprintln(a.out, "Warning:", oneLine(deletion), "Until then, muster retention cancel stops it.")
 	}
+	for _, warning := range plan.Warnings {
+		fmt.Fprintln(a.out, "Warning:", oneLine(warning))
+	}
 	if len(plan.Changes) == 0 {
 		fmt.Fprintln(a.out, "No changes.")
 	}

@@ -37,6 +37,10 @@ func TestConfigFile(t *testing.T) {
 		if contains(t, out, "sales.x.test", "+bob@x.test", "365d"); status != differStatus || strings.Contains(out, testSecret) {
 			t.Errorf("status %d: %s %s", status, out, errs)
 		}
+		const warning = "Warning: sso.domain: sales.x.test is not an IM domain"
+		if alone, _, _ := s.run("config", "diff", file("settings: {sso.domain: sales.x.test}")); !strings.Contains(alone, warning) || strings.Contains(out, warning) {
+			t.Errorf("a setting without its domain:\n%swith it:\n%s", alone, out)
+		}
 		for text, want := range map[string]string{
 			strings.Replace(example, "group:Traders", "group:Typo", 1): "walls Trading: there is no wall group Typo",
 			strings.Replace(example, "365d", "soon", 1):                "line 5: settings archive.max_age",

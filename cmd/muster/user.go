@@ -156,6 +156,9 @@ func (a *app) change(method, path string, in any, done string) error {
 		done += fmt.Sprintf(" (log index %d)", d.Index)
 	}
 	fmt.Fprintln(a.out, done)
+	if d.Warning != "" {
+		fmt.Fprintln(a.errs, "warning:", oneLine(d.Warning))
+	}
 	return nil
 }
 

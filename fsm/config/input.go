@@ -7,11 +7,6 @@ import (
 	"strings"
 	"time"
 	"unicode"
-
-	"muster/fsm"
-	"muster/internal/fault"
-	"muster/internal/jid"
-	"muster/internal/phrase"
 )
 
 // Separator is the delimiter between the items of a stored list.
@@ -33,28 +28,11 @@ func (s *StringSetting) List(sep Separator) *StringSetting {
 // IsList reports whether the setting was declared with List.
 func IsList(name string) bool { return registry[name] != nil && registry[name].separator != "" }
 
-// Domains marks the setting as holding IM domain names. Prepare then rejects any domain that this cluster does not
-// serve.
-func (s *StringSetting) Domains() *StringSetting {
-	s.d.domains = true
-	return s
-}
-
-var textNoDomain = phrase.New("settings.domain", "%s is not an IM domain of this cluster (%s); correct it, or add it with muster domain add")
-
 // Prepare converts a setting's value from the form that an administrator typed to the stored form, and validates it.
 // Pass the result to SetEntry.
-func Prepare(r fsm.Reader, name, typed string) (string, error) {
+func Prepare(name, typed string) (string, error) {
 	value := Normalize(name, typed)
-	if err := ValidateSetting(name, value); err != nil || !registry[name].domains {
-		return value, err
-	}
-	for _, domain := range strings.FieldsFunc(value, betweenItems) {
-		if j, err := jid.New("", domain, ""); err != nil || !IsDomain(r, j.Domain) {
-			return value, fault.New(fault.NotAcceptable, "setting.set", name, textNoDomain.Text(domain, strings.Join(Domains(r), ", ")))
-		}
-	}
-	return value, nil
+	return value, ValidateSetting(name, value)
 }
 
 func betweenItems(r rune) bool { return r == ',' || unicode.IsSpace(r) }
@@ -64,6 +42,7 @@ func betweenItems(r rune) bool { return r == ',' || unicode.IsSpace(r) }
 //   - A size becomes a number in the setting's unit.
 //   - A list uses the setting's separator.
 //   - Certificates become plain PEM.
+//   - Domain names become lowercase.
 //
 // The conversion happens before the log entry is proposed, so that nodes of older releases accept the value. A value
 // that cannot be converted is returned unchanged. ValidateSetting then reports the error.
@@ -75,6 +54,9 @@ func Normalize(name, value string) string {
 }
 
 func (d *Declaration) normalize(value string) string {
+	if d.domains {
+		value = strings.ToLower(value)
+	}
 	switch {
 	case d.certificates:
 		value, _ = plainCertificates(d.Name, value)

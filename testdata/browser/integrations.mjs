@@ -86,10 +86,13 @@ try {
     await test("Test failed", "certificate");
     await upload("Tomcat or CA certificate", join(dir, "callmanager.pem"));
     await fill("IM domain for CUCM users", "nope.test");
-    await test("nope.test is not an IM domain");
-    await page.click(button("Save")); // rejected; the password must survive
-    await page.waitForSelector(".field .error");
+    await test("Test failed", "not an IM domain");
     await fill("IM domain for CUCM users", cluster().domain);
+    const interval = page.locator('[name="callmanager.interval"]');
+    await interval.fill("45");
+    await page.click(button("Save")); // rejected; the password must survive
+    await page.waitForSelector(".field [aria-invalid]");
+    await interval.fill("45s");
     await test("Test passed");
     await save();
     await says(page, "up to date");

@@ -68,6 +68,7 @@ type Plan struct {
 	Changes   []Change `json:"changes"`
 	Unlisted  []Change `json:"unlisted,omitempty"`  // removals that require Request.Prune
 	Deletions []string `json:"deletions,omitempty"` // existing data that the retention changes delete
+	Warnings  []string `json:"warnings,omitempty"`  // changed settings that do not take effect yet
 }
 
 // Actions of a Change.

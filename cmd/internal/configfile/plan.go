@@ -49,6 +49,7 @@ func (s *session) plan(ctx context.Context) (*Plan, error) {
 		if err := plan.order(ctx, changes); err != nil {
 			return err
 		}
+		s.warnOfDomains(ctx, plan)
 		return s.previewRetention(ctx, plan)
 	})
 }
@@ -72,6 +73,20 @@ func (p *Plan) order(ctx context.Context, changes []Change) error {
 		changes = rejected
 	}
 	return ctx.Err()
+}
+
+// warnOfDomains adds the changed settings that name a domain that does not exist after the dry run.
+func (s *session) warnOfDomains(ctx context.Context, plan *Plan) {
+	after := operation.Pending[fsm.Reader](ctx, s.State)
+	for _, change := range plan.Changes {
+		if change.Section != settings.name {
+			continue
+		}
+		value, _, _ := config.Effective(after, change.Name, 0)
+		if warning := config.DomainWarning(after, change.Name, value); warning != "" {
+			plan.Warnings = append(plan.Warnings, change.Name+": "+warning)
+		}
+	}
 }
 
 // previewRetention adds the existing data that the changes of the dry run would delete.

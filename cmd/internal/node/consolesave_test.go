@@ -55,7 +55,7 @@ func TestAtomicSave(t *testing.T) {
 	}
 }
 
-func TestFormsRejectUnknownDomainsAndUsers(t *testing.T) {
+func TestFormsRejectInvalidValuesAndUnknownUsers(t *testing.T) {
 	d := newDesk(t)
 	session := d.logIn("administrator")
 	for _, tt := range []struct {
@@ -63,7 +63,6 @@ func TestFormsRejectUnknownDomainsAndUsers(t *testing.T) {
 		form url.Values
 		want string
 	}{
-		{"integrations/cucm", url.Values{"callmanager.domain": {"nope.test"}}, "nope.test is not an IM domain"},
 		{"integrations/cucm", url.Values{"callmanager.interval": {"45"}}, "from 5s to 24h; write a number with the unit"},
 		{"rooms/lobby@conference." + operatetest.Domain + "/members", url.Values{"jid": {"Alice;ghost"}, "affiliation": {"member"}}, "do not exist: ghost@"},
 	} {
@@ -91,5 +90,18 @@ func TestSessionsShowTheirOwnClient(t *testing.T) {
 	page := text(t, d.ask(console.Root+"users/alice@"+operatetest.Domain, d.logIn("administrator"), nil))
 	if !strings.Contains(page, `Web chat<small class="mono">web<`) || strings.Contains(page, `<small class="mono">desk<`) {
 		t.Error("the client's name is not on its own session only")
+	}
+}
+
+func TestFormsWarnOfUnknownDomains(t *testing.T) {
+	d := newDesk(t)
+	session := d.logIn("administrator")
+	if r := d.ask(console.Root+"settings", session, url.Values{"callmanager.domain": {"nope.test"}, "confirm": {"1"}}); r.StatusCode != nethttp.StatusSeeOther {
+		t.Fatalf("status %d", r.StatusCode)
+	}
+	for _, path := range []string{"integrations/cucm", "settings?search=callmanager.domain"} {
+		if !strings.Contains(text(t, d.ask(console.Root+path, session, nil)), "nope.test is not an IM domain") {
+			t.Errorf("%s has no warning", path)
+		}
 	}
 }

@@ -42,6 +42,7 @@ type settingView struct {
 	Edited   string // the content of the field; Shown unless it was edited
 	InWords  string // Edited, if it is a duration or size
 	Wrong    string
+	Warning  string         // does not prevent saving
 	Conflict bool           // it was edited here and changed elsewhere
 	Later    string         // why it cannot be changed yet
 	Last     *settingChange // who changed it last
@@ -105,10 +106,11 @@ func (q *request) settingView(s adminapi.Setting) settingView {
 		v.Highest = "" // no practical limit
 	}
 	if v.Edited, v.Conflict = q.edit(s.Name, v.Shown); v.Dirty() {
-		if _, err := config.Prepare(q.c.o.State, s.Name, v.Edited); err != nil {
+		if _, err := config.Prepare(s.Name, v.Edited); err != nil {
 			v.Wrong = q.texts.server(fault.Public(fault.Reword(err)))
 		}
 	}
+	v.Warning = q.texts.server(config.DomainWarning(q.c.o.State, s.Name, v.Edited))
 	v.InWords = q.texts.inWords(s.Declaration, v.Edited)
 	if err := fault.Reword(config.CheckVersion(s.Name, q.version())); err != nil {
 		v.Later = fault.Public(err)

@@ -49,15 +49,15 @@ func (o *Operator) SetSetting(ctx context.Context, name string, c adminapi.Setti
 	if err != nil {
 		return adminapi.Done{}, err
 	}
-	value, err := config.Prepare(o.pending(ctx), name, c.Value)
-	if err != nil { // the value may name a domain that was just added through another node
-		o.current(ctx)
-		value, err = config.Prepare(o.pending(ctx), name, c.Value)
-	}
+	value, err := config.Prepare(name, c.Value)
 	if err := errors.Join(o.known(name), err); err != nil {
 		return adminapi.Done{}, err
 	}
-	return o.change(ctx, config.SetEntry(name, value, id))
+	done, err := o.change(ctx, config.SetEntry(name, value, id))
+	if err == nil {
+		done.Warning = config.DomainWarning(o.pending(ctx), name, value)
+	}
+	return done, err
 }
 
 // known says why the cluster cannot change the setting yet.

@@ -45,7 +45,7 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 		return health.Report{}, err
 	}
 	results, list := checks.Redundancy(s), []health.Check{checks.Users(o.p.State, o.p.Directory)}
-	results = slices.Concat(results, checks.Failovers(cluster.Nodes(o.p.State), s.HA.Nodes), checks.Authorities(o.p.State, time.Now()))
+	results = slices.Concat(results, checks.Failovers(cluster.Nodes(o.p.State), s.HA.Nodes), checks.Authorities(o.p.State, time.Now()), checks.DomainSettings(o.p.State))
 	if o.p.CheckNetwork {
 		list = append(list, checks.Network(s.Nodes, s.Status.Domains)...)
 		if !user.IsZero() {
