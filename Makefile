@@ -57,6 +57,15 @@ test: ## Run all Go tests
 js-test: ## Unit tests of the web chat (needs Node.js; installs jsdom)
 	edges/http/chat/jstest/run.sh
 
+smoke: build ## One cluster on the latest release's data, with slixmpp, Chromium and kill -9 (installs them)
+	testdata/smoke/run.sh
+
+compat: build ## Replay the documented examples of earlier releases against this build (installs PostgreSQL)
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags compat -count=1 -timeout 30m ./cmd/musterd/compattest
+
+timed-test: ## Go tests that measure real time, and so need an idle machine
+	$(GO) test -vet=off -tags long -count=1 -p 1 $(sort $(dir $(addprefix ./,$(shell git grep --untracked -l '^//go:build long' -- '*_test.go'))))
+
 guide: ## Build and test the example of docs/adding-a-feature.md
 	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
 
@@ -71,7 +80,7 @@ fuzz: ## Run each fuzz target for ten seconds, or FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz
 
 lint: ## gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
-	.ci/run lint scripts
+	.ci/run lint staticcheck scripts
 
 bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
@@ -114,7 +123,7 @@ pictures: build ## Regenerate the operator guide's screenshots from a demo clust
 	testdata/browser/run.sh docs/operator/console
 
 crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL and Exim)
-	$(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
 
 postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C: PGDIR= PGPORT=
 	testdata/postgres.sh $(or $(PGDIR),/tmp/muster-postgres) $(or $(PGPORT),15432)
@@ -126,7 +135,7 @@ bench-postgres: ## Text searches in 1,000,000 messages in PostgreSQL (installs i
 	$(GO) test -vet=off -tags crash -run '^$$' -bench Search -benchtime 1x -timeout 30m ./feature/compliance/postgres
 
 chaos: build ## Inject process, disk and network faults under load; SHORT=1 for the short form, PEERS=1 to compare with ejabberd
-	$(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)
 
 wan: build ## Measure the bandwidth between sites, in network namespaces (needs root and iproute2)
 	$(GO) test -tags chaos -count=1 -v -timeout 30m -run '^TestWANBandwidth$$' ./cmd/musterd/crashtest
@@ -146,8 +155,11 @@ scale: build ## Failover, fallback and rolling restart at the rated size; SHORT=
 	bin/musterbench scale --nodes $(NODES) --users $(USERS) --contacts $(CONTACTS) --rosters $(ROSTERS) --ports $(PORTS) \
 		$(if $(DATA),--data '$(DATA)') $(if $(SHORT),--chatters 50 --rate 50 --steady 1s --settle 0s --fallback-delay 0s --timeout 2m) $(ARGS)
 
-check: ## Run all CI steps
+check: ## Build, lint, all unit tests and a smoke cluster: what CI runs
 	.ci/run
+
+check-long: ## All other tests; SINCE=COMMIT runs only those that the changed paths need
+	.ci/run --long $(SINCE)
 
 reference: ## Regenerate docs/reference, sort the translations and list the missing ones
 	$(GO) test -vet=off ./cmd/muster -run '^TestReference$$' -args -update-reference

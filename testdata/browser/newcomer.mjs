@@ -17,11 +17,6 @@ const step = async (name, fn) => {
 
 const inspect = (path) => inspectPage(page, path, problems);
 
-// One template generates the forms of all operations. With FORMS_PART=N, all are loaded but only a sixth is inspected.
-const PARTS = 6, part = process.env.FORMS_PART;
-let forms = 0;
-const sampled = (path) => !part || !path.startsWith("/console/do/") || forms++ % PARTS === part % PARTS;
-
 try {
   await step("a wrong password is refused", async () => {
     await logIn(page, { jid: "admin", password: "guess" });
@@ -40,7 +35,7 @@ try {
       seen.add(pathname);
       const answer = await page.goto(url);
       if (answer.status() !== 200) problems.push(`${pathname}: ${answer.status()}`);
-      if (sampled(pathname)) await inspect(pathname);
+      await inspect(pathname);
       waiting.push(...(await page.$$eval("a[href^='/console/']", (all) => all.map((a) => a.href))));
     }
     assert(seen.size > 25, `only ${seen.size} pages were found`);

@@ -8,7 +8,7 @@
 #   RESTORE=only testdata/browser/run.sh  tests only a legal hold across a restore, with PostgreSQL
 #   CISCO=only testdata/browser/run.sh  tests only the migration from Cisco IM and Presence; DEB=FILE installs that package for it
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, and those of the chat into DIR/../chat
-#   testdata/browser/run.sh --install   only installs what the tests need
+#   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
 #
 # API_EXAMPLES is the number of random requests for each REST API operation (default 20).
 # Chromium comes from the system's packages; what drives it goes into .cache/ and is kept.
@@ -35,6 +35,7 @@ if ! cmp -s "$HERE/package.json" "$BROWSER_MODULES/installed.json"; then
 	npm install --prefix "$BROWSER_MODULES" --no-package-lock --no-audit --no-fund --loglevel error || fail "the packages cannot be installed"
 	cp "$HERE/package.json" "$BROWSER_MODULES/installed.json"
 fi
+[ "${1:-}" != --install-browser ] || exit 0
 PROBE=$ROOT/.cache/api
 install_probe() {
 	[ ! -x "$PROBE/bin/schemathesis" ] || return 0

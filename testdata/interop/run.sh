@@ -3,7 +3,7 @@
 #
 #   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, SIP_FEDERATION=no Kamailio and SIPp as federated servers, TURN=no coturn's clients, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, PEERING=no peer clusters, MIGRATION=no imports from ejabberd and Prosody
 #
-# With --install it only installs what the tests need.
+# With --install it only installs what the tests need, and with --install-slixmpp only the Python packages.
 # Without a file it brings a cluster of its own up in a scratch folder, and down again.
 # slixmpp goes into a virtual environment under .cache/ that is kept, xmpp.js beside it.
 set -euo pipefail
@@ -69,6 +69,7 @@ if ! cmp -s "$HERE/requirements.txt" "$VENV/requirements.txt"; then
 	"$VENV/bin/pip" install --quiet --disable-pip-version-check -r "$HERE/requirements.txt" || fail "slixmpp cannot be installed"
 	cp "$HERE/requirements.txt" "$VENV/requirements.txt"
 fi
+[ "$CLUSTER" != --install-slixmpp ] || exit 0
 
 if [ "${TOKENS:-yes}" != no ] && ! cmp -s "$HERE/package.json" "$MODULES/installed.json"; then
 	command -v npm >/dev/null || fail "node and npm are needed (Debian: apt-get install nodejs npm)"
