@@ -40,7 +40,7 @@ type plan struct {
 }
 
 // planOf reads the settings.
-func planOf(live *config.Live, text string) *plan {
+func (d *Directory) planOf(live *config.Live, text string) *plan {
 	p := &plan{text: text, base: live.String(setBase), filter: live.String(setFilter), pattern: live.String(setUserDN), account: live.String(setBindDN),
 		timeout: live.Duration(setTimeout), domains: split(live.String(setDomains))}
 	kind := presets[live.String(setKind)]
@@ -61,7 +61,7 @@ func planOf(live *config.Live, text string) *plan {
 	}
 	addresses, _ := parseServers(live.String(setServers)) // checked when it was set; none else
 	for _, a := range addresses {
-		p.servers = append(p.servers, &server{address: a, binding: make(chan struct{}, 1), trust: &tls.Config{MinVersion: tls.VersionTLS12, ServerName: a.host, RootCAs: roots}})
+		p.servers = append(p.servers, &server{address: a, dial: d.o.Dial, binding: make(chan struct{}, 1), trust: &tls.Config{MinVersion: tls.VersionTLS12, ServerName: a.host, RootCAs: roots}})
 	}
 	return p
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -43,6 +44,8 @@ type Options struct {
 	Outside *outside.Hub           // nil: failures are tracked by this Directory alone
 	Logger  *slog.Logger           // nil: slog.Default
 
+	// Dial connects to a server at "host:port"; nil: TCP.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Epoch returns a value that changes when a user's login is revoked, which invalidates cached results; may be nil.
 	Epoch func(who jid.JID) uint64
 	// Observe receives the account state that a login revealed, before Check returns; may be nil.
@@ -70,6 +73,9 @@ func New(o Options) *Directory {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
+	if o.Dial == nil {
+		o.Dial = dialTCP
+	}
 	d := &Directory{o: o, places: make(chan struct{}, maxChecks), memory: newMemory(), reading: reading{places: make(chan struct{}, maxReads)}}
 	d.system = o.Outside.System(d.spec())
 	return d
@@ -92,7 +98,7 @@ func (d *Directory) plan() *plan {
 				s.close()
 			}
 		}
-		d.current = planOf(d.o.Live, text)
+		d.current = d.planOf(d.o.Live, text)
 		d.memory.forget()
 		d.cards.forget()
 	}

@@ -55,7 +55,7 @@ func (d *Directory) Readdress(ctx context.Context, users []jid.JID, scheme, doma
 	if len(now.servers) == 0 {
 		return nil, nil
 	}
-	next := planOf(d.o.Live.With(map[string]string{user.Scheme.Name(): scheme}), "")
+	next := d.planOf(d.o.Live.With(map[string]string{user.Scheme.Name(): scheme}), "")
 	switch {
 	case now.untrusting != nil:
 		return nil, now.untrusting

@@ -24,6 +24,7 @@ const (
 type server struct {
 	address
 	trust *tls.Config
+	dial  func(ctx context.Context, address string) (net.Conn, error)
 
 	binding chan struct{} // held during a bind of the search account that may be rejected
 
@@ -54,6 +55,10 @@ func (tell reporter) step(what string, do func() (string, error)) error {
 	return err
 }
 
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
 // open makes a connection with TLS.
 func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -61,7 +66,7 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 	due, _ := ctx.Deadline()
 	var raw net.Conn
 	err := tell.step("connect", func() (_ string, err error) {
-		if raw, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(s.host, s.port)); err != nil {
+		if raw, err = s.dial(ctx, net.JoinHostPort(s.host, s.port)); err != nil {
 			return "", err
 		}
 		return raw.RemoteAddr().String(), raw.SetDeadline(due)
