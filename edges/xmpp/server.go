@@ -201,6 +201,7 @@ func (s *Server) Start(context.Context) error {
 		r.close()
 		return err
 	}
+	s.workers.setStopped(false)
 	r.done.Go(r.sweep)
 	r.done.Go(func() { s.tokens.write(r.ctx) })
 	if s.last != nil {
@@ -216,6 +217,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
 	r := s.run
 	s.run, s.started = nil, time.Now()
+	s.workers.setStopped(true)
 	s.mu.Unlock()
 	if r == nil {
 		return nil

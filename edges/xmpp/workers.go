@@ -21,8 +21,9 @@ const (
 // A presence storm makes thousands of streams ready at once. Raft's goroutines would wait behind all of them in the
 // Go run queue, so tasks beyond a limit wait in a backlog instead. A task that has started, and may block, does not count.
 type workers struct {
-	mu   sync.Mutex
-	idle []*worker // the one that became idle last is taken first
+	mu      sync.Mutex
+	idle    []*worker // the one that became idle last is taken first
+	stopped bool      // no sweeper runs, so workers end instead of becoming idle
 
 	limit    int32        // of starting
 	starting atomic.Int32 // tasks that have a worker and have not started
@@ -104,12 +105,24 @@ func (w *workers) work(k *worker) {
 func (w *workers) rest(k *worker) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.idle) >= maxIdleWorkers {
+	if w.stopped || len(w.idle) >= maxIdleWorkers {
 		return false
 	}
 	k.since = time.Now()
 	w.idle = append(w.idle, k)
 	return true
+}
+
+// setStopped follows the server's state. Stopping ends the idle workers; tasks still run.
+func (w *workers) setStopped(stopped bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped = stopped; stopped {
+		for _, k := range w.idle {
+			close(k.next)
+		}
+		w.idle = nil
+	}
 }
 
 // sweep ends the workers that have been idle for long; they are the first in the list.
