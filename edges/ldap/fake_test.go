@@ -45,16 +45,6 @@ type fakePerson struct {
 // newFake starts one on the loopback interface, with a certificate that is valid until then.
 func newFake(t *testing.T, until time.Time, people ...fakePerson) (f *fake, authority string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return newFakeOn(t, l, until, people...)
-}
-
-// newFakeOn serves on l, which must have the address 127.0.0.1.
-func newFakeOn(t *testing.T, l net.Listener, until time.Time, people ...fakePerson) (f *fake, authority string) {
-	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +52,10 @@ func newFakeOn(t *testing.T, l net.Listener, until time.Time, people ...fakePers
 	cert := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "directory"}, NotBefore: until.Add(-48 * time.Hour), NotAfter: until,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, &key.PublicKey, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
