@@ -8,70 +8,75 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/loopback"
 )
 
 func TestAccounts(t *testing.T) {
 	t.Parallel()
-	people := staff()
-	address := func(name string) jid.JID { return jid.MustParse(name + "@corp.test") }
-	want := map[jid.JID]user.Directory{address("alice"): {}, address("nobody"): {Status: user.DirectoryMissing}, address("a*"): {Status: user.DirectoryMissing}}
-	disabled := user.Directory{Status: user.DirectoryDisabled}
-	for _, tt := range []struct {
-		name, attribute, value string
-		want                   user.Directory
-	}{
-		{"disabled", "userAccountControl", "66050", disabled},
-		{"expired", "accountExpires", "130000000000000000", disabled},
-		{"unlimited", "accountExpires", "0", user.Directory{}},
-		{"locked", "pwdAccountLockedTime", "000001010000Z", disabled},
-		{"lockout", "pwdAccountLockedTime", "20260101000000Z", user.Directory{}},
-		{"inactivated", "nsAccountLock", "TRUE", disabled},
-		{"windows", "pwdLastSet", "116444736600000000", user.Directory{PasswordSet: 60}},
-		{"reset", "pwdLastSet", "0", user.Directory{PasswordSet: user.MustChangePassword}},
-		{"ppolicy", "pwdChangedTime", "19700101000100Z", user.Directory{PasswordSet: 60}},
-		{"garbage", "pwdChangedTime", "Z", user.Directory{}},
-	} {
-		people = append(people, fakePerson{dn: "uid=" + tt.name, attributes: map[string]string{"uid": tt.name, tt.attribute: tt.value}})
-		want[address(tt.name)] = tt.want
-	}
-	f, authority := newFake(t, valid(), people...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.timeout", "10s")
-	users := append(slices.Collect(maps.Keys(want)), address("twin")) // ambiguous, so omitted
-	for _, sizeLimit := range []int{0, 3} {
-		f.mu.Lock()
-		f.most = sizeLimit
-		f.mu.Unlock()
-		got, err := w.Accounts(t.Context(), users)
-		if err != nil || !maps.EqualFunc(got, want, func(a, b user.Directory) bool { return a.Status == b.Status && a.PasswordSet == b.PasswordSet }) {
-			t.Errorf("size limit %d: %v, %v", sizeLimit, got, err)
+	loopback.Simulate(t, func(t *testing.T) {
+		people := staff()
+		address := func(name string) jid.JID { return jid.MustParse(name + "@corp.test") }
+		want := map[jid.JID]user.Directory{address("alice"): {}, address("nobody"): {Status: user.DirectoryMissing}, address("a*"): {Status: user.DirectoryMissing}}
+		disabled := user.Directory{Status: user.DirectoryDisabled}
+		for _, tt := range []struct {
+			name, attribute, value string
+			want                   user.Directory
+		}{
+			{"disabled", "userAccountControl", "66050", disabled},
+			{"expired", "accountExpires", "120000000000000000", disabled}, // 1981; virtual time starts in 2000
+			{"unlimited", "accountExpires", "0", user.Directory{}},
+			{"locked", "pwdAccountLockedTime", "000001010000Z", disabled},
+			{"lockout", "pwdAccountLockedTime", "20260101000000Z", user.Directory{}},
+			{"inactivated", "nsAccountLock", "TRUE", disabled},
+			{"windows", "pwdLastSet", "116444736600000000", user.Directory{PasswordSet: 60}},
+			{"reset", "pwdLastSet", "0", user.Directory{PasswordSet: user.MustChangePassword}},
+			{"ppolicy", "pwdChangedTime", "19700101000100Z", user.Directory{PasswordSet: 60}},
+			{"garbage", "pwdChangedTime", "Z", user.Directory{}},
+		} {
+			people = append(people, fakePerson{dn: "uid=" + tt.name, attributes: map[string]string{"uid": tt.name, tt.attribute: tt.value}})
+			want[address(tt.name)] = tt.want
 		}
-	}
-	f.silence(true)
-	w.set("directory.timeout", "100ms")
-	if got, err := w.Accounts(t.Context(), users); !fault.Is(err, fault.Unavailable) {
-		t.Errorf("unresponsive server: %v, %v", got, err)
-	}
+		f, authority := newFake(t, valid(), people...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		users := append(slices.Collect(maps.Keys(want)), address("twin")) // ambiguous, so omitted
+		for _, sizeLimit := range []int{0, 3} {
+			f.mu.Lock()
+			f.most = sizeLimit
+			f.mu.Unlock()
+			got, err := w.Accounts(t.Context(), users)
+			if err != nil || !maps.EqualFunc(got, want, func(a, b user.Directory) bool { return a.Status == b.Status && a.PasswordSet == b.PasswordSet }) {
+				t.Errorf("size limit %d: %v, %v", sizeLimit, got, err)
+			}
+		}
+		f.silence(true)
+		w.set("directory.timeout", "100ms")
+		if got, err := w.Accounts(t.Context(), users); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("unresponsive server: %v, %v", got, err)
+		}
+	})
 }
 
 func TestDirectoryURIScheme(t *testing.T) {
 	t.Parallel()
-	ann, bo := jid.MustParse("ann@corp.test"), jid.MustParse("bo@corp.test")
-	f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "uid=bo", attributes: map[string]string{"uid": "bo"}},
-		fakePerson{dn: "uid=ann", password: "secret", attributes: map[string]string{"uid": "ann", "mail": "Ann.Lee@mail.test", sipAttribute: "sip:alee@sip.test"}})...)
-	for attribute, uri := range map[string]jid.JID{"mail": jid.MustParse("ann.lee@mail.test"), sipAttribute: jid.MustParse("alee@sip.test")} {
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.timeout", "10s", "directory.uri_attribute", attribute)
-		if got, err := w.Readdress(t.Context(), []jid.JID{ann, bo}, user.SchemeDirectoryURI, ""); err != nil || !maps.Equal(got, map[jid.JID]jid.JID{ann: uri}) {
-			t.Errorf("to %s: %v, %v", attribute, got, err)
+	loopback.Simulate(t, func(t *testing.T) {
+		ann, bo := jid.MustParse("ann@corp.test"), jid.MustParse("bo@corp.test")
+		f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "uid=bo", attributes: map[string]string{"uid": "bo"}},
+			fakePerson{dn: "uid=ann", password: "secret", attributes: map[string]string{"uid": "ann", "mail": "Ann.Lee@mail.test", sipAttribute: "sip:alee@sip.test"}})...)
+		for attribute, uri := range map[string]jid.JID{"mail": jid.MustParse("ann.lee@mail.test"), sipAttribute: jid.MustParse("alee@sip.test")} {
+			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.uri_attribute", attribute)
+			if got, err := w.Readdress(t.Context(), []jid.JID{ann, bo}, user.SchemeDirectoryURI, ""); err != nil || !maps.Equal(got, map[jid.JID]jid.JID{ann: uri}) {
+				t.Errorf("to %s: %v, %v", attribute, got, err)
+			}
+			w.set(user.Scheme.Name(), user.SchemeDirectoryURI)
+			if _, err := w.Check(t.Context(), uri, "secret"); err != nil {
+				t.Errorf("login as %s: %v", uri, err)
+			}
+			if _, err := w.Check(t.Context(), ann, "secret"); err == nil {
+				t.Error("the user ID still logs in")
+			}
+			if got, err := w.Readdress(t.Context(), []jid.JID{uri}, user.SchemeUserID, ann.Domain); err != nil || got[uri] != ann {
+				t.Errorf("back from %s: %v, %v", attribute, got, err)
+			}
 		}
-		w.set(user.Scheme.Name(), user.SchemeDirectoryURI)
-		if _, err := w.Check(t.Context(), uri, "secret"); err != nil {
-			t.Errorf("login as %s: %v", uri, err)
-		}
-		if _, err := w.Check(t.Context(), ann, "secret"); err == nil {
-			t.Error("the user ID still logs in")
-		}
-		if got, err := w.Readdress(t.Context(), []jid.JID{uri}, user.SchemeUserID, ann.Domain); err != nil || got[uri] != ann {
-			t.Errorf("back from %s: %v, %v", attribute, got, err)
-		}
-	}
+	})
 }

@@ -18,6 +18,8 @@ import (
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
+
+	"muster/internal/testutil/loopback"
 )
 
 // fake is a directory of a few people. It says yes to an empty password, as Active Directory does.
@@ -55,7 +57,7 @@ func newFake(t *testing.T, until time.Time, people ...fakePerson) (f *fake, auth
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := loopback.Of(t).Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package ldap
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/loopback"
 	"muster/log"
 	"muster/monitor"
 )
@@ -46,8 +46,8 @@ func newWorld(t *testing.T, settings ...string) *world {
 	rig := fsmtest.New(t, cluster.Module(), config.Module())
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "0123456789abcdef0123456789abcdef", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}))
 	w := &world{t: t, rig: rig, alarms: monitor.NewAlarms(nil)}
-	w.Directory = New(Options{Live: config.NewLive(rig.M, 1), Secret: func() (string, error) { return "search", nil }, Alarms: w.alarms})
-	w.set("directory.base", "dc=corp", "directory.bind_dn", bindDN, "directory.timeout", "500ms")
+	w.Directory = New(Options{Live: config.NewLive(rig.M, 1), Secret: func() (string, error) { return "search", nil }, Alarms: w.alarms, Dial: loopback.Of(t).Dial})
+	w.set("directory.base", "dc=corp", "directory.bind_dn", bindDN)
 	w.set(settings...)
 	return w
 }
@@ -66,11 +66,14 @@ func (w *world) check(user, password string) (Person, error) {
 
 func valid() time.Time { return time.Now().Add(time.Hour) }
 
+// TestPasswords uses real sockets and the default dialer.
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	f, authority := newFake(t, valid(), staff()...)
 	for _, scheme := range []string{"ldap://", "ldaps://"} {
-		w := newWorld(t)
+		w := newWorld(t, "directory.timeout", "10s") // the maximum
+		w.o.Dial = nil
+		w.Directory = New(w.o)
 		if scheme == "ldaps://" {
 			f, authority = newSecure(t)
 		}
@@ -115,106 +118,114 @@ func newSecure(t *testing.T) (*fake, string) {
 
 func TestNamesWithoutSearch(t *testing.T) {
 	t.Parallel()
-	f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "alice@ad.corp", password: "w"})...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.user_dn", "uid={user},ou=people,dc=corp")
-	if _, err := w.check(`müller,\20(2)\20jörg`, "ü"); err != nil {
-		t.Error(err)
-	}
-	if _, err := w.check(`x,ou=people,dc=corp`, "x"); !fault.Is(err, fault.Unauthorized) || f.tried(`uid=x\,ou=people\,dc=corp,ou=people,dc=corp`) != 1 {
-		t.Errorf("a name changed the DN: %v", err)
-	}
-	w.set("directory.user_dn", "{user}@ad.corp")
-	if _, err := w.check("alice", "w"); err != nil {
-		t.Error(err)
-	}
-	if _, err := w.check(`alice\40ad.corp`, "w"); !fault.Is(err, fault.Unauthorized) {
-		t.Errorf("a name that holds an @: %v", err)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), append(staff(), fakePerson{dn: "alice@ad.corp", password: "w"})...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.user_dn", "uid={user},ou=people,dc=corp")
+		if _, err := w.check(`müller,\20(2)\20jörg`, "ü"); err != nil {
+			t.Error(err)
+		}
+		if _, err := w.check(`x,ou=people,dc=corp`, "x"); !fault.Is(err, fault.Unauthorized) || f.tried(`uid=x\,ou=people\,dc=corp,ou=people,dc=corp`) != 1 {
+			t.Errorf("a name changed the DN: %v", err)
+		}
+		w.set("directory.user_dn", "{user}@ad.corp")
+		if _, err := w.check("alice", "w"); err != nil {
+			t.Error(err)
+		}
+		if _, err := w.check(`alice\40ad.corp`, "w"); !fault.Is(err, fault.Unauthorized) {
+			t.Errorf("a name that holds an @: %v", err)
+		}
+	})
 }
 
 func TestFailover(t *testing.T) {
 	t.Parallel()
-	dead, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, and never says a word
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dead.Close()
-	f, authority := newFake(t, valid(), staff()...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldaps://"+dead.Addr().String()+",ldap://127.0.0.1:"+f.port)
-	if _, err := w.check("alice", "wonder land"); err != nil {
-		t.Fatal("a dead first server:", err)
-	}
-	w.watch(t.Context())
-	if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Warning || !strings.Contains(a[0].Reason, dead.Addr().String()) {
-		t.Errorf("alarms with a dead first server: %+v", a)
-	}
-	f.drop()
-	if _, err := w.check(`o\27brien`, "x"); err != nil {
-		t.Error("connections that waited have died:", err)
-	}
-	f.silence(true)
-	if _, err := w.check("gone", "x"); !fault.Is(err, fault.Unavailable) {
-		t.Errorf("no server answers: %v", err)
-	}
-	if _, err := w.check("alice", "wonder land"); err != nil {
-		t.Error("what is remembered is good while no server answers:", err)
-	}
-	w.watch(t.Context())
-	if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Critical {
-		t.Errorf("alarms without any server: %+v", a)
-	}
-	f.silence(false)
-	w.set("directory.servers", "ldap://127.0.0.1:"+f.port)
-	w.watch(t.Context())
-	if a := w.alarms.Active(); len(a) != 0 {
-		t.Errorf("alarms once all is well: %+v", a)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		dead, err := loopback.Of(t).Listen("127.0.0.1:0") // takes connections, and never says a word
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer dead.Close()
+		f, authority := newFake(t, valid(), staff()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldaps://"+dead.Addr().String()+",ldap://127.0.0.1:"+f.port)
+		if _, err := w.check("alice", "wonder land"); err != nil {
+			t.Fatal("a dead first server:", err)
+		}
+		w.watch(t.Context())
+		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Warning || !strings.Contains(a[0].Reason, dead.Addr().String()) {
+			t.Errorf("alarms with a dead first server: %+v", a)
+		}
+		f.drop()
+		if _, err := w.check(`o\27brien`, "x"); err != nil {
+			t.Error("connections that waited have died:", err)
+		}
+		f.silence(true)
+		if _, err := w.check("gone", "x"); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("no server answers: %v", err)
+		}
+		if _, err := w.check("alice", "wonder land"); err != nil {
+			t.Error("what is remembered is good while no server answers:", err)
+		}
+		w.watch(t.Context())
+		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Critical {
+			t.Errorf("alarms without any server: %+v", a)
+		}
+		f.silence(false)
+		w.set("directory.servers", "ldap://127.0.0.1:"+f.port)
+		w.watch(t.Context())
+		if a := w.alarms.Active(); len(a) != 0 {
+			t.Errorf("alarms once all is well: %+v", a)
+		}
+	})
 }
 
 func TestExaminationNamesTheFailingStep(t *testing.T) {
 	t.Parallel()
-	f, _ := newFake(t, valid(), staff()...)
-	expired, old := newFake(t, time.Now().Add(-time.Hour), staff()...)
-	alice := jid.MustParse("alice@corp.test")
-	for _, tt := range []struct{ name, port, authority, password, step, result string }{
-		{"expired certificate", expired.port, old, "", "TLS", "expired"},
-		{"unknown authority", f.port, old, "", "TLS", "unknown authority"},
-		{"nobody listens", "1", old, "", "connect", "refused"},
-	} {
-		w := newWorld(t, "directory.authorities", tt.authority, "directory.servers", "ldap://127.0.0.1:"+tt.port)
-		steps := w.Examine(t.Context(), alice, tt.password)
-		last := steps[len(steps)-1]
-		if last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.result) {
-			t.Errorf("%s: %+v", tt.name, steps)
+	loopback.Simulate(t, func(t *testing.T) {
+		f, _ := newFake(t, valid(), staff()...)
+		expired, old := newFake(t, time.Now().Add(-time.Hour), staff()...)
+		alice := jid.MustParse("alice@corp.test")
+		for _, tt := range []struct{ name, port, authority, password, step, result string }{
+			{"expired certificate", expired.port, old, "", "TLS", "expired"},
+			{"unknown authority", f.port, old, "", "TLS", "unknown authority"},
+			{"nobody listens", "1", old, "", "connect", "refused"},
+		} {
+			w := newWorld(t, "directory.authorities", tt.authority, "directory.servers", "ldap://127.0.0.1:"+tt.port)
+			steps := w.Examine(t.Context(), alice, tt.password)
+			last := steps[len(steps)-1]
+			if last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.result) {
+				t.Errorf("%s: %+v", tt.name, steps)
+			}
+			if _, err := w.check("alice", "wonder land"); !fault.Is(err, fault.Unavailable) {
+				t.Errorf("%s: a log-in gives %v", tt.name, err)
+			}
 		}
-		if _, err := w.check("alice", "wonder land"); !fault.Is(err, fault.Unavailable) {
-			t.Errorf("%s: a log-in gives %v", tt.name, err)
+		f, authority := newFake(t, valid(), staff()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		for password, ok := range map[string]bool{"wonder land": true, "wrong": false} {
+			steps := w.Examine(t.Context(), alice, password)
+			if last := steps[len(steps)-1]; last.Step != "password" || last.OK != ok {
+				t.Errorf("%q: %+v", password, steps)
+			}
 		}
-	}
-	f, authority := newFake(t, valid(), staff()...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
-	for password, ok := range map[string]bool{"wonder land": true, "wrong": false} {
-		steps := w.Examine(t.Context(), alice, password)
-		if last := steps[len(steps)-1]; last.Step != "password" || last.OK != ok {
-			t.Errorf("%q: %+v", password, steps)
-		}
-	}
+	})
 }
 
 func TestExaminationReadsTheSearchBases(t *testing.T) {
 	t.Parallel()
-	f, authority := newFake(t, valid(), staff()...)
-	for _, tt := range []struct{ setting, value, step string }{
-		{"directory.base", "ou=nope,dc=corp,dc=test", "user search base"},
-		{"directory.filter", "(nothing={user})", "user search base"},
-		{"directory.groups_base", "ou=nope,dc=corp,dc=test", "group search base"},
-	} {
-		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
-		steps := w.Examine(t.Context(), jid.JID{}, "")
-		if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.setting) {
-			t.Errorf("%s: %+v", tt.setting, steps)
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), staff()...)
+		for _, tt := range []struct{ setting, value, step string }{
+			{"directory.base", "ou=nope,dc=corp,dc=test", "user search base"},
+			{"directory.filter", "(nothing={user})", "user search base"},
+			{"directory.groups_base", "ou=nope,dc=corp,dc=test", "group search base"},
+		} {
+			w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, tt.setting, tt.value)
+			steps := w.Examine(t.Context(), jid.JID{}, "")
+			if last := steps[len(steps)-1]; last.OK || last.Step != tt.step || !strings.Contains(last.Result, tt.setting) {
+				t.Errorf("%s: %+v", tt.setting, steps)
+			}
 		}
-	}
+	})
 }
 
 func TestServerAddresses(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/outside"
+	"muster/internal/testutil/loopback"
 )
 
 func (f *fake) change(fn func(*fake)) {
@@ -21,19 +21,17 @@ func (f *fake) change(fn func(*fake)) {
 	fn(f)
 }
 
-// twoServers returns a directory that has served a login, and a function that advances the policy's clock.
-func twoServers(t *testing.T) (w *world, first, second *fake, advance func(time.Duration)) {
+// twoServers returns a directory that has served a login.
+func twoServers(t *testing.T) (w *world, first, second *fake) {
 	people := append(staff(), fakePerson{dn: "cn=team,dc=corp", attributes: map[string]string{"cn": "team", "member": aliceDN + "\ncn=eva,dc=child,dc=corp"}})
 	first, one := newFake(t, valid(), people...)
 	second, two := newFake(t, valid(), people...)
 	w = newWorld(t, "directory.authorities", one+two, "directory.remember", "0s", "directory.groups", "(cn=team)", "directory.timeout", "1s",
 		"directory.servers", "ldap://127.0.0.1:"+first.port+",ldap://127.0.0.1:"+second.port)
-	var ahead atomic.Int64
-	w.system = outside.NewHub(outside.Options{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }}).System(w.spec())
 	if _, err := w.check("alice", "wonder land"); err != nil {
 		t.Fatal(err)
 	}
-	return w, first, second, func(d time.Duration) { ahead.Add(int64(d)) }
+	return w, first, second
 }
 
 func TestFailureClasses(t *testing.T) {
@@ -59,82 +57,90 @@ func TestFailureClasses(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			w, first, second, advance := twoServers(t)
-			if first.change(tt.first); tt.second != nil {
-				second.change(tt.second)
-			}
-			if tt.drop {
-				first.drop()
-			}
-			if _, err := w.check(`o\27brien`, "x"); fault.CodeOf(err) != tt.code {
-				t.Errorf("login: %v", err)
-			}
-			advance(5 * time.Minute)
-			if s := w.system.Status(); s.State != tt.state {
-				t.Errorf("status: %+v", s)
-			}
+			loopback.Simulate(t, func(t *testing.T) {
+				w, first, second := twoServers(t)
+				if first.change(tt.first); tt.second != nil {
+					second.change(tt.second)
+				}
+				if tt.drop {
+					first.drop()
+				}
+				if _, err := w.check(`o\27brien`, "x"); fault.CodeOf(err) != tt.code {
+					t.Errorf("login: %v", err)
+				}
+				time.Sleep(5 * time.Minute)
+				if s := w.system.Status(); s.State != tt.state {
+					t.Errorf("status: %+v", s)
+				}
+			})
 		})
 	}
 }
 
 func TestRejectedAccountIsTriedOnce(t *testing.T) {
 	t.Parallel()
-	w, first, second, advance := twoServers(t)
-	first.change(func(f *fake) { f.people, f.binds = staff()[1:], nil })
-	second.change(func(f *fake) { f.people = staff()[1:] })
-	first.drop()
-	w.plan().servers[0].bound = time.Time{}
-	expect := func(when string, want int) {
-		t.Helper()
-		if got := first.tried(bindDN) + second.tried(bindDN); got != want {
-			t.Fatalf("%s: %d binds, want %d", when, got, want)
+	loopback.Simulate(t, func(t *testing.T) {
+		w, first, second := twoServers(t)
+		first.change(func(f *fake) { f.people, f.binds = staff()[1:], nil })
+		second.change(func(f *fake) { f.people = staff()[1:] })
+		first.drop()
+		w.plan().servers[0].bound = time.Time{}
+		expect := func(when string, want int) {
+			t.Helper()
+			if got := first.tried(bindDN) + second.tried(bindDN); got != want {
+				t.Fatalf("%s: %d binds, want %d", when, got, want)
+			}
 		}
-	}
-	var logins sync.WaitGroup
-	for i := range 16 {
-		logins.Go(func() { _, _ = w.check(fmt.Sprint("user", i), "x") })
-	}
-	logins.Wait()
-	w.watch(t.Context())
-	w.Examine(outside.AsRoutine(t.Context()), jid.JID{}, "")
-	expect("a burst of logins, the watch and the Troubleshooter", 1)
-	if a := w.alarms.Active(); len(a) != 1 || !strings.Contains(a[0].Reason, "muster ldap password") {
-		t.Errorf("alarms: %+v", a)
-	}
-	w.Examine(t.Context(), jid.JID{}, "")
-	expect("an administrator's test", 2)
-	advance(outside.DefaultPause + time.Second)
-	_, _ = w.check("alice", "wonder land")
-	expect("after the pause", 3)
+		var logins sync.WaitGroup
+		for i := range 16 {
+			logins.Go(func() { _, _ = w.check(fmt.Sprint("user", i), "x") })
+		}
+		logins.Wait()
+		w.watch(t.Context())
+		w.Examine(outside.AsRoutine(t.Context()), jid.JID{}, "")
+		expect("a burst of logins, the watch and the Troubleshooter", 1)
+		if a := w.alarms.Active(); len(a) != 1 || !strings.Contains(a[0].Reason, "muster ldap password") {
+			t.Errorf("alarms: %+v", a)
+		}
+		w.Examine(t.Context(), jid.JID{}, "")
+		expect("an administrator's test", 2)
+		time.Sleep(outside.DefaultPause + time.Second)
+		_, _ = w.check("alice", "wonder land")
+		expect("after the pause", 3)
 
-	w.set("directory.user_dn", "uid={user},ou=people,dc=corp")
-	if _, err := w.check("alice", "wonder land"); err != nil || w.system.Suspended() == nil {
-		t.Errorf("a direct bind does not need the suspended search account: %v", err)
-	}
-	first.change(func(f *fake) { f.people = staff() })
-	second.change(func(f *fake) { f.people = staff() })
-	if w.Examine(t.Context(), jid.JID{}, ""); w.system.Suspended() != nil {
-		t.Error("a successful test did not end the suspension")
-	}
+		w.set("directory.user_dn", "uid={user},ou=people,dc=corp")
+		if _, err := w.check("alice", "wonder land"); err != nil || w.system.Suspended() == nil {
+			t.Errorf("a direct bind does not need the suspended search account: %v", err)
+		}
+		first.change(func(f *fake) { f.people = staff() })
+		second.change(func(f *fake) { f.people = staff() })
+		if w.Examine(t.Context(), jid.JID{}, ""); w.system.Suspended() != nil {
+			t.Error("a successful test did not end the suspension")
+		}
+	})
 }
 
 func TestNewPasswordIsUsedAtOnce(t *testing.T) {
 	t.Parallel()
-	w, _, _, _ := twoServers(t)
-	w.o.Secret = func() (string, error) { return "wrong", nil }
-	if _, err := w.check(`o\27brien`, "x"); !fault.Is(err, fault.Unavailable) || w.system.Suspended() == nil {
-		t.Errorf("a pooled connection hides the wrong password: %v", err)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		w, _, _ := twoServers(t)
+		w.o.Secret = func() (string, error) { return "wrong", nil }
+		if _, err := w.check(`o\27brien`, "x"); !fault.Is(err, fault.Unavailable) || w.system.Suspended() == nil {
+			t.Errorf("a pooled connection hides the wrong password: %v", err)
+		}
+	})
 }
 
 func TestReferredMemberIsSkipped(t *testing.T) {
 	t.Parallel()
-	w, _, _, _ := twoServers(t)
-	groups, err := w.ReadGroups(t.Context(), []string{"corp.test"}, true, func(int, int) {})
-	if err != nil || len(groups) != 1 || len(groups[0].People) != 1 {
-		t.Errorf("got %+v, %v", groups, err)
-	}
-	if s := w.system.Status(); s.State != outside.Healthy || !strings.Contains(s.LastRefusal, "cn=eva") {
-		t.Errorf("status: %+v", s)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		w, _, _ := twoServers(t)
+		groups, err := w.ReadGroups(t.Context(), []string{"corp.test"}, true, func(int, int) {})
+		if err != nil || len(groups) != 1 || len(groups[0].People) != 1 {
+			t.Errorf("got %+v, %v", groups, err)
+		}
+		if s := w.system.Status(); s.State != outside.Healthy || !strings.Contains(s.LastRefusal, "cn=eva") {
+			t.Errorf("status: %+v", s)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
+	"muster/internal/testutil/loopback"
 )
 
 const bobDN = "uid=bob,ou=people,dc=corp"
@@ -32,38 +33,40 @@ func names(found []person.Card) string {
 
 func TestFind(t *testing.T) {
 	t.Parallel()
-	f, authority := newFake(t, valid(), colleagues()...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
-	for _, tt := range []struct {
-		name, filter string
-		terms        map[string]string
-		want         string
-	}{
-		{"part of a name", "", map[string]string{"last": "lidd"}, "alice"},
-		{"letters that filters know", "", map[string]string{"nick": "(bobby) müller, j"}, "bob"},
-		{"a wildcard is a letter", "", map[string]string{"nick": "*"}, ""},
-		{"a filter is no name", "", map[string]string{"nick": ")(uid=*"}, ""},
-		{"user name with an escape", "", map[string]string{"nick": "brien"}, `o\27brien`},
-		{"two terms", "", map[string]string{"first": "bob", "email": "corp.test"}, "bob"},
-		{"two terms of two people", "", map[string]string{"first": "bob", "email": "alice"}, ""},
-		{"named by e-mail address", "(mail={address})", map[string]string{"email": "b"}, "bob"},
-		{"named by the part before the @", "(&(objectClass=person)(mail={user}@{domain}))", map[string]string{"first": "b"}, "bob"},
-		{"named by an address elsewhere", "(mail={user}@example.com)", map[string]string{"first": "b"}, ""},
-	} {
-		w.set("directory.filter", tt.filter)
-		found, err := w.Find(t.Context(), "corp.test", tt.terms, 10)
-		if err != nil || names(found) != tt.want {
-			t.Errorf("%s: %q, %v", tt.name, names(found), err)
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), colleagues()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		for _, tt := range []struct {
+			name, filter string
+			terms        map[string]string
+			want         string
+		}{
+			{"part of a name", "", map[string]string{"last": "lidd"}, "alice"},
+			{"letters that filters know", "", map[string]string{"nick": "(bobby) müller, j"}, "bob"},
+			{"a wildcard is a letter", "", map[string]string{"nick": "*"}, ""},
+			{"a filter is no name", "", map[string]string{"nick": ")(uid=*"}, ""},
+			{"user name with an escape", "", map[string]string{"nick": "brien"}, `o\27brien`},
+			{"two terms", "", map[string]string{"first": "bob", "email": "corp.test"}, "bob"},
+			{"two terms of two people", "", map[string]string{"first": "bob", "email": "alice"}, ""},
+			{"named by e-mail address", "(mail={address})", map[string]string{"email": "b"}, "bob"},
+			{"named by the part before the @", "(&(objectClass=person)(mail={user}@{domain}))", map[string]string{"first": "b"}, "bob"},
+			{"named by an address elsewhere", "(mail={user}@example.com)", map[string]string{"first": "b"}, ""},
+		} {
+			w.set("directory.filter", tt.filter)
+			found, err := w.Find(t.Context(), "corp.test", tt.terms, 10)
+			if err != nil || names(found) != tt.want {
+				t.Errorf("%s: %q, %v", tt.name, names(found), err)
+			}
 		}
-	}
-	w.set("directory.filter", "")
-	if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp.test"}, 1); err != nil || len(found) != 1 {
-		t.Errorf("at most one: %v, %v", found, err)
-	}
-	w.set("directory.domains", "other.test")
-	if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp"}, 10); err != nil || len(found) != 0 {
-		t.Errorf("a domain that is not in the directory: %v, %v", found, err)
-	}
+		w.set("directory.filter", "")
+		if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp.test"}, 1); err != nil || len(found) != 1 {
+			t.Errorf("at most one: %v, %v", found, err)
+		}
+		w.set("directory.domains", "other.test")
+		if found, err := w.Find(t.Context(), "corp.test", map[string]string{"email": "corp"}, 10); err != nil || len(found) != 0 {
+			t.Errorf("a domain that is not in the directory: %v, %v", found, err)
+		}
+	})
 }
 
 // TestActiveDirectoryFilter: its rules are not for the fake to judge, but the filter is one, and names are searched by their beginning.
@@ -78,48 +81,52 @@ func TestActiveDirectoryFilter(t *testing.T) {
 
 func TestCards(t *testing.T) {
 	t.Parallel()
-	f, authority := newFake(t, valid(), colleagues()...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
-	bob := jid.MustParse("bob@corp.test")
-	card, err := w.Card(t.Context(), bob)
-	if err != nil || card.Text[person.Name] != "Bob (Bobby) Müller, Jr." || card.Text[person.Phone] != "+49 30 1" || card.Text[person.Department] != "Sales" || !bytes.HasPrefix(card.Photo, []byte("\x89PNG")) {
-		t.Errorf("%+v, %v", card, err)
-	}
-	if _, err := w.Card(t.Context(), jid.MustParse("nobody@corp.test")); !fault.Is(err, fault.Unauthorized) {
-		t.Errorf("nobody: %v", err)
-	}
-	w.set("directory.attributes", "phone=ipPhone, photo=")
-	if card, err = w.Card(t.Context(), bob); err != nil || card.Text[person.Phone] != "77" || card.Photo != nil {
-		t.Errorf("with other attributes: %+v, %v", card, err)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), colleagues()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		bob := jid.MustParse("bob@corp.test")
+		card, err := w.Card(t.Context(), bob)
+		if err != nil || card.Text[person.Name] != "Bob (Bobby) Müller, Jr." || card.Text[person.Phone] != "+49 30 1" || card.Text[person.Department] != "Sales" || !bytes.HasPrefix(card.Photo, []byte("\x89PNG")) {
+			t.Errorf("%+v, %v", card, err)
+		}
+		if _, err := w.Card(t.Context(), jid.MustParse("nobody@corp.test")); !fault.Is(err, fault.Unauthorized) {
+			t.Errorf("nobody: %v", err)
+		}
+		w.set("directory.attributes", "phone=ipPhone, photo=")
+		if card, err = w.Card(t.Context(), bob); err != nil || card.Text[person.Phone] != "77" || card.Photo != nil {
+			t.Errorf("with other attributes: %+v, %v", card, err)
+		}
+	})
 }
 
 // TestSlowDirectory: who searches waits once, and log-ins do not notice.
 func TestSlowDirectory(t *testing.T) {
 	t.Parallel()
-	f, authority := newFake(t, valid(), colleagues()...)
-	w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
-	bob := jid.MustParse("bob@corp.test")
-	if _, err := w.Card(t.Context(), bob); err != nil {
-		t.Fatal(err)
-	}
-	f.silence(true)
-	terms := map[string]string{"nick": "bob"}
-	if found, err := w.Find(t.Context(), "corp.test", terms, 10); err == nil {
-		t.Errorf("a mute directory finds %v", found)
-	}
-	if !w.reading.rests() {
-		t.Error("the next one has to wait, too")
-	}
-	if err := w.system.Status().Servers[0].Error; err != "" {
-		t.Errorf("log-ins pass the server over: %v", err)
-	}
-	r, _ := w.cards.get(bob)
-	r.until = r.until.Add(-cardMemory)
-	w.cards.known[bob] = r
-	if card, err := w.Card(t.Context(), bob); err != nil || card.Text[person.First] != "Bob" {
-		t.Errorf("what was known is forgotten: %+v, %v", card, err)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		f, authority := newFake(t, valid(), colleagues()...)
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port)
+		bob := jid.MustParse("bob@corp.test")
+		if _, err := w.Card(t.Context(), bob); err != nil {
+			t.Fatal(err)
+		}
+		f.silence(true)
+		terms := map[string]string{"nick": "bob"}
+		if found, err := w.Find(t.Context(), "corp.test", terms, 10); err == nil {
+			t.Errorf("a mute directory finds %v", found)
+		}
+		if !w.reading.rests() {
+			t.Error("the next one has to wait, too")
+		}
+		if err := w.system.Status().Servers[0].Error; err != "" {
+			t.Errorf("log-ins pass the server over: %v", err)
+		}
+		r, _ := w.cards.get(bob)
+		r.until = r.until.Add(-cardMemory)
+		w.cards.known[bob] = r
+		if card, err := w.Card(t.Context(), bob); err != nil || card.Text[person.First] != "Bob" {
+			t.Errorf("what was known is forgotten: %+v, %v", card, err)
+		}
+	})
 }
 
 func TestAttributeNames(t *testing.T) {
