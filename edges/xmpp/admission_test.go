@@ -97,41 +97,43 @@ func (f *fixture) busy() (free func()) {
 
 // TestLoginsWaitTheirTurn: while the node is busy with logins, clients wait before their handshake, and the bounded queue keeps the rest out.
 func TestLoginsWaitTheirTurn(t *testing.T) {
-	f := start(t, "c2s.login_queue", "2", "c2s.login_wait", "5m", "c2s.header_timeout", "100ms", "c2s.login_timeout", "10m")
-	here := f.online("alice", "desk")
-	free := f.busy()
-	direct, plain := f.dialTo(1), f.dial()
-	done := make(chan *client, 2)
-	go func() {
-		direct.conn = tlsClient(f, direct)
-		direct.send(openStream)
-		done <- direct
-	}()
-	go func() {
-		plain.startTLS(f)
-		done <- plain
-	}()
-	f.until("both wait", func() bool { return f.srv.Figures().LoginsWaiting == 2 })
-	late := f.dial()
-	late.send(openStream)
-	late.expect(`</stream:features>`)
-	late.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-	late.expect(`^<stream:error><resource-constraint `)
-	other := f.dialTo(1)
-	if rest := other.closedWithoutHandshake(f); rest == nil {
-		t.Error("a connection got its handshake though the queue is full")
-	}
-	here.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`) // who has a session needs no turn
-	here.expect(`type="result" id="p"`)
-	f.set("c2s.header_timeout", "5m") // the test's own machine may be slow; that the wait is not counted has been seen
-	free()
-	for range 2 {
-		c := <-done
-		c.login("bob")
-	}
-	if m := f.srv.Figures(); m.LoginsWaiting != 0 || m.Refused["login_queue"] != 2 {
-		t.Errorf("metrics %+v", m)
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.login_queue", "2", "c2s.login_wait", "5m", "c2s.header_timeout", "100ms", "c2s.login_timeout", "10m")
+		here := f.online("alice", "desk")
+		free := f.busy()
+		direct, plain := f.dialTo(1), f.dial()
+		done := make(chan *client, 2)
+		go func() {
+			direct.conn = tlsClient(f, direct)
+			direct.send(openStream)
+			done <- direct
+		}()
+		go func() {
+			plain.startTLS(f)
+			done <- plain
+		}()
+		f.until("both wait", func() bool { return f.srv.Figures().LoginsWaiting == 2 })
+		late := f.dial()
+		late.send(openStream)
+		late.expect(`</stream:features>`)
+		late.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+		late.expect(`^<stream:error><resource-constraint `)
+		other := f.dialTo(1)
+		if rest := other.closedWithoutHandshake(f); rest == nil {
+			t.Error("a connection got its handshake though the queue is full")
+		}
+		here.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`) // who has a session needs no turn
+		here.expect(`type="result" id="p"`)
+		time.Sleep(time.Second) // time in the queue does not count towards c2s.header_timeout
+		free()
+		for range 2 {
+			c := <-done
+			c.login("bob")
+		}
+		if m := f.srv.Figures(); m.LoginsWaiting != 0 || m.Refused["login_queue"] != 2 {
+			t.Errorf("metrics %+v", m)
+		}
+	})
 }
 
 // closedWithoutHandshake returns why the handshake failed.
@@ -141,14 +143,16 @@ func (c *client) closedWithoutHandshake(f *fixture) error {
 }
 
 func TestLoginWaitIsBounded(t *testing.T) {
-	f := start(t, "c2s.login_wait", "100ms")
-	defer f.busy()()
-	if err := f.dialTo(1).closedWithoutHandshake(f); err == nil {
-		t.Error("a connection got its handshake")
-	}
-	if m := f.srv.Figures(); m.Refused["login_wait"] != 1 || m.LoginsWaiting != 0 {
-		t.Errorf("metrics %+v", m)
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.login_wait", "100ms")
+		defer f.busy()()
+		if err := f.dialTo(1).closedWithoutHandshake(f); err == nil {
+			t.Error("a connection got its handshake")
+		}
+		if m := f.srv.Figures(); m.Refused["login_wait"] != 1 || m.LoginsWaiting != 0 {
+			t.Errorf("metrics %+v", m)
+		}
+	})
 }
 
 // TestSlowClientsHoldNoTurn: clients that say half of what is due keep nobody out.

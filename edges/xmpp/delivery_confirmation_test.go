@@ -42,31 +42,39 @@ func TestProofOfArrival(t *testing.T) {
 			c.tcp().SetLinger(0)
 			c.tcp().Close()
 		}, false},
-		{"it never answers", func(f *fixture, c *client, _ string) {
+	} {
+		t.Run(tt.name, func(t *testing.T) { checkProof(t, tt.taken, tt.then) })
+	}
+}
+
+func TestUnansweredPingProvesNothing(t *testing.T) {
+	timed(t, func(t *testing.T) {
+		checkProof(t, false, func(f *fixture, _ *client, _ string) {
 			f.set("c2s.probe_timeout", "100ms")
 			f.set("c2s.idle_timeout", "1s")
-		}, false},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			f := start(t)
-			c := f.online("alice", "desk")
-			s := f.router.session(c.full)
-			f.keep(s, 7)
-			c.expect(`<body>hello</body>`)
-			ping := c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
-			if n := s.confirmed(); len(n) > 0 {
-				t.Fatalf("%d counts as had before anything shows it", n)
-			}
-			tt.then(f, c, ping)
-			if tt.taken {
-				f.until("it has the message", func() bool { return slices.Equal(s.confirmed(), []uint64{7}) })
-				return
-			}
-			s.wait(t)
-			if len(s.confirmed()) > 0 || len(s.undelivered) != 1 {
-				t.Errorf("confirmed %d, given back %d", s.confirmed(), len(s.undelivered))
-			}
 		})
+	})
+}
+
+// checkProof delivers a message and a ping, calls then, and checks whether the message counts as taken.
+func checkProof(t *testing.T, taken bool, then func(f *fixture, c *client, ping string)) {
+	f := start(t)
+	c := f.online("alice", "desk")
+	s := f.router.session(c.full)
+	f.keep(s, 7)
+	c.expect(`<body>hello</body>`)
+	ping := c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
+	if n := s.confirmed(); len(n) > 0 {
+		t.Fatalf("%d counts as had before anything shows it", n)
+	}
+	then(f, c, ping)
+	if taken {
+		f.until("it has the message", func() bool { return slices.Equal(s.confirmed(), []uint64{7}) })
+		return
+	}
+	s.wait(t)
+	if len(s.confirmed()) > 0 || len(s.undelivered) != 1 {
+		t.Errorf("confirmed %d, given back %d", s.confirmed(), len(s.undelivered))
 	}
 }
 

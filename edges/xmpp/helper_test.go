@@ -24,6 +24,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/security/certs"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/loopback"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -259,7 +260,12 @@ func testAccounts(tb testing.TB) accounts {
 	return out
 }
 
-var testCA = sync.OnceValues(func() (*certs.CA, error) { return certs.NewCA("test", time.Now()) })
+// testCA is not cached, because tests run on different clocks.
+func testCA() (*certs.CA, error) { return certs.NewCA("test", time.Now()) }
+
+// timed runs a test of timeouts or rates in virtual time. Other tests use real sockets, because only those reach the
+// poller. TestTimeoutsOnSockets (build tag long) replaces it.
+var timed = loopback.Simulate
 
 // fixture is a started server.
 type fixture struct {
@@ -327,12 +333,13 @@ func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings
 	rig.Must(config.AddDomainEntry(testDomain))
 	f := &fixture{tb: tb, rig: rig, live: config.NewLive(rig.M, 1), logs: &logBuffer{}, ca: ca,
 		router: &fakeRouter{sessions: map[jid.JID]*fakeSession{}}}
+	f.relaxLoginTimeouts()
 	for i := 0; i+1 < len(settings); i += 2 {
 		f.set(settings[i], settings[i+1])
 	}
 	o := Options{
 		Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: f.router,
-		State: rig.M, Live: f.live, Key: testKey,
+		State: rig.M, Live: f.live, Key: testKey, Listen: loopback.Of(tb).Listen,
 		Logger: slog.New(slog.NewTextHandler(f.logs, nil)),
 	}
 	a := testAuth(tb)
@@ -351,6 +358,13 @@ func (f *fixture) set(name, value string) {
 	f.tb.Helper()
 	f.rig.Must(config.SetEntry(name, value, 0))
 	f.live.Reload()
+}
+
+// relaxLoginTimeouts raises the defaults that an overloaded machine could exceed.
+func (f *fixture) relaxLoginTimeouts() {
+	for _, name := range []string{"c2s.header_timeout", "c2s.login_wait", "c2s.login_timeout"} {
+		f.set(name, "2m")
+	}
 }
 
 // in returns the fixture for a subtest.
@@ -388,7 +402,7 @@ func (f *fixture) dial() *client { return f.dialTo(0) }
 
 func (f *fixture) dialTo(listener int) *client {
 	f.tb.Helper()
-	c, err := net.Dial("tcp", f.srv.Addresses()[listener].String())
+	c, err := loopback.Of(f.tb).Dial(context.Background(), f.srv.Addresses()[listener].String())
 	if err != nil {
 		f.tb.Fatal(err)
 	}

@@ -35,30 +35,31 @@ func (f *fixture) stages() map[string]func() *client {
 
 // TestBombsAreRefusedAtOnce: the stream is closed within 100 ms (S1). The best of several tries counts: the machine may be busy.
 func TestBombsAreRefusedAtOnce(t *testing.T) {
-	f := start(t, "c2s.unlimited_networks", "127.0.0.0/8")
-	for stage, reach := range f.stages() {
+	for stage := range new(fixture).stages() {
 		for name, bomb := range bombs {
 			t.Run(name+" "+stage, func(t *testing.T) {
-				f.in(t)
-				var took []time.Duration
-				for range 5 {
-					c := reach()
-					begin := time.Now()
-					c.send(bomb)
-					c.expect(`<stream:error><(restricted-xml|not-well-formed) `)
-					if rest := c.closed(); !strings.HasSuffix(rest, closeTag) {
-						t.Fatalf("not closed: %q", rest)
+				timed(t, func(t *testing.T) {
+					f := start(t, "c2s.unlimited_networks", "127.0.0.0/8")
+					var took []time.Duration
+					for range 5 {
+						c := f.stages()[stage]()
+						begin := time.Now()
+						c.send(bomb)
+						c.expect(`<stream:error><(restricted-xml|not-well-formed) `)
+						if rest := c.closed(); !strings.HasSuffix(rest, closeTag) {
+							t.Fatalf("not closed: %q", rest)
+						}
+						took = append(took, time.Since(begin))
+						c.conn.Close()
 					}
-					took = append(took, time.Since(begin))
-					c.conn.Close()
-				}
-				if slices.Min(took) > 100*time.Millisecond {
-					t.Errorf("took %v", took)
-				}
+					if slices.Min(took) > 100*time.Millisecond {
+						t.Errorf("took %v", took)
+					}
+					f.until("nothing is left", func() bool { return f.srv.Figures().Connections == 0 })
+				})
 			})
 		}
 	}
-	f.until("nothing is left", func() bool { return f.srv.Figures().Connections == 0 })
 }
 
 // heap returns the bytes in use after collection.

@@ -23,6 +23,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/security/certs"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/loopback"
 	"muster/log"
 	"muster/router"
 	"muster/router/presencestore"
@@ -98,7 +99,7 @@ func startReal(t *testing.T) *fixture {
 func startReally(t *testing.T, rig *fsmtest.Rig, live *config.Live, b Binder, ca *certs.CA, source *certs.Source) *fixture {
 	t.Helper()
 	srv, err := New(withAuth(Options{Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: b,
-		Registrar: register.NewRegistrar(rig.M, live, onRig{rig}), State: rig.M, Live: live, Key: testKey, Logger: slog.New(slog.DiscardHandler)}, auth.Options{}))
+		Registrar: register.NewRegistrar(rig.M, live, onRig{rig}), State: rig.M, Live: live, Key: testKey, Listen: loopback.Of(t).Listen, Logger: slog.New(slog.DiscardHandler)}, auth.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,6 +107,7 @@ func startReally(t *testing.T, rig *fsmtest.Rig, live *config.Live, b Binder, ca
 		t.Fatal(err)
 	}
 	f := &fixture{tb: t, srv: srv, rig: rig, live: live, ca: ca}
+	f.relaxLoginTimeouts()
 	t.Cleanup(f.stop)
 	return f
 }
@@ -133,13 +135,16 @@ func TestOnTheRealRouter(t *testing.T) {
 		old.expect(`<stream:error><conflict`)
 		old.closed()
 	})
-	t.Run("what a lost client did not get comes back", func(t *testing.T) {
+}
+
+func TestRealRouterBouncesAfterExpiry(t *testing.T) {
+	timed(t, func(t *testing.T) {
+		f := startReal(t)
+		alice, bob := f.online("alice", "desk"), f.online("bob", "phone")
 		f.set("c2s.resume_timeout", "1s")
-		bob.tb = t
-		alice.tb = t
 		bob.send(enableResume)
 		bob.expect(`<enabled `)
-		f.in(t).drop(bob)
+		f.drop(bob)
 		alice.send(`<message to='bob@example.com/phone' type='chat' id='m3'><body>too late</body></message>`)
 		alice.expect(`<message [^>]*type="error" id="m3".*<service-unavailable`)
 	})

@@ -158,24 +158,26 @@ func (c *client) read(text string) {
 
 // TestClientHangsUpFirst: after the end of both streams the connection stays until the client closes it, or a moment is over.
 func TestClientHangsUpFirst(t *testing.T) {
-	f := start(t)
-	f.srv.partingTime = time.Hour
-	c := f.online("alice", "desk")
-	c.send("</stream:stream>")
-	c.expect("</stream:stream>")
-	f.router.session("alice@example.com/desk").wait(t) // it is over for everybody else
-	_ = c.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	if _, err := c.conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the server hung up first: %v", err)
-	}
-	c.conn.Close()
-	f.until("the server lets go of the connection", func() bool { return f.srv.running().streams.count() == 0 })
+	timed(t, func(t *testing.T) {
+		f := start(t)
+		f.srv.partingTime = time.Hour
+		c := f.online("alice", "desk")
+		c.send("</stream:stream>")
+		c.expect("</stream:stream>")
+		f.router.session("alice@example.com/desk").wait(t) // it is over for everybody else
+		_ = c.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		if _, err := c.conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the server hung up first: %v", err)
+		}
+		c.conn.Close()
+		f.until("the server lets go of the connection", func() bool { return f.srv.running().streams.count() == 0 })
 
-	f = start(t)
-	f.srv.partingTime = time.Millisecond
-	c = f.online("alice", "desk")
-	c.send("</stream:stream>")
-	if rest := c.closed(); rest != "</stream:stream>" {
-		t.Errorf("got %q", rest)
-	}
+		f = start(t)
+		f.srv.partingTime = time.Millisecond
+		c = f.online("alice", "desk")
+		c.send("</stream:stream>")
+		if rest := c.closed(); rest != "</stream:stream>" {
+			t.Errorf("got %q", rest)
+		}
+	})
 }

@@ -111,7 +111,13 @@ func TestFiveTries(t *testing.T) {
 
 // TestSlowLoris: nobody holds a connection by sending a byte now and then (S14).
 func TestSlowLoris(t *testing.T) {
-	f := start(t, "c2s.header_timeout", "300ms", "c2s.login_timeout", "700ms")
+	settings := []string{"c2s.header_timeout", "300ms", "c2s.login_timeout", "700ms"}
+	awaitRelease := func(f *fixture) {
+		f.until("nothing is left", func() bool {
+			m := f.srv.Figures()
+			return m.Connections == 0 && m.Unauthenticated == 0
+		})
+	}
 	drip := func(c *client, s string) time.Duration {
 		begin := time.Now()
 		go func() {
@@ -138,23 +144,25 @@ func TestSlowLoris(t *testing.T) {
 		{"before the bind", func(f *fixture, c *client) { c.startTLS(f); c.login("alice") }, strings.Repeat(" ", 200), 3 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := f.in(t)
-			c := f.dial()
-			tt.setup(f, c)
-			if d := drip(c, tt.send); d > tt.most {
-				t.Errorf("held for %v", d)
-			}
+			timed(t, func(t *testing.T) {
+				f := start(t, settings...)
+				c := f.dial()
+				tt.setup(f, c)
+				if d := drip(c, tt.send); d > tt.most {
+					t.Errorf("held for %v", d)
+				}
+				awaitRelease(f)
+			})
 		})
 	}
 	t.Run("in the handshake", func(t *testing.T) {
-		f := f.in(t)
-		c := f.dialTo(1)
-		c.send("\x16\x03\x01")
-		c.closed()
-	})
-	f.until("nothing is left", func() bool {
-		m := f.srv.Figures()
-		return m.Connections == 0 && m.Unauthenticated == 0
+		timed(t, func(t *testing.T) {
+			f := start(t, settings...)
+			c := f.dialTo(1)
+			c.send("\x16\x03\x01")
+			c.closed()
+			awaitRelease(f)
+		})
 	})
 }
 
@@ -185,7 +193,6 @@ func TestTooManyUnauthenticated(t *testing.T) {
 
 // TestThrottle: a flood is read late, not dropped, and an administrator's is not.
 func TestThrottle(t *testing.T) {
-	f := start(t, "c2s.stanza_burst", "10", "c2s.stanza_rate", "100")
 	var b strings.Builder
 	for i := range 40 {
 		fmt.Fprintf(&b, `<message to='x@example.com' id='%d'/>`, i)
@@ -195,32 +202,36 @@ func TestThrottle(t *testing.T) {
 		slow bool
 	}{{"alice", true}, {"admin", false}} {
 		t.Run(tt.user, func(t *testing.T) {
-			f := f.in(t)
-			c := f.online(tt.user, "desk")
-			before := f.srv.Figures().Throttled
-			begin := time.Now()
-			c.send(b.String() + `<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-			c.expect(`id="p"`)
-			took, throttled := time.Since(begin), f.srv.Figures().Throttled > before
-			if throttled != tt.slow || tt.slow && took < 250*time.Millisecond {
-				t.Errorf("took %v, throttled %v", took, throttled)
-			}
+			timed(t, func(t *testing.T) {
+				f := start(t, "c2s.stanza_burst", "10", "c2s.stanza_rate", "100")
+				c := f.online(tt.user, "desk")
+				before := f.srv.Figures().Throttled
+				begin := time.Now()
+				c.send(b.String() + `<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+				c.expect(`id="p"`)
+				took, throttled := time.Since(begin), f.srv.Figures().Throttled > before
+				if throttled != tt.slow || tt.slow && took < 250*time.Millisecond {
+					t.Errorf("took %v, throttled %v", took, throttled)
+				}
+				if n := len(f.router.packets()); n != 41 {
+					t.Errorf("%d stanzas of 41", n)
+				}
+			})
 		})
-	}
-	if n := len(f.router.packets()); n != 82 {
-		t.Errorf("%d stanzas of 82", n)
 	}
 }
 
 func TestByteRate(t *testing.T) {
-	f := start(t, "c2s.byte_rate", "100000", "c2s.byte_burst", "4096")
-	c := f.online("alice", "desk")
-	begin := time.Now()
-	c.send(`<message to='x@example.com'><body>` + strings.Repeat("x", 50_000) + `</body></message><iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`id="p"`)
-	if took := time.Since(begin); took < 400*time.Millisecond {
-		t.Errorf("took %v", took)
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.byte_rate", "100000", "c2s.byte_burst", "4096")
+		c := f.online("alice", "desk")
+		begin := time.Now()
+		c.send(`<message to='x@example.com'><body>` + strings.Repeat("x", 50_000) + `</body></message><iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.expect(`id="p"`)
+		if took := time.Since(begin); took < 400*time.Millisecond {
+			t.Errorf("took %v", took)
+		}
+	})
 }
 
 // TestPanicsAreContained: a panic ends one stream (S28).

@@ -2,6 +2,7 @@ package xmpp
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -62,12 +63,12 @@ func TestGatheredStanzas(t *testing.T) {
 	}
 
 	st := s.st
-	var sent atomic.Int64
-	var full atomic.Bool
+	var sent, final atomic.Int64
+	final.Store(math.MaxInt64)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for !full.Load() {
+		for sent.Load() <= final.Load() {
 			if err := s.Buffer(message(fmt.Sprint("more", sent.Load()))); err != nil {
 				t.Error(err)
 				return
@@ -77,16 +78,13 @@ func TestGatheredStanzas(t *testing.T) {
 		}
 	}()
 	last, since := int64(-1), time.Now()
-	f.until("a write waits for the client", func() bool {
+	f.until("a write blocks and has released the fan-out", func() bool {
 		if n := sent.Load(); n != last {
 			last, since = n, time.Now()
 		}
-		return time.Since(since) > 200*time.Millisecond // longer than a write to a reading client takes
+		return st.wire.volley.Load() == nil && time.Since(since) > 200*time.Millisecond // longer than a write to a reading client takes
 	})
-	if st.wire.volley.Load() != nil {
-		t.Error("the others who get the stanza wait too")
-	}
-	full.Store(true)
+	final.Store(last)
 	c.expect(fmt.Sprintf(`id="more%d"`, last))
 	<-done
 }

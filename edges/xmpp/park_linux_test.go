@@ -14,6 +14,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -71,12 +72,22 @@ func TestDryReadDoesNotAsk(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.raw, w.read, w.parkable = raw, w.readOnce, true
+	awaitInput := func() {
+		t.Helper()
+		_ = server.SetReadDeadline(time.Now().Add(testPatience))
+		if err := raw.Read(func(fd uintptr) bool {
+			_, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK)
+			return err != syscall.EAGAIN
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	send := func(text string) {
 		t.Helper()
 		if _, err := io.WriteString(client, text); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * time.Millisecond) // it is on the same machine: it has arrived
+		awaitInput()
 	}
 	buf := make([]byte, 4)
 	read := func(want string, wantErr error) {
@@ -93,7 +104,7 @@ func TestDryReadDoesNotAsk(t *testing.T) {
 	read("g", nil)
 	read("", errWait)
 	client.Close()
-	time.Sleep(10 * time.Millisecond)
+	awaitInput()
 	read("", io.EOF)
 }
 
@@ -305,36 +316,38 @@ func TestFileNumbersAreUsedAgain(t *testing.T) {
 // TestKeyUpdate: a client that changes its keys, and asks for new ones of the server long after
 // the server's last write, goes on being served (RFC 8446 section 4.6.3).
 func TestKeyUpdate(t *testing.T) {
-	f := start(t, "c2s.write_timeout", "100ms")
-	var secrets strings.Builder
-	c := f.dialTo(1)
-	counting := &countingConn{Conn: c.conn}
-	conf := f.tlsConfig()
-	conf.KeyLogWriter, conf.MinVersion = &secrets, tls.VersionTLS13
-	secure := tls.Client(counting, conf)
-	if err := secure.Handshake(); err != nil {
-		t.Fatal(err)
-	}
-	counting.records = 0
-	c.conn = secure
-	c.send(openStream)
-	c.expect(`</stream:features>`)
-	c.login("alice")
-	c.bind("desk")
-	due := time.Now().Add(200 * time.Millisecond) // the deadline of the last write has passed then
-	f.until("some time has passed", func() bool { return time.Now().After(due) })
-	record := keyUpdate(t, secrets.String(), secure.ConnectionState().CipherSuite, uint64(counting.records))
-	before := f.srv.Figures().BytesOut
-	if _, err := counting.Write(record); err != nil {
-		t.Fatal(err)
-	}
-	f.until("the server has answered", func() bool { return f.srv.Figures().BytesOut > before })
-	for _, id := range []string{"one", "two"} {
-		if err := f.deliver(c.full, id); err != nil {
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.write_timeout", "100ms")
+		var secrets strings.Builder
+		c := f.dialTo(1)
+		counting := &countingConn{Conn: c.conn}
+		conf := f.tlsConfig()
+		conf.KeyLogWriter, conf.MinVersion = &secrets, tls.VersionTLS13
+		secure := tls.Client(counting, conf)
+		if err := secure.Handshake(); err != nil {
 			t.Fatal(err)
 		}
-		c.expect(`id="` + id + `"`)
-	}
+		counting.records = 0
+		c.conn = secure
+		c.send(openStream)
+		c.expect(`</stream:features>`)
+		c.login("alice")
+		c.bind("desk")
+		due := time.Now().Add(200 * time.Millisecond) // the deadline of the last write has passed then
+		f.until("some time has passed", func() bool { return time.Now().After(due) })
+		record := keyUpdate(t, secrets.String(), secure.ConnectionState().CipherSuite, uint64(counting.records))
+		before := f.srv.Figures().BytesOut
+		if _, err := counting.Write(record); err != nil {
+			t.Fatal(err)
+		}
+		f.until("the server has answered", func() bool { return f.srv.Figures().BytesOut > before })
+		for _, id := range []string{"one", "two"} {
+			if err := f.deliver(c.full, id); err != nil {
+				t.Fatal(err)
+			}
+			c.expect(`id="` + id + `"`)
+		}
+	})
 }
 
 // countingConn counts records: crypto/tls writes each with one Write.

@@ -201,39 +201,43 @@ func TestNothingIsLostWithoutManagement(t *testing.T) {
 
 // TestOverflowWithoutManagement: what was being written when too much waited is handed back, too.
 func TestOverflowWithoutManagement(t *testing.T) {
-	f := start(t, "c2s.queue_stanzas", "100", "c2s.write_timeout", "1s")
-	c := f.online("alice", "desk")
-	s := f.router.session(c.full)
-	accepted, err := f.stuff(s)
-	for err == nil {
-		if err = f.deliver(c.full, "more"); err == nil {
-			accepted++
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.queue_stanzas", "100", "c2s.write_timeout", "1s")
+		c := f.online("alice", "desk")
+		s := f.router.session(c.full)
+		accepted, err := f.stuff(s)
+		for err == nil {
+			if err = f.deliver(c.full, "more"); err == nil {
+				accepted++
+			}
 		}
-	}
-	if !fault.Is(err, fault.Overloaded) {
-		t.Fatal(err)
-	}
-	s.wait(t)
-	written := int(f.srv.Figures().StanzasOut)
-	if unread := 100; written+len(s.undelivered)-unread != accepted || len(s.undelivered) < 100+unread { // of what was written, the last hundred are remembered
-		t.Errorf("%d accepted, %d written, %d handed back", accepted, written, len(s.undelivered))
-	}
+		if !fault.Is(err, fault.Overloaded) {
+			t.Fatal(err)
+		}
+		s.wait(t)
+		written := int(f.srv.Figures().StanzasOut)
+		if unread := 100; written+len(s.undelivered)-unread != accepted || len(s.undelivered) < 100+unread { // of what was written, the last hundred are remembered
+			t.Errorf("%d accepted, %d written, %d handed back", accepted, written, len(s.undelivered))
+		}
+	})
 }
 
 // TestWriteStall: a client that reads nothing is lost after the write timeout (S14).
 func TestWriteStall(t *testing.T) {
-	f := start(t, "c2s.queue_bytes", "100000000", "c2s.write_timeout", "500ms")
-	c := f.online("alice", "desk")
-	s := f.router.session(c.full)
-	begin := time.Now()
-	if _, err := f.stuff(s); err != nil {
-		t.Fatal(err)
-	}
-	s.wait(t)
-	if took := time.Since(begin); took < 500*time.Millisecond {
-		t.Errorf("given up after %v", took)
-	}
-	f.until("the connection is gone", func() bool { return f.srv.Figures().Connections == 0 })
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.queue_bytes", "100000000", "c2s.write_timeout", "500ms")
+		c := f.online("alice", "desk")
+		s := f.router.session(c.full)
+		begin := time.Now()
+		if _, err := f.stuff(s); err != nil {
+			t.Fatal(err)
+		}
+		s.wait(t)
+		if took := time.Since(begin); took < 500*time.Millisecond {
+			t.Errorf("given up after %v", took)
+		}
+		f.until("the connection is gone", func() bool { return f.srv.Figures().Connections == 0 })
+	})
 }
 
 // TestAnswersAreBounded: a client that makes the edge answer and acknowledges nothing is ended like any that does not keep up.
@@ -243,24 +247,26 @@ func TestAnswersAreBounded(t *testing.T) {
 		"acknowledgements": `<r xmlns='urn:xmpp:sm:3'/>`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := start(t, "c2s.queue_stanzas", "100", "c2s.unlimited_networks", "127.0.0.0/8", "c2s.write_timeout", "100ms")
-			c, _ := f.managed("alice", "desk")
-			s := f.router.session(c.full)
-			go func() {
-				for flood := strings.Repeat(send, 50); ; {
-					if _, err := io.WriteString(c.conn, flood); err != nil {
-						return
+			timed(t, func(t *testing.T) {
+				f := start(t, "c2s.queue_stanzas", "100", "c2s.unlimited_networks", "127.0.0.0/8", "c2s.write_timeout", "100ms")
+				c, _ := f.managed("alice", "desk")
+				s := f.router.session(c.full)
+				go func() {
+					for flood := strings.Repeat(send, 50); ; {
+						if _, err := io.WriteString(c.conn, flood); err != nil {
+							return
+						}
 					}
-				}
-			}()
-			f.until("the session has no stream any more", func() bool {
-				inner := s.sink.(*session)
-				inner.mu.Lock()
-				defer inner.mu.Unlock()
-				if len(inner.pending) > 110 || inner.sm != nil && len(inner.sm.unacked) > 110 {
-					t.Fatalf("%d and %d wait", len(inner.pending), len(inner.sm.unacked))
-				}
-				return inner.over || inner.st == nil
+				}()
+				f.until("the session has no stream any more", func() bool {
+					inner := s.sink.(*session)
+					inner.mu.Lock()
+					defer inner.mu.Unlock()
+					if len(inner.pending) > 110 || inner.sm != nil && len(inner.sm.unacked) > 110 {
+						t.Fatalf("%d and %d wait", len(inner.pending), len(inner.sm.unacked))
+					}
+					return inner.over || inner.st == nil
+				})
 			})
 		})
 	}

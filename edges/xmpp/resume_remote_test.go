@@ -73,54 +73,58 @@ func TestResumeWaitsForTheCluster(t *testing.T) {
 
 // TestResumeIsPutOff: a session that nobody can look up now is not said not to exist.
 func TestResumeIsPutOff(t *testing.T) {
-	f, id := elsewhere(t, 10*time.Millisecond, func(context.Context, router.ResumeRequest) (Session, router.Resumed, error) {
-		return nil, router.Resumed{}, noQuorum()
+	timed(t, func(t *testing.T) {
+		f, id := elsewhere(t, 10*time.Millisecond, func(context.Context, router.ResumeRequest) (Session, router.Resumed, error) {
+			return nil, router.Resumed{}, noQuorum()
+		})
+		back := f.returning("alice")
+		back.send(resumeElement(id, 0))
+		back.expect(`^<stream:error><resource-constraint `)
+		back.closed()
+		if m := f.srv.Figures(); m.Resumed != 0 || m.ResumePutOff != 1 || m.ResumeFailed != 0 || m.Sessions != 0 {
+			t.Errorf("metrics %+v", m)
+		}
 	})
-	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`^<stream:error><resource-constraint `)
-	back.closed()
-	if m := f.srv.Figures(); m.Resumed != 0 || m.ResumePutOff != 1 || m.ResumeFailed != 0 || m.Sessions != 0 {
-		t.Errorf("metrics %+v", m)
-	}
 }
 
 // TestResumedTooLate: what the cluster hands over after the client was put off waits for it here. Meanwhile the client
 // was at another node: what it has got since is not what it is to get here.
 func TestResumedTooLate(t *testing.T) {
-	var f *fixture
-	proceed, late := make(chan struct{}), make(chan *fakeSession, 1)
-	f, id := elsewhere(t, 10*time.Millisecond, func(ctx context.Context, q router.ResumeRequest) (Session, router.Resumed, error) {
-		select {
-		case <-proceed:
-		case <-ctx.Done():
-			return nil, router.Resumed{}, ctx.Err()
+	timed(t, func(t *testing.T) {
+		var f *fixture
+		proceed, late := make(chan struct{}), make(chan *fakeSession, 1)
+		f, id := elsewhere(t, 10*time.Millisecond, func(ctx context.Context, q router.ResumeRequest) (Session, router.Resumed, error) {
+			select {
+			case <-proceed:
+			case <-ctx.Done():
+				return nil, router.Resumed{}, ctx.Err()
+			}
+			s, at, err := takeOver(f, q)
+			late <- s.(*fakeSession)
+			return s, at, err
+		})
+		first := f.returning("alice")
+		first.send(resumeElement(id, 4))
+		first.expect(`^<stream:error><resource-constraint `)
+		close(proceed)
+		f.until("the session is here", func() bool { return f.srv.Figures().Hibernated == 1 })
+		s := <-late
+		deliverKept(t, s)
+		back := f.returning("alice")
+		back.send(resumeElement(id, 6))
+		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+		for n := range 3 {
+			back.expect(fmt.Sprintf(`^<message [^>]*id="%d".*?</message>`, n))
 		}
-		s, at, err := takeOver(f, q)
-		late <- s.(*fakeSession)
-		return s, at, err
+		if n := s.confirmed(); len(n) != 0 {
+			t.Errorf("confirmed before they were sent: %d", n)
+		}
+		back.send(`<a xmlns='urn:xmpp:sm:3' h='8'/>`)
+		f.until("two are confirmed", func() bool { return slices.Equal(s.confirmed(), []uint64{1, 2}) })
+		if m := f.srv.Figures(); m.Resumed != 1 || m.Hibernated != 0 || m.Sessions != 1 {
+			t.Errorf("metrics %+v", m)
+		}
 	})
-	first := f.returning("alice")
-	first.send(resumeElement(id, 4))
-	first.expect(`^<stream:error><resource-constraint `)
-	close(proceed)
-	f.until("the session is here", func() bool { return f.srv.Figures().Hibernated == 1 })
-	s := <-late
-	deliverKept(t, s)
-	back := f.returning("alice")
-	back.send(resumeElement(id, 6))
-	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
-	for n := range 3 {
-		back.expect(fmt.Sprintf(`^<message [^>]*id="%d".*?</message>`, n))
-	}
-	if n := s.confirmed(); len(n) != 0 {
-		t.Errorf("confirmed before they were sent: %d", n)
-	}
-	back.send(`<a xmlns='urn:xmpp:sm:3' h='8'/>`)
-	f.until("two are confirmed", func() bool { return slices.Equal(s.confirmed(), []uint64{1, 2}) })
-	if m := f.srv.Figures(); m.Resumed != 1 || m.Hibernated != 0 || m.Sessions != 1 {
-		t.Errorf("metrics %+v", m)
-	}
 }
 
 // TestResumedUnseen: a client that lost the connection before it knew that it has its session here counts from elsewhere
@@ -184,23 +188,25 @@ func TestResumeSaysWhatWasHandled(t *testing.T) {
 
 // TestMovedWhileItIsTakenOver: a session that turns out to be at another node while its client resumes it here is asked for there.
 func TestMovedWhileItIsTakenOver(t *testing.T) {
-	f, c, id := resumable(t)
-	s := f.router.session(c.full)
-	busy, proceed := make(chan struct{}), make(chan struct{})
-	f.router.receive = func(*fakeSession, *stanza.Packet) error {
-		close(busy)
-		<-proceed
-		return fault.New(fault.Gone, "fake.receive", "", "")
-	}
-	c.send(`<message to='bob@example.com/x'><body>1</body></message>`)
-	<-busy
-	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	time.Sleep(50 * time.Millisecond) // it has found the session by then, and waits for the stanza: nothing tells that. If it has not, the test proves less
-	s.moved = true
-	s.sink.End(stanza.StreamConflict, "the session was resumed elsewhere")
-	close(proceed)
-	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+	timed(t, func(t *testing.T) {
+		f, c, id := resumable(t)
+		s := f.router.session(c.full)
+		busy, proceed := make(chan struct{}), make(chan struct{})
+		f.router.receive = func(*fakeSession, *stanza.Packet) error {
+			close(busy)
+			<-proceed
+			return fault.New(fault.Gone, "fake.receive", "", "")
+		}
+		c.send(`<message to='bob@example.com/x'><body>1</body></message>`)
+		<-busy
+		back := f.returning("alice")
+		back.send(resumeElement(id, 0))
+		time.Sleep(50 * time.Millisecond) // it has found the session by then, and waits for the stanza: nothing tells that. If it has not, the test proves less
+		s.moved = true
+		s.sink.End(stanza.StreamConflict, "the session was resumed elsewhere")
+		close(proceed)
+		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+	})
 }
 
 // TestComesBackToANodeThatItLeft: of a session that was resumed elsewhere only the cluster knows what became of it.

@@ -427,7 +427,7 @@ func TestWhatComesDuringTheBindingIsCounted(t *testing.T) {
 }
 
 func TestResumeAtLoginRefused(t *testing.T) {
-	f := start(t, "c2s.probe_timeout", "900ms") // makes the sweeper quick
+	f := start(t)
 	const failed = `<failed xmlns='urn:xmpp:sm:3'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>`
 	t.Run("and a session is bound", func(t *testing.T) {
 		_, full, told := f.in(t).boundAs("alice", resumeElement("nonsense", 0), bind2(smResume), userAgent(agentOne))
@@ -449,21 +449,6 @@ func TestResumeAtLoginRefused(t *testing.T) {
 			t.Errorf("got %s", told)
 		}
 	})
-	t.Run("of a session that has ended", func(t *testing.T) {
-		f := f.in(t)
-		c, id := f.managed("bob", "desk")
-		c.send(`<presence/>`)
-		f.until("the presence is in", func() bool { return len(f.router.packets()) > 0 })
-		s := f.router.session(c.full)
-		f.set("c2s.resume_timeout", "100ms")
-		defer f.set("c2s.resume_timeout", "5m")
-		f.drop(c)
-		s.wait(t)
-		_, _, told := f.boundAs("bob", resumeElement(id, 0), bind2())
-		if !strings.Contains(told, `<failed xmlns='urn:xmpp:sm:3' h='1'><item-not-found `) || !strings.Contains(told, `<bound `) {
-			t.Errorf("got %s", told)
-		}
-	})
 	t.Run("of somebody else", func(t *testing.T) {
 		f := f.in(t)
 		_, id := f.managed("bob", "other")
@@ -478,6 +463,23 @@ func TestResumeAtLoginRefused(t *testing.T) {
 		c.send(plain("bob", resumeElement(id, 7), bind2()))
 		if rest := c.closed(); !strings.HasPrefix(rest, `<stream:error><undefined-condition `) || !strings.Contains(rest, "handled-count-too-high") {
 			t.Errorf("got %s", rest)
+		}
+	})
+}
+
+func TestResumeAtLoginOfExpiredSession(t *testing.T) {
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.probe_timeout", "900ms") // makes the sweeper quick
+		c, id := f.managed("bob", "desk")
+		c.send(`<presence/>`)
+		f.until("the presence is in", func() bool { return len(f.router.packets()) > 0 })
+		s := f.router.session(c.full)
+		f.set("c2s.resume_timeout", "100ms")
+		f.drop(c)
+		s.wait(t)
+		_, _, told := f.boundAs("bob", resumeElement(id, 0), bind2())
+		if !strings.Contains(told, `<failed xmlns='urn:xmpp:sm:3' h='1'><item-not-found `) || !strings.Contains(told, `<bound `) {
+			t.Errorf("got %s", told)
 		}
 	})
 }

@@ -67,26 +67,28 @@ func TestStopInTheMiddle(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			waiting.Store(0)
-			f := start(t, "c2s.queue_bytes", "100000000")
-			begin(f)
-			sessions := f.router.everyone()
-			began := time.Now()
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			defer cancel()
-			if err := f.srv.Stop(ctx); err != nil {
-				t.Fatal(err)
-			}
-			if took := time.Since(began); took > closeTimeout+20*time.Second {
-				t.Errorf("took %v", took)
-			}
-			for _, s := range append(sessions, f.router.everyone()...) {
-				s.wait(t)
-			}
-			f.until("no session is counted", func() bool { m := f.srv.Figures(); return m.Sessions == 0 && m.Hibernated == 0 })
-			if err := f.srv.Start(context.Background()); err != nil {
-				t.Fatal(err)
-			}
+			timed(t, func(t *testing.T) {
+				waiting.Store(0)
+				f := start(t, "c2s.queue_bytes", "100000000")
+				begin(f)
+				sessions := f.router.everyone()
+				began := time.Now()
+				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+				defer cancel()
+				if err := f.srv.Stop(ctx); err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(began); took > closeTimeout+20*time.Second {
+					t.Errorf("took %v", took)
+				}
+				for _, s := range append(sessions, f.router.everyone()...) {
+					s.wait(t)
+				}
+				f.until("no session is counted", func() bool { m := f.srv.Figures(); return m.Sessions == 0 && m.Hibernated == 0 })
+				if err := f.srv.Start(context.Background()); err != nil {
+					t.Fatal(err)
+				}
+			})
 		})
 	}
 }
@@ -100,17 +102,19 @@ func (r *fakeRouter) everyone() []*fakeSession {
 
 // TestRecordsAreWeighed: bytes that come one to a TLS record count as what they cost on the wire.
 func TestRecordsAreWeighed(t *testing.T) {
-	f := start(t, "c2s.byte_rate", "10000", "c2s.byte_burst", "4096")
-	c := f.online("alice", "desk")
-	begin := time.Now()
-	for range 500 { // 11,500 bytes on the wire
-		c.send(" ")
-	}
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`type="result" id="p"`)
-	if took := time.Since(begin); took < 500*time.Millisecond {
-		t.Errorf("took %v", took)
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.byte_rate", "10000", "c2s.byte_burst", "4096")
+		c := f.online("alice", "desk")
+		begin := time.Now()
+		for range 500 { // 11,500 bytes on the wire
+			c.send(" ")
+		}
+		c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.expect(`type="result" id="p"`)
+		if took := time.Since(begin); took < 500*time.Millisecond {
+			t.Errorf("took %v", took)
+		}
+	})
 }
 
 // TestStopOfADepartingNode: sessions that can go on at another node are left to it, connected or not; the others are ended.

@@ -74,13 +74,15 @@ func TestAcknowledgements(t *testing.T) {
 }
 
 func TestFewStanzasAreAcknowledgedToo(t *testing.T) {
-	f := start(t, "c2s.probe_timeout", "900ms") // makes the sweeper quick
-	c, _ := f.managed("alice", "desk")
-	if err := f.deliver(c.full, "only"); err != nil {
-		t.Fatal(err)
-	}
-	c.expect(`id="only"`)
-	c.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.probe_timeout", "900ms") // makes the sweeper quick
+		c, _ := f.managed("alice", "desk")
+		if err := f.deliver(c.full, "only"); err != nil {
+			t.Fatal(err)
+		}
+		c.expect(`id="only"`)
+		c.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+	})
 }
 
 func TestResume(t *testing.T) {
@@ -179,31 +181,33 @@ func TestEnableTwice(t *testing.T) {
 }
 
 func TestExpiryHandsBackWhatWasNotDelivered(t *testing.T) {
-	f := start(t, "c2s.resume_timeout", "1s")
-	c := f.online("alice", "desk")
-	c.send(enableResume)
-	id := c.expect(`id='([^']+)' max='1'`)
-	full := c.full
-	c.send(`<presence/><presence/>`)
-	f.until("both are in", func() bool { return len(f.router.packets()) == 2 })
-	f.drop(c)
-	if err := f.deliver(full, "late"); err != nil {
-		t.Fatal(err)
-	}
-	s := f.router.session(full)
-	s.wait(t)
-	if s.clean || len(s.undelivered) != 1 || s.undelivered[0].ID != "late" {
-		t.Errorf("clean %v, undelivered %v", s.clean, s.undelivered)
-	}
-	if err := s.sink.Deliver(s.undelivered[0]); !fault.Is(err, fault.Gone) {
-		t.Errorf("delivery to an ended session: %v", err)
-	}
-	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<failed xmlns='urn:xmpp:sm:3' h='2'><item-not-found `) // the count is still known
-	if m := f.srv.Figures(); m.Hibernated != 0 || m.Sessions != 0 || m.ResumeFailed != 1 {
-		t.Errorf("metrics %+v", m)
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.resume_timeout", "1s")
+		c := f.online("alice", "desk")
+		c.send(enableResume)
+		id := c.expect(`id='([^']+)' max='1'`)
+		full := c.full
+		c.send(`<presence/><presence/>`)
+		f.until("both are in", func() bool { return len(f.router.packets()) == 2 })
+		f.drop(c)
+		if err := f.deliver(full, "late"); err != nil {
+			t.Fatal(err)
+		}
+		s := f.router.session(full)
+		s.wait(t)
+		if s.clean || len(s.undelivered) != 1 || s.undelivered[0].ID != "late" {
+			t.Errorf("clean %v, undelivered %v", s.clean, s.undelivered)
+		}
+		if err := s.sink.Deliver(s.undelivered[0]); !fault.Is(err, fault.Gone) {
+			t.Errorf("delivery to an ended session: %v", err)
+		}
+		back := f.returning("alice")
+		back.send(resumeElement(id, 0))
+		back.expect(`<failed xmlns='urn:xmpp:sm:3' h='2'><item-not-found `) // the count is still known
+		if m := f.srv.Figures(); m.Hibernated != 0 || m.Sessions != 0 || m.ResumeFailed != 1 {
+			t.Errorf("metrics %+v", m)
+		}
+	})
 }
 
 func TestWithoutResumptionALostConnectionEndsTheSession(t *testing.T) {
@@ -316,14 +320,16 @@ func TestARouterThatEndsALostSession(t *testing.T) {
 }
 
 func TestIdleClientsAreAsked(t *testing.T) {
-	f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "500ms")
-	plain := f.online("alice", "plain")
-	managed, _ := f.managed("bob", "managed")
-	plain.expect(`<iq from="example.com" type="get" id="alive-1"><ping xmlns="urn:xmpp:ping"/></iq>`)
-	managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
-	managed.send(`<a xmlns='urn:xmpp:sm:3' h='0'/>`) // alive; the other one says nothing
-	f.router.session(plain.full).wait(t)
-	managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "500ms")
+		plain := f.online("alice", "plain")
+		managed, _ := f.managed("bob", "managed")
+		plain.expect(`<iq from="example.com" type="get" id="alive-1"><ping xmlns="urn:xmpp:ping"/></iq>`)
+		managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+		managed.send(`<a xmlns='urn:xmpp:sm:3' h='0'/>`) // alive; the other one says nothing
+		f.router.session(plain.full).wait(t)
+		managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+	})
 }
 
 // TestAcknowledgedSoon: whoever asks is told what is certain, though it be nothing, and the rest when that is (XEP-0198 section 4).

@@ -306,23 +306,25 @@ func TestNothingBeforeItsTime(t *testing.T) {
 
 // TestCommandInjection: what arrives in clear together with <starttls/> is not taken for input under TLS (S10).
 func TestCommandInjection(t *testing.T) {
-	f := start(t)
-	c := f.dial()
-	c.send(openStream)
-	c.expect(`</stream:features>`)
-	c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>` + openStream + plainLogin("alice", testPassword))
-	c.expect(`<proceed [^>]*/>`)
-	tc := tls.Client(c.conn, f.tlsConfig())
-	if err := tc.Handshake(); err != nil {
-		t.Fatal(err)
-	}
-	_ = tc.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-	if n, err := tc.Read(make([]byte, 100)); n != 0 || err == nil {
-		t.Fatalf("the server answered what was sent in clear: %d bytes, %v", n, err)
-	}
-	if f.srv.Figures().Logins != 0 {
-		t.Error("logged in by what was sent in clear")
-	}
+	timed(t, func(t *testing.T) {
+		f := start(t)
+		c := f.dial()
+		c.send(openStream)
+		c.expect(`</stream:features>`)
+		c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>` + openStream + plainLogin("alice", testPassword))
+		c.expect(`<proceed [^>]*/>`)
+		tc := tls.Client(c.conn, f.tlsConfig())
+		if err := tc.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		_ = tc.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		if n, err := tc.Read(make([]byte, 100)); n != 0 || err == nil {
+			t.Fatalf("the server answered what was sent in clear: %d bytes, %v", n, err)
+		}
+		if f.srv.Figures().Logins != 0 {
+			t.Error("logged in by what was sent in clear")
+		}
+	})
 }
 
 func TestKeepAlive(t *testing.T) {

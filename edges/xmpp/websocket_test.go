@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"muster/internal/testutil/loopback"
 	"muster/router/stanza"
 )
 
@@ -26,7 +27,7 @@ type webClient struct {
 // web serves the fixture over HTTPS as package node does, and returns the address.
 func (f *fixture) web() string {
 	f.tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := loopback.Of(f.tb).Listen("127.0.0.1:0")
 	if err != nil {
 		f.tb.Fatal(err)
 	}
@@ -45,8 +46,8 @@ func (f *fixture) web() string {
 func (f *fixture) browser(last *net.Conn) *http.Client {
 	return &http.Client{Timeout: testPatience, Transport: &http.Transport{
 		TLSClientConfig: f.tlsConfig(),
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			c, err := (&net.Dialer{}).DialContext(ctx, network, address)
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			c, err := loopback.Of(f.tb).Dial(ctx, address)
 			if last != nil {
 				*last = c
 			}
@@ -364,9 +365,11 @@ func TestHostMeta(t *testing.T) {
 
 // An idle client over WebSocket is asked whether it is there, and one that does not answer is lost.
 func TestWebSocketIdle(t *testing.T) {
-	f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "100ms")
-	alice := f.dialWeb(f.web())
-	alice.login("alice", "page")
-	alice.expect(`<iq xmlns="jabber:client" .*<ping .*</iq>|<iq xmlns="jabber:client" .*<ping .*/></iq>`)
-	f.until("the connection is given up", func() bool { return f.srv.Figures().Connections == 0 })
+	timed(t, func(t *testing.T) {
+		f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "100ms")
+		alice := f.dialWeb(f.web())
+		alice.login("alice", "page")
+		alice.expect(`<iq xmlns="jabber:client" .*<ping .*</iq>|<iq xmlns="jabber:client" .*<ping .*/></iq>`)
+		f.until("the connection is given up", func() bool { return f.srv.Figures().Connections == 0 })
+	})
 }
