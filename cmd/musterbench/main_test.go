@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +63,7 @@ func stub(t *testing.T) *stubserver.Server {
 
 func TestCommands(t *testing.T) {
 	s := stub(t)
-	target := []string{"--address", s.Direct(), "--users", "user%d@bench.test:secret", "--accounts", "6", "--label", "stub", "--json"}
+	target := []string{"--address", s.Direct(), "--users", "user%d@bench.test:secret", "--accounts", "6", "--label", "stub", "--json", "--drain", "30s"}
 	results := t.TempDir()
 	for _, c := range []struct {
 		scenario  string
@@ -73,16 +74,24 @@ func TestCommands(t *testing.T) {
 		{"login", []string{"login", "--count", "6", "--flow", "inline"}},
 		{"login", []string{"login", "--count", "6", "--flow", "token"}},
 		{"idle", []string{"idle", "--sessions", "6", "--settle", "1ms"}},
-		{"chat", []string{"chat", "--pairs", "2", "--warmup", "1ms", "--duration", "50ms"}},
-		{"presence", []string{"presence", "--online", "6", "--contacts", "4", "--warmup", "1ms", "--duration", "50ms"}},
+		{"chat", []string{"chat", "--pairs", "2", "--warmup", "1ms"}},
+		{"presence", []string{"presence", "--online", "6", "--contacts", "4", "--warmup", "1ms", "--changes", "8", "--duration", "30s"}},
 	} {
-		text, err := execute(t, append(c.arguments, target...)...)
-		if err != nil {
-			t.Fatalf("%s: %v", c.scenario, err)
-		}
+		var text string
 		var r load.Result
-		if err := json.Unmarshal([]byte(text), &r); err != nil {
-			t.Fatalf("%s printed %q: %v", c.scenario, text, err)
+		// A busy machine may complete nothing in a short measurement, so it is repeated with a longer one.
+		for duration := 50 * time.Millisecond; r.Operations+r.Errors == 0 && duration < time.Minute; duration *= 2 {
+			arguments := slices.Concat(c.arguments, target)
+			if c.scenario == "chat" {
+				arguments = append(arguments, "--duration", duration.String())
+			}
+			var err error
+			if text, err = execute(t, arguments...); err != nil {
+				t.Fatalf("%s: %v", c.scenario, err)
+			}
+			if err := json.Unmarshal([]byte(text), &r); err != nil {
+				t.Fatalf("%s printed %q: %v", c.scenario, text, err)
+			}
 		}
 		if r.Scenario != c.scenario || r.Label != "stub" || r.Operations == 0 || r.Errors != 0 {
 			t.Errorf("%s: %+v", c.scenario, r)

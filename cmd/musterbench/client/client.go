@@ -52,6 +52,9 @@ type Options struct {
 	Partners  []string      // relay only: names that get what this connection sends
 	Flow      Flow          // how to log in; "" is Classic
 	Wallet    *Wallet       // tokens, for the flow that uses them
+
+	// Dial replaces TCP in tests, except for the additional connections of BOSH; nil: TCP from Source.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Conn is a connection that is being logged in, or has been.
@@ -92,13 +95,20 @@ func TLSConfig(ca, domain string, transport Transport, postQuantum bool) (*tls.C
 	return config, nil
 }
 
-// Dial connects and completes the TLS handshake.
-func Dial(ctx context.Context, o Options, domain string) (*Conn, error) {
+func (o Options) connect(ctx context.Context) (net.Conn, error) {
+	if o.Dial != nil {
+		return o.Dial(ctx, o.Address)
+	}
 	dialer := net.Dialer{KeepAlive: -1} // TCP probes of many idle clients would load the machine
 	if o.Source != nil {
 		dialer.LocalAddr = &net.TCPAddr{IP: o.Source}
 	}
-	raw, err := dialer.DialContext(ctx, "tcp", o.Address)
+	return dialer.DialContext(ctx, "tcp", o.Address)
+}
+
+// Dial connects and completes the TLS handshake.
+func Dial(ctx context.Context, o Options, domain string) (*Conn, error) {
+	raw, err := o.connect(ctx)
 	if err != nil {
 		return nil, fault.Wrap(err, fault.Unavailable, "client.dial", o.Address)
 	}

@@ -19,6 +19,7 @@ import (
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/testutil/loopback"
 )
 
 const domain = "bench.test"
@@ -48,7 +49,7 @@ func options(t *testing.T, s *stubserver.Server, transport Transport) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Address: s.Direct(), Transport: transport, TLS: config, Mechanism: "SCRAM-SHA-1", Resource: "bench", Timeout: 10 * time.Second}
+	o := Options{Address: s.Direct(), Transport: transport, TLS: config, Mechanism: "SCRAM-SHA-1", Resource: "bench", Timeout: time.Minute}
 	if transport == StartTLS {
 		o.Address = s.StartTLS()
 	}
@@ -228,21 +229,23 @@ func TestLoginFails(t *testing.T) {
 
 // TestLoginTimesOut connects to a listener that never answers.
 func TestLoginTimesOut(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	config, err := TLSConfig("", domain, Direct, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, transport := range []Transport{Direct, StartTLS} {
-		o := Options{Address: listener.Addr().String(), Transport: transport, TLS: config, Mechanism: "PLAIN", Timeout: 50 * time.Millisecond}
-		if _, err := Login(t.Context(), o, alice); err == nil {
-			t.Errorf("%s: logged in to a silent server", transport)
+	loopback.Simulate(t, func(t *testing.T) {
+		listener, err := loopback.Of(t).Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer listener.Close()
+		config, err := TLSConfig("", domain, Direct, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, transport := range []Transport{Direct, StartTLS} {
+			o := Options{Address: listener.Addr().String(), Transport: transport, TLS: config, Mechanism: "PLAIN", Timeout: 50 * time.Millisecond, Dial: loopback.Of(t).Dial}
+			if _, err := Login(t.Context(), o, alice); err == nil {
+				t.Errorf("%s: logged in to a silent server", transport)
+			}
+		}
+	})
 }
 
 func TestTLSConfigRejects(t *testing.T) {
@@ -285,7 +288,7 @@ func TestServe(t *testing.T) {
 			if string(wire.Text([]byte(frame), "body")) != body {
 				t.Errorf("got %.80q, want the body %.20q", frame, body)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("a message does not arrive")
 		}
 	}
@@ -331,7 +334,7 @@ func TestRelay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Address: listener.Addr().String(), Transport: Relay, TLS: config, Timeout: 10 * time.Second}
+	o := Options{Address: listener.Addr().String(), Transport: Relay, TLS: config, Timeout: time.Minute}
 	o.Partners = []string{"bob@bench.test"}
 	a, err := Login(t.Context(), o, alice)
 	if err != nil {

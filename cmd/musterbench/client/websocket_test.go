@@ -37,7 +37,7 @@ func TestWebSocketFraming(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c, err := Dial(ctx, Options{Address: server.Listener.Addr().String(), Transport: WebSocket, TLS: &tls.Config{InsecureSkipVerify: true}}, "d.example")
 	if err != nil {
@@ -52,7 +52,7 @@ func TestWebSocketFraming(t *testing.T) {
 	if got, err := c.Expect("message"); err != nil || string(got) != `<message xmlns='jabber:client'><body>hello</body></message>` {
 		t.Errorf("got %s and %v", got, err)
 	}
-	c.Logout(10 * time.Second)
+	c.Logout(time.Minute)
 	for _, want := range []string{
 		`<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='d.example' version='1.0' xml:lang='en'/>`,
 		`<presence/>`, `<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'/>`,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -18,14 +17,21 @@ import (
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/testutil/loopback"
 )
 
 const domain = "bench.test"
 
+// timed runs a test that measures or waits in virtual time.
+func timed(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	loopback.SimulateLatency(t, time.Millisecond, test)
+}
+
 // stub starts a server and returns an Env that points at it. With accounts, they exist there.
 func stub(t *testing.T, s *stubserver.Server, users int, accounts bool) *Env {
 	t.Helper()
-	s.Domain = domain
+	s.Domain, s.Listen = domain, loopback.Of(t).Listen
 	if err := s.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +59,7 @@ func env(t *testing.T, transport client.Transport, users int) *Env {
 	}
 	return &Env{
 		Target: &target.Target{Users: accounts}, Tree: proc.New("/proc", os.Getpid()), Workers: 4, Drain: 10 * time.Second,
-		Options: client.Options{Transport: transport, TLS: config, Mechanism: "SCRAM-SHA-1", Resource: "bench", Timeout: 20 * time.Second},
+		Options: client.Options{Transport: transport, TLS: config, Mechanism: "SCRAM-SHA-1", Resource: "bench", Timeout: time.Minute, Dial: loopback.Of(t).Dial},
 		Log:     slog.New(slog.DiscardHandler),
 	}
 }
@@ -65,7 +71,7 @@ func floor(t *testing.T, users int) *Env {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := loopback.Of(t).Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,6 +133,7 @@ func TestLoginOpenLoopWithSTARTTLS(t *testing.T) {
 	t.Parallel()
 	e := stub(t, new(stubserver.Server), 3, true)
 	e.Options.Transport, e.Sources = client.StartTLS, 3
+	e.Options.Dial = nil // the default dialer binds the source addresses
 	r, err := Login{Count: 10, Rate: 200}.Run(t.Context(), e)
 	check(t, r, err)
 	if r.Operations != 10 || r.Seconds < 0.04 {
@@ -153,39 +160,43 @@ func TestLoginCountsFailures(t *testing.T) {
 
 func TestIdle(t *testing.T) {
 	t.Parallel()
-	e := stub(t, new(stubserver.Server), 30, true)
-	r, err := Login{Count: 30, Hold: true, Roster: true, Presence: true, Settle: time.Millisecond}.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Scenario != "idle" || r.Memory == nil || r.Memory.After == 0 || r.CPUSeconds < 0 {
-		t.Errorf("got %+v", r)
-	}
-	if _, err := (Login{Count: 31, Hold: true}).Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
-		t.Errorf("more sessions than accounts: %v", err)
-	}
+	timed(t, func(t *testing.T) {
+		e := stub(t, new(stubserver.Server), 30, true)
+		r, err := Login{Count: 30, Hold: true, Roster: true, Presence: true, Settle: time.Millisecond}.Run(t.Context(), e)
+		check(t, r, err)
+		if r.Scenario != "idle" || r.Memory == nil || r.Memory.After == 0 || r.CPUSeconds < 0 {
+			t.Errorf("got %+v", r)
+		}
+		if _, err := (Login{Count: 31, Hold: true}).Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
+			t.Errorf("more sessions than accounts: %v", err)
+		}
+	})
 }
 
 var shortChat = Chat{Pairs: 3, Size: 300, Window: 2, Warmup: 10 * time.Millisecond, Duration: 150 * time.Millisecond}
 
 func TestChat(t *testing.T) {
 	t.Parallel()
-	full, open, live := shortChat, shortChat, shortChat
-	full.ToFull, live.Live = true, true
-	open.Rate = 400
-	for name, c := range map[string]Chat{"closed loop": shortChat, "full JIDs": full, "open loop": open, "not kept": live} {
-		e := stub(t, new(stubserver.Server), 6, true)
-		began := time.Now()
-		r, err := c.Run(t.Context(), e)
-		check(t, r, err)
-		if r.Latency.P50 <= 0 || r.Sessions != 6 {
-			t.Errorf("%s: %+v", name, r)
+	timed(t, func(t *testing.T) {
+		full, open, live := shortChat, shortChat, shortChat
+		full.ToFull, live.Live = true, true
+		open.Rate = 400
+		for name, c := range map[string]Chat{"closed loop": shortChat, "full JIDs": full, "open loop": open, "not kept": live} {
+			e := stub(t, new(stubserver.Server), 6, true)
+			began := time.Now()
+			r, err := c.Run(t.Context(), e)
+			check(t, r, err)
+			if r.Latency.P50 <= 0 || r.Sessions != 6 {
+				t.Errorf("%s: %+v", name, r)
+			}
+			if c.Live && r.Scenario != "chat-live" {
+				t.Errorf("%s: %+v", name, r)
+			}
+			if most := c.Rate*time.Since(began).Seconds() + 1; c.Rate > 0 && (float64(r.Operations) > most || r.Scenario != "chat-open") {
+				t.Errorf("%s: 400 a second made %+v, want at most %.0f", name, r, most)
+			}
 		}
-		if c.Live && r.Scenario != "chat-live" {
-			t.Errorf("%s: %+v", name, r)
-		}
-		if most := c.Rate*time.Since(began).Seconds() + 1; c.Rate > 0 && (float64(r.Operations) > most || r.Scenario != "chat-open") {
-			t.Errorf("%s: 400 a second made %+v, want at most %.0f", name, r, most)
-		}
-	}
+	})
 }
 
 func TestChatThroughRelay(t *testing.T) {
@@ -293,55 +304,63 @@ var shortPresence = Presence{Users: 8, Contacts: 4, Warmup: 10 * time.Millisecon
 
 func TestPresence(t *testing.T) {
 	t.Parallel()
-	open, few, counted := shortPresence, shortPresence, shortPresence
-	open.Rate, few.Active, counted.Active = 100, 2, 3
-	counted.Changes, counted.Duration = 6, 10*time.Second
-	for name, p := range map[string]Presence{"closed loop": shortPresence, "open loop": open, "two active": few, "counted": counted} {
-		s := new(stubserver.Server)
-		e := stub(t, s, 8, true)
-		friends(s, e, 4)
-		began := time.Now()
-		r, err := p.Run(t.Context(), e)
-		check(t, r, err)
-		if p.Changes > 0 && r.Operations != 5*8*4 {
-			t.Errorf("%s: the second to sixth change of eight users with four contacts: %+v", name, r)
+	timed(t, func(t *testing.T) {
+		open, few, counted := shortPresence, shortPresence, shortPresence
+		open.Rate, few.Active, counted.Active = 100, 2, 3
+		counted.Changes, counted.Duration = 6, 10*time.Second
+		for name, p := range map[string]Presence{"closed loop": shortPresence, "open loop": open, "two active": few, "counted": counted} {
+			s := new(stubserver.Server)
+			e := stub(t, s, 8, true)
+			friends(s, e, 4)
+			began := time.Now()
+			r, err := p.Run(t.Context(), e)
+			check(t, r, err)
+			if p.Changes > 0 && r.Operations != 5*8*4 {
+				t.Errorf("%s: the second to sixth change of eight users with four contacts: %+v", name, r)
+			}
+			if most := 4 * (p.Rate*time.Since(began).Seconds() + 1); p.Rate > 0 && float64(r.Operations) > most {
+				t.Errorf("%s: 100 changes a second, each for four contacts, delivered %d, want at most %.0f", name, r.Operations, most)
+			}
 		}
-		if most := 4 * (p.Rate*time.Since(began).Seconds() + 1); p.Rate > 0 && float64(r.Operations) > most {
-			t.Errorf("%s: 100 changes a second, each for four contacts, delivered %d, want at most %.0f", name, r.Operations, most)
-		}
-	}
+	})
 }
 
 func TestPresenceOfAPartOfTheRing(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 20, true)
-	friends(s, e, 4)
-	p := shortPresence
-	p.Ring = 20
-	r, err := p.Run(t.Context(), e)
-	check(t, r, err)
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := stub(t, s, 20, true)
+		friends(s, e, 4)
+		p := shortPresence
+		p.Ring = 20
+		r, err := p.Run(t.Context(), e)
+		check(t, r, err)
+	})
 }
 
 func TestPresenceThroughRelay(t *testing.T) {
 	t.Parallel()
-	r, err := shortPresence.Run(t.Context(), floor(t, 8))
-	check(t, r, err)
+	timed(t, func(t *testing.T) {
+		r, err := shortPresence.Run(t.Context(), floor(t, 8))
+		check(t, r, err)
+	})
 }
 
 func TestPresenceNoticesWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 8, true)
-	e.Drain = 50 * time.Millisecond
-	if _, err := shortPresence.Run(t.Context(), e); !fault.Is(err, fault.NotFound) {
-		t.Errorf("nobody is anybody's contact: %v", err)
-	}
-	friends(s, e, 2)
-	r, err := shortPresence.Run(t.Context(), e)
-	if err != nil || r.Errors == 0 {
-		t.Errorf("half of the contacts are missing: %+v, %v", r, err)
-	}
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := stub(t, s, 8, true)
+		e.Drain = 50 * time.Millisecond
+		if _, err := shortPresence.Run(t.Context(), e); !fault.Is(err, fault.NotFound) {
+			t.Errorf("nobody is anybody's contact: %v", err)
+		}
+		friends(s, e, 2)
+		r, err := shortPresence.Run(t.Context(), e)
+		if err != nil || r.Errors == 0 {
+			t.Errorf("half of the contacts are missing: %+v, %v", r, err)
+		}
+	})
 }
 
 func TestPresenceRejects(t *testing.T) {
@@ -358,25 +377,27 @@ func TestPresenceRejects(t *testing.T) {
 
 func TestPrepare(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 7, false)
-	p := Prepare{Users: 7, Contacts: 4, Register: true}
-	r, err := p.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Operations != 28 {
-		t.Errorf("seven users with four contacts each: %d subscriptions, want 28", r.Operations)
-	}
-	for i, u := range e.Target.Users {
-		if got := len(s.Roster(u.JID())); got != 4 {
-			t.Errorf("user %d has %d contacts", i, got)
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := stub(t, s, 7, false)
+		p := Prepare{Users: 7, Contacts: 4, Register: true}
+		r, err := p.Run(t.Context(), e)
+		check(t, r, err)
+		if r.Operations != 28 {
+			t.Errorf("seven users with four contacts each: %d subscriptions, want 28", r.Operations)
 		}
-	}
-	again, err := p.Run(t.Context(), e)
-	if err != nil || again.Operations != 0 {
-		t.Errorf("the second time: %d subscriptions, %v; want nothing left to do", again.Operations, err)
-	}
-	presence, err := Presence{Users: 7, Contacts: 4, Duration: 50 * time.Millisecond}.Run(t.Context(), e)
-	check(t, presence, err)
+		for i, u := range e.Target.Users {
+			if got := len(s.Roster(u.JID())); got != 4 {
+				t.Errorf("user %d has %d contacts", i, got)
+			}
+		}
+		again, err := p.Run(t.Context(), e)
+		if err != nil || again.Operations != 0 {
+			t.Errorf("the second time: %d subscriptions, %v; want nothing left to do", again.Operations, err)
+		}
+		presence, err := Presence{Users: 7, Contacts: 4, Duration: 50 * time.Millisecond}.Run(t.Context(), e)
+		check(t, presence, err)
+	})
 }
 
 func TestPrepareWithoutSignup(t *testing.T) {
@@ -441,38 +462,42 @@ func TestOptionsTakeTurns(t *testing.T) {
 
 func TestServerThatDies(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 2, true)
-	e.Drain = 50 * time.Millisecond
-	c := Chat{Pairs: 1, Size: 300, Window: 1, Warmup: time.Millisecond, Duration: 100 * time.Millisecond}
-	go func() {
-		for s.Logins() < 2 && t.Context().Err() == nil {
-			time.Sleep(time.Millisecond)
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := stub(t, s, 2, true)
+		e.Drain = 50 * time.Millisecond
+		c := Chat{Pairs: 1, Size: 300, Window: 1, Warmup: time.Millisecond, Duration: 100 * time.Millisecond}
+		go func() {
+			for s.Logins() < 2 && t.Context().Err() == nil {
+				time.Sleep(time.Millisecond)
+			}
+			s.Close()
+		}()
+		r, err := c.Run(t.Context(), e)
+		if err == nil && r.Errors == 0 {
+			t.Errorf("the server went away unnoticed: %+v", r)
 		}
-		s.Close()
-	}()
-	r, err := c.Run(t.Context(), e)
-	if err == nil && r.Errors == 0 {
-		t.Errorf("the server went away unnoticed: %+v", r)
-	}
+	})
 }
 
 func TestRunsEndWithTheirContext(t *testing.T) {
 	t.Parallel()
-	e := stub(t, new(stubserver.Server), 8, true)
-	for name, s := range map[string]interface {
-		Run(context.Context, *Env) (Result, error)
-	}{
-		"chat":     Chat{Pairs: 1, Size: 300, Window: 1, Duration: time.Hour},
-		"presence": Presence{Users: 8, Contacts: 4, Duration: time.Hour},
-		"idle":     Login{Count: 2, Hold: true, Settle: time.Hour},
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		if _, err := s.Run(ctx, e); err == nil {
-			t.Errorf("%s: an hour passed in a second", name)
+	timed(t, func(t *testing.T) {
+		e := stub(t, new(stubserver.Server), 8, true)
+		for name, s := range map[string]interface {
+			Run(context.Context, *Env) (Result, error)
+		}{
+			"chat":     Chat{Pairs: 1, Size: 300, Window: 1, Duration: time.Hour},
+			"presence": Presence{Users: 8, Contacts: 4, Duration: time.Hour},
+			"idle":     Login{Count: 2, Hold: true, Settle: time.Hour},
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if _, err := s.Run(ctx, e); err == nil {
+				t.Errorf("%s: an hour passed in a second", name)
+			}
+			cancel()
 		}
-		cancel()
-	}
+	})
 }
 
 func TestParallel(t *testing.T) {

@@ -25,18 +25,20 @@ func TestHerdResumes(t *testing.T) {
 	t.Parallel()
 	for _, flow := range []client.Flow{client.Classic, client.Token} {
 		t.Run(string(flow), func(t *testing.T) {
-			s := &stubserver.Server{Busy: 1}
-			e := two(t, s, 12)
-			e.Options.Flow, e.Options.Wallet = flow, new(client.Wallet)
-			r, err := Herd{Sessions: 10, Break: Drop, Probes: 2, Patience: 30 * time.Second}.Run(t.Context(), e)
-			check(t, r, err)
-			h := r.Herd
-			if h.Resumed != 10 || h.Anew+h.Gone+h.Stuck != 0 || h.Retries != 1 || s.Resumed() != 10 || h.Last < h.First || h.First <= 0 || h.Best < 1 {
-				t.Errorf("got %+v; the server resumed %d", h, s.Resumed())
-			}
-			if h.Before.Max <= 0 || !strings.Contains(r.String(), "10 resumed, 0 anew") {
-				t.Errorf("got %s", r)
-			}
+			timed(t, func(t *testing.T) {
+				s := &stubserver.Server{Busy: 1}
+				e := two(t, s, 12)
+				e.Options.Flow, e.Options.Wallet = flow, new(client.Wallet)
+				r, err := Herd{Sessions: 10, Break: Drop, Probes: 2, Patience: 30 * time.Second}.Run(t.Context(), e)
+				check(t, r, err)
+				h := r.Herd
+				if h.Resumed != 10 || h.Anew+h.Gone+h.Stuck != 0 || h.Retries != 1 || s.Resumed() != 10 || h.Last < h.First || h.First <= 0 || h.Best < 1 {
+					t.Errorf("got %+v; the server resumed %d", h, s.Resumed())
+				}
+				if h.Before.Max <= 0 || !strings.Contains(r.String(), "10 resumed, 0 anew") {
+					t.Errorf("got %s", r)
+				}
+			})
 		})
 	}
 }
@@ -44,32 +46,38 @@ func TestHerdResumes(t *testing.T) {
 // TestHerdLosesSessions: sessions that the server has forgotten are errors, though their clients come back.
 func TestHerdLosesSessions(t *testing.T) {
 	t.Parallel()
-	e := two(t, &stubserver.Server{Forgetful: true}, 4)
-	r, err := Herd{Sessions: 4, Break: Drop, Patience: 30 * time.Second}.Run(t.Context(), e)
-	if err != nil || r.Errors != 4 || r.Herd.Gone != 4 || r.Herd.Anew != 4 || r.Herd.Resumed != 0 {
-		t.Errorf("got %+v, %+v, %v", r, r.Herd, err)
-	}
+	timed(t, func(t *testing.T) {
+		e := two(t, &stubserver.Server{Forgetful: true}, 4)
+		r, err := Herd{Sessions: 4, Break: Drop, Patience: 30 * time.Second}.Run(t.Context(), e)
+		if err != nil || r.Errors != 4 || r.Herd.Gone != 4 || r.Herd.Anew != 4 || r.Herd.Resumed != 0 {
+			t.Errorf("got %+v, %+v, %v", r, r.Herd, err)
+		}
+	})
 }
 
 func TestHerdLogsInAnew(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := two(t, s, 4)
-	r, err := Herd{Sessions: 4, Break: Drop, Anew: true, Patience: 30 * time.Second}.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Herd.Anew != 4 || s.Logins() != 8 || s.Resumed() != 0 {
-		t.Errorf("got %+v after %d logins", r.Herd, s.Logins())
-	}
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := two(t, s, 4)
+		r, err := Herd{Sessions: 4, Break: Drop, Anew: true, Patience: 30 * time.Second}.Run(t.Context(), e)
+		check(t, r, err)
+		if r.Herd.Anew != 4 || s.Logins() != 8 || s.Resumed() != 0 {
+			t.Errorf("got %+v after %d logins", r.Herd, s.Logins())
+		}
+	})
 }
 
 // TestHerdGetsStuck: a client that is not back in time is an error.
 func TestHerdGetsStuck(t *testing.T) {
 	t.Parallel()
-	e := two(t, &stubserver.Server{Busy: 1 << 20}, 2)
-	r, err := Herd{Sessions: 2, Break: Drop, Patience: 300 * time.Millisecond}.Run(t.Context(), e)
-	if err != nil || r.Errors != 2 || r.Herd.Stuck != 2 || r.Operations != 0 {
-		t.Errorf("got %+v, %+v, %v", r, r.Herd, err)
-	}
+	timed(t, func(t *testing.T) {
+		e := two(t, &stubserver.Server{Busy: 1 << 20}, 2)
+		r, err := Herd{Sessions: 2, Break: Drop, Patience: 300 * time.Millisecond}.Run(t.Context(), e)
+		if err != nil || r.Errors != 2 || r.Herd.Stuck != 2 || r.Operations != 0 {
+			t.Errorf("got %+v, %+v, %v", r, r.Herd, err)
+		}
+	})
 }
 
 func TestHerdRefused(t *testing.T) {
@@ -97,10 +105,12 @@ func TestHerdRefused(t *testing.T) {
 
 func TestHerdThatNobodyBreaks(t *testing.T) {
 	t.Parallel()
-	e := two(t, new(stubserver.Server), 1)
-	if _, err := (Herd{Sessions: 1, Break: Wait, Patience: 10 * time.Millisecond}).Run(t.Context(), e); !fault.Is(err, fault.Timeout) {
-		t.Errorf("got %v", err)
-	}
+	timed(t, func(t *testing.T) {
+		e := two(t, new(stubserver.Server), 1)
+		if _, err := (Herd{Sessions: 1, Break: Wait, Patience: 10 * time.Millisecond}).Run(t.Context(), e); !fault.Is(err, fault.Timeout) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestBestSecond(t *testing.T) {

@@ -15,24 +15,28 @@ func TestRooms(t *testing.T) {
 		"in several":       {Rooms: 5, Occupants: 3, People: 4, Active: 2, Persistent: 1, Size: 300},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r.Duration = 100 * time.Millisecond
-			got, err := r.Run(t.Context(), stub(t, new(stubserver.Server), 22, true))
-			check(t, got, err)
-			if got.Entry == nil || got.Memory == nil {
-				t.Errorf("what entering cost is missing: %+v", got)
-			}
+			timed(t, func(t *testing.T) {
+				r.Duration = 100 * time.Millisecond
+				got, err := r.Run(t.Context(), stub(t, new(stubserver.Server), 22, true))
+				check(t, got, err)
+				if got.Entry == nil || got.Memory == nil {
+					t.Errorf("what entering cost is missing: %+v", got)
+				}
+			})
 		})
 	}
 }
 
 func TestRoomsNoticeWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	e := stub(t, &stubserver.Server{DropEvery: 3}, 4, true)
-	e.Drain = 50 * time.Millisecond
-	r, err := Rooms{Rooms: 1, Occupants: 4, Size: 300, Duration: 50 * time.Millisecond}.Run(t.Context(), e)
-	if err != nil || r.Errors == 0 {
-		t.Errorf("a message did not reach everybody: %+v, %v", r, err)
-	}
+	timed(t, func(t *testing.T) {
+		e := stub(t, &stubserver.Server{DropEvery: 3}, 4, true)
+		e.Drain = 50 * time.Millisecond
+		r, err := Rooms{Rooms: 1, Occupants: 4, Size: 300, Duration: 50 * time.Millisecond}.Run(t.Context(), e)
+		if err != nil || r.Errors == 0 {
+			t.Errorf("a message did not reach everybody: %+v, %v", r, err)
+		}
+	})
 }
 
 func TestRoomsRejects(t *testing.T) {
@@ -56,14 +60,16 @@ func TestRoomsRejects(t *testing.T) {
 
 func TestPublish(t *testing.T) {
 	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 8, true)
-	friends(s, e, 4)
-	p := shortPresence
-	p.Publish = true
-	r, err := p.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Scenario != "pep" {
-		t.Errorf("the scenario is %q", r.Scenario)
-	}
+	timed(t, func(t *testing.T) {
+		s := new(stubserver.Server)
+		e := stub(t, s, 8, true)
+		friends(s, e, 4)
+		p := shortPresence
+		p.Publish = true
+		r, err := p.Run(t.Context(), e)
+		check(t, r, err)
+		if r.Scenario != "pep" {
+			t.Errorf("the scenario is %q", r.Scenario)
+		}
+	})
 }

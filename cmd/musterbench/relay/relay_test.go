@@ -41,7 +41,7 @@ func join(t *testing.T, address, hello string) *tls.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := io.WriteString(conn, hello); err != nil {
 		t.Fatal(err)
 	}

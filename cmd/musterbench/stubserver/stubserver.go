@@ -44,6 +44,8 @@ type Server struct {
 	Forgetful bool // know no session that is to be resumed
 	Busy      int  // so many resumptions are put off first
 
+	Listen func(address string) (net.Listener, error) // nil: TCP
+
 	config   *tls.Config
 	pem      []byte
 	direct   net.Listener
@@ -73,9 +75,11 @@ func (s *Server) Start(ctx context.Context) error {
 	s.accounts, s.rosters = make(map[string]string), make(map[string]map[string]bool)
 	s.asked, s.sessions, s.open = make(map[string]bool), make(map[string]*session), make(map[net.Conn]bool)
 	s.resumable = make(map[string]bool)
-	var config net.ListenConfig
+	if s.Listen == nil {
+		s.Listen = func(address string) (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, "tcp", address) }
+	}
 	for _, l := range []*net.Listener{&s.direct, &s.starttls} {
-		listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
+		listener, err := s.Listen("127.0.0.1:0")
 		if err != nil {
 			return fault.Wrap(err, fault.Unavailable, "stubserver.start", "")
 		}
