@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"muster/internal/testutil/loopback"
 )
 
 // people come to a turnstile and note in which order they got through, and who did not.
@@ -97,7 +99,7 @@ func (f *fixture) busy() (free func()) {
 
 // TestLoginsWaitTheirTurn: while the node is busy with logins, clients wait before their handshake, and the bounded queue keeps the rest out.
 func TestLoginsWaitTheirTurn(t *testing.T) {
-	timed(t, func(t *testing.T) {
+	loopback.Simulate(t, func(t *testing.T) {
 		f := start(t, "c2s.login_queue", "2", "c2s.login_wait", "5m", "c2s.header_timeout", "100ms", "c2s.login_timeout", "10m")
 		here := f.online("alice", "desk")
 		free := f.busy()

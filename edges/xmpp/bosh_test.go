@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"muster/edges/xmpp/bosh"
+	"muster/internal/testutil/loopback"
 	"muster/router/stanza"
 )
 
@@ -163,30 +164,32 @@ func TestBosh(t *testing.T) {
 
 // Requests may overtake each other, and be sent again when their connection broke: each counts once, and has one answer.
 func TestBoshOrder(t *testing.T) {
-	f := start(t)
-	alice, bob := f.dialBosh(f.web()), f.online("bob", "desk")
-	alice.login("alice", "page")
-	say := func(text string) string {
-		return alice.request("", `<message xmlns='jabber:client' to='bob@example.com/desk'><body>`+text+`</body></message>`)
-	}
-	first, second := say("1"), say("2")
-	late := alice.repeat(second)
-	f.until("the second waits for the first", func() bool { return f.srv.running().bound.find(alice.sid).bosh.Early() == 1 })
-	answer := <-alice.repeat(first)
-	mustMatch(t, answer, boshEmpty)
-	if again := <-alice.repeat(first); again != answer {
-		t.Errorf("answered %s, then %s", answer, again)
-	}
-	bob.expect(`<body>1</body>`)
-	bob.expect(`<body>2</body>`)
-	f.held(alice, 1)
-	instead := alice.repeat(second)
-	mustMatch(t, <-late, `<body type='error' .*/>`)
-	bob.send(`<message to='alice@example.com/page'><body>3</body></message>`)
-	mustMatch(t, <-instead, boshAny+`<message .*<body>3</body></message></body>`)
-	if got := len(f.router.packets()); got != 3 {
-		t.Errorf("the router has %d stanzas", got)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		alice, bob := f.dialBosh(f.web()), f.online("bob", "desk")
+		alice.login("alice", "page")
+		say := func(text string) string {
+			return alice.request("", `<message xmlns='jabber:client' to='bob@example.com/desk'><body>`+text+`</body></message>`)
+		}
+		first, second := say("1"), say("2")
+		late := alice.repeat(second)
+		f.until("the second waits for the first", func() bool { return f.srv.running().bound.find(alice.sid).bosh.Early() == 1 })
+		answer := <-alice.repeat(first)
+		mustMatch(t, answer, boshEmpty)
+		if again := <-alice.repeat(first); again != answer {
+			t.Errorf("answered %s, then %s", answer, again)
+		}
+		bob.expect(`<body>1</body>`)
+		bob.expect(`<body>2</body>`)
+		f.held(alice, 1)
+		instead := alice.repeat(second)
+		mustMatch(t, <-late, `<body type='error' .*/>`)
+		bob.send(`<message to='alice@example.com/page'><body>3</body></message>`)
+		mustMatch(t, <-instead, boshAny+`<message .*<body>3</body></message></body>`)
+		if got := len(f.router.packets()); got != 3 {
+			t.Errorf("the router has %d stanzas", got)
+		}
+	})
 }
 
 // What breaks a rule ends the session with the condition that the XEP has for it, or with a stream error that explains itself.
@@ -243,42 +246,46 @@ func TestBoshLegacy(t *testing.T) {
 
 // Each request proves by its key that it is from whom the one before was (XEP-0124 section 15).
 func TestBoshKeys(t *testing.T) {
-	hash := func(k string) string {
-		sum := sha1.Sum([]byte(k))
-		return hex.EncodeToString(sum[:])
-	}
-	f := start(t)
-	address := f.web()
-	alice := f.dialBosh(address)
-	k1, other := hash("seed"), hash("another")
-	k2 := hash(k1)
-	k3 := hash(k2)
-	alice.open(boshOpen + " newkey='" + strings.ToUpper(k3) + "'")
-	alice.send("key='"+k2+"'", plainLogin("alice", testPassword), boshAny+`<success .*/></body>`)
-	alice.send("to='example.com' xmpp:restart='true' key='"+k1+"' newkey='"+hash(other)+"'", "", boshAny+`<stream:features>.*`)
-	alice.send("key='"+k1+"'", `<iq type='get'/>`, `<body type='terminate' condition='item-not-found' .*/>`)
+	loopback.Simulate(t, func(t *testing.T) {
+		hash := func(k string) string {
+			sum := sha1.Sum([]byte(k))
+			return hex.EncodeToString(sum[:])
+		}
+		f := start(t)
+		address := f.web()
+		alice := f.dialBosh(address)
+		k1, other := hash("seed"), hash("another")
+		k2 := hash(k1)
+		k3 := hash(k2)
+		alice.open(boshOpen + " newkey='" + strings.ToUpper(k3) + "'")
+		alice.send("key='"+k2+"'", plainLogin("alice", testPassword), boshAny+`<success .*/></body>`)
+		alice.send("to='example.com' xmpp:restart='true' key='"+k1+"' newkey='"+hash(other)+"'", "", boshAny+`<stream:features>.*`)
+		alice.send("key='"+k1+"'", `<iq type='get'/>`, `<body type='terminate' condition='item-not-found' .*/>`)
+	})
 }
 
 // A client that stays away longer than it may is lost: what it did not get goes back to the router, and what it got does not.
 func TestBoshLost(t *testing.T) {
-	f := start(t)
-	alice := f.dialBosh(f.web())
-	alice.login("alice", "page")
-	s := f.router.session("alice@example.com/page")
-	deliver := func(number uint64) {
-		if err := s.sink.Deliver(kept(number)); err != nil {
-			t.Fatal(err)
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		alice := f.dialBosh(f.web())
+		alice.login("alice", "page")
+		s := f.router.session("alice@example.com/page")
+		deliver := func(number uint64) {
+			if err := s.sink.Deliver(kept(number)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	deliver(1)
-	mustMatch(t, <-alice.later("", ""), boshAny+`<message .*`)
-	deliver(2)
-	mustMatch(t, <-alice.later("", ""), boshAny+`<message .*`)
-	f.until("the first is taken", func() bool { return len(s.confirmed()) == 1 })
-	f.srv.running().bound.find(alice.sid).bosh.Lapse()
-	if s.wait(t); len(s.undelivered) != 1 || s.undelivered[0].Number != 2 {
-		t.Errorf("%d not delivered", len(s.undelivered))
-	}
+		deliver(1)
+		mustMatch(t, <-alice.later("", ""), boshAny+`<message .*`)
+		deliver(2)
+		mustMatch(t, <-alice.later("", ""), boshAny+`<message .*`)
+		f.until("the first is taken", func() bool { return len(s.confirmed()) == 1 })
+		f.srv.running().bound.find(alice.sid).bosh.Lapse()
+		if s.wait(t); len(s.undelivered) != 1 || s.undelivered[0].Number != 2 {
+			t.Errorf("%d not delivered", len(s.undelivered))
+		}
+	})
 }
 
 func kept(number uint64) *stanza.Packet {
@@ -289,40 +296,44 @@ func kept(number uint64) *stanza.Packet {
 
 // A session with stream management that lost its node, or its page, goes on in another one.
 func TestBoshResumes(t *testing.T) {
-	f := start(t)
-	address := f.web()
-	alice, bob := f.dialBosh(address), f.online("bob", "desk")
-	alice.login("alice", "page")
-	id := alice.send("", `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`, boshAny+`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/></body>`)
-	f.srv.running().bound.find(alice.sid).bosh.Lapse()
-	f.until("the session waits", func() bool { return f.srv.Figures().Hibernated == 1 })
-	bob.send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
-	s := f.router.session("alice@example.com/page").sink.(*session)
-	f.until("the message waits", func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return len(s.sm.unacked) == 1
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		address := f.web()
+		alice, bob := f.dialBosh(address), f.online("bob", "desk")
+		alice.login("alice", "page")
+		id := alice.send("", `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`, boshAny+`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/></body>`)
+		f.srv.running().bound.find(alice.sid).bosh.Lapse()
+		f.until("the session waits", func() bool { return f.srv.Figures().Hibernated == 1 })
+		bob.send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
+		s := f.router.session("alice@example.com/page").sink.(*session)
+		f.until("the message waits", func() bool {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return len(s.sm.unacked) == 1
+		})
+		again := f.dialBosh(address)
+		again.open(boshOpen)
+		again.authenticate("alice")
+		again.send("", `<resume xmlns='urn:xmpp:sm:3' h='0' previd='`+id+`'/>`, boshAny+`<resumed xmlns='urn:xmpp:sm:3' .*<body>meanwhile</body></message>.*</body>`)
 	})
-	again := f.dialBosh(address)
-	again.open(boshOpen)
-	again.authenticate("alice")
-	again.send("", `<resume xmlns='urn:xmpp:sm:3' h='0' previd='`+id+`'/>`, boshAny+`<resumed xmlns='urn:xmpp:sm:3' .*<body>meanwhile</body></message>.*</body>`)
 }
 
 // A client that announces a pause gets its requests back, and may stay away for longer. One that polls is answered at once.
 func TestBoshPause(t *testing.T) {
-	f := start(t)
-	address := f.web()
-	alice := f.dialBosh(address)
-	alice.login("alice", "page")
-	poll := alice.later("", "")
-	f.held(alice, 1)
-	mustMatch(t, <-alice.later("pause='60'", ""), boshEmpty)
-	mustMatch(t, <-poll, boshEmpty)
-	bob := f.dialBosh(address)
-	bob.open(strings.Replace(boshOpen, "hold='1'", "hold='0'", 1))
-	bob.send("", plainLogin("bob", testPassword), boshAny+`<success .*/></body>`)
-	bob.send("", "", boshEmpty)
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		address := f.web()
+		alice := f.dialBosh(address)
+		alice.login("alice", "page")
+		poll := alice.later("", "")
+		f.held(alice, 1)
+		mustMatch(t, <-alice.later("pause='60'", ""), boshEmpty)
+		mustMatch(t, <-poll, boshEmpty)
+		bob := f.dialBosh(address)
+		bob.open(strings.Replace(boshOpen, "hold='1'", "hold='0'", 1))
+		bob.send("", plainLogin("bob", testPassword), boshAny+`<success .*/></body>`)
+		bob.send("", "", boshEmpty)
+	})
 }
 
 // Pages of other sites connect where they may, and are told so before they ask.

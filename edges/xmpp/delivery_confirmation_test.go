@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/testutil/loopback"
 	"muster/router/stanza"
 )
 
@@ -80,38 +81,42 @@ func checkProof(t *testing.T, taken bool, then func(f *fixture, c *client, ping 
 
 // TestOneQuestionForMany: pings are few, however many messages there are.
 func TestOneQuestionForMany(t *testing.T) {
-	f := start(t)
-	c := f.online("alice", "desk")
-	s := f.router.session(c.full)
-	inner := s.sink.(*session)
-	for n := range uint64(3 * proveAt) {
-		f.keep(s, n+1)
-	}
-	for len(s.confirmed()) < 3*proveAt {
-		before := len(s.confirmed())
-		c.send(`<iq type='result' to='example.com' id='` + c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `) + `'/>`)
-		f.until("the answer counts", func() bool { return len(s.confirmed()) > before })
-	}
-	inner.mu.Lock()
-	defer inner.mu.Unlock()
-	if inner.proof.question > 4 || len(inner.proof.ps) > 0 || inner.proof.bytes != 0 {
-		t.Errorf("%d questions, %d stanzas and %d bytes are left", inner.proof.question, len(inner.proof.ps), inner.proof.bytes)
-	}
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		c := f.online("alice", "desk")
+		s := f.router.session(c.full)
+		inner := s.sink.(*session)
+		for n := range uint64(3 * proveAt) {
+			f.keep(s, n+1)
+		}
+		for len(s.confirmed()) < 3*proveAt {
+			before := len(s.confirmed())
+			c.send(`<iq type='result' to='example.com' id='` + c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `) + `'/>`)
+			f.until("the answer counts", func() bool { return len(s.confirmed()) > before })
+		}
+		inner.mu.Lock()
+		defer inner.mu.Unlock()
+		if inner.proof.question > 4 || len(inner.proof.ps) > 0 || inner.proof.bytes != 0 {
+			t.Errorf("%d questions, %d stanzas and %d bytes are left", inner.proof.question, len(inner.proof.ps), inner.proof.bytes)
+		}
+	})
 }
 
 // TestTalkingIsProof: a client that leaves pings unanswered and speaks of other things is awake.
 func TestTalkingIsProof(t *testing.T) {
-	f := start(t)
-	c := f.online("alice", "desk")
-	s := f.router.session(c.full)
-	inner := s.sink.(*session)
-	f.keep(s, 7)
-	c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
-	inner.mu.Lock()
-	inner.proof.asked = time.Now().Add(-talkAfter)
-	inner.mu.Unlock()
-	c.send(`<presence/>`)
-	f.until("it has the message", func() bool { return slices.Equal(s.confirmed(), []uint64{7}) })
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		c := f.online("alice", "desk")
+		s := f.router.session(c.full)
+		inner := s.sink.(*session)
+		f.keep(s, 7)
+		c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
+		inner.mu.Lock()
+		inner.proof.asked = time.Now().Add(-talkAfter - time.Millisecond)
+		inner.mu.Unlock()
+		c.send(`<presence/>`)
+		f.until("it has the message", func() bool { return slices.Equal(s.confirmed(), []uint64{7}) })
+	})
 }
 
 // TestBoundTellsMore: who binds with the login is told what the features say of the account (XEP-0386 section 3.2).

@@ -263,8 +263,8 @@ func testAccounts(tb testing.TB) accounts {
 // testCA is not cached, because tests run on different clocks.
 func testCA() (*certs.CA, error) { return certs.NewCA("test", time.Now()) }
 
-// timed runs a test of timeouts or rates in virtual time. Other tests use real sockets, because only those reach the
-// poller. TestTimeoutsOnSockets (build tag long) replaces it.
+// timed runs a test in virtual time. Only real sockets reach the poller, so TestTimeoutsOnSockets (build tag long)
+// replaces it and repeats these tests. Tests that involve no timer always use real sockets.
 var timed = loopback.Simulate
 
 // fixture is a started server.

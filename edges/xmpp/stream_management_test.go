@@ -8,6 +8,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/loopback"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -334,15 +335,17 @@ func TestIdleClientsAreAsked(t *testing.T) {
 
 // TestAcknowledgedSoon: whoever asks is told what is certain, though it be nothing, and the rest when that is (XEP-0198 section 4).
 func TestAcknowledgedSoon(t *testing.T) {
-	f := start(t)
-	c, _ := f.managed("alice", "desk")
-	f.router.mu.Lock()
-	f.router.silent = true // as without a majority
-	f.router.mu.Unlock()
-	c.send(`<message to='bob@example.com'><body>x</body></message><r xmlns='urn:xmpp:sm:3'/>`)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
-	f.router.session(c.full).sink.(router.Counter).Handled(1, 1)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
+	loopback.Simulate(t, func(t *testing.T) {
+		f := start(t)
+		c, _ := f.managed("alice", "desk")
+		f.router.mu.Lock()
+		f.router.silent = true // as without a majority
+		f.router.mu.Unlock()
+		c.send(`<message to='bob@example.com'><body>x</body></message><r xmlns='urn:xmpp:sm:3'/>`)
+		c.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
+		f.router.session(c.full).sink.(router.Counter).Handled(1, 1)
+		c.expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
+	})
 }
 
 // TestReturned: of a client that has come back at another node, what it has handled is confirmed here.

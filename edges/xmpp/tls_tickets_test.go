@@ -24,6 +24,7 @@ func TestSessionTickets(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			conf := first.tlsConfig()
+			conf.RootCAs.AppendCertsFromPEM(otherCertificate.ca.PEM())
 			conf.MaxVersion, conf.ClientSessionCache = tc.version, tls.NewLRUClientSessionCache(1)
 			connect := func(f *fixture) (resumed bool) {
 				c := f.in(t).dialTo(1)
