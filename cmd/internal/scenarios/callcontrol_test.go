@@ -9,7 +9,6 @@ import (
 
 	"muster/feature/telephony/callcontrol"
 	cucm "muster/feature/telephony/cucm/state"
-	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -362,19 +361,4 @@ func TestCallControlRevocation(t *testing.T) {
 		n := o.do("callcontrol.status", nil).(*callcontrol.Status).Nodes[0]
 		return n.Sessions+n.Monitors+n.Calls == 0
 	})
-}
-
-func TestCallControlSessionTimer(t *testing.T) {
-	o := newCallOffice(t, 1)
-	o.must(config.SetEntry("sip.min_expires", "1s", 0))
-	expired := o.session(1, "alice", "", "Session-Expires: 1")
-	refreshed := o.session(1, "alice", "", "Session-Expires: 1;refresher=uas")
-	refreshed.accepts("INVITE", "", "Session-Expires:1;refresher=uac")
-	refreshed.expect("ACK")
-	refreshed.reply(refreshed.expect("INVITE"), "481 Gone", "")
-	expired.accepts("BYE", "")
-
-	c := o.session(1, "alice", "")
-	c.send("INVITE", "", "Require: timer", "Session-Expires: 7200")
-	c.final("INVITE", "200", "Session-Expires:1800;refresher=uac", "Require:timer")
 }

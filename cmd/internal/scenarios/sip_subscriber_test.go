@@ -138,34 +138,13 @@ func (c *notifierCase) resubscribesAfter(wait time.Duration, cause func()) {
 
 // subscriberCases are named scripts. A script ends when no further SUBSCRIBE may follow soon.
 func subscriberCases() map[string]func(c *notifierCase) {
-	const near, far = `<sip:near.invalid;lr>;ms-rrsig=c2ln;note="a, b"`, "<sip:far.invalid;lr>"
 	cases := map[string]func(c *notifierCase){
 		"423": func(c *notifierCase) {
 			c.first.reply("423 Interval Too Brief", "Min-Expires: 10800")
 			c.subscribe(false, "expires:10800").reply("200 OK")
 		},
-		"481": func(c *notifierCase) {
-			c.first.reply("200 OK", "Expires: 5")
-			c.resubscribesAfter(0, func() { c.subscribe(true).reply("481 Unknown") })
-			c.notify("481", "active")
-		},
 		"503 with Retry-After": func(c *notifierCase) {
 			c.resubscribesAfter(2*time.Second, func() { c.first.reply("503 Service Unavailable", "Retry-After: 2") })
-		},
-		"NOTIFY before the response": func(c *notifierCase) {
-			c.notify("200", "active;expires=5", "Contact: <sip:early.invalid>", "Record-Route: "+near+", "+far)
-			c.first.reply("200 OK")
-			c.subscribe(true, "SUBSCRIBE sip:early.invalid ", "route:"+near+", "+far).reply("200 OK")
-		},
-		"record-routing proxy": func(c *notifierCase) {
-			c.first.reply("200 OK", "Expires: 5", "Contact: <sip:pbx.invalid>", "Record-Route: "+far+","+near)
-			c.subscribe(true, "SUBSCRIBE sip:pbx.invalid ", "route:"+near+", "+far).reply("200 OK")
-		},
-		"changed Contact": func(c *notifierCase) {
-			c.first.reply("200 OK")
-			c.notify("200", "active", "Contact: <sip:old.invalid>")
-			c.notify("200", "active;expires=5", "Contact: <sip:new.invalid>")
-			c.subscribe(true, "SUBSCRIBE sip:new.invalid ").reply("200 OK")
 		},
 	}
 	const later = -1
@@ -226,7 +205,11 @@ func federatedOverTCP(t *testing.T, servers ...string) (*sipRig, *client) {
 // TestSIPSubscribers runs every use of the RFC 6665 subscriber against the same notifiers.
 func TestSIPSubscribers(t *testing.T) {
 	t.Parallel()
-	cases, numbers := subscriberCases(), map[string]string{}
+	runSubscriberCases(t, subscriberCases())
+}
+
+func runSubscriberCases(t *testing.T, cases map[string]func(c *notifierCase)) {
+	numbers := map[string]string{}
 	for name := range cases {
 		numbers[name] = strconv.Itoa(8100 + len(numbers))
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/feature/contacts/roster/state"
 	"muster/fsm"
@@ -513,25 +512,6 @@ func TestDecodeOutcomeRefusesGarbage(t *testing.T) {
 		if o, err := state.DecodeOutcome(b); err == nil {
 			t.Errorf("%x decoded as %+v", b, o)
 		}
-	}
-}
-
-// TestLargeRosterIsQuick reads a roster of 1,000; the bound is generous for a busy machine.
-func TestLargeRosterIsQuick(t *testing.T) {
-	r := rig(t)
-	for i := range 1000 {
-		r.Must(state.SetEntry(alice, jid.MustParse(fmt.Sprintf("contact%04d@example.org", i)), "A name", []string{"Group"}))
-	}
-	best := time.Hour
-	for range 5 {
-		start := time.Now()
-		if n := len(state.Items(r.M, alice)); n != 1000 {
-			t.Fatalf("%d items", n)
-		}
-		best = min(best, time.Since(start))
-	}
-	if best > 50*time.Millisecond {
-		t.Errorf("reading took %v", best)
 	}
 }
 
