@@ -2,8 +2,8 @@ package replication
 
 import (
 	"bytes"
-	"crypto/rand"
 	"fmt"
+	"math/rand"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -66,7 +66,7 @@ func (r *catchUpRig) write(size int) {
 	r.t.Helper()
 	for range 10 {
 		value := make([]byte, size)
-		_, _ = rand.Read(value)
+		_, _ = rand.New(rand.NewSource(int64(r.keys))).Read(value)
 		r.keys++
 		r.leader().must(fmt.Sprint("k", r.keys), string(value))
 	}

@@ -218,7 +218,11 @@ func TestJoinRefusals(t *testing.T) {
 		{"a member's name", home.addr(), home.newJoinToken(time.Hour), "n1", fault.Conflict, "has this name"},
 		{"nobody there", freeport.Address(t), home.newJoinToken(time.Hour), "n3", fault.Unavailable, "no cluster node"},
 	}
-	expired, made := home.newJoinToken(200*time.Millisecond), time.Now() // must be the last token: creating another deletes expired ones
+	before := time.Now()
+	entry, expired := home.gate.NewToken(200 * time.Millisecond) // must be the last token: creating another deletes expired ones
+	made := time.Now()
+	entry.Time = before // the token is valid at the entry's time, however late it is proposed
+	home.propose(entry)
 	until(t, "the token to expire", func() bool { return time.Since(made) > 300*time.Millisecond })
 	tests = append(tests, refusal{"expired token", home.addr(), expired, "n3", fault.Unauthorized, "expired"})
 	for i, tt := range tests {

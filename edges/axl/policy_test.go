@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -91,10 +92,12 @@ func TestFailureClasses(t *testing.T) {
 			if tt.second != nil {
 				second.failure.Store(&tt.second)
 			}
-			if tt.name == "stalled body" {
+			ctx := t.Context()
+			if tt.name == "stalled body" { // only the stalled request gets the short timeout
 				m.requestTime = time.Second
+				ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) { m.requestTime = requestTime }})
 			}
-			p, _, err := c.Person(t.Context(), "a")
+			p, _, err := c.Person(ctx, "a")
 			if fault.CodeOf(err) != tt.code || err == nil && (p.UserID != "ann" || !strings.HasSuffix(second.URL, c.Server)) {
 				t.Fatalf("got %+v from %s, %v", p, c.Server, err)
 			}

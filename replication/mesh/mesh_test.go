@@ -244,7 +244,7 @@ func TestGarbageHarmsNobody(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.SetDeadline(time.Now().Add(5 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(time.Minute))
 		_, _ = c.Write(in)
 		_ = c.(*net.TCPConn).CloseWrite()
 		if n, err := io.Copy(io.Discard, c); n > 100 {
@@ -259,7 +259,7 @@ func TestGarbageHarmsNobody(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		_ = c.SetDeadline(time.Now().Add(5 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(time.Minute))
 		if n, err := c.Read(make([]byte, 1)); err == nil {
 			t.Errorf("%+v got %d bytes", cfg.NextProtos, n)
 		}

@@ -26,12 +26,13 @@ type fileCluster struct {
 	*sender
 	stop     map[uint32]func()
 	contents map[string]string // by file ID
+	random   *rand.Rand
 }
 
 // withFiles runs a test on one node per site name; "" is no site.
 func withFiles(t *testing.T, sites []string, test func(t *testing.T, c *fileCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &fileCluster{newSender(t, uint32(len(sites))), map[uint32]func(){}, map[string]string{}}
+		c := &fileCluster{newSender(t, uint32(len(sites))), map[uint32]func(){}, map[string]string{}, rand.New(rand.NewPCG(1, 0))}
 		for i, site := range sites {
 			c.must(cluster.SiteEntry(uint32(i+1), site))
 			c.run(uint32(i + 1))
@@ -79,10 +80,10 @@ func (c *fileCluster) fail(nodes ...uint32) {
 	}
 }
 
-func randomText(size int) string {
+func randomText(random *rand.Rand, size int) string {
 	b := make([]byte, size)
 	for i := range b {
-		b[i] = byte('a' + rand.IntN(26))
+		b[i] = byte('a' + random.IntN(26))
 	}
 	return string(b)
 }
@@ -90,7 +91,7 @@ func randomText(size int) string {
 func (c *fileCluster) upload(node uint32, size int) string {
 	c.t.Helper()
 	id, name, slot := c.presigned(size)
-	content := randomText(size)
+	content := randomText(c.random, size)
 	if err := c.all[node].Receive(c.t.Context(), id, name, slot, int64(size), strings.NewReader(content)); err != nil {
 		c.t.Fatal(err)
 	}
@@ -525,7 +526,7 @@ func TestUploadIsRefusedUnlessTheOtherSiteHasIt(t *testing.T) {
 	withFiles(t, []string{"a", "a", "b"}, func(t *testing.T, c *fileCluster) {
 		id, name, slot := c.presigned(100)
 		c.full.Store(3)
-		if err := c.all[1].Receive(t.Context(), id, name, slot, 100, strings.NewReader(randomText(100))); !fault.Is(err, fault.Unavailable) || !c.alarmed("files-site") {
+		if err := c.all[1].Receive(t.Context(), id, name, slot, 100, strings.NewReader(randomText(c.random, 100))); !fault.Is(err, fault.Unavailable) || !c.alarmed("files-site") {
 			t.Fatal(err)
 		}
 		for node, disk := range c.disks {
@@ -551,7 +552,7 @@ func TestBucketObjectsAreVerified(t *testing.T) {
 	s.set("files.bucket", store.Address)
 	s.set("files.bucket_key", store.Key)
 	s.set("files.storage", "bucket")
-	content := randomText(2*blob.BlockSize + 1)
+	content := randomText(rand.New(rand.NewPCG(1, 0)), 2*blob.BlockSize+1)
 	id, err := s.send(content)
 	if err != nil {
 		t.Fatal(err)

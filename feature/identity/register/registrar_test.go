@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/auth"
@@ -191,20 +192,22 @@ func TestQuota(t *testing.T) {
 }
 
 func TestHasherIsBounded(t *testing.T) {
-	h := newHasher()
-	for range cap(h) {
-		h <- struct{}{}
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
-	defer cancel()
-	if _, _, err := h.derive(ctx, auth.Policy{}, "dora", "sesame"); !fault.Is(err, fault.Overloaded) {
-		t.Errorf("without a free worker: %v", err)
-	}
-	<-h
-	if a, b, err := h.derive(context.Background(), auth.Policy{}, "dora", "sesame"); err != nil || a.IsZero() || b.IsZero() {
-		t.Errorf("with one: %v", err)
-	}
-	if len(h) != cap(h)-1 {
-		t.Errorf("%d workers busy", len(h))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newHasher()
+		for range cap(h) {
+			h <- struct{}{}
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
+		defer cancel()
+		if _, _, err := h.derive(ctx, auth.Policy{}, "dora", "sesame"); !fault.Is(err, fault.Overloaded) {
+			t.Errorf("without a free worker: %v", err)
+		}
+		<-h
+		if a, b, err := h.derive(context.Background(), auth.Policy{}, "dora", "sesame"); err != nil || a.IsZero() || b.IsZero() {
+			t.Errorf("with one: %v", err)
+		}
+		if len(h) != cap(h)-1 {
+			t.Errorf("%d workers busy", len(h))
+		}
+	})
 }

@@ -2,9 +2,9 @@ package rawio_test
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"testing"
@@ -33,7 +33,7 @@ func pair(t *testing.T) (a, b net.Conn) {
 func TestLargeWrite(t *testing.T) {
 	a, b := pair(t)
 	want := make([]byte, 16<<20)
-	_, _ = rand.Read(want)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	written := make(chan error, 1)
 	go func() {
 		_, err := a.Write(want)

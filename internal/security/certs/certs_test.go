@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/internal/fault"
@@ -147,23 +148,25 @@ func TestReload(t *testing.T) {
 }
 
 func TestRunWatches(t *testing.T) {
-	dir, ca := t.TempDir(), testCA(t)
-	certFile, keyFile := files(t, ca, dir, "one.example")
-	s, err := Open(Files{Cert: certFile, Key: keyFile}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() { NewSet(s, "", nil).Run(ctx); close(done) }()
-	files(t, ca, dir, "two.example.com")
-	for end := time.Now().Add(3 * PollInterval); s.Certificate().Leaf.DNSNames[0] != "two.example.com"; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the change was not noticed")
+	synctest.Test(t, func(t *testing.T) {
+		dir, ca := t.TempDir(), testCA(t)
+		certFile, keyFile := files(t, ca, dir, "one.example")
+		s, err := Open(Files{Cert: certFile, Key: keyFile}, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	cancel()
-	<-done
+		ctx, cancel := context.WithCancel(context.Background())
+		done := make(chan struct{})
+		go func() { NewSet(s, "", nil).Run(ctx); close(done) }()
+		files(t, ca, dir, "two.example.com")
+		for end := time.Now().Add(3 * PollInterval); s.Certificate().Leaf.DNSNames[0] != "two.example.com"; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the change was not noticed")
+			}
+		}
+		cancel()
+		<-done
+	})
 }
 
 func TestStatusWarns(t *testing.T) {

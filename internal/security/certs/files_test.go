@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
@@ -161,35 +162,37 @@ func TestRefusals(t *testing.T) {
 
 // TestReloadKeepsWhatIsValid: a certificate that is not valid now takes the place of none that is; one that becomes valid is taken then.
 func TestReloadKeepsWhatIsValid(t *testing.T) {
-	dir, ca := t.TempDir(), testCA(t)
-	certFile, keyFile := files(t, ca, dir, "one.example")
-	s, err := Open(Files{Cert: certFile, Key: keyFile}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put := func(at time.Time) {
-		c, k, err := ca.Issue(at, "two.example.com")
+	synctest.Test(t, func(t *testing.T) {
+		dir, ca := t.TempDir(), testCA(t)
+		certFile, keyFile := files(t, ca, dir, "one.example")
+		s, err := Open(Files{Cert: certFile, Key: keyFile}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := WriteFiles(certFile, keyFile, c, k); err != nil {
-			t.Fatal(err)
+		put := func(at time.Time) {
+			c, k, err := ca.Issue(at, "two.example.com")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := WriteFiles(certFile, keyFile, c, k); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for _, tc := range []struct {
-		at   time.Time
-		want string
-	}{{time.Now().Add(-serverLife - time.Hour), "expired on"}, {time.Now().Add(clockSlack + 2*time.Second), "not valid until"}} {
-		put(tc.at)
-		if err := s.Reload(); !strings.Contains(fault.Public(err), tc.want) || s.Certificate().Leaf.DNSNames[0] != "one.example" {
-			t.Errorf("serves %v after %v", s.Certificate().Leaf.DNSNames, err)
+		for _, tc := range []struct {
+			at   time.Time
+			want string
+		}{{time.Now().Add(-serverLife - time.Hour), "expired on"}, {time.Now().Add(clockSlack + 2*time.Second), "not valid until"}} {
+			put(tc.at)
+			if err := s.Reload(); !strings.Contains(fault.Public(err), tc.want) || s.Certificate().Leaf.DNSNames[0] != "one.example" {
+				t.Errorf("serves %v after %v", s.Certificate().Leaf.DNSNames, err)
+			}
 		}
-	}
-	for end := time.Now().Add(2 * time.Minute); s.Certificate().Leaf.DNSNames[0] != "two.example.com"; time.Sleep(10 * time.Millisecond) {
-		if s.poll(); time.Now().After(end) {
-			t.Fatal("the certificate was not taken when it became valid")
+		for end := time.Now().Add(2 * time.Minute); s.Certificate().Leaf.DNSNames[0] != "two.example.com"; time.Sleep(10 * time.Millisecond) {
+			if s.poll(); time.Now().After(end) {
+				t.Fatal("the certificate was not taken when it became valid")
+			}
 		}
-	}
+	})
 }
 
 func FuzzParse(f *testing.F) {
