@@ -44,7 +44,7 @@ func TestBombsAreRefusedAtOnce(t *testing.T) {
 					for range 5 {
 						c := f.stages()[stage]()
 						begin := time.Now()
-						c.send(bomb)
+						_, _ = c.conn.Write([]byte(bomb)) // the server may close after the first TLS record
 						c.expect(`<stream:error><(restricted-xml|not-well-formed) `)
 						if rest := c.closed(); !strings.HasSuffix(rest, closeTag) {
 							t.Fatalf("not closed: %q", rest)
