@@ -63,8 +63,9 @@ smoke: build ## One cluster on the latest release's data, with slixmpp, Chromium
 compat: build ## Replay the documented examples of earlier releases against this build (installs PostgreSQL)
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags compat -count=1 -timeout 30m ./cmd/musterd/compattest
 
+timed-test: FILES = $(shell git grep --untracked -l '^//go:build long' -- '*_test.go')
 timed-test: ## Go tests that measure real time, and so need an idle machine
-	$(GO) test -vet=off -tags long -count=1 -p 1 $(sort $(dir $(addprefix ./,$(shell git grep --untracked -l '^//go:build long' -- '*_test.go'))))
+	$(GO) test -vet=off -tags long -count=1 -run "^($$(sed -n 's/^func \(Test[^(]*\).*/\1/p' $(FILES) | paste -sd '|' -))$$" $(sort $(addprefix ./,$(dir $(FILES))))
 
 guide: ## Build and test the example of docs/adding-a-feature.md
 	$(GOGC_TOOLS) $(GO) test -vet=off -tags guide -count=1 -timeout 30m -run '^TestGuideExample$$' ./internal/tidy
