@@ -3,15 +3,18 @@
 //
 // Callers: features declare jobs with router.Registry.Schedule; the router places the AnyNode jobs, and the node runs the others.
 //
-// Invariants: a job never runs twice at once on one node. During a partition or a failover two nodes may run it for a
+// Invariants: a job, or a key of a job, never runs twice at once on one node. During a partition or a failover two nodes may run it for a
 // few seconds, so its writes must be idempotent. Progress belongs in the feature's tables: the runner persists nothing.
 package jobs
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"muster/fsm"
+	"muster/internal/fault"
+	"muster/internal/process/panics"
 )
 
 // Placement says which nodes run a job.
@@ -26,7 +29,7 @@ const (
 	EveryNode     Placement = "every-node"
 )
 
-// Job describes a background task. Set exactly one of the Step and Run functions.
+// Job describes a background task. Set exactly one of the Step, Keys and Run functions.
 type Job struct {
 	// Name identifies the job. The node that runs the job is computed from the name, so the name must never change:
 	// nodes of different releases must reach the same result. The computation ignores everything from the first slash,
@@ -40,7 +43,14 @@ type Job struct {
 	// Step performs one unit of the job's work. It is called again immediately if it returns true, after a backoff if
 	// it fails, and otherwise when the job is next due. ctx is canceled when the job stops on this node.
 	Step func(ctx context.Context) (more bool, err error)
-	// Run is the alternative to Step for long-running jobs, such as those that hold connections open. It must run until
+	// Keys splits the job into independent parts, such as one per peer. It is called whenever a Step would be, and
+	// returns a Job with a Step for each key. Each runs in its own goroutine, with its own timing, backoff, status,
+	// Event and OwnAlarm. Its Name labels its errors; its Where, Service, Tables and Wake are ignored.
+	//
+	// A key that is returned again keeps its first Job, and is woken. A key that is no longer returned loses its status
+	// at once, but a Step in progress is not canceled, so a Step may remove its own key and still finish.
+	Keys func() map[string]Job
+	// Run is the alternative to Step for jobs that hold connections open. It must run until
 	// ctx is canceled and call Report after each round of work. If it returns early, it is restarted after a backoff.
 	Run func(ctx context.Context)
 	// Begin runs when the job starts on this node, and the function that it returns runs when the job stops here. Use
@@ -53,20 +63,25 @@ type Job struct {
 	Tables  []*fsm.Table  // a change to any of these tables wakes the job
 	Wake    Signal        // wakes the job; may be nil
 
-	// Pause, if set, returns how long to wait after a successful Step, given how long that Step took. It overrides the
+	// Pause, if set, returns how long to wait after a successful or skipped Step, given how long that Step took. It overrides the
 	// Every field.
 	Pause func(took time.Duration) time.Duration
 
-	// MaxRetry is the longest delay between retries of a failing job; 0 means one minute. The delay starts at the job's
-	// interval (Every) or 5 seconds, whichever is less, and doubles with each failure.
-	MaxRetry time.Duration
+	// The delay between retries of a failing job doubles from FirstRetry to MaxRetry. By default, it starts at the job's
+	// interval (Every) or 5 seconds, whichever is less, and ends at one minute.
+	FirstRetry, MaxRetry time.Duration
 	// AfterRestore suspends the job after a restore from backup, until an administrator confirms the restore. Set it
 	// for jobs that modify an external system.
 	AfterRestore bool
 
 	Event    string // name of the event that is logged when the job fails; the default is "job_failed"
+	Attrs    []any  // further attributes of that event
 	OwnAlarm bool   // true if the feature raises its own alarm for the job's errors; the job-failed alarm then covers only panics
 }
+
+// ErrSkipped is returned by a Step that made no attempt, for example because none was due. The job's status stays as it
+// is, so an earlier failure is not cleared.
+var ErrSkipped = errors.New("the step was skipped")
 
 // Signal wakes a goroutine. Signals sent while it is busy are coalesced.
 type Signal chan struct{}
@@ -97,7 +112,8 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Status is a job's status on this node.
+// Status is the status of a job, or of one of its keys, on this node. A job with keys fails while any key does, and its
+// LastSuccess is that of the key that is furthest behind.
 type Status struct {
 	Name     string
 	Where    Placement
@@ -109,6 +125,27 @@ type Status struct {
 	LastFailure  time.Time
 	LastError    error
 	FailingSince time.Time // start of the current series of failures; zero if the last attempt succeeded or the job is not on this node
+
+	FailingKeys []Status // the longest failing first
+}
+
+// Failure returns the error of a failing job, after Redact. It returns nil if the job is not failing.
+func (s Status) Failure() error {
+	if s.FailingSince.IsZero() {
+		return nil
+	}
+	return Redact(s.LastError)
+}
+
+var errPanicked = fault.New(fault.Internal, "job.run", "", "panic; the node's log has the stack")
+
+// Redact returns an error that may be shown to administrators. A panic's value stays in the log, because it may quote
+// user data.
+func Redact(err error) error {
+	if _, panicked := errors.AsType[*panics.Error](err); panicked {
+		return errPanicked
+	}
+	return err
 }
 
 type reporterKey struct{}

@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 )
@@ -36,6 +38,7 @@ type Runner struct {
 	entries []*entry
 }
 
+// entry is a job, or one key of a job.
 type entry struct {
 	Job
 
@@ -43,6 +46,10 @@ type entry struct {
 	cancel context.CancelFunc // stops the job; nil while the job is not assigned to this node
 	ended  chan struct{}      // closed when the job's most recent goroutine has exited
 	status Status
+
+	keys       map[string]*entry        // as Job.Keys last returned them
+	keyEnded   map[string]chan struct{} // like ended, for each key that has a goroutine, even after its removal
+	keyWorkers sync.WaitGroup
 }
 
 // NewRunner returns a Runner with no jobs. The state argument is the control log's replicated state.
@@ -53,15 +60,14 @@ func NewRunner(state fsm.Reader, logger *slog.Logger) *Runner {
 // Add registers a job and returns the signal that wakes it. It must be called before any job starts, and panics if the
 // name is already in use.
 func (r *Runner) Add(j Job) Signal {
-	for _, e := range r.entries {
-		if e.Name == j.Name {
-			panic("jobs: two jobs named " + j.Name)
-		}
+	if r.find(j.Name) != nil {
+		panic("jobs: two jobs named " + j.Name)
 	}
 	if j.Where = cmp.Or(j.Where, AnyNode); j.Wake == nil {
 		j.Wake = NewSignal()
 	}
-	r.entries = append(r.entries, &entry{Job: j, status: Status{Name: j.Name, Where: j.Where, OwnAlarm: j.OwnAlarm}})
+	r.entries = append(r.entries, &entry{Job: j, status: Status{Name: j.Name, Where: j.Where, OwnAlarm: j.OwnAlarm},
+		keys: map[string]*entry{}, keyEnded: map[string]chan struct{}{}})
 	return j.Wake
 }
 
@@ -109,11 +115,26 @@ func (r *Runner) RunService(ctx context.Context, service string) {
 func (r *Runner) Statuses() []Status {
 	all := make([]Status, len(r.entries))
 	for i, e := range r.entries {
-		e.mu.Lock()
-		all[i] = e.status
-		e.mu.Unlock()
+		all[i] = e.summary()
 	}
 	return all
+}
+
+// Status returns the status of the named job, or the zero Status if there is no such job.
+func (r *Runner) Status(job string) Status {
+	if e := r.find(job); e != nil {
+		return e.summary()
+	}
+	return Status{}
+}
+
+func (r *Runner) find(job string) *entry {
+	for _, e := range r.entries {
+		if e.Name == job {
+			return e
+		}
+	}
+	return nil
 }
 
 func (r *Runner) place(ctx context.Context, wg *sync.WaitGroup, e *entry, here bool) {
@@ -143,34 +164,45 @@ func (r *Runner) runWhilePlaced(ctx context.Context, e *entry) {
 	defer r.logger.Info("job_left", "job", e.Name)
 	e.update(func(s *Status) { s.Running = true })
 	defer e.update(func(s *Status) { s.Running, s.Held, s.FailingSince = false, false, time.Time{} })
+	r.repeat(ctx, ctx, e)
+}
+
+// repeat runs the steps of a job or key until ctx ends. The steps receive stepCtx.
+func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 	if e.Begin != nil {
 		if end := e.Begin(); end != nil {
 			defer end()
 		}
 	}
+	defer e.dropKeys()
 	if e.Delayed {
 		e.Wake.Wait(ctx, e.Every)
 	}
-	for retry := time.Duration(0); ctx.Err() == nil; {
+	retries := outside.Backoff{First: cmp.Or(e.FirstRetry, min(e.Every, firstRetry), firstRetry), Max: cmp.Or(e.MaxRetry, maxRetry)}
+	for failures := 0; ctx.Err() == nil; {
 		held := e.AfterRestore && restore.Pending(r.state)
 		if e.update(func(s *Status) { s.Held = held }); held {
 			e.Wake.Wait(ctx, 0)
 			continue
 		}
 		began := time.Now()
-		more, err := r.attempt(ctx, e)
+		more, err := r.attempt(stepCtx, e)
 		if ctx.Err() != nil {
 			return
 		}
-		if e.record(err) {
-			r.logger.Warn(cmp.Or(e.Event, "job_failed"), "job", e.Name, "error", err)
+		skipped := errors.Is(err, ErrSkipped)
+		if !skipped && e.record(err) {
+			r.logger.With(e.Attrs...).Warn(cmp.Or(e.Event, "job_failed"), "job", e.Name, "error", err)
+		}
+		if err == nil {
+			if failures = 0; more {
+				continue
+			}
 		}
 		wait := e.Every
-		if err != nil {
-			retry = min(max(2*retry, min(cmp.Or(e.Every, firstRetry), firstRetry)), cmp.Or(e.MaxRetry, maxRetry))
-			wait = retry
-		} else if retry = 0; more {
-			continue
+		if err != nil && !skipped {
+			failures++
+			wait = retries.Delay(failures, nil)
 		} else if e.Pause != nil {
 			wait = e.Pause(time.Since(began))
 		}
@@ -189,6 +221,10 @@ func (r *Runner) attempt(ctx context.Context, e *entry) (more bool, err error) {
 	defer panics.Recover(r.logger, "callback_panicked", func(p error) { more, err = false, p }, "callback", "job "+e.Name)
 	if e.Step != nil {
 		return e.Step(ctx)
+	}
+	if e.Keys != nil {
+		r.assignKeys(ctx, e)
+		return false, nil
 	}
 	e.Run(ctx)
 	return false, errEnded

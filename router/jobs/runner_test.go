@@ -49,6 +49,7 @@ func TestSchedule(t *testing.T) {
 		{"backoff", jobs.Job{Every: 100 * s}, "!!p!!!.!.", "[0 5 15 35 75 135 195 295 300]"},
 		{"short interval", jobs.Job{Every: s, MaxRetry: 3 * s}, "!!!!.", "[0 1 3 6 9]"},
 		{"retry without an interval", jobs.Job{}, "!..", "[0 5]"},
+		{"first retry", jobs.Job{FirstRetry: 2 * s}, "!!..", "[0 2 6]"},
 		{"paced", jobs.Job{Every: 5 * s, Paced: true}, "ws..", "[0 1 11 16]"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -220,6 +221,21 @@ func TestUnconfirmedRestoreHoldsJob(t *testing.T) {
 		synctest.Wait()
 		if s := r.Statuses()[0]; s.Held || s.LastSuccess.IsZero() {
 			t.Errorf("after the confirmation: %+v", s)
+		}
+	})
+}
+
+func TestSkippedStepKeepsTheStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, result := newRunner(), io.EOF
+		r.Add(jobs.Job{Name: "a", Every: time.Second, Step: func(context.Context) (_ bool, err error) {
+			err, result = result, jobs.ErrSkipped
+			return false, err
+		}})
+		place(t, r)
+		time.Sleep(time.Minute)
+		if s := r.Status("a"); s.Failure() != io.EOF || s.LastFailure != s.FailingSince || !s.LastSuccess.IsZero() {
+			t.Errorf("%+v", s)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -26,9 +27,10 @@ import (
 )
 
 const (
-	askStatus  = "job.status"
-	askTimeout = 3 * time.Second
-	alarmAfter = 5 * time.Minute // of failures without a success
+	askStatus    = "job.status"
+	askTimeout   = 3 * time.Second
+	alarmAfter   = 5 * time.Minute // of failures without a success
+	maxKeysShown = 5               // failing keys in one error text; a job can have thousands
 )
 
 var (
@@ -77,19 +79,40 @@ func (f *Feature) Operations() []operation.Operation {
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() (all []monitor.Alarm) {
 	for _, s := range f.r.Jobs().Statuses() {
-		_, panicked := errors.AsType[*panics.Error](s.LastError)
-		if !s.FailingSince.IsZero() && s.LastFailure.Sub(s.FailingSince) >= alarmAfter && (!s.OwnAlarm || panicked) {
-			all = append(all, monitor.Alarm{Name: alarmFailed + s.Name, Severity: monitor.Warning, Since: s.FailingSince, Reason: textFailed.Text(s.Name, describe(s.LastError))})
+		if keys := slices.DeleteFunc(slices.Clone(s.FailingKeys), func(k jobs.Status) bool { return !alarming(k) }); len(keys) > 0 {
+			all = append(all, alarm(s.Name, keys[0].FailingSince, describeKeys(keys)))
+		} else if len(s.FailingKeys) == 0 && alarming(s) {
+			all = append(all, alarm(s.Name, s.FailingSince, describe(s.LastError)))
 		}
 	}
 	return all
 }
 
-// describe returns an error's text for administrators. A panic's value stays in the log, because it may quote user data.
-func describe(err error) string {
-	if _, panicked := errors.AsType[*panics.Error](err); panicked {
-		return "panic; the node's log has the stack"
+// alarming reports whether a job or key raises job-failed.
+func alarming(s jobs.Status) bool {
+	_, panicked := errors.AsType[*panics.Error](s.LastError)
+	return !s.FailingSince.IsZero() && s.LastFailure.Sub(s.FailingSince) >= alarmAfter && (!s.OwnAlarm || panicked)
+}
+
+func alarm(job string, since time.Time, problem string) monitor.Alarm {
+	return monitor.Alarm{Name: alarmFailed + job, Severity: monitor.Warning, Since: since, Reason: textFailed.Text(job, problem)}
+}
+
+// describeKeys returns the names and errors of failing keys.
+func describeKeys(keys []jobs.Status) string {
+	var parts []string
+	for _, k := range keys[:min(len(keys), maxKeysShown)] {
+		parts = append(parts, k.Name+": "+describe(k.LastError))
 	}
+	if omitted := len(keys) - len(parts); omitted > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", omitted))
+	}
+	return strings.Join(parts, " | ")
+}
+
+// describe returns an error's text for administrators.
+func describe(err error) string {
+	err = jobs.Redact(err)
 	if e, ok := errors.AsType[*fault.Error](err); ok && e.Text != "" {
 		return e.Text
 	}
@@ -128,7 +151,7 @@ type List struct {
 	Jobs []Job  `json:"jobs"`
 }
 
-// Job is a job on one node.
+// Job is a job on one node. Nodes of different releases exchange it, so a job with keys is one Job too.
 type Job struct {
 	Job         string         `json:"job"`
 	Placement   jobs.Placement `json:"placement"`
@@ -144,7 +167,9 @@ func (f *Feature) answerStatus([]byte) []byte {
 	var all []Job
 	for _, s := range f.r.Jobs().Statuses() {
 		j := Job{Job: s.Name, Placement: s.Where, State: running, LastSuccess: s.LastSuccess.Truncate(time.Second), LastFailure: s.LastFailure.Truncate(time.Second)}
-		if s.LastError != nil {
+		if len(s.FailingKeys) > 0 {
+			j.LastError = describeKeys(s.FailingKeys)
+		} else if s.LastError != nil {
 			j.LastError = describe(s.LastError)
 		}
 		switch {
