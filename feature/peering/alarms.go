@@ -53,15 +53,16 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 	}
 	for _, p := range v.peers {
 		l := v.links[p.ID]
-		attempts, downSince := l.attempts()
+		up := l.up.Load() // before since, which changes first
+		attempts, since := l.attempts()
 		if i := slices.IndexFunc(attempts, func(a attempt) bool { return a.Certificate }); i >= 0 {
 			raise(alarmCertificate+p.Name, monitor.Critical, textCertificate.Text(p.Name, attempts[i].Error))
 		}
-		sync, _ := f.agent.status(p.ID)
-		switch up := l.up.Load(); {
-		case !up && len(attempts) > 0 && time.Since(downSince) > alarmDelay:
+		sync, _ := f.syncStatus(p.ID)
+		switch {
+		case !up && len(attempts) > 0 && time.Since(since) > alarmDelay:
 			raise(alarmUnreachable+p.Name, monitor.Critical, textUnreachable.Text(p.Name, attempts[0].Error))
-		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay:
+		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay && time.Since(since) > alarmDelay: // earlier failures were the link's
 			raise(alarmSync+p.Name, monitor.Warning, textSync.Text(p.Name, sync.Error))
 		}
 		if problem := f.schemeProblem(p); problem != "" {
@@ -89,7 +90,7 @@ func (f *Feature) Metrics() (all []metric.Sample) {
 			metric.Gauge("muster_peer_nodes", "Nodes of a peer cluster.", float64(len(p.Nodes)), label),
 			metric.Gauge("muster_peer_nodes_connected", "Nodes of a peer cluster that this node is connected to. 0: the peer is unreachable.", float64(len(connected)), label),
 			metric.Gauge("muster_peer_users", "Users in a peer cluster's directory.", float64(state.Count(r, p.ID)), label))
-		if sync, ok := f.agent.status(p.ID); ok && !sync.Verified.IsZero() {
+		if sync, ok := f.syncStatus(p.ID); ok && !sync.Verified.IsZero() {
 			all = append(all, metric.Gauge("muster_peer_sync_verified_seconds", "When the digests of a peer's directory last matched, in Unix time. Reported by the control log's leader.", float64(sync.Verified.Unix()), label))
 		}
 	}

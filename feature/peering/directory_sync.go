@@ -5,14 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/feature/peering/state"
 	"muster/feature/peering/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/router"
@@ -20,129 +18,71 @@ import (
 )
 
 const (
+	syncJobName  = "peer-sync"
 	purgeEvery   = time.Minute            // between checks for users of removed peers
 	pullInterval = 200 * time.Millisecond // minimum time between pulls once in sync, which batches bulk imports
 )
 
-// agent pulls each peer's directory while this node leads the control log.
-type agent struct {
-	mu      sync.Mutex
-	wakeJob jobs.Signal
-	pullers map[string]*puller // by peer ID
+// syncProgress says how current the copy of a peer's directory is.
+type syncProgress struct {
+	Complete bool      // the digests were equal at the last pull
+	Verified time.Time // when they were last equal
 }
 
-// puller syncs one peer, independently of the others.
-type puller struct {
-	link   *link
-	cancel context.CancelFunc
-	retry  chan struct{}
-
-	// Under agent.mu.
-	status syncStatus
-}
-
-// syncStatus is the state of the directory sync with one peer.
+// syncStatus is the state of the directory sync with one peer. Nodes exchange it as JSON.
 type syncStatus struct {
-	Complete     bool      // the digests were equal at the last pull
-	Verified     time.Time // when they were last equal
+	syncProgress
 	Error        string
 	FailingSince time.Time // valid while Error is set
 }
 
-// job returns the agent's job.
-func (a *agent) job(f *Feature) router.Job {
-	return router.Job{Name: "peer-sync", Where: jobs.ControlLeader, Every: purgeEvery, Wake: a.wakeJob, Event: "peer_purge_failed",
-		Begin: func() func() { return func() { a.assign(f, nil) } },
-		Step: func(ctx context.Context) (_ bool, err error) {
-			if !restore.Pending(f.router.State()) {
-				a.assign(f, f.view.Load().links)
+// syncJob returns the sync agent, which pulls the directory of each peer and deletes those of removed peers.
+func (f *Feature) syncJob() router.Job {
+	job := f.PerPeer(router.Job{Name: syncJobName, Where: jobs.ControlLeader}, f.pullJob)
+	pulls := job.Keys
+	job.Keys = func() map[string]router.Job {
+		keys := pulls()
+		keys["purge"] = router.Job{Name: "removed peers", Every: purgeEvery, Step: f.purgeOrphans, Event: "peer_purge_failed"}
+		return keys
+	}
+	return job
+}
+
+// pullJob keeps the copy of one peer's directory current. Its alarms are peer-unreachable and peer-sync-failed.
+func (f *Feature) pullJob(p Peer) router.Job {
+	var progress syncProgress
+	return router.Job{Every: pullInterval, FirstRetry: minRetry, MaxRetry: maxRetry, Event: "peer_sync_failed", OwnAlarm: true,
+		Begin: func() func() { return func() { f.synced.Delete(p.ID) } },
+		Step: func(ctx context.Context) (bool, error) {
+			l := f.view.Load().links[p.ID]
+			if l == nil || l.ctx.Err() != nil {
+				return false, jobs.ErrSkipped
 			}
-			for _, id := range state.Orphans(f.router.State()) {
-				err = cmp.Or(f.purge(ctx, id), err)
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			defer context.AfterFunc(l.ctx, cancel)()
+			more, changes, err := f.pull(ctx, p.ID, state.Digests(f.router.State(), p.ID), progress.Complete)
+			if progress.Complete = err == nil && !more; progress.Complete {
+				progress.Verified = time.Now()
 			}
-			return false, err
+			f.synced.Store(p.ID, progress)
+			if l.ctx.Err() != nil { // the peer was removed, or the node is stopping
+				return false, jobs.ErrSkipped
+			}
+			return more && changes > 0, err
 		}}
 }
 
-// assign runs one puller for each link, and stops the others.
-func (a *agent) assign(f *Feature, links map[string]*link) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for id, p := range a.pullers {
-		if links[id] != p.link {
-			p.cancel()
-			delete(a.pullers, id)
-		}
+// syncStatus returns the sync status of a peer; false if this node does not pull its directory.
+func (f *Feature) syncStatus(id string) (s syncStatus, here bool) {
+	job := f.router.Jobs().KeyStatus(syncJobName, id)
+	if progress, ok := f.synced.Load(id); ok {
+		s.syncProgress = progress.(syncProgress)
 	}
-	for id, l := range links {
-		if a.pullers[id] != nil {
-			continue
-		}
-		ctx, cancel := context.WithCancel(l.ctx)
-		p := &puller{link: l, cancel: cancel, retry: make(chan struct{}, 1)}
-		if a.pullers == nil {
-			a.pullers = map[string]*puller{}
-		}
-		a.pullers[id] = p
-		f.spawn(func() { a.follow(ctx, f, id, p) })
+	if err := job.Failure(); err != nil {
+		s.Error, s.FailingSince = fault.Public(err), job.FailingSince
 	}
-}
-
-// wake ends a puller's backoff when the peer's reachability changes. Failures until then were the link's.
-func (a *agent) wake(id string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if p := a.pullers[id]; p != nil {
-		p.status.FailingSince = time.Now()
-		signal(p.retry)
-	}
-}
-
-// status returns the sync status of a peer; false if the agent runs on another node.
-func (a *agent) status(id string) (syncStatus, bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if p := a.pullers[id]; p != nil {
-		return p.status, true
-	}
-	return syncStatus{}, false
-}
-
-func (a *agent) follow(ctx context.Context, f *Feature, id string, p *puller) {
-	for wait, backoff := false, minRetry; ctx.Err() == nil; {
-		more, changes, err := f.pull(ctx, id, state.Digests(f.router.State(), id), wait)
-		wait = err == nil && !more
-		if a.record(p, wait, err) && ctx.Err() == nil {
-			f.router.Logger().Warn("peer_sync_failed", "peer", p.link.peer.Load().Name, "error", err)
-		}
-		switch {
-		case err != nil:
-			pause(ctx, backoff, p.retry)
-			backoff = min(2*backoff, maxRetry)
-		case !more || changes == 0:
-			backoff = minRetry
-			pause(ctx, pullInterval, nil)
-		}
-	}
-}
-
-// record updates the status and reports whether err is the first of a series.
-func (a *agent) record(p *puller, complete bool, err error) (first bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	s := &p.status
-	if s.Complete = complete; complete {
-		s.Verified = time.Now()
-	}
-	if err == nil {
-		s.Error = ""
-		return false
-	}
-	if first = s.Error == ""; first {
-		s.FailingSince = time.Now()
-	}
-	s.Error = fault.Public(err)
-	return first
+	return s, job.Running && !job.Held
 }
 
 // pull fetches and stores the peer's description and the buckets that differ from digests, which it updates.
@@ -247,6 +187,13 @@ func (f *Feature) store(ctx context.Context, id string, add, remove []string, d 
 		}
 	}
 	return nil
+}
+
+func (f *Feature) purgeOrphans(ctx context.Context) (_ bool, err error) {
+	for _, id := range state.Orphans(f.router.State()) {
+		err = cmp.Or(f.purge(ctx, id), err)
+	}
+	return false, err
 }
 
 // purge deletes the directory of a removed peer.

@@ -13,6 +13,7 @@ import (
 	"muster/feature/peering/state/peeringpb"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
+	"muster/internal/outside"
 )
 
 const (
@@ -37,8 +38,8 @@ type link struct {
 	endpoints []*endpoint
 	conns     map[*conn]*endpoint // nil for inbound connections
 	idle      []*conn             // call connections, most recently used last
-	downSince time.Time
-	pinned    peerlink.Chain // the peer's current CA
+	since     time.Time           // when up last changed
+	pinned    peerlink.Chain      // the peer's current CA
 }
 
 // endpoint is one node of a peer, monitored over a connection of its own.
@@ -53,7 +54,7 @@ type endpoint struct {
 }
 
 func newLink(f *Feature) *link {
-	l := &link{f: f, changed: make(chan struct{}, 1), calls: make(chan struct{}, maxCalls), conns: map[*conn]*endpoint{}, downSince: time.Now()}
+	l := &link{f: f, changed: make(chan struct{}, 1), calls: make(chan struct{}, maxCalls), conns: map[*conn]*endpoint{}, since: time.Now()}
 	l.ctx, l.cancel = context.WithCancel(f.ctx)
 	f.spawn(l.run)
 	return l
@@ -69,8 +70,8 @@ func (l *link) run() {
 		}
 		l.mu.Lock()
 		up := l.ctx.Err() == nil && slices.ContainsFunc(l.endpoints, func(e *endpoint) bool { return e.stage == stageDone })
-		if !up && l.up.Load() {
-			l.downSince = time.Now()
+		if up != l.up.Load() {
+			l.since = time.Now()
 		}
 		l.mu.Unlock()
 		if l.up.Swap(up) == up || l.f.ctx.Err() != nil {
@@ -78,7 +79,6 @@ func (l *link) run() {
 		}
 		p := *l.peer.Load()
 		l.f.router.Logger().Info("peer_reachability_changed", "peer", p.Name, "reachable", up)
-		l.f.agent.wake(p.ID)
 		for _, fn := range hooks(l.f, &l.f.onPeer) {
 			l.f.router.Guard("peering", func() { fn(p, up) })
 		}
@@ -184,7 +184,7 @@ func (l *link) connect(ctx context.Context, e *endpoint, tag byte, payload []byt
 
 // monitor keeps a heartbeat connection to a node and records its state.
 func (l *link) monitor(ctx context.Context, e *endpoint) {
-	for delay := minRetry; ; delay = min(2*delay, maxRetry) {
+	for failures := 1; ; failures++ {
 		c, stage, err := l.connect(ctx, e, openHeartbeat, nil)
 		if err == nil {
 			l.record(e, stageDone, nil)
@@ -192,10 +192,11 @@ func (l *link) monitor(ctx context.Context, e *endpoint) {
 			stage, err = stageTCP, lost(e.Address, echo(c))
 			l.drop(func(_ *conn, to *endpoint) bool { return to == e }) // they would hang on a dead link
 			if time.Since(began) > heartbeatInterval {
-				delay = minRetry
+				failures = 1
 			}
 		}
 		l.record(e, stage, err)
+		delay := outside.Backoff{First: minRetry, Max: maxRetry}.Delay(failures, nil)
 		if !pause(ctx, delay/2+rand.N(delay/2), e.retry) {
 			return
 		}

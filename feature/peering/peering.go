@@ -30,7 +30,6 @@ import (
 	"muster/internal/jid"
 	"muster/internal/network/peerlink"
 	"muster/router"
-	"muster/router/jobs"
 )
 
 const (
@@ -82,7 +81,7 @@ type Feature struct {
 	view   atomic.Pointer[view]
 	homes  homeCache
 	local  localDirectory
-	agent  agent
+	synced sync.Map // peer ID → syncProgress, while this node pulls that peer's directory
 
 	secrets router.Secrets
 
@@ -123,7 +122,6 @@ var (
 func New() *Feature {
 	f := &Feature{calls: map[string]func(context.Context, Peer, []byte) ([]byte, error){}, streams: map[string]func(Peer, net.Conn){}}
 	f.view.Store(&view{})
-	f.agent.wakeJob = jobs.NewSignal()
 	f.Handle(methodPull, f.servePull)
 	f.Handle(methodPinCA, f.servePinCA)
 	return f
@@ -157,7 +155,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		f.refresh()
 	})
 	reg.OnStop(f.stop)
-	reg.Schedule(f.agent.job(f))
+	reg.Schedule(f.syncJob())
 	reg.Schedule(f.rotationJob())
 	f.setupStatus(reg)
 	return nil
@@ -231,7 +229,6 @@ func (f *Feature) refresh() {
 		f.local.drop()
 	}
 	f.local.wake()
-	f.agent.wakeJob.Send()
 	for _, fn := range hooks(f, &f.onChange) {
 		fn()
 	}

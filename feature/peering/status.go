@@ -81,7 +81,7 @@ func attemptOf(s stage, err error) attempt {
 	return attempt{s, fault.Public(err), fault.Is(err, fault.Unauthorized)}
 }
 
-func (l *link) attempts() (all []attempt, downSince time.Time) {
+func (l *link) attempts() (all []attempt, since time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.endpoints {
@@ -89,7 +89,7 @@ func (l *link) attempts() (all []attempt, downSince time.Time) {
 			all = append(all, attemptOf(e.stage, e.err))
 		}
 	}
-	return all, l.downSince
+	return all, l.since
 }
 
 func (f *Feature) setupStatus(reg *router.Registry) {
@@ -98,7 +98,7 @@ func (f *Feature) setupStatus(reg *router.Registry) {
 		for id, l := range f.view.Load().links {
 			var r nodeReport
 			r.Attempts, _ = l.attempts()
-			if s, ok := f.agent.status(id); ok {
+			if s, ok := f.syncStatus(id); ok {
 				r.Sync = &s
 			}
 			reports[id] = r

@@ -3,18 +3,15 @@ package walls
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/feature/contacts/blocking/state"
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/internal/fault"
-	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
@@ -30,64 +27,36 @@ const (
 )
 
 func (f *Feature) setupPeers(reg *router.Registry) {
-	wake := jobs.NewSignal()
 	f.mesh.Handle(methodPull, f.servePull)
-	f.mesh.OnChange(wake.Send)
-	reg.Schedule(router.Job{Name: "peer-walls", Where: jobs.ControlLeader, Run: func(ctx context.Context) { f.followPeers(ctx, wake) }})
+	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "peer-walls", Where: jobs.ControlLeader}, f.pullJob))
 }
 
-// followPeers runs one puller for each peer, and reports their errors as the job's.
-func (f *Feature) followPeers(ctx context.Context, wake jobs.Signal) {
-	var (
-		workers sync.WaitGroup
-		results sync.Map // peer ID → error of the last pull; present while its puller runs
-	)
-	defer workers.Wait()
-	for ; ctx.Err() == nil; wake.Wait(ctx, 0) {
-		var failures []error
-		for _, p := range f.mesh.Peers() {
-			last, running := results.LoadOrStore(p.ID, nil)
-			if err, failed := last.(error); failed {
-				failures = append(failures, err)
-			}
-			if running {
-				continue
-			}
-			workers.Go(func() {
-				f.r.Guard("peer-walls", func() { f.follow(ctx, p.ID, func(err error) { results.Store(p.ID, err); wake.Send() }) })
-				_ = pause.For(ctx, pullRetry)
-				results.Delete(p.ID)
-				wake.Send()
-			})
-		}
-		jobs.Report(ctx, errors.Join(failures...))
-	}
-}
-
-// follow pulls a peer's walls until the peer is removed.
-func (f *Feature) follow(ctx context.Context, peerID string, report func(error)) {
+// pullJob keeps the copy of one peer's walls current.
+func (f *Feature) pullJob(p peering.Peer) router.Job {
 	var last pulled
-	for wait := pullPause; ctx.Err() == nil; _ = pause.For(ctx, wait) {
-		peer, ok := f.mesh.PeerByID(peerID)
+	return router.Job{Every: pullPause, MaxRetry: pullRetry, Pause: func(time.Duration) time.Duration {
+		if last.digest == "" { // a peer of an earlier release refuses each pull at once
+			return pullRetry
+		}
+		return pullPause
+	}, Step: func(ctx context.Context) (bool, error) {
+		peer, ok := f.mesh.PeerByID(p.ID)
 		if !ok {
-			return
+			last = pulled{}
+			return false, jobs.ErrSkipped
 		}
-		if !f.mesh.Reachable(peerID) { // the alarm peer-unreachable reports it
-			continue
+		next := last
+		last = pulled{} // after an error or a panic, the next pull fetches everything
+		if err := f.pull(ctx, peer, &next); err == nil {
+			last = next
+		} else if !fault.Is(err, fault.NotSupported) {
+			return false, fault.New(fault.Unavailable, methodPull, peer.Name, "cannot update the ethical walls of peer "+peer.Name+", so the last copy applies: "+fault.Public(err))
 		}
-		err := f.pull(ctx, peer, &last)
-		if wait = pullPause; err != nil {
-			wait, last = pullRetry, pulled{}
+		if !last.enforces && len(state.AllWalls(f.r.State())) > 0 {
+			return false, fault.New(fault.NotSupported, methodPull, peer.Name, "peer "+peer.Name+" does not apply this cluster's ethical walls; upgrade it to cluster version 6, and define the walls there until then")
 		}
-		switch {
-		case err != nil && !fault.Is(err, fault.NotSupported):
-			report(fault.New(fault.Unavailable, methodPull, peer.Name, "cannot update the ethical walls of peer "+peer.Name+", so the last copy applies: "+fault.Public(err)))
-		case !last.enforces && len(state.AllWalls(f.r.State())) > 0:
-			report(fault.New(fault.NotSupported, methodPull, peer.Name, "peer "+peer.Name+" does not apply this cluster's ethical walls; upgrade it to cluster version 6, and define the walls there until then"))
-		default:
-			report(nil)
-		}
-	}
+		return false, nil
+	}}
 }
 
 // pulled describes the last export of a peer.

@@ -12,7 +12,7 @@ package move
 import (
 	"context"
 	"encoding/json"
-	"sync"
+	"fmt"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -24,7 +24,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
-	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
@@ -64,8 +63,7 @@ type Feature struct {
 	rosters  Rosters
 	aliases  Aliases
 	messages Messages
-	started  jobs.Signal // signals a new move
-	renamed  jobs.Signal // signals a rename, or a peer that has become reachable
+	renamed  jobs.Signal // wakes the job peer-renames
 
 	arrived ArrivalHook
 }
@@ -77,7 +75,7 @@ var (
 
 // New returns the feature.
 func New(mesh *peering.Feature, accounts Accounts, rosters Rosters, aliases Aliases, messages Messages) *Feature {
-	return &Feature{mesh: mesh, accounts: accounts, rosters: rosters, aliases: aliases, messages: messages, started: jobs.NewSignal(), renamed: jobs.NewSignal()}
+	return &Feature{mesh: mesh, accounts: accounts, rosters: rosters, aliases: aliases, messages: messages, renamed: jobs.NewSignal()}
 }
 
 // Name implements router.Feature.
@@ -95,71 +93,63 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	serve(f, methodRenames, f.takeRenames)
 	serve(f, methodCompare, f.compare)
 	reg.Schedule(f.reconcileJob())
-	reg.Watch(state.ActiveTable, func(c fsm.Change) {
-		if c.After != nil && c.Before == nil {
-			f.started.Send()
-		}
-	})
-	f.mesh.OnPeer(func(peering.Peer, bool) { f.renamed.Send() })
-	reg.OnReload(f.started.Send)
-	reg.Schedule(router.Job{Name: "move", Run: f.runMoves})
-	reg.Schedule(router.Job{Name: "peer-renames", Run: f.runRenames, Wake: f.renamed, Tables: []*fsm.Table{state.JournalTable}})
+	f.scheduleMoves(reg)
+	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "peer-renames", Wake: f.renamed, Tables: []*fsm.Table{state.JournalTable}}, f.renamesJob))
 	return nil
 }
 
-// runMoves keeps one goroutine for each active move.
-func (f *Feature) runMoves(ctx context.Context) {
-	ctx = operation.As(ctx, operation.Caller{Name: "user move", Surface: "system"})
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	var running sync.Map // by ID and JID
-	slots := map[string]chan struct{}{}
-	for ctx.Err() == nil {
+// scheduleMoves registers the job that has one key for each active move. Its alarm is move-stuck.
+func (f *Feature) scheduleMoves(reg *router.Registry) {
+	wake := jobs.NewSignal()
+	reg.Watch(state.ActiveTable, func(c fsm.Change) {
+		if c.Before == nil || c.After == nil {
+			wake.Send()
+		}
+	})
+	reg.OnReload(wake.Send)
+	slotsByPeer := map[string]chan struct{}{}
+	reg.Schedule(router.Job{Name: "move", Wake: wake, Keys: func() map[string]router.Job {
+		keys := map[string]router.Job{}
 		state.EachActive(f.r.State(), func(m *state.Move) {
-			key := [2]any{m.Id, m.User}
-			if _, busy := running.LoadOrStore(key, true); busy {
-				return
+			if slotsByPeer[m.Peer] == nil {
+				slotsByPeer[m.Peer] = make(chan struct{}, concurrentMoves)
 			}
-			if slots[m.Peer] == nil {
-				slots[m.Peer] = make(chan struct{}, concurrentMoves)
-			}
-			slot := slots[m.Peer]
-			workers.Go(func() {
-				defer running.Delete(key)
-				f.r.Guard("move", func() { f.drive(ctx, m.User, m.Id, slot) })
-			})
+			slots := slotsByPeer[m.Peer]
+			keys[fmt.Sprint(m.Id, " ", m.User)] = router.Job{Name: label(m), FirstRetry: firstRetry, MaxRetry: longestRetry,
+				Event: "move_interrupted", Attrs: []any{"user", m.User, "peer", m.PeerName}, OwnAlarm: true,
+				Step: func(ctx context.Context) (bool, error) { return f.advance(ctx, refOf(m), slots) }}
 		})
-		jobs.Report(ctx, nil) // a move records its own problem
-		f.started.Wait(ctx, 0)
-	}
+		return keys
+	}})
 }
 
-// drive works on a move until it has ended, and records why it waits.
-func (f *Feature) drive(ctx context.Context, name string, id uint64, slots chan struct{}) {
+// label names a move in the audit log and the job list.
+func label(m *state.Move) string { return m.User + " " + direction(m) + " " + m.PeerName }
+
+// advance makes one attempt at a move, and records a failure in the move for muster move status.
+func (f *Feature) advance(ctx context.Context, move ref, slots chan struct{}) (more bool, err error) {
+	ctx = operation.As(ctx, operation.Caller{Name: "user move", Surface: "system"})
 	current := func() *state.Move {
-		if m := state.Active(f.r.State(), name); m.GetId() == id && ctx.Err() == nil {
+		if m := state.Active(f.r.State(), move.User); m.GetId() == move.ID && ctx.Err() == nil {
 			return m
 		}
 		return nil
 	}
-	for m, wait := current(), firstRetry; m != nil; m = current() {
-		var err error
-		if m.Incoming {
-			err = f.watch(ctx, m)
-		} else {
-			err = f.push(ctx, m, slots)
-		}
-		if err == nil {
-			wait = firstRetry
-			continue
-		}
-		if m = current(); m != nil && m.Phase != state.Returning && !fault.Is(err, fault.Stale) && m.Problem != fault.Public(err) {
-			f.r.Logger().Warn("move_interrupted", "user", name, "peer", m.PeerName, "error", err)
-			_ = f.update(ctx, m, func(m *state.Move) { m.Problem = fault.Public(err) }) // the next attempt repeats it
-		}
-		_ = pause.For(ctx, wait)
-		wait = min(2*wait, longestRetry)
+	switch m := current(); {
+	case m == nil:
+		return false, jobs.ErrSkipped
+	case m.Incoming:
+		err = f.watch(ctx, m)
+	default:
+		err = f.push(ctx, m, slots)
 	}
+	if err == nil {
+		return true, nil
+	}
+	if m := current(); m != nil && m.Phase != state.Returning && !fault.Is(err, fault.Stale) && m.Problem != fault.Public(err) {
+		_ = f.update(ctx, m, func(m *state.Move) { m.Problem = fault.Public(err) }) // the next attempt repeats it
+	}
+	return false, err
 }
 
 // update changes the replicated record of a move, and m with it.
@@ -182,7 +172,7 @@ func (f *Feature) enter(ctx context.Context, m *state.Move, phase uint32, proble
 			outcome = fault.New(fault.Gone, "move.finish", m.User, problem)
 		}
 		f.r.Logger().Info("move_ended", "user", m.User, "peer", m.PeerName, "incoming", m.Incoming, "phase", phaseNames[phase], "problem", problem)
-		f.r.Audit(ctx, "move.finish", m.User+" "+direction(m)+" "+m.PeerName, outcome)
+		f.r.Audit(ctx, "move.finish", label(m), outcome)
 	}
 	return nil
 }

@@ -3,8 +3,8 @@ package move
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/feature/peering"
@@ -13,8 +13,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/process/pause"
-	"muster/router/jobs"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -23,76 +22,52 @@ const (
 	maxPending   = 200              // renames whose messages are still to be rewritten here
 	domainWait   = 10 * time.Minute // for a peer's description to list the domain of a new JID
 	refreshWait  = 5 * time.Second
-	renameRetry  = time.Second
 )
 
-// runRenames keeps each peer's copy of the rename journal current. A peer stores how far it has applied the journal and
+// renamesJob keeps a peer's copy of the rename journal current. A peer stores how far it has applied the journal and
 // is asked for that whenever it becomes reachable, so a peer that was restored from backup receives the renames again.
-func (f *Feature) runRenames(ctx context.Context) {
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	wakes := map[string]jobs.Signal{}
-	for ctx.Err() == nil {
-		for id, wake := range wakes { // order: independent
-			if _, ok := f.mesh.PeerByID(id); !ok {
-				close(wake)
-				delete(wakes, id)
-			}
-		}
-		for _, p := range f.mesh.Peers() {
-			if wakes[p.ID] == nil {
-				wake := jobs.NewSignal()
-				wakes[p.ID] = wake
-				workers.Go(func() { f.r.Guard("peer-renames", func() { f.tellRenames(ctx, p.ID, wake) }) })
-			}
-			wakes[p.ID].Send()
-		}
-		jobs.Report(ctx, nil)
-		f.renamed.Wait(ctx, 0)
-	}
+func (f *Feature) renamesJob(p peering.Peer) router.Job {
+	return router.Job{FirstRetry: firstRetry, MaxRetry: longestRetry, Event: "peer_renames_interrupted",
+		Step: func(ctx context.Context) (bool, error) { return f.sendRenames(ctx, p.ID) }}
 }
 
-func (f *Feature) tellRenames(ctx context.Context, peerID string, wake <-chan struct{}) {
-	for {
-		select {
-		case _, open := <-wake:
-			if !open {
-				return
-			}
-		case <-ctx.Done():
-			return
-		}
-		for f.mesh.Reachable(peerID) && ctx.Err() == nil && !f.sendRenames(ctx, peerID) {
-			_ = pause.For(ctx, renameRetry)
-		}
-	}
-}
-
-// sendRenames reports whether the peer has applied the whole journal, and this cluster has recorded that.
-func (f *Feature) sendRenames(ctx context.Context, peerID string) bool {
-	position, complete := f.sendJournal(ctx, peerID)
-	if peers.Confirmable(f.r.State(), peerID, position) && f.propose(ctx, state.ConfirmEntry(peerID, position)) != nil {
-		return false
-	}
-	return complete
-}
-
-// sendJournal returns the position that the peer has reached, and whether that is the end.
-func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint64, complete bool) {
+// sendRenames sends the journal to a peer, and records how far the peer has applied it.
+func (f *Feature) sendRenames(ctx context.Context, peerID string) (more bool, err error) {
 	r := f.r.State()
-	if len(state.RenamesAfter(r, peerID, 0, 1, batchBytes)) == 0 {
-		return 0, true
+	if len(state.RenamesAfter(r, peerID, 0, 1, batchBytes)) == 0 || !f.mesh.Reachable(peerID) && f.allConfirmed(peerID) {
+		return false, nil
 	}
-	for batch := (renameBatch{}); ; {
-		if err := f.call(ctx, peerID, methodRenames, batch, &position); err != nil {
-			f.r.Logger().Debug("peer_renames_interrupted", "peer", peerID, "error", err)
-			return position, false
+	position, more, err := f.sendJournal(ctx, peerID)
+	if peers.Confirmable(r, peerID, position) {
+		err = cmp.Or(err, f.propose(ctx, state.ConfirmEntry(peerID, position)))
+	}
+	return more, err
+}
+
+// allConfirmed reports whether a peer is known to have applied the whole journal.
+func (f *Feature) allConfirmed(peerID string) bool {
+	return !peers.Confirmable(f.r.State(), peerID, math.MaxUint64)
+}
+
+// sendJournal returns the position that the peer has reached, and whether it has postponed the rest. A peer paces a
+// bulk rename that way, so postponing is a failure only if the peer has applied nothing.
+func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint64, more bool, err error) {
+	if err := f.call(ctx, peerID, methodRenames, renameBatch{}, &position); err != nil {
+		return 0, false, err
+	}
+	for start := position; ; {
+		renames := f.withCorrespondents(peerID, state.RenamesAfter(f.r.State(), peerID, position, batchRenames, batchBytes))
+		if len(renames) == 0 {
+			return position, false, nil
 		}
-		if n := len(batch.Renames); n > 0 && position < batch.Renames[n-1].Position {
-			return position, false
-		}
-		if batch.Renames = f.withCorrespondents(peerID, state.RenamesAfter(r, peerID, position, batchRenames, batchBytes)); len(batch.Renames) == 0 {
-			return position, true
+		switch err := f.call(ctx, peerID, methodRenames, renameBatch{Renames: renames}, &position); {
+		case err != nil:
+			return position, false, err
+		case position <= start:
+			return position, false, fault.New(fault.Unavailable, methodRenames, peerID,
+				"the peer has postponed a rename or deletion, so its rosters still list the old JID; check muster job list and muster move status there")
+		case position < renames[len(renames)-1].Position:
+			return position, true, nil
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"muster/feature/peering"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -177,11 +178,11 @@ func (l *link) roomDomains() []string {
 func (l *link) run() {
 	var checks sync.WaitGroup
 	checks.Go(func() { l.f.maintain(l) })
-	lost, pause := time.Now(), firstRedial
+	lost, failures := time.Now(), 0
 	for l.ctx.Err() == nil {
 		if s := l.dial(); s != nil {
 			stalled := l.carry(s)
-			if lost, pause = time.Now(), firstRedial; stalled {
+			if lost, failures = time.Now(), 0; stalled {
 				lost = lost.Add(-downAfter)
 			}
 		}
@@ -191,14 +192,14 @@ func (l *link) run() {
 		if time.Since(lost) >= downAfter {
 			l.fail()
 		}
-		wait := time.NewTimer(pause)
+		failures++
+		wait := time.NewTimer(outside.Backoff{First: firstRedial, Max: lastRedial}.Delay(failures, nil))
 		select {
 		case <-wait.C:
 		case <-l.poked:
 		case <-l.ctx.Done():
 		}
 		wait.Stop()
-		pause = min(2*pause, lastRedial)
 	}
 	l.remove()
 	checks.Wait()
