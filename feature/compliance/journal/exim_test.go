@@ -18,6 +18,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/outside"
 	"muster/internal/testutil/freeport"
+	"muster/router/jobs"
 )
 
 // exim is the server of testdata/smtp.sh.
@@ -70,7 +71,8 @@ func await(t testing.TB, timeout time.Duration, failure string, done func() bool
 type mailRig struct {
 	*rig
 	*exim
-	sender *sender
+	sender    *sender
+	lastRound jobs.Status // try takes the place of the job runner
 }
 
 // TestExim needs Exim, so it runs with `make crash`.
@@ -95,7 +97,8 @@ func TestExim(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := &mailRig{rig: newRig(t), exim: x}
 			r.sender = &sender{Feature: r.Feature}
-			r.job.Store(&outcome{})
+			r.lastRound.Running = true
+			r.job = func() jobs.Status { return r.lastRound }
 			r.set("journal.authorities", string(certificate))
 			r.set("journal.user", "muster")
 			r.set("journal.to", "journal@archive.test")
@@ -126,7 +129,12 @@ func (r *mailRig) try() error {
 	r.clock = r.clock.Add(10 * time.Minute)
 	for {
 		more, err := r.sender.round(r.t.Context(), r.now)
-		if r.note(err); err != nil || !more {
+		if r.lastRound.LastError = err; err == nil {
+			r.lastRound.FailingSince = time.Time{}
+		} else if r.lastRound.FailingSince.IsZero() {
+			r.lastRound.FailingSince = time.Now()
+		}
+		if err != nil || !more {
 			return err
 		}
 	}
@@ -361,7 +369,7 @@ func testMisconfiguration(t *testing.T, r *mailRig) {
 	if r.fails("535"); r.system.Status().State != outside.Suspended {
 		t.Errorf("after a wrong password: %s", r.system.Status().State)
 	}
-	r.job.Load().since = time.Now().Add(-failedAfter)
+	r.lastRound.FailingSince = time.Now().Add(-failedAfter)
 	if !r.alarmed(alarmFailed) {
 		t.Errorf("alarms %v", r.Alarms())
 	}

@@ -46,28 +46,17 @@ type sender struct {
 	deferrals  time.Duration // sum of the pauses so far
 }
 
+const jobName = "journal"
+
 // sending returns the job. The outside system has the backoff, so rounds continue at their usual pace after a failure.
 func (f *Feature) sending() router.Job {
 	var s *sender
-	return router.Job{Name: "journal", Every: pollEvery, MaxRetry: pollEvery, Event: "journal_failed", OwnAlarm: true,
+	return router.Job{Name: jobName, Every: pollEvery, MaxRetry: pollEvery, Event: "journal_failed", OwnAlarm: true,
 		Begin: func() func() {
 			s = &sender{Feature: f}
-			f.job.Store(&outcome{})
-			return func() { f.job.Store(nil) }
+			return nil
 		},
-		Step: func(ctx context.Context) (bool, error) {
-			more, err := s.round(ctx, time.Now())
-			f.note(err)
-			return more, err
-		}}
-}
-
-func (f *Feature) note(err error) {
-	last, now := f.job.Load(), &outcome{err: err, since: time.Now()}
-	if last.err != nil {
-		now.since = last.since
-	}
-	f.job.Store(now)
+		Step: func(ctx context.Context) (bool, error) { return s.round(ctx, time.Now()) }}
 }
 
 // round does one bounded step. more says that the next should follow at once.

@@ -22,6 +22,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // Files opens uploaded files.
@@ -42,15 +43,9 @@ type Feature struct {
 	live              *config.Live
 	logger            *slog.Logger
 	system            *outside.System
+	job               func() jobs.Status // on this node
 
-	job             atomic.Pointer[outcome] // nil: it does not run on this node
 	emails, omitted atomic.Uint64
-}
-
-// outcome is the result of the job's latest round.
-type outcome struct {
-	err   error
-	since time.Time // of the consecutive failures
 }
 
 var (
@@ -73,6 +68,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
+	f.job = func() jobs.Status { return r.Jobs().Status(jobName) }
 	f.register()
 	if f.messages != nil {
 		reg.Schedule(f.sending())

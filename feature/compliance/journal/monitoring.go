@@ -50,12 +50,12 @@ func (f *Feature) lag(j compliance.Journal) time.Duration {
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() (all []monitor.Alarm) {
-	job := f.job.Load()
-	if job == nil || !f.configured() {
+	job := f.job()
+	if !job.Running || !f.configured() {
 		return nil
 	}
-	if job.err != nil && (time.Since(job.since) >= failedAfter || errors.Is(job.err, errNoRecipient) || errors.Is(job.err, errFull)) {
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.since, Reason: reasonFailed.Text(oneLine(job.err))})
+	if err := job.Failure(); err != nil && (time.Since(job.FailingSince) >= failedAfter || errors.Is(err, errNoRecipient) || errors.Is(err, errFull)) {
+		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.FailingSince, Reason: reasonFailed.Text(oneLine(err))})
 	}
 	j := compliance.JournalOf(f.messages)
 	if limit := f.live.Duration(setMaxLag); f.lag(j) > limit {

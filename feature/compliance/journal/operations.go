@@ -59,13 +59,13 @@ type Refused struct {
 type jobStatus struct{ Problem string }
 
 func (f *Feature) answerStatus([]byte) []byte {
-	job := f.job.Load()
-	if job == nil {
+	job := f.job()
+	if !job.Running {
 		return nil
 	}
 	var s jobStatus
-	if job.err != nil {
-		s.Problem = oneLine(job.err)
+	if err := job.Failure(); err != nil {
+		s.Problem = oneLine(err)
 	}
 	body, _ := json.Marshal(s) // a string
 	return body

@@ -69,7 +69,7 @@ func (g *gate) Admit(ctx context.Context, s router.Submission) (*stanza.Packet, 
 			err = ctx.Err()
 		}
 	}
-	if g.f.blocked.note(err); err != nil {
+	if g.f.noteWrite(err); err != nil {
 		g.f.counts.refused.Add(1)
 		return nil, unavailable("message.admit", textBlocked.Text(), err)
 	}
@@ -146,7 +146,7 @@ func (g *gate) probeUntilCommitted() {
 		if failing = err != nil && !rejectsData(err); !failing {
 			err = nil
 		}
-		if g.f.blocked.note(err); failing {
+		if g.f.noteWrite(err); failing {
 			time.Sleep(probePause)
 		}
 	}

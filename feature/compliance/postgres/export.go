@@ -50,22 +50,21 @@ func (f *Feature) newExporter() *exporter {
 	}}}
 }
 
+const jobName = "postgresql-export"
+
 // exporting returns the job. After a failure it waits for the outside system's backoff.
 func (f *Feature) exporting() router.Job {
 	var e *exporter
-	return router.Job{Name: "postgresql-export", Every: exportEvery, MaxRetry: exportEvery, Event: "postgresql_export_failed", OwnAlarm: true,
+	return router.Job{Name: jobName, Every: exportEvery, MaxRetry: exportEvery, Event: "postgresql_export_failed", OwnAlarm: true,
 		Begin: func() func() {
 			e = f.newExporter()
-			f.job.begin()
-			return f.job.end
+			return nil
 		},
 		Step: func(ctx context.Context) (bool, error) {
-			if f.job.get().err != nil && f.client.system.Wait(ctx) != nil {
+			if f.jobs.Status(jobName).Failure() != nil && f.client.system.Wait(ctx) != nil {
 				return false, ctx.Err()
 			}
-			more, err := e.round(ctx)
-			f.job.note(err)
-			return more, err
+			return e.round(ctx)
 		}}
 }
 

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,46 +34,24 @@ const (
 
 type counts struct{ exported, rawOnly, refused, failedReads atomic.Uint64 }
 
-// health is the outcome of an activity's latest attempts.
-type health struct {
-	mu sync.Mutex
-	outcome
-}
-
-type outcome struct {
-	running     bool // of the job: it is on this node
+// blockage is a series of failed writes in blocking mode.
+type blockage struct {
 	err         error
-	since, last time.Time // of the consecutive failures
+	since, last time.Time
 }
 
-func (h *health) begin() { h.reset(true) }
-func (h *health) end()   { h.reset(false) }
-
-func (h *health) reset(running bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.outcome = outcome{running: running}
-}
-
-// note records an attempt, and reports whether its outcome differs from the previous one.
-func (h *health) note(err error) (changed bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+// noteWrite records the result of a write in blocking mode.
+func (f *Feature) noteWrite(err error) {
 	if err == nil {
-		changed, h.err = h.err != nil, nil
-		return changed
+		f.blocked.Store(nil)
+		return
 	}
-	if h.last = time.Now(); h.err == nil {
-		h.since = h.last
+	now := time.Now()
+	b := &blockage{err, now, now}
+	if previous := f.blocked.Load(); previous != nil {
+		b.since = previous.since
 	}
-	changed, h.err = h.err == nil || h.err.Error() != err.Error(), err
-	return changed
-}
-
-func (h *health) get() outcome {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.outcome
+	f.blocked.Store(b)
 }
 
 // firstFrom returns the number and time of the first record or archived message from a number on.
@@ -117,17 +94,17 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		}
 		return all
 	}
-	if b := f.blocked.get(); b.err != nil && f.live.Bool(setBlocking) && time.Since(b.last) < blockedShown {
+	if b := f.blocked.Load(); b != nil && f.live.Bool(setBlocking) && time.Since(b.last) < blockedShown {
 		all = append(all, monitor.Alarm{Name: alarmBlocking, Severity: monitor.Critical, Since: b.since, Reason: reasonBlocking.Text(describe(b.err))})
 	}
-	job := f.job.get()
-	switch {
-	case !job.running:
+	job := f.jobs.Status(jobName)
+	switch err := job.Failure(); {
+	case !job.Running:
 		return all
-	case errors.Is(job.err, errLoss):
-		all = append(all, monitor.Alarm{Name: alarmLoss, Severity: monitor.Critical, Since: job.since, Reason: textLoss.Text()})
-	case job.err != nil && (time.Since(job.since) >= failedAfter || isUnusable(job.err)):
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.since, Reason: reasonFailed.Text(job.err.Error())})
+	case errors.Is(err, errLoss):
+		all = append(all, monitor.Alarm{Name: alarmLoss, Severity: monitor.Critical, Since: job.FailingSince, Reason: textLoss.Text()})
+	case err != nil && (time.Since(job.FailingSince) >= failedAfter || isUnusable(err)):
+		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.FailingSince, Reason: reasonFailed.Text(err.Error())})
 	}
 	if lag, limit := f.lag(), f.live.Duration(setMaxLag); lag > limit {
 		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text(limit.String())})

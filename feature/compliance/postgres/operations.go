@@ -55,13 +55,13 @@ type Status struct {
 type jobStatus struct{ Server, Problem string }
 
 func (f *Feature) answerStatus([]byte) []byte {
-	job := f.job.get()
-	if !job.running {
+	job := f.jobs.Status(jobName)
+	if !job.Running {
 		return nil
 	}
 	s := jobStatus{Server: f.client.lastServer()}
-	if job.err != nil {
-		s.Problem = job.err.Error()
+	if err := job.Failure(); err != nil {
+		s.Problem = err.Error()
 	}
 	body, _ := json.Marshal(s) // strings
 	return body

@@ -24,6 +24,7 @@ import (
 	"muster/log"
 	"muster/monitor"
 	"muster/router"
+	"muster/router/jobs"
 )
 
 // Feature is the external archive.
@@ -38,10 +39,11 @@ type Feature struct {
 	live              *config.Live
 	logger            *slog.Logger
 	client            *client
+	jobs              *jobs.Runner
 
-	job, blocked health
-	counts       counts
-	stopped      atomic.Bool
+	blocked atomic.Pointer[blockage] // nil: the last write succeeded
+	counts  counts
+	stopped atomic.Bool
 }
 
 var (
@@ -62,7 +64,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
-	f.change = r.Propose
+	f.change, f.jobs = r.Propose, r.Jobs()
 	f.client = newClient(f.hub, f.live, f.password)
 	if f.messages == nil {
 		return nil

@@ -26,6 +26,7 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/log"
+	"muster/router/jobs"
 )
 
 const (
@@ -78,6 +79,7 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: r.controls.M, messages: r.journals.M, log: r,
 		live: config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
 	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error { r.change(entries...); return nil }
+	r.jobs = jobs.NewRunner(r.control, r.logger)
 	r.client = newClient(nil, r.live, r.password)
 	r.exporter = r.newExporter()
 	t.Cleanup(r.client.close)
