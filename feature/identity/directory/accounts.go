@@ -17,9 +17,11 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
+	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/monitor"
+	"muster/router"
 	"muster/router/jobs"
 )
 
@@ -78,36 +80,60 @@ func (f *Feature) Follows(domain string) bool {
 	return f.recordsAccounts() && f.router.Live().Duration(setAccountsInterval) > 0 && f.accounts.Polls(domain)
 }
 
-// followAccounts is the job that synchronizes users and polls their state. It is one job, so that a poll never
+// accountsJob returns the job that synchronizes users and polls their state. It is one job, so that a poll never
 // mistakes a user who is being renamed for a missing one.
-func (f *Feature) followAccounts(ctx context.Context) {
-	defer f.polled(nil, nil)
-	f.syncing.reset(true)
-	defer f.syncing.reset(false)
-	ctx = operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"})
-	for last := (time.Time{}); f.accounts != nil && pause.UntilTick(ctx, pollStep) == nil; {
-		switch begun, confirmed := f.syncing.begin(f.router.Live().Duration(setUsersInterval)); {
-		case begun:
-			run, err := f.syncUsers(ctx)
-			report, pollErr := f.poll(ctx, allUsers, confirmed && err == nil, nil) // access is revoked even if users cannot be listed
-			last = time.Now()
-			f.polled(report, pollErr)
-			f.syncing.end(run, cmp.Or(err, pollErr))
-			jobs.Report(ctx, cmp.Or(err, pollErr))
-		case !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) || !f.recordsAccounts():
-			if !f.syncsUsers() {
+func (f *Feature) accountsJob() router.Job {
+	var lastPoll time.Time
+	return router.Job{Name: alarmAccounts, Every: pollStep, MaxRetry: pollStep, Delayed: true, OwnAlarm: true,
+		Pause: func(time.Duration) time.Duration { return pause.NextTick(pollStep) },
+		Step:  func(ctx context.Context) (bool, error) { return false, f.updateAccounts(ctx, &lastPoll) },
+		Begin: func() func() {
+			lastPoll = time.Time{}
+			f.syncing.reset(true)
+			return func() {
+				f.syncing.reset(false)
 				f.polled(nil, nil)
-				jobs.Report(ctx, nil)
 			}
-		case time.Since(last) >= cmp.Or(f.router.Live().Duration(setAccountsInterval), connectedInterval):
-			last = time.Now()
-			if report, err := f.poll(ctx, f.scheduledScope(ctx), false, f.syncFirst); report != nil || err != nil {
-				f.polled(report, err)
-				jobs.Report(ctx, err)
-			}
+		}}
+}
+
+// updateAccounts runs the synchronization or poll that is due.
+func (f *Feature) updateAccounts(ctx context.Context, lastPoll *time.Time) error {
+	if f.accounts == nil {
+		return nil
+	}
+	ctx = operation.As(ctx, operation.Caller{Name: "directory", Surface: "system"})
+	switch begun, confirmed := f.syncing.begin(f.router.Live().Duration(setUsersInterval)); {
+	case begun:
+		err := f.syncAndPoll(ctx, confirmed)
+		*lastPoll = time.Now()
+		return err
+	case !slices.ContainsFunc(f.router.IMDomains(), f.accounts.Polls) || !f.recordsAccounts():
+		if !f.syncsUsers() {
+			f.polled(nil, nil)
+			return nil
+		}
+	case time.Since(*lastPoll) >= cmp.Or(f.router.Live().Duration(setAccountsInterval), connectedInterval):
+		*lastPoll = time.Now()
+		if report, err := f.poll(ctx, f.scheduledScope(ctx), false, f.syncFirst); report != nil || err != nil {
+			f.polled(report, err)
+			return err
 		}
 	}
-	<-ctx.Done()
+	return jobs.ErrSkipped
+}
+
+// syncAndPoll completes the run that syncing.begin has started. A panic ends it as a failure.
+func (f *Feature) syncAndPoll(ctx context.Context, confirmed bool) error {
+	run := new(syncRun)
+	err := panics.Call(f.router.Logger(), "callback_panicked", func() (err error) {
+		run, err = f.syncUsers(ctx)
+		report, pollErr := f.poll(ctx, allUsers, confirmed && err == nil, nil) // access is revoked even if users cannot be listed
+		f.polled(report, pollErr)
+		return cmp.Or(err, pollErr)
+	}, "callback", "job "+alarmAccounts)
+	f.syncing.end(run, jobs.Redact(err))
+	return err
 }
 
 // syncFirst requests a synchronization, if they are scheduled: users whose entry is gone may have been renamed.

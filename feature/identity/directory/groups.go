@@ -16,6 +16,7 @@ import (
 	"muster/internal/model/person"
 	"muster/log"
 	"muster/monitor"
+	"muster/router"
 	"muster/router/jobs"
 )
 
@@ -103,51 +104,64 @@ func (r *reading) take() (now, agreed bool) {
 	return now, agreed
 }
 
-// follow reads the groups while this node is the one that does.
-func (f *Feature) follow(ctx context.Context) {
-	if f.client == nil {
-		<-ctx.Done()
-		return
+// groupSchedule decides when the groups are synchronized.
+type groupSchedule struct {
+	*Feature
+	wanted     string    // the group settings at the last attempt; "": synchronization is off
+	next, soon time.Time // of the next attempt: as scheduled, and if there are new accounts
+}
+
+// unknownGroups differs from all group settings, because the groups of a removed setting may still have to be deleted.
+const unknownGroups = "?"
+
+// groupsJob returns the job that synchronizes LDAP groups. After a failure, the runner calls it at the earliest time
+// that an attempt can be due.
+func (f *Feature) groupsJob() router.Job {
+	s := new(groupSchedule)
+	return router.Job{Name: "directory", Step: s.step, Pause: s.untilDue, FirstRetry: newcomerPause, MaxRetry: newcomerPause,
+		Wake: f.reading.wake, Tables: []*fsm.Table{config.SettingTable}, OwnAlarm: true,
+		Begin: func() func() {
+			*s = groupSchedule{Feature: f, wanted: unknownGroups}
+			f.reading.set(func(p *Progress) { *p = Progress{State: off, Node: f.nodeName()} })
+			f.isReader(f.client != nil)
+			return func() { f.isReader(false) }
+		}}
+}
+
+func (s *groupSchedule) untilDue(time.Duration) time.Duration {
+	if s.client == nil || s.wanted == "" {
+		return 0 // until the job is woken
 	}
-	f.reading.set(func(p *Progress) { *p = Progress{State: off, Node: f.nodeName()} })
-	f.isReader(true)
-	defer f.isReader(false)
-	const unknown = "?"
-	wanted := unknown // groups of a setting that was taken back may still have to go
-	var next, soon time.Time
-	for {
-		now, agreed := f.reading.take()
-		text := f.client.GroupsWanted()
-		if f.newcomers.Swap(false) && soon.Before(next) {
-			next = soon
-		}
-		if text != wanted || now || text != "" && !time.Now().Before(next) {
-			err := f.read(ctx, text != "", now, agreed || text == "") // whoever switches them off wants them gone
-			f.reading.trouble(err)
-			jobs.Report(ctx, err)
-			pause := f.router.Live().Duration(interval)
-			if err != nil {
-				pause = min(pause, tryAgain)
-			}
-			wanted, next, soon = text, time.Now().Add(pause), time.Now().Add(newcomerPause)
-			if text == "" {
-				f.reading.set(func(p *Progress) { *p = Progress{State: off, Node: p.Node, Problem: p.Problem, Since: p.Since} })
-				if err != nil {
-					wanted = unknown
-				}
-			}
-		}
-		var due <-chan time.Time // never, without groups
-		if wanted != "" {
-			due = time.After(time.Until(next))
-		}
-		select {
-		case <-f.reading.wake:
-		case <-due:
-		case <-ctx.Done():
-			return
+	return max(time.Until(s.next), time.Nanosecond)
+}
+
+func (s *groupSchedule) step(ctx context.Context) (bool, error) {
+	if s.client == nil {
+		return false, nil
+	}
+	now, agreed := s.reading.take()
+	text := s.client.GroupsWanted()
+	if s.newcomers.Swap(false) && s.soon.Before(s.next) {
+		s.next = s.soon
+	}
+	if text == s.wanted && !now && (text == "" || time.Now().Before(s.next)) {
+		return false, jobs.ErrSkipped
+	}
+	s.wanted = unknownGroups                                  // so that a panic is retried
+	err := s.read(ctx, text != "", now, agreed || text == "") // whoever switches them off wants them gone
+	s.reading.trouble(err)
+	pause := s.router.Live().Duration(interval)
+	if err != nil {
+		pause = min(pause, tryAgain)
+	}
+	s.wanted, s.next, s.soon = text, time.Now().Add(pause), time.Now().Add(newcomerPause)
+	if text == "" {
+		s.reading.set(func(p *Progress) { *p = Progress{State: off, Node: p.Node, Problem: p.Problem, Since: p.Since} })
+		if err != nil {
+			s.wanted = unknownGroups
 		}
 	}
+	return false, err
 }
 
 func (f *Feature) isReader(yes bool) {

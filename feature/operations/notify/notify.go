@@ -8,12 +8,10 @@
 package notify
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -89,7 +87,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	if f.host != nil {
 		reg.Schedule(router.Job{Name: "notify", Where: jobs.ControlLeader, Every: lookStep, MaxRetry: lookStep, Begin: f.lead, Step: f.look, Event: "alarms_not_noted"})
-		reg.Schedule(router.Job{Name: "notify-send", Where: jobs.EveryNode, Run: f.send, OwnAlarm: true})
+		reg.Schedule(router.Job{Name: "notify-send", Where: jobs.EveryNode, Keys: f.senders})
 	}
 	return nil
 }
@@ -120,26 +118,23 @@ func hostOf(address string) string {
 // Tick is how often the feature looks whether there is something to do.
 const Tick = 500 * time.Millisecond
 
-// send delivers notifications on each channel until ctx ends.
-func (f *Feature) send(ctx context.Context) {
-	var all sync.WaitGroup
-	defer all.Wait()
+// senders returns the keys of the job notify-send: one for each channel, and one that detects the loss of quorum.
+// Each channel's outside system has the backoff, so the steps keep their pace after a failure.
+func (f *Feature) senders() map[string]router.Job {
+	keys := map[string]router.Job{}
+	add := func(name string, step func(context.Context) error) {
+		keys[name] = router.Job{Name: name, Every: Tick, MaxRetry: Tick, Delayed: true, OwnAlarm: true,
+			Pause: func(time.Duration) time.Duration { return pause.NextTick(Tick) },
+			Step:  func(ctx context.Context) (bool, error) { return false, step(ctx) }}
+	}
 	for _, l := range f.lines {
-		all.Go(func() {
-			for pause.UntilTick(ctx, Tick) == nil {
-				f.r.Guard("notify", func() { f.tell(ctx, l) })
-			}
-		})
+		add(l.channel, func(ctx context.Context) error { return f.tell(ctx, l) })
 	}
-	for pause.UntilTick(ctx, Tick) == nil {
-		f.r.Guard("notify", func() { f.lookAlone(time.Now()) })
-		var failed error
-		for _, l := range f.lines {
-			_, err := l.failing()
-			failed = cmp.Or(failed, err)
-		}
-		jobs.Report(ctx, failed)
-	}
+	add("quorum", func(context.Context) error {
+		f.lookAlone(time.Now())
+		return nil
+	})
+	return keys
 }
 
 // names returns the cluster's name and id.

@@ -13,6 +13,7 @@ import (
 	"muster/internal/outside"
 	"muster/log"
 	"muster/monitor"
+	"muster/router/jobs"
 )
 
 const (
@@ -114,11 +115,11 @@ func (l *line) idle(obsolete bool) {
 }
 
 // tell makes one attempt to tell what the channel has not been told yet.
-func (f *Feature) tell(ctx context.Context, l *line) {
+func (f *Feature) tell(ctx context.Context, l *line) error {
 	s, to, secrets, err := f.destination(ctx, l.channel)
 	if err != nil {
 		f.r.Logger().Error("notify_secret_unreadable", "channel", l.channel, "error", err)
-		return
+		return err
 	}
 	if to != l.to { // what failed before may work now
 		l.to, l.next = to, time.Time{}
@@ -130,25 +131,26 @@ func (f *Feature) tell(ctx context.Context, l *line) {
 			done()
 		}
 		l.idle(!f.leads.Load())
-		return
+		return nil
 	}
 	if time.Now().Before(l.next) || l.system.Delay() > 0 {
-		return
+		return jobs.ErrSkipped
 	}
 	t := &trail{channel: l.channel, secrets: secrets}
 	err = l.system.Do(ctx, func(ctx context.Context, _ string) error { return s.send(ctx, t, all) })
 	switch {
 	case ctx.Err() != nil:
-		return
+		return ctx.Err()
 	case !l.outcome(time.Now(), err, len(all)):
 		f.r.Logger().Warn("alarms_not_told", "channel", l.channel, "count", len(all), "error", err, "next", time.Now().Add(l.system.Delay()))
-		return
+		return err
 	case err != nil:
 		f.r.Logger().Warn("alarms_refused", "channel", l.channel, "count", len(all), "error", err)
 	default:
 		f.r.Logger().Info("alarms_told", "channel", l.channel, "count", len(all))
 	}
 	done()
+	return err
 }
 
 // waiting returns what a channel has to be told by this node now, and what to do when that is done.
