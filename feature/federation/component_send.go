@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/outside"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -31,11 +32,12 @@ type carriage struct {
 	id      router.Transfer
 }
 
+// polls spaces the RPCs to the node of a component that makes no progress.
+var polls = outside.Backoff{First: 2 * time.Millisecond, Max: 200 * time.Millisecond}
+
 const (
-	maxUnsent  = 50_000               // stanzas in a lane: a presence change of every user fits
-	firstPoll  = 2 * time.Millisecond // between two polls; it doubles up to lastPoll
-	lastPoll   = 200 * time.Millisecond
-	pollErrors = 3 // in a row, after which a connection counts as lost
+	maxUnsent  = 50_000 // stanzas in a lane: a presence change of every user fits
+	pollErrors = 3      // in a row, after which a connection counts as lost
 )
 
 // RPCs to nodes.
@@ -122,11 +124,13 @@ func (f *Feature) sendLane(domain string, l *lane) {
 // full. node is where the component was last.
 func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
 	body := stanza.AppendBinary(nil, p)
-	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPoll), lastPoll) {
+	for retries := 0; ; retries++ {
 		if answer, err := f.askNode(*node, askHand, body); err == nil && len(answer) > 0 {
 			return receiptOf(answer), nil
 		}
-		time.Sleep(pause)
+		if retries > 0 { // the first attempt may only have had the wrong node
+			time.Sleep(polls.Delay(retries, nil))
+		}
 		latest, ok := f.latestConnections()[p.To.Domain]
 		if !ok {
 			return router.Receipt{}, fault.New(fault.Unavailable, "components.send", p.To.Domain, "the component "+p.To.Domain+" is not connected")
@@ -139,7 +143,7 @@ func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
 func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receipt, error) {
 	connection := wire.AppendUint64(nil, previous.receipt.Connection)
 	body := stanza.AppendBinary(slices.Clone(connection), p)
-	for pause := firstPoll; ; pause = min(2*pause, lastPoll) {
+	for attempts := 1; ; attempts++ {
 		answer, err := f.askNode(previous.node, askAppend, body)
 		if len(answer) > 0 {
 			return receiptOf(answer), nil
@@ -150,7 +154,7 @@ func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receip
 		if len(answer) == 0 || answer[0] == 0 {
 			return router.Receipt{}, disconnected(p.To.Domain)
 		}
-		time.Sleep(pause)
+		time.Sleep(polls.Delay(attempts, nil))
 	}
 }
 
@@ -206,9 +210,9 @@ func (f *Feature) progress(body []byte) []byte {
 
 // watchLane reports the outcome of a lane's unconfirmed stanzas, until there are none.
 func (f *Feature) watchLane(domain string, l *lane) {
-	k, pause, failures := &f.components, firstPoll, 0
+	k, attempts, failures := &f.components, 1, 0
 	for more := true; more; {
-		time.Sleep(pause)
+		time.Sleep(polls.Delay(attempts, nil))
 		k.mu.Lock()
 		first := l.unconfirmed[0]
 		k.mu.Unlock()
@@ -227,8 +231,8 @@ func (f *Feature) watchLane(domain string, l *lane) {
 		}
 		finished := l.unconfirmed[:n]
 		k.mu.Unlock()
-		if failures, pause = 0, min(2*pause, lastPoll); n > 0 {
-			pause = firstPoll
+		if failures, attempts = 0, attempts+1; n > 0 {
+			attempts = 1
 		}
 		for _, c := range finished {
 			var outcome error

@@ -175,7 +175,7 @@ func (f *Feature) run(ctx context.Context) {
 			}
 		}
 		if with = now; len(now) == 0 {
-			jobs.Report(ctx, nil)
+			f.reportJob(ctx)
 		}
 	}
 }

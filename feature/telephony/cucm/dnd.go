@@ -14,6 +14,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/outside"
 	"muster/router"
 	"muster/router/presencestore"
 )
@@ -31,6 +32,8 @@ const (
 	dndReadOnly = 5 * time.Minute        // pause after CUCM denied write access
 	dndListed   = 20                     // refusals in the status
 )
+
+var dndRetries = outside.Backoff{First: time.Second, Max: time.Minute}
 
 // Presence tells what each source reports of a user.
 type Presence interface {
@@ -110,7 +113,7 @@ func (f *follower) writeDND(ctx context.Context) {
 	var failing, retry time.Time
 	tick := time.NewTicker(dndEvery)
 	defer tick.Stop()
-	for pause := dndEvery; f.presence != nil; {
+	for failures := 0; f.presence != nil; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -127,15 +130,15 @@ func (f *follower) writeDND(ctx context.Context) {
 		w.collect()
 		err := w.flush(ctx)
 		if err == nil {
-			pause, failing = dndEvery, time.Time{}
+			failures, failing = 0, time.Time{}
 			f.update(func(p *progress) { p.DND = "" })
 			continue
 		}
-		if pause = min(2*pause, time.Minute); failing.IsZero() {
+		if failures++; failing.IsZero() {
 			failing = time.Now()
 		}
 		denied := fault.Is(err, fault.Forbidden)
-		if retry = time.Now().Add(pause); denied {
+		if retry = time.Now().Add(dndRetries.Delay(failures, nil)); denied {
 			retry = time.Now().Add(dndReadOnly)
 		}
 		if denied || time.Since(failing) > dndAlarm {

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/outside"
 	"muster/internal/process/panics"
 	"muster/log"
 )
@@ -33,17 +34,18 @@ const (
 
 // follow synchronises until ctx ends, whatever happens.
 func (f *follower) follow(ctx context.Context) {
-	for pause := retryFirst; ctx.Err() == nil; pause = min(2*pause, retryMost) {
+	for failures := 1; ctx.Err() == nil; failures++ {
 		err := f.session(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		since := f.failed(err)
 		f.reportJob(ctx)
-		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", pause)
 		if time.Since(since) < retryFirst {
-			pause = retryFirst // it went well for a while
+			failures = 1 // the session had succeeded before this failure
 		}
+		pause := outside.Backoff{First: retryFirst, Max: retryMost}.Delay(failures, nil)
+		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", pause)
 		f.wait(ctx, func() time.Duration { return pause })
 	}
 }
