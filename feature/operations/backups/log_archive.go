@@ -88,10 +88,11 @@ func (f *Feature) archives() bool {
 // markPoints records a restore point every second, also while a round waits for the store.
 func (f *Feature) markPoints(ctx context.Context) {
 	for pause.UntilTick(ctx, time.Second) == nil {
+		var err error
 		if f.archives() {
-			_ = f.host.Archiver().MarkPoint(ctx) // a lasting failure also fails the round
+			err = f.host.Archiver().MarkPoint(ctx)
 		}
-		jobs.Report(ctx, nil)
+		jobs.Report(ctx, err)
 	}
 }
 
