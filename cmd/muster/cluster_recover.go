@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/replication"
 )
 
@@ -89,7 +89,7 @@ func recoverAlone(a *app, r *replication.Recovery) error {
 // answering returns one of the nodes whose cluster port takes connections.
 func answering(nodes []cluster.Node) (cluster.Node, bool) {
 	for _, n := range nodes {
-		if conn, err := net.DialTimeout("tcp", n.ClusterAddr, reachTime); err == nil {
+		if conn, err := sockets.DialTimeout("tcp", n.ClusterAddr, reachTime); err == nil {
 			_ = conn.Close()
 			return n, true
 		}

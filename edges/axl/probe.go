@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/outside"
 )
@@ -58,7 +59,7 @@ func (m *Manager) examine(ctx context.Context, server string, step func(string, 
 	var conn net.Conn
 	if !step("TCP", func(ctx context.Context) (_ string, err error) {
 		for _, a := range addresses {
-			if conn, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(a, port)); err == nil {
+			if conn, err = sockets.Dial(ctx, "tcp", net.JoinHostPort(a, port)); err == nil {
 				return conn.RemoteAddr().String(), nil
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/model/freebusy"
+	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
@@ -149,7 +150,7 @@ func (s *steps) connect(u *url.URL, a account) bool {
 	var conn net.Conn
 	if !s.try("TCP", func(ctx context.Context) (_ string, err error) {
 		for _, a := range addresses {
-			if conn, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(a, port)); err == nil {
+			if conn, err = sockets.Dial(ctx, "tcp", net.JoinHostPort(a, port)); err == nil {
 				return conn.RemoteAddr().String(), nil
 			}
 		}

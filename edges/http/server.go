@@ -21,6 +21,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/process/panics"
 )
@@ -120,14 +121,14 @@ func unbounded(h nethttp.Handler) nethttp.Handler {
 // only. A socket left behind by a process that died is replaced; one that answers is a Conflict.
 func ListenSocket(data string) (net.Listener, error) {
 	path := filepath.Join(data, adminapi.SocketName)
-	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
+	if c, err := sockets.DialTimeout("unix", path, time.Second); err == nil {
 		c.Close()
 		return nil, fault.New(fault.Conflict, "admin.listen", path, "another musterd is using this data directory; stop it first")
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fault.Wrap(err, fault.Forbidden, "admin.listen", path)
 	}
-	ln, err := net.Listen("unix", path)
+	ln, err := sockets.Listen("unix", path)
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "admin.listen", Subject: path,
 			Text: "cannot open the admin socket; the data directory's path must not exceed 90 bytes", Err: err}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 )
 
@@ -56,7 +57,7 @@ func (tell reporter) step(what string, do func() (string, error)) error {
 }
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return sockets.Dial(ctx, "tcp", address)
 }
 
 // open makes a connection with TLS.

@@ -16,6 +16,7 @@ import (
 	"muster/internal/draft"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/network/sockets"
 )
 
 // target is an address at which a domain's server may be.
@@ -129,8 +130,7 @@ func (s *Server) systemDNS(ctx context.Context) *net.Resolver {
 		return net.DefaultResolver
 	}
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, network, server)
+		return sockets.Dial(ctx, network, server)
 	}}
 }
 
@@ -138,7 +138,7 @@ func (s *Server) systemDNS(ctx context.Context) *net.Resolver {
 func (s *Server) dial(ctx context.Context, t target) (net.Conn, error) {
 	dial := s.dialer
 	if dial == nil {
-		dial = (&net.Dialer{Timeout: dialTime, Resolver: s.systemDNS(ctx)}).DialContext
+		dial = (&sockets.Dialer{Timeout: dialTime, Resolver: s.systemDNS(ctx)}).DialContext
 	}
 	conn, err := dial(ctx, "tcp", t.String())
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"muster/edges/sip/stack"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 )
 
 // opened are the connections over one transport that this node opens itself. The library gets them as a listener gives it
@@ -127,7 +128,7 @@ func (s *service) dial(run *run, o *opened, transport, name string, at netip.Add
 	}
 	ctx, cancel := context.WithTimeout(run.ctx, stack.ConnectTimeout)
 	defer cancel()
-	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", at.String())
+	raw, err := sockets.Dial(ctx, "tcp", at.String())
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/edges/sip/stack"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/network/sockets"
 )
 
 // ways is what this node has found out about the way to peers, for a while: each notification needs it.
@@ -82,7 +83,7 @@ func (s *service) listener(key, peer string) (host string, port int) {
 	if host != "" {
 		return host, port
 	}
-	c, err := net.Dial("udp", net.JoinHostPort(there, "9")) // sends nothing: it asks the system for the way there
+	c, err := sockets.Dial(context.Background(), "udp", net.JoinHostPort(there, "9")) // sends nothing: it asks the system for the way there
 	if err != nil {
 		return s.Node.Name, port
 	}

@@ -20,6 +20,7 @@ import (
 	"muster/edges/sip/wire"
 	"muster/fsm/config"
 	"muster/internal/draft"
+	"muster/internal/network/sockets"
 )
 
 // Trunks is the feature that shows administrators the state of trunks and presence gateways.
@@ -126,7 +127,7 @@ func (s *service) testGateway(ctx context.Context, live *config.Live, f stack.Fl
 	host, address := stack.SplitTarget(f.Source)
 	var c net.Conn
 	if !step("connect", func() (result string, err error) {
-		if c, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
+		if c, err = sockets.Dial(ctx, network, address); err != nil {
 			return "", err
 		}
 		return network + " " + c.RemoteAddr().String(), nil

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -18,7 +19,7 @@ import (
 const acceptPause = 100 * time.Millisecond
 
 // listenTCP opens a TCP listener. The runtime's keep-alive probes stay on: they find dead peers that send nothing.
-func listenTCP(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+func listenTCP(address string) (net.Listener, error) { return sockets.Listen("tcp", address) }
 
 // listen opens all listeners and begins to accept.
 func (r *run) listen() error {

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"muster/internal/network/sockets"
 )
 
 // connectTimeout bounds the TCP connection and the TLS handshake, each.
@@ -27,7 +29,7 @@ func (h *Hub) Transport(trust *tls.Config) *Transport {
 		h = NewHub(Options{})
 	}
 	return &Transport{hub: h, Transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
+		DialContext: (&sockets.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Minute,
 		Proxy: func(r *http.Request) (*url.URL, error) {
 			via, _ := r.Context().Value(viaKey{}).(*url.URL)
 			return via, nil

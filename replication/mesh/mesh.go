@@ -25,6 +25,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/network/rawio"
+	"muster/internal/network/sockets"
 	"muster/replication/pki"
 )
 
@@ -63,12 +64,11 @@ type Network interface {
 type TCP struct{}
 
 // Listen implements Network.
-func (TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (TCP) Listen(addr string) (net.Listener, error) { return sockets.Listen("tcp", addr) }
 
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+	return sockets.Dial(ctx, "tcp", addr)
 }
 
 // Config configures a Mesh.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 )
 
 // Server is a call manager that listens.
@@ -61,7 +62,7 @@ func ListenWith(address string, o Options, cert, key []byte) (*Server, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, fault.BadRequest, "callmanager.listen", "")
 	}
-	ln, err := net.Listen("tcp", address)
+	ln, err := sockets.Listen("tcp", address)
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "callmanager.listen", Subject: address, Text: "cannot listen on " + address + ": is another call manager there?", Err: err}
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/security/certs"
 )
 
@@ -43,7 +43,7 @@ func ListenWith(address string, o Options, cert, key []byte) (*Server, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, fault.BadRequest, "exchange.listen", "")
 	}
-	ln, err := net.Listen("tcp", address)
+	ln, err := sockets.Listen("tcp", address)
 	if err != nil {
 		return nil, &fault.Error{Code: fault.Unavailable, Op: "exchange.listen", Subject: address, Text: "cannot listen on " + address + ": is another calendar server there?", Err: err}
 	}

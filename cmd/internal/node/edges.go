@@ -10,6 +10,7 @@ import (
 	"muster/edges"
 	"muster/edges/xmpp"
 	"muster/feature/identity/register"
+	"muster/internal/network/sockets"
 	"muster/internal/process/metric"
 	"muster/monitor"
 )
@@ -71,7 +72,7 @@ func (n *Node) edgeNode(label string, logger *slog.Logger) *edges.Node {
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
 		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms, Outside: n.outside,
 		Logger: logger, Key: n.key(label), Propose: proposer{n}.Propose,
-		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) },
+		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return sockets.ListenUDP(address) },
 	}
 }
 

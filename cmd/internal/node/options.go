@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/edges"
+	"muster/internal/network/sockets"
 	"muster/internal/process/logging"
 	"muster/internal/security/certs"
 	"muster/monitor"
@@ -73,7 +74,7 @@ func (o *Options) complete() {
 		o.Network = mesh.TCP{}
 	}
 	if o.Listen == nil {
-		o.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+		o.Listen = func(address string) (net.Listener, error) { return sockets.Listen("tcp", address) }
 	}
 	if o.PeerClock == nil {
 		o.PeerClock = time.Now

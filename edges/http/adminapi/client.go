@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 )
 
 // maxAnswer bounds what the client reads of one JSON answer, in bytes.
@@ -29,8 +30,7 @@ func NewClient(data string) *Client {
 	c := &Client{socket: filepath.Join(data, SocketName)}
 	c.http = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "unix", c.socket)
+			return sockets.Dial(ctx, "unix", c.socket)
 		},
 		MaxIdleConnsPerHost: 8,
 	}}

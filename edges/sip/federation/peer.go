@@ -17,6 +17,7 @@ import (
 	"muster/edges/sip/stack"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/network/sockets"
 	"muster/internal/sip/sipdomain"
 )
 
@@ -170,7 +171,7 @@ func resolverAt(server string) *net.Resolver {
 		return net.DefaultResolver
 	}
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, server)
+		return sockets.Dial(ctx, network, server)
 	}}
 }
 
@@ -206,7 +207,7 @@ func routesOf(ctx context.Context, dns stack.Resolver, d *sipdomain.Domain) (all
 
 // open connects to a route and authenticates the server.
 func (r *fedRun) open(ctx context.Context, dns *net.Resolver, set *sipdomain.Set, d *sipdomain.Domain, route target) (*fedConn, error) {
-	raw, err := (&net.Dialer{Timeout: stack.ConnectTimeout, Resolver: dns}).DialContext(ctx, "tcp", cmp.Or(route.ip, route.Address))
+	raw, err := (&sockets.Dialer{Timeout: stack.ConnectTimeout, Resolver: dns}).DialContext(ctx, "tcp", cmp.Or(route.ip, route.Address))
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ const minCharge = 64
 // allocation is a relay port. Pion uses it as a net.PacketConn for Send and Data indications.
 type allocation struct {
 	net.PacketConn
-	socket        *socket
+	socket        socket
 	transport     *transport
 	client, local netip.AddrPort
 	credential    credential

@@ -12,6 +12,8 @@ import (
 
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v5"
+
+	"muster/internal/network/sockets"
 )
 
 // resendInterval is how long Exchange waits for a packet before it sends another.
@@ -82,19 +84,29 @@ func Bind(ctx context.Context, transport string, server netip.AddrPort, secure *
 
 func dialLink(ctx context.Context, transport string, server netip.AddrPort, secure *tls.Config) (net.PacketConn, error) {
 	if transport == "UDP" {
-		conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(server))
+		conn, err := sockets.Dial(ctx, "udp", server.String())
 		return connectedUDP{conn}, err
 	}
-	dial := new(net.Dialer).DialContext
-	if transport == "TLS" {
-		dial = (&tls.Dialer{Config: secure}).DialContext
+	conn, err := sockets.Dial(ctx, "tcp", server.String())
+	if err != nil || transport != "TLS" {
+		return turn.NewSTUNConn(conn), err
 	}
-	conn, err := dial(ctx, "tcp", server.String())
-	return turn.NewSTUNConn(conn), err
+	client := tls.Client(conn, secure)
+	if err := client.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return turn.NewSTUNConn(client), nil
 }
 
 // connectedUDP receives only from the server.
-type connectedUDP struct{ *net.UDPConn }
+type connectedUDP struct{ net.Conn }
+
+// ReadFrom implements net.PacketConn.
+func (c connectedUDP) ReadFrom(b []byte) (int, net.Addr, error) {
+	n, err := c.Read(b)
+	return n, c.RemoteAddr(), err
+}
 
 // WriteTo implements net.PacketConn.
 func (c connectedUDP) WriteTo(b []byte, _ net.Addr) (int, error) { return c.Write(b) }

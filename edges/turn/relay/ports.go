@@ -3,11 +3,12 @@ package relay
 import (
 	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"syscall"
 
 	"golang.org/x/time/rate"
+
+	"muster/internal/network/sockets"
 )
 
 var (
@@ -36,7 +37,7 @@ func (s *Server) withinQuota(name string) bool {
 }
 
 // bind opens a random relay port among the suitable ones. It skips ports that other processes use.
-func (s *Server) bind(ip netip.Addr, suitable func(port int) bool) (*net.UDPConn, error) {
+func (s *Server) bind(ip netip.Addr, suitable func(port int) bool) (sockets.UDPConn, error) {
 	start, services, exhausted := rand.IntN(len(s.ports)), s.policy.Load().Services, true
 	for n := range s.ports {
 		i := (start + n) % len(s.ports)
@@ -48,7 +49,7 @@ func (s *Server) bind(ip netip.Addr, suitable func(port int) bool) (*net.UDPConn
 			exhausted = false
 			continue
 		}
-		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, port)))
+		conn, err := sockets.ListenUDP(netip.AddrPortFrom(ip, port).String())
 		if err == nil {
 			return conn, nil
 		}

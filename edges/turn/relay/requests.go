@@ -29,8 +29,8 @@ type credential struct{ username, owner, password string }
 func (c credential) key() []byte { return turn.GenerateAuthKey(c.username, realm, c.password) }
 
 // serve handles a link's messages until it ends.
-func (s *Server) serve(conn net.Conn, l link) {
-	t := &transport{Conn: conn, server: s, link: l, ended: make(chan struct{}), allocations: map[netip.AddrPort]*allocation{}}
+func (s *Server) serve(conn endpoint, l link) {
+	t := &transport{endpoint: conn, server: s, link: l, ended: make(chan struct{}), allocations: map[netip.AddrPort]*allocation{}}
 	_, err := turn.NewServer(turn.ServerConfig{
 		Realm: realm, LoggerFactory: silent, InboundMTU: maxPacket,
 		AuthHandler: t.authenticate, QuotaHandler: t.withinQuota, EventHandler: t.events(),

@@ -9,11 +9,12 @@ import (
 	"sync"
 	"syscall"
 	"unsafe"
+
+	"muster/internal/network/sockets"
 )
 
-// socket is a UDP socket with one reader and any number of writers. It uses raw system calls, for the reason given in
-// package rawio. The race detector needs the ordinary ones.
-type socket struct {
+// rawSocket uses raw system calls, for the reason given in package rawio. The race detector needs the ordinary ones.
+type rawSocket struct {
 	raw     syscall.RawConn
 	in, out datagram
 	writing sync.Mutex
@@ -51,9 +52,13 @@ func sockaddrOf(to netip.AddrPort) (a sockaddr) {
 	return a
 }
 
-func newSocket(conn *net.UDPConn) *socket {
-	raw, _ := conn.SyscallConn() // fails only for nil
-	s := &socket{raw: raw}
+func newSocket(conn sockets.UDPConn) socket {
+	udp, ok := conn.(*net.UDPConn)
+	if !ok {
+		return portableSocket{conn}
+	}
+	raw, _ := udp.SyscallConn() // fails only for nil
+	s := &rawSocket{raw: raw}
 	s.in.try, s.out.try = s.in.receive, s.out.send
 	return s
 }
@@ -73,7 +78,7 @@ func (d *datagram) send(fd uintptr) bool {
 	return true
 }
 
-func (s *socket) read(b []byte) (int, netip.AddrPort, error) {
+func (s *rawSocket) read(b []byte) (int, netip.AddrPort, error) {
 	s.in.buf = b
 	if err := s.raw.Read(s.in.try); err != nil {
 		return 0, netip.AddrPort{}, err
@@ -85,7 +90,7 @@ func (s *socket) read(b []byte) (int, netip.AddrPort, error) {
 }
 
 // write drops the packet on an error or a full buffer. Waiting for one unreachable peer would stall all UDP clients.
-func (s *socket) write(b []byte, to netip.AddrPort) {
+func (s *rawSocket) write(b []byte, to netip.AddrPort) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.out.buf, s.out.address = b, sockaddrOf(to)

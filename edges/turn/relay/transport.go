@@ -20,10 +20,10 @@ type link interface {
 
 // transport presents a link to a pion server of its own, as a net.PacketConn.
 type transport struct {
-	net.Conn // for LocalAddr, Close and deadlines
-	server   *Server
-	link     link
-	ended    chan struct{}
+	endpoint
+	server *Server
+	link   link
+	ended  chan struct{}
 
 	// The message that pion is handling. It calls ReadFrom and the request callbacks on one goroutine.
 	message    stun.Message
@@ -100,4 +100,13 @@ func (t *transport) admits(client netip.AddrPort, a *allocation) (ok bool) {
 func (t *transport) WriteTo(b []byte, client net.Addr) (int, error) {
 	t.link.write(b, addrPort(client))
 	return len(b), nil
+}
+
+// endpoint is the part of net.PacketConn that a TCP connection has too.
+type endpoint interface {
+	LocalAddr() net.Addr
+	Close() error
+	SetDeadline(time.Time) error
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
 }

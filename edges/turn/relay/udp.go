@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"muster/internal/network/sockets"
 )
 
 const (
@@ -19,23 +21,25 @@ const (
 )
 
 func (s *Server) listenUDP(address netip.AddrPort) error {
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(address))
+	conn, err := sockets.ListenUDP(address.String())
 	if err != nil {
 		return err
 	}
-	_, _ = conn.SetReadBuffer(listenerBuffer), conn.SetWriteBuffer(listenerBuffer)
+	if udp, ok := conn.(*net.UDPConn); ok {
+		_, _ = udp.SetReadBuffer(listenerBuffer), udp.SetWriteBuffer(listenerBuffer)
+	}
 	s.listeners = append(s.listeners, conn.Close)
 	s.running.Go(func() { s.serve(conn, newUDPLink(conn, s.o.Logger)) })
 	return nil
 }
 
 type udpLink struct {
-	*socket
+	socket
 	logger *slog.Logger
 	logged *rate.Sometimes
 }
 
-func newUDPLink(conn *net.UDPConn, logger *slog.Logger) udpLink {
+func newUDPLink(conn sockets.UDPConn, logger *slog.Logger) udpLink {
 	return udpLink{newSocket(conn), logger.With("address", conn.LocalAddr().String()), &rate.Sometimes{Interval: errorLogInterval}}
 }
 

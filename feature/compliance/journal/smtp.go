@@ -13,6 +13,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/format/email"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 )
 
@@ -50,7 +51,7 @@ func connect(ctx context.Context, live *config.Live, password string, note func(
 	s, _ := parseServer(live.String(setServer))
 	secure := &tls.Config{ServerName: s.host, MinVersion: tls.VersionTLS12, RootCAs: live.Pool(setAuthorities)}
 	deadline := time.Now().Add(connectTimeout)
-	raw, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
+	raw, err := (&sockets.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", s.address)
 	if err := step("connect to "+s.address, err); err != nil {
 		return nil, err
 	}

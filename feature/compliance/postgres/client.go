@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"muster/fsm/config"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
 )
@@ -193,7 +194,7 @@ func (a account) poolConfig(server string) (*pgxpool.Config, error) {
 	c := conf.ConnConfig
 	c.Host, c.Port, c.Database, c.User, c.Password, c.Fallbacks = host, port, a.database, a.user, a.password, nil
 	c.ConnectTimeout = connectTimeout
-	c.DialFunc = (&net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext
+	c.DialFunc = (&sockets.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext
 	c.RuntimeParams = map[string]string{"application_name": "muster", "client_encoding": "UTF8"}
 	if a.tls {
 		c.TLSConfig = &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: certs.Pool(a.authorities)}

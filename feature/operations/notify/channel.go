@@ -11,6 +11,7 @@ import (
 
 	"muster/feature/operations/notify/state"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
 )
@@ -146,7 +147,7 @@ func (t *trail) clean(text string) string {
 // dial connects to a server, for TLS from the first byte if secure is set.
 func dial(ctx context.Context, t *trail, network string, to server, secure *tls.Config) (net.Conn, error) {
 	address := net.JoinHostPort(to.host, to.port)
-	c, err := new(net.Dialer).DialContext(ctx, network, address)
+	c, err := sockets.Dial(ctx, network, address)
 	if of := (*net.OpError)(nil); errors.As(err, &of) { // the step names the address
 		err = of.Err
 	}

@@ -24,6 +24,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/model/pwsapi"
 	"muster/internal/network/netlist"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
@@ -181,7 +182,7 @@ func (c *callbacks) call(ctx context.Context, endpoint string, subscription uint
 	}
 	req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&id="+strconv.FormatUint(uint64(subscription), 10)+"&eventType=PRESENCE_NOTIFICATION", "&")
 	req.Header.Set("User-Agent", "Muster")
-	dialer := net.Dialer{Timeout: callbackTimeout, Control: func(_, address string, _ syscall.RawConn) error {
+	dialer := sockets.Dialer{Timeout: callbackTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		if to, err := netip.ParseAddrPort(address); err != nil || !c.allows(to.Addr()) {
 			return errors.New("the address is not in pws.callback_networks")
 		}

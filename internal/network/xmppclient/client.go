@@ -19,6 +19,8 @@ import (
 	"mellium.im/xmpp"
 	"mellium.im/xmpp/jid"
 	"mellium.im/xmpp/stanza"
+
+	"muster/internal/network/sockets"
 )
 
 // Options describe a login.
@@ -94,7 +96,7 @@ type Client struct {
 
 // Login connects, authenticates and binds a resource. ctx limits only the login. Its errors are *StepError.
 func Login(ctx context.Context, o Options) (*Client, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", o.Address)
+	conn, err := sockets.Dial(ctx, "tcp", o.Address)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return nil, &StepError{StepDNS, dns}
 	} else if err != nil {

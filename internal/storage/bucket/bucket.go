@@ -24,6 +24,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
 )
@@ -97,7 +98,7 @@ func Open(p Place) (*Bucket, error) {
 func (b *Bucket) Close() { b.http.CloseIdleConnections() }
 
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, network, address)
+	c, err := (&sockets.Dialer{Timeout: dialTime}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

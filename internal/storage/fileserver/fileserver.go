@@ -29,6 +29,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/outside"
 )
 
@@ -131,7 +132,7 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 	if err != nil {
 		return nil, &fault.Error{Code: fault.BadRequest, Op: "copies.dial", Subject: address, Text: "the SSH private key is unusable: " + strings.TrimPrefix(err.Error(), "ssh: "), Err: err}
 	}
-	conn, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address)
+	conn, err := (&sockets.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address)
 	if of := (*net.OpError)(nil); errors.As(err, &of) {
 		err = of.Err
 	}

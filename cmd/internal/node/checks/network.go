@@ -9,6 +9,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
+	"muster/internal/network/sockets"
 	"muster/monitor/health"
 )
 
@@ -61,7 +62,7 @@ func networkCheck(name string, run func(context.Context) health.Result) health.C
 }
 
 func connect(ctx context.Context, address string) error {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	c, err := sockets.Dial(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

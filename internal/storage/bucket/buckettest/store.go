@@ -20,6 +20,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/internal/network/sockets"
 )
 
 // Store is a store with one bucket.
@@ -43,7 +45,12 @@ type object struct {
 // New runs a store until the test ends.
 func New(t testing.TB) *Store {
 	s := &Store{Key: "muster", objects: map[string]object{}, uploads: map[string]map[int][]byte{}}
-	server := httptest.NewServer(s)
+	ln, err := sockets.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: ln, Config: &http.Server{Handler: s}}
+	server.Start()
 	t.Cleanup(server.Close)
 	s.Address = server.URL + "/files"
 	return s

@@ -11,6 +11,8 @@ import (
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
+
+	"muster/internal/network/sockets"
 )
 
 // Password opens every server.
@@ -45,7 +47,7 @@ func New(t testing.TB, allowed string) *Server {
 		},
 	}
 	config.AddHostKey(own)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := sockets.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
