@@ -49,7 +49,7 @@ func (m *memory) recall(tag [32]byte) (Person, error, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	v, ok := m.said[tag]
-	if !ok || time.Now().After(v.until) {
+	if !ok || !time.Now().Before(v.until) {
 		return Person{}, nil, false
 	}
 	return v.person, v.err, true
