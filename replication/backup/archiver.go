@@ -45,7 +45,7 @@ type Archiver struct {
 	stuckAt    uint64    // the archive's Head.ID when this node got stuck; a different ID restarts the wait
 	lastForked time.Time // when this node last started a new archive history (timeline) because its logs conflicted with the archive
 
-	marking sync.Mutex
+	marking chan struct{} // locks points; held while waiting for quorum, where a mutex would stop a test's virtual clock
 	points  []backupstore.Point
 
 	mu     sync.Mutex
@@ -55,7 +55,7 @@ type Archiver struct {
 // NewArchiver returns a node's Archiver. The last argument reads uploaded files, and is nil if the node has no file
 // store.
 func NewArchiver(control, message Log, identity *pki.Identity, uploads Uploads, open OpenUpload) *Archiver {
-	return &Archiver{logs: [2]Log{control, message}, identity: identity, now: time.Now,
+	return &Archiver{logs: [2]Log{control, message}, identity: identity, now: time.Now, marking: make(chan struct{}, 1),
 		uploads: uploadCopier{key: identity.ClusterKey, added: uploads.Added, open: open, failed: map[string]Upload{}}}
 }
 

@@ -62,8 +62,8 @@ func (a *Archiver) MarkPoint(ctx context.Context) error {
 }
 
 func (a *Archiver) markPoint(ctx context.Context) (p backupstore.Point, err error) {
-	a.marking.Lock()
-	defer a.marking.Unlock()
+	a.marking <- struct{}{}
+	defer func() { <-a.marking }()
 	p.From = a.now().Unix()
 	if p.Cut, err = a.consistentCut(ctx); err != nil {
 		return p, err
@@ -110,8 +110,8 @@ func (a *Archiver) consistentCut(ctx context.Context) (cut backupstore.Cut, err 
 // pendingPoints returns the oldest restore points that still need archiving: at most segmentPoints, and none beyond the
 // log indexes in upTo. It first discards the buffered points that are not newer than the given archived point.
 func (a *Archiver) pendingPoints(archived backupstore.Point, upTo backupstore.Cut) (points []backupstore.Point) {
-	a.marking.Lock()
-	defer a.marking.Unlock()
+	a.marking <- struct{}{}
+	defer func() { <-a.marking }()
 	a.points = slices.DeleteFunc(a.points, func(p backupstore.Point) bool {
 		return !p.Cut.Covers(archived.Cut) || p.Cut == archived.Cut && p.From <= archived.From
 	})
