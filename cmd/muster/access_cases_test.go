@@ -7,12 +7,12 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	files "muster/feature/filetransfer/files/state"
 	roles "muster/feature/identity/roles/state"
 	bots "muster/feature/messaging/bots/state"
@@ -57,16 +57,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	}
 	idp := object{"metadata": r.idpMetadata("urn:test:idp")}
 	idpFile := r.file("idp.xml", r.idpMetadata("urn:test:idp"))
-	cucm := httptest.NewServer(http.NotFoundHandler())
-	r.t.Cleanup(cucm.Close)
+	cucm := nodetest.HTTPServer(r.t, http.NotFoundHandler())
 	var alarmed atomic.Bool
-	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+	webhook := nodetest.HTTPServer(r.t, http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		var alarm struct{ Name string }
 		if json.NewDecoder(req.Body).Decode(&alarm) == nil && alarm.Name == "test" {
 			alarmed.Store(true)
 		}
 	}))
-	r.t.Cleanup(webhook.Close)
 	certPEM, err := os.ReadFile(r.config.Cert)
 	r.check(err)
 	keyPEM, err := os.ReadFile(r.config.Key)

@@ -3,9 +3,8 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -20,13 +19,11 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/internal/operation"
-	"muster/internal/security/certs"
-	"muster/log"
-	"muster/replication"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -65,32 +62,11 @@ func (r *accessRig) check(err error) {
 }
 
 func newAccessRig(t *testing.T) *accessRig {
-	r := &accessRig{t: t}
-	dir, err := os.MkdirTemp("", "access") // short, for the socket
-	r.check(err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	c := bootstrap.Default()
-	c.Data, c.Name, c.Cert, c.Key = filepath.Join(dir, "data"), "n1", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	c.ClusterListen, c.ClientListen, c.ClientTLSListen, c.ClientBOSHListen, c.HTTPSListen = "127.0.0.1:0", "127.0.0.1:0", "", "", "127.0.0.1:0"
-	c.ClusterAdvertise, c.Edges = "127.0.0.1:0", nil
-	_, err = replication.Init(replication.InitOptions{Dir: c.Data, ClusterName: "test", Domain: "x.test",
-		Node: cluster.Member{Name: "n1", ClusterAddr: c.ClusterAdvertise, NewestVersion: log.NewestVersion}})
-	r.check(err)
-	ca, err := certs.NewCA("test", time.Now())
-	r.check(err)
-	cert, key, err := ca.Issue(time.Now(), "x.test")
-	r.check(err)
-	r.check(certs.WriteFiles(c.Cert, c.Key, append(cert, ca.PEM()...), key))
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca.PEM())
-	r.https = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "x.test"}}
-
-	r.node, err = node.Open(node.Options{Config: c, Logger: slog.New(slog.DiscardHandler), Features: modules.Features(""), Edges: modules.Edges()})
-	r.check(err)
-	t.Cleanup(r.node.Kill)
-	r.check(r.node.Start(t.Context()))
-	r.await("the node to be ready", func() bool { ok, _ := r.node.Runner().Ready(); return ok })
-	r.await("the node to announce its listeners", func() bool { return cluster.Nodes(r.node.State())[0].Addrs["client"] != "" })
+	c, ca := nodetest.NewCluster(t)
+	c.Edges = nil
+	r := &accessRig{t: t, https: nodetest.Transport(&tls.Config{RootCAs: ca.Pool(), ServerName: nodetest.Domain})}
+	r.node = nodetest.StartReady(t, node.Open, node.Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features(""), Edges: modules.Edges()})
+	r.await("the node to announce its listeners", func() bool { return maps.Equal(cluster.Nodes(r.node.State())[0].Addrs, c.Listeners()) })
 	r.x, r.config = r.node.Router().Executor(), c
 	for _, role := range []operation.Role{operation.Administrator, operation.HelpDesk, operation.Compliance, operation.Auditor, operation.Reader, ""} {
 		r.actors = append(r.actors, r.newActor(role))
@@ -100,11 +76,7 @@ func newAccessRig(t *testing.T) *accessRig {
 
 func (r *accessRig) await(what string, done func() bool) {
 	r.t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatal("timed out waiting for " + what)
-		}
-	}
+	nodetest.Await(r.t, "timed out waiting for "+what, done)
 }
 
 // roleWord is a role as commands spell it.

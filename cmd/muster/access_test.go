@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/audit"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -22,21 +23,20 @@ import (
 const privateText = "salaries-2027"
 
 // TestAccess runs every declared operation for every role on every interface of a real node (S29, S33).
-func TestAccess(t *testing.T) {
+func TestAccess(t *testing.T) { nodetest.Run(t, testAccess) }
+
+func testAccess(t *testing.T) {
 	r := newAccessRig(t)
 	cases := r.accessCases()
-	subtest := func(name string, test func()) {
-		t.Run(name, func(t *testing.T) { r.t = t; test() })
-	}
-	subtest("guide", r.checkGuide)
-	subtest("targets", func() { r.checkTargets(cases) })
+	nodetest.Step(t, "guide", r.checkGuide)
+	nodetest.Step(t, "targets", func() { r.checkTargets(cases) })
 	for _, o := range r.x.All() {
 		list := cases[o.Name]
 		if list == nil {
 			list = []accessCase{{}}
 		}
 		for _, c := range list {
-			subtest(o.Name, func() { r.checkOperation(o, c) })
+			nodetest.Step(t, o.Name, func() { r.checkOperation(o, c) })
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )
@@ -37,7 +38,9 @@ func (f *faulty) Write(b []byte) (int, error) {
 }
 
 // TestBackupThroughPipes: what one command writes to its output another one restores from its input.
-func TestBackupThroughPipes(t *testing.T) {
+func TestBackupThroughPipes(t *testing.T) { nodetest.Run(t, testBackupThroughPipes) }
+
+func testBackupThroughPipes(t *testing.T) {
 	p := newPlace(t, "one")
 	p.must("cluster", "init", "--domain", "x.test")
 	p.start()

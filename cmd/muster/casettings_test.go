@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/audit"
 	"muster/fsm/config"
 	"muster/internal/operation"
@@ -20,7 +21,9 @@ import (
 )
 
 // TestCASettings tries every CA setting on every interface.
-func TestCASettings(t *testing.T) {
+func TestCASettings(t *testing.T) { nodetest.Run(t, testCASettings) }
+
+func testCASettings(t *testing.T) {
 	r := newAccessRig(t)
 	admin := r.actors[0]
 	ca, err := certs.NewCA("test", time.Now())

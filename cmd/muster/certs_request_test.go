@@ -12,11 +12,15 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 )
 
 // TestCertsRequest: the certificate for a CSR installs without a key file, even after a later CSR.
-func TestCertsRequest(t *testing.T) {
+func TestCertsRequest(t *testing.T) { nodetest.Run(t, testCertsRequest) }
+
+func testCertsRequest(t *testing.T) {
 	r := newAccessRig(t)
 	s := &shell{t: t, data: r.config.Data}
 	r.set("files.address", "https://Files.x.test:8443")
@@ -45,9 +49,11 @@ func TestCertsRequest(t *testing.T) {
 	r.set("web.address", "wss://chat.x.test/xmpp-websocket")
 	contains(t, s.must("certs", "install", leaf, "--chain", issue(ca, key.Public())), "the certificate lacks chat.x.test.")
 	r.await("the new certificate", func() bool {
-		conn, err := tls.Dial("tcp", r.node.HTTPS(), &tls.Config{InsecureSkipVerify: true})
+		raw, err := sockets.Dial(t.Context(), "tcp", r.node.HTTPS())
 		r.check(err)
+		conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
 		defer conn.Close()
+		r.check(conn.Handshake())
 		return conn.ConnectionState().PeerCertificates[1].Subject.CommonName == "Acme CA"
 	})
 }

@@ -4,12 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
 )
 
 // TestCertsCheck: files are judged before they are put in place, without a node.
-func TestCertsCheck(t *testing.T) {
+func TestCertsCheck(t *testing.T) { nodetest.Run(t, testCertsCheck) }
+
+func testCertsCheck(t *testing.T) {
 	ca, err := certs.NewCA("test", time.Now())
 	if err != nil {
 		t.Fatal(err)

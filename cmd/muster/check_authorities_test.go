@@ -5,11 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 	"muster/internal/security/certs"
 )
 
-func TestCheckReportsExpiredCAs(t *testing.T) {
+func TestCheckReportsExpiredCAs(t *testing.T) { nodetest.Run(t, testCheckReportsExpiredCAs) }
+
+func testCheckReportsExpiredCAs(t *testing.T) {
 	s, value := newShell(t), ""
 	for _, age := range []int{50, 0} { // years
 		ca, err := certs.NewCA("test", time.Now().AddDate(-age, 0, 0))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 	"muster/monitor"
@@ -15,7 +16,9 @@ import (
 	"muster/replication"
 )
 
-func TestCheckExitStatuses(t *testing.T) {
+func TestCheckExitStatuses(t *testing.T) { nodetest.Run(t, testCheckExitStatuses) }
+
+func testCheckExitStatuses(t *testing.T) {
 	s := newShell(t)
 	s.w.Services = nil
 	for i, name := range []string{"node1", "node2"} {
@@ -43,13 +46,15 @@ func TestCheckExitStatuses(t *testing.T) {
 	expect(3, "UNKNOWN: no node answers")
 }
 
-func TestCheckPassesOnSingleNode(t *testing.T) {
+func TestCheckPassesOnSingleNode(t *testing.T) { nodetest.Run(t, testCheckPassesOnSingleNode) }
+
+func testCheckPassesOnSingleNode(t *testing.T) {
 	r := newAccessRig(t)
 	var out bytes.Buffer
 	defer func() { t.Log(&out) }()
-	// This node advertises port 0, and the other results measure the host that runs the test.
+	// These results measure the host that runs the test.
 	ignored := func(name string) bool {
-		return slices.Contains([]string{"client-port", "disk-latency", "disk-space", "round-trip"}, name)
+		return slices.Contains([]string{"disk-latency", "disk-space"}, name)
 	}
 	passes := func() bool {
 		var report health.Report
@@ -71,7 +76,9 @@ func TestCheckPassesOnSingleNode(t *testing.T) {
 }
 
 // TestCheckReportsEveryAlarm raises every declared alarm on a real node, and compares the CLI, the REST API and the console.
-func TestCheckReportsEveryAlarm(t *testing.T) {
+func TestCheckReportsEveryAlarm(t *testing.T) { nodetest.Run(t, testCheckReportsEveryAlarm) }
+
+func testCheckReportsEveryAlarm(t *testing.T) {
 	r := newAccessRig(t)
 	r.must("user.create", object{"body": []object{{"jid": "twin1@x.test", "password": testSecret, "email": "twin@example.com"},
 		{"jid": "twin2@x.test", "password": testSecret, "email": "twin@example.com"}}})

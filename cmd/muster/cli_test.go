@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/node/operate/operatetest"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -148,7 +149,9 @@ func TestNoNode(t *testing.T) {
 	contains(t, errs.String(), "is musterd running?", "--data")
 }
 
-func TestVersion(t *testing.T) {
+func TestVersion(t *testing.T) { nodetest.Run(t, testVersion) }
+
+func testVersion(t *testing.T) {
 	contains(t, newShell(t).must("version"), "muster dev", "go1.")
 }
 
@@ -211,7 +214,9 @@ func scramOf(v user.Verifier) scram.Verifier {
 	return scram.Verifier{Salt: v.Salt, Iterations: v.Iterations, StoredKey: v.StoredKey, ServerKey: v.ServerKey}
 }
 
-func TestSettings(t *testing.T) {
+func TestSettings(t *testing.T) { nodetest.Run(t, testSettings) }
+
+func testSettings(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("settings"), "SETTING", "monitor.publisher_timeout", "default")
 	contains(t, s.must("settings", "set", "monitor.publisher_timeout", "90s"), "monitor.publisher_timeout = 90s = 1 minute 30 seconds")
@@ -242,7 +247,9 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-func TestSettingsWarnOfNodeValues(t *testing.T) {
+func TestSettingsWarnOfNodeValues(t *testing.T) { nodetest.Run(t, testSettingsWarnOfNodeValues) }
+
+func testSettingsWarnOfNodeValues(t *testing.T) {
 	s := newShell(t)
 	s.must("settings", "set", "turn.port", "3479", "--node", "node2")
 	_, errs, _ := s.run("settings", "set", "turn.port", "3480")
@@ -253,7 +260,9 @@ func TestSettingsWarnOfNodeValues(t *testing.T) {
 	}
 }
 
-func TestDomains(t *testing.T) {
+func TestDomains(t *testing.T) { nodetest.Run(t, testDomains) }
+
+func testDomains(t *testing.T) {
 	s := newShell(t)
 	s.must("domain", "add", "Second.Test.")
 	if out := s.must("domain"); out != "example.test\nsecond.test\n" {
@@ -265,7 +274,9 @@ func TestDomains(t *testing.T) {
 	s.fails(fault.BadRequest, "not a valid domain name", "domain", "add", "a@b")
 }
 
-func TestNodes(t *testing.T) {
+func TestNodes(t *testing.T) { nodetest.Run(t, testNodes) }
+
+func testNodes(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("node", "list"), "node1", "publisher", "node2", "subscriber", "10.0.0.2:7400", "10.0.0.1:5222")
 	out, errs, _ := s.run("node", "token", "--for", "10m")
@@ -289,7 +300,9 @@ func TestNodes(t *testing.T) {
 }
 
 // TestRemoveANodeThatVotes: it stays while a log does not do without its vote.
-func TestRemoveANodeThatVotes(t *testing.T) {
+func TestRemoveANodeThatVotes(t *testing.T) { nodetest.Run(t, testRemoveANodeThatVotes) }
+
+func testRemoveANodeThatVotes(t *testing.T) {
 	s := newShell(t)
 	s.fails(fault.NotAllowed, "publisher", "node", "remove", "node1")
 	if released := s.w.Messages.Released; released != nil {
@@ -307,7 +320,9 @@ func TestRemoveANodeThatVotes(t *testing.T) {
 	}
 }
 
-func TestGroupsAndAssignment(t *testing.T) {
+func TestGroupsAndAssignment(t *testing.T) { nodetest.Run(t, testGroupsAndAssignment) }
+
+func testGroupsAndAssignment(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
 	s.must("assign", "mode", "manual")
@@ -333,7 +348,9 @@ func TestGroupsAndAssignment(t *testing.T) {
 	s.fails(fault.Conflict, "", "group", "remove", "both")
 }
 
-func TestServices(t *testing.T) {
+func TestServices(t *testing.T) { nodetest.Run(t, testServices) }
+
+func testServices(t *testing.T) {
 	s := newShell(t)
 	s.w.Alarms.Raise(monitor.Alarm{Name: "services-waiting", Severity: monitor.Warning, Reason: "waits", IndexNow: 4, IndexWanted: 9, Estimate: 5 * time.Second})
 	contains(t, s.must("services"), "client-connections", "[STARTING]", "waits for the control log", "[STARTED]", "services-waiting", "4/9", "5s")
@@ -350,7 +367,9 @@ func TestServices(t *testing.T) {
 	s.fails(fault.NotAllowed, "cannot be stopped on its own", "services", "stop", "router")
 }
 
-func TestOverride(t *testing.T) {
+func TestOverride(t *testing.T) { nodetest.Run(t, testOverride) }
+
+func testOverride(t *testing.T) {
 	s := newShell(t)
 	s.must("override", "--for", "10m", "--reason", "we know better")
 	o, ok := cluster.Override(s.w.Rig.M, 1)
@@ -364,7 +383,9 @@ func TestOverride(t *testing.T) {
 	s.fails(fault.BadRequest, "at most 24h", "override", "--for", "100h")
 }
 
-func TestAlarms(t *testing.T) {
+func TestAlarms(t *testing.T) { nodetest.Run(t, testAlarms) }
+
+func testAlarms(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("alarms"), "no alarm on node1")
 	s.w.Alarms.Raise(monitor.Alarm{Name: "node-down/node2", Severity: monitor.Critical, Reason: "start it"})
@@ -374,7 +395,9 @@ func TestAlarms(t *testing.T) {
 	contains(t, s.must("alarms", "--json"), `"raised": true`)
 }
 
-func TestSessions(t *testing.T) {
+func TestSessions(t *testing.T) { nodetest.Run(t, testSessions) }
+
+func testSessions(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "create", "alice")
 	alice := jid.MustParse("alice@example.test")
@@ -390,14 +413,18 @@ func TestSessions(t *testing.T) {
 	s.fails(fault.NotFound, "no user", "sessions", "end", "bob@example.test")
 }
 
-func TestCerts(t *testing.T) {
+func TestCerts(t *testing.T) { nodetest.Run(t, testCerts) }
+
+func testCerts(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("certs", "reload"), "example.test", "VALID UNTIL")
 	s.w.Reload = fault.New(fault.BadRequest, "certs", "", "the key does not fit the certificate")
 	s.fails(fault.BadRequest, "does not fit", "certs", "reload")
 }
 
-func TestBackup(t *testing.T) {
+func TestBackup(t *testing.T) { nodetest.Run(t, testBackup) }
+
+func testBackup(t *testing.T) {
 	s := newShell(t)
 	content := strings.Repeat("0123456789abcdef", 10_000)
 	s.w.Backup = func(w io.Writer, req adminapi.BackupRequest) error {
@@ -439,11 +466,17 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-func TestExample(t *testing.T) {
+func TestExample(t *testing.T) { nodetest.Run(t, testExample) }
+
+func testExample(t *testing.T) {
 	contains(t, newShell(t).must("cluster", "example"), "cluster:", "tls_listen")
 }
 
 func TestOfflineCommandsNeedABootstrapFile(t *testing.T) {
+	nodetest.Run(t, testOfflineCommandsNeedABootstrapFile)
+}
+
+func testOfflineCommandsNeedABootstrapFile(t *testing.T) {
 	s := newShell(t)
 	s.fails(fault.BadRequest, "--config", "cluster", "init", "--domain", "x.test")
 	s.fails(fault.BadRequest, "--config", "node", "join", "a:1", "--token-file", "-")

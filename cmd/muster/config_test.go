@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	messages "muster/feature/messaging/message/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -16,12 +17,13 @@ import (
 )
 
 // TestConfigFile takes a real node through the life of a configuration file, starting with the manual's example.
-func TestConfigFile(t *testing.T) {
+func TestConfigFile(t *testing.T) { nodetest.Run(t, testConfigFile) }
+
+func testConfigFile(t *testing.T) {
 	r := newAccessRig(t)
 	s := &shell{t: t, data: r.config.Data}
 	file := func(text string) string { return r.file("cluster.yaml", text) }
 	export := func() string { return s.must("config", "export") }
-	step := func(name string, test func(*testing.T)) { t.Run(name, func(t *testing.T) { r.t, s.t = t, t; test(t) }) }
 	for _, name := range []string{"admin@x.test", alice, bob} {
 		r.createUser(name, "")
 	}
@@ -32,7 +34,7 @@ func TestConfigFile(t *testing.T) {
 		"settings:", "settings:\n  sso.domain: sales.x.test").Replace(strings.TrimPrefix(strings.Split(string(manual), "```")[1], "yaml"))
 	initial := export()
 
-	step("diff and invalid files change nothing", func(t *testing.T) {
+	nodetest.Step(t, "diff and invalid files change nothing", func() {
 		out, errs, status := s.run("config", "diff", file(example))
 		if contains(t, out, "sales.x.test", "+bob@x.test", "365d"); status != differStatus || strings.Contains(out, testSecret) {
 			t.Errorf("status %d: %s %s", status, out, errs)
@@ -67,7 +69,7 @@ func TestConfigFile(t *testing.T) {
 			t.Errorf("changed to\n%s", got)
 		}
 	})
-	step("apply is audited and repeatable", func(t *testing.T) {
+	nodetest.Step(t, "apply is audited and repeatable", func() {
 		_, entries := r.observe(func() { s.must("config", "apply", file(example)) })
 		var names []string
 		for _, e := range entries {
@@ -84,13 +86,13 @@ func TestConfigFile(t *testing.T) {
 		t.Setenv("NEW_PASSWORD", "another")
 		contains(t, s.must("config", "apply", file("secrets: {ldap: {env: NEW_PASSWORD}}\nroles: {admin@x.test: reader}")), "Applied 2 changes.")
 	})
-	step("prune removes in dependency order", func(t *testing.T) {
+	nodetest.Step(t, "prune removes in dependency order", func() {
 		s.must("config", "apply", "--prune", file(initial))
 		if got := export(); got != strings.Replace(initial, "secrets: {}", "secrets:\n  ldap: stored", 1) {
 			t.Errorf("got\n%s\nwant\n%s", got, initial)
 		}
 	})
-	step("a conflict at the commit rejects every change", func(t *testing.T) {
+	nodetest.Step(t, "a conflict at the commit rejects every change", func() {
 		admin := operation.As(t.Context(), operation.Caller{Name: "local:0", Role: operation.Administrator})
 		err := r.x.Atomically(admin, func(ctx context.Context) error {
 			r.check(r.x.Call(ctx, "domain.add", object{"name": "late.test"}, nil))
@@ -102,7 +104,7 @@ func TestConfigFile(t *testing.T) {
 			t.Errorf("committed in part: %v", err)
 		}
 	})
-	step("retention", func(t *testing.T) {
+	nodetest.Step(t, "retention", func() {
 		r.send(r.bind(alice), "<message type='chat' id='m1' to='"+bob+"'><body>hello</body></message>")
 		r.await("the message", func() (found bool) {
 			messages.EachTime(r.node.Router().Messages(), time.Unix(0, 0), time.Now().Add(time.Hour), func(time.Time) bool { found = true; return false })

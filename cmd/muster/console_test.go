@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/exchange"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 	"muster/internal/draft"
 	"muster/internal/fault"
@@ -60,7 +60,9 @@ func (r *accessRig) wantSetting(name, want string) {
 }
 
 // TestConsoleTasks drives the task pages of a real node.
-func TestConsoleTasks(t *testing.T) {
+func TestConsoleTasks(t *testing.T) { nodetest.Run(t, testConsoleTasks) }
+
+func testConsoleTasks(t *testing.T) {
 	r := newAccessRig(t)
 	r.createUser(alice, "")
 	r.createUser(bob, "")
@@ -71,7 +73,7 @@ func TestConsoleTasks(t *testing.T) {
 		{"saving settings", r.savingSettings}, {"finding settings", r.findingSettings}, {"reverting", r.reverting}, {"unsaved values", r.unsavedValues},
 		{"secrets", r.savingSecrets}, {"troubleshooter", r.troubleshooter}, {"rooms", r.roomPages}, {"pubsub", r.pubsubPages}, {"imports", r.importPages}, {"tokens", r.tokenPage},
 	} {
-		t.Run(c.name, func(t *testing.T) { r.t = t; c.test() })
+		nodetest.Step(t, c.name, c.test)
 	}
 }
 
@@ -126,8 +128,7 @@ func (r *accessRig) reverting() {
 // unsavedValues: a test reaches the server of the form with the secret of the form, stores nothing, and is audited.
 func (r *accessRig) unsavedValues() {
 	var token atomic.Value
-	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) { token.Store(req.URL.Query().Get("token")) }))
-	defer hook.Close()
+	hook := nodetest.HTTPServer(r.t, http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) { token.Store(req.URL.Query().Get("token")) }))
 	calendars, err := exchange.Listen("127.0.0.1:0", exchange.Options{User: "muster", Password: testSecret, Mailboxes: []string{alice}})
 	r.check(err)
 	defer calendars.Close()
@@ -192,8 +193,7 @@ func (r *accessRig) savingSecrets() {
 }
 
 func (r *accessRig) troubleshooter() {
-	notLDAP := httptest.NewTLSServer(http.NotFoundHandler())
-	defer notLDAP.Close()
+	notLDAP := nodetest.HTTPSServer(r.t, http.NotFoundHandler())
 	address := notLDAP.Listener.Addr().String()
 	if _, page := r.console("checks", nil); strings.Contains(page, "LDAP directory:") {
 		r.t.Error("LDAP is checked before it is configured")

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 )
 
 // TestDiagnose: there is a file also where no node runs, and with a node it has the node's word.
-func TestDiagnose(t *testing.T) {
+func TestDiagnose(t *testing.T) { nodetest.Run(t, testDiagnose) }
+
+func testDiagnose(t *testing.T) {
 	p := newPlace(t, "first")
 	names := func(file string) string {
 		r, err := zip.OpenReader(file)

@@ -3,11 +3,14 @@ package main
 import (
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )
 
-func TestUsersOfADirectory(t *testing.T) {
+func TestUsersOfADirectory(t *testing.T) { nodetest.Run(t, testUsersOfADirectory) }
+
+func testUsersOfADirectory(t *testing.T) {
 	s := newShell(t)
 	s.fails(fault.NotAcceptable, "set directory.servers first", "user", "create", "dora", "--directory")
 	s.w.Directory = true
@@ -26,7 +29,9 @@ func TestUsersOfADirectory(t *testing.T) {
 }
 
 // TestSecretsAreNoArguments holds that an operation's secrets come by the input: others can read arguments.
-func TestSecretsAreNoArguments(t *testing.T) {
+func TestSecretsAreNoArguments(t *testing.T) { nodetest.Run(t, testSecretsAreNoArguments) }
+
+func testSecretsAreNoArguments(t *testing.T) {
 	s := newShell(t)
 	if _, errs, status := s.run("directory", "password", "--password=x"); status != exitStatuses[fault.BadRequest] {
 		t.Errorf("a password was taken as an argument: %d %s", status, errs)

@@ -8,13 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/log"
 )
 
-func TestHAStatus(t *testing.T) {
+func TestHAStatus(t *testing.T) { nodetest.Run(t, testHAStatus) }
+
+func testHAStatus(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
 	contains(t, s.must("ha"), "group-1  on  Normal  Normal  yes", "node1  group-1  Normal  Normal", "Latest transitions:\nnone")
@@ -59,7 +62,9 @@ func TestHAOrders(t *testing.T) {
 }
 
 // TestHAFallbackProgress waits, as an operator does, while somebody makes the steps.
-func TestHAFallbackProgress(t *testing.T) {
+func TestHAFallbackProgress(t *testing.T) { nodetest.Run(t, testHAFallbackProgress) }
+
+func testHAFallbackProgress(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
 	s.must("ha", "failover", "node1")
@@ -93,7 +98,9 @@ func (l *leaver) Write(p []byte) (int, error) {
 }
 
 // TestHAFallbackWatched shows the progress line of a fallback that goes on when the operator leaves.
-func TestHAFallbackWatched(t *testing.T) {
+func TestHAFallbackWatched(t *testing.T) { nodetest.Run(t, testHAFallbackWatched) }
+
+func testHAFallbackWatched(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\nd,pw\n"))
 	s.must("ha", "failover", "node1")

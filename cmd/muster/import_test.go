@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -14,7 +15,9 @@ import (
 	"muster/internal/security/scram"
 )
 
-func TestUserImport(t *testing.T) {
+func TestUserImport(t *testing.T) { nodetest.Run(t, testUserImport) }
+
+func testUserImport(t *testing.T) {
 	s := newShell(t)
 	var csv strings.Builder
 	csv.WriteString("user,password,name\n# a comment\n")
@@ -71,7 +74,9 @@ func TestUserImportRefuses(t *testing.T) {
 	s.fails(fault.Forbidden, "not today", "user", "import", s.file("e,pw\n"), "-q")
 }
 
-func TestRosterImport(t *testing.T) {
+func TestRosterImport(t *testing.T) { nodetest.Run(t, testRosterImport) }
+
+func testRosterImport(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\nb,pw\nc,pw\n"))
 	contains(t, s.must("roster", "import", "-q", s.file("a,b\na,c,both\n")), "2 created, 0 existed already")
@@ -90,7 +95,9 @@ func TestRosterImport(t *testing.T) {
 }
 
 // TestImportPreview: --dry-run says what was understood and what would happen, and nothing happens.
-func TestImportPreview(t *testing.T) {
+func TestImportPreview(t *testing.T) { nodetest.Run(t, testImportPreview) }
+
+func testImportPreview(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw\n"))
 	people := s.file("\ufeffStaff;;;\r\nNachname;Vorname;Kennwort;Benutzer;Abteilung\r\nWeiß;Jörg;geheim123;jw;IT\r\nA;B;geheim123;a;\r\nx;y;geheim123;z@other.test;\r\nx;y;;q;\r\n")
@@ -127,7 +134,9 @@ func TestImportPreview(t *testing.T) {
 }
 
 // TestImportRefusesRepetition: two rows for one address are not two people, however it is written.
-func TestImportRefusesRepetition(t *testing.T) {
+func TestImportRefusesRepetition(t *testing.T) { nodetest.Run(t, testImportRefusesRepetition) }
+
+func testImportRefusesRepetition(t *testing.T) {
 	s := newShell(t)
 	out, _, status := s.run("user", "import", "-q", s.file("user,password,e-mail\nAnn,pw,ann@corp.test\nann@Example.test,other,\n"))
 	contains(t, out, "1 created", "line 3: ann@Example.test appears in an earlier row")
@@ -137,7 +146,9 @@ func TestImportRefusesRepetition(t *testing.T) {
 	}
 }
 
-func TestUserName(t *testing.T) {
+func TestUserName(t *testing.T) { nodetest.Run(t, testUserName) }
+
+func testUserName(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw,Ann\n"))
 	contains(t, s.must("user", "name", "a", "Ann Lee"), "a is now called Ann Lee")
@@ -148,7 +159,9 @@ func TestUserName(t *testing.T) {
 }
 
 // TestImportOfNames: names that came in garbled, or not at all, are put right by a table; passwords stay.
-func TestImportOfNames(t *testing.T) {
+func TestImportOfNames(t *testing.T) { nodetest.Run(t, testImportOfNames) }
+
+func testImportOfNames(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "import", "-q", s.file("a,pw,J?rg\nb,pw\nc,pw,Carl\n"))
 	names := s.file("Benutzer;Nachname;Vorname;E-Mail\na;Weiß;Jörg;\nb;;;b@corp.test\nc;;Carl;\n")
@@ -164,6 +177,10 @@ func TestImportOfNames(t *testing.T) {
 }
 
 func TestImportProblemsHaveEveryRowOfAContact(t *testing.T) {
+	nodetest.Run(t, testImportProblemsHaveEveryRowOfAContact)
+}
+
+func testImportProblemsHaveEveryRowOfAContact(t *testing.T) {
 	s := newShell(t)
 	left := filepath.Join(t.TempDir(), "left.csv")
 	s.run("roster", "import", "--problems", left, s.file("user,contact,group\na,b,Sales\na,b,Golf\n"))
@@ -171,7 +188,9 @@ func TestImportProblemsHaveEveryRowOfAContact(t *testing.T) {
 	contains(t, string(raw), "a,b,Sales", "a,b,Golf")
 }
 
-func TestImportOfLDAPUsers(t *testing.T) {
+func TestImportOfLDAPUsers(t *testing.T) { nodetest.Run(t, testImportOfLDAPUsers) }
+
+func testImportOfLDAPUsers(t *testing.T) {
 	s := newShell(t)
 	file := s.file("sAMAccountName,displayName\nann,Ann Lee\n")
 	s.fails(fault.BadRequest, "--directory", "user", "import", file)

@@ -6,13 +6,16 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	bots "muster/feature/messaging/bots/state"
 	"muster/fsm/user"
 	"muster/internal/fault"
 )
 
-func TestLastAdministrator(t *testing.T) {
+func TestLastAdministrator(t *testing.T) { nodetest.Run(t, testLastAdministrator) }
+
+func testLastAdministrator(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "create", "alice", "--admin")
 	s.must("user", "create", "bob")
@@ -31,13 +34,17 @@ func TestLastAdministrator(t *testing.T) {
 	}
 }
 
-func TestNamesThatCannotBe(t *testing.T) {
+func TestNamesThatCannotBe(t *testing.T) { nodetest.Run(t, testNamesThatCannotBe) }
+
+func testNamesThatCannotBe(t *testing.T) {
 	s := newShell(t)
 	s.fails(fault.BadRequest, `the letter ' cannot be in a user name; o\27brien@example.test can be used instead`, "user", "create", "o'brien")
 	s.must("user", "create", `o\27brien`)
 }
 
-func TestWhyCanSheNotLogIn(t *testing.T) {
+func TestWhyCanSheNotLogIn(t *testing.T) { nodetest.Run(t, testWhyCanSheNotLogIn) }
+
+func testWhyCanSheNotLogIn(t *testing.T) {
 	s := newShell(t)
 	s.must("user", "create", "alice")
 	now := time.Now().Add(365 * 24 * time.Hour) // after alice was created, by any clock
@@ -77,7 +84,9 @@ func TestShowSuspensionAndLockedCredential(t *testing.T) {
 	}
 }
 
-func TestShowBot(t *testing.T) {
+func TestShowBot(t *testing.T) { nodetest.Run(t, testShowBot) }
+
+func testShowBot(t *testing.T) {
 	s := newShell(t)
 	s.w.Rig.Must(bots.CreateEntry("ci-bot@example.test", "CI", make([]byte, 32)))
 	contains(t, s.must("user", "show", "ci-bot"), "not possible: this is a bot account")

@@ -5,11 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/model/tracing"
 )
 
 // TestTraceFindsNothing: what there is not is named: a user's messages, or the one with that id.
-func TestTraceFindsNothing(t *testing.T) {
+func TestTraceFindsNothing(t *testing.T) { nodetest.Run(t, testTraceFindsNothing) }
+
+func testTraceFindsNothing(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no messages since ", "--since")
 	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"),

@@ -4,20 +4,17 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/security/certs"
-	"muster/internal/testutil/freeport"
 )
 
 // place is a node's folder with a bootstrap file, on free ports.
@@ -29,13 +26,9 @@ type place struct {
 
 func newPlace(t *testing.T, name string) *place {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "cli")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := nodetest.Dir(t)
 	p := &place{t: t, dir: dir, config: filepath.Join(dir, "musterd.yaml")}
-	text := fmt.Sprintf("name: %s\ndata: data\ncluster:\n  listen: %s\nclient:\n  listen: off\n  tls_listen: 127.0.0.1:0\nhttps:\n  listen: off\n", name, freeport.Address(t))
+	text := fmt.Sprintf("name: %s\ndata: data\ncluster:\n  listen: %s\nclient:\n  listen: off\n  tls_listen: 127.0.0.1:0\nhttps:\n  listen: off\n", name, nodetest.Address(t))
 	if err := os.WriteFile(p.config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -71,43 +64,20 @@ func (p *place) start() (n *node.Node, stop func()) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		p.t.Fatal(err)
+	if conf.Cert == "" {
+		dir := nodetest.Dir(p.t)
+		conf.Cert, conf.Key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+		nodetest.WriteCert(p.t, nodetest.NewCA(p.t), conf, nodetest.Domain)
 	}
-	source, err := ca.IssueSource(time.Now(), "x.test")
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	if conf.Cert != "" {
-		source = nil
-	}
-	n, err = node.Open(node.Options{Config: conf, Certs: source, Logger: slog.New(slog.DiscardHandler), Features: modules.Features("")})
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	if err := n.Start(p.t.Context()); err != nil {
-		p.t.Fatal(err)
-	}
-	stop = func() {
-		if err := n.Stop(context.Background()); err != nil {
-			p.t.Error(err)
-		}
-	}
+	n = nodetest.StartReady(p.t, node.Open, node.Options{Config: conf, Logger: nodetest.Logger(), Features: modules.Features("")})
+	stop = func() { nodetest.Stop(p.t, n) }
 	p.t.Cleanup(stop)
-	why := ""
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		var ok bool
-		if ok, why = n.Runner().Ready(); ok {
-			return n, stop
-		}
-	}
-	p.t.Fatal("not ready: ", why)
-	return nil, nil
+	return n, stop
 }
 
 // TestAClustersLife founds a cluster, lets a node join and leave, backs up, and restores elsewhere, all by the tool.
 func TestAClustersLife(t *testing.T) {
+	nodetest.Real(t, "it covers the cluster port and the CLI on real sockets")
 	first := newPlace(t, "first")
 	contains(t, first.must("cluster", "init", "--name", "Life", "--domain", "x.test"), "cluster Life (", "next: start musterd")
 	first.fails(fault.Conflict, "", "cluster", "init", "--domain", "x.test")

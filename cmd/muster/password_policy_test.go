@@ -4,10 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 )
 
-func TestPasswordPolicy(t *testing.T) {
+func TestPasswordPolicy(t *testing.T) { nodetest.Run(t, testPasswordPolicy) }
+
+func testPasswordPolicy(t *testing.T) {
 	const want = "at least 30 characters"
 	s := newShell(t)
 	s.input = "short\n"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/bucket/buckettest"
@@ -16,7 +17,9 @@ import (
 const releasedBackup = "../../testdata/release/format4/backup.mbk"
 
 // TestRestoreFromDestination restores the latest backup of a destination, here one that an earlier release wrote.
-func TestRestoreFromDestination(t *testing.T) {
+func TestRestoreFromDestination(t *testing.T) { nodetest.Run(t, testRestoreFromDestination) }
+
+func testRestoreFromDestination(t *testing.T) {
 	content, err := os.ReadFile(releasedBackup)
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +53,10 @@ func TestRestoreFromDestination(t *testing.T) {
 
 // TestRestoredClusterKeepsOldBackups: the backup directory may be the original's.
 func TestRestoredClusterKeepsOldBackups(t *testing.T) {
+	nodetest.Run(t, testRestoredClusterKeepsOldBackups)
+}
+
+func testRestoredClusterKeepsOldBackups(t *testing.T) {
 	t.Setenv("MUSTER_PASSPHRASE", "open sesame")
 	p, dir := newPlace(t, "heir"), t.TempDir()
 	p.must("restore", "-q", releasedBackup, "--name", "acme")
@@ -68,6 +75,10 @@ func TestRestoredClusterKeepsOldBackups(t *testing.T) {
 }
 
 func TestListFailsIfTheLoginIsRejected(t *testing.T) {
+	nodetest.Run(t, testListFailsIfTheLoginIsRejected)
+}
+
+func testListFailsIfTheLoginIsRejected(t *testing.T) {
 	t.Setenv("MUSTER_PASSPHRASE", "open sesame")
 	p, sftp := newPlace(t, "heir"), fileservertest.New(t, "")
 	p.must("restore", "-q", releasedBackup)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
 )
@@ -41,7 +42,9 @@ func (p *place) makeReadable() {
 }
 
 // TestSetupUnattended creates a cluster and joins it from files. The second node serves the first one's certificate.
-func TestSetupUnattended(t *testing.T) {
+func TestSetupUnattended(t *testing.T) { nodetest.Run(t, testSetupUnattended) }
+
+func testSetupUnattended(t *testing.T) {
 	setup := func(p *place, answers string) string {
 		out, status := p.setupWith([]string{"--file", p.write("setup.yaml", answers)}, func() { p.start() }, "start")
 		if status != 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 )
 
 // shared is a text that is written and read at the same time.
@@ -64,7 +65,9 @@ func (p *place) setupWith(flags []string, started func(), answers ...string) (st
 }
 
 // TestSetup founds a cluster, lets a second node join it, and goes on where it was.
-func TestSetup(t *testing.T) {
+func TestSetup(t *testing.T) { nodetest.Run(t, testSetup) }
+
+func testSetup(t *testing.T) {
 	first := newPlace(t, "first")
 	start := func() { first.start() }
 	out, status := first.setup(start, "", "no domain", "x.test", "Office", "start", "boss")

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -62,6 +63,10 @@ imp2                198.18.133.33     0.256     Y/Y/Y     579      (g_5)        
 }
 
 func TestRuntimestateOfATroubledCluster(t *testing.T) {
+	nodetest.Run(t, testRuntimestateOfATroubledCluster)
+}
+
+func testRuntimestateOfATroubledCluster(t *testing.T) {
 	s := newShell(t)
 	s.w.Health = clusterHealth()
 	contains(t, s.must("replication", "runtimestate"), "All Tables are in sync", "SYNC COMPLETED on 2 tables out of 2", "Y/Y/Y", "(2) Setup Completed")
@@ -90,7 +95,9 @@ func messageHealth() []replication.NodeHealth {
 }
 
 // TestMessageLogIsShown: every command that shows the control log's replication shows the message log's, below it.
-func TestMessageLogIsShown(t *testing.T) {
+func TestMessageLogIsShown(t *testing.T) { nodetest.Run(t, testMessageLogIsShown) }
+
+func testMessageLogIsShown(t *testing.T) {
 	s := newShell(t)
 	s.w.Health, s.w.Messages.Nodes = clusterHealth(), messageHealth()
 	row := []string{"MESSAGE LOG", "ON DISK", "node2", "leader", "900", "5 MiB"}
@@ -126,7 +133,9 @@ func TestMessageLogIsShown(t *testing.T) {
 }
 
 // TestCiscoCommandNames: the table has one row per node, which is healthy only if both logs are.
-func TestCiscoCommandNames(t *testing.T) {
+func TestCiscoCommandNames(t *testing.T) { nodetest.Run(t, testCiscoCommandNames) }
+
+func testCiscoCommandNames(t *testing.T) {
 	s := newShell(t)
 	s.w.Health, s.w.Messages.Nodes = clusterHealth(), messageHealth()
 	out := s.must("utils", "dbreplication", "runtimestate")
@@ -146,7 +155,9 @@ func TestCiscoCommandNames(t *testing.T) {
 	}
 }
 
-func TestReplicationStatus(t *testing.T) {
+func TestReplicationStatus(t *testing.T) { nodetest.Run(t, testReplicationStatus) }
+
+func testReplicationStatus(t *testing.T) {
 	s := newShell(t)
 	s.w.Report = replication.Report{Index: 40, Equal: true, Tables: []replication.TableReport{
 		{Table: "user.users", Equal: true, Digests: map[uint32]uint64{1: 7, 2: 7}}, {Table: "roster.items", Equal: true, Digests: map[uint32]uint64{1: 8, 2: 8}}}}
@@ -166,7 +177,9 @@ func TestReplicationStatus(t *testing.T) {
 	contains(t, errs, "no answer from node2, node 7")
 }
 
-func TestStatus(t *testing.T) {
+func TestStatus(t *testing.T) { nodetest.Run(t, testStatus) }
+
+func testStatus(t *testing.T) {
 	s := newShell(t)
 	s.w.Health = clusterHealth()
 	contains(t, s.must("status"), "Cluster Test (c-1), seen from node1", "not ready: client-connections", "Domains example.test; 0 users",
@@ -226,7 +239,9 @@ func TestStatusCheck(t *testing.T) {
 	}
 }
 
-func TestStatusAndHAStatusNameFaults(t *testing.T) {
+func TestStatusAndHAStatusNameFaults(t *testing.T) { nodetest.Run(t, testStatusAndHAStatusNameFaults) }
+
+func testStatusAndHAStatusNameFaults(t *testing.T) {
 	s := newShell(t)
 	s.w.Health, s.w.Services = clusterHealth(), nil
 	if out := s.must("status") + s.must("ha", "status"); strings.Contains(out, "Fault:") || strings.Contains(out, "not ready") {

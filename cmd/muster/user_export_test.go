@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
@@ -31,7 +32,9 @@ func TestExportWarns(t *testing.T) {
 	}
 }
 
-func TestImportRefusesEmptyXML(t *testing.T) {
+func TestImportRefusesEmptyXML(t *testing.T) { nodetest.Run(t, testImportRefusesEmptyXML) }
+
+func testImportRefusesEmptyXML(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "empty.xml")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/network/xmppclient"
 	"muster/monitor"
@@ -30,8 +31,9 @@ func (r *rig) loginCheck(name, password string) (health.Report, map[health.Statu
 	return report, logins
 }
 
-func TestCheckCoversEveryNode(t *testing.T) {
-	t.Parallel()
+func TestCheckCoversEveryNode(t *testing.T) { nodetest.Run(t, testCheckCoversEveryNode) }
+
+func testCheckCoversEveryNode(t *testing.T) {
 	r := newRig(t, 3)
 	r.voters()
 	r.users("alice", "bob")
@@ -95,6 +97,7 @@ func TestCheckCoversEveryNode(t *testing.T) {
 
 // TestExampleBot runs docs/examples/echobot as its comment describes.
 func TestExampleBot(t *testing.T) {
+	nodetest.Real(t, "the bot is a child process")
 	t.Parallel()
 	r := newRig(t, 1)
 	r.users("alice", "bot")

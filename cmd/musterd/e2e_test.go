@@ -5,8 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,14 +16,13 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/node/operate"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	messagestate "muster/feature/messaging/message/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/network/xmppclient"
 	"muster/internal/security/certs"
-	"muster/internal/testutil/freeport"
-	"muster/log"
 	"muster/monitor"
 	"muster/replication"
 	"muster/replication/backup"
@@ -43,105 +40,64 @@ type rig struct {
 	nodes []*node.Node
 }
 
+// newRig starts a cluster of n nodes.
 func newRig(t *testing.T, n int) *rig {
 	t.Helper()
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "e2e") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rig{t: t, ca: ca, dir: dir, nodes: make([]*node.Node, n)}
-	t.Cleanup(r.close)
-	for i := range n {
-		name := fmt.Sprint("n", i+1)
-		c := bootstrap.Default()
-		c.Data, c.Name = filepath.Join(dir, name), name
-		c.ClusterListen, c.ClientListen, c.ClientTLSListen, c.HTTPSListen = freeport.Address(t), freeport.Address(t), freeport.Address(t), freeport.Address(t)
-		c.ClusterAdvertise = c.ClusterListen
-		r.confs = append(r.confs, c)
-		r.enrol(i)
-		r.start(i)
-		r.ready(i)
+	r := rigOn(t, "n1", func(c bootstrap.Config) { nodetest.Init(t, c, domain) })
+	for i := 2; i <= n; i++ {
+		r.add(fmt.Sprint("n", i), r.join)
 	}
 	return r
 }
 
-// enrol gives node i its identity: the first founds the cluster, the others join.
-func (r *rig) enrol(i int) {
+// rigOn starts one node, whose data directory is created by fill.
+func rigOn(t *testing.T, name string, fill func(bootstrap.Config)) *rig {
+	t.Helper()
+	r := &rig{t: t, ca: nodetest.NewCA(t), dir: t.TempDir()}
+	r.add(name, fill)
+	return r
+}
+
+func (r *rig) add(name string, fill func(bootstrap.Config)) {
 	r.t.Helper()
-	c := r.confs[i]
-	me := cluster.Member{Name: c.Name, ClusterAddr: c.ClusterAdvertise, Addrs: c.Listeners(), Software: version, NewestVersion: log.NewestVersion}
-	var err error
-	if i == 0 {
-		_, err = replication.Init(replication.InitOptions{Dir: c.Data, ClusterName: "e2e", Node: me, Domain: domain})
-	} else {
-		var invitation adminapi.Token
-		r.call(0, http.MethodPost, "/tokens", nil, &invitation)
-		var token pki.Token
-		if token, err = pki.ParseToken(invitation.Token); err == nil {
-			_, err = replication.Join(r.t.Context(), replication.JoinOptions{Dir: c.Data, Addr: r.confs[0].ClusterListen, Token: token, Node: me})
-		}
-	}
+	c, i := nodetest.Config(r.t, name, domain, r.ca), len(r.nodes)
+	fill(c)
+	r.confs, r.nodes = append(r.confs, c), append(r.nodes, nil)
+	r.start(i)
+	r.ready(i)
+}
+
+func (r *rig) join(c bootstrap.Config) {
+	r.t.Helper()
+	var issued adminapi.Token
+	r.call(0, http.MethodPost, "/tokens", nil, &issued)
+	token, err := pki.ParseToken(issued.Token)
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	nodetest.Join(r.t, c, r.confs[0].ClusterListen, token)
 }
 
 func (r *rig) start(i int) {
 	r.t.Helper()
-	source, err := r.ca.IssueSource(time.Now(), domain)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	out := io.Discard
-	if os.Getenv("E2E_LOG") != "" {
-		out = os.Stderr
-	}
-	n, err := node.Open(node.Options{Config: r.confs[i], Release: version, Features: features(), Certs: source,
-		Logger: slog.New(slog.NewTextHandler(out, nil)), Exit: func(reason string) { r.t.Errorf("node %d gives up: %s", i+1, reason) }})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	if err := n.Start(r.t.Context()); err != nil {
-		r.t.Fatal(err)
-	}
+	n := nodetest.Start(r.t, node.Open, node.Options{Config: r.confs[i], Release: version, Features: features(),
+		Logger: nodetest.Logger(), Exit: func(reason string) { r.t.Errorf("node %d gives up: %s", i+1, reason) }})
+	r.t.Cleanup(func() { nodetest.Stop(r.t, n) })
 	r.nodes[i] = n
 }
 
-func (r *rig) close() {
-	for _, n := range r.nodes {
-		if n != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-			if err := n.Stop(ctx); err != nil {
-				r.t.Errorf("stop: %v", err)
-			}
-			cancel()
-		}
-	}
-	os.RemoveAll(r.dir)
-}
-
-// eventually polls until check returns "" and fails the test with what it returned last after two minutes.
+// eventually polls until check returns "". On a timeout, it fails the test with check's last result.
 func eventually(t *testing.T, what string, check func() string) {
 	t.Helper()
 	var why string
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if why = check(); why == "" {
-			return
-		}
+	if !nodetest.Poll(func() bool { why = check(); return why == "" }) {
+		t.Fatalf("%s: %s", what, why)
 	}
-	t.Fatalf("%s: %s", what, why)
 }
 
 func (r *rig) ready(i int) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprint("node ", i+1, " is not ready"), func() string {
-		_, why := r.nodes[i].Runner().Ready()
-		return why
-	})
+	nodetest.AwaitReady(r.t, r.nodes[i])
 }
 
 // call uses node i's administrative socket.
@@ -279,6 +235,7 @@ func (r *rig) expectOffline(i int, name string, bodies ...string) {
 }
 
 func TestOneNode(t *testing.T) {
+	nodetest.Real(t, "it covers XMPP, HTTPS and the admin socket on real sockets")
 	t.Parallel()
 	r := newRig(t, 1)
 	r.users("alice", "bob")
@@ -311,7 +268,7 @@ func (r *rig) publicPages(i int) {
 // get reads a public page of node i.
 func (r *rig) get(i int, path string) (body string, status int) {
 	r.t.Helper()
-	web := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12}}}
+	web := http.Client{Transport: nodetest.Transport(&tls.Config{RootCAs: r.ca.Pool(), ServerName: domain, MinVersion: tls.VersionTLS12})}
 	defer web.CloseIdleConnections()
 	resp, err := web.Get("https://" + r.confs[i].HTTPSListen + path)
 	if err != nil {
@@ -338,8 +295,9 @@ func (r *rig) voters() {
 	})
 }
 
-func TestThreeNodes(t *testing.T) {
-	t.Parallel()
+func TestThreeNodes(t *testing.T) { nodetest.Run(t, testThreeNodes) }
+
+func testThreeNodes(t *testing.T) {
 	r := newRig(t, 3)
 	r.users("alice", "bob", "carol", "dave")
 	var got []adminapi.Outcome
@@ -392,8 +350,9 @@ func (r *rig) digestsAgree() {
 }
 
 // TestWaitingNode: a node without a majority waits visibly, refuses clients, and opens when the others come.
-func TestWaitingNode(t *testing.T) {
-	t.Parallel()
+func TestWaitingNode(t *testing.T) { nodetest.Run(t, testWaitingNode) }
+
+func testWaitingNode(t *testing.T) {
 	r := newRig(t, 3)
 	r.users("alice")
 	r.voters()
@@ -420,7 +379,7 @@ func TestWaitingNode(t *testing.T) {
 	if _, status := r.get(2, "/health/live"); status != http.StatusOK {
 		t.Errorf("the live page: %d", status)
 	}
-	if conn, err := net.Dial("tcp", r.confs[2].ClientListen); err == nil {
+	if conn, err := sockets.Dial(t.Context(), "tcp", r.confs[2].ClientListen); err == nil {
 		conn.Close()
 		t.Error("a waiting node takes clients")
 	}
@@ -431,8 +390,9 @@ func TestWaitingNode(t *testing.T) {
 }
 
 // TestPublisherTimeout: the publisher starts without a majority after its timeout, read-only, and becomes whole when one is there.
-func TestPublisherTimeout(t *testing.T) {
-	t.Parallel()
+func TestPublisherTimeout(t *testing.T) { nodetest.Run(t, testPublisherTimeout) }
+
+func testPublisherTimeout(t *testing.T) {
 	r := newRig(t, 3)
 	r.users("alice", "bob")
 	r.call(0, http.MethodPut, "/settings/monitor.publisher_timeout", adminapi.SettingChange{Value: "1s"}, nil)
@@ -468,8 +428,9 @@ func TestPublisherTimeout(t *testing.T) {
 	alice.hears("whole again")
 }
 
-func TestBackupAndRestore(t *testing.T) {
-	t.Parallel()
+func TestBackupAndRestore(t *testing.T) { nodetest.Run(t, testBackupAndRestore) }
+
+func testBackupAndRestore(t *testing.T) {
 	r := newRig(t, 2)
 	r.users("alice", "bob")
 	var got []adminapi.Outcome
@@ -561,27 +522,11 @@ func (r *rig) backup(req adminapi.BackupRequest) string {
 // restore founds a cluster of one node of another name on a backup.
 func restore(t *testing.T, file string) *rig {
 	t.Helper()
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "e2e")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rig{t: t, ca: ca, dir: dir, nodes: make([]*node.Node, 1)}
-	t.Cleanup(r.close)
-	c := bootstrap.Default()
-	c.Data, c.Name = filepath.Join(dir, "solo"), "solo"
-	c.ClusterListen, c.ClientListen, c.ClientTLSListen, c.HTTPSListen = freeport.Address(t), freeport.Address(t), freeport.Address(t), freeport.Address(t)
-	c.ClusterAdvertise = c.ClusterListen
-	_, _, err = backup.Restore(t.Context(), backup.RestoreOptions{Input: backup.Input{Path: file}, Passphrase: pki.Secret("open sesame"), Dir: c.Data,
-		Node: cluster.Member{Name: c.Name, ClusterAddr: c.ClusterAdvertise, NewestVersion: log.NewestVersion}, Machines: node.BackupMachines()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.confs = append(r.confs, c)
-	r.start(0)
-	r.ready(0)
-	return r
+	return rigOn(t, "solo", func(c bootstrap.Config) {
+		_, _, err := backup.Restore(t.Context(), backup.RestoreOptions{Input: backup.Input{Path: file}, Passphrase: pki.Secret("open sesame"), Dir: c.Data,
+			Node: nodetest.Member(c), Machines: node.BackupMachines()})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
 }

@@ -9,10 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"muster/cmd/internal/bootstrap"
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	compliance "muster/feature/compliance/state"
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
@@ -30,8 +29,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
-	"muster/internal/security/certs"
-	"muster/internal/testutil/freeport"
 )
 
 // release holds what the releases of docs/releases.md wrote, in a folder for each format; its README says how it was made.
@@ -39,11 +36,10 @@ const release = "../../testdata/release"
 
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
-	t.Parallel()
 	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat} {
 		folder := filepath.Join(release, format)
-		t.Run(format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
-		t.Run(format+"/backup", func(t *testing.T) {
+		nodetest.Subtest(t, format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
+		nodetest.Subtest(t, format+"/backup", func(t *testing.T) {
 			r := restore(t, filepath.Join(folder, "backup.mbk"))
 			if !guard.Pending(r.nodes[0].State()) {
 				t.Error("the restored cluster may change external systems without a confirmation")
@@ -56,25 +52,7 @@ func TestDataOfTheReleases(t *testing.T) {
 // releasedFolder starts a node on a copy of a release's data folder.
 func releasedFolder(t *testing.T, folder string) *rig {
 	t.Helper()
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "e2e")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rig{t: t, ca: ca, dir: dir, nodes: make([]*node.Node, 1)}
-	t.Cleanup(r.close)
-	unpack(t, filepath.Join(folder, "data.tar.gz"), dir)
-	c := bootstrap.Default()
-	c.Data, c.Name = filepath.Join(dir, "data"), "n1"
-	c.ClusterListen, c.ClientListen, c.ClientTLSListen, c.HTTPSListen = freeport.Address(t), freeport.Address(t), freeport.Address(t), freeport.Address(t)
-	c.ClusterAdvertise = c.ClusterListen
-	r.confs = append(r.confs, c)
-	r.start(0)
-	r.ready(0)
-	return r
+	return rigOn(t, "n1", func(c bootstrap.Config) { unpack(t, filepath.Join(folder, "data.tar.gz"), filepath.Dir(c.Data)) })
 }
 
 func unpack(t *testing.T, file, dir string) {

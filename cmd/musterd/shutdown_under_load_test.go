@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
 )
@@ -33,6 +34,7 @@ var askedOften = []string{
 // TestEndsWhileBusy: a node that stops or dies while all of it is at work leaves nothing behind that
 // reads what is closed, which would end the process, and its data is whole at the next start.
 func TestEndsWhileBusy(t *testing.T) {
+	nodetest.Real(t, "its clients never pause, so virtual time would not advance")
 	t.Parallel()
 	r := newRig(t, 1)
 	r.users("alice", "bob")

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/edges"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
@@ -44,17 +44,7 @@ func serve(config string) error {
 	if err != nil {
 		return err
 	}
-	n, err := node.Open(node.Options{Config: c, Features: modules.Features(""), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
-	if err != nil {
-		return err
-	}
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, syscall.SIGTERM)
-	if err := n.Start(context.Background()); err != nil {
-		return err
-	}
-	<-stop
-	return n.Stop(context.Background())
+	return nodetest.Serve(node.Open, node.Options{Config: c, Features: modules.Features(""), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 }
 
 // output is a writer that can be read meanwhile.
@@ -104,12 +94,7 @@ func freePorts(t *testing.T) int {
 // folder is short, for the sockets in it.
 func folder(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "demo")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return filepath.Join(dir, "run")
+	return filepath.Join(nodetest.Dir(t), "run")
 }
 
 // begin runs the plan in the background; end stops it and returns Run's error.

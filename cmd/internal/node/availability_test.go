@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/node/operate"
+	"muster/cmd/internal/nodetest"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -49,7 +50,7 @@ func TestServicesWord(t *testing.T) {
 
 // TestKeptAlarms: those of a prefix are raised, updated and cleared; all others stay.
 func TestKeptAlarms(t *testing.T) {
-	n := &Node{alarms: monitor.NewAlarms(quiet())}
+	n := &Node{alarms: monitor.NewAlarms(nodetest.Logger())}
 	n.alarms.Raise(monitor.Alarm{Name: "certificate"})
 	want := func(what, names string) {
 		t.Helper()

@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/monitor"
 	"muster/replication"
 )
 
 func TestCatchUpAlarms(t *testing.T) {
-	alarms := monitor.NewAlarms(quiet())
+	alarms := monitor.NewAlarms(nodetest.Logger())
 	for _, tc := range []struct {
 		status       replication.Status
 		name, reason string

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	compliance "muster/feature/compliance/state"
 	files "muster/feature/filetransfer/files/state"
@@ -15,8 +16,9 @@ import (
 )
 
 // TestLegalHoldCoversFiles: a file that was sent to a held user outlasts its owner's account, and only an export has it.
-func TestLegalHoldCoversFiles(t *testing.T) {
-	t.Parallel()
+func TestLegalHoldCoversFiles(t *testing.T) { nodetest.Run(t, testLegalHoldCoversFiles) }
+
+func testLegalHoldCoversFiles(t *testing.T) {
 	l := newLab(t, "local")
 	l.commit(user.CreateEntry(user.User{Name: "hal@x.test", IM: true}), user.CreateEntry(user.User{Name: "root@x.test", IM: true, Admin: true}))
 	l.set("compliance.enabled", "true")

@@ -24,6 +24,7 @@ import (
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node/operate"
 	"muster/cmd/internal/node/operate/operatetest"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/edges/http/console"
 	roles "muster/feature/identity/roles/state"
@@ -649,27 +650,28 @@ func TestBackupsAreChecked(t *testing.T) {
 }
 
 // TestLive: a page is told when to look again, by a stream that needs a session.
-func TestLive(t *testing.T) {
+func TestLive(t *testing.T) { nodetest.Run(t, testLive) }
+
+func testLive(t *testing.T) {
 	d := newDesk(t)
-	s := httptest.NewServer(d.mux)
-	defer s.Close()
+	s := nodetest.HTTPServer(t, d.mux)
 	follow := func(session string) *nethttp.Response {
 		r, err := nethttp.NewRequest(nethttp.MethodGet, s.URL+console.Root+"live", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.AddCookie(&nethttp.Cookie{Name: sessionCookie, Value: session})
-		answer, err := nethttp.DefaultTransport.RoundTrip(r)
+		answer, err := nodetest.Transport(nil).RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
 		}
+		t.Cleanup(func() { answer.Body.Close() })
 		return answer
 	}
 	if r := follow("none"); r.StatusCode != nethttp.StatusSeeOther {
 		t.Errorf("without a session: %d", r.StatusCode)
 	}
 	r := follow(d.logIn("reader"))
-	defer r.Body.Close()
 	line, err := bufio.NewReader(r.Body).ReadString('\n')
 	if err != nil || line != "event: change\n" || r.Header.Get("Content-Type") != "text/event-stream" {
 		t.Errorf("%q, %v, %v", line, err, r.Header)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/callmanager"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/cucm"
 	"muster/feature/telephony/cucm/state"
@@ -29,8 +30,9 @@ func (p *phoned) problem(text string) bool {
 	return false
 }
 
-func TestCUCMConfigurationAndRenames(t *testing.T) {
-	t.Parallel()
+func TestCUCMConfigurationAndRenames(t *testing.T) { nodetest.Run(t, testCUCMConfigurationAndRenames) }
+
+func testCUCMConfigurationAndRenames(t *testing.T) {
 	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
 	p.await("its users do not come", func() bool { return p.status().State == cucm.StateGood })
 	profile := func(name string) *cucm.UserProfile {
@@ -81,8 +83,9 @@ func TestCUCMConfigurationAndRenames(t *testing.T) {
 	}
 }
 
-func TestDNDIsWrittenToCUCM(t *testing.T) {
-	t.Parallel()
+func TestDNDIsWrittenToCUCM(t *testing.T) { nodetest.Run(t, testDNDIsWrittenToCUCM) }
+
+func testDNDIsWrittenToCUCM(t *testing.T) {
 	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
 	p.cm.Change("nophone", "ben")
 	p.await("its users do not come", func() bool { return p.status().State == cucm.StateGood })
@@ -105,8 +108,9 @@ func TestDNDIsWrittenToCUCM(t *testing.T) {
 	p.reads(cucm.StateGood) // reads are not suspended
 }
 
-func TestRefusedCUCMUserIsSkipped(t *testing.T) {
-	t.Parallel()
+func TestRefusedCUCMUserIsSkipped(t *testing.T) { nodetest.Run(t, testRefusedCUCMUserIsSkipped) }
+
+func testRefusedCUCMUserIsSkipped(t *testing.T) {
 	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
 	p.await("its users do not come", func() bool { return p.status().State == cucm.StateGood })
 	const skipped = "ann: CUCM does not return this user"

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/telephony/cucm"
 	callmanagerstate "muster/feature/telephony/cucm/state"
 	"muster/fsm/config"
@@ -34,10 +34,10 @@ func beside(t *testing.T, o callmanager.Options, faults ...string) *phoned {
 	for _, f := range faults {
 		cm.Set(f, true)
 	}
-	c, _ := founded(t)
+	c, _ := nodetest.NewCluster(t)
 	p := &phoned{t: t, cm: cm}
-	p.start(Options{Config: c, Logger: quiet()})
-	p.await("it is never ready", p.isReady)
+	p.start(Options{Config: c, Logger: nodetest.Logger()})
+	nodetest.AwaitReady(t, p)
 	p.do("sync.password", &cucm.Secret{Password: o.Password})
 	for name, value := range map[string]string{"callmanager.user": "muster", "callmanager.certificate": string(cm.Certificate)} {
 		p.set(name, value)
@@ -49,24 +49,14 @@ func beside(t *testing.T, o callmanager.Options, faults ...string) *phoned {
 func (p *phoned) start(o Options) {
 	p.t.Helper()
 	o.Features = modules.Features("test")
-	n, err := Open(o)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.Node = n
-	p.t.Cleanup(n.Kill)
-	if err := n.Start(p.t.Context()); err != nil {
-		p.t.Fatal(err)
-	}
+	p.Node = nodetest.Start(p.t, Open, o)
 }
 
-// await is eventually with more time: after a failure there are pauses.
+// await is nodetest.Await that also shows the CUCM synchronization status.
 func (p *phoned) await(what string, check func() bool) {
 	p.t.Helper()
-	for end := time.Now().Add(time.Minute); !check(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			p.t.Fatalf("%s: %+v", what, p.status())
-		}
+	if !nodetest.Poll(check) {
+		p.t.Fatalf("%s: %+v", what, p.status())
 	}
 }
 
@@ -125,8 +115,9 @@ func (p *phoned) enabled() (n int) {
 	return n
 }
 
-func TestCallManagersPeopleAreUsers(t *testing.T) {
-	t.Parallel()
+func TestCallManagersPeopleAreUsers(t *testing.T) { nodetest.Run(t, testCallManagersPeopleAreUsers) }
+
+func testCallManagersPeopleAreUsers(t *testing.T) {
 	p := beside(t, callmanager.Options{People: 38, Named: []string{"o'brien", "Ada", "ada"}})
 	p.await("its people do not come", func() bool { return p.status().State == cucm.StateGood })
 	if s := p.status(); p.enabled() != 40 || s.People != 41 || s.Enabled != 40 || s.Node != "n1" || len(s.Problems) != 1 || s.Problems[0].User != "Ada" {
@@ -188,6 +179,10 @@ func (p *phoned) alarm(name string) bool {
 
 // TestServicesWaitForTheFirstSynchronisation: who logs in to a new publisher finds all people there.
 func TestServicesWaitForTheFirstSynchronisation(t *testing.T) {
+	nodetest.Run(t, testServicesWaitForTheFirstSynchronisation)
+}
+
+func testServicesWaitForTheFirstSynchronisation(t *testing.T) {
 	p := beside(t, callmanager.Options{People: 3}, "password")
 	p.await("it does not say that its password is refused", func() bool { return p.status().State == cucm.StateFailing })
 	p.Kill()
@@ -205,8 +200,9 @@ func TestServicesWaitForTheFirstSynchronisation(t *testing.T) {
 }
 
 // TestSeveralCallManagers: a central cluster serves the people of two, tells who is in both, and brings nodes and servers together.
-func TestSeveralCallManagers(t *testing.T) {
-	t.Parallel()
+func TestSeveralCallManagers(t *testing.T) { nodetest.Run(t, testSeveralCallManagers) }
+
+func testSeveralCallManagers(t *testing.T) {
 	p := beside(t, callmanager.Options{People: 3, Named: []string{"ada"}, Servers: []string{"n1"}})
 	berlin, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{Named: []string{"ada", "carl"}, Password: "another"})
 	if err != nil {
@@ -245,7 +241,9 @@ func TestSeveralCallManagers(t *testing.T) {
 	}
 }
 
-func TestAssignmentIsWrittenBack(t *testing.T) {
+func TestAssignmentIsWrittenBack(t *testing.T) { nodetest.Run(t, testAssignmentIsWrittenBack) }
+
+func testAssignmentIsWrittenBack(t *testing.T) {
 	p := beside(t, callmanager.Options{People: 3, Servers: []string{"imp9", "n1"}})
 	p.await("its people do not come", func() bool { return p.enabled() == 3 && p.status().State == cucm.StateGood })
 	if p.cm.Assigned("user00001") != "" {
@@ -268,8 +266,9 @@ func TestAssignmentIsWrittenBack(t *testing.T) {
 	p.await("a balanced assignment is not written back", func() bool { return p.cm.Assigned("user00002") == "n1" })
 }
 
-func TestMissingCUCMColumnIsReported(t *testing.T) {
-	t.Parallel()
+func TestMissingCUCMColumnIsReported(t *testing.T) { nodetest.Run(t, testMissingCUCMColumnIsReported) }
+
+func testMissingCUCMColumnIsReported(t *testing.T) {
 	p := beside(t, callmanager.Options{Named: []string{"ada"}})
 	p.await("the first synchronization does not end", func() bool { return p.status().State == cucm.StateGood })
 	p.cm.DropColumn("n.allowcticontrolflag")

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	private "muster/feature/clients/private/state"
 	roster "muster/feature/contacts/roster/state"
@@ -47,20 +48,12 @@ func (c canaries) in(place string) string {
 
 // TestDiagnosisHoldsNoSecrets plants secrets wherever they stand, the log included, and looks for them in every form.
 func TestDiagnosisHoldsNoSecrets(t *testing.T) {
+	nodetest.Real(t, "the CPU profiler would stop virtual time")
 	planted, recent := canaries{}, logging.NewRecent(1<<20)
-	hook := httptest.NewServer(nethttp.HandlerFunc(func(nethttp.ResponseWriter, *nethttp.Request) {})) // gets the alarms of this test
-	defer hook.Close()
-	c, _ := founded(t)
+	hook := nodetest.HTTPServer(t, nethttp.HandlerFunc(func(nethttp.ResponseWriter, *nethttp.Request) {})) // gets the alarms of this test
+	c, _ := nodetest.NewCluster(t)
 	logger := slog.New(slog.NewTextHandler(recent, nil))
-	n, err := Open(Options{Config: c, Logger: logger, Recent: recent, Features: modules.Features("")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "it is never ready", func() bool { ok, _ := n.Runner().Ready(); return ok })
+	n := nodetest.StartReady(t, Open, Options{Config: c, Logger: logger, Recent: recent, Features: modules.Features("")})
 	plant(t, n, planted, hook.URL)
 
 	vaulted := string(planted["vault calls.turn"])

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"net"
 	nethttp "net/http"
 	"os"
 	"path/filepath"
@@ -13,10 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"muster/cmd/internal/nodetest"
 	"muster/feature/messaging/message/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -39,18 +40,12 @@ const mib = 1 << 20
 
 // TestStartWaitsForRoom: a node that is started on a full disk neither opens
 // anything nor ends; its health page says why; it goes on when there is room.
-func TestStartWaitsForRoom(t *testing.T) {
-	c, ca := founded(t)
+func TestStartWaitsForRoom(t *testing.T) { nodetest.Run(t, testStartWaitsForRoom) }
+
+func testStartWaitsForRoom(t *testing.T) {
+	c, ca := nodetest.NewCluster(t)
 	d := &smallDisk{FS: vfs.Default}
 	d.free.Store(20 * mib)
-	address := make(chan string, 4)
-	listen := func(a string) (net.Listener, error) {
-		ln, err := net.Listen("tcp", a)
-		if err == nil {
-			address <- ln.Addr().String()
-		}
-		return ln, err
-	}
 	if err := os.WriteFile(filepath.Join(c.Data, "reserve"), nil, 0o600); err != nil { // of an earlier process
 		t.Fatal(err)
 	}
@@ -60,13 +55,13 @@ func TestStartWaitsForRoom(t *testing.T) {
 	}
 	opened := make(chan outcome, 1)
 	go func() {
-		n, err := Open(Options{Config: c, FS: d, Listen: listen, Logger: quiet()})
+		n, err := nodetest.Open(t, Open, Options{Config: c, FS: d, Logger: nodetest.Logger()})
 		opened <- outcome{n, err}
 	}()
-	web := &nethttp.Client{Timeout: 5 * time.Second, Transport: &nethttp.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool(), ServerName: "x.test"}}}
-	at := <-address
+	web := &nethttp.Client{Timeout: 5 * time.Second, Transport: nodetest.Transport(&tls.Config{RootCAs: ca.Pool(), ServerName: "x.test"})}
+	synctest.Wait()
 	for path, want := range map[string]int{"/health/live": 200, "/health/ready": 503, "/health/replication": 503, "/metrics": 200} {
-		resp, err := web.Get("https://" + at + path)
+		resp, err := web.Get("https://" + c.HTTPSListen + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +83,6 @@ func TestStartWaitsForRoom(t *testing.T) {
 	if out.err != nil {
 		t.Fatal(out.err)
 	}
-	defer out.n.Kill()
 	if active := out.n.alarms.Active(); len(active) != 0 {
 		t.Errorf("alarms with room: %v", active)
 	}
@@ -96,19 +90,14 @@ func TestStartWaitsForRoom(t *testing.T) {
 
 // TestNodeOnFillingDisk takes a node through the levels and back: who is told
 // what, what may still be written, and that all is well again by itself.
-func TestNodeOnFillingDisk(t *testing.T) {
-	c, _ := founded(t)
+func TestNodeOnFillingDisk(t *testing.T) { nodetest.Run(t, testNodeOnFillingDisk) }
+
+func testNodeOnFillingDisk(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	d := &smallDisk{FS: vfs.Default}
 	d.free.Store(10 << 30)
-	n, err := Open(Options{Config: c, FS: d, Logger: quiet()})
-	if err == nil {
-		err = n.Start(t.Context())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
-	eventually(t, "the node serves", func() bool { ok, _ := n.ready(); return ok && n.messages.IsLeader() })
+	n := nodetest.Start(t, Open, Options{Config: c, FS: d, Logger: nodetest.Logger()})
+	nodetest.Await(t, "the node serves", func() bool { ok, _ := n.ready(); return ok && n.messages.IsLeader() })
 	change := func(value string) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
@@ -173,11 +162,13 @@ func TestNodeOnFillingDisk(t *testing.T) {
 
 // TestDamagedStores: a damaged state ends the process with one line; a damaged
 // store of presence is is rebuilt, by this start or by the next.
-func TestDamagedStores(t *testing.T) {
-	c, _ := founded(t)
+func TestDamagedStores(t *testing.T) { nodetest.Run(t, testDamagedStores) }
+
+func testDamagedStores(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	var mu sync.Mutex
 	var exits []string
-	n, err := Open(Options{Config: c, Logger: quiet(), Exit: func(s string) { mu.Lock(); exits = append(exits, s); mu.Unlock() }})
+	n, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(s string) { mu.Lock(); exits = append(exits, s); mu.Unlock() }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,14 +186,13 @@ func TestDamagedStores(t *testing.T) {
 	if err := os.WriteFile(manifests[len(manifests)-1], []byte("this is no manifest, but it is long enough for one"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Open(hot, store.Options{Logger: quiet()}); !store.Damaged(err) {
+	if _, err := store.Open(hot, store.Options{Logger: nodetest.Logger()}); !store.Damaged(err) {
 		t.Fatalf("a spoilt store of presence: %v", err)
 	}
-	n, err = Open(Options{Config: c, Logger: quiet(), Exit: func(s string) { exits = append(exits, s) }})
+	n, err = nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(s string) { exits = append(exits, s) }})
 	if err != nil {
 		t.Fatalf("a node with a spoilt store of presence: %v", err)
 	}
-	defer n.Kill()
 	n.presenceFailed(&fault.Error{Code: fault.Internal, Op: "store.read", Subject: hot, Err: damage(t)})
 	if _, err := os.Stat(hot); !os.IsNotExist(err) || len(exits) != 2 || !strings.Contains(exits[1], "is rebuilt") {
 		t.Errorf("damage found later: %v, exits %q", err, exits)
@@ -213,7 +203,7 @@ func TestDamagedStores(t *testing.T) {
 func damage(t *testing.T) error {
 	t.Helper()
 	dir := t.TempDir()
-	db, err := store.Open(dir, store.Options{Logger: quiet()})
+	db, err := store.Open(dir, store.Options{Logger: nodetest.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +214,7 @@ func damage(t *testing.T) error {
 			t.Fatal(err)
 		}
 	}
-	if _, err = store.Open(dir, store.Options{Logger: quiet()}); !store.Damaged(err) {
+	if _, err = store.Open(dir, store.Options{Logger: nodetest.Logger()}); !store.Damaged(err) {
 		t.Fatalf("not damaged: %v", err)
 	}
 	return err

@@ -13,14 +13,15 @@ import (
 	"testing"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/edges"
 	"muster/edges/http"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/internal/process/metric"
-	"muster/internal/testutil/freeport"
 	"muster/monitor"
 )
 
@@ -98,49 +99,44 @@ func (c *counter) Routes() []edges.Route {
 
 // TestAnEdgeIsADeclaration: a node opens an edge that it knows only by its declaration. While another process has the edge's port,
 // administrators hear of it and nobody else is harmed.
-func TestAnEdgeIsADeclaration(t *testing.T) {
-	c, _ := founded(t)
-	address := freeport.Address(t)
+func TestAnEdgeIsADeclaration(t *testing.T) { nodetest.Run(t, testAnEdgeIsADeclaration) }
+
+func testAnEdgeIsADeclaration(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
+	address := nodetest.Address(t)
 	text := fmt.Sprintf("name: n1\ncluster:\n  advertise: %s\ncounter:\n  listen: %s\n", c.ClusterAdvertise, address)
 	parsed, err := bootstrap.Parse([]byte(text), counterEdge)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Edges = parsed.Edges
-	other, err := net.Listen("tcp", address)
+	other, err := sockets.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	n, err := Open(Options{Config: c, Logger: quiet(), Edges: []edges.Edge{counterEdge}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Edges: []edges.Edge{counterEdge}})
 	shown := func() monitor.ServiceStatus {
 		all := n.runner.Report()
 		return all[slices.IndexFunc(all, func(s monitor.ServiceStatus) bool { return s.Name == "counter" })]
 	}
-	eventually(t, "no reason is shown", func() bool { return strings.Contains(shown().Reason, address+" is in use") })
-	eventually(t, "there is no alarm", func() bool {
+	nodetest.Await(t, "no reason is shown", func() bool { return strings.Contains(shown().Reason, address+" is in use") })
+	nodetest.Await(t, "there is no alarm", func() bool {
 		return slices.ContainsFunc(n.alarms.Active(), func(a monitor.Alarm) bool {
 			return a.Name == "service-failed/counter" && strings.Contains(a.Reason, address)
 		})
 	})
-	eventually(t, "the node is not ready", func() bool { ok, _ := n.ready(); return ok })
+	nodetest.Await(t, "the node is not ready", func() bool { ok, _ := n.ready(); return ok })
 	if why := n.criticalDown(); why != "" {
 		t.Errorf("users fail over, since %s", why)
 	}
 	other.Close()
-	eventually(t, "it does not begin when the port is free", func() bool { return shown().State == monitor.Started })
+	nodetest.Await(t, "it does not begin when the port is free", func() bool { return shown().State == monitor.Started })
 
 	if _, err := n.propose(t.Context(), user.CreateEntry(user.User{Name: "alice@x.test", IM: true})); err != nil {
 		t.Fatal(err)
 	}
-	conn, err := net.Dial("tcp", address)
+	conn, err := sockets.Dial(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,12 +155,12 @@ func TestAnEdgeIsADeclaration(t *testing.T) {
 	alarmed := func() bool {
 		return slices.ContainsFunc(n.alarms.Active(), func(a monitor.Alarm) bool { return a.Name == "counter-lonely" })
 	}
-	eventually(t, "its alarm is not raised", alarmed)
+	nodetest.Await(t, "its alarm is not raised", alarmed)
 	if _, err := n.propose(t.Context(), user.CreateEntry(user.User{Name: "bob@x.test", IM: true})); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "its alarm stands though nothing is wrong any more", func() bool { return !alarmed() })
-	eventually(t, "the other nodes do not learn its address", func() bool {
+	nodetest.Await(t, "its alarm stands though nothing is wrong any more", func() bool { return !alarmed() })
+	nodetest.Await(t, "the other nodes do not learn its address", func() bool {
 		me, _ := cluster.NodeByID(n.machine, n.identity.NodeID)
 		_, secure := me.Addrs["counter-tls"]
 		return me.Addrs["counter"] == address && !secure

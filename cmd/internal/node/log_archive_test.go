@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
 	"muster/fsm/user"
 	"muster/internal/storage/backupfile"
@@ -43,7 +44,6 @@ func (l *lab) archived(store backupstore.Store, after string) (base string, unti
 // TestPointInTimeRestore: in each kind of store, a restore brings back a deleted user with a file that no full backup
 // has, even after retention has run, and lists what it undoes.
 func TestPointInTimeRestore(t *testing.T) {
-	t.Parallel()
 	inEachStore(t, func(l *lab, store backupstore.Store) {
 		t := l.t
 		l.scheduleBackups(labPassphrase)
@@ -86,8 +86,9 @@ func TestPointInTimeRestore(t *testing.T) {
 }
 
 // TestLogArchiveFailures: an outage raises an alarm and leaves no gap; damage raises one and starts a full backup.
-func TestLogArchiveFailures(t *testing.T) {
-	t.Parallel()
+func TestLogArchiveFailures(t *testing.T) { nodetest.Run(t, testLogArchiveFailures) }
+
+func testLogArchiveFailures(t *testing.T) {
 	l := newLab(t, "local")
 	store, mount := backupstore.Directory{Path: t.TempDir()}, filepath.Join(t.TempDir(), "mount")
 	attach := func(target string) {
@@ -129,8 +130,9 @@ func TestLogArchiveFailures(t *testing.T) {
 }
 
 // TestManualCheckFindsDamage: with or without log archiving, it raises the alarm and starts a full backup.
-func TestManualCheckFindsDamage(t *testing.T) {
-	t.Parallel()
+func TestManualCheckFindsDamage(t *testing.T) { nodetest.Run(t, testManualCheckFindsDamage) }
+
+func testManualCheckFindsDamage(t *testing.T) {
 	for _, interval := range []string{"2s", "0s"} {
 		l := newLab(t, "local")
 		l.check(l.backups().SetPassphrase(t.Context(), labPassphrase))

@@ -4,23 +4,19 @@ import (
 	"log/slog"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 	"muster/internal/process/logging"
 )
 
 // TestLogLevelChangesLive: the setting of this node wins over the cluster's, and its end brings the bootstrap file's level back.
-func TestLogLevelChangesLive(t *testing.T) {
-	c, _ := founded(t)
+func TestLogLevelChangesLive(t *testing.T) { nodetest.Run(t, testLogLevelChangesLive) }
+
+func testLogLevelChangesLive(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	c.LogLevel = slog.LevelError
 	levels := new(logging.Levels)
-	n, err := Open(Options{Config: c, Logger: quiet(), Levels: levels})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Levels: levels})
 	for _, step := range []struct {
 		value string
 		node  uint32

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/identity/scheme"
@@ -19,7 +19,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
-	"muster/internal/testutil/freeport"
 )
 
 func (l *lab) createWithEmail(name, email string) {
@@ -53,13 +52,10 @@ func (p *labIdP) chatAs(name string) string {
 }
 
 // TestNames presents every form of a name to every interface, under both schemes, at the user's cluster and at its peer.
-func TestNames(t *testing.T) {
-	t.Parallel()
-	reachable := func(c *bootstrap.Config) {
-		c.ClusterListen, c.HTTPSListen = freeport.Address(t), freeport.Address(t)
-		c.ClusterAdvertise = c.ClusterListen
-	}
-	front, home := newLab(t, "local", reachable), newLab(t, "local", reachable)
+func TestNames(t *testing.T) { nodetest.Run(t, testNames) }
+
+func testNames(t *testing.T) {
+	front, home := newLab(t, "local"), newLab(t, "local")
 	who := jid.MustParse(`o\27neil@x.test`)
 	home.createWithEmail(who.String(), "pat@mail.test")
 	home.commit(cucmstate.PeopleEntry([]string{who.String()}, map[string]cucmstate.Person{who.String(): {UUID: "1", UserID: "O'Neil", URI: "pat.oneil@x.test"}}))
@@ -157,8 +153,9 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestConflictingNames(t *testing.T) {
-	t.Parallel()
+func TestConflictingNames(t *testing.T) { nodetest.Run(t, testConflictingNames) }
+
+func testConflictingNames(t *testing.T) {
 	l := newLab(t, "local")
 	idp := l.newIdP().enable()
 	l.enable("jabber.enabled")

@@ -1,68 +1,25 @@
 package node
 
 import (
-	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
-	"muster/log"
 	"muster/monitor"
 	"muster/replication"
 )
 
-// founded returns the configuration of a node in a new cluster, with a certificate in files.
-func founded(t testing.TB) (bootstrap.Config, *certs.CA) {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "node") // short, for the socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	c := bootstrap.Default()
-	c.Data, c.Name, c.Cert, c.Key = filepath.Join(dir, "data"), "n1", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	c.ClusterListen, c.ClientListen, c.ClientTLSListen, c.HTTPSListen = "127.0.0.1:0", "127.0.0.1:0", "", "127.0.0.1:0"
-	c.ClusterAdvertise = "127.0.0.1:7400"
-	_, err = replication.Init(replication.InitOptions{Dir: c.Data, ClusterName: "test", Domain: "x.test",
-		Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	writeCert(t, ca, c, "x.test")
-	c.CertFolder = filepath.Join(dir, "more")
-	if err := os.Mkdir(c.CertFolder, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return c, ca
-}
+func TestOpenSaysWhatIsMissing(t *testing.T) { nodetest.Run(t, testOpenSaysWhatIsMissing) }
 
-func writeCert(t testing.TB, ca *certs.CA, c bootstrap.Config, name string) {
-	t.Helper()
-	cert, key, err := ca.Issue(time.Now(), name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := certs.WriteFiles(c.Cert, c.Key, append(cert, ca.PEM()...), key); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
-
-func TestOpenSaysWhatIsMissing(t *testing.T) {
-	good, _ := founded(t)
+func testOpenSaysWhatIsMissing(t *testing.T) {
+	good, _ := nodetest.NewCluster(t)
 	for _, tc := range []struct {
 		name   string
 		change func(*bootstrap.Config)
@@ -73,12 +30,11 @@ func TestOpenSaysWhatIsMissing(t *testing.T) {
 		{"no certificate", func(c *bootstrap.Config) { c.Cert, c.Key = "", "" }, fault.BadRequest, "certificates.cert"},
 		{"no certificate file", func(c *bootstrap.Config) { c.Cert += ".old" }, 0, ".old"},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		nodetest.Step(t, tc.name, func() {
 			c := good
 			tc.change(&c)
-			n, err := Open(Options{Config: c, Logger: quiet()})
+			_, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger()})
 			if err == nil {
-				n.close()
 				t.Fatal("it opens")
 			}
 			if tc.code != 0 && !fault.Is(err, tc.code) || !strings.Contains(err.Error(), tc.want) {
@@ -86,42 +42,28 @@ func TestOpenSaysWhatIsMissing(t *testing.T) {
 			}
 		})
 	}
-	n, err := Open(Options{Config: good, Logger: quiet()}) // nothing that failed left a lock behind
+	n, err := nodetest.Open(t, Open, Options{Config: good, Logger: nodetest.Logger()}) // nothing that failed left a lock behind
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.close(); err != nil {
+	n.stopped.Do(func() { err = n.close() })
+	if err != nil {
 		t.Error(err)
 	}
 }
 
-// eventually polls for up to two minutes until check reports true.
-func eventually(t *testing.T, what string, check func() bool) {
-	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if check() {
-			return
-		}
-	}
-	t.Fatal(what)
-}
+func TestLife(t *testing.T) { nodetest.Run(t, testLife) }
 
-func TestLife(t *testing.T) {
-	t.Parallel()
-	c, ca := founded(t)
-	n, err := Open(Options{Config: c, Logger: quiet(), Release: "7.7"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "it is never ready", func() bool { ok, _ := n.Runner().Ready(); return ok })
+func testLife(t *testing.T) {
+	c, ca := nodetest.NewCluster(t)
+	nodetest.Readdress(t, &c) // the node must announce the new addresses
+	c.ClientTLSListen, c.CertFolder = "", t.TempDir()
+	n := nodetest.StartReady(t, Open, Options{Config: c, Logger: nodetest.Logger(), Release: "7.7"})
 	me, _ := cluster.NodeByID(n.State(), n.Identity().NodeID)
 	if !me.Up || me.Incarnation == 0 || me.Software != "7.7" {
 		t.Errorf("the log says of it %+v", me)
 	}
-	eventually(t, "its addresses are not announced", func() bool {
+	nodetest.Await(t, "its addresses are not announced", func() bool {
 		me, _ := cluster.NodeByID(n.State(), n.Identity().NodeID)
 		return me.ClusterAddr == c.ClusterAdvertise && me.Addrs["client"] == c.ClientListen
 	})
@@ -162,7 +104,7 @@ func TestLife(t *testing.T) {
 func checkFolder(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 	t.Helper()
 	c.Cert, c.Key = filepath.Join(c.CertFolder, "sales.crt"), filepath.Join(c.CertFolder, "sales.key")
-	writeCert(t, ca, c, "sales.test")
+	nodetest.WriteCert(t, ca, c, "sales.test")
 	if err := n.ReloadCertificates(); err != nil {
 		t.Error(err)
 	}
@@ -179,16 +121,16 @@ func checkFolder(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 	raised := func() bool {
 		return slices.ContainsFunc(n.Alarms().Active(), func(a monitor.Alarm) bool { return a.Name == alarmCertificate+"/bad.pem" })
 	}
-	eventually(t, "a bad certificate of the folder raises no alarm", raised)
+	nodetest.Await(t, "a bad certificate of the folder raises no alarm", raised)
 	if err := os.Remove(bad); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the alarm stays when the file is gone", func() bool { return !raised() })
+	nodetest.Await(t, "the alarm stays when the file is gone", func() bool { return !raised() })
 }
 
 func checkReload(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 	t.Helper()
-	writeCert(t, ca, c, "y.test")
+	nodetest.WriteCert(t, ca, c, "y.test")
 	if err := n.ReloadCertificates(); err != nil {
 		t.Error(err)
 	}
@@ -204,7 +146,7 @@ func checkReload(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 	if got := n.certs.Certificate().Leaf.DNSNames; got[0] != "y.test" {
 		t.Errorf("a bad file changed the names to %v", got)
 	}
-	eventually(t, "a bad certificate raises no alarm", func() bool {
+	nodetest.Await(t, "a bad certificate raises no alarm", func() bool {
 		for _, a := range n.Alarms().Active() {
 			if a.Name == alarmCertificate {
 				return true
@@ -215,12 +157,14 @@ func checkReload(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 }
 
 // TestFounderWithoutMessageLog: what the log held is lost, which must not pass for an empty archive.
-func TestFounderWithoutMessageLog(t *testing.T) {
-	c, _ := founded(t)
+func TestFounderWithoutMessageLog(t *testing.T) { nodetest.Run(t, testFounderWithoutMessageLog) }
+
+func testFounderWithoutMessageLog(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	if err := os.RemoveAll(replication.LogDir(c.Data, replication.MessageLog)); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Open(Options{Config: c, Logger: quiet()})
+	n, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,34 +173,23 @@ func TestFounderWithoutMessageLog(t *testing.T) {
 	}
 }
 
-func TestTwoOnOneFolder(t *testing.T) {
-	c, _ := founded(t)
-	n, err := Open(Options{Config: c, Logger: quiet()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
-	if err := n.Start(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	if second, err := Open(Options{Config: c, Logger: quiet()}); err == nil {
-		second.close()
+func TestTwoOnOneFolder(t *testing.T) { nodetest.Run(t, testTwoOnOneFolder) }
+
+func testTwoOnOneFolder(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
+	nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger()})
+	if _, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger()}); err == nil {
 		t.Error("a second node opens the same folder")
 	}
 }
 
-func TestKillAndStartAgain(t *testing.T) {
-	c, _ := founded(t)
+func TestKillAndStartAgain(t *testing.T) { nodetest.Run(t, testKillAndStartAgain) }
+
+func testKillAndStartAgain(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	incarnation := uint64(0)
 	for range 2 {
-		n, err := Open(Options{Config: c, Logger: quiet()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := n.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		eventually(t, "it is never ready", func() bool { ok, _ := n.Runner().Ready(); return ok })
+		n := nodetest.StartReady(t, Open, Options{Config: c, Logger: nodetest.Logger()})
 		if got := n.incarnation(); got <= incarnation {
 			t.Errorf("the incarnation is %d after %d", got, incarnation)
 		}

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	nethttp "net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/operations/notify"
 	"muster/feature/operations/notify/state"
 	"muster/fsm/config"
@@ -18,12 +18,13 @@ import (
 
 // TestAlarmsAreTold: an alarm and its end leave the house once each, also if the receiver refuses them at first; a new
 // destination learns what is wrong.
-func TestAlarmsAreTold(t *testing.T) {
-	t.Parallel()
+func TestAlarmsAreTold(t *testing.T) { nodetest.Run(t, testAlarmsAreTold) }
+
+func testAlarmsAreTold(t *testing.T) {
 	var mu sync.Mutex
 	var got []string
 	refusals, ids := 1, map[string]int{}
-	hook := httptest.NewServer(nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
+	hook := nodetest.HTTPServer(t, nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		var m notify.Message
@@ -38,43 +39,35 @@ func TestAlarmsAreTold(t *testing.T) {
 		ids[m.ID]++
 		got = append(got, r.URL.Path+" "+m.State+" "+m.Name)
 	}))
-	defer hook.Close()
 	said := func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		return strings.Join(got, ", ")
 	}
 
-	c, _ := founded(t)
-	n, err := Open(Options{Config: c, Logger: quiet(), Features: modules.Features("")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c, _ := nodetest.NewCluster(t)
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("")})
 	set := func(name, value string) {
 		t.Helper()
 		if _, err := n.propose(t.Context(), config.SetEntry(name, value, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "it is never ready", func() bool { ok, _ := n.Runner().Ready(); return ok })
+	nodetest.AwaitReady(t, n)
 	set("notify.after", "0s")
 	set("notify.webhook", hook.URL+"/a")
-	eventually(t, "the channel does not begin", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return ok })
+	nodetest.Await(t, "the channel does not begin", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return ok })
 	n.Alarms().Raise(monitor.Alarm{Name: "test-disk", Severity: monitor.Critical, Reason: "full"})
-	eventually(t, "the alarm is not told", func() bool { return said() == "/a raised test-disk" })
+	nodetest.Await(t, "the alarm is not told", func() bool { return said() == "/a raised test-disk" })
 	n.Alarms().Clear("test-disk")
-	eventually(t, "its end is not told", func() bool { return said() == "/a raised test-disk, /a cleared test-disk" })
+	nodetest.Await(t, "its end is not told", func() bool { return said() == "/a raised test-disk, /a cleared test-disk" })
 
 	set("notify.webhook", "")
-	eventually(t, "the channel does not end", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return !ok })
+	nodetest.Await(t, "the channel does not end", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return !ok })
 	n.Alarms().Raise(monitor.Alarm{Name: "test-late", Severity: monitor.Warning, Reason: "still"})
-	eventually(t, "the alarm is not noted", func() bool { return state.Open(n.State())["test-late"].Reason == "still" })
+	nodetest.Await(t, "the alarm is not noted", func() bool { return state.Open(n.State())["test-late"].Reason == "still" })
 	set("notify.webhook", hook.URL+"/b")
-	eventually(t, "what is wrong is not told to a new destination", func() bool {
+	nodetest.Await(t, "what is wrong is not told to a new destination", func() bool {
 		return said() == "/a raised test-disk, /a cleared test-disk, /b raised test-late"
 	})
 	for id, times := range ids {

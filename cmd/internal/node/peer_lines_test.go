@@ -4,10 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/telephony/phones"
 	"muster/internal/jid"
-	"muster/internal/testutil/freeport"
 )
 
 // awaitNotify acknowledges NOTIFY requests until a body contains want, and returns that body.
@@ -22,13 +21,10 @@ func (p *sipPeer) awaitNotify(want string) string {
 }
 
 // TestLineStateByNumber subscribes to a directory number at its owner's cluster and at a peer.
-func TestLineStateByNumber(t *testing.T) {
-	t.Parallel()
-	reachable := func(c *bootstrap.Config) {
-		c.ClusterListen = freeport.Address(t)
-		c.ClusterAdvertise = c.ClusterListen
-	}
-	front, home := newLab(t, "local", reachable), newLab(t, "local", reachable)
+func TestLineStateByNumber(t *testing.T) { nodetest.Run(t, testLineStateByNumber) }
+
+func testLineStateByNumber(t *testing.T) {
+	front, home := newLab(t, "local"), newLab(t, "local")
 	front.createWithEmail("fay@x.test", "")
 	home.createWithEmail("pat@x.test", "")
 	home.do("phone.line", &phones.Line{User: "pat@x.test", Number: "+4930123"})

@@ -17,12 +17,11 @@ import (
 	"github.com/coder/websocket"
 
 	"muster/auth"
-	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/peering"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/testutil/freeport"
 )
 
 // loginOutcome matches the element that ends an attempt.
@@ -90,13 +89,10 @@ func (l *lab) expect(what, got, want string) {
 }
 
 // TestLoginAtPeer: lea's account is on the cluster home, and her clients connect to the cluster front.
-func TestLoginAtPeer(t *testing.T) {
-	t.Parallel()
-	reachable := func(c *bootstrap.Config) {
-		c.ClusterListen, c.HTTPSListen = freeport.Address(t), freeport.Address(t)
-		c.ClusterAdvertise = c.ClusterListen
-	}
-	front, home := newLab(t, "local", reachable), newLab(t, "local", reachable)
+func TestLoginAtPeer(t *testing.T) { nodetest.Run(t, testLoginAtPeer) }
+
+func testLoginAtPeer(t *testing.T) {
+	front, home := newLab(t, "local"), newLab(t, "local")
 	front.commit(user.DeleteEntry(labUser.String()))
 	home.commit(user.DeleteEntry("bob@x.test"))
 	peerNode{front.Node, t}.pair("front", peerNode{home.Node, t}, "home")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/feature/peering"
 	"muster/feature/peering/state"
@@ -17,11 +18,12 @@ import (
 )
 
 // TestReplacedPeeringCAIsRefused: neither a copy of a node's keys nor an earlier backup is admitted after a rotation.
-func TestReplacedPeeringCAIsRefused(t *testing.T) {
-	t.Parallel()
+func TestReplacedPeeringCAIsRefused(t *testing.T) { nodetest.Run(t, testReplacedPeeringCAIsRefused) }
+
+func testReplacedPeeringCAIsRefused(t *testing.T) {
 	network := simnet.New(1)
 	found := func(host string) peerNode {
-		c, _ := founded(t)
+		c, _ := nodetest.NewCluster(t)
 		return startPeerNode(t, c, network.Host(host), host+":7400")
 	}
 	a, b := found("a.test"), found("b.test")

@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/feature/peering"
 	"muster/feature/peering/state"
@@ -23,7 +24,6 @@ import (
 	"muster/internal/jid"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
-	"muster/internal/testutil/freeport"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/replication/backup"
@@ -47,16 +47,11 @@ func (r resolver) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 func startPeerNode(tb testing.TB, c bootstrap.Config, network mesh.Network, address string) peerNode {
+	nodetest.Readdress(tb, &c)
 	c.ClusterListen, c.ClusterAdvertise = address, address
-	n, err := Open(Options{Config: c, Logger: quiet(), Features: modules.Features("test"), Network: network})
+	n := nodetest.StartReady(tb, Open, Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("test"), Network: network})
 	p := peerNode{n, tb}
-	p.check(err)
-	tb.Cleanup(n.Kill)
-	p.check(n.Start(tb.Context()))
-	p.await("readiness", func() bool {
-		ready, _ := n.Runner().Ready()
-		return ready && cluster.Nodes(n.machine)[0].ClusterAddr == address
-	})
+	p.await("the new address", func() bool { return cluster.Nodes(n.machine)[0].ClusterAddr == address })
 	return p
 }
 
@@ -69,10 +64,8 @@ func (p peerNode) check(err error) {
 
 func (p peerNode) await(what string, done func() bool) {
 	p.tb.Helper()
-	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			p.tb.Fatalf("timed out waiting for %s: %+v", what, p.status())
-		}
+	if !nodetest.Poll(done) {
+		p.tb.Fatalf("timed out waiting for %s: %+v", what, p.status())
 	}
 }
 
@@ -109,14 +102,15 @@ func (p peerNode) awaitHome(name, peer string) {
 	})
 }
 
-func TestPeeringSurvivesRestore(t *testing.T) {
-	t.Parallel()
+func TestPeeringSurvivesRestore(t *testing.T) { nodetest.Run(t, testPeeringSurvivesRestore) }
+
+func testPeeringSurvivesRestore(t *testing.T) {
 	network := simnet.New(1)
 	start := func(c bootstrap.Config, host string) peerNode {
 		return startPeerNode(t, c, resolver{network.Host(host)}, host+":7400")
 	}
 	found := func(host string) peerNode {
-		c, _ := founded(t)
+		c, _ := nodetest.NewCluster(t)
 		return start(c, host)
 	}
 	a, b, c := found("a.test"), found("b.test"), found("c.test")
@@ -175,10 +169,11 @@ func TestPeeringSurvivesRestore(t *testing.T) {
 
 // BenchmarkPeering measures the first sync of a full cluster and the delay of a new user, over TCP on this machine.
 func BenchmarkPeering(b *testing.B) {
+	nodetest.Real(b, "it measures TCP and real time")
 	const users, probes = 75_000, 20
 	found := func() peerNode {
-		c, _ := founded(b)
-		return startPeerNode(b, c, nil, freeport.Address(b))
+		c, _ := nodetest.NewCluster(b)
+		return startPeerNode(b, c, nil, nodetest.Address(b))
 	}
 	cpu := func() time.Duration {
 		var u syscall.Rusage

@@ -9,22 +9,16 @@ import (
 	"testing"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 )
 
 // TestLockoutBehindProxies sends REST requests through a chain: client, HTTP proxy, TCP load balancer.
 func TestLockoutBehindProxies(t *testing.T) {
-	c, _ := founded(t)
-	c.HTTPSListen = "127.0.0.1:0"
-	n, err := Open(Options{Config: c, Logger: quiet(), Features: modules.Features("test")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the node is not ready", func() bool { ok, _ := n.ready(); return ok })
+	nodetest.Real(t, "the PROXY protocol listener requires a TCP socket")
+	c, _ := nodetest.NewCluster(t)
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("test")})
+	nodetest.Await(t, "the node is not ready", func() bool { ok, _ := n.ready(); return ok })
 	for name, value := range map[string]string{"proxy.protocol_from": "127.0.0.1", "proxy.forwarded_from": "192.0.2.1"} {
 		if _, err := n.propose(t.Context(), config.SetEntry(name, value, 0)); err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http"
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
@@ -24,16 +25,9 @@ import (
 // opened starts a node of its own and waits until it is ready.
 func opened(t *testing.T) *Node {
 	t.Helper()
-	c, _ := founded(t)
-	n, err := Open(Options{Config: c, Logger: quiet()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
-	eventually(t, "it is never ready", func() bool { ok, _ := n.ready(); return ok })
+	c, _ := nodetest.NewCluster(t)
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger()})
+	nodetest.Await(t, "it is never ready", func() bool { ok, _ := n.ready(); return ok })
 	return n
 }
 
@@ -50,18 +44,20 @@ func page(t *testing.T, n *Node, path string) (int, string) {
 }
 
 // TestReadyPage walks a node through what sends people elsewhere.
-func TestReadyPage(t *testing.T) {
+func TestReadyPage(t *testing.T) { nodetest.Run(t, testReadyPage) }
+
+func testReadyPage(t *testing.T) {
 	n := opened(t)
 	expect := func(what string, code int, reason string) {
 		t.Helper()
 		var got string
-		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		if !nodetest.Poll(func() bool {
 			var status int
-			if status, got = page(t, n, "/health/ready"); status == code && strings.Contains(got, reason) {
-				return
-			}
+			status, got = page(t, n, "/health/ready")
+			return status == code && strings.Contains(got, reason)
+		}) {
+			t.Fatalf("%s: the page says %s", what, got)
 		}
-		t.Fatalf("%s: the page says %s", what, got)
 	}
 	expect("started", 200, "ok")
 	service := func(stopped bool) {
@@ -85,7 +81,9 @@ func TestReadyPage(t *testing.T) {
 }
 
 // TestCertificatesAreJudged: the domain, the setting and the file decide; every node's word reaches the others.
-func TestCertificatesAreJudged(t *testing.T) {
+func TestCertificatesAreJudged(t *testing.T) { nodetest.Run(t, testCertificatesAreJudged) }
+
+func testCertificatesAreJudged(t *testing.T) {
 	n := opened(t)
 	if a := n.alarms.Active(); len(a) != 0 {
 		t.Fatalf("a good certificate raises %+v", a)
@@ -134,7 +132,9 @@ func TestCertificatesAreJudged(t *testing.T) {
 }
 
 // TestNoticesOfOthers: what another node says of itself stands here until it says otherwise.
-func TestJobAlarmsAreShared(t *testing.T) {
+func TestJobAlarmsAreShared(t *testing.T) { nodetest.Run(t, testJobAlarmsAreShared) }
+
+func testJobAlarmsAreShared(t *testing.T) {
 	for _, prefix := range jobAlarms {
 		declared := func(d monitor.AlarmDeclaration) bool { return strings.HasPrefix(d.Name, prefix) }
 		if !slices.ContainsFunc(monitor.DeclaredAlarms(), declared) {
@@ -157,7 +157,9 @@ func TestJobAlarmsAreShared(t *testing.T) {
 	}
 }
 
-func TestNoticesOfOthers(t *testing.T) {
+func TestNoticesOfOthers(t *testing.T) { nodetest.Run(t, testNoticesOfOthers) }
+
+func testNoticesOfOthers(t *testing.T) {
 	n := opened(t)
 	if _, err := n.propose(t.Context(), cluster.TokenEntry(cluster.HashToken([]byte("t")), time.Now().Add(time.Hour))); err != nil {
 		t.Fatal(err)

@@ -11,12 +11,11 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/security/certs"
-	"muster/internal/testutil/freeport"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -33,45 +32,12 @@ type machine struct {
 }
 
 func newMachine(t *testing.T, name string) *machine {
-	dir, c := t.TempDir(), bootstrap.Default()
-	c.Data, c.Name, c.Cert, c.Key = filepath.Join(dir, "data"), name, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	c.ClientListen, c.ClientTLSListen, c.HTTPSListen = "127.0.0.1:0", "", ""
-	ca, err := certs.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	writeCert(t, ca, c, "x.test")
-	m := &machine{t: t, conf: c, exits: make(chan string, 2)}
-	m.readdress()
-	t.Cleanup(m.kill)
-	return m
-}
-
-func (m *machine) readdress() {
-	m.conf.ClusterListen = freeport.Address(m.t)
-	m.conf.ClusterAdvertise = m.conf.ClusterListen
-}
-
-func (m *machine) member() cluster.Member {
-	return cluster.Member{Name: m.conf.Name, ClusterAddr: m.conf.ClusterAdvertise, NewestVersion: log.NewestVersion}
+	return &machine{t: t, conf: nodetest.Config(t, name, nodetest.Domain, nodetest.NewCA(t)), exits: make(chan string, 2)}
 }
 
 func (m *machine) boot() {
 	m.t.Helper()
-	n, err := Open(Options{Config: m.conf, Logger: quiet(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(reason string) { m.exits <- reason }})
-	if err == nil {
-		err = n.Start(m.t.Context())
-	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.Node = n
-}
-
-func (m *machine) kill() {
-	if m.Node != nil {
-		m.Kill()
-	}
+	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(reason string) { m.exits <- reason }})
 }
 
 func (m *machine) serves() bool {
@@ -80,7 +46,7 @@ func (m *machine) serves() bool {
 
 func (m *machine) must(e *log.Entry) {
 	m.t.Helper()
-	eventually(m.t, m.conf.Name+" cannot write", func() bool {
+	nodetest.Await(m.t, m.conf.Name+" cannot write", func() bool {
 		_, err := m.propose(m.t.Context(), e)
 		return err == nil
 	})
@@ -91,9 +57,7 @@ func (m *machine) admit(name string) *machine {
 	e, token := m.keeper.NewToken(time.Hour)
 	m.must(e)
 	joiner := newMachine(m.t, name)
-	if _, err := replication.Join(m.t.Context(), replication.JoinOptions{Dir: joiner.conf.Data, Addr: m.conf.ClusterAdvertise, Token: token, Node: joiner.member()}); err != nil {
-		m.t.Fatal(err)
-	}
+	nodetest.Join(m.t, joiner.conf, m.conf.ClusterAdvertise, token)
 	joiner.boot()
 	return joiner
 }
@@ -101,17 +65,15 @@ func (m *machine) admit(name string) *machine {
 // machines returns a cluster of n1, n2, … in which all nodes serve and know that all vote.
 func machines(t *testing.T, count int) []*machine {
 	first := newMachine(t, "n1")
-	if _, err := replication.Init(replication.InitOptions{Dir: first.conf.Data, ClusterName: "test", Domain: "x.test", Node: first.member()}); err != nil {
-		t.Fatal(err)
-	}
+	nodetest.Init(t, first.conf, nodetest.Domain)
 	first.boot()
-	eventually(t, "n1 does not serve", first.serves)
+	nodetest.Await(t, "n1 does not serve", first.serves)
 	all := []*machine{first}
 	for i := 2; i <= count; i++ {
 		all = append(all, first.admit(fmt.Sprint("n", i)))
 	}
 	for _, m := range all {
-		eventually(t, m.conf.Name+" does not settle", func() bool {
+		nodetest.Await(t, m.conf.Name+" does not settle", func() bool {
 			return m.serves() && len(m.Group().Status().Voters) == count && len(m.Messages().Status().Voters) >= min(count, 3)
 		})
 	}
@@ -119,11 +81,12 @@ func machines(t *testing.T, count int) []*machine {
 }
 
 // TestSiteRecovery loses three of five nodes. Each survivor has the most advanced copy of one log.
-func TestSiteRecovery(t *testing.T) {
-	t.Parallel()
+func TestSiteRecovery(t *testing.T) { nodetest.Run(t, testSiteRecovery) }
+
+func testSiteRecovery(t *testing.T) {
 	all := machines(t, 5)
 	old, a, b := all[:3], all[3], all[4]
-	eventually(t, "with a quorum, a plan is not refused as unnecessary", func() bool { // the survey can miss a slow node
+	nodetest.Await(t, "with a quorum, a plan is not refused as unnecessary", func() bool { // the survey can miss a slow node
 		_, err := a.recoverer.Plan(t.Context())
 		if !fault.Is(err, fault.Conflict) {
 			t.Fatalf("with a quorum: %v", err)
@@ -133,14 +96,14 @@ func TestSiteRecovery(t *testing.T) {
 	_, _ = a.Messages().Close(), b.Group().Close()
 	old[0].must(config.AddDomainEntry("late.test"))
 	var mark replication.Report
-	eventually(t, "the message log takes nothing", func() bool {
+	nodetest.Await(t, "the message log takes nothing", func() bool {
 		var err error
 		mark, err = b.Messages().CompareDigests(t.Context())
 		return err == nil
 	})
-	eventually(t, "n4 lacks the last change", func() bool { return config.IsDomain(a.State(), "late.test") })
+	nodetest.Await(t, "n4 lacks the last change", func() bool { return config.IsDomain(a.State(), "late.test") })
 	for _, m := range all {
-		m.kill()
+		m.Kill()
 	}
 	a.boot()
 	b.boot()
@@ -150,7 +113,7 @@ func TestSiteRecovery(t *testing.T) {
 	if _, err := a.Group().Call(t.Context(), 5, "recovery-fence", fence); err != nil {
 		t.Fatal(err)
 	}
-	b.kill()
+	b.Kill()
 	b.boot()
 
 	plan, err := a.planRecovery(t.Context())
@@ -168,8 +131,8 @@ func TestSiteRecovery(t *testing.T) {
 	}
 	<-a.exits
 	<-b.exits
-	a.kill()
-	b.kill()
+	a.Kill()
+	b.Kill()
 
 	// The old side returns first, has a quorum, and goes on: it removes a survivor and admits a node.
 	for _, m := range old {
@@ -178,14 +141,14 @@ func TestSiteRecovery(t *testing.T) {
 	old[0].must(config.AddDomainEntry("old.test"))
 	old[0].must(cluster.RemoveEntry(5))
 	stranger := old[0].admit("stranger")
-	eventually(t, "the old side's new node does not serve", stranger.serves)
+	nodetest.Await(t, "the old side's new node does not serve", stranger.serves)
 	a.boot()
 	b.boot()
 	for _, m := range append(old[:3:3], stranger) {
-		eventually(t, m.conf.Name+" is not kept out", func() bool { return m.removed.Load() && !m.serves() && m.Group().Leader() == 0 })
+		nodetest.Await(t, m.conf.Name+" is not kept out", func() bool { return m.removed.Load() && !m.serves() && m.Group().Leader() == 0 })
 	}
 	for _, m := range []*machine{a, b} {
-		eventually(t, m.conf.Name+" does not recover", func() bool {
+		nodetest.Await(t, m.conf.Name+" does not recover", func() bool {
 			return m.serves() && len(cluster.Nodes(m.State())) == 2 && m.Messages().Applied() > mark.Index
 		})
 		if !config.IsDomain(m.State(), "late.test") || config.IsDomain(m.State(), "old.test") || m.removed.Load() {
@@ -204,10 +167,10 @@ func TestSiteRecovery(t *testing.T) {
 	if replacement.Identity().NodeID != stranger.Identity().NodeID {
 		t.Errorf("the two sides were meant to give out the same id")
 	}
-	eventually(t, "the replacement does not serve", replacement.serves)
+	nodetest.Await(t, "the replacement does not serve", replacement.serves)
 
 	for _, m := range append(all, stranger, replacement) {
-		m.kill()
+		m.Kill()
 	}
 	if old[0].boot(); !old[0].removed.Load() {
 		t.Error("an excluded node forgets it over a restart")
@@ -215,13 +178,14 @@ func TestSiteRecovery(t *testing.T) {
 }
 
 // TestAddressChange moves each node of a pair in turn, the leader and the follower, and then all three nodes at once.
-func TestAddressChange(t *testing.T) {
-	t.Parallel()
+func TestAddressChange(t *testing.T) { nodetest.Run(t, testAddressChange) }
+
+func testAddressChange(t *testing.T) {
 	all := machines(t, 2)
 	settled := func() {
 		t.Helper()
 		for _, m := range all {
-			eventually(t, m.conf.Name+" does not rejoin", func() bool {
+			nodetest.Await(t, m.conf.Name+" does not rejoin", func() bool {
 				return m.serves() && !slices.ContainsFunc(all, func(peer *machine) bool {
 					n, _ := cluster.NodeByID(m.State(), peer.Identity().NodeID)
 					return n.ClusterAddr != peer.conf.ClusterAdvertise
@@ -231,15 +195,15 @@ func TestAddressChange(t *testing.T) {
 	}
 	for _, leader := range []bool{true, false} {
 		var m *machine
-		eventually(t, "there is no leader", func() bool {
+		nodetest.Await(t, "there is no leader", func() bool {
 			i := slices.IndexFunc(all, func(m *machine) bool { return m.Group().IsLeader() })
 			if m = all[max(i, 0)]; !leader {
 				m = all[1-max(i, 0)]
 			}
 			return i >= 0
 		})
-		m.kill()
-		m.readdress()
+		m.Kill()
+		nodetest.Readdress(t, &m.conf)
 		m.boot()
 		settled()
 	}
@@ -251,8 +215,8 @@ func TestAddressChange(t *testing.T) {
 	}
 	addrs := map[string]string{}
 	for _, m := range all {
-		m.kill()
-		m.readdress()
+		m.Kill()
+		nodetest.Readdress(t, &m.conf)
 		addrs[m.conf.Name] = m.conf.ClusterAdvertise
 	}
 	for _, bad := range []map[string]string{{"n9": "h:1"}, {"n1": "h"}, {"n1": ":7400"}, {"n1": "h:70000"}, {"n1": "h:1", "n2": "h:1"}} {
@@ -267,7 +231,7 @@ func TestAddressChange(t *testing.T) {
 		m.boot()
 	}
 	settled()
-	eventually(t, "the addresses file stays", func() bool {
+	nodetest.Await(t, "the addresses file stays", func() bool {
 		_, err := os.Stat(filepath.Join(all[1].conf.Data, "addresses.json"))
 		return os.IsNotExist(err)
 	})

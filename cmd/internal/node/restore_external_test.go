@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/callmanager"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/feature/filetransfer/files"
 	filestate "muster/feature/filetransfer/files/state"
@@ -68,8 +69,9 @@ func namesIn(t *testing.T, s backupstore.Store) map[string]time.Time {
 
 // TestTrialRestore: a restored cluster leaves the bucket, the SFTP server, CUCM and the backup destination alone, also
 // across a restart, and catches up when the restore is confirmed.
-func TestTrialRestore(t *testing.T) {
-	t.Parallel()
+func TestTrialRestore(t *testing.T) { nodetest.Run(t, testTrialRestore) }
+
+func testTrialRestore(t *testing.T) {
 	l := newLab(t, "local")
 	s3, copies, stored := buckettest.New(t), backupstore.Directory{Path: t.TempDir()}, backupstore.Directory{Path: t.TempDir()}
 	cm, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{People: 2, Password: "secret", Servers: []string{"n1", "n2"}})
@@ -158,8 +160,7 @@ func inEachStore(t *testing.T, test func(*lab, backupstore.Store)) {
 			return backupstore.Open(backupstore.Remote{URL: url, Secret: fileservertest.Password, HostKeys: fileservertest.New(l.t, "").Key})
 		},
 	} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+		nodetest.Subtest(t, kind, func(t *testing.T) {
 			l := newLab(t, "local")
 			store, err := configure(l)
 			l.check(err)
@@ -235,8 +236,9 @@ func testStoredBackups(l *lab, store backupstore.Store) {
 }
 
 // TestBackupWithUnreadableFiles: a lost or damaged file is reported and does not prevent the backup.
-func TestBackupWithUnreadableFiles(t *testing.T) {
-	t.Parallel()
+func TestBackupWithUnreadableFiles(t *testing.T) { nodetest.Run(t, testBackupWithUnreadableFiles) }
+
+func testBackupWithUnreadableFiles(t *testing.T) {
 	l := newLab(t, "local")
 	good := l.upload("good.txt", "good")
 	l.upload("lost.txt", "lost")

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"net"
 	nethttp "net/http"
 	"os"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	record "muster/feature/compliance/state"
 	blocking "muster/feature/contacts/blocking/state"
@@ -39,9 +39,9 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/storage/fileserver/fileservertest"
-	"muster/log"
 	"muster/monitor"
 	"muster/replication/backup"
 	"muster/replication/pki"
@@ -238,8 +238,9 @@ func (l *lab) seedBot() {
 }
 
 // TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
-func TestRestoreGivesBackTheService(t *testing.T) {
-	t.Parallel()
+func TestRestoreGivesBackTheService(t *testing.T) { nodetest.Run(t, testRestoreGivesBackTheService) }
+
+func testRestoreGivesBackTheService(t *testing.T) {
 	l := newLab(t, "cucm")
 	probes := l.fill()
 	l.seedBot()
@@ -439,7 +440,7 @@ func (l *lab) fillSecrets() {
 	key, err := os.ReadFile(l.o.Config.Key)
 	l.check(err)
 	l.admin("POST", "/certificates", toJSON(map[string]any{"file": "cert.pem", "certificate": cert, "key": key}))
-	traps, err := net.ListenPacket("udp", "127.0.0.1:0")
+	traps, err := sockets.ListenUDP("127.0.0.1:0")
 	l.check(err)
 	l.t.Cleanup(func() { traps.Close() })
 	l.set("notify.snmp_version", "3")
@@ -449,7 +450,7 @@ func (l *lab) fillSecrets() {
 
 // listenClosed returns the address of a server that closes every connection.
 func (l *lab) listenClosed() string {
-	ln := l.listen()
+	ln := nodetest.Listen(l.t)
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
 			c.Close()
@@ -507,9 +508,7 @@ func (l *lab) confirmsDialback() func() bool {
 	c := l.sessionOf("bob", "federating")
 	defer c.Close()
 	c.exchange("<iq type='get' id='v' to='peer.test'><ping xmlns='urn:xmpp:ping'/></iq>", "")
-	l.check(l.partner.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
-	raw, err := l.partner.Accept()
-	l.check(err)
+	raw := l.acceptAsPartner()
 	defer raw.Close()
 	out := &labConn{Conn: raw, l: l}
 	out.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
@@ -616,7 +615,7 @@ func (l *lab) download(req adminapi.BackupRequest) string {
 
 func restoreOptions(conf bootstrap.Config, in backup.Input) backup.RestoreOptions {
 	return backup.RestoreOptions{Input: in, Passphrase: pki.Secret(labPassphrase), Dir: conf.Data, Actor: "local:7", Machines: BackupMachines(),
-		Node: cluster.Member{Name: conf.Name, ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}
+		Node: nodetest.Member(conf)}
 }
 
 // restore makes the lab's node one that is restored from a backup.
@@ -628,8 +627,8 @@ func (l *lab) restore(conf bootstrap.Config, in backup.Input) *backup.Report {
 }
 
 func (l *lab) restart(conf bootstrap.Config) {
-	l.start(Options{Config: conf, Logger: quiet(), Edges: modules.Edges()})
-	l.await("the node is never ready", l.isReady)
+	l.start(Options{Config: conf, Logger: nodetest.Logger(), Edges: modules.Edges()})
+	nodetest.AwaitReady(l.t, l)
 	l.await("a service never starts", func() bool { // readiness does not wait for the optional ones, such as file transfer
 		return !slices.ContainsFunc(l.Runner().Report(), func(s monitor.ServiceStatus) bool { return s.State != monitor.Started && !s.Intended() })
 	})

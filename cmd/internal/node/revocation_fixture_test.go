@@ -6,7 +6,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -26,9 +25,9 @@ import (
 	"github.com/icholy/digest"
 
 	"muster/auth"
-	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
 	"muster/feature/telephony/callcontrol"
 	"muster/feature/telephony/cucm"
@@ -36,8 +35,8 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/network/sockets"
 	"muster/internal/operation"
-	"muster/internal/testutil/freeport"
 	"muster/log"
 	"muster/router/presencestore"
 )
@@ -58,25 +57,21 @@ type lab struct {
 	bindError atomic.Pointer[ldap.Error] // the result of LDAP binds; nil: success
 }
 
-func newLab(t *testing.T, account string, configure ...func(*bootstrap.Config)) *lab {
-	c, ca := founded(t)
-	for _, change := range configure {
-		change(&c)
-	}
-	c.ClientTLSListen = freeport.Address(t)
+func newLab(t *testing.T, account string) *lab {
+	c, ca := nodetest.NewCluster(t)
 	for _, listeners := range c.Edges {
 		for i := range listeners {
-			listeners[i].Address = freeport.Address(t)
+			listeners[i].Address = nodetest.Address(t)
 		}
 	}
 	l := &lab{phoned: &phoned{t: t}}
 	source, err := ca.IssueSource(time.Now(), "peer.test", "127.0.0.1")
 	l.check(err)
-	l.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "x.test", Certificates: []tls.Certificate{*source.Certificate()}}
-	l.tls.RootCAs.AppendCertsFromPEM(ca.PEM())
-	l.web, l.partner = &nethttp.Transport{TLSClientConfig: l.tls.Clone(), DisableKeepAlives: true}, l.listen()
-	l.start(Options{Config: c, Logger: quiet(), Edges: modules.Edges()})
-	l.await("the node is never ready", l.isReady)
+	l.tls = &tls.Config{RootCAs: ca.Pool(), ServerName: "x.test", Certificates: []tls.Certificate{*source.Certificate()}}
+	l.web, l.partner = nodetest.Transport(l.tls.Clone()), nodetest.Listen(l.t)
+	l.web.DisableKeepAlives = true
+	l.start(Options{Config: c, Logger: nodetest.Logger(), Edges: modules.Edges()})
+	nodetest.AwaitReady(l.t, l)
 	l.settings = map[string]string{
 		"c2s.unlimited_networks": "127.0.0.0/8", "components.domains": "bot.x.test", "files.address": "https://" + l.HTTPS(),
 		"sip.trunks": "127.0.0.2", "sip.trunk_names": "peer.test", "sip.authorities": string(ca.PEM()),
@@ -129,13 +124,6 @@ func (l *lab) setPassword(password string) {
 	l.commit(user.PasswordEntry(labUser.String(), a, b))
 }
 
-func (l *lab) listen() net.Listener {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	l.check(err)
-	l.t.Cleanup(func() { ln.Close() })
-	return ln
-}
-
 func (l *lab) startCUCM() {
 	cm, err := callmanager.Listen("127.0.0.1:0", callmanager.Options{Named: []string{"lea"}, People: 2, Password: "secret"})
 	l.check(err)
@@ -162,7 +150,7 @@ func (l *lab) startLDAP() {
 		"accountExpires": "9223372036854775807", "pwdLastSet": "133000000000000000"} {
 		l.ldap.Store(name, value)
 	}
-	ln := tls.NewListener(l.listen(), l.tls)
+	ln := tls.NewListener(nodetest.Listen(l.t), l.tls)
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
 			go l.serveLDAP(c)
@@ -214,7 +202,7 @@ func (l *lab) dial(address string, host byte, secure bool) *labConn {
 	var c net.Conn
 	l.await(address+" is not open", func() bool {
 		var err error
-		c, err = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", address)
+		c, err = (&sockets.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).DialContext(l.t.Context(), "tcp", address)
 		return err == nil
 	})
 	if secure {
@@ -316,12 +304,18 @@ func (l *lab) inbound() *labConn {
 	return c
 }
 
-func (l *lab) outbound() *labConn {
-	l.sessionOf("bob", "desk").exchange("<message type='chat' to='eve@peer.test'><body>hello</body></message>", "")
-	l.check(l.partner.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
+// acceptAsPartner waits for the node's next s2s connection.
+func (l *lab) acceptAsPartner() net.Conn {
+	defer time.AfterFunc(nodetest.Timeout, func() { l.partner.Close() }).Stop()
 	raw, err := l.partner.Accept()
 	l.check(err)
 	l.t.Cleanup(func() { raw.Close() })
+	return raw
+}
+
+func (l *lab) outbound() *labConn {
+	l.sessionOf("bob", "desk").exchange("<message type='chat' to='eve@peer.test'><body>hello</body></message>", "")
+	raw := l.acceptAsPartner()
 	c := &labConn{Conn: raw, l: l}
 	c.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
 	c.exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	gosync "sync"
 	"testing"
 
 	"github.com/go-ldap/ldap/v3"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/xmpp"
 	"muster/feature/identity/directory"
 	roles "muster/feature/identity/roles/state"
@@ -216,15 +216,8 @@ func reuseUserID(decision string) func(*lab) func() {
 // TestRevocation fires every trigger on a node that has granted one of everything. What depends on the lost right must
 // end and stay ended when the right is restored; everything else must keep working.
 func TestRevocation(t *testing.T) {
-	var all gosync.WaitGroup
-	defer all.Wait()
-	running := make(chan struct{}, 7) // they mostly wait, so more run at once than t.Parallel allows
 	for _, trigger := range revocationTriggers {
-		running <- struct{}{}
-		all.Go(func() {
-			defer func() { <-running }()
-			t.Run(trigger.name, func(t *testing.T) { testRevocation(newLab(t, trigger.account), trigger) })
-		})
+		nodetest.Subtest(t, trigger.name, func(t *testing.T) { testRevocation(newLab(t, trigger.account), trigger) })
 	}
 }
 
@@ -267,8 +260,9 @@ func testRevocation(l *lab, trigger revocationTrigger) {
 }
 
 // TestLDAPTokensRequirePolling: without polling, nothing would revoke the token of an LDAP user.
-func TestLDAPTokensRequirePolling(t *testing.T) {
-	t.Parallel()
+func TestLDAPTokensRequirePolling(t *testing.T) { nodetest.Run(t, testLDAPTokensRequirePolling) }
+
+func testLDAPTokensRequirePolling(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.set("directory.make_accounts", "true")
 	l.commit(user.DeleteEntry(labUser.String())) // the login that creates the account gets a token too
@@ -283,8 +277,9 @@ func TestLDAPTokensRequirePolling(t *testing.T) {
 }
 
 // TestLDAPLoginCreatesNoDuplicate: peers that share an LDAP directory accept the same password.
-func TestLDAPLoginCreatesNoDuplicate(t *testing.T) {
-	t.Parallel()
+func TestLDAPLoginCreatesNoDuplicate(t *testing.T) { nodetest.Run(t, testLDAPLoginCreatesNoDuplicate) }
+
+func testLDAPLoginCreatesNoDuplicate(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.set("directory.make_accounts", "true")
 	l.commit(user.DeleteEntry(labUser.String()), user.RemoteEntry(labUser.String(), "peer"))
@@ -294,8 +289,9 @@ func TestLDAPLoginCreatesNoDuplicate(t *testing.T) {
 }
 
 // TestReusedNameInheritsNothing covers what is stored outside the deleted user's own rows.
-func TestReusedNameInheritsNothing(t *testing.T) {
-	t.Parallel()
+func TestReusedNameInheritsNothing(t *testing.T) { nodetest.Run(t, testReusedNameInheritsNothing) }
+
+func testReusedNameInheritsNothing(t *testing.T) {
 	l := newLab(t, "local")
 	bob := l.sessionOf("bob", "desk")
 	bob.exchange("<presence type='subscribed' to='lea@x.test'/><message type='chat' to='lea@x.test'><body>confidential</body></message>"+
@@ -310,15 +306,19 @@ func TestReusedNameInheritsNothing(t *testing.T) {
 }
 
 func TestSelfDeletionIsAnsweredBeforeTheStreamEnds(t *testing.T) {
-	t.Parallel()
+	nodetest.Run(t, testSelfDeletionIsAnsweredBeforeTheStreamEnds)
+}
+
+func testSelfDeletionIsAnsweredBeforeTheStreamEnds(t *testing.T) {
 	l := newLab(t, "local")
 	l.commit(config.SetEntry("register.enabled", "true", 0))
 	l.sessionOf("bob", "desk").exchange("<iq type='set' id='bye'><query xmlns='jabber:iq:register'><remove/></query></iq>", `id=['"]bye.*not-authorized`)
 }
 
 // TestPushHidesRecipient also checks that the reply to the domain reaches the user's registration.
-func TestPushHidesRecipient(t *testing.T) {
-	t.Parallel()
+func TestPushHidesRecipient(t *testing.T) { nodetest.Run(t, testPushHidesRecipient) }
+
+func testPushHidesRecipient(t *testing.T) {
 	l := newLab(t, "local")
 	gateway, bob := l.component(), l.sessionOf("bob", "desk")
 	l.commit(push.EnableEntry(labUser, push.Service{JID: jid.MustParse("bot.x.test"), Node: "n"}))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/operations/backups"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -16,24 +17,15 @@ import (
 )
 
 // TestKeptBackups: a node writes backups by itself, says whether one can be restored and what is in it, and what is wrong with others.
-func TestKeptBackups(t *testing.T) {
-	t.Parallel()
-	c, _ := founded(t)
+func TestKeptBackups(t *testing.T) { nodetest.Run(t, testKeptBackups) }
+
+func testKeptBackups(t *testing.T) {
+	c, _ := nodetest.NewCluster(t)
 	features := modules.Features("7.7")
 	f := features[slices.IndexFunc(features, func(f router.Feature) bool { return f.Name() == "backups" })].(*backups.Feature)
-	n, err := Open(Options{Config: c, Logger: quiet(), Release: "7.7", Features: features})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := n.Stop(t.Context()); err != nil {
-			t.Error(err)
-		}
-	}()
-	eventually(t, "it is never ready", func() bool { ok, _ := n.Runner().Ready(); return ok })
+	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Release: "7.7", Features: features})
+	defer nodetest.Stop(t, n)
+	nodetest.AwaitReady(t, n)
 	if err := f.WriteNow(""); !fault.Is(err, fault.NotAcceptable) {
 		t.Errorf("without a passphrase: %v", err)
 	}
@@ -44,7 +36,7 @@ func TestKeptBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := func() []backupfile.File { return backupfile.Latest(f.Folders(t.Context())) }
-	eventually(t, "no backup is written", func() bool { all := list(); return len(all) == 1 && !all[0].Partial })
+	nodetest.Await(t, "no backup is written", func() bool { all := list(); return len(all) == 1 && !all[0].Partial })
 	good := list()[0]
 
 	content, err := os.ReadFile(filepath.Join(c.Data+"-backups", good.Name))
@@ -57,7 +49,7 @@ func TestKeptBackups(t *testing.T) {
 	}
 	result := func(name string) *backupfile.Check {
 		var last *backupfile.Check
-		eventually(t, name+": the check does not end", func() bool {
+		nodetest.Await(t, name+": the check does not end", func() bool {
 			all := list()
 			i := slices.IndexFunc(all, func(f backupfile.File) bool { return f.Name == name })
 			last = all[i].Check
@@ -98,7 +90,7 @@ func TestKeptBackups(t *testing.T) {
 	if _, err := n.propose(t.Context(), config.SetEntry("backup.daily", "02:30", 0)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "no daily backup is written", func() bool {
+	nodetest.Await(t, "no daily backup is written", func() bool {
 		return slices.ContainsFunc(list(), func(f backupfile.File) bool { return backupfile.Named(f.Name, "test") && !f.Partial })
 	})
 }

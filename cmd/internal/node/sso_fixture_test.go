@@ -25,6 +25,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	dsig "github.com/russellhaering/goxmldsig"
 
+	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/sso"
 )
 
@@ -59,7 +60,7 @@ const year = 365 * 24 * time.Hour
 func (l *lab) newIdP() *labIdP {
 	p := &labIdP{l: l}
 	p.key.Store(l.newKey(year))
-	p.server = httptest.NewTLSServer(nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
+	p.server = nodetest.HTTPSServer(l.t, nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		key := p.key.Load()
 		switch {
 		case p.down.Load():
@@ -73,7 +74,6 @@ func (l *lab) newIdP() *labIdP {
 			fmt.Fprintf(w, `{"issuer":%q,"jwks_uri":%q,"access_token_issuer":%q}`, p.server.URL, p.server.URL+"/keys", adfsIssuer)
 		}
 	}))
-	l.t.Cleanup(p.server.Close)
 	l.set("sso.authorities", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.server.Certificate().Raw})))
 	l.set("sso.urls", "https://"+l.HTTPS())
 	l.set("sso.oidc_issuer", p.server.URL)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/cmd/internal/nodetest"
 )
 
 // adfsIssuer is the simulated provider's access_token_issuer.
@@ -100,8 +102,9 @@ func testChatRequiresSSO(t *testing.T, p *labIdP) {
 }
 
 // TestLDAPStatusWithoutPolling: each long-lived credential checks the LDAP entry when it is used.
-func TestLDAPStatusWithoutPolling(t *testing.T) {
-	t.Parallel()
+func TestLDAPStatusWithoutPolling(t *testing.T) { nodetest.Run(t, testLDAPStatusWithoutPolling) }
+
+func testLDAPStatusWithoutPolling(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.await("the first poll does not run", func() bool { return l.user().Directory.ID != "" })
 	l.set("directory.accounts_interval", "24h")

@@ -12,14 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/sso"
 	"muster/fsm/user"
 	"muster/internal/operation"
 )
 
 // TestSSO runs its parts in order on one node.
-func TestSSO(t *testing.T) {
-	t.Parallel()
+func TestSSO(t *testing.T) { nodetest.Run(t, testSSO) }
+
+func testSSO(t *testing.T) {
 	l := newLab(t, "local")
 	p := l.newIdP()
 	l.commit(user.CreateEntry(user.User{Name: "eve@x.test", IM: true}))
@@ -342,6 +344,7 @@ func testSSORevocation(t *testing.T, p *labIdP) {
 			"chat stream": l.bearerSession(chatToken).pings, "OAUTHBEARER stream": l.bearerSession(token).pings,
 			"unfinished login": func() bool { withheld.finish(response); return withheld.opens("/console/") },
 		}
+		time.Sleep(time.Millisecond) // a revocation applies to what was issued before its instant
 		trigger.fire(l)()
 		for what, works := range probes {
 			l.await(what+" survives "+trigger.name, func() bool { return !works() })

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges"
 	"muster/fsm/config"
 	"muster/replication"
@@ -21,7 +22,8 @@ import (
 // refusal returns the text of a 503 that the REST API and the console both answer with; "" if neither does.
 func (m *machine) refusal() string {
 	m.t.Helper()
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	web := &http.Client{Transport: nodetest.Transport(&tls.Config{InsecureSkipVerify: true})}
+	defer web.CloseIdleConnections()
 	var texts []string
 	for _, path := range []string{"/api/users", "/console/login"} {
 		response, err := web.Get("https://" + m.HTTPS() + path)
@@ -41,19 +43,21 @@ func (m *machine) refusal() string {
 }
 
 func TestStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
-	t.Parallel()
+	nodetest.Run(t, testStaleOrRemovedNodeRefusesAdministration)
+}
+
+func testStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
 	all := machines(t, 2)
 	a, b := all[0], all[1]
-	a.conf.HTTPSListen = "127.0.0.1:0" // from its next start
 	old := filepath.Join(t.TempDir(), "state")
 	if err := a.state.Checkpoint(old); err != nil {
 		t.Fatal(err)
 	}
 	a.must(config.AddDomainEntry("late.test"))
-	a.kill()
-	b.kill()
+	a.Kill()
+	b.Kill()
 	// A crash loses what the state had not flushed.
-	db, err := store.Open(replication.StateDir(a.conf.Data, replication.ControlLog), store.Options{Logger: quiet()})
+	db, err := store.Open(replication.StateDir(a.conf.Data, replication.ControlLog), store.Options{Logger: nodetest.Logger()})
 	if err == nil {
 		err = errors.Join(db.Replace(old), db.Close())
 	}
@@ -64,7 +68,7 @@ func TestStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
 		t.Errorf("without quorum: %q", a.refusal())
 	}
 	b.boot()
-	eventually(t, "n1 does not catch up", a.serves)
+	nodetest.Await(t, "n1 does not catch up", a.serves)
 	if got := a.refusal(); got != "" {
 		t.Errorf("with a quorum: %s", got)
 	}
@@ -74,21 +78,24 @@ func TestStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
 }
 
 func TestPartitionedNodeRefusesAdministration(t *testing.T) {
-	t.Parallel()
+	nodetest.Run(t, testPartitionedNodeRefusesAdministration)
+}
+
+func testPartitionedNodeRefusesAdministration(t *testing.T) {
 	all := machines(t, 3)
 	a := all[0]
-	a.kill()
-	a.conf.HTTPSListen, a.limit = "127.0.0.1:0", 2*time.Second
+	a.Kill()
+	a.limit = 2 * time.Second
 	a.boot()
-	eventually(t, "n1 does not catch up", a.serves)
-	all[1].kill()
-	all[2].kill()
-	eventually(t, "n1 still accepts credentials", func() bool { return a.clientsClosed() == closedOutdated })
+	nodetest.Await(t, "n1 does not catch up", a.serves)
+	all[1].Kill()
+	all[2].Kill()
+	nodetest.Await(t, "n1 still accepts credentials", func() bool { return a.clientsClosed() == closedOutdated })
 	if got := a.refusal(); got != closedOutdated {
 		t.Errorf("without a leader: %q", got)
 	}
 	all[1].boot()
-	eventually(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
+	nodetest.Await(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
 }
 
 func TestOutdatedNodeEndsRunningRequests(t *testing.T) {

@@ -7,13 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
 	"muster/fsm/user"
 	"muster/internal/operation"
 )
 
 func TestSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
-	t.Parallel()
+	nodetest.Run(t, testSuspensionIsShownAndOnlyAdministratorsOverrideIt)
+}
+
+func testSuspensionIsShownAndOnlyAdministratorsOverrideIt(t *testing.T) {
 	l := newLab(t, "ldap")
 	no := false
 	l.commit(user.UpdateEntry(labUser.String(), user.Update{Admin: &no}))

@@ -8,14 +8,16 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
+	"muster/cmd/internal/nodetest"
 	roles "muster/feature/identity/roles/state"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/router/stanza"
 )
 
-func TestTOTP(t *testing.T) {
-	t.Parallel()
+func TestTOTP(t *testing.T) { nodetest.Run(t, testTOTP) }
+
+func testTOTP(t *testing.T) {
 	l := newLab(t, "local")
 	logIn := func() (b *labBrowser, ticket string) {
 		b = (&labIdP{l: l}).browser()

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/edges/turn/relay"
 	"muster/fsm/user"
 	"muster/internal/model/turnnode"
-	"muster/internal/testutil/freeport"
 	"muster/monitor"
 	"muster/monitor/health"
 	"muster/replication/backup"
@@ -49,7 +49,7 @@ func (l *lab) turnServices() string {
 // turnGrant opens an allocation as lea. The probe reports whether it is open or its credentials still work.
 func (l *lab) turnGrant() func() bool {
 	if l.turnStatus().State == turnnode.Off {
-		l.enableTURN(freeport.Address(l.t))
+		l.enableTURN(nodetest.Address(l.t))
 	}
 	l.awaitTURN(turnnode.Listening)
 	services := l.turnServices()
@@ -69,7 +69,10 @@ func (l *lab) turnGrant() func() bool {
 
 // TestRevocation covers the other triggers.
 func TestTURNCredentialsEndWithRenameAndRestore(t *testing.T) {
-	t.Parallel()
+	nodetest.Run(t, testTURNCredentialsEndWithRenameAndRestore)
+}
+
+func testTURNCredentialsEndWithRenameAndRestore(t *testing.T) {
 	l := newLab(t, "local")
 	advertised := func() bool {
 		c := l.session("disco")
@@ -102,13 +105,14 @@ func TestTURNCredentialsEndWithRenameAndRestore(t *testing.T) {
 }
 
 func TestTURNIsAdvertisedOnlyWhileItListens(t *testing.T) {
+	nodetest.Real(t, "it covers TURN on real sockets")
 	t.Parallel()
 	l := newLab(t, "local")
 	s := part[turnService](l.Node)
 	checked := func(want string) {
 		l.await("the health check never reports: "+want, func() bool { return strings.Contains(fmt.Sprint(s.Checks()[0].Run(t.Context())), want) })
 	}
-	occupant, err := net.ListenPacket("udp", freeport.Address(t))
+	occupant, err := net.ListenPacket("udp", nodetest.Address(t))
 	l.check(err)
 	defer occupant.Close()
 	l.enableTURN(occupant.LocalAddr().String())
@@ -125,7 +129,7 @@ func TestTURNIsAdvertisedOnlyWhileItListens(t *testing.T) {
 		t.Error(alarms)
 	}
 
-	tlsOccupant, err := net.Listen("tcp", freeport.Address(t))
+	tlsOccupant, err := net.Listen("tcp", nodetest.Address(t))
 	l.check(err)
 	defer tlsOccupant.Close()
 	_, port, _ := net.SplitHostPort(tlsOccupant.Addr().String())
@@ -146,8 +150,11 @@ func TestTURNIsAdvertisedOnlyWhileItListens(t *testing.T) {
 
 // The built-in server serves as the external one. It does not know the shared secret.
 func TestTURNExternalServersAreChecked(t *testing.T) {
-	t.Parallel()
-	l, address := newLab(t, "local"), freeport.Address(t)
+	nodetest.Run(t, testTURNExternalServersAreChecked)
+}
+
+func testTURNExternalServersAreChecked(t *testing.T) {
+	l, address := newLab(t, "local"), nodetest.Address(t)
 	checked := func(server, want string) {
 		l.set("calls.servers", server)
 		l.await(server+" is never reported as: "+want, func() bool {

@@ -4,13 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
 	"muster/internal/format/xmltree"
 )
 
 // TestCiscoPresenceForms uses the Presence Web Service as applications that were written for Cisco's server do.
-func TestCiscoPresenceForms(t *testing.T) {
-	t.Parallel()
+func TestCiscoPresenceForms(t *testing.T) { nodetest.Run(t, testCiscoPresenceForms) }
+
+func testCiscoPresenceForms(t *testing.T) {
 	l := newLab(t, "local")
 	l.enable("pws.enabled")
 	l.set("pws.callback_networks", "127.0.0.1")
@@ -57,8 +59,9 @@ func TestCiscoPresenceForms(t *testing.T) {
 	l.contains("after the logout", poll("BASIC"), "<code>101<")
 }
 
-func TestJabberUserConfig(t *testing.T) {
-	t.Parallel()
+func TestJabberUserConfig(t *testing.T) { nodetest.Run(t, testJabberUserConfig) }
+
+func testJabberUserConfig(t *testing.T) {
 	l := newLab(t, "local")
 	l.enable("pws.enabled")
 	l.enable("jabber.enabled")

@@ -6,11 +6,11 @@ import (
 	"io"
 	"net"
 	nethttp "net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"muster/cmd/internal/nodetest"
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	pws "muster/feature/presence/pws/state"
@@ -100,12 +100,11 @@ func (l *lab) watch(app, url, name, key string, contacts ...string) string {
 // callbackServer counts the notifications that it accepts.
 func (l *lab) callbackServer() (url string, calls *atomic.Int64) {
 	calls = new(atomic.Int64)
-	s := httptest.NewServer(nethttp.HandlerFunc(func(_ nethttp.ResponseWriter, r *nethttp.Request) {
+	s := nodetest.HTTPServer(l.t, nethttp.HandlerFunc(func(_ nethttp.ResponseWriter, r *nethttp.Request) {
 		if r.FormValue("eventType") == "PRESENCE_NOTIFICATION" && r.FormValue("id") != "" {
 			calls.Add(1)
 		}
 	}))
-	l.t.Cleanup(s.Close)
 	return s.URL, calls
 }
 
@@ -130,8 +129,9 @@ func (l *lab) contains(what, got string, want ...string) {
 	}
 }
 
-func TestJabberLogin(t *testing.T) {
-	t.Parallel()
+func TestJabberLogin(t *testing.T) { nodetest.Run(t, testJabberLogin) }
+
+func testJabberLogin(t *testing.T) {
 	l := newLab(t, "cucm")
 	l.contains("disabled", l.epas("", epasLogin("lea", labPassword, "")), "404 ", "jabber.enabled")
 	l.contains("disabled", l.stream().exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token=1", ""), "<failure.*</failure>"), "invalid-mechanism")
@@ -233,8 +233,9 @@ func (l *lab) testJabberContacts(key string) {
 	}
 }
 
-func TestPresenceWebService(t *testing.T) {
-	t.Parallel()
+func TestPresenceWebService(t *testing.T) { nodetest.Run(t, testPresenceWebService) }
+
+func testPresenceWebService(t *testing.T) {
 	l := newLab(t, "local")
 	l.enable("pws.enabled")
 	l.enable("jabber.enabled")
@@ -245,7 +246,7 @@ func TestPresenceWebService(t *testing.T) {
 	endpoint := func(url string) string { return "<endpoint><url>" + url + "</url></endpoint>" }
 	l.contains("empty allow list", l.rest("POST", "/endpoints", app, endpoint(url), "Presence-Expiry", "3600"), "<code>130<", "pws.callback_networks")
 	l.set("pws.callback_networks", "127.0.0.1")
-	l.watch(other, "http://"+l.listen().Addr().String(), "lea", l.pwsLogin("lea", other, ""), "bob@x.test") // never answers
+	l.watch(other, "http://"+nodetest.Listen(l.t).Addr().String(), "lea", l.pwsLogin("lea", other, ""), "bob@x.test") // never answers
 	id := l.watch(app, url, "lea", lea, "sip:Bob@x.test", "nobody@x.test")
 
 	notified := int64(0)
@@ -388,8 +389,7 @@ func (l *lab) testCallbackLimits(app, key, url string, calls *atomic.Int64) {
 	fails := func(want string) {
 		l.await("no failure "+want, func() bool { return strings.Contains(l.admin("POST", "/operations/pws.status", "{}"), want) })
 	}
-	redirect := httptest.NewServer(nethttp.RedirectHandler(url+"?id=1&eventType=PRESENCE_NOTIFICATION", nethttp.StatusFound))
-	defer redirect.Close()
+	redirect := nodetest.HTTPServer(l.t, nethttp.RedirectHandler(url+"?id=1&eventType=PRESENCE_NOTIFICATION", nethttp.StatusFound))
 	l.watch(app, redirect.URL, "lea", key, "bob@x.test")
 	fails("HTTP status 302")
 	l.set("pws.callback_networks", "127.0.0.2")
