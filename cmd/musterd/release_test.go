@@ -2,12 +2,14 @@ package main
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"muster/cmd/internal/bootstrap"
@@ -16,7 +18,9 @@ import (
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	files "muster/feature/filetransfer/files/state"
+	directory "muster/feature/identity/directory/state"
 	roles "muster/feature/identity/roles/state"
+	bots "muster/feature/messaging/bots/state"
 	messagestate "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	push "muster/feature/messaging/push/state"
@@ -36,7 +40,7 @@ const release = "../../testdata/release"
 
 // TestDataOfTheReleases: what administrators have on their disks is read by today's server.
 func TestDataOfTheReleases(t *testing.T) {
-	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat} {
+	for format, check := range map[string]func(*testing.T, *rig){"format1": checkRelease, "format2": checkSecondFormat, "format3": checkThirdFormat, "format4": checkFourthFormat, "format5": checkFifthFormat, "format6": checkSixthFormat} {
 		folder := filepath.Join(release, format)
 		nodetest.Subtest(t, format+"/data folder", func(t *testing.T) { check(t, releasedFolder(t, folder)) })
 		nodetest.Subtest(t, format+"/backup", func(t *testing.T) {
@@ -189,4 +193,28 @@ func checkFifthFormat(t *testing.T, r *rig) {
 		t.Errorf("the legal holds are %+v", holds)
 	}
 	checkFourthFormat(t, r)
+}
+
+// checkSixthFormat also checks the data of cluster version 6. erin was renamed to erin.new, and her JID was reused.
+func checkSixthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s, bot, frank := r.nodes[0].State(), "alerts-bot@"+domain, "frank@"+domain
+	if got, _, _ := config.Effective(s, "bots.message_rate", 0); got != "7" {
+		t.Errorf("bots.message_rate is %s", got)
+	}
+	if hooks := bots.All(s); bots.BotID(s, bot) == 0 || len(hooks) != 1 || hooks[0].Account != bot || hooks[0].Target != frank {
+		t.Errorf("the bots are %v, with the webhooks %v", bots.Bots(s), hooks)
+	}
+	if group, _ := directory.Get(s, directory.LocalID("Traders")); !slices.Equal(group.Members, []string{"erin.new@" + domain, frank}) {
+		t.Errorf("the roster group is %+v", group)
+	}
+	for name, body := range map[string]string{"erin.new": "first holder", "erin": "second holder"} {
+		for _, q := range []messagestate.Query{{Owner: name + "@" + domain, Max: 100}, {Owner: frank, With: name + "@" + domain, Max: 100}} {
+			page, err := messagestate.Read(r.nodes[0].MessageState(), q)
+			if err != nil || len(page.Messages) != 1 || !bytes.Contains(page.Messages[0].XML, []byte(body)) {
+				t.Errorf("the archive of %s with %q has %d messages, want only %q: %v", q.Owner, q.With, len(page.Messages), body, err)
+			}
+		}
+	}
+	checkFifthFormat(t, r)
 }
