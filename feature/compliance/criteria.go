@@ -117,13 +117,26 @@ func namesOf(control fsm.Reader, j string) []state.Party {
 	return all
 }
 
-// parseUser is parseJID for a criterion that cannot be a domain.
+// parseUser is parseJID for a criterion that names one party. It refuses a name that could be a mistyped user ID or
+// stand for a whole domain, because the empty result would look complete.
 func parseUser(control fsm.Reader, field, text string) (string, error) {
 	j, err := parseJID(control, field, text)
-	if err == nil && j != "" && !strings.Contains(j, "@") {
+	if err == nil && j != "" && !strings.Contains(j, "@") && !isService(control, j) {
 		return "", invalid(field, "no user has the ID "+strconv.Quote(j)+"; give the full JID of a deleted or federated user, or search by domain")
 	}
 	return j, err
+}
+
+// isService reports whether a domain is the JID of an external component, or of another service below an IM domain.
+func isService(control fsm.Reader, domain string) bool {
+	components, _, _ := config.Effective(control, "components.domains", 0)
+	for entry := range strings.FieldsSeq(components) {
+		if name, _, _ := strings.Cut(entry, "#"); name == domain {
+			return true
+		}
+	}
+	return !config.IsDomain(control, domain) &&
+		slices.ContainsFunc(config.Domains(control), func(parent string) bool { return strings.HasSuffix(domain, "."+parent) })
 }
 
 // parseJID returns a bare JID. The domain may be omitted from the ID of a present or renamed user, and from any ID

@@ -62,6 +62,7 @@ func TestUserIDs(t *testing.T) {
 		"no.body@example.com": "no.body", "old.name": "middle new old.name", "middle": "middle new old.name", "new": "middle new old.name"} {
 		check(text, want)
 	}
+	check("tickets.example.com", "tickets.example.com")
 	r.Must(config.AddDomainEntry("example.org"), user.CreateEntry(user.User{Name: "both@example.org"}), user.CreateEntry(user.User{Name: "old.name@example.com"}))
 	check("marta.berg", "marta.berg")
 	check("both", "error")
