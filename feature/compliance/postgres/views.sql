@@ -83,8 +83,9 @@ DO $$ DECLARE op record; operand text; home text; BEGIN
                      ('~', 'match', '%s ~* %s'), ('~*', 'match', '%s ~* %s'), ('!~', 'not_match', '%s !~* %s'), ('!~*', 'not_match', '%s !~* %s'),
                      ('=', 'equal', 'lower(%s) = lower(%s)'), ('<>', 'not_equal', 'lower(%s) <> lower(%s)') LOOP
         CONTINUE WHEN op.column1 IN ('=', '<>') AND 'Post' = 'POST' COLLATE muster.any_case;
-        -- An operator on a domain is chosen only if both types match exactly. A literal counts as the domain, and JDBC sends varchar.
-        FOREACH operand IN ARRAY ARRAY['muster.transfer_method', 'text', 'varchar'] LOOP
+        -- An operator on a domain is chosen only if both types match exactly. A literal counts as the domain.
+        -- There must be none for varchar: it would be the best match for comparing any two varchar values.
+        FOREACH operand IN ARRAY ARRAY['muster.transfer_method', 'text'] LOOP
             EXECUTE format('CREATE OR REPLACE FUNCTION muster.method_%1$s(muster.transfer_method, %2$s) RETURNS boolean LANGUAGE sql IMMUTABLE PARALLEL SAFE AS %3$L;
                             GRANT EXECUTE ON FUNCTION muster.method_%1$s(muster.transfer_method, %2$s) TO PUBLIC',
                            op.column2, operand, 'SELECT ' || format(op.column3, '$1::text COLLATE "C"', '$2::text COLLATE "C"'));

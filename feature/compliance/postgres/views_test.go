@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -120,11 +121,17 @@ func checkMethodPatterns(t *testing.T, r *rig, setup string) {
 	for _, path := range []string{"muster", "public", "muster, public"} {
 		r.exec("SET search_path = " + path)
 		for _, condition := range []string{
-			`= 'Post'`, `= 'POST'`, `= 'POST'::varchar`, `<> 'GET'`, `IN ('POST', 'PUT')`, `NOT IN ('GET', 'HEAD')`,
-			`LIKE 'P%'`, `LIKE 'POS_'`, `LIKE 'Pos_'`, `LIKE 'P%'::varchar`, `LIKE 'P' || '%'`, `LIKE 'P%' ESCAPE '!'`, `LIKE ANY (ARRAY['P%', 'X%'])`,
+			`= 'Post'`, `= 'POST'`, `= 'POST'::text`, `<> 'GET'`, `IN ('POST', 'PUT')`, `NOT IN ('GET', 'HEAD')`,
+			`LIKE 'P%'`, `LIKE 'POS_'`, `LIKE 'Pos_'`, `LIKE 'P%'::text`, `LIKE 'P' || '%'`, `LIKE 'P%' ESCAPE '!'`, `LIKE ANY (ARRAY['P%', 'X%'])`,
 			`NOT LIKE 'GE%'`, `ILIKE 'p%'`, `NOT ILIKE 'g%'`, `~ '^PO'`, `~* '^po'`, `!~ '^GE'`, `!~* '^ge'`, `SIMILAR TO '(POST|PUT)'`,
 		} {
 			r.wantSQL(`SELECT method FROM muster.aft_log WHERE method `+condition, "Post")
+		}
+		types := []string{"", "::text", "::varchar", "::name", "::char(1)"}
+		for _, left := range types {
+			for _, right := range types { // other comparisons stay case-sensitive
+				r.wantSQL(fmt.Sprintf(`SELECT 'a'%[1]s LIKE 'A'%[2]s OR 'a'%[1]s ~ 'A'%[2]s OR 'a'%[1]s = 'A'%[2]s`, left, right), "f")
+			}
 		}
 	}
 	r.wantSQL(`SELECT method FROM muster.aft_log WHERE lower(method COLLATE "C") LIKE 'p%'`, "Post")
