@@ -20,6 +20,9 @@ func TestSettingBeforeItsDomain(t *testing.T) {
 		expect(true)
 		s.must("domain", "add", "later.test")
 		expect(false)
+		if _, errs, _ := s.run("settings", "set", name, "later.test,later.test"); (errs == "") != (name == "directory.domains") {
+			t.Errorf("%s with a list: %q", name, errs)
+		}
 		s.must("domain", "remove", "later.test")
 		expect(true)
 	}

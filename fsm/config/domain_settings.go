@@ -22,7 +22,7 @@ func DomainWarning(r fsm.Reader, name, value string) string {
 		return ""
 	}
 	var unknown []string
-	for _, domain := range strings.FieldsFunc(value, betweenItems) {
+	for _, domain := range strings.FieldsFunc(value, func(c rune) bool { return IsList(name) && betweenItems(c) }) {
 		if j, err := jid.New("", domain, ""); err != nil || !IsDomain(r, j.Domain) {
 			unknown = append(unknown, domain)
 		}
