@@ -47,6 +47,8 @@ func TestRerun(t *testing.T) {
 	s.write("broken/a_test.go", "package broken\nvar _ = undefined\n")
 	s.write("a_test.go", `package sample
 		import ("os"; "testing")
+		var polluted bool
+		func TestEarlier(t *testing.T) { polluted = true }
 		// Each run takes one letter from the file.
 		func TestSample(t *testing.T) {
 			plan, _ := os.ReadFile("plan")
@@ -54,6 +56,7 @@ func TestRerun(t *testing.T) {
 			t.Run("part", func(t *testing.T) {
 				switch plan[0] {
 				case 'F': t.Error("first cause")
+				case 'D': if polluted { t.Error("first cause") }
 				case 'P': panic("first cause")
 				}
 			})
@@ -66,6 +69,7 @@ func TestRerun(t *testing.T) {
 		{"passes", "...........", ".", true, false, 1},
 		{"fails once", "F..........", ".", true, true, 11},
 		{"fails in the last rerun", "F.........F", ".", false, false, 11},
+		{"fails after another test", "DDDDDDDDDDD", ".", false, false, 11},
 		{"panics", "P..........", ".", false, false, 1},
 		{"another package does not build", "F..........", "./...", false, false, 1},
 	} {
@@ -92,7 +96,7 @@ func TestLongSteps(t *testing.T) {
 		"touch README.md":                  "",
 		"echo >>replication/group.go":      "staticcheck sim race compat crash chaos scale",
 		"git mv replication/group.go a.md": "staticcheck sim race compat crash chaos scale",
-		"touch edges/sip/parse.go":         "staticcheck race fuzz compat interop",
+		"touch edges/sip/parse.go":         "staticcheck race fuzz timed compat interop",
 		"touch go.mod":                     all,
 		"mkdir unknown && touch unknown/ü": all,
 	} {
