@@ -122,7 +122,7 @@ func newShell(t *testing.T, dir, bin string) *shell {
 	root, err := filepath.Abs(repository)
 	must(t, err)
 	return &shell{dir: dir, env: []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "REPOSITORY=" + root, "TZ=UTC", "LC_ALL=C.UTF-8",
+		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "REPOSITORY=" + root, "RELEASE=" + *record, "TZ=UTC", "LC_ALL=C.UTF-8",
 		"GOGC=off", "GOMEMLIMIT=300MiB", // saves a third of each command's CPU time
 	}}
 }
