@@ -61,7 +61,7 @@ smoke: build ## One cluster on the latest release's data, with slixmpp, Chromium
 	testdata/smoke/run.sh
 
 compat: build ## Replay the documented examples of earlier releases against this build (installs PostgreSQL)
-	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags compat -count=1 -timeout 30m ./cmd/musterd/compattest
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags compat -count=1 -parallel 4 -timeout 30m ./cmd/musterd/compattest
 
 timed-test: FILES = $(shell git grep --untracked -l '^//go:build long' -- '*_test.go')
 timed-test: ## Go tests that measure real time, and so need an idle machine

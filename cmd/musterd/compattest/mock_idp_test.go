@@ -8,7 +8,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/xml"
-	"log"
+	"log/slog"
 	"math/big"
 	"net/http"
 	"net/url"
@@ -33,7 +33,7 @@ func identityProvider(t *testing.T, dir string) http.Handler {
 	must(t, err)
 	issuer := &url.URL{Scheme: "https", Host: "idp.example.com", Path: "/realms/corp"}
 	corp := realm{dir + "/muster-sp.xml"}
-	idp := &saml.IdentityProvider{Key: key, Certificate: cert, Logger: log.Default(), SignatureMethod: dsig.RSASHA256SignatureMethod,
+	idp := &saml.IdentityProvider{Key: key, Certificate: cert, Logger: slog.NewLogLogger(slog.Default().Handler(), slog.LevelError), SignatureMethod: dsig.RSASHA256SignatureMethod,
 		MetadataURL: *issuer.JoinPath("protocol/saml/descriptor"), SSOURL: *issuer.JoinPath("protocol/saml"),
 		ServiceProviderProvider: corp, SessionProvider: corp}
 	mux := http.NewServeMux()

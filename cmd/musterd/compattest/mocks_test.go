@@ -6,7 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/textproto"
@@ -82,7 +82,7 @@ func startMocks(t *testing.T, dir string) {
 		fmt.Fprint(w, server.Key)
 	})
 	for _, l := range []net.Listener{listen(t, "127.0.0.1:80"), tls.NewListener(listen(t, "127.0.0.1:443"), secure)} {
-		go (&http.Server{Handler: web, ErrorLog: log.New(io.Discard, "", 0)}).Serve(l)
+		go (&http.Server{Handler: web, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}).Serve(l)
 	}
 	for _, address := range []string{"127.0.0.1:25", "127.0.0.2:25", "127.0.0.2:587"} {
 		go accept(listen(t, address), func(c net.Conn) { serveSMTP(c, secure) })
