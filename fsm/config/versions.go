@@ -72,6 +72,15 @@ var fifthSettings = strings.Fields(`
 	sso.domain sso.entity_id sso.help_desk_groups sso.oidc_audience sso.oidc_issuer sso.oidc_scope sso.oidc_user_claim
 	sso.reader_groups sso.role_attribute sso.session_lifetime sso.upn_suffixes sso.urls sso.user_attribute`)
 
+var sixthSettings = strings.Fields(`
+	backup.full_days backup.log_interval backup.verify_interval bots.message_rate bots.owner_webhooks calls.enabled calls.meeting_url
+	calls.screen_sharing compliance.published_items directory.deletion_window directory.users_domain directory.users_interval disk.forecast_days
+	journal.authorities journal.connections journal.from journal.max_lag journal.max_size journal.server journal.to journal.user
+	postgresql.log_outbound push.web push.web_authorities push.web_hosts replication.log_budget replication.log_retention
+	replication.transfer_rate retention.grace rooms.mesh_name sip.dial_rules sso.clock_tolerance sso.idp_initiated sso.require_for_chat
+	turn.addresses turn.allowed_peers turn.denied_peers turn.enabled turn.external_addresses turn.host turn.node_allocations turn.node_bandwidth
+	turn.port turn.relay_ports turn.tls_port turn.user_allocations turn.user_bandwidth`)
+
 // since returns the lowest cluster version that supports a setting. Names that start with "test." are reserved for
 // tests.
 func since(name string) log.ClusterVersion {
@@ -86,6 +95,8 @@ func since(name string) log.ClusterVersion {
 		return 4
 	case slices.Contains(fifthSettings, name):
 		return 5
+	case slices.Contains(sixthSettings, name):
+		return 6
 	}
-	return 6
+	return 7
 }

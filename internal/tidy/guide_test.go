@@ -20,9 +20,13 @@ var guideBlock = regexp.MustCompile("(?s)(?:`([^`\n]+)`\n)?```(go|proto|)\n(.*?)
 // repository and runs the tests that concern them. A new kind recompiles every package, hence the tag: make guide.
 func TestGuideExample(t *testing.T) {
 	files := guideFiles(t)
+	// Each released format has one cluster version.
+	unreleased := 1 + len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAllString(read(t, "docs/releases.md"), -1))
+	const newest = "NewestVersion ClusterVersion = "
+	files["log/kinds.go"] = strings.Replace(files["log/kinds.go"], fmt.Sprint(newest, log.NewestVersion), fmt.Sprint(newest, unreleased), 1)
 	for name, want := range map[string]string{"log/kinds.go": `"feature/motto/state", Control, %d,`, "feature/motto/state/state.go": ".Since(%d)"} {
-		if want = fmt.Sprintf(want, log.NewestVersion); !strings.Contains(files[name], want) {
-			t.Errorf("the example's %s must use the newest cluster version: %s", name, want)
+		if want = fmt.Sprintf(want, unreleased); !strings.Contains(files[name], want) {
+			t.Errorf("the example's %s must use the unreleased cluster version: %s", name, want)
 		}
 	}
 	dir := t.TempDir()
