@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/modules"
@@ -98,6 +99,7 @@ func (p *phoned) wake() {
 func (p *phoned) reads(state string) *cucm.Status {
 	p.t.Helper()
 	last := p.status().Read
+	time.Sleep(time.Millisecond) // on virtual time, the next read could otherwise have the same timestamp
 	p.do("sync.now", &cucm.Nothing{})
 	var s *cucm.Status
 	p.await("everybody is never read again", func() bool { s = p.status(); return s.Read.After(last) && s.State == state })
