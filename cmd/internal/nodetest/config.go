@@ -51,6 +51,10 @@ func Config(tb testing.TB, name, domain string, ca *certs.CA) bootstrap.Config {
 	c.Name, c.Data = name, filepath.Join(dir, "data")
 	c.Cert, c.Key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	WriteCert(tb, ca, c, domain)
+	// Newer files override an uploaded certificate, and the virtual clock can be behind the file system's.
+	for _, file := range []string{c.Cert, c.Key} {
+		check(tb, os.Chtimes(file, time.Time{}, time.Now().Add(-time.Second)))
+	}
 	Readdress(tb, &c)
 	return c
 }
