@@ -47,7 +47,7 @@ packages: build ## A deb and an rpm in dist/
 	rm -rf dist/root dist/tool
 
 # These slow packages would otherwise start last and run alone.
-SLOW_TESTS := ./replication ./edges/xmpp
+SLOW_TESTS := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 
 # Most tests wait for clusters more than they compute, so more packages run at once than there are processors.
 # vet is left to make lint: it would analyze every dependency here.
