@@ -35,9 +35,9 @@ type Config struct {
 	DelayRemoval func(node uint32) bool // while true, a deleted node stays in the Raft configuration, for up to MaxRemovalDelay; may be nil
 
 	Peers func() []pki.Peer // returns all members and their addresses, for a node that must resync; may be nil
-	// OnResync is called after this node's log was marked for resync: the next start empties it (PrepareResync) and
-	// copies it from the other nodes. If nil, the process restarts itself.
-	OnResync func(reason string)
+	// Restart ends the process and starts it again, after this node's log was marked for resync (PrepareResync) or for a
+	// recovery. If nil, the process re-executes itself.
+	Restart func(reason string)
 
 	// CheckOtherLogs reports whether a non-voter has caught up in the other Raft logs, and whether its services are
 	// running. If nil, both are assumed.

@@ -17,6 +17,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/network/sockets"
 	"muster/log"
 	"muster/replication/pki"
 	"muster/store"
@@ -190,9 +191,26 @@ func (r *Recovery) fence(keys map[uint32]string, by string) *pki.Fence {
 	return &pki.Fence{ID: hex.EncodeToString(pki.NewSecret(8)), Survivors: keys, Lost: nodeIDs(r.Others), By: by}
 }
 
-// ScheduleResync marks all logs of the stopped node to be discarded and copied from the other nodes at its next start.
-func (r *Recovery) ScheduleResync(reason string) error {
-	a := Resync{Reason: reason, At: time.Now()}
+// reachTime is the timeout for connecting to a node that may be lost.
+const reachTime = 2 * time.Second
+
+// Answering returns one of the other nodes whose cluster port accepts connections.
+func (r *Recovery) Answering() (cluster.Node, bool) {
+	for _, n := range r.Others {
+		if conn, err := sockets.DialTimeout("tcp", n.ClusterAddr, reachTime); err == nil {
+			_ = conn.Close()
+			return n, true
+		}
+	}
+	return cluster.Node{}, false
+}
+
+// Refill marks all logs of the stopped node to be discarded and copied from the other nodes at its next start.
+func (r *Recovery) Refill() error {
+	if _, ok := r.Answering(); !ok {
+		return fault.New(fault.NotAllowed, "cluster.refill", r.Node.Name, "no other node is reachable, so this node may hold the only replica; start another node first")
+	}
+	a := Resync{Reason: "requested by an administrator", At: time.Now()}
 	for _, n := range r.Others {
 		a.Peers = append(a.Peers, pki.Peer{ID: n.ID, Addr: n.ClusterAddr})
 	}

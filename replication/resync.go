@@ -63,15 +63,15 @@ func (g *Group) beginResync(reason string, peers []pki.Peer) {
 		return
 	}
 	g.cfg.Logger.Error("log_begins_anew", "log", g.cfg.Name, "reason", reason)
-	if g.cfg.OnResync != nil {
-		g.cfg.OnResync(reason)
-		return
-	}
 	g.restart(reason)
 }
 
 // restart re-executes the process, or exits if that is not possible.
 func (g *Group) restart(reason string) {
+	if g.cfg.Restart != nil {
+		g.cfg.Restart(reason)
+		return
+	}
 	if exe, err := os.Executable(); err == nil && g.ownsProcess {
 		_ = syscall.Exec(exe, os.Args, os.Environ()) // returns only if that failed
 	}

@@ -47,7 +47,7 @@ func TestCommittedRecordsAreNotTruncated(t *testing.T) {
 		f := c.follower().Group
 		c.until("the follower has it", time.Minute, func() bool { return f.Applied() >= index })
 		notified := make(chan string, 1)
-		f.cfg.OnResync = func(reason string) { notified <- reason }
+		f.cfg.Restart = func(reason string) { notified <- reason }
 		last, _ := f.log.LastIndex()
 		if err := (truncationGuard{f.log, f}).DeleteRange(index, last); err == nil {
 			t.Error("a committed record was cut")

@@ -40,7 +40,7 @@ func TestOldCopyOfASoleVoter(t *testing.T) {
 		notified := make(chan string, 3)
 		c := newClusterWith(t, ControlLog, 1, Timing{}, func(cfg *Config) {
 			id := cfg.NodeID
-			cfg.OnResync = func(reason string) { notified <- fmt.Sprint("node ", id, ": ", reason) }
+			cfg.Restart = func(reason string) { notified <- fmt.Sprint("node ", id, ": ", reason) }
 		})
 		founder := c.nodes[1]
 		founder.must("early", "1")

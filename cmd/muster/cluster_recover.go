@@ -12,7 +12,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/network/sockets"
 	"muster/replication"
 )
 
@@ -22,10 +21,7 @@ type clusterRecoverCmd struct {
 	Yes    bool     `help:"Do not ask for confirmation."`
 }
 
-const (
-	reachTime    = 2 * time.Second  // for a node that may be lost to accept a connection
-	recoveryTime = 10 * time.Minute // for the survivors to serve again; one may need a snapshot
-)
+const recoveryTime = 10 * time.Minute // for the survivors to serve again; one may need a snapshot
 
 // Run recovers with all running nodes or, if musterd is stopped here, with this node alone.
 func (c *clusterRecoverCmd) Run(a *app) error {
@@ -68,7 +64,7 @@ func planAlone(a *app) (*replication.Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n, ok := answering(r.Others); ok {
+	if n, ok := r.Answering(); ok {
 		return nil, fault.New(fault.Conflict, "cluster.recover", n.Name, fmt.Sprintf(
 			"%s answers at %s. Start musterd here and, if there is still no quorum, run this command again to continue with all surviving nodes. To give %[1]s up, stop it first", n.Name, n.ClusterAddr))
 	}
@@ -76,7 +72,7 @@ func planAlone(a *app) (*replication.Recovery, error) {
 }
 
 func recoverAlone(a *app, r *replication.Recovery) error {
-	if n, ok := answering(r.Others); ok { // the prompt may have waited for long
+	if n, ok := r.Answering(); ok { // the prompt may have waited for long
 		return fault.New(fault.Conflict, "cluster.recover", n.Name, n.Name+" answers again; nothing was changed")
 	}
 	if err := r.Execute(); err != nil {
@@ -84,17 +80,6 @@ func recoverAlone(a *app, r *replication.Recovery) error {
 	}
 	fmt.Fprintf(a.out, "%s is the only node of its cluster now\nnext: start musterd, then add nodes with muster node token\n", r.Node.Name)
 	return nil
-}
-
-// answering returns one of the nodes whose cluster port takes connections.
-func answering(nodes []cluster.Node) (cluster.Node, bool) {
-	for _, n := range nodes {
-		if conn, err := sockets.DialTimeout("tcp", n.ClusterAddr, reachTime); err == nil {
-			_ = conn.Close()
-			return n, true
-		}
-	}
-	return cluster.Node{}, false
 }
 
 // checkLost holds the plan against --lost, which is required if the plan gives up a likely survivor.

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 
-	"muster/internal/fault"
 	"muster/replication"
 )
 
@@ -15,10 +14,7 @@ func (clusterRefillCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := answering(r.Others); !ok {
-		return fault.New(fault.NotAllowed, "cluster.refill", r.Node.Name, "no other node is reachable, so this node may hold the only replica; start another node first")
-	}
-	if err := r.ScheduleResync("requested by an administrator"); err != nil {
+	if err := r.Refill(); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "%s will be resynchronized at its next start; its current logs are retained as *.replaced in the data directory\nnext: start musterd\n", r.Node.Name)

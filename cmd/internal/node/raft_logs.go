@@ -159,7 +159,7 @@ func (n *Node) openGroups() (err error) {
 		DelayRemoval: func(id uint32) bool { return n.directory.Listed(id, replication.MessageLog) },
 		FreeSpace:    n.room(replication.ControlLog), ReclaimSpace: n.space.Strike,
 		CheckOtherLogs: n.directory.CheckOtherLogs(replication.ControlLog),
-		Exit:           n.o.Exit, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
+		Exit:           n.o.Exit, Restart: n.o.Restart, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
 		Peers: n.peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown, Notices: n.notices,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.ControlLog) },
 	})
@@ -172,7 +172,7 @@ func (n *Node) openGroups() (err error) {
 		Store: n.messageState, Machine: n.messageMachine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
 		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
 		FreeSpace: n.room(replication.MessageLog), ReclaimSpace: n.space.Strike, CheckOtherLogs: n.directory.CheckOtherLogs(replication.MessageLog),
-		Exit: n.o.Exit, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
+		Exit: n.o.Exit, Restart: n.o.Restart, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
 		Peers: n.peers, OnRemoved: n.onRemoved, OnReplaced: n.onMessagesReplaced,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.MessageLog) }, NewMachine: newMessageMachine,
 	})
