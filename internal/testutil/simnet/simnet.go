@@ -5,7 +5,7 @@
 // A partition behaves like TCP over a dead link: written bytes are buffered and arrive when the link heals, unless an
 // end gives up first. A reset closes both ends of a connection immediately, as when a process is killed.
 //
-// Callers: cmd/internal/simnode and the tests of the packages that take a Network.
+// Callers: cmd/internal/simnode, cmd/internal/simulation and the tests of the packages that take a Network.
 package simnet
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,7 +29,7 @@ type Net struct {
 	mu        sync.Mutex
 	rng       *rand.Rand
 	listeners map[string]*listener
-	conns     map[*conn]struct{}
+	conns     []*conn            // in order of creation, so that a run repeats
 	cut       map[[2]string]bool // directed: from host, to host
 	delay     func(from, to string) (base, jitter time.Duration)
 	rates     map[string]int // by receiving host; see SetRate
@@ -40,7 +41,7 @@ type Net struct {
 func New(seed uint64) *Net {
 	return &Net{
 		rng:       rand.New(rand.NewPCG(seed, 0x6d7573746572)),
-		listeners: map[string]*listener{}, conns: map[*conn]struct{}{}, cut: map[[2]string]bool{},
+		listeners: map[string]*listener{}, cut: map[[2]string]bool{},
 		delay:    func(string, string) (time.Duration, time.Duration) { return 0, 0 },
 		rates:    map[string]int{},
 		changed:  make(chan struct{}),
@@ -110,13 +111,17 @@ func (n *Net) Reset(host string) {
 	for _, l := range ls {
 		l.Close()
 	}
+	n.reset(func(local, remote string) bool { return local == host || remote == host })
+}
+
+// ResetLink closes every connection between two hosts, as a firewall that loses its state does.
+func (n *Net) ResetLink(a, b string) {
+	n.reset(func(local, remote string) bool { return local == a && remote == b || local == b && remote == a })
+}
+
+func (n *Net) reset(match func(local, remote string) bool) {
 	n.mu.Lock()
-	var victims []*conn
-	for c := range n.conns {
-		if c.local.host == host || c.remote.host == host {
-			victims = append(victims, c)
-		}
-	}
+	victims := slices.DeleteFunc(slices.Clone(n.conns), func(c *conn) bool { return !match(c.local.host, c.remote.host) })
 	n.mu.Unlock()
 	for _, c := range victims {
 		c.in.fail(errReset)
@@ -161,7 +166,7 @@ func (n *Net) arrival(a, b string) time.Time {
 func (n *Net) forget(c *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.conns, c)
+	n.conns = slices.DeleteFunc(n.conns, func(other *conn) bool { return other == c })
 }
 
 // Host is one host's view of the network.
@@ -222,7 +227,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	ab, ba := newHalf(n, here.host, there.host), newHalf(n, there.host, here.host)
 	client := &conn{net: n, local: here, remote: there, in: ba, out: ab}
 	server := &conn{net: n, local: there, remote: here, in: ab, out: ba}
-	n.conns[client], n.conns[server] = struct{}{}, struct{}{}
+	n.conns = append(n.conns, client, server)
 	n.mu.Unlock()
 	select {
 	case l.backlog <- server:
