@@ -1,0 +1,306 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/internal/fault"
+)
+
+const smNamespace = " xmlns='urn:xmpp:sm:3'"
+
+// device is an XMPP client with stream management (XEP-0198), configured for one JID of an account.
+type device struct {
+	w       *world
+	account *account // nil for a health probe
+	credentials
+	resource string
+
+	stream     *stream  // nil while disconnected
+	session    *session // nil while logged out
+	connecting bool
+	asleep     bool // it resumes only when it is next used
+	roster     rosterCache
+	archive    archiveCache
+}
+
+// session is the state that a resumption keeps.
+type session struct {
+	id       string
+	handled  int // stanzas from the server
+	acked    int // stanzas that the server has handled
+	unacked  []outgoing
+	heard    time.Time           // when the server last acknowledged, or owed nothing
+	replies  map[string]*element // by stanza ID
+	results  map[string][]*element
+	status   string
+	presence map[string]string // status by full JID
+	rooms    map[string]*occupancy
+	received map[*token]delivery
+}
+
+type outgoing struct {
+	xml   string
+	token *token // may be nil
+}
+
+func (w *world) newDevice(a *account, c credentials, resource string) *device {
+	return &device{w: w, account: a, credentials: c, resource: resource}
+}
+
+func (d *device) jid() string { return userJID(d.name) + "/" + d.resource }
+
+func (d *device) String() string { return fmt.Sprintf("%s of %v", d.jid(), d.account) }
+
+// device returns the device of the enabled account that has a name now, or nil.
+func (w *world) device(name, resource string) *device {
+	a := w.holder(name)
+	if a == nil || !w.facts().enabled(a) {
+		return nil
+	}
+	c := credentials{name, w.facts()[a.fact(passwordFact)]}
+	for _, d := range w.devices {
+		if d.account == a && d.credentials == c && d.resource == resource {
+			return d
+		}
+	}
+	d := w.newDevice(a, c, resource)
+	w.devices = append(w.devices, d)
+	return d
+}
+
+// online is device for a connected one. It makes one attempt to resume or log in.
+func (w *world) online(name, resource string) *device {
+	d := w.device(name, resource)
+	if d == nil {
+		return nil
+	}
+	d.asleep = false
+	await(time.Second, func() bool { return !d.connecting })
+	if d.session != nil {
+		d.reconnect()
+	}
+	if d.session == nil {
+		d.reconnect()
+	}
+	if d.stream == nil {
+		return nil
+	}
+	return d
+}
+
+// reconnect resumes the session, or logs in if there is none, at any ready node.
+func (d *device) reconnect() {
+	if m := pick(d.w.clusterOf(d.account).serving()); m != nil && d.stream == nil && !d.connecting {
+		if err := d.connect(m); err != nil {
+			d.w.notef("%v cannot connect to %s: %v", d, m.Name, err)
+		}
+	}
+}
+
+func (d *device) connect(m *machine) error {
+	d.connecting = true
+	defer func() { d.connecting = false }()
+	first := d.w.oldest
+	s, err := d.w.dial(m, d.credentials, d.resource)
+	if err == errRefused {
+		d.forgetSession()
+	}
+	if err != nil {
+		return err
+	}
+	if d.account != nil && !d.w.versions[first:].any(d.authorized) {
+		d.w.violate("revoked.login", "%s accepted the revoked credentials of %v", m.Name, d)
+	}
+	if d.session != nil {
+		err = d.resume(s)
+	} else {
+		err = d.bind(s)
+	}
+	if err != nil {
+		s.close()
+		return err
+	}
+	_ = s.tcp.SetDeadline(time.Time{})
+	go d.listen(s)
+	return nil
+}
+
+func (d *device) authorized(f facts) bool {
+	return slices.ContainsFunc(d.w.accounts, func(a *account) bool {
+		return (a.is(d.account) || d.account.is(a)) && f.enabled(a) && d.credentials == credentials{f.name(a), f[a.fact(passwordFact)]}
+	})
+}
+
+func (d *device) bind(s *stream) error {
+	if _, err := s.negotiate("<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>"+d.resource+"</resource></bind></iq>", "iq"); err != nil {
+		return err
+	}
+	enabled, err := s.negotiate("<enable"+smNamespace+" resume='true'/>", "enabled")
+	if err != nil {
+		return err
+	}
+	d.w.count("logins")
+	d.stream, d.session = s, &session{id: enabled.Attr("id"), replies: map[string]*element{}, results: map[string][]*element{},
+		presence: map[string]string{}, rooms: map[string]*occupancy{}, received: map[*token]delivery{}}
+	if d.account != nil {
+		d.send("<iq type='set' id='carbons'><enable xmlns='urn:xmpp:carbons:2'/></iq>", nil)
+		d.requestRoster()
+	}
+	d.announce()
+	return nil
+}
+
+func (s *session) resumeRequest() string {
+	return fmt.Sprintf("<resume%s previd='%s' h='%d'/>", smNamespace, s.id, s.handled)
+}
+
+func (d *device) resume(s *stream) error {
+	session := d.session
+	reply, err := s.negotiate(session.resumeRequest(), "resumed")
+	if reply != nil && reply.Name == "failed" {
+		d.forgetSession()
+	}
+	if err != nil || d.session != session {
+		return fmt.Errorf("not resumed: %v", err)
+	}
+	d.w.count("resumptions")
+	d.stream = s
+	d.acknowledged(reply)
+	for _, o := range session.unacked {
+		s.write(o.xml)
+	}
+	s.write("<r" + smNamespace + "/>")
+	if d.roster.pending { // the reply to an IQ can be lost with the connection (availability.md)
+		d.requestRoster()
+	}
+	return nil
+}
+
+func (d *device) listen(s *stream) {
+	for {
+		e, err := s.read()
+		switch {
+		case d.stream != s:
+			return
+		case err != nil || e.Name == "error":
+			d.disconnect()
+			return
+		case e.Name == "a":
+			d.acknowledged(e)
+		case e.Name == "r":
+			s.write(d.session.ack())
+		default:
+			d.session.handled++
+			d.receive(e)
+		}
+	}
+}
+
+func (s *session) ack() string { return fmt.Sprintf("<a%s h='%d'/>", smNamespace, s.handled) }
+
+func (d *device) acknowledged(e *element) {
+	s := d.session
+	h, _ := strconv.Atoi(e.Attr("h"))
+	if h < s.acked || h > s.acked+len(s.unacked) {
+		d.w.violate("loss.count", "%v received h=%d after h=%d, with %d stanzas unacknowledged", d, h, s.acked, len(s.unacked))
+		return
+	}
+	for _, o := range s.unacked[:h-s.acked] {
+		if o.token != nil {
+			o.token.acked, o.token.end = time.Now(), len(d.w.versions)
+		}
+	}
+	s.acked, s.unacked, s.heard = h, s.unacked[h-s.acked:], time.Now()
+}
+
+func (d *device) receive(e *element) {
+	d.w.sighted(d.account, string(e.AppendXML(nil)))
+	if _, awaited := d.session.replies[e.Attr("id")]; awaited {
+		d.session.replies[e.Attr("id")] = e
+	}
+	switch e.Name {
+	case "iq":
+		d.roster.update(e)
+		if kind := e.Attr("type"); kind == "get" || kind == "set" {
+			d.send(string((&element{Name: "iq"}).Set("type", "result").Set("id", e.Attr("id")).Set("to", e.Attr("from")).AppendXML(nil)), nil)
+		}
+	case "presence":
+		d.receivePresence(e)
+	case "message":
+		d.receiveMessage(e)
+	}
+}
+
+// send queues a stanza until it is acknowledged. Without a session it does nothing.
+func (d *device) send(xml string, t *token) {
+	s := d.session
+	if s == nil {
+		return
+	}
+	if s.unacked = append(s.unacked, outgoing{xml, t}); len(s.unacked) == 1 {
+		s.heard = time.Now()
+	}
+	if d.stream != nil {
+		d.stream.write(xml + "<r" + smNamespace + "/>")
+	}
+}
+
+// exchange sends a stanza and waits for one with the same ID. Only a permanent error is certain.
+func (d *device) exchange(id, xml string) (*element, error) {
+	if d == nil || d.stream == nil {
+		return nil, errNotTried
+	}
+	s, stream := d.session, d.stream
+	s.replies[id] = nil
+	defer delete(s.replies, id)
+	d.send(xml, nil)
+	await(clientTimeout, func() bool { return s.replies[id] != nil || d.stream != stream })
+	switch reply := s.replies[id]; {
+	case reply == nil:
+		return nil, fault.New(fault.Timeout, "xmpp", id, "no reply")
+	case reply.Attr("type") != "error":
+		return reply, nil
+	case reply.Child("error").Attr("type") == "wait":
+		return reply, fault.New(fault.Unavailable, "xmpp", id, string(reply.Child("error").AppendXML(nil)))
+	default:
+		return reply, fault.New(fault.NotAllowed, "xmpp", id, string(reply.Child("error").AppendXML(nil)))
+	}
+}
+
+// ask sends an IQ; to may be empty. d may be nil.
+func (d *device) ask(kind, to, payload string) (*element, error) {
+	if d == nil {
+		return nil, errNotTried
+	}
+	id := d.w.unique("q")
+	if to != "" {
+		to = " to='" + to + "'"
+	}
+	return d.exchange(id, fmt.Sprintf("<iq type='%s' id='%s'%s>%s</iq>", kind, id, to, payload))
+}
+
+// supervise gives up a silent connection, and resumes a disconnected session.
+func (d *device) supervise() {
+	if d.session == nil || d.asleep {
+		return
+	}
+	if len(d.session.unacked) > 0 && time.Since(d.session.heard) > clientTimeout {
+		d.disconnect()
+	}
+	if d.stream == nil {
+		go d.reconnect()
+	}
+}
+
+func (d *device) disconnect() {
+	d.stream.close()
+	d.stream = nil
+}
+
+func (d *device) forgetSession() {
+	d.disconnect()
+	d.session = nil
+}

@@ -1,0 +1,167 @@
+package simulation
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/cmd/internal/simulation/datacenter"
+)
+
+// disruption is what the simulation knows about present and past faults.
+type disruption struct {
+	impaired   bool      // a link, disk or clock is faulty
+	changed    time.Time // when a fault last began or ended
+	unsteady   time.Time // when the world was last impaired, or had a node that was neither off nor ready
+	diskFault  time.Time // when a disk was last faulty
+	crashed    time.Time // when a node last crashed or lost its quorum
+	wrongClock *machine
+	smallSkew  time.Duration // twice the largest clock error within clockTolerance so far
+	rebuilding *machine      // it has lost its logs since all nodes were last ready
+}
+
+func (d *disruption) calmFor(period time.Duration) bool { return time.Since(d.unsteady) >= period }
+
+func (d *disruption) disturb() { d.changed, d.unsteady = time.Now(), time.Now() }
+
+// logged receives the nodes' log events.
+func (d *disruption) logged(event string) {
+	switch event {
+	case "process_exited", "log_begins_anew", "session_handover_failed", "isolated", "node_fenced":
+		d.crashed = time.Now()
+	}
+}
+
+// strike applies a momentary fault.
+func (w *world) strike(nodes string, fault func(*machine)) bool {
+	return w.each(nodes, func(m *machine) {
+		w.disturb()
+		fault(m)
+	})
+}
+
+// impair applies a fault that lasts until heal.
+func (w *world) impair(nodes string, fault func(*machine)) bool {
+	return w.strike(nodes, func(m *machine) {
+		w.impaired = true
+		fault(m)
+	})
+}
+
+// heal ends all faults, and starts the machines that the script has stopped.
+func (w *world) heal([]string) bool {
+	stopped := filter(w.machines(), func(m *machine) bool { return !m.Enabled() })
+	if !w.impaired && len(stopped) == 0 {
+		return false
+	}
+	w.repair()
+	for _, m := range stopped {
+		m.Start()
+	}
+	return true
+}
+
+func (w *world) repair() {
+	w.disturb()
+	w.impaired, w.wrongClock = false, nil
+	w.Net.HealAll()
+	w.SetDelay(0, 0)
+	for _, m := range w.machines() {
+		m.Disk = datacenter.Disk{}
+		m.SetClock(0)
+	}
+}
+
+func (w *world) kill(args []string) bool { return w.strike(args[0], (*machine).Kill) }
+
+func (w *world) stop(args []string) bool { return w.strike(args[0], (*machine).Stop) }
+
+func (w *world) start(args []string) bool {
+	return slices.ContainsFunc(w.nodes(args[0]), func(m *machine) bool { return !m.Enabled() }) && w.strike(args[0], (*machine).Start)
+}
+
+// powerOff takes the percentage of unsynchronized writes that survive.
+func (w *world) powerOff(args []string) bool {
+	keep, _ := strconv.Atoi(args[1])
+	return w.each(args[0], func(m *machine) { w.unplug(m, keep) })
+}
+
+func (w *world) unplug(m *machine, keep int) {
+	w.disturb()
+	w.crashed = time.Now()
+	m.PowerOff(keep)
+}
+
+// isolate partitions a set of nodes from all other nodes. Clients still reach them.
+func (w *world) isolate(args []string) bool {
+	inside := w.nodes(args[0])
+	return w.impair(args[0], func(m *machine) {
+		for _, other := range w.machines() {
+			if !slices.Contains(inside, other) {
+				w.Net.Partition([]string{m.IP}, []string{other.IP})
+			}
+		}
+	})
+}
+
+func (w *world) cut(args []string) bool {
+	from, to := pick(w.nodes(args[0])), pick(w.nodes(args[1]))
+	return to != nil && to != from && w.impair(args[0], func(*machine) {
+		if w.Net.Cut(from.IP, to.IP); args[2] == "both" {
+			w.Net.Cut(to.IP, from.IP)
+		}
+	})
+}
+
+// reset closes the TCP connections between two sets of nodes.
+func (w *world) reset(args []string) bool {
+	return w.strike(args[0], func(a *machine) {
+		w.each(args[1], func(b *machine) { w.Net.ResetLink(a.IP, b.IP) })
+	})
+}
+
+// delay adds latency, and as much jitter, to all links.
+func (w *world) delay(args []string) bool {
+	return w.impair("all", func(*machine) { w.SetDelay(duration(args[0]), duration(args[0])) })
+}
+
+func (w *world) stall(args []string) bool {
+	return w.impair(args[0], func(m *machine) { m.Disk.Stalled = true })
+}
+
+func (w *world) slow(args []string) bool {
+	return w.impair(args[0], func(m *machine) { m.Disk.Latency = duration(args[1]) })
+}
+
+// fill takes the MiB that stay free.
+func (w *world) fill(args []string) bool {
+	return w.impair(args[0], func(m *machine) { m.Disk.FreeMiB, _ = strconv.ParseUint(args[1], 10, 64) })
+}
+
+// setClock makes one node's clock wrong. A majority keeps the true time.
+func (w *world) setClock(args []string) bool {
+	return len(w.main.machines) >= 3 && w.impair(args[0], func(m *machine) {
+		if w.wrongClock != nil {
+			w.wrongClock.SetClock(0)
+		}
+		w.wrongClock = m
+		offset := duration(args[1])
+		if m.SetClock(offset); offset.Abs() <= clockTolerance {
+			w.smallSkew = max(w.smallSkew, 2*offset.Abs())
+		}
+	})
+}
+
+// image takes a VM snapshot of every node.
+func (w *world) image([]string) bool { return w.each("all", (*machine).TakeImage) }
+
+// revert rolls back one node of three or more, which loses nothing (disaster-recovery.md).
+func (w *world) revert(args []string) bool {
+	m := pick(w.nodes(args[0]))
+	if m == nil || w.rebuilding != nil || len(w.main.machines) < 3 || !m.Revert() {
+		return false
+	}
+	w.disturb()
+	w.rebuilding, w.crashed = m, time.Now()
+	return true
+}

@@ -1,0 +1,84 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"muster/cmd/internal/simulation/datacenter"
+)
+
+// upload is a file whose upload was acknowledged.
+type upload struct {
+	owner        *account
+	cluster      *cluster
+	url, content string
+	version      int  // the first that has it
+	optional     bool // a recovery or a restore may have lost it
+}
+
+// request sends an HTTPS request to a ready node, whatever host the URL names.
+func (w *world) request(c *cluster, method, url, body string, header http.Header) (*http.Response, string, error) {
+	m := pick(c.serving())
+	if m == nil {
+		return nil, "", errNotTried
+	}
+	transport := &http.Transport{TLSClientConfig: w.Trust, DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return w.Net.Host(datacenter.Workstation).Dial(ctx, m.IP+datacenter.HTTPSPort)
+	}}
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return nil, "", err
+	}
+	if header != nil {
+		r.Header = header
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil {
+		return nil, "", err
+	}
+	defer response.Body.Close()
+	content, err := io.ReadAll(response.Body)
+	w.notef("%s %s at %s: %s", method, url, m.Name, response.Status)
+	if err == nil && response.StatusCode >= http.StatusBadRequest {
+		err = fmt.Errorf("%s: %.200s", response.Status, content)
+	}
+	return response, string(content), err
+}
+
+// upload stores a file by HTTP File Upload (XEP-0363).
+func (w *world) upload(args []string) bool {
+	d, content := w.online(args[0], args[1]), w.unique("content of file ")
+	reply, err := d.ask("get", "upload."+datacenter.Domain, fmt.Sprintf("<request xmlns='urn:xmpp:http:upload:0' filename='file.txt' size='%d'/>", len(content)))
+	if err != nil {
+		return false
+	}
+	put, header, c := reply.Child("slot", "put"), http.Header{}, w.clusterOf(d.account)
+	for _, h := range put.All("header") {
+		header.Set(h.Attr("name"), h.Value())
+	}
+	if _, _, err := w.request(c, http.MethodPut, put.Attr("url"), content, header); err == nil {
+		w.uploads = append(w.uploads, &upload{owner: d.account, cluster: c, url: reply.Child("slot", "get").Attr("url"), content: content, version: len(w.versions)})
+		w.change(func() error { return nil }, func(facts) {}) // gives it a version
+	}
+	return true
+}
+
+// checkFiles checks that a file can be downloaded until its owner is deleted.
+func (w *world) checkFiles(report reporter) {
+	for _, u := range w.uploads {
+		w.count("downloads")
+		_, content, err := w.request(u.cluster, http.MethodGet, u.url, "", nil)
+		switch deleted := w.facts().name(u.owner) == ""; {
+		case err == nil && content != u.content, err != nil && !deleted && !u.optional:
+			report("loss.file", "%s of %v has %q: %v", u.url, u.owner, content, err)
+		case err == nil && deleted && !u.owner.moved:
+			report("revoked.file", "%s can be downloaded after the deletion of %v", u.url, u.owner)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package simulation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+func (w *world) chat(args []string) bool {
+	return args[0] != args[2] && w.online(args[0], args[1]).chat(args[2], "") != nil
+}
+
+// chat sends a new token to a name, with further child elements. d may be nil.
+func (d *device) chat(to, extra string) *token {
+	if d == nil || d.name == to {
+		return nil
+	}
+	t := d.write("chat", userJID(to), extra)
+	t.to = to
+	t.crossing = slices.ContainsFunc(d.w.accounts, func(a *account) bool { return a.moved && (a == t.from || slices.Contains(a.names, to)) })
+	return t
+}
+
+func (d *device) write(kind, to, extra string) *token {
+	t := d.w.newToken(d.account)
+	t.session = d.session
+	d.w.count("messages")
+	d.send(fmt.Sprintf("<message type='%s' id='%s' to='%s'><body>%s</body><origin-id xmlns='urn:xmpp:sid:0' id='%[2]s'/>%[5]s</message>", kind, t.id(), to, t.text(), extra), t)
+	return t
+}
+
+func (w *world) correct(args []string) bool {
+	return w.revise(args[0], "<replace xmlns='urn:xmpp:message-correct:0' id='%s'/>") != nil
+}
+
+func (w *world) retract(args []string) bool {
+	t := w.revise(args[0], "<retract xmlns='urn:xmpp:message-retract:1' id='%s'/>")
+	if t != nil {
+		t.retract = true
+	}
+	return t != nil
+}
+
+// revise changes the latest chat message of any account that had a name. Only its author may succeed.
+func (w *world) revise(name, element string) *token {
+	for _, original := range slices.Backward(w.tokens) {
+		if original.to != "" && original.changes == nil && original.accepted() && slices.Contains(original.from.names, name) {
+			t := w.online(name, "phone").chat(original.to, fmt.Sprintf(element, original.id()))
+			if t != nil {
+				t.changes = original
+			}
+			return t
+		}
+	}
+	return nil
+}
+
+// delivery is a token's first arrival in a session.
+type delivery struct {
+	at       time.Time
+	stanzaID string
+}
+
+func (d *device) receiveMessage(e *element) {
+	if result := e.Child("result"); result != nil {
+		id := result.Attr("queryid")
+		d.session.results[id] = append(d.session.results[id], result)
+		return
+	}
+	t := d.w.tokenOf(e)
+	switch {
+	case t == nil:
+	case e.Attr("type") == "error":
+		t.bounced = t.bounced || d.account == t.from
+	default:
+		d.w.checkAuthor(d.w.violate, d, t, e)
+		t.delivered, t.arrived = true, cmp.Or(t.arrived, len(d.w.versions))
+		d.checkDelivery(t, delivery{time.Now(), e.Child("stanza-id").Attr("id")})
+	}
+}
+
+// checkDelivery checks that a session receives a token once. After a crash or a loss of quorum it may be repeated, with
+// the same ID (messages.md).
+func (d *device) checkDelivery(t *token, now delivery) {
+	first, repeated := d.session.received[t]
+	switch {
+	case !repeated:
+		d.session.received[t] = now
+	case first.stanzaID != now.stanzaID || d.w.crashed.Before(t.sent):
+		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
+	default:
+		d.w.count("excused: repeated after a crash")
+	}
+}
+
+// checkAuthor checks that a chat message is not attributed to a JID that only other accounts had.
+func (w *world) checkAuthor(report reporter, reader *device, t *token, message *element) {
+	for _, name := range aName.values {
+		had := func(a *account) bool { return a.is(t.from) && slices.Contains(a.names, name) }
+		if bare(message.Attr("from")) == userJID(name) && !slices.ContainsFunc(w.accounts, had) {
+			report("leak.author", "%v sees %v as a message from %s", reader, t, userJID(name))
+		}
+	}
+}
+
+// closeTokens decides, in a settled world, which archives must have the new tokens.
+func (w *world) closeTokens() {
+	for _, t := range filter(w.tokens, func(t *token) bool { return !t.audited }) {
+		t.audited, t.end, t.arrived = true, cmp.Or(t.end, len(w.versions)), cmp.Or(t.arrived, len(w.versions))
+		for _, a := range w.accounts {
+			reachable := func(f facts) bool {
+				return f.name(a) == t.to && f.enabled(a) && !f.walled(a, t.from) && !f.blocks(a, t.from)
+			}
+			if t.to != "" && w.transitOf(t).all(reachable) {
+				t.recipient = a
+			}
+		}
+		if t.accepted() && (t.recipient != nil || t.room != "") {
+			w.count("messages that must persist")
+		}
+	}
+}
+
+// checkDelivered checks that each accepted chat message has reached a client, and that no bounced one has.
+func (w *world) checkDelivered(report reporter) {
+	for _, t := range w.tokens {
+		to := t.recipient
+		if to == nil || t.rolledBack || w.versions[t.first:].any(func(f facts) bool { return f.walled(to, t.from) || f.blocks(to, t.from) }) {
+			continue // a new wall or block also stops offline messages
+		}
+		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) {
+			report("loss.delivery", "%v was acknowledged at %s, but neither delivered nor bounced", t, clock(t.acked))
+		}
+		if t.bounced && t.delivered {
+			report("loss.bounce", "%v was both bounced and delivered", t)
+		}
+	}
+}

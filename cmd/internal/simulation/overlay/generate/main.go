@@ -1,0 +1,106 @@
+// Command generate writes edited copies of Go's runtime files, and overlay.json for go test -overlay, to a directory.
+// Usage: generate GOROOT DIRECTORY
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// An edit replaces text that occurs once; "@" in the replacement stands for that text.
+var edits = []struct{ file, text, replacement string }{
+	// Hash keys are fixed. Map order, math/rand, select and timer ties use one stream.
+	{"rand.go", "func bootstrapRand() uint64 {", "@ return simStep;"},
+	{"rand.go", "func rand() uint64 {", "@ return simRand();"},
+	{"select.go", "j := cheaprandn(", "j := randn("},
+	{"time.go", "t.rand = cheaprand()", "t.rand = rand32()"},
+
+	// Neither real time nor the runtime's own goroutines change the order in which the bubble's goroutines run.
+	{"proc.go", "func retake(now int64) uint32 {", "@ return 0;"},
+	{"proc.go", "pp.schedtick%61 == 0", "false"},
+	{"proc.go", "func runqput(pp *p, gp *g, next bool) {", "@ next = next && gp.bubble != nil;"},
+	{"sema.go", "func internal_sync_nanotime() int64 {", "@ return 1;"},
+
+	// Time passes while goroutines wait for a mutex whose holder waits for a stalled disk.
+	{"runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
+		"@ waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"},
+
+	// A goroutine's clock number is in racectx, which only the race detector uses. A timer's is in the top bits of seq.
+	{"proc.go", "newg.bubble = callergp.bubble", "@; newg.racectx = callergp.racectx"},
+	{"time.go", "t.modify(when, period, f, arg, 0)", "t.modify(when, period, f, arg, getg().racectx<<48)"},
+	{"time.go", "\tf(arg, seq, delay)", "clock := simSwap(seq >> 48); @; simSwap(clock)"},
+	{"time.go", "return sec, nsec, 0", "wall := bubble.now + simOffsets[getg().racectx]; return wall / 1e9, int32(wall % 1e9), bubble.now"},
+}
+
+// additions is appended to rand.go.
+const additions = `
+const simStep = 0xa0761d6478bd642f
+
+var simState uint64
+
+//go:nosplit
+func simRand() uint64 {
+	if getg().bubble == nil {
+		return simStep
+	}
+	simState += simStep
+	hi, lo := math.Mul64(simState, simState^0xe7037ed1a0b428db)
+	return hi ^ lo
+}
+
+func simSwap(clock uintptr) (previous uintptr) {
+	previous, getg().racectx = getg().racectx, clock
+	return previous
+}
+
+//go:linkname simSwapClock muster/cmd/internal/simulation/overlay.swapClock
+var simSwapClock = simSwap
+
+//go:linkname simOffsets muster/cmd/internal/simulation/overlay.offsets
+var simOffsets = &[1 << 10]int64{}
+`
+
+func main() {
+	if len(os.Args) != 3 {
+		fmt.Fprintln(os.Stderr, "usage: generate GOROOT DIRECTORY")
+		os.Exit(2)
+	}
+	if err := generate(filepath.Join(os.Args[1], "src", "runtime"), os.Args[2]); err != nil {
+		fmt.Fprintln(os.Stderr, "runtime overlay:", err)
+		os.Exit(1)
+	}
+}
+
+func generate(runtime, dir string) error {
+	texts := map[string]string{}
+	for _, e := range edits {
+		if texts[e.file] == "" {
+			original, err := os.ReadFile(filepath.Join(runtime, e.file))
+			if err != nil {
+				return err
+			}
+			texts[e.file] = string(original)
+		}
+		if n := strings.Count(texts[e.file], e.text); n != 1 {
+			return fmt.Errorf("runtime/%s has %q %d times instead of once; adapt cmd/internal/simulation/overlay/generate to this Go release", e.file, e.text, n)
+		}
+		texts[e.file] = strings.Replace(texts[e.file], e.text, strings.Replace(e.replacement, "@", e.text, 1), 1)
+	}
+	texts["rand.go"] += additions
+	replace := map[string]string{}
+	for name, text := range texts {
+		edited := filepath.Join(dir, name+".overlay")
+		replace[filepath.Join(runtime, name)] = edited
+		if err := os.WriteFile(edited, []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	index, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, "overlay.json"), index, 0o644)
+}

@@ -1,0 +1,82 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+func (d *device) announce() {
+	d.session.status = d.w.unique("status")
+	priority := 0
+	if d.account == nil {
+		priority = -1 // a probe takes no offline messages
+	}
+	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status><priority>%d</priority></presence>", d.session.status, priority), nil)
+}
+
+func (w *world) status(args []string) bool {
+	d := w.online(args[0], args[1])
+	if d != nil {
+		d.announce()
+	}
+	return d != nil
+}
+
+// subscribe requests a presence subscription, which every client approves.
+func (w *world) subscribe(args []string) bool {
+	d := w.online(args[0], "phone")
+	if d != nil && args[0] != args[1] {
+		d.send("<presence type='subscribe' to='"+userJID(args[1])+"'/>", nil)
+	}
+	return d != nil
+}
+
+func (d *device) receivePresence(e *element) {
+	from, s := e.Attr("from"), d.session
+	if room, ok := strings.CutSuffix(bare(from), roomDomain); ok {
+		d.receiveOccupant(room, e)
+		return
+	}
+	switch e.Attr("type") {
+	case "subscribe":
+		d.send("<presence type='subscribed' to='"+from+"'/>", nil)
+	case "":
+		s.presence[from] = e.Value("status")
+	case "unavailable":
+		for known := range s.presence {
+			if known == from || bare(known) == from {
+				delete(s.presence, known)
+			}
+		}
+	case "error":
+		if e.Attr("id") == s.status {
+			s.status = "" // the audit sends it again
+		}
+	}
+}
+
+// checkPresence checks that a device sees the status of exactly those devices to which it is subscribed.
+func (w *world) checkPresence(report reporter, d *device, online []*device) {
+	for _, other := range filter(online, func(other *device) bool { return other != d }) {
+		subscription := d.roster.items[userJID(other.name)].subscription
+		subscribed := subscription == "to" || subscription == "both"
+		status, seen := d.session.presence[other.jid()]
+		switch {
+		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
+			w.count("presence views")
+			if status != other.session.status {
+				report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, other.session.status)
+			}
+		case seen && w.facts().walled(d.account, other.account):
+			report("wall.presence", "%v sees %v as %q", d, other, status)
+		case seen:
+			report("leak.presence", "%v sees %v as %q with the subscription %q", d, other, status, subscription)
+		}
+	}
+	for jid, status := range d.session.presence {
+		if !slices.ContainsFunc(online, func(other *device) bool { return other.jid() == jid }) {
+			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
+		}
+	}
+}

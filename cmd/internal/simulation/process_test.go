@@ -1,0 +1,114 @@
+//go:build sim
+
+package simulation
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/simulation/overlay"
+)
+
+const unitFile = "../../../packaging/muster.service"
+
+// hangLimit ends a run whose virtual clock has stopped, with a stack dump. It allows for the lowest priority on a busy machine.
+const hangLimit = 20 * time.Minute
+
+var runs atomic.Int64
+
+type job struct{ Script, Unit string }
+
+// outcome is the result of a child process.
+type outcome struct {
+	Result
+	trace []byte
+	cpu   time.Duration
+}
+
+// play runs a script in a new process. Its arguments and environment are always the same, since they affect the run.
+func play(t *testing.T, s Script) outcome {
+	t.Helper()
+	if !overlay.Active() {
+		t.Fatal("the simulation needs its runtime overlay: use make sim or .ci/sim")
+	}
+	unit, err := os.ReadFile(unitFile)
+	check(t, err)
+	dir := fmt.Sprintf("%s/muster-sim-%019d-%06d", scratch(), time.Now().UnixNano(), runs.Add(1)) // os.MkdirTemp needs random numbers
+	check(t, os.Mkdir(dir, 0o700))
+	defer os.RemoveAll(dir)
+	s.Expect = nil
+	request, err := json.Marshal(job{s.String(), string(unit)})
+	check(t, err)
+	self, err := os.Executable()
+	check(t, err)
+
+	ctx, cancel := context.WithTimeout(t.Context(), hangLimit)
+	defer cancel()
+	var stdout, stderr bytes.Buffer
+	child := exec.CommandContext(ctx, self, "-test.run=^TestChild$")
+	child.Dir, child.Env = dir, append([]string{"MUSTER_SIM_CHILD=1", "TMPDIR=."}, overlay.Environment...)
+	child.Stdin, child.Stdout, child.Stderr = bytes.NewReader(request), &stdout, &stderr
+	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) }
+	check(t, child.Start())
+	err = child.Wait()
+	o := outcome{trace: stderr.Bytes(), cpu: child.ProcessState.UserTime() + child.ProcessState.SystemTime()}
+	if err != nil || json.Unmarshal(stdout.Bytes(), &o.Result) != nil {
+		_, cause, _ := strings.Cut(stderr.String(), "panic: ")
+		o.Played, o.Violations = s, []Violation{{"state.crash", fmt.Sprintf("the process failed: %v: %.2000s%s", err, cause, &stdout)}}
+	}
+	return o
+}
+
+// scratch prefers a directory in memory. Containers often have too small a one.
+func scratch() string {
+	var fs syscall.Statfs_t
+	if syscall.Statfs("/dev/shm", &fs) == nil && fs.Bavail*uint64(fs.Bsize) > 2<<30 {
+		return "/dev/shm"
+	}
+	return os.TempDir()
+}
+
+// TestChild is the process that play starts.
+func TestChild(t *testing.T) {
+	if os.Getenv("MUSTER_SIM_CHILD") == "" {
+		t.Skip("only other tests start it")
+	}
+	request, err := io.ReadAll(os.Stdin)
+	check(t, err)
+	var j job
+	check(t, json.Unmarshal(request, &j))
+	script, err := Parse(j.Script)
+	check(t, err)
+	unit, err := datacenter.ParseUnit(j.Unit)
+	check(t, err)
+	cryptotest.SetGlobalRandom(t, script.Seed)
+	synctest.Test(t, func(t *testing.T) {
+		trace := bufio.NewWriter(os.Stderr)
+		Play(script, unit, trace, func(r Result) {
+			check(t, trace.Flush())
+			check(t, json.NewEncoder(os.Stdout).Encode(r))
+			os.Exit(0)
+		})
+	})
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,118 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Step is a verb with its arguments.
+type Step []string
+
+// String returns the step as a line of a script.
+func (s Step) String() string { return strings.Join(s, " ") }
+
+// action returns the step without a leading "after DURATION".
+func (s Step) action() Step {
+	if s[0] == "after" && len(s) > 2 {
+		return s[2:]
+	}
+	return s
+}
+
+// Script describes a world and what happens in it. An audit follows the last step.
+type Script struct {
+	Seed    uint64 // of the network's jitter and of crypto/rand
+	Nodes   int
+	Witness bool // in addition to Nodes
+	Peer    bool // a peer cluster with one node
+	Expect  *KnownFault
+	Steps   []Step
+}
+
+// KnownFault marks a script as an expected failure: "expect CHECK[,CHECK...] after VERB[,VERB...]".
+type KnownFault struct {
+	Checks []string // the script must break the first; random seeds show the same fault by any of them
+	Verbs  []string // the fault does not occur without one of these
+}
+
+// String returns the text that Parse reads.
+func (s Script) String() string {
+	text := fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes)
+	if s.Witness {
+		text += "witness\n"
+	}
+	if s.Peer {
+		text += "peer\n"
+	}
+	if s.Expect != nil {
+		text += fmt.Sprintf("expect %s after %s\n", strings.Join(s.Expect.Checks, ","), strings.Join(s.Expect.Verbs, ","))
+	}
+	for _, step := range s.Steps {
+		text += step.String() + "\n"
+	}
+	return text
+}
+
+// Without returns the script without the steps that have one of the verbs.
+func (s Script) Without(verbs ...string) Script {
+	s.Steps = filter(s.Steps, func(step Step) bool { return !slices.Contains(verbs, step.action()[0]) })
+	return s
+}
+
+// Parse reads a script. Letter case and empty lines are ignored, and # starts a comment.
+func Parse(text string) (Script, error) {
+	s := Script{Seed: 1, Nodes: 3}
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(strings.ToLower(line)); len(words) > 0 {
+			if err := s.parseLine(words); err != nil {
+				return s, fmt.Errorf("line %d, %q: %w", i+1, strings.TrimSpace(line), err)
+			}
+		}
+	}
+	return s, nil
+}
+
+func (s *Script) parseLine(words []string) (err error) {
+	switch {
+	case words[0] == "seed" && len(words) == 2:
+		s.Seed, err = strconv.ParseUint(words[1], 10, 64)
+	case words[0] == "nodes" && len(words) == 2:
+		if s.Nodes, err = strconv.Atoi(words[1]); s.Nodes < 1 || s.Nodes > maxNodes {
+			err = fmt.Errorf("a cluster has 1 to %d nodes", maxNodes)
+		}
+	case words[0] == "witness" && len(words) == 1:
+		s.Witness = true
+	case words[0] == "peer" && len(words) == 1:
+		s.Peer = true
+	case words[0] == "expect" && len(words) == 4 && words[2] == "after":
+		s.Expect = &KnownFault{strings.Split(words[1], ","), strings.Split(words[3], ",")}
+	default:
+		s.Steps, err = append(s.Steps, words), Step(words).validate()
+	}
+	return err
+}
+
+func (s Step) validate() error {
+	if action := s.action(); len(action) < len(s) {
+		if v := verbNamed(action[0]); !aDuration.accepts(s[1]) || v == nil || v.traits&concurrent == 0 {
+			return fmt.Errorf("%s takes a duration, and a fault or a client's step", s[0])
+		}
+		return action.validate()
+	}
+	v := verbNamed(s[0])
+	if v == nil {
+		return fmt.Errorf("unknown verb %q; see cmd/internal/simulation/verbs.go", s[0])
+	}
+	if len(s)-1 != len(v.args) {
+		return fmt.Errorf("%s takes %d arguments", v.name, len(v.args))
+	}
+	for i, arg := range v.args {
+		if !arg.accepts(s[i+1]) {
+			return fmt.Errorf("argument %d must be like %s", i+1, strings.Join(slices.Compact(slices.Clone(arg.values)), " or "))
+		}
+	}
+	return nil
+}

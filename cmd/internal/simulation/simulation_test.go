@@ -1,0 +1,207 @@
+//go:build sim
+
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var (
+	fromFlag   = flag.Uint64("from", 1, "the first seed")
+	seedsFlag  = flag.Uint64("seeds", 3, "the number of seeds")
+	scriptFlag = flag.String("script", "", "play this file instead of those in testdata")
+	shrinkFlag = flag.String("shrink", "first", "what to shrink: the first failure, none, or the first failure of a named check")
+	strictFlag = flag.Bool("strict", false, "let seeds fail on known faults too")
+	outFlag    = flag.String("out", os.TempDir(), "the directory for scripts and traces")
+)
+
+func load(t *testing.T, path string) Script {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	check(t, err)
+	s, err := Parse(string(text))
+	if err != nil {
+		t.Fatalf("%s: %v", path, err)
+	}
+	return s
+}
+
+func scriptFiles(t *testing.T) []string {
+	paths, _ := filepath.Glob("testdata/scripts/*.sim")
+	return paths
+}
+
+func nameOf(path string) string { return strings.TrimSuffix(filepath.Base(path), ".sim") }
+
+// TestScripts plays the regression tests and the expected failures.
+func TestScripts(t *testing.T) {
+	paths := scriptFiles(t)
+	if *scriptFlag != "" {
+		paths = []string{*scriptFlag}
+	}
+	for _, path := range paths {
+		t.Run(nameOf(path), func(t *testing.T) {
+			t.Parallel()
+			s := load(t, path)
+			o := play(t, s)
+			if *scriptFlag != "" {
+				fmt.Printf("%d of %d steps applied in %v; digest %s; trace in %s\n", len(o.Played.Steps), len(s.Steps), o.Elapsed.Round(time.Second), o.Digest, save(t, nameOf(path)+".trace", o.trace))
+			}
+			switch unexpected := slices.ContainsFunc(o.Violations, func(v Violation) bool { return s.Expect == nil || !slices.Contains(s.Expect.Checks, v.Check) }); {
+			case unexpected:
+				fail(t, nameOf(path), s, o)
+			case s.Expect != nil && !o.Broke(s.Expect.Checks[0]):
+				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
+			case s.Expect != nil:
+				fmt.Printf("expected failure: %s (%s)\n", nameOf(path), s.Expect.Checks[0])
+			}
+		})
+	}
+}
+
+// TestSeeds plays random scripts. One that meets a known fault is played again without the verbs that cause it.
+func TestSeeds(t *testing.T) {
+	known := map[string]*KnownFault{}
+	for _, path := range scriptFiles(t) {
+		if s := load(t, path); s.Expect != nil && !*strictFlag {
+			known[nameOf(path)] = s.Expect
+		}
+	}
+	total := tally{kinds: map[string]int{}, counts: map[string]int{}}
+	var next atomic.Uint64
+	t.Run("worker", func(t *testing.T) {
+		for range *seedsFlag {
+			t.Run("", func(t *testing.T) {
+				t.Parallel()
+				playSeed(t, *fromFlag+next.Add(1)-1, known, &total)
+			})
+		}
+	})
+	total.print()
+}
+
+func playSeed(t *testing.T, seed uint64, known map[string]*KnownFault, total *tally) {
+	for s := Generate(seed); ; {
+		o := play(t, s)
+		total.add(o)
+		if len(o.Violations) == 0 {
+			fmt.Printf("seed %d: passed (%d steps, %v, %.1f s of CPU)\n", seed, len(o.Played.Steps), o.Elapsed.Round(time.Second), o.cpu.Seconds())
+			return
+		}
+		name := explain(o.Result, known)
+		if name == "" {
+			fail(t, fmt.Sprint("seed-", seed), s, o)
+			return
+		}
+		fmt.Printf("seed %d: %s resembles the known fault %s; repeating without %v\n", seed, o.checks(), name, known[name].Verbs)
+		s = s.Without(known[name].Verbs...)
+	}
+}
+
+// explain returns a known fault that can cause a violation, or "" unless each violation has one.
+func explain(r Result, known map[string]*KnownFault) (cause string) {
+	names := slices.Sorted(maps.Keys(known))
+	for _, v := range slices.Backward(r.Violations) {
+		i := slices.IndexFunc(names, func(name string) bool {
+			return slices.Contains(known[name].Checks, v.Check) && len(r.Played.Without(known[name].Verbs...).Steps) < len(r.Played.Steps)
+		})
+		if i < 0 {
+			return ""
+		}
+		cause = names[i]
+	}
+	return cause
+}
+
+func (r Result) checks() (names []string) {
+	for _, v := range r.Violations {
+		names = append(names, v.Check)
+	}
+	return names
+}
+
+// shrunk is set by the only failure that is shrunk, which takes minutes.
+var shrunk atomic.Bool
+
+// fail saves a failing script, under comments that name the broken invariants.
+func fail(t *testing.T, name string, s Script, o outcome) {
+	t.Fail()
+	report := func(name string) string {
+		text := ""
+		for _, v := range o.Violations {
+			text += fmt.Sprintf("# %s %s\n", v.Check, strings.ReplaceAll(v.Text, "\n", "\n# "))
+		}
+		fmt.Printf("FAIL %s: script %s, trace %s\n%s", name, save(t, name+".sim", []byte(text+s.String())), save(t, name+".trace", o.trace), text)
+		return s.String()
+	}
+	report(name)
+	broken := *shrinkFlag
+	if broken == "first" {
+		broken = o.Violations[0].Check
+	}
+	if !o.Broke(broken) || shrunk.Swap(true) {
+		return
+	}
+	s = Shrink(s, func(candidate Script) (Script, bool) {
+		tried := play(t, candidate)
+		if tried.Broke(broken) {
+			o = tried
+			fmt.Printf("%s: %d steps still break %s\n", name, len(candidate.Steps), broken)
+		}
+		return tried.Played, tried.Broke(broken)
+	})
+	fmt.Print(report(name + "-short"))
+}
+
+func save(t *testing.T, name string, content []byte) string {
+	path := filepath.Join(*outFlag, name)
+	check(t, os.WriteFile(path, content, 0o644))
+	return path
+}
+
+type tally struct {
+	sync.Mutex
+	runs          int
+	cpu           time.Duration
+	kinds, counts map[string]int
+}
+
+func (a *tally) add(o outcome) {
+	a.Lock()
+	defer a.Unlock()
+	a.runs++
+	a.cpu += o.cpu
+	for kind, n := range o.Kinds {
+		a.kinds[kind] += n
+	}
+	for what, n := range o.Counts {
+		a.counts[what] += n
+	}
+}
+
+func (a *tally) print() {
+	fmt.Printf("%d seeds in %d runs, %.1f s of CPU per seed, %d entry kinds\n", *seedsFlag, a.runs, a.cpu.Seconds()/float64(*seedsFlag), len(a.kinds))
+	for _, what := range slices.Sorted(maps.Keys(a.counts)) {
+		if !strings.HasPrefix(what, "step ") {
+			fmt.Printf("%8d %s\n", a.counts[what], what)
+		}
+	}
+}
+
+// TestRunsRepeat fails if a Go release, a library or the product has added a source of nondeterminism.
+func TestRunsRepeat(t *testing.T) {
+	s := Generate(*fromFlag)
+	if first, second := play(t, s), play(t, s); first.Digest != second.Digest || first.Digest == "" {
+		t.Errorf("two runs differ: compare %s and %s", save(t, "first.trace", first.trace), save(t, "second.trace", second.trace))
+	}
+}

@@ -1,0 +1,111 @@
+package simulation
+
+import (
+	"fmt"
+	"time"
+
+	"muster/cmd/internal/node"
+	"muster/cmd/internal/simulation/datacenter"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/replication"
+)
+
+const watchInterval = 250 * time.Millisecond
+
+// The time that a confirmed change may take to reach all nodes while there is no fault.
+const (
+	localLag = 50 * time.Millisecond
+	peerLag  = 3 * time.Second
+)
+
+func logsOf(n *node.Node) [2]*replication.Group {
+	return [2]*replication.Group{n.Group(), n.Messages()}
+}
+
+// watch runs the checks that apply at all times.
+func (w *world) watch() {
+	for {
+		time.Sleep(watchInterval)
+		w.observe()
+		for _, c := range w.clusters() {
+			for _, m := range c.machines {
+				w.checkReadiness(c, m)
+			}
+		}
+		for _, d := range w.devices {
+			d.supervise()
+		}
+	}
+}
+
+// observe updates the state of all machines, and what the model derives from it.
+func (w *world) observe() {
+	steady := !w.impaired
+	for _, c := range w.clusters() {
+		for _, m := range c.machines {
+			m.ready, m.reason = m.Ready()
+			m.leader = false
+			m.Inspect(func(n *node.Node) { w.observeNode(c, m, n) })
+			steady = steady && (m.ready || m.leaving || !m.Enabled() && !m.Running())
+			if m.Disk != (datacenter.Disk{}) {
+				w.diskFault = time.Now()
+			}
+		}
+		steady = steady && len(c.serving()) > 0
+	}
+	if !steady {
+		w.unsteady = time.Now()
+	}
+	w.expireTokens()
+	lag := localLag
+	if w.peer != nil {
+		lag = peerLag
+	}
+	for _, next := range w.inForce()[1:] {
+		if next.confirmed.IsZero() || time.Since(next.confirmed) < lag || !w.calmFor(max(lag, time.Second)) {
+			break
+		}
+		w.oldest++
+	}
+	for _, t := range w.tokens {
+		if t.index == 0 && !t.acked.IsZero() && (!t.crossing || t.delivered) {
+			t.index = w.main.committed[messageLog]
+		}
+	}
+}
+
+func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
+	m.leader = n.Group().IsLeader()
+	for i, g := range logsOf(n) {
+		m.applied[i], c.committed[i] = g.Applied(), max(c.committed[i], g.Commit())
+		if m.applied[i] <= c.counted[i] {
+			continue
+		}
+		// The error says that a snapshot has replaced the records, which are then not counted.
+		_ = g.ReadCommitted(max(c.counted[i]+1, g.Status().FirstLog), m.applied[i], func(r replication.Record) bool {
+			entries, _ := log.Decode(r.Data) // Raft's own records have none
+			for _, e := range entries {
+				w.result.Kinds[e.Kind.String()]++
+			}
+			return true
+		})
+		c.counted[i] = m.applied[i]
+	}
+	if isolated, _ := n.Router().Isolated(); m.ready && !isolated && len(w.inForce()) == 1 {
+		w.checkHomes(c, m, n)
+	}
+}
+
+// checkHomes checks that no two nodes are an account's home node in the same epoch.
+func (w *world) checkHomes(c *cluster, m *machine, n *node.Node) {
+	for _, a := range filter(w.accounts, w.facts().enabled) {
+		if home, ok := n.Router().HomeOf(jid.MustParse(w.jid(a))); ok && home.Node == n.Identity().NodeID && home.Epoch != 0 {
+			key := fmt.Sprintf("account %d in epoch %d", a.number, home.Epoch)
+			if other := c.homes[key]; other != nil && other != m {
+				w.violate("state.home", "both %s and %s are the home node of %s", other.Name, m.Name, key)
+			}
+			c.homes[key] = m
+		}
+	}
+}
