@@ -81,7 +81,7 @@ func (w *world) readArchive(report reporter, d *device, owner string, required f
 		for _, earlier := range found {
 			if earlier == t {
 				report("loss.duplicate", "%v finds %v twice in the archive", d, t)
-			} else if earlier.session == t.session && earlier.to == t.to && earlier.number > t.number && d.account.keepsOrder() {
+			} else if earlier.session == t.session && earlier.to == t.to && earlier.number > t.number && !d.account.transferred() { // moving-users.md: offline messages get a new position
 				report("loss.order", "%v finds %v before %v in the archive", d, earlier, t)
 			}
 		}
@@ -98,9 +98,6 @@ func (w *world) readArchive(report reporter, d *device, owner string, required f
 	}
 	return found
 }
-
-// keepsOrder is false if offline messages may have got a new position (moving-users.md, migration.md).
-func (a *account) keepsOrder() bool { return !a.moved && a.origin == nil }
 
 // checkText checks that a message changes if, and only if, its author has changed it.
 func (w *world) checkText(report reporter, d *device, t *token, text string) {

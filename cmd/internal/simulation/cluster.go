@@ -30,6 +30,7 @@ type cluster struct {
 // machine is a member of a cluster, with its state at the last observation.
 type machine struct {
 	*datacenter.Machine
+	cluster *cluster
 	ready   bool
 	reason  string
 	leader  bool
@@ -99,7 +100,7 @@ func (w *world) each(arg string, fn func(*machine)) bool {
 
 func (w *world) newMachine(c *cluster) *machine {
 	c.installed++
-	return &machine{Machine: w.NewMachine(fmt.Sprint(c.name, c.installed))}
+	return &machine{cluster: c, Machine: w.NewMachine(fmt.Sprint(c.name, c.installed))}
 }
 
 // settings shorten delays to the scale of a script, and let a node that was away need a snapshot.
@@ -182,8 +183,8 @@ func (w *world) unsettled() (waiting []string) {
 		staying := filter(c.machines, func(m *machine) bool { return !m.leaving })
 		voters := len(staying) - 1 + len(staying)%2
 		for _, m := range staying {
-			if m.drained && m.Do("node.drain-cancel", input{"Name": m.Name}, nil) == nil {
-				m.drained = false
+			if m.drained && !m.ready { // a delayed request can start a drain at any time
+				_ = m.Do("node.drain-cancel", input{"Name": m.Name}, nil)
 			}
 			if !m.ready {
 				waiting = append(waiting, m.Name+": "+m.reason)

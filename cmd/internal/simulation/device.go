@@ -29,6 +29,7 @@ type device struct {
 // session is the state that a resumption keeps.
 type session struct {
 	id       string
+	cluster  *cluster
 	handled  int // stanzas from the server
 	acked    int // stanzas that the server has handled
 	unacked  []outgoing
@@ -143,7 +144,7 @@ func (d *device) bind(s *stream) error {
 		return err
 	}
 	d.w.count("logins")
-	d.stream, d.session = s, &session{id: enabled.Attr("id"), replies: map[string]*element{}, results: map[string][]*element{},
+	d.stream, d.session = s, &session{id: enabled.Attr("id"), cluster: s.cluster, replies: map[string]*element{}, results: map[string][]*element{},
 		presence: map[string]string{}, rooms: map[string]*occupancy{}, received: map[*token]delivery{}}
 	if d.account != nil {
 		d.send("<iq type='set' id='carbons'><enable xmlns='urn:xmpp:carbons:2'/></iq>", nil)

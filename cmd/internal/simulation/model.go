@@ -27,6 +27,9 @@ func (a *account) String() string {
 // is reports whether the account is other, or was imported from it.
 func (a *account) is(other *account) bool { return a != nil && (a == other || a.origin.is(other)) }
 
+// transferred reports whether the account's data was ever moved or imported.
+func (a *account) transferred() bool { return a.moved || a.origin != nil }
+
 // fact is a key of facts. Its kind says which other fields it has.
 type fact struct {
 	kind   factKind

@@ -70,7 +70,7 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			}
 		case seen && w.facts().walled(d.account, other.account):
 			report("wall.presence", "%v sees %v as %q", d, other, status)
-		case seen:
+		case seen && !slices.Contains(d.account.blocked, other.account): // XEP-0191 leaves the blocking user's view to the client
 			report("leak.presence", "%v sees %v as %q with the subscription %q", d, other, status, subscription)
 		}
 	}

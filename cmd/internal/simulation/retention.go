@@ -69,12 +69,14 @@ func (w *world) searchRecord(report reporter, c *cluster, participant string) (a
 // checkRecord checks that the sender's cluster has recorded each message once, and finds it by either participant.
 func (w *world) checkRecord(report reporter, c *cluster) {
 	required := filter(w.tokens, func(t *token) bool {
-		return t.cluster == c && t.accepted() && !t.recordExpired && (t.recipient != nil || t.room != "")
+		return t.accepted() && t.session.cluster == c && !t.recordExpired && (t.recipient != nil || t.room != "")
 	})
 	records := w.searchRecord(report, c, "")
 	for _, t := range required {
 		found := filter(records, func(r record) bool { return r.Body == t.text() && r.Type != "stopped-wall" })
-		if len(found) != 1 {
+		if len(found) > 1 && w.copiedByHold(t) {
+			w.count("excused: copied again for a legal hold")
+		} else if len(found) != 1 {
 			report("loss.record", "the compliance record of %s has %v %d times: %v", c.name, t, len(found), found)
 			continue
 		}
@@ -88,4 +90,10 @@ func (w *world) checkRecord(report reporter, c *cluster) {
 			}
 		}
 	}
+}
+
+// copiedByHold reports whether a token may have arrived as history, which a hold records as it is stored (compliance.md).
+func (w *world) copiedByHold(t *token) bool {
+	arrived := func(a *account) bool { return a.transferred() && (a.is(t.from) || a.is(t.recipient)) }
+	return slices.ContainsFunc(w.accounts, arrived) && w.versions.any(func(f facts) bool { return slices.ContainsFunc(w.accounts, f.holds) })
 }

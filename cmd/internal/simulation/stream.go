@@ -28,6 +28,7 @@ type credentials struct{ name, password string }
 type stream struct {
 	w       *world
 	label   string
+	cluster *cluster
 	tcp     net.Conn
 	conn    *tls.Conn
 	decoder *xml.Decoder
@@ -41,7 +42,7 @@ func (w *world) dial(m *machine, c credentials, resource string) (*stream, error
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{w: w, label: fmt.Sprintf("%s/%s at %s", c.name, resource, m.Name), tcp: tcp, conn: tls.Client(tcp, w.Trust)}
+	s := &stream{w: w, cluster: m.cluster, label: fmt.Sprintf("%s/%s at %s", c.name, resource, m.Name), tcp: tcp, conn: tls.Client(tcp, w.Trust)}
 	s.decoder = xml.NewDecoder(s.conn)
 	_ = tcp.SetDeadline(time.Now().Add(clientTimeout))
 	if err := s.authenticate(c); err != nil {

@@ -13,8 +13,7 @@ type token struct {
 	number  int
 	from    *account
 	session *session
-	cluster *cluster // the sender's
-	to      string   // a chat's recipient, by name
+	to      string // a chat's recipient, by name
 	room    string
 	changes *token // the message that it corrects or retracts
 	retract bool
@@ -48,7 +47,7 @@ func (t *token) String() string {
 func (t *token) accepted() bool { return !t.acked.IsZero() && !t.bounced && !t.rolledBack }
 
 func (w *world) newToken(from *account) *token {
-	t := &token{number: len(w.tokens), from: from, cluster: w.clusterOf(from), sent: time.Now(), first: w.oldest}
+	t := &token{number: len(w.tokens), from: from, sent: time.Now(), first: w.oldest}
 	w.tokens = append(w.tokens, t)
 	return t
 }
