@@ -44,9 +44,15 @@ func matching(pattern, values string) *argument {
 	return &argument{strings.Fields(values), regexp.MustCompile("^(" + pattern + ")$").MatchString}
 }
 
-func durations(values string) *argument {
-	return &argument{strings.Fields(values), func(s string) bool { _, err := time.ParseDuration(s); return err == nil }}
+func durations(least, most time.Duration, values string) *argument {
+	return &argument{strings.Fields(values), func(s string) bool {
+		d, err := time.ParseDuration(s)
+		return err == nil && d >= least && d <= most
+	}}
 }
+
+// maxWait and maxPeriod limit the durations that pass during a step, and all others.
+const maxWait, maxPeriod = 15 * time.Minute, 100_000 * time.Hour
 
 func (a *argument) accepts(value string) bool {
 	return slices.Contains(a.values, value) || a.valid != nil && a.valid(value)
@@ -70,8 +76,8 @@ var (
 	yesOrNo   = oneOf("yes yes yes no")
 	aNode     = matching(`n\d`, "n1 n2 n3 leader follower")
 	someNodes = matching(`n\d(,n\d)*`, "n1 n2 n3 leader follower peer n1,n2 n1,n3 n2,n3 followers all")
-	aDuration = durations("200ms 500ms 1s 1s 2s 2s 4s 8s 25s")
-	aMoment   = durations("59ms 60ms 61ms 62ms 64ms 70ms 150ms") // around stepPause, so during the next step
+	aDuration = durations(0, maxWait, "200ms 500ms 1s 1s 2s 2s 4s 8s 25s")
+	aMoment   = durations(0, maxWait, "59ms 60ms 61ms 62ms 64ms 70ms 150ms") // around stepPause, so during the next step
 )
 
 func takes(args ...*argument) []*argument { return args }
@@ -94,7 +100,7 @@ func init() {
 			{"logout", 2, concurrent, takes(aUser, aDevice), (*world).logout},
 			{"drop", 2, concurrent, takes(aUser, aDevice), (*world).drop},
 			{"resume", 3, concurrent, takes(aUser, aDevice, oneOf("overlapping abandoned")), (*world).resume},
-			{"chatter", 2, concurrent, takes(durations("1s 3s")), (*world).chatter},
+			{"chatter", 2, concurrent, takes(durations(0, maxWait, "1s 3s")), (*world).chatter},
 		}},
 		{"content", []verb{
 			{"correct", 2, 0, takes(aUser), (*world).correct},
@@ -130,7 +136,7 @@ func init() {
 			{"config-apply", 2, 0, nil, (*world).configApply},
 		}},
 		{"retention", []verb{
-			{"retain", 1, preparing, takes(oneOf("archive.max_age compliance.retention"), durations("0s 20s 1h 720h")), (*world).retain},
+			{"retain", 1, preparing, takes(oneOf("archive.max_age compliance.retention"), durations(0, maxPeriod, "0s 20s 1h 720h")), (*world).retain},
 			{"hold", 1, preparing, takes(aUser, yesOrNo), (*world).hold},
 		}},
 		{"peer", []verb{
@@ -164,15 +170,15 @@ func init() {
 			{"isolate", 2, disrupting, takes(someNodes), (*world).isolate},
 			{"cut", 2, disrupting, takes(aNode, aNode, oneOf("both one-way")), (*world).cut},
 			{"reset", 1, concurrent, takes(someNodes, someNodes), (*world).reset},
-			{"delay", 1, concurrent, takes(durations("2ms 20ms 40ms")), (*world).delay},
+			{"delay", 1, concurrent, takes(durations(0, maxWait, "2ms 20ms 40ms")), (*world).delay},
 		}},
 		{"disks", []verb{
 			{"stall", 1, disrupting, takes(someNodes), (*world).stall},
-			{"slow", 1, disrupting, takes(someNodes, durations("20ms 100ms 600ms")), (*world).slow},
+			{"slow", 1, disrupting, takes(someNodes, durations(0, maxWait, "20ms 100ms 600ms")), (*world).slow},
 			{"fill", 2, disrupting, takes(someNodes, matching(`[1-9]\d{0,5}`, "200 100 30")), (*world).fill},
 		}},
 		{"clocks", []verb{
-			{"clock", 2, disrupting, takes(aNode, durations("5s -5s 9h -9h 1000h -1000h")), (*world).setClock},
+			{"clock", 2, disrupting, takes(aNode, durations(-maxPeriod, maxPeriod, "5s -5s 9h -9h 1000h -1000h")), (*world).setClock},
 		}},
 	}
 }
@@ -211,4 +217,4 @@ func (w *world) background(fn func()) {
 	}()
 }
 
-func (w *world) awaitBackground() { await(time.Hour, func() bool { return w.scheduled == 0 }) }
+func (w *world) awaitBackground() { await(stepLimit, func() bool { return w.scheduled == 0 }) }

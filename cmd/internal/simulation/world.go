@@ -40,6 +40,9 @@ var epoch = time.Date(2027, time.March, 1, 9, 0, 0, 0, time.UTC)
 // stepPause separates two steps. The verb "after" makes steps overlap.
 const stepPause = 60 * time.Millisecond
 
+// stepLimit ends a run in which a step hangs, in virtual time.
+const stepLimit = 20 * time.Minute
+
 // world is one run.
 type world struct {
 	*datacenter.Datacenter
@@ -99,6 +102,7 @@ func collectGarbage() {
 
 // play reports whether the step applied.
 func (w *world) play(step Step) bool {
+	defer time.AfterFunc(stepLimit, func() { panic(fmt.Sprintf("the step %q has not ended after %v", step, stepLimit)) }).Stop()
 	w.observe()
 	w.notef("step: %s", step)
 	applied := verbNamed(step[0]).play(w, step[1:])

@@ -29,13 +29,18 @@ func (n network) host() (string, error) {
 	}
 }
 
-func (n network) Dial(ctx context.Context, _ *net.Dialer, kind, address string) (net.Conn, error) {
+func (n network) Dial(ctx context.Context, d *net.Dialer, kind, address string) (net.Conn, error) {
 	host, err := n.host()
 	if err != nil {
 		return nil, err
 	}
 	if kind == "unix" {
 		address = host + adminPort
+	}
+	if d.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d.Timeout)
+		defer cancel()
 	}
 	conn, err := n.Net.Host(host).Dial(ctx, address)
 	if _, died := n.host(); err == nil && died != nil {
