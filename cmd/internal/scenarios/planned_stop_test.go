@@ -35,6 +35,7 @@ type managedConn struct {
 	unacked   []*stanza.Packet
 	frozen    bool
 	ambiguous bool
+	ended     stanza.StreamCondition
 }
 
 func (c *managedConn) Deliver(p *stanza.Packet) error {
@@ -47,8 +48,13 @@ func (c *managedConn) Deliver(p *stanza.Packet) error {
 	return nil
 }
 
-func (*managedConn) End(stanza.StreamCondition, string) {}
-func (*managedConn) Suspend()                           {}
+func (c *managedConn) End(cond stanza.StreamCondition, _ string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = cond
+}
+
+func (*managedConn) Suspend() {}
 
 func (c *managedConn) Freeze() (router.Unacked, bool) {
 	c.mu.Lock()

@@ -3,14 +3,14 @@
 // Invariants: a roster's version is the log index of its last visible change, including changes to directory display
 // names. Clients receive it prefixed with the cluster's incarnation, because an index from before a restore is
 // meaningless afterwards. Pushes are generated only from the change feed, on the node of the user's actor, so a change
-// made on any node through any interface reaches every client that fetched the roster, once and in log order. A contact
+// made on any node through any interface reaches every client that fetched the roster, in log order. After a
+// resumption at another node, pushes that the client has not answered are repeated, or the session is ended. A contact
 // that has only requested a subscription is never listed.
 //
 // Scenario tests are in feature/contacts/roster/testdata.
 package roster
 
 import (
-	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -27,6 +27,7 @@ import (
 // mark is set on a session whose client fetched the roster and wants pushes
 // (an "interested resource"). Its value is the last version that was sent; a
 // session that moves to a new home takes it along, and gets what it missed.
+// What the client is known to have received is in unansweredAttr.
 const mark = "interested"
 
 // Feature serves rosters.
@@ -34,6 +35,8 @@ type Feature struct {
 	reg *router.Registry
 
 	importPeers ImportPeers
+
+	groupRevision uint64 // the last one of the log record that the change feed is reporting; used only by its goroutine
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -60,6 +63,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Rosters, f.changed)
 	reg.Watch(user.Table, f.userChanged)
 	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
+	reg.FilterOut(observeReply)
 	reg.OnBind(catchUp)
 	return nil
 }
@@ -84,10 +89,10 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 	have, versioned := el.LookupAttr("ver") // ver='' asks for versioning without having anything
 	if since, ok := known(c.State(), have); versioned && ok && since.groups == now.groups {
 		if deltas, ok := state.Changed(c.State(), c.User(), since.items); ok {
-			now.names = since.names
-			if interested(c, iq, now) {
+			if interested(c, iq, since) {
+				clearUnanswered(c) // the client has stated what it has
 				c.Reply(iq.Result(nil))
-				update(c, deltas, since)
+				pushNames(c, pushDeltas(c, deltas, since))
 			}
 			return
 		}
@@ -114,18 +119,6 @@ func interested(c *router.Ctx, iq *stanza.Packet, has version) bool {
 		c.Reply(iq.ErrorReply(stanza.FromFault(err)))
 	}
 	return err == nil
-}
-
-// update pushes what changed since a version: first in the roster, then in the directory.
-func update(c *router.Ctx, deltas []state.Delta, since version) {
-	for _, d := range deltas {
-		since.items = d.Item.Revision
-		push(c, c.Session, d, since)
-	}
-	for _, r := range renamedSince(c.State(), c.User(), since.names) {
-		since.names = r.index
-		push(c, c.Session, state.Delta{Item: r.item}, since)
-	}
 }
 
 func set(c *router.Ctx, iq *stanza.Packet) {
@@ -204,40 +197,6 @@ func (f *Feature) changed(ch fsm.Change) {
 			}
 		}
 	})
-}
-
-// catchUp pushes what a session missed while its user had no home.
-func catchUp(c *router.Ctx) {
-	have := c.Session.Attr(mark)
-	if !c.Session.Reattached() || have == "" {
-		return
-	}
-	since, _ := parseVersion(have)
-	groups := company.Revision(c.State(), c.User())
-	deltas, ok := state.Changed(c.State(), c.User(), since.items)
-	if !ok || since.groups != groups { // too far back: what is there now; a removed contact stays until the client's next login
-		deltas = nil
-		for _, item := range state.Items(c.State(), c.User()) {
-			deltas = append(deltas, state.Delta{Item: item})
-		}
-	}
-	for i, d := range deltas {
-		since.items = max(since.items, d.Item.Revision) // a name that changed meanwhile comes at the next login
-		if i == len(deltas)-1 {
-			since.groups = groups
-		}
-		push(c, c.Session, d, since)
-	}
-}
-
-// push tells one client of one contact (RFC 6121 section 2.1.6). It has the version has then.
-func push(c *router.Ctx, at *router.Attached, d state.Delta, has version) {
-	b := stanza.NewBuilder("").Open("query", stanza.NSRoster, "ver", told(c.State(), has))
-	appendDelta(c.State(), c.User(), b, d)
-	iq := stanza.WithInner(stanza.KindIQ, stanza.TypeSet, "push-"+rand.Text(), c.User(), at.JID, b.Bytes())
-	if err := c.SetAttr(at, mark, has.String()); err == nil {
-		c.Deliver(at, iq)
-	}
 }
 
 // appendDelta adds a contact as it is now.

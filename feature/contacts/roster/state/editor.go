@@ -145,6 +145,19 @@ func Changed(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta, ok bool)
 	if since == row.Version {
 		return nil, true
 	}
+	return deltasSince(r, user, since), true
+}
+
+// Missed is Changed for the version of a running session. There, 0 means that this account's roster was empty, so the
+// deltas are known until a removal is no longer retained.
+func Missed(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta, ok bool) {
+	if since == 0 && loadRoster(r, user).Removed < MaxRemoved {
+		return deltasSince(r, user, 0), true
+	}
+	return Changed(r, user, since)
+}
+
+func deltasSince(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta) {
 	last := map[jid.JID]int{}
 	prefix := rosterPrefix(user)
 	r.Scan(removedTable, prefix, removedKey(user, since+1), func(k, v []byte) bool {
@@ -167,7 +180,7 @@ func Changed(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta, ok bool)
 		}
 	}
 	sort.Slice(deltas, func(a, b int) bool { return deltas[a].Item.Revision < deltas[b].Item.Revision })
-	return deltas, true
+	return deltas
 }
 
 func loadRoster(r fsm.Reader, user jid.JID) *rosterpb.RosterRow {
