@@ -181,6 +181,7 @@ func init() {
 			{"clock", 2, disrupting, takes(aNode, durations(-maxPeriod, maxPeriod, "5s -5s 9h -9h 1000h -1000h")), (*world).setClock},
 		}},
 	}
+	families = append(families, featureFamilies()...)
 }
 
 func verbNamed(name string) *verb {

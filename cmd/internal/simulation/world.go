@@ -48,6 +48,7 @@ type world struct {
 	*datacenter.Datacenter
 	model
 	disruption
+	featureState
 	result Result
 	trace  *trace
 	serial int
