@@ -30,6 +30,7 @@ type device struct {
 type session struct {
 	id       string
 	cluster  *cluster
+	resumed  bool
 	handled  int // stanzas from the server
 	acked    int // stanzas that the server has handled
 	unacked  []outgoing
@@ -168,10 +169,12 @@ func (d *device) resume(s *stream) error {
 		return fmt.Errorf("not resumed: %v", err)
 	}
 	d.w.count("resumptions")
-	d.stream = s
+	d.stream, session.resumed = s, true
 	d.acknowledged(reply)
 	for _, o := range session.unacked {
-		s.write(o.xml)
+		if s.write(o.xml); o.token != nil {
+			o.token.resent = true
+		}
 	}
 	s.write("<r" + smNamespace + "/>")
 	if d.roster.pending { // the reply to an IQ can be lost with the connection (availability.md)

@@ -23,7 +23,7 @@ type backup struct {
 // takeBackup needs a healthy cluster, so that the model knows the backup's contents.
 func (w *world) takeBackup([]string) bool {
 	m := pick(w.main.serving())
-	if m == nil || !w.calmFor(time.Second) || w.scheduled > 0 || w.backup != nil {
+	if m == nil || !w.undisturbed() || w.backup != nil {
 		return false
 	}
 	point := restorePoint{len(w.versions) - 1, w.main.committed[messageLog]}

@@ -14,10 +14,7 @@ import (
 // minKinds is how many entry kinds the simulation writes at least, whatever the exceptions.
 const minKinds = 120
 
-const (
-	needsPostgreSQL = "it needs PostgreSQL, which cannot run in virtual time"
-	insideChangeIf  = "the verb move writes it inside a change.if entry, whose contents are not counted"
-)
+const needsPostgreSQL = "it needs PostgreSQL, which cannot run in virtual time"
 
 // unwrittenKinds gives the reason for each entry kind that random scripts do not write, or too rarely to rely on.
 var unwrittenKinds = map[string]string{
@@ -43,9 +40,6 @@ var unwrittenKinds = map[string]string{
 	"compliance.adopt-hold":   needsPostgreSQL,
 	"compliance.adopt-record": needsPostgreSQL,
 	"message.move":            needsPostgreSQL,
-	"user.depart":             insideChangeIf,
-	"user.admit":              insideChangeIf,
-	"move.roster":             insideChangeIf,
 }
 
 // TestEntryKinds makes new features join the simulation: steps that the generator can draw must write every entry kind.

@@ -132,7 +132,9 @@ func (w *world) checkDelivered(report reporter) {
 		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) {
 			report("loss.delivery", "%v was acknowledged at %s, but neither delivered nor bounced", t, clock(t.acked))
 		}
-		if t.bounced && t.delivered {
+		if t.bounced && t.delivered && t.resent {
+			report("loss.bounce-resent", "%v was bounced, and also delivered after a resumption", t)
+		} else if t.bounced && t.delivered {
 			report("loss.bounce", "%v was both bounced and delivered", t)
 		}
 	}

@@ -8,11 +8,7 @@ import (
 
 func (d *device) announce() {
 	d.session.status = d.w.unique("status")
-	priority := 0
-	if d.account == nil {
-		priority = -1 // a probe takes no offline messages
-	}
-	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status><priority>%d</priority></presence>", d.session.status, priority), nil)
+	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status></presence>", d.session.status), nil)
 }
 
 func (w *world) status(args []string) bool {
@@ -65,7 +61,9 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 		switch {
 		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
 			w.count("presence views")
-			if status != other.session.status {
+			if !seen && other.session.resumed {
+				report("cache.resumed-offline", "%v sees %v as offline, which has resumed its session", d, other)
+			} else if status != other.session.status {
 				report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, other.session.status)
 			}
 		case seen && w.facts().walled(d.account, other.account):

@@ -19,6 +19,9 @@ func Shrink(s Script, fails func(Script) (played Script, failed bool)) Script {
 		}
 		return failed
 	}
+	if played, failed := fails(s); failed {
+		try(played)
+	}
 	for _, f := range slices.Backward(families) {
 		var names []string
 		for _, v := range f.verbs {

@@ -36,7 +36,7 @@ func load(t *testing.T, path string) Script {
 	return s
 }
 
-func scriptFiles(t *testing.T) []string {
+func scriptFiles() []string {
 	paths, _ := filepath.Glob("testdata/scripts/*.sim")
 	return paths
 }
@@ -45,7 +45,7 @@ func nameOf(path string) string { return strings.TrimSuffix(filepath.Base(path),
 
 // TestScripts plays the regression tests and the expected failures.
 func TestScripts(t *testing.T) {
-	paths := scriptFiles(t)
+	paths := scriptFiles()
 	if *scriptFlag != "" {
 		paths = []string{*scriptFlag}
 	}
@@ -72,7 +72,7 @@ func TestScripts(t *testing.T) {
 // TestSeeds plays random scripts. One that meets a known fault is played again without the verbs that cause it.
 func TestSeeds(t *testing.T) {
 	known := map[string]*KnownFault{}
-	for _, path := range scriptFiles(t) {
+	for _, path := range scriptFiles() {
 		if s := load(t, path); s.Expect != nil && !*strictFlag {
 			known[nameOf(path)] = s.Expect
 		}
@@ -87,7 +87,9 @@ func TestSeeds(t *testing.T) {
 			})
 		}
 	})
-	total.print()
+	if total.print(); *seedsFlag >= 200 {
+		checkKinds(t, total.kinds)
+	}
 }
 
 func playSeed(t *testing.T, seed uint64, known map[string]*KnownFault, total *tally) {
@@ -104,6 +106,7 @@ func playSeed(t *testing.T, seed uint64, known map[string]*KnownFault, total *ta
 			return
 		}
 		fmt.Printf("seed %d: %s resembles the known fault %s; repeating without %v\n", seed, o.checks(), name, known[name].Verbs)
+		save(t, fmt.Sprintf("seed-%d-%s.sim", seed, name), []byte(o.comments()+s.String()))
 		s = s.Without(known[name].Verbs...)
 	}
 }
@@ -130,6 +133,13 @@ func (r Result) checks() (names []string) {
 	return names
 }
 
+func (r Result) comments() (text string) {
+	for _, v := range r.Violations {
+		text += fmt.Sprintf("# %s %s\n", v.Check, strings.ReplaceAll(v.Text, "\n", "\n# "))
+	}
+	return text
+}
+
 // shrunk is set by the only failure that is shrunk, which takes minutes.
 var shrunk atomic.Bool
 
@@ -137,10 +147,7 @@ var shrunk atomic.Bool
 func fail(t *testing.T, name string, s Script, o outcome) {
 	t.Fail()
 	report := func(name string) string {
-		text := ""
-		for _, v := range o.Violations {
-			text += fmt.Sprintf("# %s %s\n", v.Check, strings.ReplaceAll(v.Text, "\n", "\n# "))
-		}
+		text := o.comments()
 		fmt.Printf("FAIL %s: script %s, trace %s\n%s", name, save(t, name+".sim", []byte(text+s.String())), save(t, name+".trace", o.trace), text)
 		return s.String()
 	}

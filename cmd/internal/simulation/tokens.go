@@ -23,6 +23,7 @@ type token struct {
 	crossing    bool   // it may pass between clusters
 	index       uint64 // the main cluster's message log had it by this index
 
+	resent         bool // after a resumption
 	bounced        bool
 	delivered      bool // to a client of its recipient, other than from the archive
 	arrived        int  // like end, for its arrival in the other cluster

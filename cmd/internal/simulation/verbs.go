@@ -153,7 +153,7 @@ func init() {
 			{"remove", 1, 0, takes(aNode), (*world).remove},
 		}},
 		{"backups", []verb{
-			{"backup", 1, 0, nil, (*world).takeBackup},
+			{"backup", 1, preparing, nil, (*world).takeBackup},
 			{"restore", 1, 0, nil, (*world).restore},
 		}},
 		{"machines", []verb{

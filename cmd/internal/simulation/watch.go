@@ -6,6 +6,7 @@ import (
 
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/simulation/datacenter"
+	"muster/fsm/fsmpb"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/replication"
@@ -84,16 +85,23 @@ func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
 		}
 		// The error says that a snapshot has replaced the records, which are then not counted.
 		_ = g.ReadCommitted(max(c.counted[i]+1, g.Status().FirstLog), m.applied[i], func(r replication.Record) bool {
-			entries, _ := log.Decode(r.Data) // Raft's own records have none
-			for _, e := range entries {
-				w.result.Kinds[e.Kind.String()]++
-			}
+			w.countKinds(r.Data)
 			return true
 		})
 		c.counted[i] = m.applied[i]
 	}
 	if isolated, _ := n.Router().Isolated(); m.ready && !isolated && len(w.inForce()) == 1 {
 		w.checkHomes(c, m, n)
+	}
+}
+
+func (w *world) countKinds(record []byte) {
+	entries, _ := log.Decode(record) // Raft's own records have none
+	for _, e := range entries {
+		w.result.Kinds[e.Kind.String()]++
+		if wrapped := new(fsmpb.If); e.Kind == log.ChangeIf && e.Unmarshal(wrapped) == nil {
+			w.countKinds(wrapped.Changes)
+		}
 	}
 }
 
