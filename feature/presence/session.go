@@ -4,6 +4,7 @@ import (
 	"time"
 
 	rosterstate "muster/feature/contacts/roster/state"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -107,16 +108,17 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 
 // greet gives a client that became available the presence of the user's other
 // clients and of its contacts, and the requests that wait for an answer
-// (RFC 6121 sections 4.2.2 and 3.1.3).
-func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
+// (RFC 6121 sections 4.2.2 and 3.1.3). It returns the subscribed local contacts of whom it showed nothing.
+func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.JID) {
 	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return roster }))
 	f.showOwn(c)
-	f.showContacts(c, roster)
+	unseen = f.showContacts(c, roster)
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
 		if !c.Router().Separated(c.User(), item.Contact) {
 			c.Deliver(c.Session, request(item, c.User()))
 		}
 	}
+	return unseen
 }
 
 // showOwn goes by the rows, as all that comes after it does: another client of
@@ -133,7 +135,7 @@ func (f *Feature) showOwn(c *router.Ctx) {
 	}
 }
 
-func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
+func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) (unseen []jid.JID) {
 	for _, item := range roster {
 		if c.Router().IsRemote(item.Contact) {
 			probeRemote(c, item)
@@ -142,10 +144,15 @@ func (f *Feature) showContacts(c *router.Ctx, roster []rosterstate.Item) {
 		if item.Ask {
 			f.askAgain(c, item.Contact)
 		}
-		if item.Sub.HasTo() {
-			showRows(c, c.Session, f.visibleRows(item.Contact, c.Session.JID))
+		if !item.Sub.HasTo() {
+			continue
+		}
+		rows := f.visibleRows(item.Contact, c.Session.JID)
+		if showRows(c, c.Session, rows); len(rows) == 0 {
+			unseen = append(unseen, item.Contact)
 		}
 	}
+	return unseen
 }
 
 // leave makes the session unavailable; p, the client's own word for it, may be nil.

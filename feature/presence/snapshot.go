@@ -23,8 +23,9 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 	if c.Session.Available() {
 		roster := rosterstate.Items(c.State(), c.User())
-		f.greet(c, roster)
+		unseen := f.greet(c, roster)
 		if !c.Session.TracksView() {
+			hideWithheld(c, unseen)
 			for _, resource := range f.ended(c.User(), roster, reach.Of(c).Blocked) {
 				hide(c, c.Session, resource.Bare(), resource.Resource)
 			}
@@ -32,6 +33,16 @@ func (f *Feature) bound(c *router.Ctx) {
 	}
 	scheduleExpiry(c)
 	f.takeHeld(c)
+}
+
+// hideWithheld repeats the unavailable presence of a block or an ethical wall, which a resumed client may have missed. It
+// comes from the bare JID, also for a contact who is offline, so it reveals no more than the error for a message does.
+func hideWithheld(c *router.Ctx, contacts []jid.JID) {
+	for _, contact := range contacts {
+		if c.Router().Separated(contact, c.User()) || state.Blocked(state.List(c.State(), contact), c.Session.JID) {
+			hide(c, c.Session, contact, "")
+		}
+	}
 }
 
 // ended returns the resources of a user and its contacts that became unavailable recently. blocked is the user's blocklist.
