@@ -18,13 +18,13 @@ USERS   ?= 0
 DOMAIN  ?= example.test
 PORTS   ?= 0
 DIR     ?= run
-SEEDS   ?= 1000
+SEEDS   ?= 200
 FROM    ?= 1
 
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 22
-	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS= FROM='
+	@echo 'run takes NODES= DOMAIN= USERS= PORTS= DIR= CLEAN=1 DEMO=1; run-node takes NODE=; sim takes SEEDS= FROM= SCRIPT= ARGS='
 	@echo 'scale takes NODES= USERS= CONTACTS= ROSTERS=ring|scattered DATA= PORTS= ARGS='
 
 run: build ## Run a three-node demo cluster until Ctrl-C; DEMO=1 adds simulated users
@@ -73,9 +73,8 @@ guide: ## Build and test the example of docs/adding-a-feature.md
 race: ## Core, rooms, federation and edges under the race detector (needs a C compiler)
 	.ci/run race
 
-# A seed takes less than a second on two idle cores. The timeout allows for a busy machine and ends a hung run with a stack dump.
-sim: ## Test simulated clusters under faults: SEEDS= number of seeds, FROM= first seed
-	GOGC=$(or $(GOGC),800) $(GO) test -vet=off ./cmd/musterd -run '^TestSim(Visits)?$$' -count=1 -timeout $(or $(SIM_TIMEOUT),$$((900 + 4 * $(SEEDS)))s) -args -from $(FROM) -seeds $(SEEDS)
+sim: ## Play random scripts of features and faults: SEEDS= number of seeds, FROM= first seed; or one SCRIPT=
+	GO=$(GO) .ci/sim $(if $(SCRIPT),-test.run TestScripts -script "$$(realpath -- '$(SCRIPT)')",-test.run TestSeeds -from $(FROM) -seeds $(SEEDS)) $(ARGS)
 
 fuzz: ## Run each fuzz target for ten seconds, or FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz

@@ -59,6 +59,9 @@ func (w *world) checkArchive(report reporter, d *device) {
 		return t.recipient != nil && (t.from == d.account || t.recipient == d.account) || slices.Contains(d.account.imported, t)
 	})
 	for _, t := range found {
+		if w.clusterOf(d.account) == w.main && !d.account.transferred() && w.overdue(t) {
+			report("time.expiry", "%v still finds %v, despite archive.max_age", d, t)
+		}
 		if !slices.Contains(d.archive.tokens, t) {
 			report("cache.archive", "%v has synchronized up to %s, but lacks %v", d, d.archive.last, t)
 		}

@@ -46,7 +46,7 @@ func (w *world) administer(c *cluster, operation string, in input, edit func(fac
 
 // do runs an operation on a ready node.
 func (w *world) do(c *cluster, operation string, in input, out any) error {
-	m := pick(c.serving())
+	m := w.balance(c, operation)
 	if m == nil {
 		return errNotTried
 	}

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ type cluster struct {
 	committed [2]uint64  // the highest commit indexes seen
 	counted   [2]uint64  // the last records in Result.Kinds
 	history   int        // the first version since the last recovery or restore
+	quorate   time.Time  // when it last had a quorum
 	homes     map[string]*machine
 }
 
@@ -43,6 +45,18 @@ type machine struct {
 // serving returns the nodes to which a load balancer would send clients.
 func (c *cluster) serving() []*machine {
 	return filter(c.machines, func(m *machine) bool { return m.ready && m.Running() && !m.Witness && !m.leaving })
+}
+
+// balance returns a serving node, or nil. Each client has its own sequence of choices, so that they survive the removal
+// of other steps and changes to the product.
+func (w *world) balance(c *cluster, client string) *machine {
+	serving := c.serving()
+	if len(serving) == 0 {
+		return nil
+	}
+	w.choices[client]++
+	sum := sha256.Sum256(fmt.Append(nil, w.result.Played.Seed, client, w.choices[client]))
+	return serving[int(sum[0])%len(serving)]
 }
 
 // monitorName returns the user who sends the health probes and owns the rooms.

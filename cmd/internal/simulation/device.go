@@ -95,7 +95,10 @@ func (w *world) online(name, resource string) *device {
 
 // reconnect resumes the session, or logs in if there is none, at any ready node.
 func (d *device) reconnect() {
-	if m := pick(d.w.clusterOf(d.account).serving()); m != nil && d.stream == nil && !d.connecting {
+	if d.stream != nil || d.connecting {
+		return
+	}
+	if m := d.w.balance(d.w.clusterOf(d.account), d.jid()); m != nil {
 		if err := d.connect(m); err != nil {
 			d.w.notef("%v cannot connect to %s: %v", d, m.Name, err)
 		}

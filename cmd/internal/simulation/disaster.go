@@ -22,7 +22,7 @@ type backup struct {
 
 // takeBackup needs a healthy cluster, so that the model knows the backup's contents.
 func (w *world) takeBackup([]string) bool {
-	m := pick(w.main.serving())
+	m := w.balance(w.main, "backup")
 	if m == nil || !w.undisturbed() || w.backup != nil {
 		return false
 	}

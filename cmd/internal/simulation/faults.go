@@ -14,7 +14,7 @@ type disruption struct {
 	changed    time.Time // when a fault last began or ended
 	unsteady   time.Time // when the world was last impaired, or had a node that was neither off nor ready
 	diskFault  time.Time // when a disk was last faulty
-	crashed    time.Time // when a node last crashed or lost its quorum
+	crashed    time.Time // when a node last crashed, was declared down or lost its quorum
 	wrongClock *machine
 	smallSkew  time.Duration // twice the largest clock error within clockTolerance so far
 	rebuilding *machine      // it has lost its logs since all nodes were last ready
@@ -27,7 +27,7 @@ func (d *disruption) disturb() { d.changed, d.unsteady = time.Now(), time.Now() 
 // logged receives the nodes' log events.
 func (d *disruption) logged(event string) {
 	switch event {
-	case "process_exited", "log_begins_anew", "session_handover_failed", "isolated", "node_fenced":
+	case "process_exited", "log_begins_anew", "session_handover_failed", "node_silent", "isolated", "node_fenced":
 		d.crashed = time.Now()
 	}
 }

@@ -22,7 +22,7 @@ type upload struct {
 
 // request sends an HTTPS request to a ready node, whatever host the URL names.
 func (w *world) request(c *cluster, method, url, body string, header http.Header) (*http.Response, string, error) {
-	m := pick(c.serving())
+	m := w.balance(c, method)
 	if m == nil {
 		return nil, "", errNotTried
 	}

@@ -10,7 +10,7 @@ import (
 const (
 	rounds        = 2 // an audit ends each
 	stepsPerRound = 50
-	waitPerRound  = 35 * time.Second
+	waitPerRound  = 80 * time.Second
 )
 
 type generator struct {

@@ -61,7 +61,7 @@ func (w *world) add([]string) bool {
 }
 
 func (w *world) joinNode(witness bool) error {
-	member := pick(w.main.serving())
+	member := w.balance(w.main, "join")
 	if member == nil {
 		return errNotTried
 	}

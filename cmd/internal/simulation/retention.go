@@ -40,6 +40,23 @@ func (w *world) expireTokens() {
 	}
 }
 
+// overdue reports whether the retention job, which runs every minute, must have deleted a token from the archives.
+func (w *world) overdue(t *token) bool {
+	const jobInterval = 70 * time.Second
+	if t.acked.IsZero() || t.crossing || !w.calmFor(jobInterval) {
+		return false
+	}
+	for _, v := range slices.Backward(w.versions) {
+		if period := v.period("archive.max_age"); period == 0 || time.Since(t.acked) < period+jobInterval+w.smallSkew {
+			return false
+		}
+		if time.Since(v.confirmed) > jobInterval {
+			break
+		}
+	}
+	return true
+}
+
 func (f facts) period(setting string) time.Duration {
 	return duration(f[fact{kind: retentionFact, name: setting}])
 }

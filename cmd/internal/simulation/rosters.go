@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const externalDomain = "@partner.invalid"
+const externalDomain, contactName = "@partner.invalid", "name"
 
 // rosterCache is a client's copy of its roster, which it updates by version (RFC 6121, section 2.6).
 type rosterCache struct {
@@ -61,7 +61,7 @@ func (w *world) store(name, resource, payload string, key fact, value string) bo
 
 // contact sets or removes a roster item for a federated JID.
 func (w *world) contact(args []string) bool {
-	a, jid, name := w.holder(args[0]), args[2]+externalDomain, either(args[3], w.unique("name"), "no")
+	a, jid, name := w.holder(args[0]), args[2]+externalDomain, either(args[3], w.unique(contactName), "no")
 	item := fmt.Sprintf("<item jid='%s' %s/>", jid, either(args[3], "name='"+name+"'", "subscription='remove'"))
 	return a != nil && w.store(args[0], args[1], "<query xmlns='jabber:iq:roster'>"+item+"</query>", a.named(contactFact, jid), name)
 }
@@ -96,7 +96,10 @@ func (w *world) checkUserData(report reporter, d *device) {
 	}
 	reply, err := d.ask("get", "", "<query xmlns='jabber:iq:roster'/>")
 	roster := map[string]rosterItem{}
-	if applyItems(roster, reply.Child("query")); err != nil || !maps.Equal(roster, d.roster.items) {
+	same := func(a, b rosterItem) bool { // peering-users.md: the display name of a peer's user changes at the next login
+		return a == b || w.peer != nil && a.subscription == b.subscription && !strings.HasPrefix(a.name, contactName)
+	}
+	if applyItems(roster, reply.Child("query")); err != nil || !maps.EqualFunc(roster, d.roster.items, same) {
 		report("cache.roster", "%v has %v, but a new client gets %v (%v)", d, d.roster.items, roster, err)
 	}
 	for _, name := range aContact.values {

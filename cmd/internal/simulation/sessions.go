@@ -49,7 +49,7 @@ func (w *world) resume(args []string) bool {
 	}
 	defer d.stream.close()
 	d.stream = nil
-	if m := pick(w.clusterOf(d.account).serving()); m != nil && args[2] == "abandoned" {
+	if m := w.balance(w.clusterOf(d.account), d.jid()); m != nil && args[2] == "abandoned" {
 		request := d.session.resumeRequest()
 		d.connecting = true
 		if s, err := w.dial(m, d.credentials, d.resource); err == nil {

@@ -38,8 +38,12 @@ func Shrink(s Script, fails func(Script) (played Script, failed bool)) Script {
 		simplify(&candidate)
 		try(candidate)
 	}
+	triedVerbs := map[string]bool{}
 	for _, step := range slices.Backward(s.Steps) {
-		try(s.Without(step.action()[0]))
+		if name := step.action()[0]; !triedVerbs[name] {
+			triedVerbs[name] = true
+			try(s.Without(name))
+		}
 	}
 	for size := max(len(s.Steps)/2, 1); size > 0; size /= 2 {
 		for end := len(s.Steps); end > 0; end = min(end-size, len(s.Steps)) {

@@ -21,6 +21,7 @@ var (
 	seedsFlag  = flag.Uint64("seeds", 3, "the number of seeds")
 	scriptFlag = flag.String("script", "", "play this file instead of those in testdata")
 	shrinkFlag = flag.String("shrink", "first", "what to shrink: the first failure, none, or the first failure of a named check")
+	triesFlag  = flag.Int("tries", 1, "play each script with this many consecutive seeds")
 	strictFlag = flag.Bool("strict", false, "let seeds fail on known faults too")
 	outFlag    = flag.String("out", os.TempDir(), "the directory for scripts and traces")
 )
@@ -43,6 +44,15 @@ func scriptFiles() []string {
 
 func nameOf(path string) string { return strings.TrimSuffix(filepath.Base(path), ".sim") }
 
+// tries returns with how many seeds a script is played while it passes. Any change to the product changes the timing of a
+// run, so an expected failure that needs a race may need another seed.
+func tries(s Script) int {
+	if s.Expect != nil {
+		return max(*triesFlag, 40)
+	}
+	return *triesFlag
+}
+
 // TestScripts plays the regression tests and the expected failures.
 func TestScripts(t *testing.T) {
 	paths := scriptFiles()
@@ -54,6 +64,10 @@ func TestScripts(t *testing.T) {
 			t.Parallel()
 			s := load(t, path)
 			o := play(t, s)
+			for try := 1; try < tries(s) && len(o.Violations) == 0; try++ {
+				s.Seed++
+				o = play(t, s)
+			}
 			if *scriptFlag != "" {
 				fmt.Printf("%d of %d steps applied in %v; digest %s; trace in %s\n", len(o.Played.Steps), len(s.Steps), o.Elapsed.Round(time.Second), o.Digest, save(t, nameOf(path)+".trace", o.trace))
 			}
@@ -63,7 +77,7 @@ func TestScripts(t *testing.T) {
 			case s.Expect != nil && !o.Broke(s.Expect.Checks[0]):
 				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
 			case s.Expect != nil:
-				fmt.Printf("expected failure: %s (%s)\n", nameOf(path), s.Expect.Checks[0])
+				fmt.Printf("expected failure: %s (%s with seed %d)\n", nameOf(path), s.Expect.Checks[0], s.Seed)
 			}
 		})
 	}

@@ -123,6 +123,8 @@ func (m *model) objection(reader *account, t *token) string {
 	switch {
 	case reader == t.from:
 		return ""
+	case !window.any(entitled) && t.crossing && m.versions[t.first:].any(entitled):
+		return "leak.queued" // for an earlier holder of the JID
 	case !window.any(entitled):
 		return "leak.content"
 	case window.all(func(f facts) bool { return f.walled(reader, t.from) }):

@@ -76,7 +76,7 @@ var (
 	yesOrNo   = oneOf("yes yes yes no")
 	aNode     = matching(`n\d`, "n1 n2 n3 leader follower")
 	someNodes = matching(`n\d(,n\d)*`, "n1 n2 n3 leader follower peer n1,n2 n1,n3 n2,n3 followers all")
-	aDuration = durations(0, maxWait, "200ms 500ms 1s 1s 2s 2s 4s 8s 25s")
+	aDuration = durations(0, maxWait, "200ms 500ms 1s 1s 2s 2s 4s 8s 25s 70s")
 	aMoment   = durations(0, maxWait, "59ms 60ms 61ms 62ms 64ms 70ms 150ms") // around stepPause, so during the next step
 )
 

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/cmd/internal/node"
@@ -19,6 +20,19 @@ const (
 	localLag = 50 * time.Millisecond
 	peerLag  = 3 * time.Second
 )
+
+// quorumLoss is the two seconds without a quorum after which messages may be repeated (messages.md), less the time that a
+// leader takes to notice.
+const quorumLoss = 1500 * time.Millisecond
+
+// hasQuorum reports whether the cluster has a leader, and a majority of nodes that can store messages.
+func (c *cluster) hasQuorum() bool {
+	const leastFreeMiB = 128 // half of disk.reserve
+	writing := filter(c.machines, func(m *machine) bool {
+		return m.Running() && !m.Disk.Stalled && (m.Disk.FreeMiB == 0 || m.Disk.FreeMiB >= leastFreeMiB)
+	})
+	return 2*len(writing) > len(c.machines) && slices.ContainsFunc(writing, func(m *machine) bool { return m.leader })
+}
 
 func logsOf(n *node.Node) [2]*replication.Group {
 	return [2]*replication.Group{n.Group(), n.Messages()}
@@ -54,6 +68,11 @@ func (w *world) observe() {
 			}
 		}
 		steady = steady && len(c.serving()) > 0
+		if c.hasQuorum() {
+			c.quorate = time.Now()
+		} else if time.Since(c.quorate) > quorumLoss {
+			w.crashed = time.Now()
+		}
 	}
 	if !steady {
 		w.unsteady = time.Now()
@@ -108,7 +127,7 @@ func (w *world) countKinds(record []byte) {
 // checkHomes checks that no two nodes are an account's home node in the same epoch.
 func (w *world) checkHomes(c *cluster, m *machine, n *node.Node) {
 	for _, a := range filter(w.accounts, w.facts().enabled) {
-		if home, ok := n.Router().HomeOf(jid.MustParse(w.jid(a))); ok && home.Node == n.Identity().NodeID && home.Epoch != 0 {
+		if home, ok := n.Router().HomeOf(jid.MustParse(w.jid(a))); ok && w.clusterOf(a) == c && home.Node == n.Identity().NodeID && home.Epoch != 0 {
 			key := fmt.Sprintf("account %d in epoch %d", a.number, home.Epoch)
 			if other := c.homes[key]; other != nil && other != m {
 				w.violate("state.home", "both %s and %s are the home node of %s", other.Name, m.Name, key)

@@ -49,9 +49,10 @@ type world struct {
 	model
 	disruption
 	featureState
-	result Result
-	trace  *trace
-	serial int
+	result  Result
+	trace   *trace
+	serial  int
+	choices map[string]int // see balance
 
 	main, peer *cluster // peer may be nil
 	devices    []*device
@@ -68,7 +69,7 @@ type world struct {
 // requirements of datacenter.New apply.
 func Play(script Script, unit datacenter.Unit, traceTo io.Writer, done func(Result)) {
 	time.Sleep(time.Until(epoch))
-	w := &world{model: newModel(), result: Result{Played: script, Kinds: map[string]int{}, Counts: map[string]int{}}}
+	w := &world{model: newModel(), choices: map[string]int{}, result: Result{Played: script, Kinds: map[string]int{}, Counts: map[string]int{}}}
 	w.result.Played.Steps = nil
 	w.trace = newTrace(w, traceTo)
 	slog.SetDefault(slog.New(w.trace))
