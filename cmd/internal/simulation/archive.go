@@ -99,6 +99,7 @@ func (w *world) readArchive(report reporter, d *device, owner string, required f
 			report("loss.archive", "%v does not find %v in the archive", d, t)
 		}
 	}
+	w.checkRoomArrivals(report, d.account, found)
 	return found
 }
 

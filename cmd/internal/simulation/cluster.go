@@ -27,6 +27,7 @@ type cluster struct {
 	history   int        // the first version since the last recovery or restore
 	quorate   time.Time  // when it last had a quorum
 	homes     map[string]*machine
+	led       [2]time.Time // when each log last had a leader, or could not have one
 }
 
 // machine is a member of a cluster, with its state at the last observation.

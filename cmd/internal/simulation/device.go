@@ -41,6 +41,8 @@ type session struct {
 	presence map[string]string // status by full JID
 	rooms    map[string]*occupancy
 	received map[*token]delivery
+	outdated map[string]time.Time // since when each status in presence has been outdated
+	arrivals
 }
 
 type outgoing struct {
@@ -225,6 +227,7 @@ func (d *device) acknowledged(e *element) {
 
 func (d *device) receive(e *element) {
 	d.w.sighted(d.account, string(e.AppendXML(nil)))
+	d.checkArrival(e)
 	if _, awaited := d.session.replies[e.Attr("id")]; awaited {
 		d.session.replies[e.Attr("id")] = e
 	}

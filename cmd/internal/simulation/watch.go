@@ -44,12 +44,14 @@ func (w *world) watch() {
 		time.Sleep(watchInterval)
 		w.observe()
 		for _, c := range w.clusters() {
+			w.checkElections(c)
 			for _, m := range c.machines {
 				w.checkReadiness(c, m)
 			}
 		}
 		for _, d := range w.devices {
 			d.supervise()
+			d.checkPresenceLag()
 		}
 	}
 }

@@ -146,6 +146,12 @@ func (n *Net) wake() {
 	n.changed = make(chan struct{})
 }
 
+// IsCut reports whether bytes from a to b are held back.
+func (n *Net) IsCut(a, b string) bool {
+	ok, _ := n.passable(a, b)
+	return !ok
+}
+
 // passable reports whether bytes flow from a to b, and a channel that is closed when that may change.
 func (n *Net) passable(a, b string) (bool, <-chan struct{}) {
 	n.mu.Lock()
