@@ -14,13 +14,13 @@ import (
 	"muster/monitor"
 )
 
-// stage is a virtual cluster with users, clients and load, for scenarios of high availability.
+// stage is a virtual cluster with users and clients, for scenarios of high availability.
 type stage struct {
 	*simnode.Cluster
 	t *testing.T
 }
 
-// perform runs a scenario and holds all promises of a simulation afterwards.
+// perform runs a scenario and then compares the nodes' tables. Package simulation has the same faults under load.
 func perform(t *testing.T, nodes int, scenario func(s *stage)) { performAt(t, nodes, nil, scenario) }
 
 // performAt is perform for nodes with sites.
@@ -29,17 +29,12 @@ func performAt(t *testing.T, nodes int, sites []string, scenario func(s *stage))
 		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 7, Features: features, Cert: simCert(t), Raft: simTiming})
 		defer c.Close()
 		c.AddUsers("alice", "bob", "carol", "dave")
-		c.OpenHall(simnode.User("alice"))
-		for _, who := range []string{"alice", "bob", "carol", "dave"} {
-			c.NewClient(who, "phone")
+		for i, who := range []string{"alice", "bob", "carol", "dave"} {
+			c.Login(who, "phone", c.Hosts()[i%2]) // neither is a witness
 		}
-		ld := c.StartLoad()
 		time.Sleep(time.Second)
 		scenario(&stage{c, t})
-		c.Settle(ld)
-		for _, v := range c.History.Violations() {
-			t.Errorf("%s", v)
-		}
+		c.Verify()
 		if t.Failed() {
 			t.Log(c.Trace.Tail(80))
 		}
@@ -127,13 +122,15 @@ func TestCrashAndFallback(t *testing.T) {
 	perform(t, 3, func(s *stage) {
 		s.set("ha.fallback_delay", "20s")
 		s.set("ha.fallback_rate", "1")
-		s.Play([]string{"kill n2 0"})
+		s.Play([]string{"kill n2"})
 		if d := s.until("n2", monitor.HAFailedServices, 10*time.Second); d > 5*time.Second {
 			t.Errorf("the backup serves after %v", d)
 		}
 		s.expect("down", s.served("n2"), "n1")
-		s.Must(user.CreateEntry(user.User{Name: "new@" + simnode.Domain, IM: true, Presence: true}))
-		s.Must(cluster.AssignEntry([]string{"new@" + simnode.Domain}, 2))
+		for i := range 8 { // enough for a fallback in several steps
+			name := fmt.Sprintf("new%d@%s", i, simnode.Domain)
+			s.Must(user.CreateEntry(user.User{Name: name, IM: true, Presence: true}), cluster.AssignEntry([]string{name}, 2))
+		}
 		s.expect("a user is made", s.served("n2"), "n1")
 		s.Until("the alarm", 10*time.Second, func() bool { return s.alarms() == "node-down/n2" })
 		s.Play([]string{"start n2"})
@@ -165,7 +162,7 @@ func TestOrderedFailover(t *testing.T) {
 		s.until("n1", monitor.HANormal, 10*time.Second)
 		s.expect("home", s.served("n1"), "n1")
 
-		s.Play([]string{"failover n1", "kill n2 0"}) // whoever is up serves, order or not
+		s.Play([]string{"failover n1", "kill n2"}) // whoever is up serves, order or not
 		s.Until("n1 serves", 5*time.Second, func() bool { return s.served("n1") == "n1" })
 		s.Play([]string{"start n2", "wait 5s"})
 		s.expect("home", s.served("n1"), "n1")
@@ -226,7 +223,7 @@ func TestRebalanceInTheBackground(t *testing.T) {
 		left := func() int { return cluster.Unbalanced(s.Leader().Node().State()) }
 		s.Play([]string{"failover n3"})
 		s.Must(cluster.BalanceEntry(false))
-		before, full := left(), cluster.Counts(s.Leader().Node().State())[1] // the load makes users on the other nodes
+		before, full := left(), cluster.Counts(s.Leader().Node().State())[1]
 		time.Sleep(3 * time.Second)
 		if n := cluster.Counts(s.Leader().Node().State())[1]; n != full {
 			t.Errorf("%d of %d users are left though a node is failed over", n, full)

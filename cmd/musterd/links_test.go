@@ -15,14 +15,17 @@ import (
 	"muster/internal/network/heartbeat"
 )
 
-var cutSamples = flag.Int("cut-samples", 6, "random sets of cut links per topology in TestCutLinks")
+var (
+	cutSamples = flag.Int("cut-samples", 6, "random sets of cut links per topology in TestCutLinks")
+	cutSeed    = flag.Uint64("cut-seed", 1, "seed of those sets")
+)
 
 const (
 	recoveryLimit = 5 * time.Second // after a change of the links
 	chatLimit     = time.Second     // for a login and a message after that, with 80 ms between sites
 )
 
-// network is a virtual cluster without background load, and with one user per node that serves clients.
+// network is a virtual cluster with one user per node that serves clients.
 type network struct {
 	stage
 	users  []string
@@ -31,7 +34,7 @@ type network struct {
 
 func onNetwork(t *testing.T, nodes int, sites []string, scenario func(*network)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 11, Features: features, Cert: simCert(t), Raft: simTiming, Record: true,
+		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 11, Features: features, Cert: simCert(t), Raft: simTiming,
 			PartitionLimit: partitionLimit})
 		defer c.Close()
 		n := &network{stage: stage{c, t}}
@@ -219,7 +222,7 @@ func TestCutLinks(t *testing.T) {
 					n.checkCuts(cuts, voters)
 					n.recover()
 				}
-				rng := rand.New(rand.NewPCG(*fromFlag, uint64(tc.nodes)))
+				rng := rand.New(rand.NewPCG(*cutSeed, uint64(tc.nodes)))
 				for i := range *cutSamples {
 					var cuts cutSet
 					for range 1 + rng.IntN(links/2) {

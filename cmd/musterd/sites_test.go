@@ -33,7 +33,7 @@ func (s *stage) elected() bool {
 	return control && messages
 }
 
-// addProbes creates one user on each node that serves clients. The background load does not drive their clients.
+// addProbes creates one user on each node that serves clients.
 func (s *stage) addProbes() (probes []*simnode.Client) {
 	for _, n := range cluster.Serving(cluster.Nodes(s.Leader().Node().State())) {
 		s.AddUsers("probe-" + n.Name)
@@ -71,9 +71,7 @@ func (s *stage) survive(probes []*simnode.Client, lost ...*simnode.Host) {
 		if err := p.Connect(survivor); err != nil {
 			s.t.Fatal(err)
 		}
-		if err := p.Show("probe"); err != nil {
-			s.t.Fatal(err)
-		}
+		p.Send("<presence/>")
 	}
 	time.Sleep(time.Second)
 	for _, h := range lost {
@@ -87,14 +85,12 @@ func (s *stage) survive(probes []*simnode.Client, lost ...*simnode.Host) {
 		}
 		all := true
 		for i, p := range probes {
-			arrived, bounced := false, true
-			if sent[i] != "" {
-				arrived, bounced = s.History.Outcome(sent[i])
+			next := probes[(i+1)%len(probes)]
+			if sent[i] == "" || len(p.Received(sent[i], "<error")) > 0 {
+				sent[i] = fmt.Sprint(p.User.Local, "-", time.Now().UnixNano())
+				p.Send(fmt.Sprintf("<message type='chat' id='%s' to='%s'><body>probe</body></message>", sent[i], next.User))
 			}
-			if bounced {
-				sent[i], _ = p.Chat(probes[(i+1)%len(probes)].User)
-			}
-			all = all && arrived
+			all = all && len(next.Received(sent[i])) > 0
 		}
 		return all
 	})

@@ -13,7 +13,7 @@
 // for the goroutine that is not "durable": it spins, waits for a mutex, or uses package net instead of package sockets.
 //
 // Callers: tests under cmd. They pass node.Open, because package node's own tests could not import a package that
-// imports it. For disk faults, partitions and invariant checks, use package simnode.
+// imports it. For disk faults and partitions, use package simnode; for invariant checks, package simulation.
 package nodetest
 
 import (

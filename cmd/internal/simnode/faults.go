@@ -6,28 +6,10 @@ import (
 	"muster/fsm/cluster"
 )
 
-// touch notes that a process or a link changed its state.
-func (c *Cluster) touch() {
-	c.History.mark(disruption)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.changed = time.Now()
-}
-
-func (c *Cluster) lastChange() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.changed
-}
-
 // Cut holds back what a sends to b.
 func (c *Cluster) Cut(a, b *Host) {
-	c.mu.Lock()
-	c.cuts[[2]string{a.Name, b.Name}] = true
-	c.mu.Unlock()
 	c.Trace.Notef("cut %s > %s", a.Name, b.Name)
 	c.Net.Cut(a.Name, b.Name)
-	c.touch()
 }
 
 // Isolate cuts a host off all others, in both directions.
@@ -43,9 +25,6 @@ func (c *Cluster) Isolate(h *Host) {
 // Heal removes all cuts and delays, and lets stalled disks go on.
 func (c *Cluster) Heal() {
 	c.Trace.Notef("heal")
-	c.mu.Lock()
-	clear(c.cuts)
-	c.mu.Unlock()
 	c.Net.HealAll()
 	c.SetDelay(lanDelay, lanJitter)
 	for _, h := range c.Hosts() {
@@ -53,14 +32,6 @@ func (c *Cluster) Heal() {
 			h.Stall(false)
 		}
 	}
-	c.touch()
-}
-
-// isCut reports whether a and b do not reach each other in some direction.
-func (c *Cluster) isCut(a, b *Host) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.cuts[[2]string{a.Name, b.Name}] || c.cuts[[2]string{b.Name, a.Name}]
 }
 
 // The delay of a local network. Without any, a loop over the network would stop the virtual clock.
@@ -78,7 +49,6 @@ func (c *Cluster) SetDelay(base, jitter time.Duration) {
 func (c *Cluster) SetBandwidth(to *Host, rate int) {
 	c.Trace.Notef("bandwidth to %s: %d", to.Name, rate)
 	c.Net.SetRate(to.Name, rate)
-	c.touch()
 }
 
 // Join invites a node through a host that serves and starts it. It reports whether the log took it.

@@ -40,7 +40,6 @@ type Host struct {
 	proc     atomic.Pointer[process]
 	removed  bool         // under Cluster.mu
 	peerSkew atomic.Int64 // nanoseconds by which the clock for its peering certificates is wrong
-	skew     atomic.Int64 // nanoseconds by which the clock of an operator at this host is wrong
 }
 
 // process is one life of a node.
@@ -49,7 +48,6 @@ type process struct {
 	node *node.Node
 	up   atomic.Bool // Node.Start has returned: all parts are there
 	dead atomic.Bool
-	ends atomic.Bool // an orderly stop is under way
 }
 
 func (c *Cluster) newHost(id uint32) *Host {
@@ -114,14 +112,13 @@ func (h *Host) Start() {
 	p := &process{host: h}
 	conf := bootstrap.Config{Data: dataDir, Name: h.Name, ClusterListen: h.Name + clusterPort, ClientTLSListen: h.Name + clientPort}
 	n, err := node.Open(node.Options{
-		Config: conf, Release: "sim", Features: h.c.o.Features(), Logger: slog.New(&listener{h.c.Trace, h.c.History, h.Name}), FS: h.fs, Identity: h.identity,
+		Config: conf, Release: "sim", Features: h.c.o.Features(), Logger: slog.New(h.c.Trace), FS: h.fs, Identity: h.identity,
 		Network: p, Plain: true, Listen: p.Listen, Certs: h.c.certs, NoAdmin: true, LogStore: h.log, StableStore: h.log, MessageLogStore: h.messages, MessageStableStore: h.messages,
 		Raft: h.c.o.Raft, PartitionLimit: h.c.o.PartitionLimit, PeerClock: h.peerClock, Exit: func(reason string) { p.exit(reason) },
 	})
 	if err == nil {
 		p.node = n
 		h.proc.Store(p)
-		h.c.touch()
 		err = n.Start(context.Background())
 		p.up.Store(true)
 	}
@@ -134,12 +131,6 @@ func (h *Host) Start() {
 func (p *process) exit(reason string) {
 	p.host.c.Trace.Notef("%s gives up: %s", p.host.Name, reason)
 	go p.host.crash(p, 100)
-}
-
-// ending reports whether an orderly stop is under way.
-func (h *Host) ending() bool {
-	p := h.proc.Load()
-	return p != nil && p.ends.Load()
 }
 
 // Running reports whether the host's process runs.
@@ -186,8 +177,6 @@ func (h *Host) crash(p *process, keep int) {
 	if !h.proc.CompareAndSwap(p, nil) {
 		return
 	}
-	h.c.touch()
-	h.c.History.mark(death)
 	p.dead.Store(true)
 	h.c.lose(p)
 	h.c.Net.Reset(h.Name)
@@ -208,9 +197,6 @@ func (h *Host) Stop() {
 		return
 	}
 	h.c.Trace.Notef("stop %s", h.Name)
-	p.ends.Store(true)
-	h.c.touch()
-	h.c.History.mark(death) // with other nodes down, what it owes them goes with it
 	ctx, cancel := within(stopTime)
 	defer cancel()
 	if err := p.node.Stop(ctx); err != nil {
@@ -219,7 +205,6 @@ func (h *Host) Stop() {
 	h.c.lose(p)
 	if h.proc.CompareAndSwap(p, nil) {
 		p.dead.Store(true)
-		h.c.touch()
 		h.c.Net.Reset(h.Name)
 	}
 }
@@ -227,7 +212,6 @@ func (h *Host) Stop() {
 // Stall makes the disk hang.
 func (h *Host) Stall(on bool) {
 	h.c.Trace.Notef("stall %s: %v", h.Name, on)
-	h.c.touch()
 	h.log.setStall(on)
 	h.messages.setStall(on)
 }
@@ -235,7 +219,6 @@ func (h *Host) Stall(on bool) {
 // Lag blocks the writes to one log only, until Stall(false).
 func (h *Host) Lag(messageLog bool) {
 	h.c.Trace.Notef("lag %s, message log: %v", h.Name, messageLog)
-	h.c.touch()
 	h.log.setStall(!messageLog)
 	h.messages.setStall(messageLog)
 }
@@ -243,7 +226,6 @@ func (h *Host) Lag(messageLog bool) {
 // SlowDisk makes each write to either log take that long.
 func (h *Host) SlowDisk(write time.Duration) {
 	h.c.Trace.Notef("disk of %s: %v per write", h.Name, write)
-	h.c.touch()
 	h.log.delay.Store(int64(write))
 	h.messages.delay.Store(int64(write))
 }

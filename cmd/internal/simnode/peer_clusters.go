@@ -11,7 +11,6 @@ import (
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
 	"muster/log"
-	"muster/router/stanza"
 )
 
 // patience is the virtual time after which the helpers of this file fail the test.
@@ -27,7 +26,7 @@ type Mesh struct {
 
 // NewMesh returns a mesh without clusters; o applies to each one that is added. Call it inside a bubble.
 func NewMesh(t T, o Options) *Mesh {
-	o.Net, o.Record = simnet.New(o.Seed), true
+	o.Net = simnet.New(o.Seed)
 	return &Mesh{t: t, o: o, Net: o.Net}
 }
 
@@ -223,17 +222,6 @@ func (cl *Client) Send(xml string) {
 	}
 	if err != nil {
 		cl.c.t.Fatalf("%s sends %s: %v", cl.Name(), xml, err)
-	}
-}
-
-// record takes a stanza for a client of a Mesh. The caller holds mu.
-func (l *life) record(p *stanza.Packet) {
-	l.cl.received = append(l.cl.received, p)
-	switch {
-	case p.Kind == stanza.KindPresence:
-		l.sawPresence(p)
-	case p.Kind == stanza.KindMessage && (p.Number != 0 || p.Type == stanza.TypeError):
-		l.confirm(p)
 	}
 }
 

@@ -1,12 +1,12 @@
 // Package simnode simulates a cluster. It runs complete nodes (cmd/internal/node) in one testing/synctest bubble, with
-// an in-memory network and disks, and with clients that record what was acknowledged and what they received. Minutes of
-// simulated crashes and partitions take milliseconds.
+// an in-memory network and disks, and with clients that record what they received.
 //
-// Callers: the simulations in cmd/musterd, which supply the server's features.
+// Callers: the directed tests in cmd/musterd, which supply the server's features. For random faults under load, see
+// package simulation.
 //
 // Invariants: everything runs inside the caller's bubble and has no external effects; leftover goroutines of a crashed
-// process reach neither the network nor the restarted process's disk. A seed determines the schedule of faults and
-// load, but not the order of goroutines.
+// process reach neither the network nor the restarted process's disk. A seed determines the network's jitter and
+// what crashes lose, but not the order of goroutines.
 package simnode
 
 import (
@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/contacts/roster/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -50,7 +51,6 @@ type Options struct {
 	Features func() []router.Feature // made anew for each process
 	Cert     tls.Certificate         // that clients see
 	Raft     replication.Timing
-	Live     func(line string) // gets the trace while it grows; may be nil
 
 	PartitionLimit time.Duration // node.Options.PartitionLimit
 
@@ -58,38 +58,31 @@ type Options struct {
 	Name    string      // its nodes are n1.NAME.test and so on; "": n1 and so on
 	Net     *simnet.Net // nil: one of its own
 	Domains []string    // IM domains besides Domain
-	Record  bool        // clients keep every stanza for Client.Received
 }
 
 // Cluster is a set of hosts, some of which run a node.
 type Cluster struct {
-	t       T
-	o       Options
-	Net     *simnet.Net
-	Trace   *Trace
-	History *History
-	certs   *certs.Source
-	rng     *rand.Rand // of crashes; under mu
+	t     T
+	o     Options
+	Net   *simnet.Net
+	Trace *Trace
+	certs *certs.Source
+	rng   *rand.Rand // of crashes; under mu
 
 	founder *pki.Identity
 	mu      sync.Mutex
 	hosts   []*Host // in order of joining; removed ones too
 	clients []*Client
 	dying   sync.WaitGroup // processes that were killed and have not ended
-	cuts    map[[2]string]bool
-	changed time.Time // of processes and links
-	closed  bool
 }
 
 // New founds a cluster and starts its nodes. Call it inside a bubble.
 func New(t T, o Options) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, o: o, Net: simnet.New(o.Seed), Trace: newTrace(), cuts: map[[2]string]bool{}, rng: rand.New(rand.NewPCG(o.Seed, 0xc4a54))}
+	c := &Cluster{t: t, o: o, Net: simnet.New(o.Seed), Trace: newTrace(), rng: rand.New(rand.NewPCG(o.Seed, 0xc4a54))}
 	if o.Net != nil {
 		c.Net = o.Net
 	}
-	c.History = newHistory()
-	c.Trace.core.live = o.Live
 	c.SetDelay(lanDelay, lanJitter)
 	var err error
 	if c.certs, err = certs.Static(o.Cert); err != nil {
@@ -181,6 +174,13 @@ func (c *Cluster) AddUsers(names ...string) {
 	}
 	c.Must(entries...)
 	c.converge(10 * time.Second)
+}
+
+func subscription(a, b jid.JID) []*log.Entry {
+	return []*log.Entry{
+		state.SubscriptionEntry(state.Request{From: a, To: b, Type: state.Subscribe}),
+		state.SubscriptionEntry(state.Request{From: b, To: a, Type: state.Subscribed}),
+	}
 }
 
 // Must proposes entries on some node that serves and fails the test if one is rejected.
@@ -310,9 +310,6 @@ func (c *Cluster) Close() {
 }
 
 func (c *Cluster) shutDown() {
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
 	for _, cl := range c.Clients() {
 		cl.quit()
 	}

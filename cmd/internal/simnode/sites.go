@@ -32,5 +32,3 @@ func (c *Cluster) wanDelay(from, to string) time.Duration {
 func (c *Cluster) Site(site string) []*Host {
 	return keep(c.Hosts(), func(h *Host) bool { return c.siteOf(h.Name) == site })
 }
-
-func (h *Host) servesClients() bool { return h.c.siteOf(h.Name) != WitnessSite }

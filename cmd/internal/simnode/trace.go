@@ -21,11 +21,11 @@ type Trace struct {
 }
 
 type traceCore struct {
-	start time.Time
-	mu    sync.Mutex
-	lines []line
-	next  int
-	live  func(string) // also gets each line at once; nil: nobody
+	start  time.Time
+	mu     sync.Mutex
+	lines  []line
+	next   int
+	panics []string // that nodes have recovered from
 }
 
 type line struct {
@@ -54,33 +54,10 @@ func (tr *Trace) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler; groups are not shown.
 func (tr *Trace) WithGroup(string) slog.Handler { return tr }
 
-// listener is the nodes' handler: it also hears when homes move.
-type listener struct {
-	slog.Handler
-	history *History
-	host    string
-}
-
-var moves = map[string]bool{"node_over": true, "isolated": true, "rejoined": true, "node_renewed": true, "homes_shifted": true}
-var isolations = map[string]bool{"isolated": true, "node_fenced": true}
-
-// Handle implements slog.Handler.
-func (l *listener) Handle(ctx context.Context, r slog.Record) error {
-	if text := panics.Describe(r); text != "" {
-		l.history.Violate("%s recovered from a panic: %s", l.host, text)
-	}
-	if moves[r.Message] {
-		l.history.markHost(move, l.host)
-	}
-	if isolations[r.Message] {
-		l.history.markHost(isolation, l.host)
-	}
-	return l.Handler.Handle(ctx, r)
-}
-
-// WithAttrs implements slog.Handler.
-func (l *listener) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &listener{l.Handler.WithAttrs(attrs), l.history, l.host}
+func (tr *Trace) panics() []string {
+	tr.core.mu.Lock()
+	defer tr.core.mu.Unlock()
+	return tr.core.panics
 }
 
 // Notef adds a line of the simulation's own.
@@ -91,8 +68,8 @@ func (tr *Trace) Notef(format string, args ...any) {
 func (c *traceCore) add(l line) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.live != nil {
-		c.live(c.format(l))
+	if text := panics.Describe(l.rec); text != "" {
+		c.panics = append(c.panics, c.format(l)+"\n"+text)
 	}
 	if len(c.lines) < keepTrace {
 		c.lines = append(c.lines, l)
