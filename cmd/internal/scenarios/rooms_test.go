@@ -114,7 +114,7 @@ func TestRoomTellsWhoWentWithItsNode(t *testing.T) {
 			w.loginAt(uint32(i+1), name+"/x").send("<presence/>")
 		}
 		enter(w, room, "alice/x", "bob/x", "carol/x")
-		time.Sleep(time.Second)
+		time.Sleep(10 * time.Second) // more recent joins would be repeated
 		w.step("forget")
 		w.die(3)
 		time.Sleep(3 * time.Second)

@@ -23,6 +23,8 @@ type copied struct {
 	Nick  string `json:"nick,omitempty"`  // "": they have left
 	Heard uint64 `json:"heard,omitempty"` // number of the last message that the client has confirmed
 
+	Changed time.Time `json:"changed,omitzero"` // when the occupant's presence was last broadcast
+
 	// Of somebody at another server there is no session that has it.
 	Mark       string `json:"mark,omitempty"`
 	Presence   []byte `json:"presence,omitempty"`

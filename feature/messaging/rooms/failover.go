@@ -77,6 +77,8 @@ func (f *Feature) begin(c *router.Ctx) {
 	var found []guest
 	var departed departures
 	heard, listed := map[string]uint64{}, map[string]bool{}
+	changed := map[string]time.Time{} // by full JID, from the backup
+	handedOver := false
 	c.Async(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, gatherTime)
 		defer cancel()
@@ -90,6 +92,9 @@ func (f *Feature) begin(c *router.Ctx) {
 			for _, had := range part.Copies {
 				heard[had.JID] = max(heard[had.JID], had.Heard)
 				listed[had.JID] = listed[had.JID] || had.Nick != ""
+				if handedOver = handedOver || had.Nick == ""; !had.Changed.Before(changed[had.JID]) {
+					changed[had.JID] = had.Changed
+				}
 			}
 		}
 		for _, g := range found {
@@ -100,6 +105,9 @@ func (f *Feature) begin(c *router.Ctx) {
 	}, func(c *router.Ctx, _ error) {
 		r.departed = departed
 		r.seat(c, found, heard)
+		if !handedOver {
+			r.repeatPresence(c, changed)
+		}
 		r.missing(c)
 		r.release(c)
 		r.emptied(c)

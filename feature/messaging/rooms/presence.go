@@ -166,9 +166,7 @@ func (r *room) show(c *router.Ctx, o *occupant, e event, joined *seat) {
 		if s != joined {
 			r.send(c, s, r.selfView(o, s, e))
 		}
-		if s.isRemote() {
-			r.note(c, s.jid, o.nick)
-		}
+		r.note(c, s.jid, o.nick)
 	}
 }
 

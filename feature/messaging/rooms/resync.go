@@ -112,8 +112,7 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, interrupted bool) {
 	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
 		left, o := r.departed[nick], r.nicks[nick]
 		if who, err := jid.Parse(left.User); err == nil && missed(left.change) && (o == nil || o != s.who && !r.told(o)) {
-			was := &occupant{nick: nick, user: who, is: r.person(c, who).Affiliation, id: r.occupantID(c, who)}
-			all = append(all, r.stamped(r.presence(was, stanza.TypeUnavailable, jid.JID{}, event{none: true}), nil))
+			all = append(all, r.stamped(r.departedView(c, nick, who), nil))
 		}
 	}
 	for _, o := range r.occupants {
@@ -135,5 +134,39 @@ func (r *room) resend(c *router.Ctx, s *seat, m sessionAttr, interrupted bool) {
 	}
 	if len(all) > 0 {
 		c.RouteAll(s.jid, all)
+	}
+}
+
+func (r *room) departedView(c *router.Ctx, nick string, who jid.JID) *stanza.Packet {
+	was := &occupant{nick: nick, user: who, is: r.person(c, who).Affiliation, id: r.occupantID(c, who)}
+	return r.presence(was, stanza.TypeUnavailable, jid.JID{}, event{none: true})
+}
+
+// flightWindow is how long before a room's failover its presence may still have been queued on a failing link.
+const flightWindow = 8 * time.Second
+
+// repeatPresence broadcasts the changes again that may have been lost with the room's previous node. Sessions that keep
+// their home do not resynchronize. changed has the backup's dates; a seat that it lacks is newer than the copy.
+func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time) {
+	if len(changed) == 0 {
+		return
+	}
+	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
+		left := r.departed[nick]
+		if who, err := jid.Parse(left.User); err == nil && time.Since(left.Time) < flightWindow && r.nicks[nick] == nil {
+			r.spread(c, slices.DeleteFunc(r.everybody(), func(s *seat) bool { return r.f.r.Separated(who, s.who.user) }), r.departedView(c, nick, who))
+		}
+	}
+	recent := func(s *seat) bool {
+		at, copied := changed[s.jid.String()]
+		return !copied || time.Since(at) < flightWindow
+	}
+	for _, o := range r.occupants {
+		if !r.told(o) || !slices.ContainsFunc(o.seats, recent) {
+			continue
+		}
+		for i, to := range r.others(o) {
+			r.spread(c, to, r.view(o, i == 1))
+		}
 	}
 }
