@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -180,6 +181,8 @@ func (d *device) resume(s *stream) error {
 		if s.write(o.xml); o.token != nil {
 			o.token.resent = true
 		}
+		// The server has not recorded this join, so it starts a new stay.
+		maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) bool { return o.xml == d.roomPresence(room, "yes") })
 	}
 	s.write("<r" + smNamespace + "/>")
 	if d.roster.pending { // the reply to an IQ can be lost with the connection (availability.md)

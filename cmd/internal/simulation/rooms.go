@@ -48,9 +48,11 @@ func (d *device) in(room string) bool {
 	return d.session != nil && d.session.rooms[room] != nil && d.session.rooms[room].joined
 }
 
-func (d *device) join(room, answer string) {
-	d.send(fmt.Sprintf("<presence to='%s/%s'", room+roomDomain, d.nickname())+
-		either(answer, "><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>", " type='unavailable'/>"), nil)
+func (d *device) join(room, answer string) { d.send(d.roomPresence(room, answer), nil) }
+
+func (d *device) roomPresence(room, answer string) string {
+	return fmt.Sprintf("<presence to='%s/%s'", room+roomDomain, d.nickname()) +
+		either(answer, "><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>", " type='unavailable'/>")
 }
 
 func (w *world) join(args []string) bool {
@@ -107,6 +109,20 @@ func (w *world) checkOccupants(report reporter, room string, online []*device) {
 	inside, nicknames := filter(online, func(d *device) bool { return d.in(room) }), map[string]bool{}
 	for _, d := range inside {
 		nicknames[d.nickname()] = true
+	}
+	var list struct {
+		Occupants []struct {
+			Nickname string
+			Away     bool
+		}
+	}
+	_ = w.do(w.main, "room.occupants", input{"room": room + roomDomain}, &list) // the room may not exist
+	for _, o := range list.Occupants {
+		if o.Away { // rooms.md: a failed node's clients stay while they can resume
+			nicknames[o.Nickname] = true
+		} else if !nicknames[o.Nickname] {
+			report("cache.occupants", "%s lists %s, who is not in it", room, o.Nickname)
+		}
 	}
 	for _, d := range inside {
 		w.count("occupant views")

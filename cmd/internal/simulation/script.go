@@ -37,6 +37,12 @@ type KnownFault struct {
 	Verbs  []string // the fault does not occur without one of these
 }
 
+// Covers reports whether the fault can break a check.
+func (k *KnownFault) Covers(check string) bool {
+	invariant, _, _ := strings.Cut(check, ".")
+	return k != nil && (slices.Contains(k.Checks, check) || slices.Contains(k.Checks, invariant+".*"))
+}
+
 // String returns the text that Parse reads.
 func (s Script) String() string {
 	text := fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes)

@@ -44,13 +44,21 @@ func scriptFiles() []string {
 
 func nameOf(path string) string { return strings.TrimSuffix(filepath.Base(path), ".sim") }
 
-// tries returns with how many seeds a script is played while it passes. Any change to the product changes the timing of a
+// tries returns with how many seeds a script is played at most. Any change to the product changes the timing of a
 // run, so an expected failure that needs a race may need another seed.
 func tries(s Script) int {
 	if s.Expect != nil {
 		return max(*triesFlag, 40)
 	}
 	return *triesFlag
+}
+
+func unexpected(s Script, o outcome) bool {
+	return slices.ContainsFunc(o.Violations, func(v Violation) bool { return !s.Expect.Covers(v.Check) })
+}
+
+func decided(s Script, o outcome) bool {
+	return unexpected(s, o) || s.Expect != nil && o.Broke(s.Expect.Checks[0])
 }
 
 // TestScripts plays the regression tests and the expected failures.
@@ -64,15 +72,15 @@ func TestScripts(t *testing.T) {
 			t.Parallel()
 			s := load(t, path)
 			o := play(t, s)
-			for try := 1; try < tries(s) && len(o.Violations) == 0; try++ {
+			for try := 1; try < tries(s) && !decided(s, o); try++ {
 				s.Seed++
 				o = play(t, s)
 			}
 			if *scriptFlag != "" {
 				fmt.Printf("%d of %d steps applied in %v; digest %s; trace in %s\n", len(o.Played.Steps), len(s.Steps), o.Elapsed.Round(time.Second), o.Digest, save(t, nameOf(path)+".trace", o.trace))
 			}
-			switch unexpected := slices.ContainsFunc(o.Violations, func(v Violation) bool { return s.Expect == nil || !slices.Contains(s.Expect.Checks, v.Check) }); {
-			case unexpected:
+			switch {
+			case unexpected(s, o):
 				fail(t, nameOf(path), s, o)
 			case s.Expect != nil && !o.Broke(s.Expect.Checks[0]):
 				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
@@ -130,7 +138,7 @@ func explain(r Result, known map[string]*KnownFault) (cause string) {
 	names := slices.Sorted(maps.Keys(known))
 	for _, v := range slices.Backward(r.Violations) {
 		i := slices.IndexFunc(names, func(name string) bool {
-			return slices.Contains(known[name].Checks, v.Check) && len(r.Played.Without(known[name].Verbs...).Steps) < len(r.Played.Steps)
+			return known[name].Covers(v.Check) && len(r.Played.Without(known[name].Verbs...).Steps) < len(r.Played.Steps)
 		})
 		if i < 0 {
 			return ""
