@@ -53,9 +53,9 @@ func (d *device) checkUnavailable(from, kind string) {
 	}
 }
 
-// checkBounce checks that a message bounces once. Like any message, the error may be repeated after a crash (availability.md).
+// checkBounce checks that a message bounces once. The error is transient, so a failover may repeat it (availability.md).
 func (d *device) checkBounce(t *token) {
-	if slices.Contains(d.session.bounces, t) && d.w.crashed.Before(t.sent) {
+	if slices.Contains(d.session.bounces, t) && d.w.crashed.Before(t.sent) && d.w.changed.Before(t.sent) {
 		d.w.violate("loss.repeat", "%v received two errors for %v", d, t)
 	}
 	d.session.bounces = append(d.session.bounces, t)
