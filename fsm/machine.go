@@ -64,6 +64,11 @@ type Module struct {
 	// so that the local account does not inherit them. It is called again to move them back when the local account is
 	// renamed or deleted.
 	RightsShelved RenameHook
+
+	// Redate is called before the replicated time is set back to now. It moves a bounded number of later timestamps to
+	// now and reports whether more remain, or returns why the time cannot be set back. It is nil if later timestamps in
+	// the module's tables do no harm.
+	Redate func(tx *Tx, now time.Time) (more bool, err error)
 }
 
 // Rights is a set of rights of an account; fsm/user defines them.
@@ -102,6 +107,9 @@ type Machine struct {
 	ops      []Op    // buffer that commit reuses
 	watchers []func(index uint64, changes []Change)
 	reloads  []func()
+
+	jumps        atomic.Pointer[[]Jump] // nil until the first probe
+	jumpsChanged bool                   // since the last commit
 }
 
 // Keys of the machine's metadata. They belong to no table.
@@ -178,6 +186,9 @@ func (m *Machine) Reload() error {
 			return err
 		}
 		m.digests[t] = binary.BigEndian.Uint64(sum)
+	}
+	if err := m.loadJumps(); err != nil {
+		return err
 	}
 	m.now.Store(int64(binary.BigEndian.Uint64(head[8:])))
 	m.version.Store(max(uint32(binary.BigEndian.Uint64(head[16:])), uint32(log.OldestVersion)))
@@ -298,7 +309,7 @@ func (m *Machine) checkKindsKnown(entries []*log.Entry) error {
 
 // applyEntry applies one entry and buffers its writes in m.batch.
 func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
-	m.now.Store(m.later(e.Time))
+	m.advanceClock(e)
 	defer m.batch.accept()
 	tx := &Tx{m: m, index: index, ordinal: ordinal, time: time.Unix(0, m.now.Load()).UTC(), rows: &m.batch}
 	key := m.key(e)
@@ -311,7 +322,7 @@ func (m *Machine) applyEntry(index uint64, ordinal int, e *log.Entry) Result {
 		res.Err = err
 		m.batch.reject()
 		tx.result = nil
-	} else if tx.version != 0 {
+	} else if m.changeClock(tx); tx.version != 0 {
 		m.version.Store(uint32(tx.version))
 	}
 	res.Value = tx.result
@@ -395,6 +406,9 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 	}
 	for _, t := range touched {
 		ops = append(ops, Op{Key: digestKey(t), Value: be64(m.digests[t])})
+	}
+	if m.jumpsChanged {
+		ops, m.jumpsChanged = append(ops, Op{Key: metaJumps, Value: encodeJumps(*m.jumps.Load())}), false
 	}
 	head := binary.BigEndian.AppendUint64(make([]byte, 0, 24), index)
 	head = binary.BigEndian.AppendUint64(head, uint64(m.now.Load()))

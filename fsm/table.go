@@ -82,6 +82,8 @@ type Reader interface {
 	ScanBack(t *Table, prefix, before []byte, fn func(key, value []byte) bool)
 	// Index returns the log index of the last entry applied to these rows.
 	Index() uint64
+	// Clock returns the replicated time of these rows.
+	Clock() Clock
 }
 
 // Change is one row that an entry changed.

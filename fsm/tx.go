@@ -21,6 +21,9 @@ type Tx struct {
 	result  []byte
 
 	version log.ClusterVersion // new cluster version requested with SetVersion; 0 if unchanged
+
+	rewound      time.Time // see SetClock
+	forgetsJumps bool
 }
 
 // Index returns the log index of the entry being applied. Handlers store it in the rows that they write, as a revision

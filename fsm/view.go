@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"muster/internal/fault"
 )
@@ -45,6 +46,7 @@ func scanBack(s StoreReader, t *Table, prefix, before []byte, fn func(key, value
 type View struct {
 	snap  StoreSnapshot
 	index uint64
+	now   time.Time
 }
 
 // View opens a consistent view of all tables.
@@ -58,7 +60,7 @@ func (m *Machine) View() (*View, error) {
 		_ = snap.Close()
 		return nil, err
 	}
-	return &View{snap: snap, index: binary.BigEndian.Uint64(head)}, nil
+	return &View{snap: snap, index: binary.BigEndian.Uint64(head), now: timeAt(head[8:])}, nil
 }
 
 // Get implements Reader.

@@ -22,7 +22,7 @@ type ClusterVersion uint32
 // The cluster versions that this binary can run.
 const (
 	OldestVersion ClusterVersion = 1
-	NewestVersion ClusterVersion = 6
+	NewestVersion ClusterVersion = 7
 )
 
 // Change describes how existing entry kinds are applied differently from a given cluster version on. New entry kinds
@@ -256,6 +256,9 @@ const (
 	BotGrant          Kind = 421
 	BotRevoke         Kind = 422
 	BotUsage          Kind = 423
+	TimeRepair        Kind = 430
+	TimeConfirm       Kind = 431
+	MessageTimeRepair Kind = 432
 )
 
 // KindInfo describes one kind of log entry.
@@ -435,6 +438,9 @@ var kinds = []KindInfo{
 	{BotGrant, "bot.grant", "feature/messaging/bots/state", Control, 6, false, false},
 	{BotRevoke, "bot.revoke", "feature/messaging/bots/state", Control, 6, false, false},
 	{BotUsage, "bot.usage", "feature/messaging/bots/state", Control, 6, false, false},
+	{TimeRepair, "time.repair", "fsm/cluster", Control, 7, false, false},
+	{TimeConfirm, "time.confirm", "fsm/cluster", Control, 7, false, false},
+	{MessageTimeRepair, "message.time-repair", "fsm/cluster", Message, 7, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -75,6 +75,18 @@ func (e *Entry) Stamp(node uint32, actor, surface string, now time.Time) {
 	}
 }
 
+const probeSurface = "probe"
+
+// AsProbe marks e as a probe and returns it. A probe changes no table: it shows that an idle log still commits, and
+// advances the replicated time. Earlier releases apply it too, so it must be of a kind that they all know.
+func (e *Entry) AsProbe() *Entry {
+	e.Actor, e.Surface, e.Idempotent = "system", probeSurface, true
+	return e
+}
+
+// IsProbe reports whether e was marked by AsProbe.
+func (e *Entry) IsProbe() bool { return e.Surface == probeSurface }
+
 // Unmarshal decodes the entry's body into m.
 func (e *Entry) Unmarshal(m proto.Message) error {
 	return fault.Wrap(proto.Unmarshal(e.Body, m), fault.BadRequest, "log.decode", e.Kind.String())

@@ -90,6 +90,8 @@ func Module() fsm.Module {
 			log.HAFailover:        failOver,
 			log.HAFallback:        fallBack,
 			log.BalanceOrder:      requestBalance,
+			log.TimeRepair:        repairTime,
+			log.TimeConfirm:       confirmTime,
 		},
 	}
 }

@@ -42,6 +42,7 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	row.Publisher = row.LastNode
 	tx.Save(InfoTable, nil, &row)
 	tx.SetVersion(log.ClusterVersion(body.Version))
+	tx.ForgetJumps() // a restore has its own grace period
 	addMember(tx, row.LastNode, body.Node)
 	assignAllUsers(tx) // no call to reconcileFailovers is needed: no node has started yet, so there are no failovers
 	tx.SetResult(nodeKey(row.LastNode))

@@ -7,13 +7,13 @@ import (
 	"muster/log"
 )
 
-// MessageModule returns the state machine module that tracks the cluster version in the message log.
+// MessageModule returns the state machine module that tracks the cluster version in the message log, and repairs its time.
 //
 // The control log stores the version too, but the two logs are applied independently. A new version can change how
 // message log entries are applied, and all nodes must switch at the same entry. The message log therefore needs its own
 // entry for each version change.
 func MessageModule() fsm.Module {
-	return fsm.Module{Name: "fsm/cluster", Handlers: map[log.Kind]fsm.Handler{log.MessageVersion: followVersion}}
+	return fsm.Module{Name: "fsm/cluster", Handlers: map[log.Kind]fsm.Handler{log.MessageVersion: followVersion, log.MessageTimeRepair: repairTime}}
 }
 
 // MessageVersionEntry returns the log entry that raises the message log's cluster version to v. Propose it only after

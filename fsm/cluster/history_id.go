@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+
+	"muster/fsm"
+	"muster/log"
+)
+
+// recoverySecret holds the ID of the latest recovery, unencrypted. All cluster versions can store it there.
+const recoverySecret = "cluster.recovery"
+
+const historyIDSize = 8 // characters
+
+// HistoryID identifies the history in which the control log's indexes are unique. It changes with each restore and
+// each recovery, which lose entries and use their indexes again. Make it part of any version that outlives a connection.
+func HistoryID(r fsm.Reader) string {
+	info, _ := Get(r)
+	id := info.ID
+	if recovery := RecoveryID(r); recovery != "" {
+		sum := sha256.Sum256([]byte(id + recovery))
+		id = hex.EncodeToString(sum[:])
+	}
+	return id[:min(len(id), historyIDSize)]
+}
+
+// RecoveryID returns the ID of the latest recovery that the control log went through; "" if there was none.
+func RecoveryID(r fsm.Reader) string {
+	id, _ := Secret(r, recoverySecret)
+	return string(id)
+}
+
+// RecoveryEntry returns the first entry after a recovery, which changes the HistoryID. The ID must be random.
+func RecoveryEntry(id string) *log.Entry { return SecretEntry(recoverySecret, []byte(id)) }
