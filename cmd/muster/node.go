@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -116,7 +117,15 @@ func (c *nodeJoinCmd) Run(a *app) error {
 	}
 	fmt.Fprintf(a.out, "%s is node %d of cluster %s\nnext: start musterd --config %s; muster --config %s node wait shows how it catches up\n",
 		conf.Name, id.NodeID, id.ClusterID, a.config, a.config)
+	warnOfPair(a.errs, id)
 	return nil
+}
+
+// warnOfPair explains what a cluster of two lacks, if a node has just joined as its second member.
+func warnOfPair(w io.Writer, joined *pki.Identity) {
+	if len(joined.Peers) == 2 {
+		fmt.Fprintln(w, "warning: two nodes without a witness have about twice the outages of one, because the quorum needs both. Join a third node, or a witness with --witness")
+	}
 }
 
 func (c *nodeJoinCmd) token(a *app) (string, error) {

@@ -98,10 +98,12 @@ func TestAClustersLife(t *testing.T) {
 	}
 	second.fails(fault.BadRequest, "join token", "node", "join", port, "--token-file", second.config)
 	second.fails(fault.NotFound, "cannot read the token file", "node", "join", port, "--token-file", "/none")
-	contains(t, second.must("node", "join", port, "--token-file", token), "second is node 2 of cluster ")
+	contains(t, second.must("node", "join", port, "--token-file", token), "second is node 2 of cluster ", "twice the outages")
 	_, stop := second.start()
 	contains(t, second.must("user", "list"), "alice@x.test")
 	contains(t, first.must("status"), "second", "(2) Setup Completed")
+	checked, _ := first.run("check")
+	contains(t, checked, "two nodes and no third voter")
 
 	key := filepath.Join(first.dir, "key")
 	if err := os.WriteFile(key, []byte("a long passphrase\n"), 0o600); err != nil {

@@ -222,6 +222,7 @@ func (q *questions) join(conf bootstrap.Config, address string) error {
 		return err
 	}
 	q.say("\n%s is node %d of the cluster.", conf.Name, id.NodeID)
+	warnOfPair(q.a.errs, id)
 	return nil
 }
 

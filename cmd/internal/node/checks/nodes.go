@@ -18,7 +18,7 @@ import (
 // Limits of a healthy node.
 const (
 	slowDiskMS = 100.0 // 99th percentile of writes
-	slowLinkMS = 80.0  // round trip
+	slowLinkMS = 150.0 // round trip; 80 ms between sites is supported, and jitter adds to it
 	clockSkew  = time.Second
 )
 
@@ -55,7 +55,7 @@ var (
 		Problem: "Slow disk writes delay message delivery.", Cause: "Another process is writing heavily, or the storage is slow.", Fix: fixDisk})
 	ruleRoundTrip = health.Declare(health.Rule{Name: "round-trip", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
 		Passed: "Round-trip time to %s: %s", Failed: "High round-trip time to %s: %s", Problem: "Messages between nodes are delayed.",
-		Cause: "The network between the nodes is slow or busy.", Fix: "Keep the round-trip time between nodes below 80 ms."})
+		Cause: "The network between the nodes is slow or busy.", Fix: "Keep the round-trip time between nodes below 150 ms."})
 	ruleClock = health.Declare(health.Rule{Name: "clock", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
 		Passed: "The clocks of %s and %s agree", Failed: "The clock of %s differs from that of %s by %s",
 		Problem: "Message and log timestamps are inconsistent, and time-limited credentials can fail.",
@@ -174,6 +174,9 @@ var (
 		Fix: "Return the group's nodes to service, or add a node."})
 	ruleSingleNode = health.Declare(health.Rule{Name: "single-node", Group: health.Data, Severity: health.Skipped,
 		Failed: "A single-node installation has no failover"})
+	ruleTwoNodes = health.Declare(health.Rule{Name: "two-nodes", Group: health.Data, Severity: health.Warning, Page: "nodes",
+		Failed: "The cluster has two nodes and no third voter", Problem: "The failure of either node stops the service, so there are about twice as many outages as with a single node.",
+		Cause: "The quorum of two voters needs both.", Fix: "Add a third node, or a witness with muster node join --witness."})
 	rulePrimarySite = health.Declare(health.Rule{Name: "primary-site", Group: health.Data, Severity: health.Warning, Page: "nodes",
 		Failed: "The primary site has too few nodes to keep quorum on its own"})
 	ruleSite = health.Declare(health.Rule{Name: "site", Group: health.Data, Severity: health.Warning, Page: "nodes",
@@ -192,8 +195,16 @@ func Redundancy(s *adminapi.Snapshot) (all []health.Result) {
 	if len(s.Nodes) == 1 { // members, including those that are down
 		return append(all, ruleSingleNode.Result(false))
 	}
+	pair := len(s.Nodes) == 2
+	if pair {
+		r := ruleTwoNodes.Result(false)
+		if !slices.ContainsFunc(s.HA.Groups, func(g monitor.GroupAvailability) bool { return g.HA }) { // as with a single node, no failover is expected
+			r.Status = health.Skipped
+		}
+		all = append(all, r)
+	}
 	for _, g := range s.HA.Groups {
-		if g.HA {
+		if g.HA && !(pair && s.Nodes[0].Up && s.Nodes[1].Up) { // a running pair lacks a voter, not a backup node
 			all = append(all, ruleBackupNode.Result(g.Protected, g.Group).Because(g.Text))
 		}
 	}
