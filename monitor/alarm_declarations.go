@@ -32,6 +32,9 @@ var (
 	AlarmMessageQuorumLost = DeclareAlarm("message-majority-lost", Critical,
 		"This node cannot reach a quorum of the nodes that store messages. It rejects messages.",
 		"Start the stopped nodes or repair the network.")
+	AlarmNoCommit = DeclareAlarm("log-not-committing", Critical,
+		"A Raft log has a leader, but no entry has been committed and applied on this node for 10 seconds. Usually the disks of half of the voting nodes or more are full or stalled.",
+		"Resolve the alarms `disk-space` and `disk-stalled` on all nodes. Recovery is automatic.")
 	AlarmQuorumAtRisk = DeclareAlarm("majority-at-risk", Warning,
 		"Some voting nodes are unreachable. If one more fails, the cluster loses quorum and rejects messages.",
 		"Start the stopped nodes or repair the network.")

@@ -14,9 +14,11 @@ const (
 	FaultLink   = "link-down"
 	FaultDisk   = "disk-slow"
 	FaultBehind = "node-behind"
+	FaultStall  = "disk-stalled"
+	FaultClock  = "clock-wrong"
 )
 
-// Fault is a failure of a node, a network link or a disk. All nodes that are connected to the cluster see the same
+// Fault is a failure of a node, a network link, a disk or a clock. All nodes that are connected to the cluster see the same
 // faults.
 type Fault struct {
 	Kind  string   `json:"kind"`
@@ -30,7 +32,7 @@ type NodeVerdict struct {
 	Reason string  `json:"reason,omitempty"` // why the node is not ready
 	Faults []Fault `json:"faults,omitempty"` // faults anywhere in the cluster; the node can be ready despite them
 
-	Unfit string `json:"-"` // link, disk or replication problem that keeps the node from serving clients; set even if the Reason field shows another problem
+	Unfit string `json:"-"` // link, disk, clock or replication problem that keeps the node from serving clients; set even if the Reason field shows another problem
 }
 
 // running reports whether a node's process is known to run.
@@ -39,7 +41,7 @@ func (t Topology) running(id uint32) bool {
 	return reports || t.Reports[t.Self].Links[id].Answers
 }
 
-// Faults lists the cluster's current node, link, disk and replication faults. A node that no other node can reach
+// Faults lists the cluster's current node, link, disk, clock and replication faults. A node that no other node can reach
 // counts as one fault, not one per link.
 func (t Topology) Faults() (out []Fault) {
 	for i, n := range t.Nodes {
@@ -53,6 +55,12 @@ func (t Topology) Faults() (out []Fault) {
 		}
 		if s.Behind != "" {
 			out = append(out, Fault{FaultBehind, name, textFaultBehind.Text(n.Name, s.Behind)})
+		}
+		if s.Stalled {
+			out = append(out, Fault{FaultStall, name, StalledText(n.Name)})
+		}
+		if s.Clock.State != ClockAgreed {
+			out = append(out, Fault{FaultClock, name, s.Clock.Text(n.Name)})
 		}
 		if s.SlowDisk > 0 {
 			out = append(out, Fault{FaultDisk, name, SlowDiskText(n.Name, s.SlowDisk)})
@@ -78,6 +86,9 @@ func (t Topology) Split(id uint32) (cluster.Node, bool) {
 func SlowDiskText(node string, write time.Duration) string {
 	return textFaultDisk.Text(node, write.Round(100*time.Millisecond).String())
 }
+
+// StalledText describes a stalled disk.
+func StalledText(node string) string { return textFaultStall.Text(node) }
 
 // LinkDownText describes a broken link.
 func LinkDownText(a, b string) string { return textFaultLink.Text(a, b) }

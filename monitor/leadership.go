@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"slices"
 
 	"muster/fsm/cluster"
@@ -19,9 +18,10 @@ type Transfer struct {
 
 // handicaps rates how unsuitable a node is as Raft leader. Each element scores one drawback, such as a slow disk, and
 // is 0 if the node does not have it. The most serious drawback comes first (see handicapReasons).
-type handicaps [6]int
+type handicaps [8]int
 
 var handicapReasons = [len(handicaps{})]string{
+	"this node's disk is stalled", "this node's clock is wrong",
 	"this node is leaving", "this node is a witness", "this node is behind in replication", "this node lacks disk space or its data differs", "this node's disk is slow", ""}
 
 func flag(b bool) int {
@@ -35,7 +35,7 @@ func (t Topology) handicaps(id uint32) handicaps {
 	n, member := t.node(id)
 	r, reports := t.Reports[id]
 	s := r.State
-	return handicaps{flag(s.Leaving || !member), flag(n.Witness), flag(s.Behind != ""), s.Pressure, flag(s.SlowDisk > 0), flag(!reports)}
+	return handicaps{flag(s.Stalled), flag(s.Clock.State == ClockWrong), flag(s.Leaving || !member), flag(n.Witness), flag(s.Behind != ""), s.Pressure, flag(s.SlowDisk > 0), flag(!reports)}
 }
 
 func (h handicaps) compare(o handicaps) int { return slices.Compare(h[:], o[:]) }
@@ -63,7 +63,10 @@ func (t Topology) successors(log LogID, avoid []uint32) (out []uint32) {
 			return nil // another node has seen a newer Raft term, so this node is no longer the leader
 		}
 	}
-	quick := func(id uint32) bool { return t.Reports[id].State.Write <= electableWrite }
+	quick := func(id uint32) bool {
+		s := t.Reports[id].State
+		return s.Write <= electableWrite && !s.Stalled && !s.Logs[log].Abstains
+	}
 	maxLag := CaughtUpLag
 	if self, _ := t.node(t.Self); self.Witness && log == ControlLog && t.impaired() {
 		// Accept candidates with more replication lag than usual. A candidate may be lagging only because it cannot
@@ -168,25 +171,4 @@ func (t Topology) MessageTransfer(control uint32, avoid []uint32) Transfer {
 		return Transfer{}
 	}
 	return Transfer{best, own.against(t.handicaps(best))}
-}
-
-// ShouldCampaign reports whether this node should start an election now instead of waiting for Raft's election timeout.
-// All of the following must hold:
-//   - A quorum of voters has lost contact with the log's leader.
-//   - No node still has contact with that leader.
-//   - Among those voters, this node has the most complete log.
-func (t Topology) ShouldCampaign(log LogID) bool {
-	own := t.Reports[t.Self].State.Logs[log]
-	voters := slices.DeleteFunc(t.lostBy(own.Leader), func(id uint32) bool { return !slices.Contains(t.Voters[log], id) })
-	if !t.isQuorum(log, func(v uint32) bool { return slices.Contains(voters, v) }) ||
-		slices.ContainsFunc(voters, func(v uint32) bool { return t.Reports[v].State.Logs[log].Term != own.Term }) {
-		return false
-	}
-	ahead := func(log LogID, a, b uint32) int {
-		x, y := t.Reports[a].State.Logs[log], t.Reports[b].State.Logs[log]
-		return cmp.Or(cmp.Compare(y.LastTerm, x.LastTerm), cmp.Compare(y.LastIndex, x.LastIndex))
-	}
-	return t.Self == slices.MinFunc(voters, func(a, b uint32) int {
-		return cmp.Or(ahead(log, a, b), t.handicaps(a).compare(t.handicaps(b)), ahead(1-log, a, b)) // the last tiebreaker is progress in the other Raft log, so that the same node becomes leader of both logs
-	})
 }

@@ -9,6 +9,11 @@ import (
 // election takes 3 s.
 const quorumAlarmDelay = 5 * time.Second
 
+// ProbeInterval is the longest that a working log stays idle.
+const ProbeInterval = 2 * time.Second
+
+const commitAlarmDelay = 10 * time.Second
+
 // Quorum is this node's view of one log's voters. In a []Quorum, the control log comes first.
 type Quorum struct {
 	Messages           bool          `json:"messages"`          // true for the message log; false for the control log, which messaging also depends on
@@ -16,6 +21,8 @@ type Quorum struct {
 	Missing            []string      `json:"missing,omitempty"` // voters that this node cannot reach
 	MissingSince       time.Time     `json:"missing_since,omitzero"`
 	SinceLeaderContact time.Duration `json:"unheard_ns,omitempty"` // time since the last contact with the log's leader
+	SinceCommit        time.Duration `json:"-"`                    // time since this node applied a committed record
+	Behind             bool          `json:"-"`                    // other nodes have applied records that this one has not
 	LedElsewhere       bool          `json:"-"`                    // whether another node is ready for clients, which implies that the log has a leader even if this node cannot reach it
 }
 
@@ -35,6 +42,17 @@ func (q Quorum) affectedWrites() string {
 	return textQuorumChanges.Text()
 }
 
+// AbstainingVoter returns a name for Quorum.Missing, for a voter that has lost its log.
+func AbstainingVoter(name string) string { return textAbstains.Text(name) }
+
+func (q Quorum) noCommitText(now time.Time) string {
+	name := "control"
+	if q.Messages {
+		name = "message"
+	}
+	return textNoCommit.Text(name, formatTime(now.Add(-q.SinceCommit)), q.affectedWrites())
+}
+
 // QuorumRisk returns a warning text if a log has lost quorum or would lose it with one more node failure. Otherwise it
 // returns "".
 func QuorumRisk(logs []Quorum) string {
@@ -51,7 +69,7 @@ func QuorumRisk(logs []Quorum) string {
 	return ""
 }
 
-// QuorumAlarms returns the alarm, if any, for a quorum that is lost or at risk. It is pure.
+// QuorumAlarms returns the alarm, if any, for a quorum that is lost, commits nothing or is at risk. It is pure.
 func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 	for _, q := range logs {
 		if !q.Lost() {
@@ -62,6 +80,11 @@ func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
 			name = AlarmMessageQuorumLost
 		}
 		return []Alarm{{Name: name, Severity: Critical, Since: now.Add(-q.SinceLeaderContact), Reason: q.lostText(self)}} // raise only one alarm, even if both logs have lost quorum
+	}
+	for _, q := range logs {
+		if q.SinceCommit > commitAlarmDelay && q.SinceLeaderContact <= maxContactGap && q.Spare() >= 0 && !q.Behind {
+			return []Alarm{{Name: AlarmNoCommit, Severity: Critical, Since: now.Add(-q.SinceCommit), Reason: q.noCommitText(now)}}
+		}
 	}
 	for _, q := range logs {
 		if q.Spare() == 0 && len(q.Missing) > 0 && now.Sub(q.MissingSince) >= quorumAlarmDelay {

@@ -15,6 +15,7 @@ type ReadyFacts struct {
 	Draining      bool            // the node's clients are being moved to other nodes
 	Removed       bool            // the node was removed from the cluster
 	Disk          string          // why the node rejects messages for lack of free space; "" if it accepts them
+	Clock         string          // why the node rejects messages for its clock; "" if it accepts them
 	Services      []ServiceStatus // status of each service, in start order
 	ClientService string          // the service that accepts clients; the node is not ready without it, even if it was stopped on purpose
 	Delay         time.Duration   // delay before a loss or recovery of quorum is reported (health.ready_delay)
@@ -61,7 +62,7 @@ func (r *Readiness) Ready(f ReadyFacts) (bool, string) {
 		r.lost = "" // forget any quorum loss: the node will have just caught up once this problem ends, so it needs no recovery delay
 		return false, reason
 	}
-	why = cmp.Or(why, f.Unfit, r.lost)
+	why = cmp.Or(why, f.Unfit, r.lost, f.NoCommit())
 	if why == "" && slices.ContainsFunc(f.Services, func(s ServiceStatus) bool { return s.Reason == ReasonWitness }) {
 		why = ReasonWitness // checked last, so a witness node reports this reason only if it has no real problem
 	}
@@ -78,6 +79,8 @@ func immediateReason(f ReadyFacts) string {
 		return "this node was removed from the cluster: empty its data directory, except for files/, and rejoin with a new join token"
 	case f.Disk != "":
 		return f.Disk
+	case f.Clock != "":
+		return f.Clock
 	case f.Draining:
 		return textDraining.Text()
 	}
@@ -115,6 +118,17 @@ func leaderContact(f ReadyFacts) (why string, steady bool) {
 		}
 	}
 	return why, steady
+}
+
+// NoCommit returns a not-ready message if a log's next record is overdue by more than f.Delay, and "" otherwise. With
+// the default delay, that is five seconds after the last one. Heartbeats do not show this, because they need no disk.
+func (f ReadyFacts) NoCommit() string {
+	for _, q := range f.Logs {
+		if q.SinceCommit > ProbeInterval+f.Delay {
+			return q.noCommitText(f.Now)
+		}
+	}
+	return ""
 }
 
 // formatTime formats t in UTC, because the reader may be in a different time zone than the server.

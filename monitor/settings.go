@@ -14,7 +14,7 @@ var PublisherTimeout = config.Duration("monitor.publisher_timeout", 5*time.Minut
 // ReadyDelay is the setting that delays readiness changes after a loss or recovery of quorum, so that load balancers do
 // not flap.
 var ReadyDelay = config.Duration("health.ready_delay", 3*time.Second, time.Second, 10*time.Minute, config.Node,
-	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum.").Since(2)
+	"Delay before the load balancer health check /health/ready reports that a node has lost or regained quorum, or that its Raft logs commit nothing.").Since(2)
 
 // High availability settings. They correspond to the service parameters of Cisco IM and Presence.
 var (

@@ -33,9 +33,11 @@ type NodeState struct {
 	Lag      time.Duration `json:"lag,omitempty"`       // time since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why the node is too far behind in replication to serve clients; empty if it is not
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
-	Write    time.Duration `json:"write,omitempty"`     // duration of the node's latest log write; 0 if there was no recent write
-	Pressure int           `json:"pressure,omitempty"`  // disk pressure: 0 normally, higher as free space shrinks
-	Leaving  bool          `json:"leaving,omitempty"`   // the node is shutting down or being removed
+	Stalled  bool          `json:"stalled,omitempty"`   // a write does not end, so the node has left a log's replication
+	Clock    ClockVerdict  `json:"clock,omitzero"`
+	Write    time.Duration `json:"write,omitempty"`    // duration of the node's latest log write; 0 if there was no recent write
+	Pressure int           `json:"pressure,omitempty"` // disk pressure: 0 normally, higher as free space shrinks
+	Leaving  bool          `json:"leaving,omitempty"`  // the node is shutting down or being removed
 	Ready    bool          `json:"ready,omitempty"`
 	Closed   bool          `json:"closed,omitempty"` // the node accepts no clients for a local reason: it is drained, or its disk or client service has failed
 	Outage   string        `json:"outage,omitempty"` // why the node remains out of service after it was declared down
@@ -51,6 +53,9 @@ type LogState struct {
 	LastTerm  uint64 `json:"last_term"`
 	LastIndex uint64 `json:"last_index"`
 	Applied   uint64 `json:"applied"`
+	Abstains  bool   `json:"abstains,omitempty"` // the node has lost its log, and does not vote until it has caught up
+
+	LostLeader uint32 `json:"-"` // while Leader is 0: the leader that this term had, if known
 }
 
 // Report is a node's heartbeat.
@@ -58,7 +63,7 @@ type Report = heartbeat.Report[NodeState]
 
 // Topology is one node's view of the cluster: the members, and the link and node states from their heartbeats. Its
 // methods are pure functions. They decide which nodes stay in service (withdraw.go), which node should be the Raft
-// leader (leadership.go) and which faults to report (faults.go).
+// leader (leadership.go, election.go) and which faults to report (faults.go).
 type Topology struct {
 	Self    uint32
 	Nodes   []cluster.Node    // all cluster members, sorted by ID
@@ -68,7 +73,7 @@ type Topology struct {
 	Rollout string            // release to which a node was most recently upgraded or downgraded, as seen by this node; "" if none
 
 	// Stranded returns how many users would have no node to serve them if only the given nodes were in service. It is
-	// called only while a link is broken or a node is behind in replication.
+	// called only while a link is broken or a node is unfit.
 	Stranded func(serving []uint32) int
 }
 

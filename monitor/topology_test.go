@@ -72,6 +72,9 @@ func TestWhoIsDeclaredDown(t *testing.T) {
 		{"the reports predate a start", func(m *mesh) { m.cut(2, 3, broken); m.Started = []uint32{3} }, ""},
 		{"a witness needs only the leader", func(m *mesh) { m.cut(2, 3, broken); m.Nodes[2].Witness = true }, ""},
 		{"behind", func(m *mesh) { m.state(2, func(s *NodeState) { s.Behind = "copying" }) }, "n2: behind in replication"},
+		{"stalled", func(m *mesh) { m.state(2, func(s *NodeState) { s.Stalled = true }) }, "n2: stalled disk"},
+		{"wrong clock", func(m *mesh) { m.state(2, func(s *NodeState) { s.Clock.State = ClockWrong }) }, "n2: wrong clock"},
+		{"disputed clock", func(m *mesh) { m.state(2, func(s *NodeState) { s.Clock.State = ClockDisputed }) }, ""},
 	} {
 		m := healthyMesh(3)
 		tc.change(m)
@@ -145,33 +148,6 @@ func TestMessageLogFollows(t *testing.T) {
 		tc.change(m)
 		if got := m.MessageTransfer(tc.control, nil); got.To != tc.want {
 			t.Errorf("%s: got %+v, want node %d", tc.name, got, tc.want)
-		}
-	}
-}
-
-func TestOneFollowerCampaigns(t *testing.T) {
-	lost := func(m *mesh) { m.cut(1, 2, time.Second); m.cut(1, 3, time.Second) }
-	for _, tc := range []struct {
-		name   string
-		change func(*mesh)
-		want   []uint32
-	}{
-		{"equal logs", lost, []uint32{2}},
-		{"the longer message log wins both", func(m *mesh) { lost(m); m.state(3, func(s *NodeState) { s.Logs[MessageLog].LastIndex++ }) }, []uint32{3}},
-		{"another node hears the leader", func(m *mesh) { m.cut(1, 2, time.Minute) }, nil},
-		{"an election has begun", func(m *mesh) { lost(m); m.state(3, func(s *NodeState) { s.Logs[ControlLog].Term++ }) }, nil},
-		{"no quorum", func(m *mesh) { lost(m); m.cut(2, 3, time.Second) }, nil},
-	} {
-		m := healthyMesh(3)
-		tc.change(m)
-		var got []uint32
-		for m.Self = 1; m.Self <= 3; m.Self++ {
-			if m.ShouldCampaign(ControlLog) {
-				got = append(got, m.Self)
-			}
-		}
-		if !slices.Equal(got, tc.want) {
-			t.Errorf("%s: %v campaign, want %v", tc.name, got, tc.want)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Nodes in service forward stanzas directly to each other. Each of them must therefore reach all the others and the
-// Raft leader, and must be caught up in replication. If a node fails these conditions, the control log's leader marks
+// Raft leader, and must be able to write to the logs. If a node fails these conditions, the control log's leader marks
 // it as down. The node stays down until it meets them again (see Topology.Unreached).
 
 // The reasons for which the leader declares a node down. These texts appear in the log event node_silent.
@@ -16,6 +16,8 @@ const (
 	CauseSilent  = "no heartbeat"
 	CauseLink    = "broken link"
 	CauseBehind  = "behind in replication"
+	CauseStalled = "stalled disk"
+	CauseClock   = "wrong clock"
 )
 
 // Withdrawal is a decision to declare a node down.
@@ -42,7 +44,7 @@ func (t Topology) Failed() (out []Withdrawal) {
 }
 
 // Withdrawals returns the nodes that this node, as the leader, should declare down because of a broken link or
-// replication lag.
+// because they are unfit.
 func (t Topology) Withdrawals() (out []Withdrawal) {
 	if !t.impaired() {
 		return nil
@@ -54,8 +56,8 @@ func (t Topology) Withdrawals() (out []Withdrawal) {
 		case t.broken(t.Self, n.ID):
 			out = append(out, Withdrawal{n, CauseLink})
 		case n.Witness:
-		case t.behind(n.ID) && len(keep) > 0:
-			out = append(out, Withdrawal{n, CauseBehind})
+		case t.unfit(n.ID) != "" && len(keep) > 0:
+			out = append(out, Withdrawal{n, t.unfit(n.ID)})
 		case slices.ContainsFunc(keep, func(id uint32) bool { return t.broken(id, n.ID) }):
 			out = append(out, Withdrawal{n, CauseLink})
 		}
@@ -76,16 +78,26 @@ func (t Topology) Unreached() (out []cluster.Node) {
 	return out
 }
 
-func (t Topology) behind(id uint32) bool {
-	return t.Reports[id].State.Behind != "" && !slices.Contains(t.Started, id)
+// unfit returns the cause for which a node says that it cannot serve; "" if there is none.
+func (t Topology) unfit(id uint32) string {
+	switch s := t.Reports[id].State; {
+	case slices.Contains(t.Started, id):
+	case s.Stalled:
+		return CauseStalled
+	case s.Clock.State == ClockWrong:
+		return CauseClock
+	case s.Behind != "":
+		return CauseBehind
+	}
+	return ""
 }
 
-// impaired reports whether any node in service is behind in replication, or has a broken link to this node or to
+// impaired reports whether any node in service is unfit, or has a broken link to this node or to
 // another node in service.
 func (t Topology) impaired() bool {
 	for _, a := range t.Nodes {
 		conflicts := func(b cluster.Node) bool { return (b.Up || b.ID == t.Self) && t.broken(a.ID, b.ID) }
-		if a.Up && (t.behind(a.ID) || slices.ContainsFunc(t.Nodes, conflicts)) {
+		if a.Up && (t.unfit(a.ID) != "" || slices.ContainsFunc(t.Nodes, conflicts)) {
 			return true
 		}
 	}
@@ -113,7 +125,7 @@ func (s servingSet) rank() []int {
 func (t Topology) bestSet(leader uint32) servingSet {
 	var candidates []cluster.Node
 	for _, n := range t.Nodes {
-		if n.Up && !n.Witness && !t.behind(n.ID) && (t.linked(leader, n.ID) || slices.Contains(t.Started, n.ID)) {
+		if n.Up && !n.Witness && t.unfit(n.ID) == "" && (t.linked(leader, n.ID) || slices.Contains(t.Started, n.ID)) {
 			candidates = append(candidates, n)
 		}
 	}

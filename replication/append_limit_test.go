@@ -157,7 +157,7 @@ func TestAppendCapsCommitIndex(t *testing.T) {
 		{"none", nil, 0, 0, 10},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := newTrackingTransport(time.Now(), time.Second, nil, nil)
+			h := newTrackingTransport(time.Now(), nil, nil)
 			h.appendLimit[2] = tt.carry
 			req := &raft.AppendEntriesRequest{PrevLogEntry: 10, Entries: tt.records, LeaderCommitIndex: 99}
 			if h.limitAppend(2, req); len(req.Entries) != tt.left || req.LeaderCommitIndex != tt.commit {
@@ -168,7 +168,7 @@ func TestAppendCapsCommitIndex(t *testing.T) {
 }
 
 func TestAppendLimitAdaptsToLink(t *testing.T) {
-	h := newTrackingTransport(time.Now(), time.Second, nil, nil)
+	h := newTrackingTransport(time.Now(), nil, nil)
 	for range 20 {
 		h.adaptAppendLimit(2, maxAppendBytes, time.Millisecond, nil)
 	}
@@ -191,7 +191,7 @@ func TestAppendLimitAdaptsToLink(t *testing.T) {
 func TestLongWorkIsNoStall(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var exits, writes atomic.Uint64
-		w := &watchdog{warn: 3 * time.Second, limit: 5 * time.Second, problems: &problemSet{}, exit: func(string) { exits.Add(1) }}
+		w := &watchdog{timing: defaultTiming, silence: func(bool) {}, problems: &problemSet{}, exit: func(string) { exits.Add(1) }}
 		well := func(what string, want bool) {
 			t.Helper()
 			if reason, _ := w.problems.reason(); (reason == "") != want || exits.Load() != 0 {
@@ -215,7 +215,7 @@ func TestLongWorkIsNoStall(t *testing.T) {
 		time.Sleep(time.Second)
 		well("when it has ended", true)
 		writes.Add(1)
-		time.Sleep(6 * time.Second)
+		time.Sleep(defaultTiming.StallExit + time.Second)
 		if exits.Load() != 1 {
 			t.Errorf("%d exits for a write that hangs", exits.Load())
 		}

@@ -127,7 +127,7 @@ func TestVotesArePersisted(t *testing.T) {
 
 func TestSuspendedProcessIsNoStall(t *testing.T) {
 	var exits []string
-	w := &watchdog{warn: 3 * time.Second, limit: 5 * time.Second, problems: &problemSet{}, exit: func(s string) { exits = append(exits, s) }}
+	w := &watchdog{timing: defaultTiming, silence: func(bool) {}, problems: &problemSet{}, exit: func(s string) { exits = append(exits, s) }}
 	o := &watched{w: w, what: "x"}
 	o.timer = time.AfterFunc(time.Hour, func() {})
 	o.check() // a suspension of any length counts as one tick
@@ -136,7 +136,7 @@ func TestSuspendedProcessIsNoStall(t *testing.T) {
 	}
 	o.stop()
 	o.check()
-	if o.elapsed != watchInterval {
+	if o.elapsed != 0 {
 		t.Error("a finished write is still watched")
 	}
 }

@@ -152,7 +152,7 @@ func seed(data, name string, fn func(*guardedLog) error) error {
 // process.
 func offlineLog(logs raft.LogStore, stable raft.StableStore) *guardedLog {
 	return &guardedLog{logs: logs, stable: stable,
-		watch: &watchdog{warn: defaultTiming.StallWarn, limit: defaultTiming.StallExit, problems: &problemSet{}, exit: func(string) {}}}
+		watch: &watchdog{timing: defaultTiming, problems: &problemSet{}, silence: func(bool) {}, exit: func(string) {}}}
 }
 
 // bootstrapLog writes the first records of a new log: a configuration with one

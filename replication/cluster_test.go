@@ -73,7 +73,7 @@ func run(t *testing.T, dir, listen string) *server {
 	}
 	s.group, err = replication.Open(replication.Config{Name: replication.ControlLog, NodeID: id.NodeID, Dir: replication.LogDir(dir, replication.ControlLog), Store: s.store,
 		Machine: s.machine, Mesh: s.mesh, Members: replication.ClusterMembers(s.machine), Logger: quiet, Version: "test",
-		Exit:      func(reason string) { panic("exit: " + reason) },
+		Exit:      func(_ int, reason string) { panic("exit: " + reason) },
 		OnRemoved: func(reason string) { s.removed <- reason }})
 	if err != nil {
 		t.Fatal(err)

@@ -25,10 +25,10 @@ func (t *trackingTransport) announceCommit() {
 	defer t.mu.Unlock()
 	// order: the followers are independent
 	for node, a := range t.accepted {
-		p := a.end
+		p := a
 		p.commit = min(commit, p.last)
 		// Skip a follower that has more records coming: the request that sends them includes the commit index.
-		if p.term == term && p.commit > a.end.commit && t.appended <= p.last && !t.announcing[node] {
+		if p.term == term && p.commit > a.commit && t.appended <= p.last && !t.announcing[node] {
 			t.announcing[node] = true
 			go t.sendNotice(node, p)
 		}
@@ -44,9 +44,8 @@ func (t *trackingTransport) sendNotice(node uint32, p position) {
 	ok := t.NetworkTransport.AppendEntries(id, raft.ServerAddress(id)+noticeSuffix, &req, &resp) == nil && resp.Success
 	t.mu.Lock()
 	delete(t.announcing, node)
-	if a := t.accepted[node]; ok && p.covers(a.end) {
-		a.end = p
-		t.accepted[node] = a
+	if ok && p.covers(t.accepted[node]) {
+		t.accepted[node] = p
 	}
 	t.mu.Unlock()
 	if ok {

@@ -63,9 +63,12 @@ type Config struct {
 	// ReclaimSpace frees disk space after a write failed on a full disk. The write is then retried once. It may be nil.
 	ReclaimSpace func()
 
-	// Exit terminates the process when continuing could violate a guarantee: after a failed fsync, a stalled disk or a
-	// corrupt record. The reason is logged first. If nil, os.Exit(ExitStatus) is used.
-	Exit func(reason string)
+	// Now returns the timestamp for this node's entries. A NoQuorum fault means that it is not known yet; any other
+	// rejects the proposal. If nil, entries keep their Time, or get the local time.
+	Now func() (time.Time, error)
+
+	// Exit terminates the process with ExitStatus or RestartStatus. The reason is logged first. If nil, os.Exit is used.
+	Exit func(status int, reason string)
 	// OnUnhealthy is called with the reason when this node becomes unhealthy, and with "" when it recovers.
 	OnUnhealthy func(reason string)
 	// OnRemoved is called when this node has been removed from the cluster.
@@ -140,20 +143,24 @@ type Member struct {
 	Witness bool   // true if the node only votes; if elected, it transfers leadership at once
 }
 
-// ExitStatus is the process's exit status after a fatal disk failure.
-const ExitStatus = 70
+// The exit statuses of a process that cannot continue, as in sysexits.h.
+const (
+	ExitStatus    = 70 // a write failed or data is damaged; a restart does not help
+	RestartStatus = 75 // a restart may help or is needed, as after a write that exceeded Timing.StallExit
+)
 
-// Timing holds a group's timeouts, intervals and snapshot thresholds. The defaults, listed per field, elect a new
-// leader within 3 s of a leader's failure, even on a loaded machine.
+// Timing holds a group's timeouts, intervals and snapshot thresholds. The Raft timeouts are long enough for a loaded
+// machine. Group.Campaign replaces a failed leader sooner.
 type Timing struct {
-	Heartbeat, Election, Lease time.Duration // Raft heartbeat, election and leader lease timeouts (default 400 ms each)
-	Commit                     time.Duration // maximum delay until followers learn of a commit on an idle log (default 10 ms)
+	Heartbeat, Election, Lease time.Duration // Raft heartbeat, election and leader lease timeouts (default 1 s each)
+	Commit                     time.Duration // followers learn of a commit within twice this time if its notice is lost (default 250 ms)
 	RPC                        time.Duration // timeout of one Raft RPC (default 5 s)
 
 	NoQuorum time.Duration // how long a proposal waits for a leader before it fails with fault.NoQuorum (default 4.5 s)
 	Propose  time.Duration // overall timeout of a proposal, unless its context ends earlier (default 15 s)
 
-	StallWarn, StallExit time.Duration // duration of one disk write after which the node warns (default 3 s) and exits (default 5 s)
+	// Durations of one disk write after which the node warns (default 3 s), drops all Raft traffic (5 s) and exits (15 min).
+	StallWarn, StallSilent, StallExit time.Duration
 
 	Reconcile      time.Duration // how often the leader compares members with the Raft configuration (default 500 ms)
 	DeadVoter      time.Duration // a voter unreachable for this long is replaced by a healthy non-voter (default 5 min)
@@ -195,6 +202,7 @@ type Status struct {
 	Damaged       bool          `json:"damaged,omitempty"`        // true if the background verification of an installed snapshot failed
 	RetainedBytes int64         `json:"retained_bytes,omitempty"` // size of the old records whose compaction is postponed; limited by Limits.LogBudget
 	OverBudget    []string      `json:"over_budget,omitempty"`    // members and RetainFrom callers that need records which were deleted for lack of space
+	Abstains      bool          `json:"abstains,omitempty"`       // see Group.Abstains
 	Halted        string        `json:"halted,omitempty"`
 	FreeSpace     FreeSpace     `json:"room,omitempty"`   // free space level of the disk
 	Reason        string        `json:"reason,omitempty"` // why the node is unhealthy; "" if healthy

@@ -45,23 +45,22 @@ func (g *guardedLog) admit(logs []*raft.Log) error {
 	return nil
 }
 
-// timeoutFactor multiplies the Raft timeouts of a node whose heartbeats are delayed by its slow disk or by overload.
-// The node can still become the leader, because it rejects other nodes' pre-votes until its own timeout expires.
-const timeoutFactor = 4
+// timeoutFactor multiplies the Raft timeouts of a node with a slow disk, so that another node campaigns first.
+const timeoutFactor = 2
 
 // electionWrites is the election timeout of a node with a slow disk, as a multiple of the duration of one disk write.
 // An election takes several writes: candidate and voter each store a term and a vote.
 const electionWrites = 8
 
-// adjustTimeouts extends or restores the Raft heartbeat and election timeouts. They are extended for a slow disk, under
-// overload, and while a sole voter checks with its peers at startup that its log was not rolled back.
+// adjustTimeouts extends or restores the Raft heartbeat and election timeouts. They are extended for a slow disk, and
+// while a sole voter checks with its peers at startup that its log was not rolled back.
 func (g *Group) adjustTimeouts() error {
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
 	// A leader keeps the normal timeouts, because the Raft library derives its heartbeat interval from them.
-	if write := g.SlowDisk(); (write > 0 || g.trans.overload.active()) && g.raft.State() != raft.Leader {
+	if write := g.SlowDisk(); write > 0 && g.raft.State() != raft.Leader {
 		heartbeat, election = timeoutFactor*t.Heartbeat, max(timeoutFactor*t.Election, electionWrites*write.Round(SlowWrite))
 	}
 	if g.awaitingWatermarks.Load() {

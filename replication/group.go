@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,13 @@ type Group struct {
 	diskBytes atomic.Int64 // size of Dir, as last measured
 	bounded   atomic.Bool  // true if compaction keeps recent records by size (Timing.TrailingBytes) instead of by count
 
+	started time.Time                // when Raft was started
+	led     atomic.Pointer[Position] // the latest that had a leader
+
+	abstaining atomic.Bool
+	emptied    atomic.Bool   // it abstains because it began with an empty log
+	abstained  chan struct{} // signals the start of an abstention to regainVote
+
 	verification atomic.Pointer[verification] // background check of the last installed snapshot for damage; may be nil
 
 	reloading sync.Mutex // held while the Raft library's reloadable configuration is changed
@@ -91,12 +99,15 @@ func Open(cfg Config) (*Group, error) {
 	alone := cfg.Exit == nil
 	cfg.setDefaults()
 	g := &Group{cfg: cfg, ownsProcess: alone, opened: time.Now(), queue: make(chan *proposal, maxQueued), slots: make(chan struct{}, maxInFlight),
-		peers: map[uint32]peerState{}, unreachableSince: map[uint32]time.Time{}, delayedRemovals: map[uint32]time.Time{}, leaving: map[uint32]time.Time{}, stop: make(chan struct{})}
+		peers: map[uint32]peerState{}, unreachableSince: map[uint32]time.Time{}, delayedRemovals: map[uint32]time.Time{}, leaving: map[uint32]time.Time{}, stop: make(chan struct{}),
+		abstained: make(chan struct{}, 1)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.leaderCtx, g.leaderEnd = context.WithCancel(g.ctx)
+	g.progress.advanced = g.opened
 	g.senders.byNode = map[uint32]*sending{}
 	g.problems = &problemSet{notify: g.reportProblem}
-	g.watch = &watchdog{warn: cfg.Timing.StallWarn, limit: cfg.Timing.StallExit, problems: g.problems, exit: g.exit}
+	g.layer = newStreamLayer(cfg.Mesh, "raft/"+cfg.Name, cfg.NodeID, g.dialFailed)
+	g.watch = &watchdog{timing: cfg.Timing, problems: g.problems, silence: g.layer.setSilent, exit: func(reason string) { g.exitWith(RestartStatus, reason) }}
 	if err := g.openStores(); err != nil {
 		g.cancel()
 		return nil, err
@@ -124,7 +135,7 @@ func (cfg *Config) setDefaults() {
 		cfg.Logger = slog.Default()
 	}
 	if cfg.Exit == nil {
-		cfg.Exit = exitProcess
+		cfg.Exit = func(status int, _ string) { os.Exit(status) }
 	}
 }
 
@@ -137,11 +148,14 @@ func (g *Group) reportProblem(reason string) {
 	}
 }
 
-// exit logs the reason and terminates the process through Config.Exit. Only the first call has an effect.
-func (g *Group) exit(reason string) {
+// exit terminates the process because its data may be damaged.
+func (g *Group) exit(reason string) { g.exitWith(ExitStatus, reason) }
+
+// exitWith logs the reason and terminates the process through Config.Exit. Only the first call has an effect.
+func (g *Group) exitWith(status int, reason string) {
 	if g.exited.CompareAndSwap(false, true) {
 		g.cfg.Logger.Error("replication_giving_up", "log", g.cfg.Name, "reason", reason)
-		g.cfg.Exit(reason)
+		g.cfg.Exit(status, reason)
 	}
 }
 
@@ -221,6 +235,9 @@ func (g *Group) checkStores() (err error) {
 	if err := g.takeOver(last); err != nil {
 		return err
 	}
+	if err := g.openAbstention(last == 0 && len(g.configured.Servers) == 0); err != nil {
+		return err
+	}
 	return g.syncFolders()
 }
 
@@ -239,7 +256,7 @@ func (g *Group) syncFolders() error {
 const logFile = "log.db" // bbolt file in Config.Dir that holds the control log and its Raft term and vote
 
 // maxPool is the number of idle connections pooled per peer; a leader uses two. The pool is small because each pooled
-// connection fails once after the peer restarts, and each failure costs a candidate an election round.
+// connection fails once after the peer restarts.
 const maxPool = 2
 
 // noPipeline allows one request in flight per follower. The Raft library's pipeline (v1.7.3) deadlocks if a follower
@@ -260,17 +277,18 @@ func (g *Group) start() error {
 		return fault.Wrap(err, fault.Internal, "replication.open", g.cfg.Name)
 	}
 	rc := g.cfg.raftConfig()
-	alone := g.isSoleVoter()
+	g.started = time.Now()
+	alone := g.isSoleVoter() && !g.emptied.Load()
 	if g.awaitingWatermarks.Store(alone); alone {
 		rc.HeartbeatTimeout, rc.ElectionTimeout = max(soleVoterWait, rc.HeartbeatTimeout), max(soleVoterWait, rc.ElectionTimeout)
 	}
-	g.layer = newStreamLayer(g.cfg.Mesh, "raft/"+g.cfg.Name, g.cfg.NodeID, g.dialFailed)
-	g.trans = newTrackingTransport(g.opened, g.cfg.Timing.Heartbeat, g.ctx.Done(), raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	g.layer.listen()
+	g.trans = newTrackingTransport(g.opened, g.ctx.Done(), raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
 	g.trans.TimeoutScale = streamTimeoutBytes
-	g.rpc = newRPCPeers(g.cfg.Mesh, "rpc/"+g.cfg.Name) // before Raft starts, because its first election uses these RPCs
-	if g.raft, err = raft.NewRaft(rc, adapter{g}, wakingLog{g.cached, g.trans}, &orderedVotes{StableStore: g.log}, g.snaps, catchUpTransport{rollbackGuard{voteTransport{g.trans, rc.LocalID}, g}}); err != nil {
+	g.rpc = newRPCPeers(g.cfg.Mesh, rpcStream(g.cfg.Name)) // before Raft starts, because its first election uses these RPCs
+	if g.raft, err = raft.NewRaft(rc, adapter{g}, trackingLog{g.cached, g.trans}, candidacyGuard{&orderedVotes{StableStore: g.log}, g}, g.snaps, catchUpTransport{rollbackGuard{voteTransport{g.trans, rc.LocalID}, g}}); err != nil {
 		g.rpc.close()
 		_ = g.trans.Close()
 		return &fault.Error{Code: fault.Internal, Op: "replication.open", Subject: g.cfg.Name, Text: "the Raft log cannot be started", Err: err}
@@ -290,7 +308,7 @@ func (g *Group) start() error {
 	g.rpc.handle(catchUpRPC, g.serveCatchUp)
 	transfers := g.cfg.Mesh.Listen(transferStream(g.cfg.Name))
 	g.done.Go(func() { g.acceptSnapshots(transfers) })
-	for _, loop := range []func(){g.dispatch, g.watchLeadership, g.watchLeaderChanges, g.rpcServe, g.reconcileLoop, g.housekeep, g.saveWatermarksLoop, g.fetchWatermarks, g.receive, g.probeDisk} {
+	for _, loop := range []func(){g.dispatch, g.watchLeadership, g.watchLeaderChanges, g.rpcServe, g.reconcileLoop, g.housekeep, g.saveWatermarksLoop, g.fetchWatermarks, g.receive, g.regainVote} {
 		g.done.Add(1)
 		go func() {
 			defer g.done.Done()
@@ -303,6 +321,8 @@ func (g *Group) start() error {
 			defer g.done.Done()
 			g.checkSoleVoterLog()
 		}()
+	} else if reflect.DeepEqual(g.configured, soleVoter(g.cfg.NodeID)) && !g.Abstains() { // the only node need not wait for a leader
+		g.Campaign(g.raft.CurrentTerm())
 	}
 	return nil
 }
@@ -394,16 +414,18 @@ func (g *Group) Leader() uint32 {
 	return nodeOf(id)
 }
 
-// IsLeader reports whether this node leads and has applied all entries of earlier leaders.
-func (g *Group) IsLeader() bool { return g.ready.Load() && g.raft.State() == raft.Leader }
+// IsLeader reports whether this node leads, has applied all entries of earlier leaders, and is not Stalled.
+func (g *Group) IsLeader() bool {
+	return g.ready.Load() && g.raft.State() == raft.Leader && !g.Stalled()
+}
+
+// SinceCommit returns the time since this node last applied a committed record, or since the group was opened.
+func (g *Group) SinceCommit() time.Duration { return g.progress.age() }
 
 // LeaderContact returns the time since this node last had contact with the leader or, as the leader, last verified its
 // leadership. It is 0 on a leader with a fresh lease. After a role change, the more recent of the two counts.
 func (g *Group) LeaderContact() time.Duration {
-	age := time.Since(g.opened) - time.Duration(g.verified.Load())
-	if last := g.trans.lastContact(); !last.IsZero() {
-		age = min(age, time.Since(last))
-	}
+	age := time.Since(g.opened) - time.Duration(max(g.verified.Load(), g.trans.leaderHeard.Load()))
 	if g.raft.State() == raft.Leader && age <= 2*g.cfg.Timing.VerifyInterval {
 		return 0
 	}

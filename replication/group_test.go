@@ -145,7 +145,7 @@ func TestKeyFor(t *testing.T) {
 	}
 	bubble(t, func(t *testing.T) {
 		g := newCluster(t, 1, Timing{}).nodes[1]
-		own := g.prepare([]*log.Entry{{Kind: log.SettingSet, Idempotent: true}, {Kind: log.SettingSet}})
+		own := g.prepare([]*log.Entry{{Kind: log.SettingSet, Idempotent: true}, {Kind: log.SettingSet}}, time.Now())
 		if own[0].Key != "" || own[1].Key == "" {
 			t.Errorf("an entry that may come twice has the key %q, another one %q", own[0].Key, own[1].Key)
 		}
@@ -576,72 +576,6 @@ func slowCluster(t *testing.T, n int) (*testCluster, *slowLog) {
 	first.wrapLog = func(l raft.LogStore) raft.LogStore { slow.LogStore = l; return slow }
 	first.start()
 	return c, slow
-}
-
-func TestStalledDiskEndsTheProcess(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c, slow := slowCluster(t, 1)
-		c.settle(1)
-		n := c.nodes[1]
-		block := make(chan struct{})
-		slow.set(block, nil)
-		start := time.Now()
-		done := make(chan error, 1)
-		go func() {
-			_, err := n.Propose(context.Background(), put("a", "1"))
-			done <- err
-		}()
-		time.Sleep(2900 * time.Millisecond)
-		if got := n.recorded(&n.troubles); len(got) != 0 {
-			t.Errorf("unwell after 2.9 s: %q", got)
-		}
-		time.Sleep(200 * time.Millisecond)
-		if got := n.Status().Reason; !strings.Contains(got, "stalled") {
-			t.Errorf("after 3.1 s the status says %q", got)
-		}
-		c.until("the exit", 3*time.Second, func() bool { return len(n.recorded(&n.exits)) > 0 })
-		if took := time.Since(start); took < 5*time.Second || took > 5100*time.Millisecond {
-			t.Errorf("exit after %v, want 5 s", took)
-		}
-		close(block)
-		slow.set(nil, nil)
-		<-done
-	})
-}
-
-// TestProposalOutlivesAHungLeader checks that a proposal forwarded to a leader with a hung disk succeeds with the next
-// leader, once the watchdog has terminated the first.
-func TestProposalOutlivesAHungLeader(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c, slow := slowCluster(t, 3)
-		lead := c.settle(3)
-		for first := c.nodes[1]; lead != first; lead = c.settle(3) {
-			c.isolate(lead.id, true)
-			time.Sleep(3 * time.Second)
-			c.isolate(lead.id, false)
-			time.Sleep(3 * time.Second)
-		}
-		block := make(chan struct{})
-		slow.set(block, nil)
-		const proposals = 30
-		done := make(chan error, proposals)
-		for i := range proposals {
-			go func() {
-				_, err := c.nodes[uint32(2+i%2)].Propose(t.Context(), put(fmt.Sprint("a", i), "1"))
-				done <- err
-			}()
-			time.Sleep(50 * time.Millisecond)
-		}
-		c.until("the exit", 10*time.Second, func() bool { return len(lead.recorded(&lead.exits)) > 0 })
-		c.isolate(lead.id, true) // its process is gone
-		for range proposals {
-			if err := <-done; err != nil {
-				t.Error(err)
-			}
-		}
-		close(block)
-		slow.set(nil, nil)
-	})
 }
 
 func TestShortStallHeals(t *testing.T) {

@@ -414,7 +414,7 @@ func (n *node) open() error {
 	checked := n.c.checker.node(n.id)
 	cfg := Config{observer: checked, Name: n.c.name, NodeID: n.id, FS: n.fs, Dir: "data", Store: n.store, Machine: n.machine, Mesh: n.mesh,
 		Logger: testLogger().With("on", n.id), Version: "test", LogStore: logs, StableStore: votes, Members: n.c.table, Timing: n.c.timing,
-		Exit:        func(s string) { n.record(&n.exits, s) },
+		Exit:        func(_ int, s string) { n.record(&n.exits, s) },
 		OnUnhealthy: func(s string) { n.record(&n.troubles, s) },
 		OnRemoved:   func(s string) { n.record(&n.removals, s) },
 		OnReplaced: func(i uint64) {
@@ -561,3 +561,15 @@ func bubble(t *testing.T, fn func(t *testing.T)) {
 }
 
 var errNoSpace error = syscall.ENOSPC
+
+// makeLeader holds elections until a node leads.
+func (c *testCluster) makeLeader(id uint32) *node {
+	voters := votersFor(len(c.nodes), DefaultVoters)
+	for lead := c.settle(voters); lead.id != id; lead = c.settle(voters) {
+		c.isolate(lead.id, true)
+		time.Sleep(4 * time.Second)
+		c.isolate(lead.id, false)
+		time.Sleep(3 * time.Second)
+	}
+	return c.nodes[id]
+}

@@ -81,9 +81,10 @@ var roles = map[raft.RaftState]string{raft.Leader: "leader", raft.Follower: "fol
 // Status returns the group's state on this node.
 func (g *Group) Status() Status {
 	s := Status{Node: g.cfg.NodeID, Role: roles[g.raft.State()], Term: g.raft.CurrentTerm(), Leader: g.Leader(),
-		Commit: g.raft.CommitIndex(), Applied: g.cfg.Machine.Applied(), LastLog: g.raft.LastIndex(),
-		LastContact: g.LeaderContact(), DiskP99: g.watch.latency.p99(), DiskBytes: g.diskBytes.Load()}
-	s.LastTerm = g.end().Term
+		Commit: g.raft.CommitIndex(), Applied: g.cfg.Machine.Applied(),
+		LastContact: g.LeaderContact(), DiskP99: g.watch.latency.p99(), DiskBytes: g.diskBytes.Load(), Abstains: g.Abstains()}
+	end := g.end()
+	s.LastTerm, s.LastLog = end.Term, end.Index
 	s.FirstLog, _ = g.log.FirstIndex()
 	s.Voters, s.NonVoters = g.servers()
 	slices.Sort(s.Voters)

@@ -38,24 +38,15 @@ func oneWayRPC(command any) raft.RPC {
 	return raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}
 }
 
-// arrival holds the receive time and the Raft term of a heartbeat.
-type arrival struct {
-	at   time.Time
-	term uint64
-}
-
 // receiveHeartbeat answers a heartbeat of the current term without waiting for the Raft library's main loop, and queues
 // a copy for that loop.
 func (t *trackingTransport) receiveHeartbeat(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
+	t.noteLeader(rpc)
 	if !ok || r == nil || r.State() == raft.Shutdown || req.Term != r.CurrentTerm() {
 		t.deliver(rpc)
 		return
-	}
-	now := time.Now()
-	if last := t.lastHeartbeat.Swap(&arrival{now, req.Term}); last != nil && last.term == req.Term {
-		t.overload.observe(now.Sub(last.at) - t.interval)
 	}
 	select {
 	case t.ackedHeartbeats <- req:
@@ -64,17 +55,13 @@ func (t *trackingTransport) receiveHeartbeat(rpc raft.RPC) {
 	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: t.header(t.localID()), Term: req.Term, LastLog: r.LastIndex(), Success: true}, nil)
 }
 
-// lastContact returns the time of the last contact with a leader: the later of the Raft library's LastContact and the
-// last heartbeat, which a busy main loop may not have seen yet. Under overload only heartbeats count, because the
-// library also sets LastContact when this node steps down as the leader, however long its lease was extended.
-func (t *trackingTransport) lastContact() (last time.Time) {
-	if !t.overload.active() {
-		last = t.raft.Load().LastContact()
+// noteLeader records the arrival of a current leader's request. The library's LastContact does not serve: a busy main
+// loop has not seen the request yet, and a vote or a step-down also counts there.
+func (t *trackingTransport) noteLeader(rpc raft.RPC) {
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if r := t.raft.Load(); ok && r != nil && req.Term >= r.CurrentTerm() {
+		t.leaderHeard.Store(int64(time.Since(t.opened)))
 	}
-	if beat := t.lastHeartbeat.Load(); beat != nil && beat.at.After(last) {
-		return beat.at
-	}
-	return last
 }
 
 // receive passes incoming RPCs to the main loop until the group closes.
@@ -83,7 +70,7 @@ func (g *Group) receive() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if !g.delayReplay(rpc, delayed) && !g.intercept(rpc) {
+			if t.noteLeader(rpc); !g.delayReplay(rpc, delayed) && !g.intercept(rpc) {
 				t.deliver(rpc)
 			}
 		case rpc := <-delayed:
@@ -109,7 +96,9 @@ func (g *Group) intercept(rpc raft.RPC) bool {
 			return true
 		}
 	case *raft.RequestPreVoteRequest:
-		g.trans.recordRival(req)
+		return g.screenVote(rpc, req.RPCHeader, noTerm, logEnd{req.LastLogTerm, req.LastLogIndex})
+	case *raft.RequestVoteRequest:
+		return g.screenVote(rpc, req.RPCHeader, req.Term, logEnd{req.LastLogTerm, req.LastLogIndex})
 	case *raft.AppendEntriesRequest:
 		g.skipCompacted(req)
 	case *raft.InstallSnapshotRequest:

@@ -221,12 +221,16 @@ func (k *Gatekeeper) join(conn net.Conn) (joinResponse, error) {
 	if err != nil {
 		return joinResponse{}, err
 	}
-	node, err := k.admit(&req)
+	now, err := k.Group.now(k.Group.ctx)
+	if err != nil {
+		return joinResponse{}, err
+	}
+	node, err := k.admit(&req, now)
 	if err != nil {
 		return joinResponse{}, err
 	}
 	me := k.Mesh.Identity()
-	cert, err := ca.Within(me.Fence).Sign(req.Request, me.ClusterID, node, req.Node.Name, time.Now())
+	cert, err := ca.Within(me.Fence).Sign(req.Request, me.ClusterID, node, req.Node.Name, now)
 	if err != nil {
 		return joinResponse{}, err
 	}
@@ -236,11 +240,11 @@ func (k *Gatekeeper) join(conn net.Conn) (joinResponse, error) {
 
 // admit proposes the log entry that adds the joining node, and returns the new node ID. The state machine validates the
 // join token.
-func (k *Gatekeeper) admit(req *joinRequest) (uint32, error) {
+func (k *Gatekeeper) admit(req *joinRequest, now time.Time) (uint32, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	e := cluster.JoinEntry(cluster.HashToken(req.Token), req.Node)
-	e.Time, e.Actor, e.Surface = time.Now(), "node:"+req.Node.Name, "join"
+	e.Time, e.Actor, e.Surface = now, "node:"+req.Node.Name, "join"
 	if err := k.precheck(ctx, e); err != nil {
 		return 0, err // reject locally, so that guessing join tokens cannot add entries to the Raft log
 	}
@@ -294,7 +298,11 @@ func (k *Gatekeeper) renewLoop(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		if id := k.Mesh.Identity(); id.Cert != nil && pki.NeedsRenewal(id.Cert, time.Now()) {
-			if err := k.Renew(); err != nil {
+			_, err := k.Group.now(ctx)
+			if err == nil || fault.Is(err, fault.NoQuorum) { // with an expired certificate, no peer can confirm the clock
+				err = k.Renew()
+			}
+			if err != nil {
 				k.Logger.Error("certificate_renewal_failed", "expires", id.Cert.NotAfter, "err", err)
 			}
 		}

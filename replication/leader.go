@@ -18,10 +18,9 @@ func (g *Group) OnLeadership(fn func(isLeader bool)) {
 	g.leadership = append(g.leadership, fn)
 }
 
-// watchLeadership keeps g.ready and g.verified in sync with Raft's state, and adapts the timeouts to the role, the disk
-// and the load.
+// watchLeadership keeps g.ready and g.verified in sync with Raft's state, and adapts the timeouts to the role and
+// the disk.
 func (g *Group) watchLeadership() {
-	overloaded := false
 	for {
 		select {
 		case <-g.raft.LeaderCh():
@@ -30,10 +29,6 @@ func (g *Group) watchLeadership() {
 		case <-g.ctx.Done():
 			g.setReady(false)
 			return
-		}
-		if g.trans.overload.active() != overloaded {
-			overloaded = !overloaded
-			g.cfg.Logger.Info("heartbeat_delay_changed", "log", g.cfg.Name, "timeouts_extended", overloaded)
 		}
 		if err := g.adjustTimeouts(); err != nil {
 			g.cfg.Logger.Warn("patience_not_set", "log", g.cfg.Name, "err", err)
@@ -48,11 +43,7 @@ func (g *Group) refreshLeadership() {
 		g.setReady(false)
 		return
 	}
-	if g.ready.Load() {
-		_ = g.verifyByHeartbeats(g.cfg.Timing.NoQuorum) // the error can be ignored: a failure shows up as a growing LeaderContact
-		return
-	}
-	if g.verify(g.cfg.Timing.NoQuorum) != nil {
+	if g.verify(g.cfg.Timing.NoQuorum) != nil || g.ready.Load() { // a failure shows up as a growing LeaderContact
 		return
 	}
 	// Once the barrier record is applied, all entries of earlier leaders are applied too.

@@ -32,18 +32,32 @@ func (g *Group) TransferLeadershipTo(ctx context.Context, node uint32) error {
 	return g.transfer(g.remaining(ctx, g.cfg.Timing.NoQuorum+transferWrites*g.SlowDisk()), node)
 }
 
-// Campaign starts an election immediately, without a pre-vote, if this node is still a follower in the given term. Call
-// it on a voter that knows that the leader is down. An unnecessary election does not endanger Raft's safety; it only
-// deposes the current leader.
-func (g *Group) Campaign(term uint64) {
-	if g.raft.State() != raft.Follower || g.raft.CurrentTerm() != term {
-		return
+// campaignWait limits Campaign's wait for a busy main loop, since another node may be elected meanwhile.
+const campaignWait = 100 * time.Millisecond
+
+// Campaign starts an election immediately, without a pre-vote, if this node is still in the given term and does not lead
+// it. It reports whether it did. Call it on a voter that knows that the leader is down. An unnecessary election does
+// not endanger Raft's safety; it only deposes the current leader.
+func (g *Group) Campaign(term uint64) bool {
+	role := g.raft.State()
+	if role == raft.Leader || g.raft.CurrentTerm() != term {
+		return false
 	}
-	busy := time.NewTimer(g.trans.interval) // give up soon, since another node may be elected meanwhile
+	if role == raft.Candidate && !g.offer(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(""), Term: term}) { // only a follower obeys at once
+		return false
+	}
+	return g.offer(&raft.TimeoutNowRequest{RPCHeader: g.trans.header(g.trans.localID())})
+}
+
+// offer passes a request to the library's main loop unless that is busy for campaignWait.
+func (g *Group) offer(request any) bool {
+	busy := time.NewTimer(campaignWait)
 	defer busy.Stop()
 	select {
-	case g.trans.inbox <- oneWayRPC(&raft.TimeoutNowRequest{RPCHeader: g.trans.header(g.trans.localID())}):
+	case g.trans.inbox <- oneWayRPC(request):
+		return true
 	case <-busy.C:
+		return false
 	}
 }
 
@@ -89,8 +103,8 @@ func (g *Group) transferTargets(only uint32) []uint32 {
 	t.mu.Lock()
 	voters = slices.DeleteFunc(voters, func(v uint32) bool {
 		ackedAt, ok := t.lastAck[v]
-		last[v] = t.accepted[v].end.last
-		return v == g.cfg.NodeID || only != 0 && v != only || !ok || time.Since(t.opened)-ackedAt > 2*g.cfg.Timing.Heartbeat
+		last[v] = t.accepted[v].last
+		return v == g.cfg.NodeID || only != 0 && v != only || !ok || time.Since(t.opened)-ackedAt > g.cfg.Timing.Heartbeat
 	})
 	t.mu.Unlock()
 	slices.SortStableFunc(voters, func(a, b uint32) int { return cmp.Compare(last[b], last[a]) })
@@ -141,7 +155,7 @@ func (g *Group) transferOnce(ctx context.Context, term uint64, node uint32) bool
 func (t *trackingTransport) hasWholeLog(node uint32, term uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	end := t.accepted[node].end
+	end := t.accepted[node]
 	return end.term == term && end.last >= t.appended
 }
 

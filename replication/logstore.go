@@ -257,6 +257,11 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 			return err
 		}
 	}
+	return g.store(logs)
+}
+
+// store writes records whatever the free space level.
+func (g *guardedLog) store(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		c := *l

@@ -336,7 +336,7 @@ func (g *Group) checkPeers() {
 			if err == nil {
 				g.retention.observe(h.Status)
 			}
-			upToDate, serves := h.Status.Applied+maxCaughtUpLag >= commit, h.Service == ""
+			upToDate, serves := h.Status.Applied+maxCaughtUpLag >= commit && !h.Status.Abstains, h.Service == ""
 			if err == nil && upToDate && g.cfg.CheckOtherLogs != nil && !slices.Contains(voters, m.ID) {
 				l, s := g.cfg.CheckOtherLogs(ctx, m.ID)
 				upToDate, serves = l, serves && s

@@ -57,10 +57,11 @@ const (
 // concerns the whole proposal:
 //   - NoQuorum: no leader accepted it within 5 s, and nothing was written.
 //   - Timeout: a leader may have accepted it, so it may be committed now or later. A retry with the same Key is safe.
-//   - Unavailable: the state machine has halted or the group is closed.
+//   - Unavailable: the state machine has halted, this node's clock is wrong, or the group is closed.
 //
 // Entries without a Key get a random one, so that internal retries are never applied twice. Keyless kinds get none,
-// because their handlers are idempotent. Node and Time are set if they are zero. Concurrent proposals are unordered.
+// because their handlers are idempotent. Node is set if it is zero, and Time by Config.Now. Concurrent proposals are
+// unordered.
 func (g *Group) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -74,12 +75,31 @@ func (g *Group) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Resul
 	if err := g.checkClusterVersion(ctx, entries); err != nil {
 		return nil, err
 	}
-	out, err := g.propose(ctx, g.prepare(entries))
+	now, err := g.now(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out, err := g.propose(ctx, g.prepare(entries, now))
 	return out.results, err
 }
 
+// now returns Config.Now, and waits for the nodes' clocks to be compared as long as for a leader.
+func (g *Group) now(ctx context.Context) (now time.Time, err error) {
+	if g.cfg.Now == nil {
+		return time.Now(), nil
+	}
+	known := func() bool {
+		now, err = g.cfg.Now()
+		return !fault.Is(err, fault.NoQuorum)
+	}
+	if !known() && !pollUntil(ctx, g.cfg.Timing.NoQuorum, func() bool { return known() || g.ctx.Err() != nil }) {
+		err = noQuorum("replication.propose", err)
+	}
+	return now, err
+}
+
 // prepare returns copies of the entries with Key, Node and Time filled in.
-func (g *Group) prepare(entries []*log.Entry) []*log.Entry {
+func (g *Group) prepare(entries []*log.Entry, now time.Time) []*log.Entry {
 	own := make([]*log.Entry, len(entries))
 	for i, e := range entries {
 		c := *e
@@ -87,8 +107,8 @@ func (g *Group) prepare(entries []*log.Entry) []*log.Entry {
 		if c.Node == 0 {
 			c.Node = g.cfg.NodeID
 		}
-		if c.Time.IsZero() {
-			c.Time = time.Now()
+		if c.Time.IsZero() || g.cfg.Now != nil {
+			c.Time = now
 		}
 		own[i] = &c
 	}
@@ -151,7 +171,7 @@ func (g *Group) attempt(ctx context.Context, entries []*log.Entry, remote bool) 
 }
 
 // electionGrace is how long a proposal waits for a new leader after the last contact with the old one. A leader with a
-// hung disk sends heartbeats until its watchdog terminates it, which takes longer than Timing.NoQuorum.
+// hung disk sends heartbeats until its watchdog silences it, which takes longer than Timing.NoQuorum.
 const electionGrace = 3 * time.Second
 
 // retry calls try with backoff until it succeeds, fails permanently or ctx ends. Without a leader it gives up after
@@ -194,7 +214,7 @@ func (g *Group) retry(ctx context.Context, op string, try func(context.Context) 
 
 // hasLeaderContact reports whether this node knows a leader and had recent contact with it.
 func (g *Group) hasLeaderContact() bool {
-	return g.Leader() != 0 && g.LeaderContact() < 2*(g.cfg.Timing.Heartbeat+g.cfg.Timing.Election)
+	return g.Leader() != 0 && g.LeaderContact() < 2*g.cfg.Timing.Heartbeat
 }
 
 func (g *Group) gaveUp(op string, err error) error {
@@ -497,16 +517,8 @@ func (g *Group) leaderIndex(ctx context.Context) (uint64, error) {
 const verifyPause = 5 * time.Millisecond // pause between leadership checks while a quorum of voters has yet to respond
 
 // verify confirms this node's leadership with a quorum of voters. The Raft library's VerifyLeader (v1.7.3) is not
-// enough: it also counts responses from non-voters and cached responses from trackingTransport, so a partitioned leader
-// would pass it until its lease expires.
+// enough: it also counts responses from non-voters, so a partitioned leader would pass it until its lease expires.
 func (g *Group) verify(most time.Duration) error {
-	defer g.trans.expedite()()
-	return g.verifyByHeartbeats(most)
-}
-
-// verifyByHeartbeats confirms this node's leadership with a quorum by waiting for the next regular heartbeats, without
-// sending extra ones.
-func (g *Group) verifyByHeartbeats(most time.Duration) error {
 	asked := time.Since(g.opened)
 	for {
 		left := most - (time.Since(g.opened) - asked)
@@ -517,15 +529,7 @@ func (g *Group) verifyByHeartbeats(most time.Duration) error {
 			g.verified.Store(int64(asked))
 			return nil
 		}
-		wait := verifyPause
-		if g.trans.overload.active() { // under overload VerifyLeader returns at once, so poll less often
-			wait = g.trans.interval / 2
-		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-g.ctx.Done():
-			t.Stop()
+		if pause.For(g.ctx, verifyPause) != nil {
 			return errClosed
 		}
 	}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -168,17 +169,21 @@ func (r *Recovery) Execute() error {
 	if err != nil {
 		return err
 	}
-	if _, err := saveFence(r.dir, *id, r.fence(map[uint32]string{id.NodeID: pki.KeyHash(id.Cert)}, "system")); err != nil {
+	if _, err := saveFence(r.dir, *id, r.fence(id.Fence, map[uint32]string{id.NodeID: pki.KeyHash(id.Cert)}, "system")); err != nil {
 		return err
 	}
 	for _, l := range slices.Backward(r.Logs) {
 		err := withLog(r.dir, l.Name, func(g *guardedLog, last, term uint64) error {
-			return g.forceConfiguration(last, term+1, soleVoter(r.Node.ID))
+			return g.forceConfiguration(l.Name, last, term+1, soleVoter(r.Node.ID))
 		})
 		if err != nil {
 			return err
 		}
-		if err := os.Remove(filepath.Join(LogDir(r.dir, l.Name), watermarksFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		dir := LogDir(r.dir, l.Name)
+		if err = os.Remove(filepath.Join(dir, watermarksFile)); err == nil || errors.Is(err, os.ErrNotExist) {
+			err = markComplete(vfs.Default, dir)
+		}
+		if err != nil {
 			return fault.Wrap(err, fault.Internal, "cluster.recover", l.Name)
 		}
 	}
@@ -187,8 +192,8 @@ func (r *Recovery) Execute() error {
 
 // fence returns a new pki.Fence that admits only the surviving nodes. The keys argument maps their IDs to their public
 // key hashes.
-func (r *Recovery) fence(keys map[uint32]string, by string) *pki.Fence {
-	return &pki.Fence{ID: hex.EncodeToString(pki.NewSecret(8)), Survivors: keys, Lost: nodeIDs(r.Others), By: by}
+func (r *Recovery) fence(earlier *pki.Fence, keys map[uint32]string, by string) *pki.Fence {
+	return &pki.Fence{ID: hex.EncodeToString(pki.NewSecret(8)), Earlier: earlier.Lineage(), Survivors: keys, Lost: nodeIDs(r.Others), By: by}
 }
 
 // reachTime is the timeout for connecting to a node that may be lost.
@@ -205,29 +210,23 @@ func (r *Recovery) Answering() (cluster.Node, bool) {
 	return cluster.Node{}, false
 }
 
-// Refill marks all logs of the stopped node to be discarded and copied from the other nodes at its next start.
-func (r *Recovery) Refill() error {
-	if _, ok := r.Answering(); !ok {
-		return fault.New(fault.NotAllowed, "cluster.refill", r.Node.Name, "no other node is reachable, so this node may hold the only replica; start another node first")
-	}
-	a := Resync{Reason: "requested by an administrator", At: time.Now()}
-	for _, n := range r.Others {
-		a.Peers = append(a.Peers, pki.Peer{ID: n.ID, Addr: n.ClusterAddr})
-	}
-	for _, l := range r.Logs {
-		a.Log = l.Name
-		if err := MarkForResync(vfs.Default, LogDir(r.dir, l.Name), a); err != nil {
+// forceConfiguration appends a configuration that no quorum agreed to. Raft must not be running.
+//
+// The indexes of the lost records are used again from here on, so the same write changes the cluster's history ID.
+func (g *guardedLog) forceConfiguration(name string, last, term uint64, c raft.Configuration) error {
+	records := []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}
+	if name == ControlLog {
+		e := cluster.RecoveryEntry(hex.EncodeToString(pki.NewSecret(16)))
+		e.Actor, e.Surface, e.Time = "system", "recover", cmp.Or(g.lastEntryTime(last), time.Unix(0, 0)) // no other clock can confirm this node's
+		data, err := log.Encode([]*log.Entry{e})
+		if err != nil {
 			return err
 		}
+		records = append(records, &raft.Log{Index: last + 2, Term: term, Type: raft.LogCommand, Data: data})
 	}
-	return nil
-}
-
-// forceConfiguration appends a configuration that no quorum agreed to. Raft must not be running.
-func (g *guardedLog) forceConfiguration(last, term uint64, c raft.Configuration) error {
 	err := g.SetUint64(keyTerm, term)
 	if err == nil {
-		err = g.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)})
+		err = g.store(records)
 	}
 	return fault.Wrap(err, fault.Internal, "cluster.recover", "")
 }
@@ -260,8 +259,11 @@ func (g *Group) takeOver(last uint64) error {
 		}
 	}
 	term, _ := g.log.GetUint64(keyTerm) // a missing term counts as 0
-	if err := g.log.forceConfiguration(last, max(term, t.Term)+1, g.configured); err != nil {
+	if err := g.log.forceConfiguration(g.cfg.Name, last, max(term, t.Term)+1, g.configured); err != nil {
 		return err
+	}
+	if err := markComplete(g.cfg.FS, g.cfg.Dir); err != nil {
+		return fault.Wrap(err, fault.Internal, "cluster.recover", g.cfg.Name)
 	}
 	g.cfg.Logger.Warn("recovery_takes_over", "log", g.cfg.Name, "index", last, "survivors", t.Survivors)
 	return fault.Wrap(g.log.Set(keyTakeover, nil), fault.Internal, "cluster.recover", g.cfg.Name)

@@ -74,9 +74,6 @@ func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte
 		}
 		l := survivingLog{Name: g.cfg.Name, Status: g.Status()}
 		l.Time = g.log.lastEntryTime(l.Status.LastLog)
-		if snap := g.snaps.latest(); snap != nil && snap.Index >= l.Status.LastLog {
-			l.Status.LastTerm = max(l.Status.LastTerm, snap.Term) // the log itself may be empty
-		}
 		g.watermarks.mu.Lock()
 		l.Marks = maps.Clone(g.watermarks.byNode)
 		g.watermarks.mu.Unlock()
@@ -267,15 +264,19 @@ func (r *Recovery) chooseLogs(found map[uint32]*survivor) {
 		}
 		l.Last, l.Time = best.Status.LastLog, best.Time
 		voters := best.Status.Voters
-		lost := len(slices.DeleteFunc(slices.Clone(voters), func(v uint32) bool { return slices.Contains(survivors, v) }))
+		lostVotes := len(slices.DeleteFunc(slices.Clone(voters), func(v uint32) bool { return slices.Contains(survivors, v) }))
 		for _, id := range survivors {
+			// An abstainer votes only if all members answer, and for a node that can campaign.
+			if slices.Contains(voters, id) && found[id].Logs[i].Status.Abstains && (len(r.Others) > 0 || best.Status.Abstains) {
+				lostVotes++
+			}
 			for _, n := range r.Others {
 				if mark := found[id].Logs[i].Marks[n.ID]; mark.Index > l.Last {
 					l.Ahead[n.ID] = max(l.Ahead[n.ID], mark.Index)
 				}
 			}
 		}
-		l.HasQuorum, l.Complete = 2*lost < len(voters), len(voters) > 0 && 2*lost <= len(voters) && len(l.Ahead) == 0
+		l.HasQuorum, l.Complete = 2*lostVotes < len(voters), len(voters) > 0 && 2*lostVotes <= len(voters) && len(l.Ahead) == 0
 		r.Logs = append(r.Logs, l)
 	}
 }
@@ -307,7 +308,7 @@ func (r *Recoverer) execute(ctx context.Context, plan *Recovery, found map[uint3
 	for _, n := range plan.Survivors {
 		keys[n.ID] = found[n.ID].Key
 	}
-	fence := plan.fence(keys, by)
+	fence := plan.fence(r.gatekeeper.Mesh.Identity().Fence, keys, by)
 	for _, n := range plan.Survivors {
 		if err := r.call(ctx, n.ID, fenceRPC, fence, nil); err != nil {
 			return refusal(fault.Unavailable, "%s: %s", n.Name, fault.Public(err))

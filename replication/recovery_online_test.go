@@ -43,6 +43,15 @@ func TestRecoveryPlan(t *testing.T) {
 		{name: "a non-voter is ahead", edit: func(f reports) { f[6].Logs[1].Status.LastLog++ }, want: "control from 4; message from 6;"},
 		{name: "a later term beats a longer log", edit: func(f reports) { f[5].Logs[0].Status.LastTerm, f[6].Logs[0].Status.LastLog = 4, 200 }, want: "control from 5;"},
 		{name: "one log has a quorum", edit: func(f reports) { voters(f, 1, 1, 4, 5) }, want: "control from 4; message goes on;"},
+		{name: "an emptied voter makes no quorum", edit: func(f reports) {
+			voters(f, 1, 1, 4, 5)
+			f[4].Logs[1].Status.Abstains, f[4].Logs[1].Status.LastLog = true, 0
+		}, want: "control from 4; message from 5;"},
+		{name: "the best copy is an emptied sole voter's", edit: func(f reports) {
+			voters(f, 0, 4)
+			voters(f, 1, 4)
+			f[4].Logs[0].Status.Abstains = true
+		}, want: "control from 4; message goes on;"},
 		{name: "half of the voters survive", edit: func(f reports) { voters(f, 0, 1, 4) }, want: "control from 4, complete;"},
 		{name: "a lost node was ahead", edit: func(f reports) { f[5].Logs[0].Marks = map[uint32]logEnd{2: {3, 120}} }, want: "control from 4, n2 had 120;"},
 		{name: "both logs have a quorum", edit: func(f reports) { voters(f, 0, 4); voters(f, 1, 4) }, want: "no recovery is needed"},

@@ -75,7 +75,7 @@ func (g *Group) restart(reason string) {
 	if exe, err := os.Executable(); err == nil && g.ownsProcess {
 		_ = syscall.Exec(exe, os.Args, os.Environ()) // returns only if that failed
 	}
-	g.cfg.Exit(reason)
+	g.cfg.Exit(RestartStatus, reason)
 }
 
 // MarkForResync writes a marker that makes the node's next start empty the log directory dir.

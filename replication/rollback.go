@@ -41,7 +41,12 @@ func (g *Group) saveWatermarksLoop() {
 
 // end returns the term and index of this node's last record.
 func (g *Group) end() logEnd {
-	return logEnd{endIn(g.raft.Stats(), "last_log").Term, g.raft.LastIndex()}
+	stats := g.raft.Stats()
+	end := endIn(stats, "last_log")
+	if snapshot := endIn(stats, "last_snapshot"); snapshot.Index > end.Index {
+		return snapshot
+	}
+	return end
 }
 
 // endIn parses a term and an index from the Raft library's statistics. The name is "last_log" or "last_snapshot". The
@@ -117,10 +122,11 @@ func (g *Group) serveRollback(_ context.Context, from uint32, request []byte) ([
 		return nil, fault.Wrap(err, fault.BadRequest, "replication.putback", "")
 	}
 	word.Since = time.Now()
+	g.abstainIfBehind(word.Had)
 	if g.watermarks.recordRollback(word.Rollback) {
 		g.cfg.Logger.Error("node_put_back", "log", g.cfg.Name, "peer", word.Node, "had", word.Had, "has", word.Has, "leader", from)
 	}
-	if voters, _ := g.servers(); len(voters) > 0 && !g.Lists(from) {
+	if voters, _ := g.servers(); len(voters) > 0 && !g.Lists(from) && !g.emptied.Load() { // an emptied node has not led
 		go g.beginResync("its log is an older copy, from before node "+strconv.Itoa(int(from))+" was a member", word.Peers)
 	}
 	return nil, nil
@@ -143,16 +149,16 @@ type rollbackGuard struct {
 
 // RequestVote implements raft.Transport.
 func (t rollbackGuard) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if !t.g.mayRequestVote(nodeOf(id), logEnd{args.LastLogTerm, args.LastLogIndex}) {
-		return errRolledBack
+	if !t.g.mayRequestVote(nodeOf(id), args.Term, logEnd{args.LastLogTerm, args.LastLogIndex}) {
+		return errLogBehind
 	}
 	return t.voteTransport.RequestVote(id, target, args, resp)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t rollbackGuard) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if !t.g.mayRequestVote(nodeOf(id), logEnd{args.LastLogTerm, args.LastLogIndex}) {
-		return errRolledBack
+	if !t.g.mayRequestVote(nodeOf(id), noTerm, logEnd{args.LastLogTerm, args.LastLogIndex}) {
+		return errLogBehind
 	}
 	return t.voteTransport.RequestPreVote(id, target, args, resp)
 }
@@ -182,12 +188,12 @@ func (t rollbackGuard) AppendEntries(id raft.ServerID, target raft.ServerAddress
 	return nil
 }
 
-var errRolledBack = fault.New(fault.Stale, "replication.vote", "", "the Raft log of this node or of the voter was rolled back to an older copy")
+var errLogBehind = fault.New(fault.Stale, "replication.vote", "", "the vote was not requested: this node's log may lack committed records")
 
-// mayRequestVote reports whether this node may request the given node's vote. The end of the local log (mine) must not
-// be behind a committed position seen on either node, unless all voters have lost those records.
-func (g *Group) mayRequestVote(node uint32, mine logEnd) bool {
-	if g.trans.raft.Load() == nil || !g.watermarksFetched() {
+// mayRequestVote reports whether this node may request the given node's vote in a term. The end of the local log (mine)
+// must not be behind a committed position seen on either node, and this node must not abstain, unless no voter has more.
+func (g *Group) mayRequestVote(node uint32, term uint64, mine logEnd) bool {
+	if g.trans.raft.Load() == nil || g.emptied.Load() || !g.watermarksFetched() {
 		return false
 	}
 	g.watermarks.mu.Lock()
@@ -196,17 +202,21 @@ func (g *Group) mayRequestVote(node uint32, mine logEnd) bool {
 		needs = of
 	}
 	g.watermarks.mu.Unlock()
-	return !mine.isBehind(needs) || g.confirmRecordsLost(mine)
+	behind := mine.isBehind(needs)
+	if (behind || g.Abstains()) && !g.isMostAdvanced(g.cfg.NodeID, term, mine) {
+		return false
+	}
+	if behind { // as when all VMs were reverted together
+		g.cfg.Logger.Error("records_lost", "log", g.cfg.Name, "from", mine.Index+1, "reason", "all nodes were rolled back to older copies of their data")
+		g.watermarks.acceptLoss(mine)
+	}
+	return true
 }
-
-// watermarkWait is the maximum time that a starting node postpones campaigning while it waits for the other voters to
-// report the highest committed position that they have seen on it.
-const watermarkWait = 1500 * time.Millisecond
 
 // watermarksFetched reports whether all other voters have sent the highest committed position that they have seen on
 // this node, or the watermarkWait timeout has expired.
 func (g *Group) watermarksFetched() bool {
-	if time.Since(g.opened) > watermarkWait {
+	if time.Since(g.started) > watermarkWait {
 		return true
 	}
 	voters, _ := g.servers()
@@ -232,7 +242,7 @@ func (g *Group) fetchWatermarks() {
 		}
 		select {
 		case <-tick.C:
-			tick.Reset(min(time.Since(g.opened)/10+watermarkWait/10, watermarkSaveInterval))
+			tick.Reset(min(time.Since(g.started)/10+watermarkWait/10, watermarkSaveInterval))
 		case <-g.ctx.Done():
 			return
 		}
@@ -255,6 +265,7 @@ func (g *Group) fetchWatermark(node uint32) bool {
 	if err == nil {
 		err = json.Unmarshal(reply, &had)
 	}
+	g.abstainIfBehind(had.Index)
 	g.watermarks.mu.Lock()
 	defer g.watermarks.mu.Unlock()
 	if g.watermarks.own.isBehind(had) {
@@ -262,26 +273,4 @@ func (g *Group) fetchWatermark(node uint32) bool {
 	}
 	g.watermarks.replied[node] = err == nil || fault.Is(err, fault.NotSupported)
 	return g.watermarks.replied[node]
-}
-
-// confirmRecordsLost reports whether all voters respond and none has a more advanced log than this node. In that case
-// all of them were rolled back, for example when all VMs were reverted together. It then records the loss, so that the
-// most advanced remaining log can continue.
-func (g *Group) confirmRecordsLost(mine logEnd) bool {
-	voters, _ := g.servers()
-	for _, v := range voters {
-		if v == g.cfg.NodeID {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
-		reply, err := g.Call(ctx, v, "status", nil)
-		cancel()
-		var h NodeHealth
-		if err != nil || json.Unmarshal(reply, &h) != nil || mine.isBehind(logEnd{h.Status.LastTerm, h.Status.LastLog}) {
-			return false
-		}
-	}
-	g.cfg.Logger.Error("records_lost", "log", g.cfg.Name, "from", mine.Index+1, "reason", "all nodes were rolled back to older copies of their data")
-	g.watermarks.acceptLoss(mine)
-	return true
 }

@@ -20,19 +20,19 @@ func TestRolledBackNodesCannotVote(t *testing.T) {
 		g := c.follower().Group
 		time.Sleep(2 * watermarkWait)
 		mine, other := g.end(), lead.id
-		if !g.mayRequestVote(other, mine) {
+		if !g.mayRequestVote(other, 99, mine) {
 			t.Fatal("a sound node is not asked for its vote")
 		}
 		c.isolate(lead.id, true) // the unreachable leader might have the missing records
 		g.watermarks.advance(other, logEnd{mine.Term, mine.Index + 5})
-		if g.mayRequestVote(other, mine) {
+		if g.mayRequestVote(other, 99, mine) {
 			t.Error("a node is asked that had come further than the candidate")
 		}
-		if !g.mayRequestVote(other, logEnd{mine.Term, mine.Index + 5}) {
+		if !g.mayRequestVote(other, 99, logEnd{mine.Term, mine.Index + 5}) {
 			t.Error("a node is not asked by a candidate that has all it had")
 		}
 		c.isolate(lead.id, false)
-		c.until("the best log there is goes on", time.Minute, func() bool { return g.mayRequestVote(other, g.end()) })
+		c.until("the best log there is goes on", time.Minute, func() bool { return g.mayRequestVote(other, 99, g.end()) })
 	})
 }
 

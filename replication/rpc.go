@@ -43,6 +43,8 @@ type rpcPeers struct {
 	done     sync.WaitGroup
 }
 
+func rpcStream(log string) string { return "rpc/" + log }
+
 func newRPCPeers(m *mesh.Mesh, stream string) *rpcPeers {
 	return &rpcPeers{mesh: m, stream: stream, ln: m.Listen(stream), idle: map[uint32][]net.Conn{},
 		serving: map[net.Conn]struct{}{}, handlers: map[string]RPC{}}

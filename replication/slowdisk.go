@@ -4,8 +4,6 @@ import (
 	"math/bits"
 	"sync"
 	"time"
-
-	"muster/internal/process/pause"
 )
 
 // A disk is slow when three of its last eight log writes each took at least SlowWrite. It has recovered once slowHold
@@ -14,7 +12,6 @@ const (
 	SlowWrite  = 500 * time.Millisecond
 	slowWrites = 3
 	slowHold   = 30 * time.Second
-	probeEvery = 5 * time.Second // interval between test writes while the disk is slow and the log is idle
 )
 
 // diskSpeed detects a slow disk from its recent write latencies.
@@ -55,21 +52,8 @@ func (g *Group) LatestWrite() time.Duration {
 	s := &g.watch.speed
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.last) > 2*probeEvery {
+	if time.Since(s.last) > 10*time.Second {
 		return 0
 	}
 	return s.latest
-}
-
-// probeDisk writes an empty record whenever a slow disk has been idle, so that its recovery is measured, not assumed.
-func (g *Group) probeDisk() {
-	s := &g.watch.speed
-	for pause.UntilTick(g.ctx, probeEvery) == nil {
-		s.mu.Lock()
-		due := s.took > 0 && time.Since(s.last) >= probeEvery/2
-		s.mu.Unlock()
-		if due {
-			_, _ = g.propose(g.ctx, nil) // a failure is retried at the next tick
-		}
-	}
 }

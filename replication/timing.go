@@ -9,10 +9,10 @@ import (
 
 // defaultTiming holds the defaults documented on Timing.
 var defaultTiming = Timing{
-	Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 400 * time.Millisecond,
-	Commit: 10 * time.Millisecond, RPC: 5 * time.Second,
+	Heartbeat: time.Second, Election: time.Second, Lease: time.Second,
+	Commit: 250 * time.Millisecond, RPC: 5 * time.Second,
 	NoQuorum: 4500 * time.Millisecond, Propose: 15 * time.Second,
-	StallWarn: 3 * time.Second, StallExit: 5 * time.Second,
+	StallWarn: 3 * time.Second, StallSilent: 5 * time.Second, StallExit: 15 * time.Minute,
 	Reconcile: 500 * time.Millisecond, DeadVoter: 5 * time.Minute, VerifyInterval: 500 * time.Millisecond,
 	SnapshotInterval: 2 * time.Minute, SnapshotThreshold: 8192, TrailingLogs: 10240,
 }
@@ -22,7 +22,7 @@ func (t *Timing) setDefaults() {
 	for _, f := range []struct{ have, want *time.Duration }{
 		{&t.Heartbeat, &d.Heartbeat}, {&t.Election, &d.Election}, {&t.Lease, &d.Lease}, {&t.Commit, &d.Commit},
 		{&t.RPC, &d.RPC}, {&t.NoQuorum, &d.NoQuorum}, {&t.Propose, &d.Propose}, {&t.StallWarn, &d.StallWarn},
-		{&t.StallExit, &d.StallExit}, {&t.Reconcile, &d.Reconcile}, {&t.DeadVoter, &d.DeadVoter},
+		{&t.StallSilent, &d.StallSilent}, {&t.StallExit, &d.StallExit}, {&t.Reconcile, &d.Reconcile}, {&t.DeadVoter, &d.DeadVoter},
 		{&t.VerifyInterval, &d.VerifyInterval}, {&t.SnapshotInterval, &d.SnapshotInterval},
 	} {
 		if *f.have == 0 {

@@ -1,20 +1,15 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"muster/replication/mesh"
 )
 
 // serverID converts a node ID to a Raft server ID, which also serves as the node's Raft address. Package mesh resolves
@@ -35,8 +30,8 @@ func nodeOf[S ~string](id S) uint32 {
 // trackingTransport is the Raft transport. It tracks when each follower last acknowledged a request from this node as
 // the leader.
 //
-// It also receives RPCs (inbound_rpc.go), announces commits without delay (commit_notice.go) and suppresses traffic on
-// an idle log (idle.go). DESIGN.md lists every change to the Raft library's RPCs.
+// It also receives RPCs (inbound_rpc.go) and announces commits without delay (commit_notice.go). DESIGN.md lists every
+// change to the Raft library's RPCs.
 //
 // When a follower is unreachable, it blocks replication until a heartbeat succeeds; heartbeats are sent at least twice
 // per heartbeat timeout. This avoids the library's backoff, which doubles up to ten seconds and cannot be interrupted.
@@ -45,41 +40,30 @@ type trackingTransport struct {
 	opened time.Time
 	raft   *atomic.Pointer[raft.Raft] // nil until Raft has started
 
-	running  chan struct{}   // closed when Raft has started
-	closing  <-chan struct{} // closed when the group closes
-	interval time.Duration   // interval between heartbeats to a follower
+	running chan struct{}   // closed when Raft has started
+	closing <-chan struct{} // closed when the group closes
 
 	inbox           chan raft.RPC                   // unbuffered channel that passes incoming RPCs to the Raft library's main loop
 	ackedHeartbeats chan *raft.AppendEntriesRequest // queues an already answered heartbeat for the Raft library's main loop
-	lastHeartbeat   atomic.Pointer[arrival]         // time and term of the last heartbeat that the transport answered itself
-	rival           atomic.Pointer[rival]           // the last one; see split_vote.go
-
-	overload overload
+	leaderHeard     atomic.Int64                    // when a leader's request last arrived, in nanoseconds since t.opened
 
 	transferring atomic.Bool // true while a leadership transfer is in progress
 
-	mu          sync.Mutex
-	lastAck     map[uint32]time.Duration // send time of each follower's last acknowledged request, relative to t.opened
-	beats       map[uint32]chan struct{} // one channel per follower, closed at the next successful heartbeat to it
-	direct      func(raft.RPC)           // the Raft library's handler of AppendEntries, which bypasses its main loop
-	appendLimit map[uint32]int           // maximum bytes of records per request, by follower
-	accepted    map[uint32]accepted
-	appended    uint64 // index of the last record that was passed to the log
-	termStart   logEnd // first appended record of the latest term
-
-	announcing map[uint32]bool // followers to which a commit index update is in flight
-	beating    map[uint32]bool // followers to which a background heartbeat is in flight (see extendLease)
-
-	idlers     sleepers // goroutines that are delaying an empty AppendEntries request while the log is idle
-	heartbeats sleepers
-	urgent     int // number of callers that currently need heartbeats sent without delay (see expedite)
+	mu           sync.Mutex
+	lastAck      map[uint32]time.Duration // send time of each follower's last acknowledged request, relative to t.opened
+	beats        map[uint32]chan struct{} // one channel per follower, closed at the next successful heartbeat to it
+	direct       func(raft.RPC)           // the Raft library's handler of AppendEntries, which bypasses its main loop
+	appendLimit  map[uint32]int           // maximum bytes of records per request, by follower
+	accepted     map[uint32]position      // by follower: after the last request, other than a heartbeat, that it accepted
+	appended     uint64                   // index of the last record that was passed to the log
+	appendFailed bool                     // the log rejected that record
+	termStart    logEnd                   // first appended record of the latest term
+	announcing   map[uint32]bool          // followers to which a commit index update is in flight
 }
 
-func newTrackingTransport(opened time.Time, heartbeatTimeout time.Duration, closing <-chan struct{}, t *raft.NetworkTransport) *trackingTransport {
+func newTrackingTransport(opened time.Time, closing <-chan struct{}, t *raft.NetworkTransport) *trackingTransport {
 	return &trackingTransport{NetworkTransport: t, opened: opened, raft: &atomic.Pointer[raft.Raft]{}, running: make(chan struct{}), closing: closing,
-		interval: min(heartbeatTimeout, defaultTiming.Heartbeat) / heartbeatsPerTimeout, // capped, because a follower may use the shorter default timeout
-		lastAck:  map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]accepted{}, appendLimit: map[uint32]int{},
-		overload: overload{timeout: heartbeatTimeout}, beating: map[uint32]bool{},
+		lastAck: map[uint32]time.Duration{}, beats: map[uint32]chan struct{}{}, accepted: map[uint32]position{}, appendLimit: map[uint32]int{},
 		announcing: map[uint32]bool{}, inbox: make(chan raft.RPC), ackedHeartbeats: make(chan *raft.AppendEntriesRequest, 1)}
 }
 
@@ -96,29 +80,13 @@ func (t *trackingTransport) header(from raft.ServerID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from), Addr: t.EncodePeer(from, raft.ServerAddress(from))}
 }
 
-// AppendEntries implements raft.Transport; heartbeats come here too.
-func (t *trackingTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if isHeartbeat(req) && t.extendLease(id, target, req, resp) {
-		return nil
-	}
-	return t.exchange(id, target, req, resp)
-}
-
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && req.PrevLogEntry == 0
 }
 
-// exchange sends an AppendEntries request to a follower, unless the request is redundant, and records the outcome.
-func (t *trackingTransport) exchange(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+// AppendEntries implements raft.Transport and records the outcome; heartbeats come here too.
+func (t *trackingTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	node, heartbeat := nodeOf(id), isHeartbeat(req)
-	if heartbeat {
-		t.delayHeartbeat(node)
-	} else if len(req.Entries) == 0 {
-		t.limitAppend(node, req)
-		if t.replay(node, positionOf(req), resp) {
-			return nil
-		}
-	}
 	if !heartbeat && t.outdated(req.Term) {
 		return errTermEnded
 	}
@@ -131,20 +99,16 @@ func (t *trackingTransport) exchange(id raft.ServerID, target raft.ServerAddress
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if heartbeat && err == nil {
-		t.overload.observe(time.Since(t.opened) - sent)
-		if beat := t.beats[node]; beat != nil {
-			close(beat)
-			delete(t.beats, node)
-		}
+	if beat := t.beats[node]; heartbeat && err == nil && beat != nil {
+		close(beat)
+		delete(t.beats, node)
 	}
 	switch {
 	case err != nil || !resp.Success:
 		delete(t.accepted, node)
-		t.idlers.wake()
 		return err
 	case !heartbeat:
-		t.accepted[node] = accepted{sent, positionOf(req), *resp}
+		t.accepted[node] = positionOf(req)
 	}
 	t.lastAck[node] = max(t.lastAck[node], sent) // a heartbeat may have overtaken the request
 	return nil
@@ -219,93 +183,3 @@ func (t *trackingTransport) quorumAcked(self uint32, voters []uint32, since time
 	}
 	return 2*n > len(voters)
 }
-
-// streamLayer implements raft.StreamLayer on the mesh.
-type streamLayer struct {
-	mesh   *mesh.Mesh
-	stream string
-	node   uint32
-	ln     *mesh.Listener
-
-	mu          sync.Mutex
-	conns       map[*layerConn]struct{} // open incoming and outgoing connections, which Close closes
-	onDialError func(error)             // called when a dial fails
-	shut        bool
-}
-
-type layerConn struct {
-	net.Conn
-	layer    *streamLayer
-	deadline time.Time // needs no lock: one goroutine at a time uses a connection
-}
-
-// Close implements net.Conn.
-func (c *layerConn) Close() error {
-	c.layer.mu.Lock()
-	delete(c.layer.conns, c)
-	c.layer.mu.Unlock()
-	return c.Conn.Close()
-}
-
-func newStreamLayer(m *mesh.Mesh, stream string, node uint32, gone func(error)) *streamLayer {
-	return &streamLayer{mesh: m, stream: stream, node: node, ln: m.Listen(stream), conns: map[*layerConn]struct{}{}, onDialError: gone}
-}
-
-func (s *streamLayer) track(c net.Conn) (net.Conn, error) {
-	lc := &layerConn{Conn: c, layer: s}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.shut {
-		_ = c.Close()
-		return nil, net.ErrClosed
-	}
-	s.conns[lc] = struct{}{}
-	return lc, nil
-}
-
-// Accept implements net.Listener.
-func (s *streamLayer) Accept() (net.Conn, error) {
-	c, _, err := s.ln.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return s.track(c)
-}
-
-// Dial implements raft.StreamLayer.
-func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	c, err := s.mesh.Dial(ctx, nodeOf(strings.TrimSuffix(string(to), noticeSuffix)), s.stream)
-	if err != nil {
-		s.onDialError(err)
-		return nil, err
-	}
-	return s.track(c)
-}
-
-// Close implements net.Listener; it ends all connections too.
-func (s *streamLayer) Close() error {
-	s.mu.Lock()
-	s.shut = true
-	var open []*layerConn
-	for c := range s.conns {
-		open = append(open, c)
-	}
-	s.mu.Unlock()
-	for _, c := range open {
-		_ = c.Close()
-	}
-	return s.ln.Close()
-}
-
-// Addr implements net.Listener. The address is this node's ID.
-func (s *streamLayer) Addr() net.Addr { return nodeAddr(serverID(s.node)) }
-
-type nodeAddr string
-
-// Network implements net.Addr.
-func (nodeAddr) Network() string { return "muster" }
-
-// String implements net.Addr.
-func (a nodeAddr) String() string { return string(a) }

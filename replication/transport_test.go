@@ -9,48 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestReplay checks that a response is replayed only for a request that the follower accepted recently.
-func TestReplay(t *testing.T) {
-	took := position{term: 3, last: 7, lastTerm: 2, commit: 6}
-	for _, tc := range []struct {
-		name       string
-		node       uint32
-		what       position
-		age, heard time.Duration // since the request, and since the last contact
-		want       bool
-	}{
-		{"the same", 2, took, resendAfter / 2, replayFor / 2, true},
-		{"an older commit", 2, position{term: 3, last: 7, lastTerm: 2, commit: 5}, 0, 0, true},
-		{"the same, long after", 2, took, resendAfter, 0, false},
-		{"a silent follower", 2, took, replayFor, replayFor, false},
-		{"another follower", 3, took, 0, 0, false},
-		{"a new term", 2, position{term: 4, last: 7, lastTerm: 2, commit: 6}, 0, 0, false},
-		{"a new entry", 2, position{term: 3, last: 8, lastTerm: 3, commit: 6}, 0, 0, false},
-		{"another entry in its place", 2, position{term: 3, last: 7, lastTerm: 3, commit: 6}, 0, 0, false},
-		{"a new commit", 2, position{term: 3, last: 7, lastTerm: 2, commit: 7}, 0, 0, false},
-	} {
-		bubble(t, func(t *testing.T) {
-			tr := newTrackingTransport(time.Now().Add(-time.Hour), time.Second, nil, nil)
-			tr.accepted[2] = accepted{time.Hour - tc.age, took, raft.AppendEntriesResponse{Term: 3, LastLog: 7, Success: true}}
-			tr.lastAck[2] = time.Hour - tc.heard
-			var reply raft.AppendEntriesResponse
-			if got := tr.replay(tc.node, tc.what, &reply); got != tc.want || got && (!reply.Success || reply.LastLog != 7) {
-				t.Errorf("%s: %v, %+v", tc.name, got, reply)
-			}
-		})
-	}
-}
-
-// TestReplayedResponsesDoNotVerifyLeader checks that replayed responses do not confirm leadership while the network is
-// blocked.
-func TestReplayedResponsesDoNotVerifyLeader(t *testing.T) {
+// TestSilentFollowersVerifyNoLeader checks that a leader serves no read while the network is blocked, although its lease lasts.
+func TestSilentFollowersVerifyNoLeader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, Timing{})
 		lead := c.settle(3)
 		for range 20 {
 			time.Sleep(507 * time.Millisecond) // let replication go idle, at a different phase of the commit timeout each time
 			c.net.silence(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), replayFor)
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 				defer cancel()
 				if index, err := lead.ReadIndex(ctx); err == nil {
 					t.Errorf("a leader that hears nobody answers %d", index)
@@ -78,8 +45,8 @@ func TestIdleLogIsQuiet(t *testing.T) {
 			gap = max(gap, follower.LeaderContact())
 			time.Sleep(time.Millisecond)
 		}
-		interval := defaultTiming.Heartbeat / heartbeatsPerTimeout
-		if most := int(10*time.Second/interval+10*time.Second/resendAfter) + 2; requests > most || gap > interval {
+		interval := defaultTiming.Heartbeat / 10 // the library adds up to as much at random
+		if most := int(10*time.Second/interval + 10*time.Second/defaultTiming.Commit); requests > most || gap > 2*interval {
 			t.Errorf("a follower got %d requests in ten seconds, want %d at most; the longest gap was %v", requests, most, gap)
 		}
 		lead.must("a", "1")
@@ -94,11 +61,11 @@ func TestRestartedFollowerLearnsTheCommit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newClusterOf(t, MessageLog, 3, Timing{})
 		index := c.settle(3).must("a", "1")
-		time.Sleep(resendAfter + replayFor)
+		time.Sleep(time.Second)
 		follower := c.follower()
 		follower.crash()
 		follower.start()
-		c.until("it has applied the record", resendAfter/2, func() bool { return follower.Commit() >= index && follower.get("a") == "1" })
+		c.until("it has applied the record", 2*defaultTiming.Commit+50*time.Millisecond, func() bool { return follower.Commit() >= index && follower.get("a") == "1" })
 	})
 }
 
@@ -156,6 +123,25 @@ func TestFormerLeaderSendsNoRecords(t *testing.T) {
 		}
 		if behind.raft.LastIndex() != last {
 			t.Errorf("a node in term %d stored a record of term %d", behind.raft.CurrentTerm(), record.Term)
+		}
+	})
+}
+
+// TestDelaysCauseNoElection delays all traffic again and again, as a lack of CPU does.
+func TestDelaysCauseNoElection(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 5, Timing{})
+		lead := c.settle(5)
+		term := lead.raft.CurrentTerm()
+		for range 20 {
+			for _, delay := range []time.Duration{300, 500, 750} {
+				c.net.silence(func() { time.Sleep(delay * time.Millisecond) })
+				time.Sleep(317 * time.Millisecond) // out of step with the heartbeats
+			}
+			lead.must("k", "v")
+		}
+		if !lead.IsLeader() || lead.raft.CurrentTerm() != term {
+			t.Errorf("the term rose from %d to %d", term, lead.raft.CurrentTerm())
 		}
 	})
 }

@@ -3,7 +3,6 @@ package replication
 import (
 	"bytes"
 	"math/rand/v2"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -62,7 +61,11 @@ func (t voteTransport) followKnownLeader() {
 // term, in which case no ID would succeed.
 func (t voteTransport) tryVoterIDs(asked raft.ServerID, send func(name []byte) (granted, later bool, err error)) error {
 	for _, name := range t.voterIDs(asked) {
-		if granted, later, err := send([]byte(name)); granted || later || err != nil {
+		granted, later, err := send([]byte(name))
+		for retries := maxPool; err != nil && retries > 0; retries-- { // a stale pooled connection must not cost an election round
+			granted, later, err = send([]byte(name))
+		}
+		if granted || later || err != nil {
 			return err
 		}
 	}
@@ -86,10 +89,7 @@ func (t voteTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 	return t.tryVoterIDs(id, func(name []byte) (granted, later bool, err error) {
 		asked := *args
 		asked.ID, *resp = name, raft.RequestPreVoteResponse{}
-		sent := time.Now()
-		if err = t.NetworkTransport.RequestPreVote(id, target, &asked, resp); err == nil && resp.Granted {
-			t.yieldToRival(args, sent)
-		}
+		err = t.NetworkTransport.RequestPreVote(id, target, &asked, resp)
 		return resp.Granted, resp.Term > args.Term, err
 	})
 }

@@ -3,13 +3,15 @@ package replication
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // progress lets callers wait for an index to be reached.
 type progress struct {
-	mu      sync.Mutex
-	index   uint64
-	waiters map[*indexWaiter]struct{}
+	mu       sync.Mutex
+	index    uint64
+	advanced time.Time // when index last rose
+	waiters  map[*indexWaiter]struct{}
 }
 
 type indexWaiter struct {
@@ -24,13 +26,19 @@ func (p *progress) advance(index uint64) {
 	if index <= p.index {
 		return
 	}
-	p.index = index
+	p.index, p.advanced = index, time.Now()
 	for w := range p.waiters {
 		if w.index <= index {
 			close(w.done)
 			delete(p.waiters, w)
 		}
 	}
+}
+
+func (p *progress) age() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.advanced)
 }
 
 // wait returns when index has been reached, or with the context's error.

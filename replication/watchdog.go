@@ -2,108 +2,57 @@ package replication
 
 import (
 	"fmt"
-	"os"
-	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// problemSet tracks a node's current health problems and their start times, keyed by cause.
-type problemSet struct {
-	mu     sync.Mutex
-	causes map[string]string
-	since  map[string]time.Time
-	notify func(reason string) // called with the text of all current problems after each change; may be nil
-}
+const watchInterval = 250 * time.Millisecond // interval at which the watchdog checks a write in progress
 
-// set records a health problem, using its cause as the key.
-func (t *problemSet) set(cause, reason string) { t.change(cause, reason) }
-
-// clear removes the health problem with the given cause.
-func (t *problemSet) clear(cause string) { t.change(cause, "") }
-
-func (t *problemSet) change(cause, reason string) {
-	t.mu.Lock()
-	if t.causes[cause] == reason {
-		t.mu.Unlock()
-		return
-	}
-	if t.causes == nil {
-		t.causes, t.since = map[string]string{}, map[string]time.Time{}
-	}
-	if reason == "" {
-		delete(t.causes, cause)
-		delete(t.since, cause)
-	} else {
-		if t.causes[cause] == "" {
-			t.since[cause] = time.Now()
-		}
-		t.causes[cause] = reason
-	}
-	all, _ := t.lockedReason()
-	t.mu.Unlock()
-	if t.notify != nil {
-		t.notify(all)
-	}
-}
-
-// reason returns the joined texts of all problems and the start time of the oldest.
-func (t *problemSet) reason() (string, time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.lockedReason()
-}
-
-func (t *problemSet) lockedReason() (string, time.Time) {
-	var texts []string
-	var oldest time.Time
-	for cause, text := range t.causes {
-		texts = append(texts, text)
-		if s := t.since[cause]; oldest.IsZero() || s.Before(oldest) {
-			oldest = s
-		}
-	}
-	slices.Sort(texts)
-	return strings.Join(texts, "; "), oldest
-}
-
-// exitProcess is the default of Config.Exit.
-func exitProcess(string) { os.Exit(ExitStatus) }
-
-// watchdog detects stalled disk writes; it does not count CPU time. A Raft leader with a hung disk keeps sending
-// heartbeats and would lead forever. When a write takes longer than w.warn, the node reports itself unhealthy. After
-// w.limit the process exits, so that the other nodes elect a new leader.
+// watchdog detects stalled disk writes; it does not count CPU time. Raft's heartbeats need no disk, so a leader with a
+// hung disk would lead forever, and a follower would count toward its lease (DESIGN.md, 5).
 type watchdog struct {
-	warn, limit time.Duration
-	problems    *problemSet
-	exit        func(reason string)
-	speed       diskSpeed
-	latency     diskLatency
+	timing   Timing
+	problems *problemSet
+	silence  func(bool)          // called when the first write exceeds Timing.StallSilent and when the last one ends; must not block
+	exit     func(reason string) // called when a write exceeds Timing.StallExit
+	speed    diskSpeed
+	latency  diskLatency
+	stalled  atomic.Bool
+
+	mu             sync.Mutex
+	warned, silent int    // numbers of writes in progress that have exceeded Timing.StallWarn and StallSilent
+	what           string // the target of the latest of them
+
+	reporting sync.Mutex
 }
+
+// Stalled reports whether this node has left the log's replication because a write does not end.
+func (g *Group) Stalled() bool { return g.watch.stalled.Load() }
 
 // guard starts timing a disk write. Call the returned function when the write has finished.
 func (w *watchdog) guard(what string) (done func()) {
 	begin, stop := time.Now(), w.start(what, nil)
 	return func() {
 		stop()
-		w.observe(time.Since(begin))
+		took := time.Since(begin)
+		w.latency.observe(took)
+		if took < w.timing.StallSilent {
+			w.speed.observe(took)
+		} else if !w.stalled.Load() {
+			w.speed.observe(SlowWrite) // a pause says little about the next write, but repeated ones are a slow disk
+		}
 	}
 }
 
-const watchInterval = 250 * time.Millisecond // interval at which the watchdog checks a write in progress
-
-// watched is an operation in progress that the watchdog times.
+// watched is an operation in progress that the watchdog times. watchdog.mu guards it.
 type watched struct {
 	w       *watchdog
 	what    string
 	writes  func() uint64 // returns a counter that is odd during a disk write; if nil, the whole operation is timed as one write
 	last    uint64        // value of the write counter at the last check
-	mu      sync.Mutex
-	timer   *time.Timer
+	timer   *time.Timer   // nil once the operation has ended
 	elapsed time.Duration
-	warned  bool
-	ended   bool
 }
 
 // start watches an operation for disk stalls until the returned function is called. Time is counted in timer ticks, so
@@ -111,53 +60,74 @@ type watched struct {
 // that is odd during each disk write; if it is given, only the writes are timed.
 func (w *watchdog) start(what string, writes func() uint64) (stop func()) {
 	o := &watched{w: w, what: what, writes: writes}
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	o.timer = time.AfterFunc(watchInterval, o.check)
 	return o.stop
 }
 
 func (o *watched) check() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.ended {
+	w := o.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if o.timer == nil {
 		return
 	}
-	o.elapsed += watchInterval
+	elapsed := o.elapsed + watchInterval
 	if o.writes != nil {
 		if now := o.writes(); now != o.last || now%2 == 0 {
-			o.last, o.elapsed = now, 0
-			o.clearWarning()
+			o.last, elapsed = now, 0
 		}
 	}
-	if o.elapsed >= o.w.limit {
-		o.w.exit(fmt.Sprintf("a write to %s has taken more than %v; the disk is stalled", o.what, o.w.limit))
+	if o.setElapsed(elapsed); elapsed >= w.timing.StallExit {
+		go w.exit(fmt.Sprintf("a write to %s has taken more than %v; the disk is stalled", o.what, w.timing.StallExit))
 		return
-	}
-	if o.elapsed >= o.w.warn && !o.warned {
-		o.warned = true
-		o.w.problems.set("stall", fmt.Sprintf("the disk is stalled: a write to %s has taken more than %v", o.what, o.w.warn))
 	}
 	o.timer.Reset(watchInterval)
 }
 
 func (o *watched) stop() {
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
 	o.timer.Stop()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.ended = true
-	o.clearWarning()
+	o.timer = nil
+	o.setElapsed(0)
 }
 
-// clearWarning clears the stall warning. The caller must hold the o.mu mutex.
-func (o *watched) clearWarning() {
-	if o.warned {
-		o.warned = false
-		o.w.problems.clear("stall")
+// setElapsed acts on the thresholds that the operation crosses, in either direction.
+func (o *watched) setElapsed(elapsed time.Duration) {
+	w := o.w
+	crossed := func(threshold time.Duration) int {
+		switch was, is := o.elapsed >= threshold, elapsed >= threshold; {
+		case is && !was:
+			return 1
+		case was && !is:
+			return -1
+		}
+		return 0
+	}
+	warned, silent := crossed(w.timing.StallWarn), crossed(w.timing.StallSilent)
+	o.elapsed, w.warned, w.silent = elapsed, w.warned+warned, w.silent+silent
+	if stalled := w.silent > 0; w.stalled.Swap(stalled) != stalled {
+		w.silence(stalled)
+	}
+	if warned > 0 {
+		w.what = o.what
+	}
+	if warned != 0 {
+		go w.report() // it logs, and the log may be on the same disk
 	}
 }
 
-func (w *watchdog) observe(d time.Duration) {
-	w.speed.observe(d)
-	w.latency.observe(d)
+func (w *watchdog) report() {
+	w.reporting.Lock()
+	defer w.reporting.Unlock()
+	w.mu.Lock()
+	warned, what := w.warned > 0, w.what
+	w.mu.Unlock()
+	if warned {
+		w.problems.set("stall", fmt.Sprintf("the disk is stalled: a write to %s has taken more than %v", what, w.timing.StallWarn))
+	} else {
+		w.problems.clear("stall")
+	}
 }

@@ -14,7 +14,7 @@ func (clusterRefillCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	if err := r.Refill(); err != nil {
+	if err := r.Refill(a.ctx); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "%s will be resynchronized at its next start; its current logs are retained as *.replaced in the data directory\nnext: start musterd\n", r.Node.Name)

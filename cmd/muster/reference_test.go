@@ -324,6 +324,7 @@ func exitCodesPage(t *testing.T, p *page) {
 	p.row("0", "Graceful shutdown.")
 	p.row("1", "Startup or shutdown failed, for example because of an invalid configuration file.")
 	p.row(fmt.Sprint(replication.ExitStatus), "The node's data is damaged or its disk has failed. A restart does not help, and the systemd unit does not attempt one.")
+	p.row(fmt.Sprint(replication.RestartStatus), "A disk write has not ended for 15 minutes, or the node must start again. The systemd unit restarts it.")
 }
 
 func TestSizeSettingsDeclareTheirUnit(t *testing.T) {

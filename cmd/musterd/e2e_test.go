@@ -81,7 +81,7 @@ func (r *rig) join(c bootstrap.Config) {
 func (r *rig) start(i int) {
 	r.t.Helper()
 	n := nodetest.Start(r.t, node.Open, node.Options{Config: r.confs[i], Release: version, Features: features(),
-		Logger: nodetest.Logger(), Exit: func(reason string) { r.t.Errorf("node %d gives up: %s", i+1, reason) }})
+		Logger: nodetest.Logger(), Exit: func(_ int, reason string) { r.t.Errorf("node %d gives up: %s", i+1, reason) }})
 	r.t.Cleanup(func() { nodetest.Stop(r.t, n) })
 	r.nodes[i] = n
 }

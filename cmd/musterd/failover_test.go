@@ -345,6 +345,32 @@ func TestSlowDisk(t *testing.T) {
 	})
 }
 
+// TestStoragePause stalls the disks of the leader, of both followers and of all nodes.
+func TestStoragePause(t *testing.T) {
+	t.Parallel()
+	for _, paused := range [][]string{{"n1"}, {"n2", "n3"}, {"n1", "n2", "n3"}} {
+		t.Run(strings.Join(paused, "+"), func(t *testing.T) {
+			t.Parallel()
+			onNetwork(t, 3, nil, func(n *network) {
+				first, last := n.Host("n1"), n.Host("n3")
+				n.leadAt(first)
+				for _, name := range paused {
+					n.Host(name).Stall(true)
+				}
+				time.Sleep(30 * time.Second)
+				fault := monitor.StalledText(paused[0])
+				n.expectVerdict(first, false, fault)
+				n.expectVerdict(last, len(paused) == 1, fault)
+				n.awaitAlarm(last, "disk-stalled/"+paused[0], true, time.Second)
+				n.Heal()
+				n.Until("a node is ready", 5*time.Second, func() bool { return len(n.ready()) > 0 })
+				n.recover()
+				n.awaitAlarm(last, "disk-stalled/"+paused[0], false, 5*time.Second)
+			})
+		})
+	}
+}
+
 // TestAllDisksSlow: no node is better than another, so all stay ready and the leader stays. An election still ends.
 func TestAllDisksSlow(t *testing.T) {
 	t.Parallel()

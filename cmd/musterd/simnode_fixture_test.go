@@ -12,7 +12,7 @@ import (
 
 // simTiming makes snapshots frequent, so that nodes that were away need one, and
 // idle leaders quieter than they are: most of a simulation was their empty messages.
-var simTiming = replication.Timing{SnapshotInterval: 2 * time.Second, SnapshotThreshold: 48, TrailingLogs: 24, Commit: 20 * time.Millisecond}
+var simTiming = replication.Timing{SnapshotInterval: 2 * time.Second, SnapshotThreshold: 48, TrailingLogs: 24}
 
 // simCert is a certificate in the bubble's year.
 func simCert(t *testing.T) tls.Certificate {

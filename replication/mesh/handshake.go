@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -235,14 +236,16 @@ func foreignCluster(other string) error {
 	return fault.New(fault.Unauthorized, "mesh.peer", other, "the peer belongs to another cluster ("+other+")")
 }
 
-// checkPeer returns the node ID in a peer's certificate, if this cluster's CA signed it.
+// checkPeer returns the node ID in a peer's certificate, if this cluster's CA signed it. The start of the validity is
+// ignored, so that a node whose clock is behind can learn that from its peers, and one that was ahead is not locked out.
 func checkPeer(id *pki.Identity, cert *x509.Certificate) (uint32, error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(id.CA)
-	if _, err := cert.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
+	now := slices.MaxFunc([]time.Time{time.Now(), cert.NotBefore, id.CA.NotBefore}, time.Time.Compare)
+	if _, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
 		text := "the peer's certificate was not signed by this cluster's CA"
 		if ie, ok := err.(x509.CertificateInvalidError); ok && ie.Reason == x509.Expired {
-			text = "the peer's certificate has expired or is not yet valid; check the clocks of both nodes"
+			text = "the peer's certificate has expired; check the clocks of both nodes"
 		}
 		return 0, &fault.Error{Code: fault.Unauthorized, Op: "mesh.peer", Subject: cert.Subject.CommonName, Text: text, Err: err}
 	}

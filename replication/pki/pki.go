@@ -33,7 +33,7 @@ const (
 	CALife   = 10 * 365 * 24 * time.Hour
 	NodeLife = 365 * 24 * time.Hour
 
-	clockSlack = time.Hour // certificates are backdated by this much, for nodes whose clock is behind
+	clockSlack = time.Hour // the CA certificate is backdated by this much, for nodes whose clock is behind
 )
 
 // Secret is bytes that must not be shown. Its String, format and JSON forms are "***".
@@ -193,7 +193,7 @@ func (ca *CA) Sign(request []byte, clusterID string, node uint32, name string, n
 	}
 	tpl := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: name, OrganizationalUnit: ca.units},
-		NotBefore: now.Add(-clockSlack), NotAfter: now.Add(NodeLife),
+		NotBefore: ca.Cert.NotBefore, NotAfter: now.Add(NodeLife), // valid at once, also if now is ahead
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{NodeURI(clusterID, node)},
@@ -204,7 +204,7 @@ func (ca *CA) Sign(request []byte, clusterID string, node uint32, name string, n
 
 func serial() *big.Int { return new(big.Int).SetBytes(NewSecret(16)) }
 
-// NeedsRenewal reports whether less than a third of a certificate's life is left.
+// NeedsRenewal reports whether less than a third of NodeLife is left. A renewal thus never shortens the validity.
 func NeedsRenewal(cert *x509.Certificate, now time.Time) bool {
-	return now.After(cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 3))
+	return now.After(cert.NotAfter.Add(-NodeLife / 3))
 }

@@ -260,3 +260,33 @@ func TestRenewal(t *testing.T) {
 		t.Error("the renewed certificate is not a fresh one for the same key")
 	}
 }
+
+func TestCertificateOfAClockAheadIsValid(t *testing.T) {
+	ca, id := testCA(t), testIdentity(t)
+	id.CA = ca.Cert
+	if err := id.Certify(ca, time.Now().Add(NodeLife)); err != nil {
+		t.Fatal(err)
+	}
+	if id.Cert.NotBefore.After(time.Now()) {
+		t.Errorf("valid from %v", id.Cert.NotBefore)
+	}
+}
+
+func TestEarlierFenceAdmitsLaterMembers(t *testing.T) {
+	first := &Fence{ID: "first"}
+	second := &Fence{ID: "second", Earlier: first.Lineage()}
+	ca, id := testCA(t), testIdentity(t)
+	id.CA = ca.Cert
+	for _, tt := range []struct {
+		signedIn, checkedBy *Fence
+		want                bool
+	}{{second, second, true}, {second, first, true}, {first, second, false}, {nil, first, false}, {second, &Fence{ID: "other"}, false}} {
+		id.Fence = tt.signedIn
+		if err := id.Certify(ca, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if got := tt.checkedBy.Admits(id.NodeID, id.Cert); got != tt.want {
+			t.Errorf("signed in %+v, checked by %+v: %v", tt.signedIn, tt.checkedBy, got)
+		}
+	}
+}

@@ -58,6 +58,12 @@ var (
 	alarmSlowDisk = monitor.DeclareAlarm(monitor.FaultDisk+"/NODE", monitor.Critical,
 		"Three of the node's last eight log writes took half a second or more. If another node's disk is healthy, the slow node transfers Raft leadership, reports itself as not ready and fails over its users.",
 		"Check the node's storage. The alarm clears 30 seconds after writes are fast again.")
+	alarmStalled = monitor.DeclareAlarm(monitor.FaultStall+"/NODE", monitor.Critical,
+		"A write to the node's disk has not ended for more than 5 seconds. The node takes no part in replication, and its users fail over if other nodes have a quorum.",
+		"Check the node's storage. The node returns automatically when the write ends.")
+	alarmClock = monitor.DeclareAlarm(monitor.FaultClock+"/NODE", monitor.Critical,
+		"The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If there is no majority of clocks, all nodes keep serving and raise this alarm.",
+		"Correct the clock and check NTP. No restart is needed.")
 	alarmBehind = monitor.DeclareAlarm(monitor.FaultBehind+"/NODE", monitor.Warning,
 		"Replication to the node lags by at least 10 seconds. The node serves no users until it has caught up.",
 		"Follow progress with `muster node wait` on that node. If the lag does not shrink, check the node's disk and its network link to the Raft leader.")

@@ -96,9 +96,9 @@ func (n *Node) liveness() operate.Liveness {
 }
 
 // criticalDown is what this node tells the others of its services.
-// Users of a node that is behind, or whose disk is full or slow, are better off with their backups.
+// Users of a node that is behind, whose disk is full or slow, or whose clock is wrong, are better off with their backups.
 func (n *Node) criticalDown() string {
-	if why := n.diskFull(); why != "" {
+	if why := cmp.Or(n.diskFull(), n.wrongClock()); why != "" {
 		return why
 	}
 	why := cmp.Or(textOf(&n.standing.behind), monitor.CriticalDown(n.runner.Report()))

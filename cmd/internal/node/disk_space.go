@@ -189,7 +189,7 @@ func (n *Node) storeFailed(f *fault.Error) {
 		if n.o.Exit == nil {
 			os.Exit(replication.ExitStatus)
 		}
-		n.o.Exit(fault.Public(f))
+		n.o.Exit(replication.ExitStatus, fault.Public(f))
 	}
 	if n.o.Exit == nil {
 		select {} // the process is ending, and the store must not go on meanwhile

@@ -168,7 +168,7 @@ func testDamagedStores(t *testing.T) {
 	c, _ := nodetest.NewCluster(t)
 	var mu sync.Mutex
 	var exits []string
-	n, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(s string) { mu.Lock(); exits = append(exits, s); mu.Unlock() }})
+	n, err := nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(_ int, s string) { mu.Lock(); exits = append(exits, s); mu.Unlock() }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +189,7 @@ func testDamagedStores(t *testing.T) {
 	if _, err := store.Open(hot, store.Options{Logger: nodetest.Logger()}); !store.Damaged(err) {
 		t.Fatalf("a spoilt store of presence: %v", err)
 	}
-	n, err = nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(s string) { exits = append(exits, s) }})
+	n, err = nodetest.Open(t, Open, Options{Config: c, Logger: nodetest.Logger(), Exit: func(_ int, s string) { exits = append(exits, s) }})
 	if err != nil {
 		t.Fatalf("a node with a spoilt store of presence: %v", err)
 	}

@@ -22,10 +22,11 @@ type standing struct {
 	lag       atomic.Int64           // monitor.NodeState.Lag
 	behind    atomic.Pointer[string] // monitor.NodeState.Behind
 	ready     atomic.Bool
-	closed    atomic.Bool               // monitor.NodeState.Closed
-	outdated  atomic.Bool               // see Node.outdated
-	settled   atomic.Bool               // see Node.leads
-	suspended atomic.Pointer[time.Time] // since when the edges are stopped because the node is withdrawn; nil: they are not
+	closed    atomic.Bool                         // monitor.NodeState.Closed
+	outdated  atomic.Bool                         // see Node.outdated
+	settled   atomic.Bool                         // see Node.leads
+	clocks    atomic.Pointer[[]heartbeat.Reading] // of the other nodes; nil until they cover a quorum
+	suspended atomic.Pointer[time.Time]           // since when the edges are stopped because the node is withdrawn; nil: they are not
 }
 
 // starts remembers when this node first saw each node's incarnation.
@@ -92,11 +93,12 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
+		Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Backlog: int(n.drain.backlog.Load())}
 	for i, g := range n.logs() {
 		p := g.Position()
-		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied}
+		s.Logs[i] = monitor.LogState{Leader: p.Leader, Term: p.Term, LastTerm: p.LastTerm, LastIndex: p.LastIndex, Applied: p.Applied, Abstains: g.Abstains(), LostLeader: p.LostLeader}
 		s.Write = max(s.Write, g.LatestWrite())
 		s.Pressure += int(p.FreeSpace)
 		s.Leaving = s.Leaving || g.Releasing()
@@ -106,6 +108,14 @@ func (n *Node) nodeState() monitor.NodeState {
 
 // slowDisk returns the duration of a recent write if either log's disk is slow, and otherwise 0.
 func (n *Node) slowDisk() time.Duration { return max(n.group.SlowDisk(), n.messages.SlowDisk()) }
+
+// stalled says that this node has left a log's replication because a write does not end; otherwise "".
+func (n *Node) stalled() string {
+	if n.group.Stalled() || n.messages.Stalled() {
+		return monitor.StalledText(n.identity.Name)
+	}
+	return ""
+}
 
 // slowerThanOthers says that this node's disk is slow while another node could serve its users better; otherwise "".
 func (n *Node) slowerThanOthers(t monitor.Topology) string {
@@ -178,6 +188,7 @@ func (n *Node) watchPeers() {
 		looked = now
 		n.standing.settled.Store(now.Sub(unsettled) >= heartbeat.SilentAfter)
 		n.router.LeaderContact(n.group.LeaderContact())
+		n.readClocks()
 		t := n.topology()
 		n.measureLag(t, &meters)
 		n.standing.ready.Store(n.readyIn(t).Ready)
@@ -232,9 +243,9 @@ func behindText(g *replication.Group, wanted uint64) string {
 	return textBehindIndex.Text(g.Name(), g.Applied(), wanted)
 }
 
-// faultAlarms raises an alarm for each broken link, slow disk and node that is behind. nodeAlarms covers nodes that are down.
+// faultAlarms raises an alarm for each broken link, slow or stalled disk, wrong clock and node that is behind. nodeAlarms covers nodes that are down.
 func (n *Node) faultAlarms() {
-	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}}
+	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}, alarmStalled: {}, alarmClock: {}}
 	for _, f := range n.faults(n.topology()) {
 		subject := f.Nodes[0]
 		if len(f.Nodes) > 1 {
@@ -257,6 +268,8 @@ func (n *Node) heartbeatSamples() []metric.Sample {
 	out := []metric.Sample{
 		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", time.Duration(n.standing.lag.Load()).Seconds()),
 		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),
+		metric.Gauge("muster_disk_stalled", "1 while this node has left replication because a write does not end.", metric.Flag(n.stalled() != "")),
+		metric.Gauge("muster_clock_wrong", "1 while this node's clock does not agree with a majority of the nodes.", metric.Flag(n.clockVerdict().State != monitor.ClockAgreed)),
 	}
 	links := n.detector.Links()
 	for _, peer := range n.nodes() {

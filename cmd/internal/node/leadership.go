@@ -56,16 +56,19 @@ func (t *transfers) record(to uint32, err error) {
 func (n *Node) placeLeadership() {
 	var campaigned [2]uint64 // terms
 	n.eachHeartbeat(func() {
-		links := n.detector.Links()
-		for i, g := range n.logs() {
-			if !links[g.Leader()].Lost() {
-				continue
+		var due [2]uint64 // decided together, because the first campaign changes the topology
+		if !n.confirmedLeader() || !n.messages.IsLeader() {
+			t := n.topology()
+			for i := range due {
+				if term := t.Reports[t.Self].State.Logs[i].Term; term > campaigned[i] && t.ShouldCampaign(monitor.LogID(i)) {
+					due[i] = term
+				}
 			}
-			t, log := n.topology(), monitor.LogID(i)
-			if term := t.Reports[t.Self].State.Logs[log].Term; term > campaigned[log] && t.ShouldCampaign(log) {
-				campaigned[log] = term
-				n.logger.Info("election_started", "log", g.Name(), "term", term+1)
-				g.Campaign(term)
+		}
+		for i, g := range n.logs() {
+			if due[i] != 0 && g.Campaign(due[i]) {
+				campaigned[i] = due[i]
+				n.logger.Info("election_started", "log", g.Name(), "term", due[i]+1)
 			}
 		}
 		n.moveLeadership(n.ctx)

@@ -292,6 +292,8 @@ func (n *Node) start() (err error) {
 	for _, duty := range []func(){n.watchPeers, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
 		n.background.Go(duty)
 	}
+	n.background.Go(n.probeControlLog)
+	n.background.Go(n.probeMessageLog)
 	n.background.Go(n.forecastDisk)
 	n.background.Go(n.sizeCaches)
 	n.runner.Start()

@@ -70,7 +70,7 @@ func testLife(t *testing.T) {
 	if n.HTTPS() == "" || len(n.Clients().Addresses()) != 1 || n.Group() == nil || n.Router() == nil || len(n.Alarms().Active()) != 0 {
 		t.Errorf("it listens at %q and %v, alarms %v", n.HTTPS(), n.Clients().Addresses(), n.Alarms().Active())
 	}
-	for log, want := range map[string]int{"control": 19, "message": 19} {
+	for log, want := range map[string]int{"control": 20, "message": 20} {
 		got := 0
 		for _, s := range n.samples() {
 			if len(s.Labels) > 0 && s.Labels[0].Name == "log" && s.Labels[0].Value == log {

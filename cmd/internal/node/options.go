@@ -51,8 +51,8 @@ type Options struct {
 
 	PeerClock func() time.Time // for peering certificates; nil: time.Now
 
-	Exit    func(reason string) // nil: the process ends with replication.ExitStatus
-	Restart func(reason string) // nil: the process re-executes itself
+	Exit    func(status int, reason string) // nil: os.Exit
+	Restart func(reason string)             // nil: the process re-executes itself
 }
 
 // Timing of a node's own duties.

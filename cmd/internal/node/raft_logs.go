@@ -71,15 +71,8 @@ func controlTiming(t replication.Timing) replication.Timing {
 	return t
 }
 
-// messageCommit is how soon followers learn of a commit whose commit notice was lost or not sent.
-// Most recipients are at home on a follower.
-const messageCommit = 5 * time.Millisecond
-
 // messageTiming is the timing of the message log, where t, which the control log has, says nothing else.
 func messageTiming(t replication.Timing) replication.Timing {
-	if t.Commit == 0 {
-		t.Commit = messageCommit
-	}
 	if t.SnapshotThreshold == 0 {
 		t.SnapshotThreshold, t.TrailingLogs = 1<<18, 1<<16
 	}
@@ -159,7 +152,7 @@ func (n *Node) openGroups() (err error) {
 		DelayRemoval: func(id uint32) bool { return n.directory.Listed(id, replication.MessageLog) },
 		FreeSpace:    n.room(replication.ControlLog), ReclaimSpace: n.space.Strike,
 		CheckOtherLogs: n.directory.CheckOtherLogs(replication.ControlLog),
-		Exit:           n.o.Exit, Restart: n.o.Restart, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
+		Exit:           n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
 		Peers: n.peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown, Notices: n.notices,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.ControlLog) },
 	})
@@ -172,7 +165,7 @@ func (n *Node) openGroups() (err error) {
 		Store: n.messageState, Machine: n.messageMachine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
 		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
 		FreeSpace: n.room(replication.MessageLog), ReclaimSpace: n.space.Strike, CheckOtherLogs: n.directory.CheckOtherLogs(replication.MessageLog),
-		Exit: n.o.Exit, Restart: n.o.Restart, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
+		Exit: n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },
 		Peers: n.peers, OnRemoved: n.onRemoved, OnReplaced: n.onMessagesReplaced,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.MessageLog) }, NewMachine: newMessageMachine,
 	})

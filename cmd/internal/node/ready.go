@@ -21,18 +21,18 @@ func (n *Node) ready() (bool, string) {
 
 // readyIn returns this node's verdict without the cluster's faults.
 func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
-	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Services: n.runner.Report(),
+	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Clock: n.wrongClock(), Services: n.runner.Report(),
 		ClientService: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if f.Certificate = textOf(&n.refused); f.Certificate != "" {
 		f.BetterElsewhere = betterElsewhere(n.identity.NodeID, n.health.control())
 	}
 	ready, reason := n.readiness.Ready(f)
-	return monitor.NodeVerdict{Ready: ready, Reason: reason, Unfit: f.Unfit}
+	return monitor.NodeVerdict{Ready: ready, Reason: reason, Unfit: cmp.Or(f.Clock, f.Unfit, f.NoCommit())}
 }
 
 // unfit says why a link, the disk or replication keeps this node from serving; "" if none does.
 func (n *Node) unfit(t monitor.Topology) string {
-	why := cmp.Or(n.withdrawn(), textOf(&n.standing.behind), n.slowerThanOthers(t))
+	why := cmp.Or(n.withdrawn(), n.stalled(), textOf(&n.standing.behind), n.slowerThanOthers(t))
 	if why == "" && n.fresh.Load() && n.group.LeaderContact() < heartbeat.SilentAfter { // without a leader, health.ready_delay applies
 		if peer, ok := t.Disconnected(); ok {
 			return monitor.LinkDownText(n.identity.Name, peer.Name)
@@ -76,7 +76,8 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 	}
 	out := make([]monitor.Quorum, 0, 2)
 	for i, g := range n.logs() {
-		q := monitor.Quorum{Messages: i == 1, SinceLeaderContact: g.LeaderContact(), LedElsewhere: t.ReadyElsewhere()}
+		q := monitor.Quorum{Messages: i == 1, SinceLeaderContact: g.LeaderContact(), SinceCommit: g.SinceCommit(),
+			Behind: time.Duration(n.standing.lag.Load()) > monitor.CaughtUpLag, LedElsewhere: t.ReadyElsewhere()}
 		var said []replication.NodeHealth
 		if i < len(health) {
 			said = health[i]
@@ -87,7 +88,12 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 				name = fmt.Sprint("node ", id) // removed, and still with a vote
 			}
 			at := slices.IndexFunc(said, func(h replication.NodeHealth) bool { return h.Node == id })
-			if split, ok := t.Split(id); ok && id != n.identity.NodeID { // its vote may be missing after the next failure
+			split, ok := t.Split(id)
+			abstains := t.Reports[id].State.Logs[i].Abstains
+			if abstains {
+				name = monitor.AbstainingVoter(name)
+			}
+			if abstains || ok && id != n.identity.NodeID { // its vote may be missing after the next failure
 				q.Missing = append(q.Missing, name)
 				if q.MissingSince.IsZero() || split.Since.Before(q.MissingSince) {
 					q.MissingSince = split.Since
@@ -111,7 +117,8 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 func (n *Node) quorumSamples() (out []metric.Sample) {
 	for i, q := range n.quorums() {
 		log := metric.Label{Name: "log", Value: []string{replication.ControlLog, replication.MessageLog}[i]}
-		out = append(out, metric.Gauge("muster_log_spare_voters", "Voters that can fail before the log loses quorum. Negative: quorum is lost.", float64(q.Spare()), log))
+		out = append(out, metric.Gauge("muster_log_spare_voters", "Voters that can fail before the log loses quorum. Negative: quorum is lost.", float64(q.Spare()), log),
+			metric.Gauge("muster_log_commit_age_seconds", "Time since this node applied a committed entry. An idle log gets a probe every 2 seconds.", q.SinceCommit.Seconds(), log))
 	}
 	return slices.Concat(out, n.toleranceSamples(), n.heartbeatSamples())
 }
@@ -125,7 +132,7 @@ func (n *Node) majorityAlarms() {
 	for _, a := range want {
 		n.alarms.Raise(a)
 	}
-	for _, name := range []string{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmQuorumAtRisk} {
+	for _, name := range []string{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmNoCommit, monitor.AlarmQuorumAtRisk} {
 		if !slices.ContainsFunc(want, func(a monitor.Alarm) bool { return a.Name == name }) {
 			n.alarms.Clear(name)
 		}

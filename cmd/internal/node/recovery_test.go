@@ -37,7 +37,7 @@ func newMachine(t *testing.T, name string) *machine {
 
 func (m *machine) boot() {
 	m.t.Helper()
-	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(reason string) { m.exits <- reason }})
+	m.Node = nodetest.Start(m.t, Open, Options{Config: m.conf, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }})
 }
 
 func (m *machine) serves() bool {
@@ -93,6 +93,7 @@ func testSiteRecovery(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "no recovery is needed")
 	})
+	history := cluster.HistoryID(a.State())
 	_, _ = a.Messages().Close(), b.Group().Close()
 	old[0].must(config.AddDomainEntry("late.test"))
 	var mark replication.Report
@@ -155,6 +156,9 @@ func testSiteRecovery(t *testing.T) {
 			t.Errorf("%s has the domains %v; removed: %v", m.conf.Name, config.Domains(m.State()), m.removed.Load())
 		}
 	}
+	if now := cluster.HistoryID(a.State()); now == history || now != cluster.HistoryID(b.State()) {
+		t.Errorf("the history ID was %s, and is %s and %s", history, now, cluster.HistoryID(b.State()))
+	}
 	if report, err := a.Messages().CompareDigests(t.Context()); err != nil || !report.Equal || len(report.Missing) > 0 {
 		t.Errorf("the message logs: %+v, %v", report, err)
 	}
@@ -175,6 +179,28 @@ func testSiteRecovery(t *testing.T) {
 	if old[0].boot(); !old[0].removed.Load() {
 		t.Error("an excluded node forgets it over a restart")
 	}
+}
+
+func TestRefillNeedsAQuorumOfTheOthers(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		all := machines(t, 3)
+		all[2].Kill()
+		all[0].must(config.AddDomainEntry("late.test"))
+		all[1].Kill()
+		plan, err := replication.PlanRecovery(all[1].conf.Data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := plan.Refill(t.Context()); !fault.Is(err, fault.NotAllowed) || !strings.Contains(err.Error(), "start n3") || !strings.Contains(err.Error(), "cluster recover") {
+			t.Fatalf("without n3: %v", err)
+		}
+		all[2].boot()
+		nodetest.Await(t, "the refill is still refused", func() bool { return plan.Refill(t.Context()) == nil })
+		all[1].boot()
+		nodetest.Await(t, "n2 does not catch up", func() bool {
+			return all[1].serves() && config.IsDomain(all[1].State(), "late.test") && !all[1].Group().Abstains() && !all[1].Messages().Abstains()
+		})
+	})
 }
 
 // TestAddressChange moves each node of a pair in turn, the leader and the follower, and then all three nodes at once.

@@ -52,6 +52,9 @@ func (n *Node) openServices() error {
 // that starts in spite of a closed gate has no quorum to commit to: it serves
 // what its last incarnation left, read-only, and starts anew when the leader is heard.
 func (n *Node) startRouter(ctx context.Context) error {
+	if err := n.awaitClock(ctx); err != nil {
+		return err
+	}
 	err := n.proposeStart(ctx)
 	switch {
 	case err == nil:

@@ -58,12 +58,14 @@ func (n *Node) outageReason() string {
 	switch {
 	case !n.routing.Load():
 		return textOutageStarting.Text()
+	case n.stalled() != "":
+		return n.stalled()
 	case n.fresh.Load() && n.group.LeaderContact() > router.IsolationAfter: // it cannot learn that it is declared down
 		return textOutageNoLeader.Text(n.group.Name())
 	case n.fresh.Load():
 		return ""
 	}
-	return cmp.Or(textOf(&n.outage), textOutageChecking.Text())
+	return cmp.Or(n.wrongClock(), textOf(&n.outage), textOutageChecking.Text())
 }
 
 // withdrawn says why this node is declared down after its services have started; "" if it is not.
@@ -91,7 +93,7 @@ func (n *Node) rejoin() {
 			} else if flapping && time.Since(broken) < flapHold && n.standing.suspended.Load() != nil {
 				why := textOutageUnstable.Text()
 				n.outage.Store(&why)
-			} else if n.tryRejoin() {
+			} else if n.stalled() == "" && n.wrongClock() == "" && n.tryRejoin() {
 				break
 			}
 		}

@@ -114,7 +114,7 @@ func (h *Host) Start() {
 	n, err := node.Open(node.Options{
 		Config: conf, Release: "sim", Features: h.c.o.Features(), Logger: slog.New(h.c.Trace), FS: h.fs, Identity: h.identity,
 		Network: p, Plain: true, Listen: p.Listen, Certs: h.c.certs, NoAdmin: true, LogStore: h.log, StableStore: h.log, MessageLogStore: h.messages, MessageStableStore: h.messages,
-		Raft: h.c.o.Raft, PartitionLimit: h.c.o.PartitionLimit, PeerClock: h.peerClock, Exit: func(reason string) { p.exit(reason) },
+		Raft: h.c.o.Raft, PartitionLimit: h.c.o.PartitionLimit, PeerClock: h.peerClock, Exit: func(_ int, reason string) { p.exit(reason) },
 	})
 	if err == nil {
 		p.node = n

@@ -10,12 +10,13 @@ import (
 
 // disruption is what the simulation knows about present and past faults.
 type disruption struct {
-	impaired   bool      // a link, disk or clock is faulty
-	changed    time.Time // when a fault last began or ended
-	unsteady   time.Time // when the world was last impaired, or had a node that was neither off nor ready
-	diskFault  time.Time // when a disk was last faulty
-	crashed    time.Time // when a node last crashed, was declared down or lost its quorum
-	wrongClock *machine
+	impaired   bool          // a link, disk or clock is faulty
+	changed    time.Time     // when a fault last began or ended
+	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
+	diskFault  time.Time     // when a disk was last faulty
+	crashed    time.Time     // when a node last crashed, was declared down or lost its quorum
+	wrongClock *machine      // the latest with a wrong clock
+	clockFault time.Time     // when heal last corrected that clock
 	smallSkew  time.Duration // twice the largest clock error within clockTolerance so far
 	rebuilding *machine      // it has lost its logs since all nodes were last ready
 }
@@ -63,7 +64,10 @@ func (w *world) heal([]string) bool {
 
 func (w *world) repair() {
 	w.disturb()
-	w.impaired, w.wrongClock = false, nil
+	w.impaired = false
+	if w.wrongClock != nil && w.wrongClock.ClockIsWrong() {
+		w.clockFault = time.Now()
+	}
 	w.Net.HealAll()
 	w.SetDelay(0, 0)
 	for _, m := range w.machines() {
@@ -138,12 +142,16 @@ func (w *world) fill(args []string) bool {
 	return w.impair(args[0], func(m *machine) { m.Disk.FreeMiB, _ = strconv.ParseUint(args[1], 10, 64) })
 }
 
-// setClock makes one node's clock wrong. A majority keeps the true time.
+// clockMemory is how long the other nodes count the clock of a node that is silent (time.md), and some seconds.
+const clockMemory = 65 * time.Second
+
+// setClock makes one node's clock wrong. To the other nodes, no second one is wrong at the same time.
 func (w *world) setClock(args []string) bool {
-	return len(w.main.machines) >= 3 && w.impair(args[0], func(m *machine) {
-		if w.wrongClock != nil {
-			w.wrongClock.SetClock(0)
-		}
+	m, last := pick(w.nodes(args[0])), w.wrongClock
+	if m == nil || len(w.main.machines) < 2 || last != nil && last != m && (last.ClockIsWrong() || time.Since(w.clockFault) < clockMemory) {
+		return false
+	}
+	return w.impair(args[0], func(m *machine) {
 		w.wrongClock = m
 		offset := duration(args[1])
 		if m.SetClock(offset); offset.Abs() <= clockTolerance {
@@ -155,13 +163,16 @@ func (w *world) setClock(args []string) bool {
 // image takes a VM snapshot of every node.
 func (w *world) image([]string) bool { return w.each("all", (*machine).TakeImage) }
 
-// revert rolls back one node of three or more, which loses nothing (disaster-recovery.md).
+// revert rolls back one node of three or more. That loses nothing if it reaches the others when it starts (disaster-recovery.md).
 func (w *world) revert(args []string) bool {
+	w.awaitBackground()
 	m := pick(w.nodes(args[0]))
-	if m == nil || w.rebuilding != nil || len(w.main.machines) < 3 || !m.Revert() {
+	if m == nil || w.rebuilding != nil || len(w.main.machines) < 3 || w.impaired ||
+		slices.ContainsFunc(w.main.machines, func(other *machine) bool { return other != m && !other.Running() }) || !m.Revert() {
 		return false
 	}
 	w.disturb()
 	w.rebuilding, w.crashed = m, time.Now()
+	time.Sleep(time.Second)
 	return true
 }

@@ -16,6 +16,7 @@ const (
 
 // probe is a client that stays on one node.
 type probe struct {
+	name    string // tells it from other probes on the node
 	device  *device
 	running bool
 	good    time.Time // when the node was last not ready, or committed a message
@@ -39,7 +40,7 @@ func (w *world) checkReadiness(c *cluster, m *machine) {
 		p.running = true
 		go func() {
 			w.count("health probes")
-			if p.problem = w.sendProbe(c, m); p.problem == nil {
+			if p.problem = p.send(w, c, m); p.problem == nil {
 				p.good = time.Now()
 			} else {
 				time.Sleep(probeInterval / 2)
@@ -49,10 +50,9 @@ func (w *world) checkReadiness(c *cluster, m *machine) {
 	}
 }
 
-func (w *world) sendProbe(c *cluster, m *machine) error {
-	p := &m.probe
+func (p *probe) send(w *world, c *cluster, m *machine) error {
 	if p.device == nil {
-		p.device = w.newDevice(nil, credentials{c.monitorName(), monitorPassword}, fmt.Sprint("probe-", m.Name))
+		p.device = w.newDevice(nil, credentials{c.monitorName(), monitorPassword}, fmt.Sprint("probe-", p.name, m.Name))
 	}
 	d := p.device
 	if d.stream == nil {
@@ -64,4 +64,33 @@ func (w *world) sendProbe(c *cluster, m *machine) error {
 	id := w.unique("probe")
 	_, err := d.exchange(id, fmt.Sprintf("<message type='chat' id='%s' to='%s'><body>probe</body></message>", id, d.jid()))
 	return err
+}
+
+// resumeLimit is how soon after a storage pause chat resumes (health.md).
+const resumeLimit = 5 * time.Second
+
+// pause stalls disks in a healthy cluster, and checks that a message commits soon after they return.
+func (w *world) pause(args []string) bool {
+	if !w.settle() || !w.stall(args[:1]) {
+		return false
+	}
+	w.wait(args[1:])
+	w.repair()
+	ended, committed := time.Now(), false
+	for _, m := range filter(w.main.machines, func(m *machine) bool { return !m.Witness }) {
+		go func() {
+			p := &probe{name: w.unique("resumed-")}
+			await(resumeLimit, func() bool { // a node that refuses the login or the message gets a new client
+				if committed = committed || p.send(w, w.main, m) == nil; p.device.stream != nil {
+					p.device.stream.write("</stream:stream>")
+					p.device.forgetSession()
+				}
+				return committed
+			})
+		}()
+	}
+	if !await(resumeLimit, func() bool { return committed }) {
+		w.violate("health.resume", "no node has committed a message in the %v since the storage pause ended", time.Since(ended))
+	}
+	return true
 }

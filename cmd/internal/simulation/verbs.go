@@ -174,6 +174,7 @@ func init() {
 		}},
 		{"disks", []verb{
 			{"stall", 1, disrupting, takes(someNodes), (*world).stall},
+			{"pause", 1, 0, takes(someNodes, durations(0, maxWait, "4s 7s 20s")), (*world).pause},
 			{"slow", 1, disrupting, takes(someNodes, durations(0, maxWait, "20ms 100ms 600ms")), (*world).slow},
 			{"fill", 2, disrupting, takes(someNodes, matching(`[1-9]\d{0,5}`, "200 100 30")), (*world).fill},
 		}},

@@ -119,6 +119,9 @@ func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
 func (w *world) countKinds(record []byte) {
 	entries, _ := log.Decode(record) // Raft's own records have none
 	for _, e := range entries {
+		if e.IsProbe() {
+			continue
+		}
 		w.result.Kinds[e.Kind.String()]++
 		if wrapped := new(fsmpb.If); e.Kind == log.ChangeIf && e.Unmarshal(wrapped) == nil {
 			w.countKinds(wrapped.Changes)

@@ -159,9 +159,10 @@ func (c *trial) onVolume() *node {
 	return nil
 }
 
-// hungDisk freezes the file system below a node: every write hangs, and the process is to end itself.
+// hungDisk freezes the file system below a node: every write hangs, and the node must return without a restart.
 func hungDisk(c *trial) {
 	n := c.onVolume()
+	process := n.cmd
 	c.during(n, func() {
 		if _, err := command("fsfreeze", "-f", c.volume.at); err != nil {
 			c.t.Fatal(err)
@@ -171,10 +172,9 @@ func hungDisk(c *trial) {
 			c.t.Fatal(err)
 		}
 	})
-	if !eventually(5*time.Second, 50*time.Millisecond, func() bool { return !n.running() }) {
-		c.t.Errorf("%s went on with a disk that hung for 15 s:\n%s", n.name, n.lastWords())
+	if c.comeBack(n); n.cmd != process {
+		c.t.Errorf("%s exited after its disk hung for 15 s:\n%s", n.name, n.lastWords())
 	}
-	c.comeBack(n)
 }
 
 // comeBack starts a node's process if it has ended, and waits until it serves.

@@ -120,7 +120,7 @@ type task struct {
 // URL is where something can be done about a task; "" where no page helps.
 func (t task) URL() string {
 	switch kind := t.Kind; {
-	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down" || kind == monitor.FaultDisk:
+	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down" || kind == monitor.FaultDisk || kind == monitor.FaultStall || kind == monitor.FaultClock:
 		if t.Subject != "" {
 			return Root + "nodes/" + t.Subject
 		}
@@ -129,7 +129,7 @@ func (t task) URL() string {
 		return Root + "certificates"
 	case strings.HasPrefix(kind, "logins-") || kind == "password-guessed" || kind == "totp-locked":
 		return Root + "logins"
-	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == "disk-space", kind == "disk-forecast", kind == monitor.FaultLink, kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":
+	case strings.HasPrefix(kind, "service"), strings.HasPrefix(kind, "maj"), strings.HasPrefix(kind, "message-"), strings.HasPrefix(kind, "replication"), kind == monitor.AlarmNoCommit, kind == "disk-space", kind == "disk-forecast", kind == monitor.FaultLink, kind == "tables-differ", kind == "installation-incomplete", kind == "gates-overridden":
 		return Root + "nodes"
 	}
 	for _, in := range integrations {
@@ -144,7 +144,7 @@ func (t task) URL() string {
 const kindWithdrawn = "node-withdrawn"
 
 // causeKinds are the tasks under which others are grouped. Of several possible causes, the first in this list is chosen.
-var causeKinds = []string{monitor.FaultNode, monitor.FaultLink, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
+var causeKinds = []string{monitor.FaultNode, monitor.FaultLink, monitor.FaultStall, monitor.FaultClock, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
 
 // tasks lists the alarms, the most severe first, with each consequence under its cause.
 func tasks(alarms []monitor.Alarm, p *picture, t *texts) []task {

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/contacts/roster/state"
 	company "muster/feature/identity/directory/state"
+	"muster/fsm/cluster"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -66,10 +67,18 @@ func observeReply(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	return nil
 }
 
+// historyMark is the session attribute with the cluster.HistoryID of the session's version. It is set only after a
+// recovery, because no session outlives a restore.
+const historyMark = "roster.history"
+
 // catchUp pushes what a session missed while it was not attached, and what it may have lost by resuming at another node.
 func catchUp(c *router.Ctx) {
 	at := c.Session
 	if !at.Reattached() || at.Attr(mark) == "" {
+		return
+	}
+	if cluster.RecoveryID(c.State()) != "" && at.Attr(historyMark) != cluster.HistoryID(c.State()) { // it may have changes that were lost
+		reset(c, at)
 		return
 	}
 	u, ok := unansweredOf(at)

@@ -115,6 +115,9 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 // interested marks the session for pushes, or answers why it cannot.
 func interested(c *router.Ctx, iq *stanza.Packet, has version) bool {
 	err := c.SetAttr(c.Session, mark, has.String())
+	if cluster.RecoveryID(c.State()) != "" && err == nil {
+		err = c.SetAttr(c.Session, historyMark, cluster.HistoryID(c.State()))
+	}
 	if err != nil {
 		c.Reply(iq.ErrorReply(stanza.FromFault(err)))
 	}
@@ -226,20 +229,12 @@ func appendItem(b *stanza.Builder, item state.Item) {
 	b.Close()
 }
 
-// lifeSize is how many characters of the cluster's id stand for its life; it gets a new id when it is restored from a backup.
-const lifeSize = 8
-
-func life(r fsm.Reader) string {
-	info, _ := cluster.Get(r)
-	return info.ID[:min(len(info.ID), lifeSize)]
-}
-
 // told returns a version as clients get it (RFC 6121 section 2.6.1: to them it is opaque).
-func told(r fsm.Reader, v version) string { return life(r) + "-" + v.String() }
+func told(r fsm.Reader, v version) string { return cluster.HistoryID(r) + "-" + v.String() }
 
-// known reads a version that a client has; false if it is none of this life, and the client needs the whole roster.
+// known reads a version that a client has; false if it is from another history, and the client needs the whole roster.
 func known(r fsm.Reader, have string) (v version, ok bool) {
-	rest, ok := strings.CutPrefix(have, life(r)+"-")
+	rest, ok := strings.CutPrefix(have, cluster.HistoryID(r)+"-")
 	if ok {
 		v, ok = parseVersion(rest)
 	}

@@ -11,6 +11,7 @@
 package heartbeat
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,9 +56,19 @@ func (l Link) Broken() bool { return l.Silent >= BrokenAfter || l.Unanswered >= 
 type Report[S any] struct {
 	Node  uint32          `json:"node"`
 	Age   time.Duration   `json:"age,omitempty"`
+	Clock int64           `json:"clock,omitempty"` // the node's wall clock, in Unix milliseconds; earlier releases send none
 	Links map[uint32]Link `json:"links"`
 	State S               `json:"state"`
 }
+
+// Reading is a peer's wall clock at an instant of this node's monotonic clock.
+type Reading struct {
+	Node     uint32
+	Wall, At time.Time
+}
+
+// Ahead returns how far the peer's clock is ahead of this node's, which shows now. A step of this node's clock counts at once.
+func (r Reading) Ahead(now time.Time) time.Duration { return r.Wall.Add(now.Sub(r.At)).Sub(now) }
 
 // request is the body of a heartbeat. The answer is a list of reports.
 type request struct {
@@ -261,7 +272,7 @@ func (d *Detector[S]) Serve(_ context.Context, from uint32, body []byte) ([]byte
 
 // Reports returns this node's report and the recent ones of its peers, by node. The caller must not change their links.
 func (d *Detector[S]) Reports() map[uint32]Report[S] {
-	own := Report[S]{Node: d.cfg.Self, Links: d.Links()}
+	own := Report[S]{Node: d.cfg.Self, Clock: time.Now().UnixMilli(), Links: d.Links()}
 	own.State = d.cfg.State() // after the links: a report of a lost leader has the log's final position
 	all := map[uint32]Report[S]{own.Node: own}
 	d.mu.Lock()
@@ -271,6 +282,19 @@ func (d *Detector[S]) Reports() map[uint32]Report[S] {
 			all[id] = r.Report
 		}
 	}
+	return all
+}
+
+// Clocks returns the latest reading of each peer's clock, however old, sorted by node.
+func (d *Detector[S]) Clocks() (all []Reading) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, r := range d.reports {
+		if r.Clock != 0 {
+			all = append(all, Reading{id, time.UnixMilli(r.Clock), r.at})
+		}
+	}
+	slices.SortFunc(all, func(a, b Reading) int { return cmp.Compare(a.Node, b.Node) })
 	return all
 }
 

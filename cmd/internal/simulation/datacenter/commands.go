@@ -77,12 +77,12 @@ func (m *Machine) Join(member *Machine) error {
 
 // Refill is muster cluster refill.
 func (m *Machine) Refill() error {
-	return m.command(func(_ context.Context, data string) error {
+	return m.command(func(ctx context.Context, data string) error {
 		plan, err := replication.PlanRecovery(data)
 		if err != nil {
 			return err
 		}
-		return plan.Refill()
+		return plan.Refill(ctx)
 	})
 }
 

@@ -112,7 +112,7 @@ func (p *process) run(conf bootstrap.Config) error {
 	control := &controlLog{v: p.volume}
 	n, err := node.Open(node.Options{Config: conf, Release: release, Features: modules.Features(release), Edges: modules.Edges(),
 		Logger: p.machine.d.logger, FS: p.volume, LogStore: control, StableStore: control, Raft: raftTiming,
-		Exit: func(reason string) { p.exit(replication.ExitStatus, reason) },
+		Exit: p.exit,
 		Restart: func(string) {
 			if p.end(100) {
 				p.machine.launch()
@@ -186,6 +186,9 @@ func (m *Machine) SetClock(offset time.Duration) {
 		m.process.clock.Set(offset)
 	}
 }
+
+// ClockIsWrong reports whether the wall clock differs from the true time.
+func (m *Machine) ClockIsWrong() bool { return m.offset != 0 }
 
 // TakeImage takes a VM snapshot of the disk.
 func (m *Machine) TakeImage() {

@@ -1,0 +1,267 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+)
+
+// wipe stops the node and discards its log and its state.
+func (n *node) wipe() {
+	n.stop()
+	n.fs, n.logs = vfs.NewCrashableMem(), raft.NewInmemStore()
+}
+
+// outdatedThird commits a record on nodes 1 and 2 only, and stops all nodes.
+func outdatedThird(t *testing.T) *testCluster {
+	c := newCluster(t, 3, Timing{})
+	c.makeLeader(1).must("a", "old")
+	time.Sleep(time.Second)
+	c.nodes[3].stop()
+	c.nodes[1].must("a", "acknowledged")
+	c.stop()
+	return c
+}
+
+func (c *testCluster) expectNoLeader() {
+	c.t.Helper()
+	for range 600 {
+		if time.Sleep(100 * time.Millisecond); c.leader() != nil {
+			c.t.Fatalf("node %d was elected", c.leader().id)
+		}
+	}
+}
+
+func (c *testCluster) expectEverywhere(key, value string) {
+	c.t.Helper()
+	c.until("all nodes have the record and vote", time.Minute, func() bool {
+		for _, n := range c.nodes {
+			if n.get(key) != value || n.Abstains() {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func TestEmptiedNodeDoesNotElectAnOutdatedOne(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := outdatedThird(t)
+		c.nodes[2].wipe()
+		c.nodes[2].start()
+		c.nodes[3].start()
+		c.expectNoLeader()
+		c.nodes[1].start()
+		c.expectEverywhere("a", "acknowledged")
+		c.nodes[1].stop()
+		c.nodes[2].must("b", "its vote counts again")
+	})
+}
+
+// TestAbstentionSurvivesACrash gives the emptied node the beginning of the log, so that only the marker tells that it is incomplete.
+func TestAbstentionSurvivesACrash(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := outdatedThird(t)
+		n := c.nodes[2]
+		n.wipe()
+		n.start()
+		n.crash()
+		last, _ := c.nodes[3].logs.LastIndex()
+		term, _ := c.nodes[3].logs.Get(keyTerm)
+		_ = n.logs.Set(keyTerm, term)
+		for i := uint64(1); i <= last; i++ {
+			var l raft.Log
+			if c.nodes[3].logs.GetLog(i, &l) != nil || n.logs.StoreLog(&l) != nil {
+				t.Fatal("cannot copy record", i)
+			}
+		}
+		n.start()
+		c.nodes[3].start()
+		c.expectNoLeader()
+		c.nodes[1].start()
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+func TestLastCopyIsElectedWhenAllAnswer(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, size, Timing{})
+			c.nodes[1].must("a", "1")
+			c.stop()
+			for id, n := range c.nodes {
+				if id != 1 {
+					n.wipe()
+				}
+				n.start()
+			}
+			c.expectEverywhere("a", "1")
+		})
+	}
+}
+
+func TestRolledBackNodeAbstains(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		lead, n := c.makeLeader(1), c.nodes[2]
+		time.Sleep(time.Second)
+		n.stop()
+		fs, last := n.fs.CrashClone(vfs.CrashCloneCfg{}), lead.raft.LastIndex()
+		n.start()
+		c.nodes[3].stop()
+		lead.must("a", "acknowledged")
+		lead.must("b", "announces the commit")
+		time.Sleep(time.Second)
+		n.stop()
+		if n.fs = fs; n.logs.DeleteRange(last+1, last+100) != nil {
+			t.Fatal("cannot truncate the log")
+		}
+		c.until("the leader steps down", time.Minute, func() bool { return !lead.IsLeader() })
+		n.start()
+		c.until("it learns of the rollback", time.Second, n.Abstains)
+		lead.stop()
+		c.nodes[3].start()
+		c.expectNoLeader()
+		lead.start()
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+// afterStore calls a function after each write to the log.
+type afterStore struct {
+	raft.LogStore
+	then func()
+}
+
+func (l afterStore) StoreLogs(r []*raft.Log) error { defer l.then(); return l.LogStore.StoreLogs(r) }
+
+// TestEmptiedFounderDoesNotElectItself interrupts the copy while the log lists the node as the only voter.
+func TestEmptiedFounderDoesNotElectItself(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, Timing{})
+		n := c.nodes[1]
+		for i := range 3 * maxAppend {
+			n.must("k", fmt.Sprint(i))
+		}
+		c.add(2)
+		c.add(3)
+		c.makeLeader(2).must("a", "acknowledged")
+		time.Sleep(time.Second)
+		n.wipe()
+		isolate := sync.OnceFunc(func() { c.isolate(1, true) })
+		n.wrapLog = func(l raft.LogStore) raft.LogStore { return afterStore{l, isolate} }
+		for range 2 {
+			n.stop()
+			n.start()
+			time.Sleep(10 * time.Second)
+			if s := n.Status(); !slices.Equal(s.Voters, []uint32{1}) || s.Role == "leader" || !s.Abstains {
+				t.Fatalf("%+v", s)
+			}
+		}
+		c.isolate(1, false)
+		c.expectEverywhere("a", "acknowledged")
+		for id, n := range c.nodes {
+			if exits := n.recorded(&n.exits); len(exits) > 0 {
+				t.Errorf("node %d: %q", id, exits)
+			}
+		}
+	})
+}
+
+func TestAbstainerWaitsForANodeThatMayHaveBeenPromoted(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 2, Timing{})
+		lead := c.makeLeader(1)
+		c.add(3)
+		c.until("a non-voter", time.Minute, func() bool { return c.nodes[2].Lists(3) })
+		time.Sleep(50 * time.Millisecond)
+		c.nodes[2].stop()
+		lead.applyChange(change{promote, 3})
+		lead.must("a", "acknowledged")
+		c.stop()
+		lead.wipe()
+		lead.start()
+		c.nodes[2].start()
+		c.expectNoLeader()
+		c.nodes[3].start()
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+func TestOutdatedCandidateDoesNotBlockTheLastCopy(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 5, Timing{})
+		lead, outdated := c.makeLeader(1), c.nodes[2]
+		time.Sleep(time.Second)
+		outdated.stop()
+		lead.must("a", "acknowledged")
+		c.stop()
+		outdated.start()
+		outdated.Campaign(outdated.raft.CurrentTerm())
+		time.Sleep(5 * time.Second)
+		for _, id := range []uint32{3, 4, 5} {
+			c.nodes[id].wipe()
+			c.nodes[id].start()
+		}
+		lead.start()
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+// TestCampaignAfterTheTimeout starts the election on a node whose pre-vote has just failed.
+func TestCampaignAfterTheTimeout(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		lead, n := c.makeLeader(1), c.nodes[2]
+		time.Sleep(time.Second)
+		n.Position()
+		lead.stop()
+		c.isolate(2, true)
+		c.until("a candidate", time.Minute, func() bool { return n.raft.State() == raft.Candidate })
+		time.Sleep(10 * time.Millisecond)
+		c.isolate(2, false)
+		if p := n.Position(); p.LostLeader != 1 || !n.Campaign(p.Term) {
+			t.Fatalf("%+v", p)
+		}
+		c.until("the election", 100*time.Millisecond, n.IsLeader)
+	})
+}
+
+func TestIntactVoters(t *testing.T) {
+	of := func(voters int, all ...Status) []Status {
+		for i := range all {
+			if all[i].Node != 0 {
+				all[i].Voters, all[i].LastTerm, all[i].LastLog = []uint32{1, 2, 3, 4, 5}[:voters], all[i].Term, 9
+			}
+		}
+		return all
+	}
+	up := func(node uint32) Status { return Status{Node: node, Term: 4} }
+	for _, tt := range []struct {
+		name   string
+		others []Status
+		intact []uint32
+		enough bool
+	}{
+		{"both others of three", of(3, up(2), up(3)), []uint32{2, 3}, true},
+		{"one is down", of(3, up(2), Status{}), []uint32{2}, false},
+		{"one is itself being refilled", of(3, up(2), Status{Node: 3, Term: 4, Abstains: true}), []uint32{2}, false},
+		{"one is in an old term", of(3, up(2), Status{Node: 3, Term: 3}), []uint32{2}, false},
+		{"a non-voter does not count", of(3, up(2), Status{}, up(4)), []uint32{2}, false},
+		{"three of five", of(5, up(2), up(3), up(4), Status{}), []uint32{2, 3, 4}, true},
+		{"two of five", of(5, up(2), up(3), Status{}, Status{}), []uint32{2, 3}, false},
+		{"two of four", of(4, up(2), up(3), Status{}), []uint32{2, 3}, false},
+		{"the missing node may have been promoted", of(2, up(2), Status{}), []uint32{2}, false},
+		{"the other of two", of(2, up(2)), []uint32{2}, true},
+		{"nobody", of(2, Status{}), nil, false},
+	} {
+		if intact, enough := intactVoters(tt.others); !slices.Equal(intact, tt.intact) || enough != tt.enough {
+			t.Errorf("%s: %v, %v", tt.name, intact, enough)
+		}
+	}
+}
