@@ -27,6 +27,14 @@ type Clock struct {
 // Jump is a gap in the replicated time: the cluster was stopped, or its clocks were set forward.
 type Jump struct{ From, To time.Time }
 
+// Capped returns the earlier of a node's clock and the replicated time, so that a timeout ends only when both have passed it.
+func (c Clock) Capped(local time.Time) time.Time {
+	if c.Now.Before(local) {
+		return c.Now
+	}
+	return local
+}
+
 // Settled returns the replicated time without the jumps that the cluster has not outlasted by the grace period.
 func (c Clock) Settled(grace time.Duration) time.Time {
 	settled := c.Now

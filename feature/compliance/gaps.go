@@ -175,8 +175,9 @@ func wasInstallation(control, messages fsm.Reader, g state.Gap) bool {
 // expiredGap returns the time range that the shortest present or former retention period has passed, if it has records.
 func expiredGap(control fsm.Reader, off []state.Gap, now time.Time) []state.Gap {
 	var horizon, began time.Time
-	if shortest, expires := state.NewGuard(control, nil, now).Shortest(); expires {
-		horizon = now.Add(-shortest)
+	guard := state.NewGuard(control, nil, now)
+	if shortest, expires := guard.Shortest(); expires {
+		horizon = guard.Now().Add(-shortest)
 	}
 	if stored := state.Gaps(control, state.RecordsExpired); len(stored) > 0 && stored[0].End.After(horizon) {
 		horizon = stored[0].End

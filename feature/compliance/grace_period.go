@@ -41,7 +41,7 @@ func (f *Feature) retentionOperations() []operation.Operation {
 // followLimits applies the changed limits that delete nothing or have waited long enough, and starts the grace period of the others.
 func (f *Feature) followLimits(ctx context.Context) error {
 	for state.HasGuard(f.r.State()) && ctx.Err() == nil {
-		now := time.Now()
+		now := state.DeletionTime(f.r.State(), time.Now())
 		limits := state.Limits(f.r.State(), now)
 		changed := slices.DeleteFunc(slices.Clone(limits), func(l state.Limit) bool { return l.Stored })
 		for i := range changed {
@@ -63,9 +63,9 @@ func (f *Feature) followLimits(ctx context.Context) error {
 
 // advance returns the next state of a limit that is new or due.
 func (f *Feature) advance(ctx context.Context, limits []state.Limit, i int) state.Limit {
-	l, now := limits[i], time.Now()
+	l, now := limits[i], state.LatestTime(f.r.State(), time.Now())
 	if l.Since.IsZero() && f.grace() > 0 && f.estimate(ctx, limits, i, now.Add(f.grace()), nil).deletes() {
-		l.Since = now
+		l.Since = f.r.State().Clock().Now
 		f.r.Logger().Warn("retention_change_pending", "limit", nameOf(l), "from", valueOf(l, l.Applied), "to", valueOf(l, l.Wanted), "due", f.due(l))
 		return l
 	}

@@ -33,7 +33,7 @@ func (f *Feature) followGroups(ctx context.Context) error {
 		}
 		group, _ := directory.Get(f.r.State(), rule.Name)
 		var left, due []string
-		joined, dueSince := slices.Clone(group.Members), time.Now().Add(-f.grace())
+		joined, dueSince := slices.Clone(group.Members), state.DeletionTime(f.r.State(), time.Now()).Add(-f.grace())
 		for _, m := range state.Members(f.r.State(), rule.Name) {
 			switch at, is := slices.BinarySearch(joined, m.JID); {
 			case !m.Until.IsZero():
@@ -62,7 +62,7 @@ func (f *Feature) changeMembers(ctx context.Context, rule state.Rule, joined, le
 	if len(joined)+len(left) == 0 {
 		return nil
 	}
-	n := newMembers{rule, joined, time.Now()}
+	n := newMembers{rule, joined, state.LatestTime(f.r.State(), time.Now())}
 	due := n.since.Add(f.grace())
 	if len(joined) == 0 || !state.HasGuard(f.r.State()) || f.grace() == 0 || !f.estimateMembers(ctx, n, due).deletes() {
 		return f.r.Propose(ctx, state.MembersEntry(rule.Name, joined, left))

@@ -115,15 +115,7 @@ func (x *expiry) next(messages fsm.Reader, guard *state.Guard) (numbers []uint64
 	if policies := guard.Policies(); !reflect.DeepEqual(policies, x.policies) {
 		x.policies, x.done = policies, map[time.Duration]state.Position{}
 	}
-	newest := state.Search(messages, state.Query{Reverse: true, Max: 1}, 1).Records
-	if len(newest) == 0 {
-		return nil, false
-	}
-	trusted := newest[0].Time
-	if m, ok := message.Newest(messages); ok && m.Time.After(trusted) { // recording may be off
-		trusted = m.Time
-	}
-	now, examined := guard.Trusting(trusted).Now(), 0
+	now, examined := guard.Now(), 0
 periods:
 	for _, period := range guard.Periods() {
 		for {

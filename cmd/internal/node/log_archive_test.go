@@ -62,7 +62,7 @@ func TestPointInTimeRestore(t *testing.T) {
 		}
 
 		conf := l.elsewhere()
-		l.check(backupstore.Prune(t.Context(), store, backupstore.Owner{Name: "test", ID: l.Identity().ClusterID}, 2, backup.PoolOf(l.Identity().ClusterKey)))
+		l.check(backupstore.Prune(t.Context(), store, backupstore.Owner{Name: "test", ID: l.Identity().ClusterID}, 2, backup.PoolOf(l.Identity().ClusterKey), time.Now()))
 		stream, _, err := store.Get(t.Context(), base)
 		l.check(err)
 		defer stream.Close()

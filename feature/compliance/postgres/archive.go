@@ -34,7 +34,7 @@ func (f *Feature) Continues(r fsm.Reader, owner string) bool {
 func (f *Feature) visibleSince(owner string) time.Time {
 	since := beginning
 	if age := compliance.SettingLimit(f.control, compliance.MaxAge.Name(), time.Now()).InForce(); age > 0 {
-		since = time.Now().Add(-time.Duration(age))
+		since = compliance.DeletionTime(f.control, time.Now()).Add(-time.Duration(age))
 	}
 	if u, ok := user.Get(f.control, owner); ok && u.Created.Add(-clockSlack).After(since) {
 		since = u.Created.Add(-clockSlack)

@@ -226,7 +226,7 @@ func settle(ctx context.Context, tx pgx.Tx, keys []string) error {
 // expirePending deletes the pending rows that no export will settle: the message bounced, was retransmitted, or is not recorded.
 func (e *exporter) expirePending(ctx context.Context) error {
 	var due bool
-	before := time.Now().Add(-pendingGrace)
+	before := compliance.DeletionTime(e.control, time.Now()).Add(-pendingGrace)
 	err := e.client.do(ctx, writeLane, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM muster.pending WHERE sent_at < $1)`, before).Scan(&due)
 	})

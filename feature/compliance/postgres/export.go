@@ -276,7 +276,7 @@ func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 
 func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) error {
 	if len(b.edits) > 0 || time.Since(e.holdsSynced) >= 2*checkEvery { // maintenance does not run during a backfill
-		guard, err := e.guard(ctx, tx, p)
+		guard, err := e.guard(ctx, tx)
 		if err == nil {
 			err = applyEdits(ctx, tx, guard, b.edits)
 		}

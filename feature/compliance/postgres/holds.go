@@ -24,11 +24,11 @@ const (
 )
 
 // guard returns the guard for deletions in a transaction, once the cluster knows all holds of the database.
-func (e *exporter) guard(ctx context.Context, tx pgx.Tx, p *progress) (*compliance.Guard, error) {
+func (e *exporter) guard(ctx context.Context, tx pgx.Tx) (*compliance.Guard, error) {
 	if err := e.syncHolds(ctx, tx); err != nil {
 		return nil, err
 	}
-	return compliance.NewGuard(e.control, e.messages, time.Now()).Trusting(p.latest), nil
+	return compliance.NewGuard(e.control, e.messages, time.Now()), nil
 }
 
 // syncHolds adopts the holds that the cluster neither has nor has released, and then stores the cluster's.

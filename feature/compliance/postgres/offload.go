@@ -22,16 +22,16 @@ func (e *exporter) offload(ctx context.Context) (more bool, err error) {
 		entries           []*log.Entry
 		moveTo, editsDone uint64
 	)
+	guard := compliance.NewGuard(e.control, e.messages, time.Now())
 	message.EachEdit(e.messages, 0, func(edit message.Edit) bool {
-		old := edit.Number < cursor.Next && time.Since(edit.Time) > editsKept
+		old := edit.Number < cursor.Next && guard.Now().Sub(edit.Time) > editsKept
 		if old {
 			editsDone = edit.Number + 1
 		}
 		return old
 	})
-	guard := compliance.NewGuard(e.control, e.messages, time.Now())
 	if keep := e.live.Duration(setLocalRetention); keep > 0 {
-		cutoff := time.Now().Add(-keep)
+		cutoff := guard.Now().Add(-keep)
 		due := func(kind compliance.Kind, until *uint64) func(n uint64, at time.Time) bool {
 			count := 0
 			return func(n uint64, at time.Time) bool {

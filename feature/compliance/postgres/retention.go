@@ -29,7 +29,7 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 		if more = false; p.checkComplete(compliance.ExportCursor(e.messages).Next) != nil {
 			return nil // the next export deals with that
 		}
-		guard, err := e.guard(ctx, tx, p)
+		guard, err := e.guard(ctx, tx)
 		if err != nil {
 			return err
 		}

@@ -59,9 +59,6 @@ const (
 	Unconfirmed  Reason = "a peer cluster has not confirmed that no record links to it"
 )
 
-// clockTrust is how far a clock may be ahead of the newest message and still count.
-const clockTrust = 7 * 24 * time.Hour
-
 // Guard decides every deletion of messages, records and files. It reads the state when it first needs it, so use a new
 // one for each batch of deletions.
 type Guard struct {
@@ -75,8 +72,9 @@ type Guard struct {
 	exported, journaled func() uint64
 }
 
-// NewGuard returns the guard of this moment.
+// NewGuard returns the guard of this moment. It measures ages from the DeletionTime.
 func NewGuard(control, messages fsm.Reader, now time.Time) *Guard {
+	now = DeletionTime(control, now)
 	return newGuard(control, messages, now, sync.OnceValue(func() []Limit { return Limits(control, now) }), nil)
 }
 
@@ -165,14 +163,6 @@ func (g *Guard) links(file string) (reason Reason) {
 		return reason != OnHold && len(g.held()) > 0
 	})
 	return reason
-}
-
-// Trusting limits the guard's clock to a week after the newest message, so that a wrong clock cannot delete everything.
-func (g *Guard) Trusting(newest time.Time) *Guard {
-	if most := newest.Add(clockTrust); g.now.After(most) {
-		g.now = most
-	}
-	return g
 }
 
 // Now returns the time from which ages are measured.

@@ -38,7 +38,7 @@ var (
 
 // Grace delays the deletions that a changed limit causes.
 var Grace = config.Duration("retention.grace", DefaultGrace, 0, 90*24*time.Hour, config.Cluster,
-	"Grace period before a changed retention setting or rule deletes existing data. You can cancel the deletion during this period. The grace period also applies after a restore from backup. 0: delete immediately.")
+	"Grace period before a changed retention setting or rule deletes existing data. You can cancel the deletion during this period. The grace period also applies after a restore from backup and after a jump of the replicated time. 0: delete immediately.")
 
 // NoRule is the value of a retention rule that does not exist.
 const NoRule = -1
@@ -101,6 +101,7 @@ func HasGuard(control fsm.Reader) bool {
 
 // Limits returns the settings and then the rules, including removed rules that still apply.
 func Limits(control fsm.Reader, now time.Time) (all []Limit) {
+	now = DeletionTime(control, now)
 	for _, name := range LimitSettings() {
 		all = append(all, SettingLimit(control, name, now))
 	}
@@ -129,6 +130,7 @@ func SettingLimit(control fsm.Reader, name string, now time.Time) Limit {
 	if l.load(control) {
 		return l
 	}
+	now = DeletionTime(control, now)
 	if justRestored(control, now) && name != MaxBytes.Name() {
 		return l
 	}

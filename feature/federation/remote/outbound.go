@@ -229,7 +229,12 @@ func (f *Feature) pause(c *router.Ctx, d time.Duration) {
 }
 
 func (f *Feature) expired(m *message.Message) bool {
-	return time.Since(m.Time) > f.r.Live().Duration(patience)
+	return f.queuedFor(m) > f.r.Live().Duration(patience)
+}
+
+// queuedFor returns a stanza's age. One wrong clock does not increase it.
+func (f *Feature) queuedFor(m *message.Message) time.Duration {
+	return f.r.Messages().Clock().Capped(time.Now()).Sub(m.Time)
 }
 
 // permanent reports whether a transport's error rules out another attempt.

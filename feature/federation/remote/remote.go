@@ -283,7 +283,7 @@ func (f *Feature) expireUnroutable(ctx context.Context) error {
 			if ok && f.r.IsUser(owner) && !m.ForOtherAccount(f.r.State()) {
 				continue
 			}
-			if !ok || !(m.ForPeer && time.Since(m.Time) > RouteGrace || f.expired(&m) && !f.r.IsLocal(owner)) {
+			if !ok || !(m.ForPeer && f.queuedFor(&m) > RouteGrace || f.expired(&m) && !f.r.IsLocal(owner)) {
 				break
 			}
 			if p, err := stanza.ParsePacket(m.XML); err == nil {

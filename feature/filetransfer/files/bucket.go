@@ -363,7 +363,7 @@ func (f *Feature) removeDropped(ctx context.Context) error {
 func (f *Feature) sweepOnce(ctx context.Context) error {
 	prefix, peers := f.prefix(), f.newClaims()
 	return f.useBucket(ctx, func(b *bucket.Bucket) error {
-		n, err := b.Sweep(ctx, prefix, time.Now().Add(-unsweptTime), func(objects []string) []string { return f.strayObjects(ctx, peers, objects) })
+		n, err := b.Sweep(ctx, prefix, f.deletionTime().Add(-unsweptTime), func(objects []string) []string { return f.strayObjects(ctx, peers, objects) })
 		if n > 0 {
 			f.logger().Info("files_bucket_swept", "objects", n)
 		}

@@ -206,10 +206,10 @@ func (f *Feature) judged(ctx context.Context, file state.File) error {
 func (f *Feature) overdue(ctx context.Context, peers *claims) error {
 	old := f.newDeletion()
 	state.Each(f.r.State(), "", func(file state.File) bool {
-		switch age := time.Since(file.Time); {
-		case file.Verdict == state.Refused && age > refusedTime && !file.Orphan:
+		switch {
+		case file.Verdict == state.Refused && old.guard.Now().Sub(file.Time) > refusedTime && !file.Orphan:
 			old.add(file, compliance.Removal)
-		case file.Verdict == state.Awaited && age > leftAlone+f.r.Live().Duration(checkTime):
+		case file.Verdict == state.Awaited && time.Since(file.Time).Abs() > leftAlone+f.r.Live().Duration(checkTime):
 			file.Time = time.Now()
 			if v, err := f.judge(ctx, file); err == nil {
 				f.tell(file, v)

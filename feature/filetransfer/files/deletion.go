@@ -14,6 +14,8 @@ func (f *Feature) deletionGuard() *compliance.Guard {
 	return compliance.NewGuard(f.r.State(), f.r.Messages(), time.Now())
 }
 
+func (f *Feature) deletionTime() time.Time { return compliance.DeletionTime(f.r.State(), time.Now()) }
+
 func itemOf(file state.File) compliance.Item {
 	return compliance.Item{Kind: compliance.File, Parties: []string{file.Owner}, Time: file.Time, File: file.ID}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -211,7 +212,8 @@ func (f *Feature) deleteReplica(ctx context.Context, file state.File) {
 func (f *Feature) expireOrphans(ctx context.Context, shelf *blob.Shelf, names []string) {
 	var before map[string]time.Time
 	shelf.LoadNote(orphansNote, &before)
-	since, cutoff := map[string]time.Time{}, time.Now().Add(-f.r.Live().Duration(orphanRetention))
+	since, cutoff := map[string]time.Time{}, f.deletionTime().Add(-f.r.Live().Duration(orphanRetention))
+	now := compliance.LatestTime(f.r.State(), time.Now())
 	var due []string
 	for _, name := range names {
 		if first, known := before[name]; known && !first.After(cutoff) {
@@ -222,8 +224,8 @@ func (f *Feature) expireOrphans(ctx context.Context, shelf *blob.Shelf, names []
 	for _, name := range names {
 		first, known := before[name]
 		switch {
-		case !known:
-			since[name] = time.Now()
+		case !known || first.After(now): // noted under a clock that was ahead
+			since[name] = now
 		case first.After(cutoff) || kept[idOf(name)] || shelf.Remove(name) != nil:
 			since[name] = first
 		default:

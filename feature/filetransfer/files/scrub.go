@@ -85,7 +85,7 @@ func (s *scrubber) begin() scrubProgress {
 func (f *Feature) scrub(ctx context.Context) (more bool, err error) {
 	shelf, p := f.shelf.Load(), f.scrubber.begin()
 	enabled := func() bool { return p.Manual || f.r.Live().Int(scrubRate) > 0 }
-	if !enabled() || !p.Running && time.Since(p.Finished) < f.r.Live().Duration(scrubInterval) {
+	if !enabled() || !p.Running && time.Since(p.Finished).Abs() < f.r.Live().Duration(scrubInterval) {
 		return false, nil
 	}
 	ctx, stop := context.WithCancel(ctx)

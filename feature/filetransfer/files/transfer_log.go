@@ -257,7 +257,7 @@ const maxSessions = 1_000_000 // of a node: all
 
 // forget removes what is older than it may be, on one node of the cluster.
 func (f *Feature) forget(ctx context.Context) error {
-	before := time.Now().Add(-f.r.Live().Duration(remembered))
+	before := f.deletionTime().Add(-f.r.Live().Duration(remembered))
 	for old, ok := state.Oldest(f.r.State()); ok && old.Before(before); old, ok = state.Oldest(f.r.State()) {
 		ctx, cancel := context.WithTimeout(ctx, proposeTime)
 		err := f.r.Propose(ctx, state.ForgetEntry(before))

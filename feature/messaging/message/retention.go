@@ -54,10 +54,6 @@ type RetentionConfig struct {
 // deleted users. It also moves those of renamed users. It is a job of the message log's leader,
 // and works in small steps with pauses. What it does is repeated without harm, so it
 // keeps no state of its own: a new leader looks through all owners once.
-//
-// A wrong clock cannot empty the archives: it counts only as far as a week
-// beyond the newest message. In a cluster that is idle for longer, messages
-// leave later than the setting says.
 type Retention struct {
 	RetentionConfig
 
@@ -228,7 +224,7 @@ func (t *Retention) findOrphans(ctx context.Context) error {
 // come back in their time, and those of which nothing is left but an old input.
 func (t *Retention) forgetLost(ctx context.Context) error {
 	for {
-		lost := state.Lost(t.Messages, time.Now(), state.MaxSweep, t.Gone)
+		lost := state.Lost(t.Messages, t.Messages.Clock().Capped(time.Now()), state.MaxSweep, t.Gone)
 		if len(lost) == 0 {
 			lost = state.Idle(t.Messages, maxIdle)
 		}
@@ -247,20 +243,13 @@ func (t *Retention) forgetLost(ctx context.Context) error {
 
 // trimAge removes what is too old.
 func (t *Retention) trimAge(ctx context.Context) error {
-	_, last, ok := state.PastEnds(t.Messages)
-	if newest, any := state.Newest(t.Messages); any {
-		last, ok = newest.Time, true
-	}
-	if !ok {
-		return nil
-	}
-	cutoff, expires := t.guard().Trusting(last).Cutoff(compliance.Archived)
+	cutoff, expires := t.guard().Cutoff(compliance.Archived)
 	if !expires {
 		return nil
 	}
 	// The limit may be raised while a long sweep runs.
 	expired := func(g *compliance.Guard) compliance.Reason {
-		return g.Trusting(last).Keeps(compliance.Item{Time: cutoff.Add(-1)}, compliance.Age)
+		return g.Keeps(compliance.Item{Time: cutoff.Add(-1)}, compliance.Age)
 	}
 	if err := t.trimPast(ctx, "age", expired, cutoff); err != nil {
 		return err

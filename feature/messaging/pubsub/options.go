@@ -192,7 +192,7 @@ func (j *lapser) begin() func() {
 
 func (j *lapser) step(ctx context.Context) (bool, error) {
 	r := j.f.reg.Router()
-	over := state.Lapsed(r.State(), time.Now(), lapseAtOnce)
+	over := state.Lapsed(r.State(), r.State().Clock().Capped(time.Now()), lapseAtOnce)
 	ended := len(over)
 	missed := map[state.Lease]int{}
 	for _, l := range state.Temporary(r.State(), jid.JID{}) {

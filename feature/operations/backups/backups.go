@@ -20,6 +20,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	compliance "muster/feature/compliance/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/restore"
@@ -225,7 +226,7 @@ func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) 
 	own, _ := backupfile.Parse(f.newName(now))
 	return !slices.ContainsFunc(files, func(one backupfile.File) bool {
 		l, _ := backupfile.Parse(one.Name)
-		return l.Cluster == own.Cluster && one.Owner == own.Tag && !l.Time.Before(oldest) && damaged[one.Name].Problem == ""
+		return l.Cluster == own.Cluster && one.Owner == own.Tag && !l.Time.Before(oldest) && !backupstore.Postdated(one, now) && damaged[one.Name].Problem == ""
 	})
 }
 
@@ -316,7 +317,7 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 	if written = err == nil; !written || f.guarded() {
 		return err
 	}
-	return backupstore.Prune(ctx, store, f.owner(), int(f.r.Live().Int(setKeep)), f.host.Pool())
+	return backupstore.Prune(ctx, store, f.owner(), int(f.r.Live().Int(setKeep)), f.host.Pool(), compliance.DeletionTime(f.r.State(), time.Now()))
 }
 
 var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting.Text())

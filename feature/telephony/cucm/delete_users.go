@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/telephony/cucm/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -56,7 +57,7 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	if in.Days < 1 {
 		return nil, fault.New(fault.NotAcceptable, "sync.forget", "", "--days must be 1 or more (days since the user was deprovisioned in CUCM)")
 	}
-	users, more := former(f.r.State(), time.Now().AddDate(0, 0, -in.Days))
+	users, more := former(f.r.State(), compliance.DeletionTime(f.r.State(), time.Now()).AddDate(0, 0, -in.Days))
 	out := &Forgotten{Users: users}
 	if in.Delete {
 		for done := 0; done < len(out.Users); done += forgetStep {

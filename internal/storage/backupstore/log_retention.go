@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
@@ -17,6 +18,7 @@ type logPruner struct {
 	pool     Pool
 	retained map[string]bool // by pool index; false: deleted just now
 	skipped  *bucket.Skipped
+	now      time.Time
 }
 
 func (p logPruner) deleted(backup string) bool {
@@ -35,7 +37,7 @@ func (p logPruner) prune(ctx context.Context, backups []backupfile.File) error {
 		for b, linked := range c.dangling {
 			switch {
 			case b.Timeline != t:
-			case p.deleted(b.Backup) || !recent(linked):
+			case p.deleted(b.Backup) || !recent(linked, p.now):
 				obsolete = append(obsolete, b.Name())
 			default: // it may still be written
 				needed = append(needed, b)
@@ -44,7 +46,7 @@ func (p logPruner) prune(ctx context.Context, backups []backupfile.File) error {
 		first := uint64(0) // a new timeline has no link yet
 		if len(needed) > 0 {
 			first, err = p.firstNeeded(ctx, t, needed)
-		} else if len(obsolete) > 0 || !recent(written) {
+		} else if len(obsolete) > 0 || !recent(written, p.now) {
 			if first = math.MaxUint64; !written.IsZero() {
 				obsolete = append(obsolete, t.HeadName())
 			}
@@ -87,7 +89,7 @@ func (p logPruner) deleteBefore(ctx context.Context, t Timeline, first uint64, t
 		if ok {
 			p.retained[p.pool.Index(g.IndexName())] = g.Sequence >= first
 		}
-		if ok && g.Sequence < first || temporary(o) && !recent(o.Modified) {
+		if ok && g.Sequence < first || temporary(o) && !recent(o.Modified, p.now) {
 			old = append(old, o.Name)
 		}
 	})

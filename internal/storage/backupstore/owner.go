@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
@@ -81,19 +82,22 @@ func chronological(all []backupfile.File) []backupfile.File {
 }
 
 // expired returns all but the cluster's latest keep backups. Those without an owner are retained while another
-// cluster of the same name has backups in the store.
-func (o Owner) expired(all []backupfile.File, keep int) []backupfile.File {
+// cluster of the same name has backups in the store. Postdated ones are retained, and displace no other.
+func (o Owner) expired(all []backupfile.File, keep int, now time.Time) []backupfile.File {
 	contested := slices.ContainsFunc(all, func(b backupfile.File) bool { return o.Foreign(b) && backupfile.Named(b.Name, o.Name) })
-	ours := slices.DeleteFunc(chronological(all), func(b backupfile.File) bool { return o.Foreign(b) || contested && b.Owner == "" })
+	ours := slices.DeleteFunc(chronological(all), func(b backupfile.File) bool { return o.Foreign(b) || contested && b.Owner == "" || Postdated(b, now) })
 	return ours[:max(0, len(ours)-keep)]
 }
 
-// LatestBackup returns the latest backup of an inventory. It fails unless that backup's cluster owns all others.
+// LatestBackup returns the latest backup of an inventory. It fails unless that backup's cluster owns all others, and if it is Postdated.
 func LatestBackup(ctx context.Context, s Store, all []backupfile.File) (name string, err error) {
 	if all = chronological(all); len(all) == 0 {
 		return "", fault.New(fault.NotFound, "backup", s.String(), s.String()+" contains no backup named muster-CLUSTER-TIME-ID.mbk; name the file")
 	}
 	latest := all[len(all)-1]
+	if Postdated(latest, time.Now()) {
+		return "", fault.New(fault.BadRequest, "backup", s.String(), latest.Name+" is dated in the future, so the latest backup is unknown; check this host's clock, or append a file name")
+	}
 	label, _ := backupfile.Parse(latest.Name)
 	o := Owner{Name: label.Cluster, ID: latest.Owner}
 	if o.Sources, err = o.storedSources(ctx, s); err != nil || !slices.ContainsFunc(all, o.Foreign) {

@@ -45,7 +45,7 @@ func TestOwnership(t *testing.T) {
 	put(t, s, Base{Timeline: NewTimeline(namesake.ID, ""), Backup: linked}.Name(), "")
 	own, other := write(ours, 2), write(namesake, 2)
 	latest(own, other)
-	check(t, Prune(ctx, s, ours, 1, "pool"))
+	check(t, Prune(ctx, s, ours, 1, "pool", time.Now()))
 	left(untagged, manual, linked, own, other)
 	check(t, Thin(ctx, s, namesake, 1))
 	left(untagged, manual, own, other)
@@ -57,7 +57,7 @@ func TestOwnership(t *testing.T) {
 	latest(own, inherited)
 	check(t, heir.RecordLineage(ctx, s))
 	latest(inherited)
-	check(t, Prune(ctx, s, heir, 1, "pool"))
+	check(t, Prune(ctx, s, heir, 1, "pool", time.Now()))
 	left(manual, inherited, "muster-cccccccc-replaces-aaaaaaaa")
 	latest(inherited, write(ours, 4)) // the original still runs
 }

@@ -32,7 +32,15 @@ const indexEnding = ".txt"
 // another node may still be writing it.
 const unfinishedTime = 7 * 24 * time.Hour
 
-func recent(modified time.Time) bool { return time.Since(modified) < unfinishedTime }
+func recent(modified, now time.Time) bool { return now.Sub(modified) < unfinishedTime }
+
+// clockSlack is well above the difference between correct clocks, and below a jump of the replicated time.
+const clockSlack = 10 * time.Minute
+
+// Postdated reports whether a backup is dated after now, so that one of the two times is from a wrong clock.
+func Postdated(b backupfile.File, now time.Time) bool {
+	return backupfile.TimeOf(b.Name).After(now.Add(clockSlack))
+}
 
 func temporary(o Object) bool { return strings.HasPrefix(path.Base(o.Name), ".") }
 
@@ -57,7 +65,7 @@ func Sweep(ctx context.Context, s Store) {
 // Thin deletes all but the latest keep backups of a cluster, and nothing else.
 func Thin(ctx context.Context, s Store, owner Owner, keep int) error {
 	backups, _, err := Inventory(ctx, s)
-	for _, b := range owner.expired(backups, keep) {
+	for _, b := range owner.expired(backups, keep, time.Now()) {
 		if err == nil {
 			err = s.Delete(ctx, b.Name)
 		}
@@ -66,8 +74,8 @@ func Thin(ctx context.Context, s Store, owner Owner, keep int) error {
 }
 
 // Prune deletes all but the latest keep backups of a cluster, then the log segments and pooled files that no backup needs.
-// It skips what the server refuses to delete, and returns the first refusal at the end.
-func Prune(ctx context.Context, s Store, owner Owner, keep int, pool Pool) error {
+// It skips what the server refuses to delete, and returns the first refusal at the end. It measures ages from now.
+func Prune(ctx context.Context, s Store, owner Owner, keep int, pool Pool, now time.Time) error {
 	backups, _, err := Inventory(ctx, s)
 	if err != nil {
 		return err
@@ -77,25 +85,25 @@ func Prune(ctx context.Context, s Store, owner Owner, keep int, pool Pool) error
 		retained[pool.Index(b.Name)] = true
 	}
 	var skipped bucket.Skipped
-	for _, b := range owner.expired(backups, keep) {
+	for _, b := range owner.expired(backups, keep, now) {
 		if err := s.Delete(ctx, b.Name); err == nil {
 			retained[pool.Index(b.Name)] = false
 		} else if !skipped.Add(err) {
 			return err
 		}
 	}
-	if err := (logPruner{s, pool, retained, &skipped}).prune(ctx, backups); err != nil {
+	if err := (logPruner{s, pool, retained, &skipped, now}).prune(ctx, backups); err != nil {
 		return err
 	}
-	return cmp.Or(pool.collect(ctx, s, retained), skipped.First)
+	return cmp.Or(pool.collect(ctx, s, retained, now), skipped.First)
 }
 
 // collect deletes unreferenced files. It lists them before the indexes, so that a file which another node stores
 // meanwhile is either not seen, or seen together with its index.
-func (p Pool) collect(ctx context.Context, s Store, retained map[string]bool) error {
+func (p Pool) collect(ctx context.Context, s Store, retained map[string]bool, now time.Time) error {
 	unused := map[string]bool{}
 	err := s.List(ctx, string(p), true, func(o Object) {
-		if temporary(o) && !recent(o.Modified) || !temporary(o) && !strings.HasPrefix(o.Name, p.indexes()) {
+		if temporary(o) && !recent(o.Modified, now) || !temporary(o) && !strings.HasPrefix(o.Name, p.indexes()) {
 			unused[o.Name] = true
 		}
 	})
@@ -109,7 +117,7 @@ func (p Pool) collect(ctx context.Context, s Store, retained map[string]bool) er
 	for _, index := range indexes {
 		switch keep, known := retained[index.Name]; {
 		case temporary(index):
-		case keep || !known && recent(index.Modified):
+		case keep || !known && recent(index.Modified, now):
 			if err := ReadIndex(ctx, s, index.Name, func(id string) { delete(unused, p.Object(id)) }); err != nil {
 				return err
 			}
