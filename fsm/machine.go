@@ -67,7 +67,7 @@ type Module struct {
 
 	// Redate is called before the replicated time is set back to now. It moves a bounded number of later timestamps to
 	// now and reports whether more remain, or returns why the time cannot be set back. It is nil if later timestamps in
-	// the module's tables do no harm.
+	// the module's tables do no harm. A module of the control log finishes in one call, so that a dry run meets every refusal.
 	Redate func(tx *Tx, now time.Time) (more bool, err error)
 }
 

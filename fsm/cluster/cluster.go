@@ -93,6 +93,7 @@ func Module() fsm.Module {
 			log.TimeRepair:        repairTime,
 			log.TimeConfirm:       confirmTime,
 		},
+		Redate: redate,
 	}
 }
 

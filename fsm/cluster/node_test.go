@@ -296,7 +296,9 @@ func TestServicesSecretsOverrides(t *testing.T) {
 func TestGarbageBodiesAreRejected(t *testing.T) {
 	r := clusterWithSites(t, log.NewestVersion, "")
 	for kind := range cluster.Module().Handlers {
-		r.Refused(&log.Entry{Kind: kind, Body: []byte{0xff}}, fault.BadRequest)
+		if kind != log.TimeRepair && kind != log.TimeConfirm { // they have no fields
+			r.Refused(&log.Entry{Kind: kind, Body: []byte{0xff}}, fault.BadRequest)
+		}
 	}
 	for _, b := range [][]byte{nil, {1}, make([]byte, 9)} {
 		if cluster.NodeIDResult(b) != 0 || cluster.IncarnationResult(b) != 0 {

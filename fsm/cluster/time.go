@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"muster/fsm"
+	"muster/fsm/cluster/clusterpb"
 	"muster/log"
 )
 
@@ -52,4 +53,17 @@ func repairTime(tx *fsm.Tx, e *log.Entry) error {
 func confirmTime(tx *fsm.Tx, _ *log.Entry) error {
 	tx.ForgetJumps()
 	return nil
+}
+
+// redate keeps a node's start or failure from lying in the future, which would postpone failover and fallback.
+func redate(tx *fsm.Tx, now time.Time) (bool, error) {
+	limit := now.UnixNano()
+	fsm.UpdateRows(tx, InfoTable, func(row *clusterpb.InfoRow) bool { return fsm.Lower(limit, &row.Created, &row.Upgraded) })
+	fsm.UpdateRows(tx, NodeTable, func(row *clusterpb.NodeRow) bool {
+		if f := row.Failover; f != nil {
+			return fsm.Lower(limit, &row.Since, &f.Since, &f.FallbackSince)
+		}
+		return fsm.Lower(limit, &row.Since)
+	})
+	return false, nil
 }

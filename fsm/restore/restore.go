@@ -34,7 +34,7 @@ var (
 
 // Module returns the state machine module that records restores from backups.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/restore", Tables: []*fsm.Table{Table, deferred},
+	return fsm.Module{Name: "fsm/restore", Tables: []*fsm.Table{Table, deferred}, Redate: refuseRedate,
 		Handlers: map[log.Kind]fsm.Handler{log.RestoreRecord: record, log.RestoreConfirm: confirm, log.RestoreDeleted: deleted}}
 }
 
@@ -166,4 +166,12 @@ func deleted(tx *fsm.Tx, e *log.Entry) error {
 		tx.Delete(deferred, fsm.Key(body.System, key))
 	}
 	return nil
+}
+
+// refuseRedate refuses if the restore is dated after now, because external systems order the copies of a cluster by that time.
+func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
+	if Get(tx).Restored.After(now) {
+		return false, tx.CannotRedate("the restore of this cluster is dated in the future")
+	}
+	return false, nil
 }

@@ -127,6 +127,7 @@ func ModuleWith(h Hooks) fsm.Module {
 			log.UserRemoteRenames: h.remoteRenames,
 			log.UserDelete:        h.remove,
 		},
+		Redate: refuseRedate,
 	}
 }
 

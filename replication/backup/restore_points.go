@@ -22,7 +22,7 @@ const (
 // not include such an entry without that change.
 var dependentKinds = []log.Kind{
 	log.MessageVersion, log.MessageRename, log.MessagePurge, log.MessageEndHold, log.MessageFence,
-	log.UserRenamed, log.UserPurged, log.UserDepart, log.UserAdmit, log.MoveUpdate, log.ComplianceHold, log.ComplianceFact,
+	log.UserRenamed, log.UserPurged, log.UserDepart, log.UserAdmit, log.MoveUpdate, log.ComplianceHold, log.ComplianceFact, log.TimeRepair,
 }
 
 // entriesOf decodes a record's entries, and returns none if the record is malformed. The error can be ignored here,

@@ -110,6 +110,10 @@ func script() []goldentest.Step {
 		goldentest.Setup(config.SetEntry("rooms.administrators", alice.String(), 0)),
 		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 6)),
 		goldentest.Setup(cluster.VersionEntry(6)),
+		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 7)),
+		goldentest.Setup(cluster.VersionEntry(7)),
+		goldentest.Record(cluster.TimeRepairEntry(log.Control)),
+		goldentest.Record(cluster.TimeConfirmEntry()),
 	}
 }
 
@@ -125,10 +129,11 @@ func conditional() *log.Entry {
 // TestGolden demands that the records which earlier releases wrote still
 // decode and apply, and that today's constructors still write the same bytes.
 func TestGolden(t *testing.T) {
-	version := goldentest.Record(cluster.MessageVersionEntry(2))
-	goldentest.CheckComplete(t, append(script(), version), func(k log.KindInfo) bool { return !ofFeature(k) })
+	messages := []goldentest.Step{goldentest.Record(cluster.MessageVersionEntry(2)), goldentest.Setup(cluster.MessageVersionEntry(7)),
+		goldentest.Record(cluster.TimeRepairEntry(log.Message))}
+	goldentest.CheckComplete(t, append(script(), messages...), func(k log.KindInfo) bool { return !ofFeature(k) })
 	goldentest.Replay(fsmtest.New(t, modules.Control()...), script()...)
-	goldentest.Replay(fsmtest.NewMessage(t, modules.Message()...), version)
+	goldentest.Replay(fsmtest.NewMessage(t, modules.Message()...), messages...)
 }
 
 func ofFeature(k log.KindInfo) bool { return strings.HasPrefix(k.Owner, "feature/") }

@@ -9,7 +9,8 @@
 // A Record has a Number, which is its place in the message log, in the same number space as the message archive. A
 // message that is stored anyway is recorded by the same entry (Append), so its Number equals its Archive number.
 // Anything else has an entry of its own (RecordEntry). A retry never adds a second record. Records are never changed:
-// renaming or deleting a user, moderation and room destruction do not touch them.
+// renaming or deleting a user, moderation and room destruction do not touch them. Only a repair of the replicated
+// time moves a Time that is in the future (Redate).
 //
 // Time never falls as Number rises, except for Preserved records: a legal hold copies history from before recording
 // into new records that have the original Time and Archive number. Searches are therefore ordered by Position.
@@ -93,6 +94,7 @@ func Module() fsm.Module {
 			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
 			log.ComplianceLimits: storeLimits, log.ComplianceFact: storeFact, log.HoldAdopt: adoptHold},
 		UserRenamed:    renameUser,
+		Redate:         redate,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }

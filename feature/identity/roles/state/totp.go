@@ -102,7 +102,7 @@ func changeTOTP(tx *fsm.Tx, e *log.Entry) error {
 		return refuse(fault.Forbidden, "the second factor is locked out")
 	case body.Step == 0:
 		if row.Failures++; row.Failures >= MaxFailures {
-			row.LockedUntil = tx.Time().Add(min(firstLockout<<min(row.Failures-MaxFailures, 16), maxLockout)).Unix()
+			row.LockedUntil = tx.Time().Add(lockout(row)).Unix()
 		}
 	case body.Step <= row.LastStep:
 		return refuse(fault.Conflict, "the code was already used")
@@ -111,4 +111,16 @@ func changeTOTP(tx *fsm.Tx, e *log.Entry) error {
 	}
 	tx.Save(TOTPTable, []byte(body.User), row)
 	return nil
+}
+
+// redateLockouts has a lockout last no longer than if it began now.
+func redateLockouts(tx *fsm.Tx, now time.Time) (bool, error) {
+	fsm.UpdateRows(tx, TOTPTable, func(row *rolespb.TOTPRow) bool {
+		return row.Failures >= MaxFailures && fsm.Lower(now.Add(lockout(row)).Unix(), &row.LockedUntil)
+	})
+	return false, nil
+}
+
+func lockout(row *rolespb.TOTPRow) time.Duration {
+	return min(firstLockout<<min(row.Failures-MaxFailures, 16), maxLockout)
 }

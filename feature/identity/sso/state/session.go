@@ -240,6 +240,17 @@ func cutOff(tx *fsm.Tx, name string) {
 	}
 }
 
+// redateCutoffs keeps a revocation from refusing the tokens that are issued from now on.
+func redateCutoffs(tx *fsm.Tx, now time.Time) (bool, error) {
+	tx.Scan(cutoffs, nil, nil, func(k, v []byte) bool {
+		if number(v) > now.UnixNano() {
+			tx.Put(cutoffs, k, encode(now.UnixNano()))
+		}
+		return true
+	})
+	return false, nil
+}
+
 func userRevoked(tx *fsm.Tx, name string, lost fsm.Rights, _ string) {
 	if lost&user.RightLogin != 0 {
 		deleteSessions(tx, name)

@@ -41,6 +41,7 @@ func Module() fsm.Module {
 		UserDeleted: userDeleted,
 		UserRenamed: userRenamed,
 		UserRevoked: userRevoked,
+		Redate:      redateCutoffs,
 	}
 }
 

@@ -89,3 +89,15 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 	}
 	putHolderChange(tx, from, tx.Time(), renamedTo)
 }
+
+// refuseRedate refuses if a JID changed its holder after now: new messages would count as the previous holder's.
+func refuseRedate(tx *fsm.Tx, now time.Time) (_ bool, err error) {
+	holderKey := len(user.ReleaseKey(""))
+	tx.Scan(reusedJIDs, nil, nil, func(k, v []byte) bool {
+		if len(k) == holderKey && int64(binary.BigEndian.Uint64(v)) > now.UnixNano() {
+			err = tx.CannotRedate(user.HolderChangeAhead)
+		}
+		return err == nil
+	})
+	return false, err
+}

@@ -74,6 +74,7 @@ func Module() fsm.Module {
 		RightsShelved:  rightsShelved,
 		UserCreated:    userCreated,
 		UserDeparted:   userDeparted,
+		Redate:         refuseRedate,
 		UserRenamed:    renameUser,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}

@@ -161,7 +161,7 @@ func removePast(tx *fsm.Tx, e *log.Entry) error {
 			}
 			if body.Since != 0 {
 				var m messagepb.PastRow
-				if fsm.Decode(PastMessages, v, &m); m.Written >= body.Since {
+				if fsm.Decode(PastMessages, v, &m); m.Written >= body.Since && m.Written <= tx.Time().UnixNano() { // later: written before a repair of the time
 					return true
 				}
 			}

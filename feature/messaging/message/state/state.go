@@ -60,6 +60,7 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageAck: taken, log.SessionDelete: forget,
 			log.MessageTrim: trim, log.MessageEndHold: endHold, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
 			log.SessionPut: putSession, log.SessionClaim: claim, log.MessageFence: applyFence},
+		Redate: redate,
 	}
 }
 

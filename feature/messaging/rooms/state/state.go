@@ -63,6 +63,7 @@ func Module() fsm.Module {
 		UserDeparted:   fsm.KeepRows,
 		ContactRenamed: fsm.ForContacts(renameUser),
 		RightsShelved:  renameUser,
+		Redate:         redate,
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 	}
 }

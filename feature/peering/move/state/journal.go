@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/peering/move/state/movepb"
@@ -203,4 +204,13 @@ func expire(tx *fsm.Tx) {
 		tx.Delete(JournalTable, slices.Clone(k))
 		return true
 	})
+}
+
+// refuseRedate refuses if the journal has a position after now. Peers have stored it.
+func refuseRedate(tx *fsm.Tx, now time.Time) (_ bool, err error) {
+	tx.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, uint64(now.UnixNano())+1), func(_, _ []byte) bool {
+		err = tx.CannotRedate(user.HolderChangeAhead)
+		return false
+	})
+	return false, err
 }
