@@ -41,6 +41,11 @@ func at(n int, e *log.Entry) *log.Entry {
 	return e
 }
 
+// probe advances the replicated time to an hour, without a jump.
+func probe(r *fsmtest.Rig, n int) {
+	r.Apply(at(n, cluster.DownEntry(0, 0)))
+}
+
 func TestUserIDs(t *testing.T) {
 	r := newControl(t, "marta.berg@example.com", "old.name@example.com", "both@example.com")
 	for i, names := range [][2]string{{"old.name", "middle"}, {"middle", "new"}} {
@@ -198,6 +203,7 @@ func TestGapsOutliveTheirCauses(t *testing.T) {
 	var expired []state.Gap
 	store := func(now int) {
 		var all []state.Gap
+		probe(r, now)
 		all, expired = unstoredGaps(r.M, expired, hour(now))
 		for _, g := range all {
 			r.Must(at(now, state.GapEntry(g)), at(now, state.GapEntry(g))) // and its retry
@@ -251,6 +257,7 @@ func kinds(all gaps) (names []string) {
 func TestPendingDeletionIsNoGap(t *testing.T) {
 	r, rule := newControl(t), state.RuleName(state.Domain, "example.com")
 	r.Must(config.SetEntry("compliance.retention", "1h", 0))
+	probe(r, 10)
 	r.Must(state.LimitsEntry(state.Limit{Name: "compliance.retention", Wanted: int64(time.Hour), Applied: int64(time.Hour)},
 		state.Limit{Name: rule, Wanted: state.NoRule, Applied: 0, Since: hour(9)})) // the rule "forever" is being removed
 	if got := expiredGap(r.M, nil, hour(10)); len(got) > 0 {
@@ -276,6 +283,7 @@ func TestRemovedDomainKeepsItsPeriod(t *testing.T) {
 		t.Errorf("after noting the domains: %v", state.Limits(r.M, hour(50)))
 	}
 	r.Must(config.RemoveDomainEntry("old.test"), config.RemoveDomainEntry("old.example.com"))
+	probe(r, 200)
 	for other, period := range map[string]int{"x@old.test": 100, "room@conference.old.test": 100, "x@old.example.com": 100, "x@remote.test": 25} {
 		for now, want := range map[int]state.Reason{period - 1: state.Retained, period: state.Deletable} {
 			item := state.Item{Kind: state.Recorded, Parties: []string{alice, other}, Time: hour(100)}
@@ -306,4 +314,26 @@ func TestRulePeriods(t *testing.T) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
+}
+
+func TestDeletionTime(t *testing.T) {
+	r := newControl(t)
+	want := func(what string, local, deletion int) {
+		t.Helper()
+		if got := state.NewGuard(r.M, nil, hour(local)).Now(); !got.Equal(hour(deletion)) {
+			t.Errorf("%s: %v, want %v", what, got, hour(deletion))
+		}
+	}
+	r.Must(config.SetEntry("compliance.retention", "1h", 0))
+	r.Apply(at(5, cluster.ProbeEntry()))
+	want("this clock is ahead", 1000, 5)
+	want("this clock is behind", 3, 3)
+	r.Apply(at(1000, cluster.ProbeEntry()))
+	want("all clocks have jumped", 1000, 5)
+	if l := state.SettingLimit(r.M, state.Retention.Name(), hour(1000)); l.InForce() != 0 {
+		t.Errorf("the jump has ended a grace period: %+v", l)
+	}
+	r.Must(cluster.TimeConfirmEntry())
+	want("the jump is confirmed", 1000, 1000)
+	want("the replicated time is ahead", 6, 6)
 }

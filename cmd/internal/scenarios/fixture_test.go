@@ -24,6 +24,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/process/panics/panicstest"
+	"muster/internal/process/pause"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router"
@@ -44,6 +45,7 @@ type world struct {
 
 	real    bool         // time is: there is nothing to settle, and tests wait for what they want
 	commit  atomic.Int64 // nanoseconds that an entry takes to be committed
+	jumping atomic.Bool  // keepTime pauses
 	mu      sync.Mutex   // of the log
 	records [][]byte
 	kept    [][]byte // of the message log
@@ -241,7 +243,7 @@ func (quiet) Fatalf(string, ...any) {}
 
 // Propose implements router.Proposer: the entries are one record, applied at once wherever a node lives.
 func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	record, err := log.Encode(entries)
+	record, err := encodeDated(entries)
 	if err != nil {
 		return nil, err
 	}
@@ -258,6 +260,15 @@ func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result,
 	return results, nil
 }
 
+func encodeDated(entries []*log.Entry) ([]byte, error) {
+	for _, e := range entries {
+		if e.Time.IsZero() {
+			e.Time = time.Now()
+		}
+	}
+	return log.Encode(entries)
+}
+
 func messageMachine(t testing.TB) *fsm.Machine {
 	m, err := fsm.New(fsmtest.NewStore(), log.Message, modules.Message()...)
 	if err != nil {
@@ -272,12 +283,7 @@ type keeper struct{ w *world }
 // Propose implements router.Proposer as the world does for the control log.
 func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	w := k.w
-	for _, e := range entries {
-		if e.Time.IsZero() {
-			e.Time = time.Now()
-		}
-	}
-	record, err := log.Encode(entries)
+	record, err := encodeDated(entries)
 	if err != nil {
 		return nil, err
 	}
@@ -305,6 +311,36 @@ func (w *world) must(e *log.Entry) fsm.Result {
 		w.t.Fatalf("%v: %v", e.Kind, res[0].Err)
 	}
 	return res[0]
+}
+
+// probeEvery is longer than a node's interval, because tests sleep for days.
+const probeEvery = 10 * time.Second
+
+// keepTime advances the replicated time of both logs until the test ends, as the probes of a node do. It adds entries, so it is optional.
+func (w *world) keepTime() {
+	w.probe(time.Now())
+	go func() {
+		for pause.For(w.t.Context(), probeEvery) == nil {
+			if !w.jumping.Load() {
+				w.probe(time.Now())
+			}
+		}
+	}()
+}
+
+// jump lets time pass without probes, so that the clocks seem to have been set forward.
+func (w *world) jump(d time.Duration) {
+	w.jumping.Store(true)
+	time.Sleep(d)
+	w.jumping.Store(false)
+	w.probe(time.Now())
+}
+
+func (w *world) probe(at time.Time) {
+	control, messages := cluster.ProbeEntry(), cluster.MessageVersionEntry(0).AsProbe()
+	control.Time, messages.Time = at, at
+	_, _ = w.Propose(context.Background(), control) // both are rejected
+	_, _ = keeper{w}.Propose(context.Background(), messages)
 }
 
 // settle waits until nothing moves any more; several nodes need virtual milliseconds for that.

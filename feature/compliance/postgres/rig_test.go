@@ -185,10 +185,22 @@ func (r *rig) put(p message.Put) uint64 {
 	return n
 }
 
+// probe advances the control log's time to the rig's, without recording jumps.
+func (r *rig) probe() {
+	e := cluster.DownEntry(0, 0)
+	r.mu.Lock()
+	e.Time = r.now
+	r.mu.Unlock()
+	if e.Time.After(r.control.Clock().Now) {
+		r.controls.Apply(e)
+	}
+}
+
 // try runs the exporter until it has nothing left to do, or fails.
 func (r *rig) try() error {
 	for more := true; more; {
 		var err error
+		r.probe()
 		r.exporter.checked, r.exporter.maintained = time.Time{}, time.Time{}
 		if more, err = r.exporter.round(r.t.Context()); err != nil {
 			return err

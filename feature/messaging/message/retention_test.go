@@ -19,6 +19,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router/jobs"
 )
@@ -50,6 +51,20 @@ func (k *keeping) start() {
 	runner := jobs.NewRunner(k.control.M, k.r.Logger)
 	runner.Add(k.r.Job())
 	go runner.Run(k.ctx, func(jobs.Placement) bool { return k.leads.Load() })
+	k.probe()
+	go func() {
+		for pause.For(k.ctx, 10*time.Second) == nil {
+			k.probe()
+		}
+	}()
+}
+
+// probe advances the replicated time of both logs.
+func (k *keeping) probe() {
+	control, messages := cluster.ProbeEntry(), cluster.MessageVersionEntry(0).AsProbe()
+	control.Time, messages.Time = time.Now(), time.Now()
+	k.control.Apply(control)
+	k.messages.Apply(messages)
 }
 
 // prepare is keep for a retention that does not run yet.
@@ -198,18 +213,19 @@ func TestOldMessagesGo(t *testing.T) {
 	})
 }
 
-// TestWrongClockDoesNotEmptyTheArchive: a node whose clock is years ahead comes to lead.
+// TestWrongClockDoesNotEmptyTheArchive: all clocks jump by years.
 func TestWrongClockDoesNotEmptyTheArchive(t *testing.T) {
 	prepare(t, func(k *keeping) {
 		k.users("alice", "bob")
 		k.must(config.SetEntry("archive.max_age", "720h", 0))
 		numbers := k.put(5, "bob@example.com")
+		k.probe()
 		time.Sleep(10 * 365 * 24 * time.Hour)
 		k.start()
-		k.wait(5 * time.Minute)
-		k.want("bob", numbers...)
-		fresh := k.put(1, "bob@example.com") // these years were real after all
-		k.wait(2 * time.Minute)
+		fresh := k.put(1, "bob@example.com")
+		k.wait(23 * time.Hour)
+		k.want("bob", append(numbers, fresh...)...)
+		k.wait(2 * time.Hour) // these years were real after all
 		k.want("bob", fresh...)
 	})
 }

@@ -20,7 +20,7 @@ func TestPruneSkipsLockedBackup(t *testing.T) {
 	s, err := Open(Remote{URL: s3.Address, AccessKey: s3.Key, Secret: "secret"})
 	check(t, err)
 	defer s.Close()
-	const locked, old, latest = "muster-acme-20270101-023000.mbk", "muster-acme-20270102-023000.mbk", "muster-acme-20270103-023000.mbk"
+	const locked, old, latest = "muster-acme-20260201-023000.mbk", "muster-acme-20260202-023000.mbk", "muster-acme-20260203-023000.mbk"
 	file := strings.Repeat("1", IDSize)
 	for _, name := range []string{locked, old, latest, pool.Object(file)} {
 		put(t, s, name, "x")

@@ -16,7 +16,7 @@ func TestOwnership(t *testing.T) {
 	ours, namesake := Owner{Name: "acme", ID: strings.Repeat("a", 32)}, Owner{Name: "acme", ID: strings.Repeat("1", 32)}
 	heir := Owner{Name: "abc", ID: strings.Repeat("c", 32), Sources: []string{ours.ID}}
 	write := func(o Owner, day int) string {
-		name := backupfile.TaggedName(o.Name, o.ID, time.Date(2027, 1, day, 2, 30, 0, 0, time.UTC))
+		name := backupfile.TaggedName(o.Name, o.ID, time.Date(2026, 2, day, 2, 30, 0, 0, time.UTC))
 		put(t, s, name, "")
 		return name
 	}
@@ -71,5 +71,23 @@ func TestSweep(t *testing.T) {
 	put(t, s, ".backup-2", "being written")
 	if Sweep(t.Context(), s); !slices.Equal(names(t, s, "", false), []string{".backup-2", ".backup-notes", "a.mbk"}) {
 		t.Errorf("left %v", names(t, s, "", false))
+	}
+}
+
+func TestPostdatedBackupDisplacesNoOther(t *testing.T) {
+	s, owner, now := Directory{Path: t.TempDir()}, Owner{Name: "acme"}, time.Now()
+	var all []string
+	for _, days := range []int{-1, 0, 40} {
+		all = append(all, backupfile.Name(owner.Name, now.AddDate(0, 0, days)))
+		put(t, s, all[len(all)-1], "")
+	}
+	check(t, Prune(t.Context(), s, owner, 1, "pool", now))
+	if left := names(t, s, "", false); !slices.Equal(left, all[1:]) {
+		t.Errorf("left %v, want %v", left, all[1:])
+	}
+	stored, _, err := Inventory(t.Context(), s)
+	check(t, err)
+	if name, err := LatestBackup(t.Context(), s, stored); err == nil {
+		t.Errorf("%s counts as the latest", name)
 	}
 }

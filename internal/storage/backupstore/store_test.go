@@ -97,8 +97,8 @@ func TestPrune(t *testing.T) {
 			put(t, s, name, "")
 		}
 	}
-	const old, latest, other, running, abandoned = "muster-acme-20270101-023000.mbk", "muster-acme-20270102-023000.mbk", "muster-acme-berlin-20260101-023000.mbk",
-		"muster-acme-20270103-023000.mbk", "muster-acme-20260101-023000.mbk"
+	const old, latest, other, running, abandoned = "muster-acme-20260201-023000.mbk", "muster-acme-20260202-023000.mbk", "muster-acme-berlin-20260101-023000.mbk",
+		"muster-acme-20260203-023000.mbk", "muster-acme-20260101-023000.mbk"
 	backup(old, true, "1", "2")
 	backup(latest, true, "2", "3")
 	backup(other, true, "4")
