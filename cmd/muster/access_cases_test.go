@@ -264,6 +264,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"retention.pending": {{shows: "No deletion is pending"}},
 		"retention.preview": {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
 
+		"time.confirm": {{noop: true}},
+		"time.repair":  {{noop: true, shows: "Nothing was changed"}},
+		"time.status":  {{shows: "is not ahead"}},
+
 		"directory.accept":     {{in: ofAlice, fails: "was not replaced"}},
 		"directory.poll":       {{fails: "requires cluster version 5"}},
 		"directory.preview":    {{fails: "requires cluster version 6"}},

@@ -12,12 +12,12 @@ import (
 func TestClusterVersion(t *testing.T) {
 	w := operatetest.NewAt(t, 1)
 	s := &shell{t: t, w: w, data: w.Serve(t)}
-	contains(t, s.must("cluster", "version"), "Cluster version 1 is in force; 6 requires upgrading", "node2  1.0      yes  1")
+	contains(t, s.must("cluster", "version"), "Cluster version 1 is in force; 7 requires upgrading", "node2  1.0      yes  1")
 	s.fails(fault.NotAcceptable, "node2 (release 1.0) supports version 1 at most", "cluster", "version", "raise")
 
 	w.Rig.Must(cluster.StartEntry(2, "2.0", log.NewestVersion))
-	contains(t, s.must("cluster", "version", "show"), "every node can run 6: muster cluster version raise")
-	contains(t, s.must("cluster", "version", "raise"), "cluster version 6 is in force")
+	contains(t, s.must("cluster", "version", "show"), "every node can run 7: muster cluster version raise")
+	contains(t, s.must("cluster", "version", "raise"), "cluster version 7 is in force")
 	contains(t, s.must("cluster", "version"), "the newest that this release supports")
 	s.fails(fault.Conflict, "the newest that this release supports", "cluster", "version", "raise")
 	if v := w.Rig.M.Version(); v != log.NewestVersion {

@@ -60,6 +60,7 @@ var groupHelp = map[string]string{
 	"file":        "Manage uploaded files and file storage.",
 	"log":         "Search the server log of all nodes.",
 	"totp":        "List and reset TOTP second factors.",
+	"time":        "Show, confirm and repair the cluster's replicated time.",
 	"job":         "Show the status of background jobs.",
 	"integration": "Show the status of outside systems, and manage the outbound proxy.",
 	"jabber":      "Test what Cisco Jabber receives at login.",

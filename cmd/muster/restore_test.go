@@ -42,12 +42,12 @@ func testRestoreFromDestination(t *testing.T) {
 		restore := append([]string{"restore", "-q", url}, flags...)
 		p.fails(fault.NotFound, "contains no backup", restore...)
 		p.fails(fault.BadRequest, "--until requires", "restore", url, "--until", "")
-		put("muster-acme-20270102-023000.mbk", string(content))
-		put("muster-acme-20270101-023000.mbk", "older, but written later")
+		put("muster-acme-20260202-023000.mbk", string(content))
+		put("muster-acme-20260201-023000.mbk", "older, but written later")
 		contains(t, p.must(restore...), "Not restored:", "written without --files or by an earlier release", "such as API tokens", "muster backup confirm-restore")
-		put("muster-berlin-20270103-023000.mbk", "")
+		put("muster-berlin-20260203-023000.mbk", "")
 		p.fails(fault.BadRequest, "several clusters", append([]string{"backup", "verify", url}, flags...)...)
-		contains(t, p.must(append([]string{"backup", "verify", url + "/muster-acme-20270102-023000.mbk"}, flags...)...), "is intact")
+		contains(t, p.must(append([]string{"backup", "verify", url + "/muster-acme-20260202-023000.mbk"}, flags...)...), "is intact")
 	}
 }
 

@@ -47,6 +47,7 @@ import (
 	"muster/feature/messaging/rooms"
 	"muster/feature/operations/audit"
 	"muster/feature/operations/backups"
+	"muster/feature/operations/clock"
 	"muster/feature/operations/commands"
 	"muster/feature/operations/integrations"
 	"muster/feature/operations/jobs"
@@ -177,6 +178,7 @@ func Features(release string) []router.Feature {
 		backups.New(),
 		integrations.New(),
 		jobs.New(),
+		clock.New(),
 		logs.New(),
 		ldap,
 		cucm.New().UsePresence(presences),

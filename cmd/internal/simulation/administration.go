@@ -77,6 +77,9 @@ var clusterTasks = map[string]func(operator) bool{
 			o.run("compliance.retain", input{"scope": "group", "name": "monitors", "period": "720h"}) &&
 			o.run("compliance.export", input{"format": "json", "participant": monitor, "reason": "review"})
 	},
+	"time": func(o operator) bool { // a repair on a node whose clock is behind would misdate messages
+		return o.w.wrongClock == nil && o.run("time.repair", nil) && o.run("time.confirm", nil)
+	},
 	"migration": func(o operator) bool {
 		user := userJID(o.w.unique("migrant"))
 		var imported struct{ Messages int }

@@ -77,6 +77,7 @@ var navigation = []navSection{
 		{"nav.alarms", "alarms", "alarm.list", []string{"do/alarm.history"}},
 		{"feature.log", "logs", "log.search", []string{"do/log."}},
 		{"do.job.list", "do/job.list", "job.list", nil},
+		{"do.time.status", "do/time.status", "time.status", []string{"do/time."}},
 		{"nav.reports", "reports", "report.saved", nil},
 		{"diagnostics.title", "diagnostics", "cluster.diagnose", nil},
 		{"nav.features", "features", "settings.list", []string{"do/"}},

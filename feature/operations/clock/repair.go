@@ -1,0 +1,87 @@
+package clock
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/phrase"
+	"muster/internal/process/pause"
+	"muster/log"
+	"muster/router"
+)
+
+const (
+	repairTime  = 20 * time.Second      // of one call, which clients and proxies must outlast
+	repairPause = 10 * time.Millisecond // between entries, so that messages get their turn in the log
+)
+
+var (
+	textRepaired   = phrase.New("time.repaired", "The replicated time is set back to this node's clock.")
+	textNotAhead   = phrase.New("time.not-ahead", "The replicated time is not ahead. Nothing was changed.")
+	textUnfinished = phrase.New("time.unfinished", "more messages are dated in the future than one call can re-date; run muster time repair again to continue")
+	textAheadAgain = phrase.New("time.ahead-again", "the replicated time is still %s ahead; correct the clocks of all nodes, and run muster time repair again")
+	textPurging    = phrase.New("time.purging", "the messages of a deleted user whose JID was reused are still being purged; run muster time repair again in a few minutes")
+)
+
+// checker is the control log's machine.
+type checker interface{ Check(*log.Entry) error }
+
+// repair sets the message log's time back first. With only the control log set back, a new account would seem older
+// than its predecessor's messages.
+func (f *Feature) repair(ctx context.Context, _ *None) (*Done, error) {
+	text := textRepaired
+	if f.lead() <= cluster.ClockTolerance { // the entries then change nothing
+		text = textNotAhead
+	}
+	if err := f.checkRepair(); err != nil {
+		return nil, err
+	}
+	if messages := f.r.MessageLog(); messages != nil {
+		if err := rewind(ctx, messages, log.Message); err != nil {
+			return nil, err
+		}
+	}
+	if err := rewind(ctx, f.r.Proposer(), log.Control); err != nil {
+		return nil, err
+	}
+	if lead := f.lead(); lead > maxLead {
+		return nil, fault.New(fault.Conflict, "time.repair", "", textAheadAgain.Text(span(lead)))
+	}
+	return &Done{text.Text()}, nil
+}
+
+// checkRepair finds the control log's refusals before the message log is changed.
+func (f *Feature) checkRepair() error {
+	if err := f.checkVersion("time.repair"); err != nil {
+		return err
+	}
+	for _, dead := range user.Tombstones(f.r.State(), math.MaxInt) {
+		if user.Exists(f.r.State(), dead.Name) { // the purge tells the two accounts' messages apart by time
+			return fault.New(fault.Unavailable, "time.repair", "", textPurging.Text())
+		}
+	}
+	e := cluster.TimeRepairEntry(log.Control)
+	e.Time = time.Now()
+	return f.r.State().(checker).Check(e)
+}
+
+// rewind repeats the repair entry until a log's time is set back. Each entry leaves a consistent state.
+func rewind(ctx context.Context, to router.Proposer, name log.Name) error {
+	for end := time.Now().Add(repairTime); time.Now().Before(end); {
+		results, err := to.Propose(ctx, cluster.TimeRepairEntry(name))
+		if err != nil {
+			return err
+		}
+		if results[0].Err != nil || cluster.TimeRepaired(results[0].Value) {
+			return results[0].Err
+		}
+		if err := pause.For(ctx, repairPause); err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Timeout, "time.repair", "", textUnfinished.Text())
+}
