@@ -111,6 +111,9 @@ feature/peering/move/state -> feature/peering/state: moves and the journal of re
 feature/peering/move -> feature/contacts/roster/state: subscriptions are reconciled after a restore
 feature/peering/move -> feature/operations/migration: the profile moves as XEP-0227 data
 feature/peering/move -> feature/messaging/message/state: the message archive and offline messages move, after the outbound queue has drained
+feature/operations/backups -> feature/compliance/state: old backups are deleted by the deletion time
+feature/operations/clock -> feature/compliance/state: a time jump delays deletion by the grace period
+feature/telephony/cucm -> feature/compliance/state: former users are deleted by the deletion time
 feature/peering/move -> feature/compliance/state: a legal hold stops a move
 feature/identity/account -> feature/telephony/cucm/state: CUCM users are renamed in CUCM
 feature/messaging/message -> feature/compliance/state: a stored message is recorded by the same entry

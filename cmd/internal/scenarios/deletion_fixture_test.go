@@ -95,7 +95,6 @@ func withDeletionWorld(t *testing.T, setup fileSetup, test func(*deletionWorld))
 		w.peer.addUser("pat", false)
 		w.peer.addUser("holly", false)
 		for _, c := range []*world{w.world, w.peer} {
-			c.keepTime()
 			c.startRecording(false)
 			c.must(config.SetEntry("retention.grace", testGrace.String(), 0))
 		}

@@ -109,6 +109,7 @@ func TestLDAPUserSync(t *testing.T) {
 
 		w.must(config.SetEntry("directory.users_interval", "1m", 0))
 		w.settle()
+		w.noProbes.Store(true)
 		before := w.machine.Applied()
 		if w.setLDAPUsers(all...); w.machine.Applied() != before {
 			t.Error("an unchanged run wrote to the log")

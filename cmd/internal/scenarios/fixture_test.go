@@ -43,15 +43,15 @@ type world struct {
 	net   *simnet.Net
 	nodes map[uint32]*node
 
-	real    bool         // time is: there is nothing to settle, and tests wait for what they want
-	commit  atomic.Int64 // nanoseconds that an entry takes to be committed
-	jumping atomic.Bool  // keepTime pauses
-	mu      sync.Mutex   // of the log
-	records [][]byte
-	kept    [][]byte // of the message log
-	clients map[string]*client
-	tags    map[string]string // of phones' publications
-	company company
+	real     bool         // time is: there is nothing to settle, and tests wait for what they want
+	commit   atomic.Int64 // nanoseconds that an entry takes to be committed
+	noProbes atomic.Bool  // for a jump, or while a test counts log records
+	mu       sync.Mutex   // of the log
+	records  [][]byte
+	kept     [][]byte // of the message log
+	clients  map[string]*client
+	tags     map[string]string // of phones' publications
+	company  company
 
 	calendars calendars
 	filter    wordFilter
@@ -113,6 +113,7 @@ func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...
 		w.nodes[id].router.LeaderContact(0)
 		w.nodes[id].runLeaderJobs()
 	}
+	w.keepTime()
 	return w
 }
 
@@ -313,15 +314,14 @@ func (w *world) must(e *log.Entry) fsm.Result {
 	return res[0]
 }
 
-// probeEvery is longer than a node's interval, because tests sleep for days.
-const probeEvery = 10 * time.Second
+// probeEvery is longer than a node's interval, because tests sleep for days and short ones name log indexes.
+const probeEvery = 20 * time.Second
 
-// keepTime advances the replicated time of both logs until the test ends, as the probes of a node do. It adds entries, so it is optional.
+// keepTime advances the replicated time of both logs until the test ends, as the probes of a node do.
 func (w *world) keepTime() {
-	w.probe(time.Now())
 	go func() {
 		for pause.For(w.t.Context(), probeEvery) == nil {
-			if !w.jumping.Load() {
+			if !w.noProbes.Load() {
 				w.probe(time.Now())
 			}
 		}
@@ -330,9 +330,9 @@ func (w *world) keepTime() {
 
 // jump lets time pass without probes, so that the clocks seem to have been set forward.
 func (w *world) jump(d time.Duration) {
-	w.jumping.Store(true)
+	w.noProbes.Store(true)
 	time.Sleep(d)
-	w.jumping.Store(false)
+	w.noProbes.Store(false)
 	w.probe(time.Now())
 }
 

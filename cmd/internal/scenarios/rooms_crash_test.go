@@ -36,6 +36,7 @@ func TestConfirmedRoomMessagesSurviveCrash(t *testing.T) {
 				alice, bob := w.deviceAt(1, "alice/x"), w.deviceAt(3, "bob/x")
 				alice.send(fmt.Sprintf("<presence to='%s/alice'/>", room))
 				bob.send(fmt.Sprintf("<presence to='%s/bob'/>", room))
+				w.noProbes.Store(true)
 				records, began := w.messages.Index(), time.Now()
 				for i := range confirmed + 3 {
 					alice.send(fmt.Sprintf("<message type='groupchat' to='%s'><body>%d</body></message>", room, i))

@@ -76,7 +76,6 @@ func TestTimeRepair(t *testing.T) {
 		w := newClusterAt(t, cluster.TimeSince-1, 1)
 		defer w.close()
 		w.addUser("ann", false)
-		w.keepTime()
 		time.Sleep(time.Hour)
 		w.probe(time.Now().Add(9 * time.Hour))
 		number, _ := message.PutResult(w.writeMessageLog(message.PutEntry(message.Put{From: at("ann"), To: at("ann"), XML: []byte("<message/>"), KeepSent: true})))

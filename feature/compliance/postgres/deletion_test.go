@@ -9,6 +9,7 @@ import (
 	"muster/feature/compliance/deletiontest"
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
+	"muster/fsm"
 )
 
 // deletionPaths are the ways in which rows are deleted. Each leaves exactly the rows that it lists.
@@ -26,6 +27,12 @@ var deletionPaths = []struct {
 	}, "held-plain held-recorded ruled recent"},
 	{"both in the grace period", func(r *rig) {
 		r.now = time.Now()
+		r.set("archive.max_age", "720h")
+		r.set("compliance.retention", "720h")
+	}, "plain recorded held-plain held-recorded ruled recent"},
+	{"both after a time jump", func(r *rig) {
+		r.now = time.Now().Add(-95 * day) // so that the changes are due
+		r.jumps = []fsm.Jump{{From: time.Now().Add(-80 * day), To: time.Now()}}
 		r.set("archive.max_age", "720h")
 		r.set("compliance.retention", "720h")
 	}, "plain recorded held-plain held-recorded ruled recent"},

@@ -39,6 +39,8 @@ const (
 
 // rig is the feature on both state machines and a real database, without a router.
 type rig struct {
+	jumps []fsm.Jump // see probed
+
 	*Feature
 	t                  testing.TB
 	server             *postgrestest.Server
@@ -76,7 +78,7 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 	modules := []fsm.Module{compliance.Module(), rooms.Module(), restore.Module(), audit.Module()}
 	r.controls = fsmtest.Over(t, control, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
 	r.journals = fsmtest.OverLog(t, messages, log.Message, cluster.MessageModule(), message.Module(), message.PastModule(), compliance.MessageModule())
-	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: r.controls.M, messages: r.journals.M, log: r,
+	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: probed{r.controls.M, r}, messages: r.journals.M, log: r,
 		live: config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
 	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error { r.change(entries...); return nil }
 	r.jobs = jobs.NewRunner(r.control, r.logger)
@@ -85,6 +87,14 @@ func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmte
 	t.Cleanup(r.client.close)
 	return r
 }
+
+// probed is a control log whose time has reached the present, although the rig dates its entries in the past.
+type probed struct {
+	*fsm.Machine
+	r *rig
+}
+
+func (p probed) Clock() fsm.Clock { return fsm.Clock{Now: time.Now(), Jumps: p.r.jumps} }
 
 var firstNode = cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
 
@@ -185,22 +195,10 @@ func (r *rig) put(p message.Put) uint64 {
 	return n
 }
 
-// probe advances the control log's time to the rig's, without recording jumps.
-func (r *rig) probe() {
-	e := cluster.DownEntry(0, 0)
-	r.mu.Lock()
-	e.Time = r.now
-	r.mu.Unlock()
-	if e.Time.After(r.control.Clock().Now) {
-		r.controls.Apply(e)
-	}
-}
-
 // try runs the exporter until it has nothing left to do, or fails.
 func (r *rig) try() error {
 	for more := true; more; {
 		var err error
-		r.probe()
 		r.exporter.checked, r.exporter.maintained = time.Time{}, time.Time{}
 		if more, err = r.exporter.round(r.t.Context()); err != nil {
 			return err

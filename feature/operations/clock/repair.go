@@ -33,11 +33,13 @@ type checker interface{ Check(*log.Entry) error }
 // repair sets the message log's time back first. With only the control log set back, a new account would seem older
 // than its predecessor's messages.
 func (f *Feature) repair(ctx context.Context, _ *None) (*Done, error) {
+	if err := f.checkVersion("time.repair"); err != nil {
+		return nil, err
+	}
 	text := textRepaired
 	if f.lead() <= cluster.ClockTolerance { // the entries then change nothing
 		text = textNotAhead
-	}
-	if err := f.checkRepair(); err != nil {
+	} else if err := f.checkRepair(); err != nil {
 		return nil, err
 	}
 	if messages := f.r.MessageLog(); messages != nil {
@@ -56,9 +58,6 @@ func (f *Feature) repair(ctx context.Context, _ *None) (*Done, error) {
 
 // checkRepair finds the control log's refusals before the message log is changed.
 func (f *Feature) checkRepair() error {
-	if err := f.checkVersion("time.repair"); err != nil {
-		return err
-	}
 	for _, dead := range user.Tombstones(f.r.State(), math.MaxInt) {
 		if user.Exists(f.r.State(), dead.Name) { // the purge tells the two accounts' messages apart by time
 			return fault.New(fault.Unavailable, "time.repair", "", textPurging.Text())
