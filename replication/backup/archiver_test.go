@@ -244,7 +244,7 @@ func TestPruningKeepsChains(t *testing.T) {
 	h := newHistory(t)
 	prune := func(keep, segments int) {
 		t.Helper()
-		h.check(backupstore.Prune(t.Context(), h.dir, backupstore.Owner{Name: "acme", ID: h.a.identity.ClusterID, Sources: []string{h.id.ClusterID}}, keep, PoolOf(h.id.ClusterKey), time.Now()))
+		h.check(backupstore.Prune(t.Context(), h.dir, backupstore.Owner{Name: "acme", ID: h.a.identity.ClusterID, Sources: []string{h.id.ClusterID}}, keep, PoolOf(h.id.ClusterKey), h.now))
 		if left := h.segmentFiles(); len(left) != segments {
 			t.Errorf("left %v, want %d", left, segments)
 		}
