@@ -38,7 +38,7 @@ type Log interface {
 type Archiver struct {
 	logs     [2]Log
 	identity *pki.Identity
-	now      func() time.Time
+	now      func() (time.Time, error)
 	uploads  uploadCopier
 
 	stuck      time.Time // since when this node has been unable to continue the log archive without a gap
@@ -52,10 +52,10 @@ type Archiver struct {
 	status backupstore.LogStatus
 }
 
-// NewArchiver returns a node's Archiver. The last argument reads uploaded files, and is nil if the node has no file
-// store.
-func NewArchiver(control, message Log, identity *pki.Identity, uploads Uploads, open OpenUpload) *Archiver {
-	return &Archiver{logs: [2]Log{control, message}, identity: identity, now: time.Now, marking: make(chan struct{}, 1),
+// NewArchiver returns a node's Archiver. The function now fails while the node's clock is wrong. The last argument
+// reads uploaded files, and is nil if the node has no file store.
+func NewArchiver(control, message Log, identity *pki.Identity, now func() (time.Time, error), uploads Uploads, open OpenUpload) *Archiver {
+	return &Archiver{logs: [2]Log{control, message}, identity: identity, now: now, marking: make(chan struct{}, 1),
 		uploads: uploadCopier{key: identity.ClusterKey, added: uploads.Added, open: open, failed: map[string]Upload{}}}
 }
 
@@ -102,9 +102,12 @@ func (a *Archiver) Fingerprint(passphrase string) uint32 {
 // argument is true or the latest full backup includes them.
 func (a *Archiver) Archive(ctx context.Context, to backupstore.Store, takeover time.Duration, files bool) error {
 	begun := time.Now()
-	r := &round{Archiver: a, store: to, takeover: takeover}
-	err := r.open(ctx)
-	if err == nil {
+	now, err := a.now()
+	if err != nil {
+		return err
+	}
+	r := &round{Archiver: a, store: to, takeover: takeover, begun: now}
+	if err = r.open(ctx); err == nil {
 		if r.publish(); !r.standby() {
 			err = r.extend(ctx, files)
 		}
@@ -129,6 +132,7 @@ type round struct {
 	*Archiver
 	store    backupstore.Store
 	takeover time.Duration
+	begun    time.Time
 
 	catalog  backupstore.Catalog
 	verified backupstore.Verification
@@ -140,7 +144,7 @@ type round struct {
 
 // standby reports whether another node is archiving to this store.
 func (r *round) standby() bool {
-	return r.head.Node != r.identity.NodeID && r.now().Sub(r.head.Written).Abs() < r.takeover
+	return r.head.Node != r.identity.NodeID && r.begun.Sub(r.head.Written).Abs() < r.takeover
 }
 
 // publish updates Archiver.Status with the archive's current end. It also lets the archived records be compacted, and
@@ -233,7 +237,10 @@ func (r *round) commit(ctx context.Context, s *segment, next backupstore.Head, f
 	if current, err := r.timeline.ReadHead(ctx, r.store); err != nil || current.ID != r.head.ID {
 		return false, err
 	}
-	next.Sequence, next.ID, next.Node, next.Written = name.Sequence, name.ID, r.identity.NodeID, r.now()
+	next.Sequence, next.ID, next.Node = name.Sequence, name.ID, r.identity.NodeID
+	if next.Written, err = r.now(); err != nil {
+		return false, err
+	}
 	if err := r.timeline.WriteHead(ctx, r.store, next); err != nil {
 		return false, err
 	}

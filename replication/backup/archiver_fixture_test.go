@@ -146,9 +146,8 @@ func (h *history) check(err error) {
 }
 
 func (h *history) archiver(node uint32) *Archiver {
-	a := NewArchiver(h.logs[controlLog], h.logs[messageLog], &pki.Identity{ClusterID: h.id.ClusterID, ClusterKey: h.id.ClusterKey, NodeID: node}, Uploads{}, nil)
-	a.now = func() time.Time { return h.now }
-	return a
+	now := func() (time.Time, error) { return h.now, nil }
+	return NewArchiver(h.logs[controlLog], h.logs[messageLog], &pki.Identity{ClusterID: h.id.ClusterID, ClusterKey: h.id.ClusterKey, NodeID: node}, now, Uploads{}, nil)
 }
 
 func (h *history) commit(to int, entries ...*log.Entry) {

@@ -39,6 +39,18 @@ func TestRestorePointsIgnoreEntryClocks(t *testing.T) {
 	h.refuses(first.Add(-time.Second), "first restorable moment")
 }
 
+func TestWrongClockMarksNoRestorePoint(t *testing.T) {
+	h := newHistory(t)
+	right, wrong := h.a.now, errors.New("the clock is ahead")
+	h.a.now = func() (time.Time, error) { return h.now.Add(9 * time.Hour), wrong }
+	if err := h.a.MarkPoint(t.Context()); err != wrong {
+		t.Errorf("got %v", err)
+	}
+	h.a.now = right
+	h.commit(messageLog, &log.Entry{Kind: log.MessagePut})
+	h.expect(h.first, h.work(), 1, 2)
+}
+
 func TestIdleRangeAdvancesWithoutListingSegments(t *testing.T) {
 	h := newHistory(t)
 	h.tick()

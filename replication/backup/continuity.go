@@ -98,7 +98,7 @@ func (r *round) checkContinuity() error {
 // new timeline until a full backup is linked to it.
 func (r *round) startTimeline(ctx context.Context, gap gapError) (err error) {
 	r.update(func(s *backupstore.LogStatus) { s.Timeline = "" })
-	now := r.now()
+	now := r.begun
 	if r.stuck.IsZero() || r.stuckAt != r.head.ID {
 		r.stuck, r.stuckAt = now, r.head.ID
 	}
@@ -152,10 +152,11 @@ func (j *job) link(ctx context.Context, to backupstore.Store, name string) (err 
 		return nil
 	}
 	status, cut := a.Status(), backupstore.Cut{j.m.Index, j.m.Messages.Index}
-	if status.Timeline == "" || status.Store != to.String() || !cut.Covers(status.Head.Start) {
+	now, err := a.now()
+	if err != nil || status.Timeline == "" || status.Store != to.String() || !cut.Covers(status.Head.Start) {
 		return nil
 	}
-	c := &Continuation{Base: backupstore.Base{Timeline: status.Timeline, Cut: cut, From: a.now().Unix() + 1,
+	c := &Continuation{Base: backupstore.Base{Timeline: status.Timeline, Cut: cut, From: now.Unix() + 1,
 		Files: j.m.Uploads != nil, Passphrase: a.Fingerprint(string(j.passphrase)), Backup: name}}
 	if c.Anchors, err = a.anchorsAt(cut); err != nil {
 		return err

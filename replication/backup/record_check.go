@@ -48,7 +48,8 @@ func (a *Archiver) RecordCheck(ctx context.Context, s backupstore.Store, name, p
 	damaged := map[string]backupstore.Damage{}
 	maps.Copy(damaged, v.Damaged)
 	if delete(damaged, name); outcome != nil {
-		d := backupstore.Damage{Problem: fault.Explain(outcome), Broken: true, Found: a.now(), Unpacked: errors.Is(outcome, errMismatch) || store.Damaged(outcome)}
+		now, _ := a.now() // damage is recorded by any clock
+		d := backupstore.Damage{Problem: fault.Explain(outcome), Broken: true, Found: now, Unpacked: errors.Is(outcome, errMismatch) || store.Damaged(outcome)}
 		if partial, ok := errors.AsType[*partialDamage](outcome); ok {
 			d.Broken, d.Until = !partial.files, partial.until
 		}

@@ -64,11 +64,18 @@ func (a *Archiver) MarkPoint(ctx context.Context) error {
 func (a *Archiver) markPoint(ctx context.Context) (p backupstore.Point, err error) {
 	a.marking <- struct{}{}
 	defer func() { <-a.marking }()
-	p.From = a.now().Unix()
+	from, err := a.now()
+	if err != nil {
+		return p, err
+	}
 	if p.Cut, err = a.consistentCut(ctx); err != nil {
 		return p, err
 	}
-	p.To = a.now().Unix()
+	to, err := a.now()
+	if err != nil {
+		return p, err
+	}
+	p.From, p.To = from.Unix(), to.Unix()
 	a.points = append(a.points[max(0, len(a.points)+1-maxPoints):], p)
 	return p, nil
 }

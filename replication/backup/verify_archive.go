@@ -24,7 +24,11 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 	if err != nil {
 		return err
 	}
-	result := backupstore.Verification{Time: a.now(), Damaged: map[string]backupstore.Damage{}}
+	now, err := a.now()
+	if err != nil {
+		return err
+	}
+	result := backupstore.Verification{Time: now, Damaged: map[string]backupstore.Damage{}}
 	for _, t := range catalog.Timelines(a.identity.ClusterID) {
 		chain, err := openChain(ctx, s, key, t)
 		if err != nil {

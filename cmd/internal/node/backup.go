@@ -86,7 +86,7 @@ func newArchivist(n *Node) archivist {
 		if store := part[uploadStore](n); store != nil {
 			open = store.OpenForBackup
 		}
-		return backup.NewArchiver(n.group, n.messages, n.identity, backupUploads(), open)
+		return backup.NewArchiver(n.group, n.messages, n.identity, n.clusterTime, backupUploads(), open)
 	})}
 }
 
