@@ -6,6 +6,7 @@ import (
 
 	"muster/cmd/internal/node"
 	"muster/internal/jid"
+	"muster/router/presencestore"
 )
 
 // presenceLimit is how long a connected client may show an outdated status while there is no fault.
@@ -24,7 +25,7 @@ func (d *device) checkPresenceLag() {
 			since = time.Now()
 		}
 		if outdated[status] = since; time.Since(since) > presenceLimit && w.calmFor(presenceLimit) {
-			w.violate("cache.presence-lag", "%v still sees %v as %q, which has been outdated since %s", d, other, status, clock(since))
+			w.violate(d.lagCheck(other), "%v still sees %v as %q, which has been outdated since %s", d, other, status, clock(since))
 		}
 	}
 	d.session.outdated = outdated
@@ -37,18 +38,41 @@ func (d *device) lagsBehind(other *device) bool {
 	case !seen || d == other || d.stream == nil || d.w.separated(d.account, other.account):
 		return false
 	case other.session == nil:
-		return other.knownOffline()
+		return !other.replaced() && other.knownOffline()
 	}
 	return other.stream != nil && other.session.status != "" && status != other.session.status
 }
 
+// lagCheck sets a known fault apart: a client has resumed, and a node of its cluster has no trace of the offline device.
+func (d *device) lagCheck(other *device) string {
+	user := jid.MustParse(userJID(other.name))
+	forgotten := func(store *presencestore.Store) bool {
+		_, present := store.Row(user, other.resource)
+		return !present && !slices.ContainsFunc(store.Recent(user), func(g presencestore.Gone) bool { return g.Resource == other.resource })
+	}
+	if d.session.resumed && other.session == nil && d.session.cluster.anyPresenceStore(forgotten) {
+		return "cache.presence-forgotten"
+	}
+	return "cache.presence-lag"
+}
+
+// replaced reports whether a device with other credentials has a session under the same full JID.
+func (d *device) replaced() bool {
+	return slices.ContainsFunc(d.w.devices, func(next *device) bool { return next != d && next.session != nil && next.jid() == d.jid() })
+}
+
 // knownOffline reports whether a ready node has no presence of the device. A logout alone can be lost with its connection.
 func (d *device) knownOffline() bool {
-	return slices.ContainsFunc(d.w.clusterOf(d.account).serving(), func(m *machine) bool {
-		present := true
-		m.Inspect(func(n *node.Node) {
-			_, present = n.Router().PresenceStore().Row(jid.MustParse(userJID(d.name)), d.resource)
-		})
+	return d.w.clusterOf(d.account).anyPresenceStore(func(store *presencestore.Store) bool {
+		_, present := store.Row(jid.MustParse(userJID(d.name)), d.resource)
 		return !present
+	})
+}
+
+// anyPresenceStore reports whether a condition holds at a ready node.
+func (c *cluster) anyPresenceStore(holds func(*presencestore.Store) bool) bool {
+	return slices.ContainsFunc(c.serving(), func(m *machine) (found bool) {
+		m.Inspect(func(n *node.Node) { found = holds(n.Router().PresenceStore()) })
+		return found
 	})
 }
