@@ -167,6 +167,7 @@ func New(o Options) (*Router, error) {
 		}
 	}
 	o.PresenceStore.DeferWith(r.Background)
+	o.PresenceStore.ExtendRecent(func() time.Duration { return r.live.Duration(ResumeTimeout) })
 	o.PresenceStore.OnChange(func(c presencestore.Change) {
 		r.count.rowChanges.Add(1)
 		for _, fn := range r.reg.onRow {

@@ -14,6 +14,10 @@ const (
 	conflictRename  = "rename"
 )
 
+// ResumeTimeout is enforced by the XMPP edge. The router remembers for as long which resources went offline.
+var ResumeTimeout = config.Duration("c2s.resume_timeout", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
+	"Time in which a disconnected client can resume its session (XEP-0198). 0: resumption is off.")
+
 // The router's settings.
 var (
 	settingConflict = config.Enum("session.conflict", conflictReplace, []string{conflictReplace, conflictReject, conflictRename}, config.Cluster,

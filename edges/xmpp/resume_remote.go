@@ -89,7 +89,7 @@ func isGone(err error) bool {
 // the session here, where it waits for its client as if it had been here when the connection was lost.
 func (c *comeback) run(previd string) {
 	run := c.st.run
-	ctx, cancel := context.WithTimeout(run.ctx, max(run.srv.o.Live.Duration(setResumeTimeout), run.srv.resumeWait))
+	ctx, cancel := context.WithTimeout(run.ctx, max(run.srv.o.Live.Duration(router.ResumeTimeout), run.srv.resumeWait))
 	defer cancel()
 	for {
 		c.s = newSession(c.st)

@@ -57,8 +57,6 @@ var (
 		"Maximum stanzas in a connected client's outbound queue. Set it higher than the number of contacts in the largest roster.")
 	setQueueBytes = config.Int("c2s.queue_bytes", 16<<20, 512<<10, 1<<30, config.Cluster,
 		"Maximum size of a connected client's outbound queue, in bytes.").Size(config.Bytes)
-	setResumeTimeout = config.Duration("c2s.resume_timeout", 5*time.Minute, 0, 24*time.Hour, config.Cluster,
-		"Time in which a disconnected client can resume its session (XEP-0198). 0: resumption is off.")
 	setResumeStanzas = config.Int("c2s.resume_queue_stanzas", 1_000, 10, 100_000, config.Cluster,
 		"Maximum stanzas queued for a session awaiting resumption. If it is exceeded, the session ends and queued messages become offline messages.")
 	setResumeBytes = config.Int("c2s.resume_queue_bytes", 1<<20, 512<<10, 1<<30, config.Cluster,

@@ -149,7 +149,7 @@ func (s *session) record() {
 		return
 	}
 	if _, key, ok := parseResumeID(s.run.srv.o.Key, m.id, s.user); ok {
-		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: s.run.srv.o.Live.Duration(setResumeTimeout)})
+		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: s.run.srv.o.Live.Duration(router.ResumeTimeout)})
 	}
 }
 
@@ -283,7 +283,7 @@ func (s *session) enable(resume string) {
 
 // newManagement returns stream management as the client wants it, and the element that tells the client.
 func (s *session) newManagement(bound Session, resume string) (*management, []byte) {
-	timeout := s.run.srv.o.Live.Duration(setResumeTimeout)
+	timeout := s.run.srv.o.Live.Duration(router.ResumeTimeout)
 	b := []byte(`<enabled xmlns='` + stanza.NSSM + `'`)
 	m := &management{}
 	if (resume == "true" || resume == "1") && timeout > 0 {
@@ -321,7 +321,7 @@ func (s *session) resumable() bool { return s.sm != nil && s.sm.id != "" }
 
 // hibernate lets the session wait for its client; false if it cannot. s.mu is held.
 func (s *session) hibernate() bool {
-	timeout := s.run.srv.o.Live.Duration(setResumeTimeout)
+	timeout := s.run.srv.o.Live.Duration(router.ResumeTimeout)
 	if !s.resumable() || timeout <= 0 {
 		return false
 	}

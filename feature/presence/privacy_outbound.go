@@ -56,14 +56,17 @@ func (cs *concealments) hides(resource, watcher jid.JID) bool {
 	return hidden || !known
 }
 
-func (cs *concealments) clean(now time.Time) {
+// clean deletes the records of ended resources that the store no longer reports to resumed clients.
+func (cs *concealments) clean(now time.Time, store *presencestore.Store) {
 	if now.Sub(cs.cleaned) < presencestore.RecentFor {
 		return
 	}
 	cs.cleaned = now
-	maps.DeleteFunc(cs.all, func(_ jid.JID, resources map[string]*concealment) bool {
-		maps.DeleteFunc(resources, func(_ string, c *concealment) bool {
-			return !c.ended.IsZero() && now.Sub(c.ended) > presencestore.RecentFor
+	maps.DeleteFunc(cs.all, func(subject jid.JID, resources map[string]*concealment) bool {
+		recent := store.Recent(subject)
+		maps.DeleteFunc(resources, func(resource string, c *concealment) bool {
+			return !c.ended.IsZero() && now.Sub(c.ended) > presencestore.RecentFor &&
+				!slices.ContainsFunc(recent, func(g presencestore.Gone) bool { return g.Resource == resource })
 		})
 		return len(resources) == 0
 	})
@@ -116,7 +119,7 @@ func (f *Feature) conceal(subject jid.JID, circle *circle, ch *presencestore.Cha
 			}
 		}
 	}
-	cs.clean(time.Now())
+	cs.clean(time.Now(), r.PresenceStore())
 	return true
 }
 

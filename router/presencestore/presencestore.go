@@ -25,7 +25,7 @@ import (
 const (
 	DefaultResident = 128 << 20       // default memory limit for presence stanzas, in bytes; enough for about 300,000 sessions
 	MaxPresence     = 512 << 10       // maximum size of a presence stanza, in bytes; twice the limit of client streams
-	RecentFor       = 2 * time.Minute // how long Recent reports removed rows; longer than any failover
+	RecentFor       = 2 * time.Minute // how long Recent reports removed rows at least; longer than any failover
 	maxRecent       = 4096            // how many recently removed presence rows each shard remembers for Store.Recent
 	maxRing         = 1 << 16         // how many of this node's presence writes are buffered, so that a reconnecting node can catch up
 	maxRingBytes    = 16 << 20        // maximum total size of the buffered operations, in bytes
@@ -58,6 +58,7 @@ type Change struct {
 type Gone struct {
 	Resource string
 	At       time.Time
+	until    time.Time // when Store.Recent stops reporting it
 }
 
 // Position identifies one write in the sequence of presence writes that a node replicates to the other nodes.

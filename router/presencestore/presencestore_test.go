@@ -439,9 +439,10 @@ func TestMemoryIsBounded(t *testing.T) {
 func TestRecentExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, 1)
+		s.ExtendRecent(func() time.Duration { return time.Hour })
 		s.put(t, "alice", "x", 1, "1")
 		s.Delete(user("alice"), "x", 1, nil, "")
-		time.Sleep(RecentFor - time.Second)
+		time.Sleep(RecentFor + time.Hour - time.Second)
 		if len(s.Recent(user("alice"))) != 1 {
 			t.Error("forgotten too early")
 		}

@@ -28,8 +28,9 @@ type Store struct {
 	origins  origins
 	watchers []func(Change)
 	schedule func(task func())
-	gate     sync.RWMutex // read-locked during each database access, so that Close can wait for those in progress
-	closed   bool         // Close was called; guarded by the gate mutex
+	absence  func() time.Duration // see ExtendRecent
+	gate     sync.RWMutex         // read-locked during each database access, so that Close can wait for those in progress
+	closed   bool                 // Close was called; guarded by the gate mutex
 
 	waiting   func() bool // while it returns true, a failed node's resumable sessions stay online; see LingerWhile
 	retiring  sync.Map    // deletions scheduled by Retire, by session ID; removing or replacing an entry cancels its deletion
@@ -71,7 +72,7 @@ func Open(o Options) (*Store, error) {
 	if o.DB == nil {
 		o.Resident = math.MaxInt64
 	}
-	s := &Store{db: o.DB, self: o.Self, limit: o.Resident, seed: maphash.MakeSeed()}
+	s := &Store{db: o.DB, self: o.Self, limit: o.Resident, seed: maphash.MakeSeed(), absence: func() time.Duration { return 0 }}
 	for i := range s.shards {
 		s.shards[i].users = map[jid.JID][]*slot{}
 	}
@@ -211,14 +212,18 @@ func (s *Store) Count() int { return int(s.count.Load()) }
 // ResidentBytes returns how many bytes of presence stanzas are held in memory.
 func (s *Store) ResidentBytes() int64 { return s.resident.Load() }
 
-// Recent returns the user's resources that went offline recently (see RecentFor) and are still offline.
+// ExtendRecent adds to RecentFor the time for which a client can be disconnected and still resume. At another node, such
+// a client learns only from Recent what went offline meanwhile. Call ExtendRecent before the first write.
+func (s *Store) ExtendRecent(absence func() time.Duration) { s.absence = absence }
+
+// Recent returns the user's resources that went offline recently (see ExtendRecent) and are still offline.
 func (s *Store) Recent(user jid.JID) []Gone {
 	sh := s.shard(user)
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
 	var out []Gone
 	for _, t := range sh.gone.byUser[user] {
-		if time.Since(t.At) < RecentFor && visible(sh.users[user], t.Resource) == nil {
+		if time.Now().Before(t.until) && visible(sh.users[user], t.Resource) == nil {
 			out = without(out, t.Resource)
 			out = append(out, t)
 		}

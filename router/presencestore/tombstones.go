@@ -10,13 +10,12 @@ type tombstones struct {
 	order  []jid.JID          // one user JID per remembered removal, oldest first; used to evict old entries
 }
 
-// add records the removal of a row. It evicts the tombstones that are older than RecentFor or exceed the maxRecent
-// limit.
+// add records the removal of a row. It evicts the tombstones that have expired or exceed the maxRecent limit.
 func (t *tombstones) add(user jid.JID, g Gone) {
 	for len(t.order) > 0 {
 		oldest := t.order[0]
 		list := t.byUser[oldest]
-		if len(t.order) < maxRecent && g.At.Sub(list[0].At) <= RecentFor {
+		if len(t.order) < maxRecent && !g.At.After(list[0].until) {
 			break
 		}
 		t.order, t.byUser[oldest] = t.order[1:], list[1:]

@@ -256,7 +256,7 @@ func (s *Store) remove(sh *shard, victim *slot, op *operation) (Change, bool) {
 	if now := visible(sh.users[victim.User], victim.Resource); now != nil {
 		c.After, c.Unavailable = &now.Row, nil
 	} else {
-		sh.gone.add(victim.User, Gone{victim.Resource, op.row.Since})
+		sh.gone.add(victim.User, Gone{victim.Resource, op.row.Since, op.row.Since.Add(RecentFor + s.absence())})
 	}
 	return c, true
 }
