@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	roster "muster/feature/contacts/roster/state"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/router"
@@ -136,6 +137,10 @@ func farewell(subject jid.JID, name string, to jid.JID, room bool) *stanza.Packe
 
 // hide withdraws the resources that a recipient was shown, except those to keep.
 func (f *Feature) hide(c *router.Ctx, to jid.JID, keep []string) {
+	if !f.r.IsLocal(to) { // it has moved to a peer, and its sessions here have ended
+		delete(f.shownBy(c).to, to)
+		return
+	}
 	for _, res := range slices.Clone(f.shownBy(c).to[to]) {
 		if !slices.Contains(keep, res.name) {
 			room := f.r.IsPeerService(c.User())
@@ -143,6 +148,19 @@ func (f *Feature) hide(c *router.Ctx, to jid.JID, keep []string) {
 				f.markLeft(c, to)
 			}
 			f.queue.Inject(c, farewell(c.User(), res.name, to, room))
+		}
+	}
+}
+
+// hideOffline tells a client that has resumed at another node which of its contacts on peers are offline. It may have
+// missed their unavailable presence, and the answer to a probe does not repeat that.
+func (f *Feature) hideOffline(c *router.Ctx) {
+	if !c.Session.Reattached() || !c.Session.Available() || c.Session.TracksView() || f.firstLink() == nil {
+		return
+	}
+	for _, item := range roster.Items(c.State(), c.User()) {
+		if item.Sub.HasTo() && f.r.IsPeer(item.Contact) && len(f.loadShown(item.Contact).to[c.User()]) == 0 {
+			c.ShowPresence(c.Session, farewell(item.Contact, "", c.User(), false), 0)
 		}
 	}
 }
@@ -164,7 +182,7 @@ func (f *Feature) withdraw(subject jid.JID) {
 	}
 	for to, all := range f.loadShown(subject).to { // it has no actor any more
 		for _, res := range all {
-			if _, online := f.r.PresenceStore().Row(subject, res.name); !online {
+			if _, online := f.r.PresenceStore().Row(subject, res.name); !online && f.r.IsLocal(to) {
 				f.r.RoutePacket(farewell(subject, res.name, to, to.Resource != "" && !f.r.IsLocalDomain(subject.Domain))) // only rooms write to full JIDs
 			}
 		}
