@@ -43,6 +43,8 @@ type session struct {
 	rooms    map[string]*occupancy
 	received map[*token]delivery
 	outdated map[string]time.Time // since when each status in presence has been outdated
+
+	abandoned time.Time // when it last sent a resumption request without awaiting the reply
 	arrivals
 }
 

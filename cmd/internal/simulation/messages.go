@@ -88,7 +88,11 @@ func (d *device) checkDelivery(t *token, now delivery) {
 	case !repeated:
 		d.session.received[t] = now
 	case first.stanzaID != now.stanzaID || d.w.crashed.Before(t.sent):
-		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
+		check := "loss.repeat"
+		if first.stanzaID == now.stanzaID && first.at.Sub(d.session.abandoned).Abs() < abandonedFor {
+			check = "loss.repeat-overtaken"
+		}
+		d.w.violate(check, "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
 	default:
 		d.w.count("excused: repeated after a crash")
 	}

@@ -41,6 +41,9 @@ func (w *world) drop(args []string) bool {
 	return d != nil
 }
 
+// abandonedFor is the longest time for which the connection of an abandoned resumption stays open.
+const abandonedFor = 20 * time.Millisecond
+
 // resume moves a session while the server still has its connection. An abandoned attempt may come first.
 func (w *world) resume(args []string) bool {
 	d := w.connected(args)
@@ -50,11 +53,12 @@ func (w *world) resume(args []string) bool {
 	defer d.stream.close()
 	d.stream = nil
 	if m := w.balance(w.clusterOf(d.account), d.jid()); m != nil && args[2] == "abandoned" {
-		request := d.session.resumeRequest()
+		session := d.session
 		d.connecting = true
 		if s, err := w.dial(m, d.credentials, d.resource); err == nil {
-			s.write(request)
-			time.AfterFunc(rand.N(20*time.Millisecond), s.close)
+			s.write(session.resumeRequest())
+			session.abandoned = time.Now()
+			time.AfterFunc(rand.N(abandonedFor), s.close)
 		}
 		d.connecting = false
 	}
