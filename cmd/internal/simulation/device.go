@@ -22,7 +22,8 @@ type device struct {
 	stream     *stream  // nil while disconnected
 	session    *session // nil while logged out
 	connecting bool
-	asleep     bool // it resumes only when it is next used
+	asleep     bool     // it resumes only when it is next used
+	statuses   []string // all that it has announced
 	roster     rosterCache
 	archive    archiveCache
 }

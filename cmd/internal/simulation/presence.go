@@ -8,6 +8,7 @@ import (
 
 func (d *device) announce() {
 	d.session.status = d.w.unique("status")
+	d.statuses = append(d.statuses, d.session.status)
 	d.send(fmt.Sprintf("<presence id='%s'><status>%[1]s</status></presence>", d.session.status), nil)
 }
 
@@ -59,6 +60,8 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 		subscribed := subscription == "to" || subscription == "both"
 		status, seen := d.session.presence[other.jid()]
 		switch {
+		case d.showsPredecessor(other.name, other.resource):
+			report("cache.presence-reused", "%v sees %v with the status %q of the JID's previous holder", d, other, status)
 		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
 			w.count("presence views")
 			if !seen && other.session.resumed {

@@ -43,8 +43,11 @@ func (d *device) lagsBehind(other *device) bool {
 	return other.stream != nil && other.session.status != "" && status != other.session.status
 }
 
-// lagCheck sets a known fault apart: a client has resumed, and a node of its cluster has no trace of the offline device.
+// lagCheck names the check, so that known faults hide no others.
 func (d *device) lagCheck(other *device) string {
+	if d.showsPredecessor(other.name, other.resource) {
+		return "cache.presence-reused"
+	}
 	user := jid.MustParse(userJID(other.name))
 	forgotten := func(store *presencestore.Store) bool {
 		_, present := store.Row(user, other.resource)
@@ -54,6 +57,14 @@ func (d *device) lagCheck(other *device) string {
 		return "cache.presence-forgotten"
 	}
 	return "cache.presence-lag"
+}
+
+// showsPredecessor reports whether d shows a status from an earlier holder of a JID that another cluster has reused.
+func (d *device) showsPredecessor(name, resource string) bool {
+	w, holder, status := d.w, d.w.holder(name), d.session.presence[userJID(name)+"/"+resource]
+	return holder != nil && w.clusterOf(holder) != d.session.cluster && slices.ContainsFunc(w.devices, func(earlier *device) bool {
+		return earlier.account != holder && slices.Contains(earlier.statuses, status)
+	})
 }
 
 // replaced reports whether a device with other credentials has a session under the same full JID.
