@@ -77,7 +77,7 @@ func (s *Session) attach() {
 	t := s.t
 	s.fence.advance(t.newGeneration(), s.state == attached)
 	if s.bound == nil {
-		s.overlap = overlap{until: time.Now().Add(overlapWindow)}
+		s.overlap.begin()
 	}
 	s.state, s.home = attaching, nil
 	home, up, exists := t.node.Locate(s.user)

@@ -20,6 +20,17 @@ const (
 type overlap struct {
 	until   time.Time // when duplicate detection ends; zero if it is off
 	numbers []uint64
+	limit   int // of len(numbers)
+}
+
+// begin starts duplicate detection. It keeps the messages of a detection that is still running, because the home node
+// of that attach request may not have sent its copies yet.
+func (o *overlap) begin() {
+	if time.Now().After(o.until) {
+		o.numbers = nil
+	}
+	o.numbers = o.numbers[max(0, len(o.numbers)-maxOverlap):]
+	o.until, o.limit = time.Now().Add(overlapWindow), len(o.numbers)+maxOverlap
 }
 
 // repeats reports whether a persisted message is a duplicate that must be dropped. It remembers the numbers of new
@@ -39,7 +50,7 @@ func (s *Session) repeats(p *stanza.Packet) bool {
 		*o = overlap{}
 	case slices.Contains(o.numbers, p.Number):
 		return s.attrs.Get(BacklogAttr) == ""
-	case len(o.numbers) < maxOverlap:
+	case len(o.numbers) < o.limit:
 		o.numbers = append(o.numbers, p.Number)
 	}
 	return false

@@ -26,3 +26,18 @@ func TestBothHomesOffer(t *testing.T) {
 		c.want(t, "message chat ann one", "message chat ann two")
 	})
 }
+
+// TestHomeChangesTwice: a second change of home node does not forget what the first one may still repeat.
+func TestHomeChangesTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		s, c, first := g.login()
+		p := message("chat", "bob", "one")
+		p.Number = 1
+		second := g.move(s, 3)
+		g.update(first, frame.Item{Op: frame.OpDeliver, Packet: p})
+		g.move(s, 2)
+		g.update(second, frame.Item{Op: frame.OpDeliver, Packet: p})
+		c.want(t, "message chat ann one")
+	})
+}
