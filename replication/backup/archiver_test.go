@@ -48,7 +48,7 @@ func TestWrongClockMarksNoRestorePoint(t *testing.T) {
 	}
 	h.a.now = right
 	h.commit(messageLog, &log.Entry{Kind: log.MessagePut})
-	h.expect(h.first, h.work(), 1, 2)
+	h.expect(h.first, h.segments(2)[1], 2, 3)
 }
 
 func TestIdleRangeAdvancesWithoutListingSegments(t *testing.T) {
