@@ -51,7 +51,9 @@ func (s *Session) attachFirst(ctx context.Context, bound <-chan error, op string
 		}
 		return err
 	case <-ctx.Done():
-		s.End(false, nil) // the home node may have accepted the session meanwhile, so tell it that the session is over
+		if !s.abandonResumption() {
+			s.End(false, nil) // the home node may have accepted the session meanwhile, so tell it that the session is over
+		}
 		return fault.Wrap(ctx.Err(), fault.Unavailable, op, s.user.String())
 	}
 }

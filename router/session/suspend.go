@@ -131,6 +131,20 @@ func (s *Session) suspend() bool {
 	return true
 }
 
+// abandonResumption drops a session whose resumption is in progress on a stopping node, and reports whether it did.
+// Ending it would delete its record, although the client will try another node.
+func (s *Session) abandonResumption() bool {
+	s.mu.Lock()
+	resuming := s.resumeKey != nil
+	s.mu.Unlock()
+	if !resuming || !s.t.departing.Load() {
+		return false
+	}
+	s.t.suspended.Store(s.id, true)
+	s.t.remove(s)
+	return true
+}
+
 // release removes the session from this node and closes its connection without ending the stream, so that the client
 // can resume elsewhere. The session's sink must implement Suspender.
 func (s *Session) release() {
@@ -143,7 +157,7 @@ func (s *Session) release() {
 func (t *Table) Shutdown(ctx context.Context) {
 	t.suspendAll(ctx, (*Session).release)
 	for _, s := range t.All() {
-		if !s.suspend() {
+		if !s.suspend() && !s.abandonResumption() {
 			s.Terminate(stanza.StreamSystemShutdown, "")
 		}
 	}

@@ -175,6 +175,30 @@ func TestOneResumesAtATime(t *testing.T) {
 	}
 }
 
+// TestStoppingNodeEndsNoResumption checks that the home node hears nothing that would delete the session's record.
+func TestStoppingNodeEndsNoResumption(t *testing.T) {
+	for _, edgeStopsFirst := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			g, c := newRig(t), &client{}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go func() {
+				_, _, _ = g.table.Resume(ctx, ResumeRequest{User: addr("bob"), ID: 7, Key: []byte("key"), Sink: c})
+			}()
+			g.request()
+			s := g.table.Get(7)
+			if g.table.Depart(); edgeStopsFirst {
+				cancel()
+				synctest.Wait()
+			}
+			g.table.Shutdown(t.Context())
+			if s.hasEnded() || c.ended != "" || g.table.Get(7) != nil {
+				t.Errorf("ended: %v, stream error %q", s.hasEnded(), c.ended)
+			}
+		})
+	}
+}
+
 // TestLegacyHome: a home before cluster version 5 changes the session only while it is the home, and its presence is
 // part of the view that a later snapshot corrects.
 func TestLegacyHome(t *testing.T) {
