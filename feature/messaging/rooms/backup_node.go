@@ -184,17 +184,16 @@ func (f *Feature) handOver(r *room) {
 	})
 }
 
-// missing tells those who are in a room that began anew of those who went with its last node.
-func (r *room) missing(c *router.Ctx) {
+// missing announces the departure of the occupants that the backup knew and that were not found again. The backup is
+// another node if the room starts again at its own.
+func (r *room) missing(c *router.Ctx, nicks map[string]string) {
 	r.f.mu.Lock()
-	before := r.f.copies[r.jid.String()]
 	delete(r.f.copies, r.jid.String())
 	delete(r.f.departed, r.jid.String())
 	r.f.mu.Unlock()
-	for name, had := range before {
-		who, err := jid.Parse(name)
-		if err == nil && had.Nick != "" && r.seats[who] == nil {
-			r.farewell(c, who, had.Nick)
+	for name, nick := range nicks {
+		if who, err := jid.Parse(name); err == nil && nick != "" && r.seats[who] == nil {
+			r.farewell(c, who, nick)
 		}
 	}
 }

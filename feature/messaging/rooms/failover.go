@@ -78,6 +78,7 @@ func (f *Feature) begin(c *router.Ctx) {
 	var departed departures
 	heard, listed := map[string]uint64{}, map[string]bool{}
 	changed := map[string]time.Time{} // by full JID, from the backup
+	nicks := map[string]string{}      // by full JID, from the backup
 	handedOver := false
 	c.Async(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, gatherTime)
@@ -92,6 +93,7 @@ func (f *Feature) begin(c *router.Ctx) {
 			for _, had := range part.Copies {
 				heard[had.JID] = max(heard[had.JID], had.Heard)
 				listed[had.JID] = listed[had.JID] || had.Nick != ""
+				nicks[had.JID] = cmp.Or(had.Nick, nicks[had.JID])
 				if handedOver = handedOver || had.Nick == ""; !had.Changed.Before(changed[had.JID]) {
 					changed[had.JID] = had.Changed
 				}
@@ -108,7 +110,7 @@ func (f *Feature) begin(c *router.Ctx) {
 		if !handedOver {
 			r.repeatPresence(c, changed)
 		}
-		r.missing(c)
+		r.missing(c, nicks)
 		r.release(c)
 		r.emptied(c)
 	})
