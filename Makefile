@@ -74,7 +74,7 @@ race: ## Core, rooms, federation and edges under the race detector (needs a C co
 	.ci/run race
 
 sim: ## Play random scripts of features and faults: SEEDS= number of seeds, FROM= first seed; or one SCRIPT=
-	GO=$(GO) .ci/sim $(if $(SCRIPT),-test.run TestScripts -script "$$(realpath -- '$(SCRIPT)')",-test.run TestSeeds -from $(FROM) -seeds $(SEEDS)) $(ARGS)
+	GO=$(GO) .ci/sim $(if $(SCRIPT),-test.run TestScripts -script "$$(realpath -m -- '$(SCRIPT)')",-test.run TestSeeds -from $(FROM) -seeds $(SEEDS)) $(ARGS)
 
 fuzz: ## Run each fuzz target for ten seconds, or FUZZTIME=
 	FUZZTIME=$(or $(FUZZTIME),10s) .ci/fuzz

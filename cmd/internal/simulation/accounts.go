@@ -46,6 +46,7 @@ func (w *world) delete(args []string) bool {
 		return false
 	}
 	c := w.clusterOf(a)
+	w.released = append(w.released, userJID(args[0]))
 	return w.change(func() error {
 		err := w.do(c, "user.delete", input{"user": userJID(args[0])}, nil)
 		return tolerate(fault.NotFound, err)
@@ -57,7 +58,7 @@ func (w *world) rename(args []string) bool {
 	if a == nil || w.holder(args[1]) != nil {
 		return false
 	}
-	a.names = append(a.names, args[1])
+	a.names, w.released = append(a.names, args[1]), append(w.released, userJID(args[0]))
 	renamed := w.change(func() error {
 		return w.ensureUser(w.clusterOf(a), args[1], "user.rename", input{"user": userJID(args[0]), "to": userJID(args[1])})
 	}, func(f facts) { f[a.fact(nameFact)] = args[1] })

@@ -46,6 +46,7 @@ func (d *device) checkUnavailable(from, kind string) {
 	case kind == "":
 		s.gone = filter(s.gone, func(jid string) bool { return jid != from })
 	case kind != "unavailable":
+	case d.w.peer != nil && slices.Contains(d.w.released, bare(from)): // peering.md: both clusters may withdraw it
 	case slices.Contains(s.gone, from):
 		d.w.violate("cache.unavailable", "%v received unavailable presence from %s twice in a row", d, from)
 	default:
@@ -53,10 +54,12 @@ func (d *device) checkUnavailable(from, kind string) {
 	}
 }
 
-// checkBounce checks that a message bounces once. The error is transient, so a failover may repeat it (availability.md).
+// checkBounce checks that a message bounces once. The error is transient, so a failover or fallback may repeat it (availability.md).
 func (d *device) checkBounce(t *token) {
-	if slices.Contains(d.session.bounces, t) && d.w.crashed.Before(t.sent) && d.w.changed.Before(t.sent) {
-		d.w.violate("loss.repeat", "%v received two errors for %v", d, t)
+	if w := d.w; slices.Contains(d.session.bounces, t) {
+		if w.observe(); w.crashed.Before(t.sent) && w.changed.Before(t.sent) && w.rehomed.Before(t.sent) {
+			w.violate("loss.repeat", "%v received two errors for %v", d, t)
+		}
 	}
 	d.session.bounces = append(d.session.bounces, t)
 }

@@ -15,6 +15,7 @@ type disruption struct {
 	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
 	diskFault  time.Time     // when a disk was last faulty
 	crashed    time.Time     // when a node last crashed, was declared down or lost its quorum
+	rehomed    time.Time     // when a user was last seen to have a new home node
 	wrongClock *machine      // the latest with a wrong clock
 	clockFault time.Time     // when heal last corrected that clock
 	smallSkew  time.Duration // twice the largest clock error within clockTolerance so far

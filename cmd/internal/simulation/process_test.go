@@ -11,7 +11,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -47,6 +49,7 @@ func play(t *testing.T, s Script) outcome {
 	}
 	unit, err := os.ReadFile(unitFile)
 	check(t, err)
+	sweep.Do(removeAbandoned)
 	dir := fmt.Sprintf("%s/muster-sim-%019d-%06d", scratch(), time.Now().UnixNano(), runs.Add(1)) // os.MkdirTemp needs random numbers
 	check(t, os.Mkdir(dir, 0o700))
 	defer os.RemoveAll(dir)
@@ -71,6 +74,18 @@ func play(t *testing.T, s Script) outcome {
 		o.Played, o.Violations = s, []Violation{{"state.crash", fmt.Sprintf("the process failed: %v: %.2000s%s", err, cause, &stdout)}}
 	}
 	return o
+}
+
+var sweep sync.Once
+
+// removeAbandoned deletes the directories of runs that were interrupted.
+func removeAbandoned() {
+	dirs, _ := filepath.Glob(scratch() + "/muster-sim-*")
+	for _, dir := range dirs {
+		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > 2*hangLimit {
+			_ = os.RemoveAll(dir) // it may be another user's
+		}
+	}
 }
 
 // scratch prefers a directory in memory. Containers often have too small a one.

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -70,7 +71,11 @@ func (s Script) Without(verbs ...string) Script {
 // Parse reads a script. Letter case and empty lines are ignored, and # starts a comment.
 func Parse(text string) (Script, error) {
 	s := Script{Seed: 1, Nodes: 3}
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	if strings.Contains(text, "\x00") {
+		return s, errors.New("the file is not UTF-8 text; save it as UTF-8, not UTF-16")
+	}
+	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(text)
+	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if words := strings.Fields(strings.ToLower(line)); len(words) > 0 {
 			if err := s.parseLine(words); err != nil {
@@ -95,6 +100,8 @@ func (s *Script) parseLine(words []string) (err error) {
 		s.Peer = true
 	case words[0] == "expect" && len(words) == 4 && words[2] == "after":
 		s.Expect = &KnownFault{strings.Split(words[1], ","), strings.Split(words[3], ",")}
+	case slices.Contains([]string{"seed", "nodes", "witness", "peer", "expect"}, words[0]):
+		err = errors.New("write seed NUMBER, nodes NUMBER, witness, peer, or expect CHECK,… after VERB,…")
 	default:
 		s.Steps, err = append(s.Steps, words), Step(words).validate()
 	}
@@ -113,11 +120,15 @@ func (s Step) validate() error {
 		return fmt.Errorf("unknown verb %q; see cmd/internal/simulation/verbs.go", s[0])
 	}
 	if len(s)-1 != len(v.args) {
-		return fmt.Errorf("%s takes %d arguments", v.name, len(v.args))
+		example := Step{v.name}
+		for _, arg := range v.args {
+			example = append(example, arg.values[:min(1, len(arg.values))]...)
+		}
+		return fmt.Errorf("%s takes %d arguments, as in %q", v.name, len(v.args), example)
 	}
 	for i, arg := range v.args {
 		if !arg.accepts(s[i+1]) {
-			return fmt.Errorf("argument %d must be like %s", i+1, strings.Join(slices.Compact(slices.Clone(arg.values)), " or "))
+			return fmt.Errorf("argument %d is invalid or out of range; seeds use %s", i+1, strings.Join(slices.Compact(slices.Clone(arg.values)), ", "))
 		}
 	}
 	return nil

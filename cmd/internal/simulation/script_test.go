@@ -28,7 +28,7 @@ func TestGeneratedScriptsParse(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	s, err := Parse("\ufeff# title\r\n\r\nNodes\t2\r\nwitness\r\nCREATE a # first\r\n")
+	s, err := Parse("\ufeff# title\r\r\nNodes\t2\r\nwitness\r\nCREATE a # first\r\n")
 	if want := "seed 1\nnodes 2\nwitness\ncreate a\n"; err != nil || s.String() != want {
 		t.Errorf("got %q, %v; want %q", s, err, want)
 	}
@@ -37,6 +37,7 @@ func TestParse(t *testing.T) {
 		"chat a":            "takes 3 arguments",
 		"create zoe":        "argument 1",
 		"wait 24h":          "argument 1",
+		"nodes":             "nodes NUMBER",
 		"nodes 0":           "1 to 5 nodes",
 		"after 1s create a": "a fault or a client's step",
 		"after 1s":          "takes 2 arguments",
@@ -44,6 +45,9 @@ func TestParse(t *testing.T) {
 		if _, err := Parse("create a\n" + line); err == nil || !strings.Contains(err.Error(), "line 2") || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%s: got %v, want line 2 and %q", line, err, cause)
 		}
+	}
+	if _, err := Parse("\xff\xfen\x00"); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("UTF-16: %v", err)
 	}
 }
 

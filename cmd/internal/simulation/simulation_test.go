@@ -34,6 +34,9 @@ func load(t *testing.T, path string) Script {
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
+	if len(s.Steps) == 0 {
+		t.Fatalf("%s has no steps", path)
+	}
 	return s
 }
 
@@ -77,7 +80,7 @@ func TestScripts(t *testing.T) {
 				o = play(t, s)
 			}
 			if *scriptFlag != "" {
-				fmt.Printf("%d of %d steps applied in %v; digest %s; trace in %s\n", len(o.Played.Steps), len(s.Steps), o.Elapsed.Round(time.Second), o.Digest, save(t, nameOf(path)+".trace", o.trace))
+				fmt.Printf("%d steps in %v, skipped: %q; digest %s; trace in %s\n", len(s.Steps), o.Elapsed.Round(time.Second), o.Skipped, o.Digest, save(t, nameOf(path)+".trace", o.trace))
 			}
 			switch {
 			case unexpected(s, o):
@@ -86,13 +89,27 @@ func TestScripts(t *testing.T) {
 				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
 			case s.Expect != nil:
 				fmt.Printf("expected failure: %s (%s with seed %d)\n", nameOf(path), s.Expect.Checks[0], s.Seed)
+			default:
+				checkApplied(t, path, o)
 			}
 		})
 	}
 }
 
+// checkApplied fails a script that passed without ever applying one of its verbs.
+func checkApplied(t *testing.T, path string, o outcome) {
+	for _, step := range o.Skipped {
+		if step[0] != "heal" && o.Counts["step "+step[0]] == 0 {
+			t.Errorf("%s: %q was skipped, like every other step with that verb: its user, node or state did not exist", path, step)
+		}
+	}
+}
+
 // TestSeeds plays random scripts. One that meets a known fault is played again without the verbs that cause it.
 func TestSeeds(t *testing.T) {
+	if *seedsFlag == 0 {
+		t.Fatal("the number of seeds must be at least 1")
+	}
 	known := map[string]*KnownFault{}
 	for _, path := range scriptFiles() {
 		if s := load(t, path); s.Expect != nil && !*strictFlag {

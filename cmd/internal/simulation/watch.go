@@ -136,6 +136,8 @@ func (w *world) checkHomes(c *cluster, m *machine, n *node.Node) {
 			key := fmt.Sprintf("account %d in epoch %d", a.number, home.Epoch)
 			if other := c.homes[key]; other != nil && other != m {
 				w.violate("state.home", "both %s and %s are the home node of %s", other.Name, m.Name, key)
+			} else if other == nil {
+				w.rehomed = time.Now()
 			}
 			c.homes[key] = m
 		}

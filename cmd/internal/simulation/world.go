@@ -28,6 +28,7 @@ type Violation struct {
 type Result struct {
 	Violations []Violation    // the first of each check; a script ends with the step that finds one
 	Played     Script         // the script up to that step, without the steps that did not apply
+	Skipped    []Step         // the steps that did not apply
 	Kinds      map[string]int // committed log entries, by kind
 	Counts     map[string]int // how often checks ran and documented exceptions applied
 	Digest     string         // of the trace
@@ -56,7 +57,8 @@ type world struct {
 
 	main, peer *cluster // peer may be nil
 	devices    []*device
-	scheduled  int // steps of the verb "after" that have not ended
+	released   []string // JIDs whose holder was deleted or renamed
+	scheduled  int      // steps of the verb "after" that have not ended
 
 	configFile *configFile
 	export     *export
@@ -110,6 +112,9 @@ func (w *world) play(step Step) bool {
 	applied := verbNamed(step[0]).play(w, step[1:])
 	if applied {
 		w.count("step " + step[0])
+	} else {
+		w.notef("skipped: %s", step)
+		w.result.Skipped = append(w.result.Skipped, step)
 	}
 	return applied
 }
