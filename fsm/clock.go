@@ -12,10 +12,13 @@ import (
 // MinJump is the shortest gap between two entries that counts as a jump. Probes keep a running cluster's gaps far shorter.
 const MinJump = time.Hour
 
+// minIdleJump replaces MinJump until a log's first probe: under earlier releases, it could be idle for days.
+const minIdleJump = 7 * 24 * time.Hour
+
 const maxJumps = 32 // older jumps are merged
 
-// metaJumps is the key of the jumps, as pairs of Unix nanoseconds. It exists from the first probe on, because an idle
-// log had gaps before that. Earlier releases do not write it, so it has no digest and handlers cannot read it.
+// metaJumps is the key of the jumps, as pairs of Unix nanoseconds. It exists from the first probe or jump on.
+// Earlier releases do not write it, so it has no digest and handlers cannot read it.
 var metaJumps = []byte("!jumps")
 
 // Clock is the replicated time of a log.
@@ -85,16 +88,20 @@ func (tx *Tx) ForgetJumps() { tx.forgetsJumps = true }
 // advanceClock raises the replicated time to an entry's, and records a jump.
 func (m *Machine) advanceClock(e *log.Entry) {
 	before, after := m.now.Load(), m.later(e.Time)
-	switch jumps := m.jumps.Load(); {
-	case jumps == nil && e.IsProbe():
-		m.setJumps(nil)
-	case jumps != nil && time.Duration(after-before) >= MinJump:
-		all := append(slices.Clone(*jumps), Jump{time.Unix(0, before).UTC(), time.Unix(0, after).UTC()})
+	jumps, least := m.jumps.Load(), MinJump
+	if jumps == nil {
+		least = minIdleJump
+	}
+	switch {
+	case before != 0 && time.Duration(after-before) >= least:
+		all := append(slices.Clone(m.Clock().Jumps), Jump{time.Unix(0, before).UTC(), time.Unix(0, after).UTC()})
 		if len(all) > maxJumps {
 			all[1].From = all[1].From.Add(-all[0].To.Sub(all[0].From))
 			all = all[1:]
 		}
 		m.setJumps(all)
+	case jumps == nil && e.IsProbe():
+		m.setJumps(nil)
 	}
 	m.now.Store(after)
 }

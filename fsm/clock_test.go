@@ -60,6 +60,12 @@ func TestJumpsAreRecordedFromTheFirstProbe(t *testing.T) {
 	wantClock(t, r, 21, 10.5, 20, 20, 21)
 }
 
+func TestLongJumpIsRecordedBeforeTheFirstProbe(t *testing.T) {
+	r := clockRig(t)
+	r.Must(dated(960, cluster.ModeEntry(cluster.Balanced)))
+	wantClock(t, r, 960, 0, 960)
+}
+
 func TestSettled(t *testing.T) {
 	jumps := []fsm.Jump{{From: hour(0), To: hour(100)}, {From: hour(110), To: hour(300)}}
 	for _, c := range []struct {
