@@ -13,9 +13,17 @@ import (
 func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	limit := now.UnixNano()
 	handedOver := func(name []byte) bool { at, _ := handoverOf(tx, string(name)); return at > limit }
+	var newer string
+	tx.Scan(Table, nil, nil, func(name, v []byte) bool {
+		var row userpb.UserRow
+		if fsm.Decode(Table, v, &row); row.Created > limit {
+			newer = string(name)
+		}
+		return newer == ""
+	})
 	switch {
-	case fsm.AnyRow(tx, Table, func(u *userpb.UserRow) bool { return u.Created > limit }):
-		return false, tx.CannotRedate("a user's creation is dated in the future")
+	case newer != "":
+		return false, tx.CannotRedate("a user's creation is dated in the future (" + newer + ")")
 	case fsm.AnyRow(tx, RenameTable, func(r *userpb.Rename) bool { return r.Time > limit }),
 		fsm.AnyRow(tx, releases, func(r *userpb.Release) bool { return r.Settled > limit }),
 		slices.ContainsFunc(fsm.Keys(tx, HandoverTable, nil), handedOver):

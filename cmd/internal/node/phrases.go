@@ -28,7 +28,7 @@ var (
 	textNodeDiffers               = phrase.New("alarm.node-differs", "%s; it serves no clients. To resynchronize it, stop musterd, run muster cluster refill and start musterd again")
 	textNodeDiffersCause          = phrase.New("alarm.node-differs.cause", "this node's data differs from the majority in %s")
 	textNodeDown                  = phrase.New("alarm.node-down", "node %s is down: start musterd there, or remove the node with muster node remove")
-	textNodePutBack               = phrase.New("alarm.node-put-back", "node %s restarted with missing Raft log entries, possibly after a VM snapshot rollback (restore a backup instead of reverting snapshots)")
+	textNodePutBack               = phrase.New("alarm.node-put-back", "node %s restarted with missing Raft log entries, as expected after muster cluster refill, or possibly after a VM snapshot rollback (restore a backup instead of reverting snapshots)")
 	_                             = phrase.New("node.excluded", mesh.Excluded)
 	textNodeRemoved               = phrase.New("alarm.node-removed", "%s; other nodes serve its users. Shut it down, or empty its data directory, except for the uploads in files/, and rejoin with a new join token")
 	textRecordsLost               = phrase.New("alarm.records-lost", "committed entries after index %d of the %s log, up to index %d, are lost: the nodes were rolled back to older copies of their data")

@@ -100,6 +100,12 @@ func TestTimeRepair(t *testing.T) {
 		w.probe(time.Now().Add(9 * time.Hour))
 		number, _ = message.PutResult(w.writeMessageLog(message.PutEntry(message.Put{From: at("ann"), To: at("ann"), XML: []byte("<message/>"), KeepSent: true})))
 		w.addUser("ben", false)
-		refused("time.repair", "a user's creation") // and the message log is unchanged
+		refused("time.repair", "a user's creation is dated in the future (ben@") // and the message log is unchanged
+
+		w.must(cluster.TimeConfirmEntry())
+		refused("time.repair", "this clock may be behind")
+		if err := w.call("time.repair", map[string]any{"force": true}, nil); !strings.Contains(fault.Public(err), "a user's creation") {
+			t.Errorf("with --force: %v", err)
+		}
 	})
 }

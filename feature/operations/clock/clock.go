@@ -21,6 +21,7 @@ const maxLead = 2 * cluster.ClockTolerance
 
 var (
 	textCorrect   = phrase.New("time.correct", "The replicated time is not ahead of this node's clock, and no jump delays deletion.")
+	textBehind    = phrase.New("time.behind", "This node's clock is %s ahead of the replicated time. Either the clock is wrong, or the node receives no log entries; see muster alarms.")
 	textConfirmed = phrase.New("time.confirmed", "The time is confirmed. Data that has expired by now will be deleted.")
 	textVersion   = phrase.New("time.version", "this requires cluster version %d; upgrade all nodes and run muster cluster version raise")
 	textAheadNow  = phrase.New("time.confirm-ahead", "the replicated time is %s ahead of this node's clock, so it cannot be confirmed; check the clock, then run muster time repair")
@@ -91,6 +92,8 @@ func (f *Feature) status(context.Context, *None) (*Status, error) {
 	}
 	if alarms := f.Alarms(); len(alarms) > 0 {
 		s.Text = alarms[0].Reason
+	} else if lag := now.Sub(s.ControlLog); lag > maxLead {
+		s.Text = textBehind.Text(span(lag))
 	}
 	return s, nil
 }

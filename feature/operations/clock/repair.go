@@ -3,8 +3,10 @@ package clock
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -20,25 +22,33 @@ const (
 )
 
 var (
-	textRepaired   = phrase.New("time.repaired", "The replicated time is set back to this node's clock.")
+	textRepaired   = phrase.New("time.repaired", "The replicated time is set back by %s, to this node's clock.")
+	textNoJump     = phrase.New("time.no-jump", "the replicated time is %s ahead of this node's clock, but it has no record of such a jump, so this clock may be behind. A repair would then backdate messages, and retention would delete them early. If this clock is correct, add --force")
 	textNotAhead   = phrase.New("time.not-ahead", "The replicated time is not ahead. Nothing was changed.")
 	textUnfinished = phrase.New("time.unfinished", "more messages are dated in the future than one call can re-date; run muster time repair again to continue")
 	textAheadAgain = phrase.New("time.ahead-again", "the replicated time is still %s ahead; correct the clocks of all nodes, and run muster time repair again")
 	textPurging    = phrase.New("time.purging", "the messages of a deleted user whose JID was reused are still being purged; run muster time repair again in a few minutes")
 )
 
+// RepairInput is the input of time.repair.
+type RepairInput struct {
+	Force bool `json:"force" help:"Repair although no recorded jump explains why the replicated time is ahead. First check this node's clock."`
+}
+
 // checker is the control log's machine.
 type checker interface{ Check(*log.Entry) error }
 
 // repair sets the message log's time back first. With only the control log set back, a new account would seem older
 // than its predecessor's messages.
-func (f *Feature) repair(ctx context.Context, _ *None) (*Done, error) {
+func (f *Feature) repair(ctx context.Context, in *RepairInput) (*Done, error) {
 	if err := f.checkVersion("time.repair"); err != nil {
 		return nil, err
 	}
-	text := textRepaired
+	text := textRepaired.Text(span(f.lead()))
 	if f.lead() <= cluster.ClockTolerance { // the entries then change nothing
-		text = textNotAhead
+		text = textNotAhead.Text()
+	} else if !in.Force && !f.jumpExplainsLead() {
+		return nil, fault.New(fault.Conflict, "time.repair", "", textNoJump.Text(span(f.lead())))
 	} else if err := f.checkRepair(); err != nil {
 		return nil, err
 	}
@@ -53,7 +63,16 @@ func (f *Feature) repair(ctx context.Context, _ *None) (*Done, error) {
 	if lead := f.lead(); lead > maxLead {
 		return nil, fault.New(fault.Conflict, "time.repair", "", textAheadAgain.Text(span(lead)))
 	}
-	return &Done{text.Text()}, nil
+	return &Done{text}, nil
+}
+
+// jumpExplainsLead reports whether the replicated time has jumped from before this node's clock to after it. Shorter
+// leads are never recorded, and setting them back does little harm.
+func (f *Feature) jumpExplainsLead() bool {
+	now := time.Now()
+	return f.lead() < fsm.MinJump || slices.ContainsFunc(f.r.State().Clock().Jumps, func(j fsm.Jump) bool {
+		return j.From.Before(now.Add(maxLead)) && j.To.After(now)
+	})
 }
 
 // checkRepair finds the control log's refusals before the message log is changed.
