@@ -35,6 +35,8 @@ func testCheckExitStatuses(t *testing.T) {
 	}
 	expect(3, "UNKNOWN: node2 did not report its status")
 	s.w.NodeAlarms = map[string][]monitor.Alarm{"node2": nil}
+	expect(1, "WARNING: The cluster has two nodes")
+	s.must("group", "put", "group-1", "node1", "node2", "--no-ha")
 	expect(0, "OK: ")
 	s.w.NodeAlarms["node2"] = []monitor.Alarm{{Name: "backup-failed", Severity: monitor.Warning}}
 	expect(1, "WARNING: Alarm backup-failed is active on node2")

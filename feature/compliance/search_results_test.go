@@ -43,6 +43,7 @@ func at(n int, e *log.Entry) *log.Entry {
 
 // probe advances the replicated time to an hour, without a jump.
 func probe(r *fsmtest.Rig, n int) {
+	r.Apply(at(n/2, cluster.DownEntry(0, 0))) // a gap of a week would be one
 	r.Apply(at(n, cluster.DownEntry(0, 0)))
 }
 

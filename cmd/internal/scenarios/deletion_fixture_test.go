@@ -21,6 +21,7 @@ import (
 	directory "muster/feature/identity/directory/state"
 	retention "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -90,6 +91,7 @@ func withDeletionWorld(t *testing.T, setup fileSetup, test func(*deletionWorld))
 		w := &deletionWorld{fileSetup: setup, network: simnet.New(1), disk: roomy{vfs.NewMem()}, exists: map[string]func() bool{}}
 		w.world = newCluster(t, 1, onPeerNetwork(t, w.network, "a"), withDisk(t, w.disk), withPart(hugeArchive{}), w.upload)
 		t.Cleanup(w.close)
+		w.must(cluster.TimeConfirmEntry()) // the files have aged before the first probe
 		w.peer = newCluster(t, 1, onPeerNetwork(t, w.network, "b"))
 		t.Cleanup(w.peer.close)
 		w.peer.addUser("pat", false)
