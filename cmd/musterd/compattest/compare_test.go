@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,8 +20,8 @@ func (s *step) check(result string) (problems []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.results)) {
 		want := flatten(s.results[name])
 		for _, path := range slices.Sorted(maps.Keys(want)) {
-			if got[path] == want[path] {
-				continue
+			if _, err := strconv.ParseFloat(want[path], 64); got[path] == want[path] || err == nil && got[path] == `"(number)"` {
+				continue // a field may have been declared volatile after the recording
 			}
 			if i := slices.IndexFunc(s.accepted, func(a acceptance) bool { return a.covers(name, path, got[path]) }); i >= 0 {
 				used[s.accepted[i]] = true
