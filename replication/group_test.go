@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -631,6 +632,7 @@ func TestFullDiskIsNotFatal(t *testing.T) {
 		}
 		slow.set(nil, nil)
 		n.must("b", "1")
+		synctest.Wait() // the new leader verifies its leadership beside the first write
 		if got := n.Status().Reason; got != "" {
 			t.Errorf("still unwell: %q", got)
 		}
