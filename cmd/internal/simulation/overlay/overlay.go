@@ -10,6 +10,7 @@ import "time"
 var (
 	swapClock func(clock uintptr) (previous uintptr)
 	offsets   *[1 << 10]time.Duration
+	delays    *[1 << 10]time.Duration
 )
 
 // Environment holds the variables without which a run does not repeat.
@@ -36,3 +37,6 @@ func (c Clock) Run(fn func()) {
 
 // Set makes the clock wrong by offset. Monotonic time does not change.
 func (c Clock) Set(offset time.Duration) { offsets[c] = offset }
+
+// Delay makes the timers that are set on this clock fire late, by a random time up to most.
+func (c Clock) Delay(most time.Duration) { delays[c] = most }

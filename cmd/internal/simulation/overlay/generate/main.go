@@ -18,6 +18,12 @@ var edits = []struct{ file, text, replacement string }{
 	{"select.go", "j := cheaprandn(", "j := randn("},
 	{"time.go", "t.rand = cheaprand()", "t.rand = rand32()"},
 
+	// A pointer's hash does not depend on its address, which varies with the number of threads that the runtime starts.
+	{"alg.go", "func alginit() {", "@ for i := range hashkey { hashkey[i] = simStep }; return;"},
+	{"hash64.go", "a := r8(p)\n", "a := simNumber(r8(p))\n"},
+	{"mheap.go", "list *mSpanList // For debugging.", "simNumbers *[pageSize / 8]uint32; @"},
+	{"mgcsweep.go", "s.allocBits = s.gcmarkBits", "simForgetFreed(s); @"},
+
 	// Neither real time nor the runtime's own goroutines change the order in which the bubble's goroutines run.
 	{"proc.go", "func retake(now int64) uint32 {", "@ return 0;"},
 	{"proc.go", "pp.schedtick%61 == 0", "false"},
@@ -30,7 +36,8 @@ var edits = []struct{ file, text, replacement string }{
 
 	// A goroutine's clock number is in racectx, which only the race detector uses. A timer's is in the top bits of seq.
 	{"proc.go", "newg.bubble = callergp.bubble", "@; newg.racectx = callergp.racectx"},
-	{"time.go", "t.modify(when, period, f, arg, 0)", "t.modify(when, period, f, arg, getg().racectx<<48)"},
+	{"time.go", "t.modify(when, period, f, arg, 0)", "t.modify(simLate(when), period, f, arg, getg().racectx<<48)"},
+	{"time.go", "return t.reset(when, period)", "when = simLate(when); @"},
 	{"time.go", "\tf(arg, seq, delay)", "clock := simSwap(seq >> 48); @; simSwap(clock)"},
 	{"time.go", "return sec, nsec, 0", "wall := bubble.now + simOffsets[getg().racectx]; return wall / 1e9, int32(wall % 1e9), bubble.now"},
 }
@@ -39,7 +46,10 @@ var edits = []struct{ file, text, replacement string }{
 const additions = `
 const simStep = 0xa0761d6478bd642f
 
-var simState uint64
+var (
+	simState   uint64
+	simObjects uint32
+)
 
 //go:nosplit
 func simRand() uint64 {
@@ -49,6 +59,39 @@ func simRand() uint64 {
 	simState += simStep
 	hi, lo := math.Mul64(simState, simState^0xe7037ed1a0b428db)
 	return hi ^ lo
+}
+
+// simNumber numbers the heap's objects in the order in which they are first hashed. Other values are unchanged.
+func simNumber(p uintptr) uintptr {
+	s := spanOfHeap(p)
+	if s == nil || gomaxprocs > 1 {
+		return p
+	}
+	if s.simNumbers == nil {
+		s.simNumbers = (*[pageSize / 8]uint32)(persistentalloc(pageSize/2, 4, &memstats.other_sys))
+	}
+	i := s.objIndex(p)
+	if s.simNumbers[i] == 0 {
+		simObjects++
+		s.simNumbers[i] = simObjects
+	}
+	return uintptr(s.simNumbers[i])<<32 + p - s.base() - i*s.elemsize
+}
+
+func simForgetFreed(s *mspan) {
+	for i := uintptr(0); s.simNumbers != nil && i < uintptr(s.nelems); i++ {
+		if b, mask := s.gcmarkBits.bitp(i); *b&mask == 0 {
+			s.simNumbers[i] = 0
+		}
+	}
+}
+
+// simLate postpones a timer of a busy machine.
+func simLate(when int64) int64 {
+	if most := simDelays[getg().racectx]; most > 0 && when < maxWhen-most {
+		when += int64(simRand() % uint64(most))
+	}
+	return when
 }
 
 func simSwap(clock uintptr) (previous uintptr) {
@@ -61,6 +104,9 @@ var simSwapClock = simSwap
 
 //go:linkname simOffsets muster/cmd/internal/simulation/overlay.offsets
 var simOffsets = &[1 << 10]int64{}
+
+//go:linkname simDelays muster/cmd/internal/simulation/overlay.delays
+var simDelays = &[1 << 10]int64{}
 `
 
 func main() {
