@@ -211,6 +211,7 @@ feature/federation/sipfederation -> feature/contacts/roster/state: rosters decid
 feature/federation/sipfederation -> feature/contacts/blocking/reach: blocked watchers see the user offline
 feature/federation/sipfederation/state -> feature/contacts/roster/state: a migrated user's roster mirrors those of its contacts
 feature/federation/remote -> feature/messaging/message/state: the outbound queue is in the message log
+feature/federation/remote -> feature/peering/move/state: the outbound queue skips what a move has copied
 feature/federation/remote -> feature/contacts/roster/state: remote users subscribe, too
 feature/federation/remote -> feature/contacts/blocking/reach: walls and lists apply to their subscription requests
 `)

@@ -3,6 +3,7 @@ package remote
 import (
 	"muster/feature/messaging/authorship"
 	message "muster/feature/messaging/message/state"
+	move "muster/feature/peering/move/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -17,6 +18,12 @@ import (
 func queueChangesOwner(r fsm.Reader, name string) bool {
 	_, renaming := user.PendingRename(r, name)
 	return renaming || user.Departing(r, name)
+}
+
+// copiedByMove reports whether the peer already has an offline message of an account that has moved there. The move
+// removes such messages before it ends, but this node's message log may be behind its control log.
+func copiedByMove(r fsm.Reader, m *message.Message) bool {
+	return !m.ForPeer && m.Number <= move.Finished(r, m.To).GetForwarded()
 }
 
 func (f *Feature) bind(to jid.JID) router.Binding {
