@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -143,19 +144,40 @@ func (g *Group) isMostAdvanced(candidate uint32, term uint64, end logEnd) bool {
 		return decodeStatus(g.Call(ctx, node, "status", nil))
 	}
 	own, err := status(candidate)
-	members := slices.Concat(own.Voters, own.NonVoters)
-	for _, m := range g.members() {
-		if !slices.Contains(members, m.ID) {
-			members = append(members, m.ID)
-		}
-	}
-	return err == nil && !slices.ContainsFunc(members, func(node uint32) bool {
+	members := slices.Concat(own.Voters, own.NonVoters, g.lastKnownMembers())
+	slices.Sort(members)
+	return err == nil && !slices.ContainsFunc(slices.Compact(members), func(node uint32) bool {
 		if node == candidate {
 			return false
 		}
 		s, err := status(node)
-		return err != nil || end.isBehind(logEnd{s.LastTerm, s.LastLog}) || s.Term >= term && s.Role != roles[raft.Follower]
+		return err != nil || end.isBehind(s.end()) || s.Term >= term && s.Role != roles[raft.Follower]
 	})
+}
+
+// lastKnownMembers does not use the node table of an emptied control log, which is empty or from any earlier time.
+func (g *Group) lastKnownMembers() []uint32 {
+	ids := []uint32{g.cfg.NodeID}
+	if cmp.Or(g.cfg.Control, g).emptied.Load() && len(g.cfg.FormerMembers) > 0 {
+		for _, p := range g.cfg.FormerMembers {
+			ids = append(ids, p.ID)
+		}
+		return ids
+	}
+	for _, m := range g.members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+func (s Status) end() logEnd { return logEnd{s.LastTerm, s.LastLog} }
+
+// stayFollower keeps an emptied node without a leader from starting elections. If its part of the log lists it as the
+// only voter, each one would raise the term before candidacyGuard ends it.
+func (g *Group) stayFollower() {
+	if g.emptied.Load() && g.LeaderContact() > g.cfg.Timing.Heartbeat/3 {
+		g.offer(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(""), Term: g.raft.CurrentTerm()})
+	}
 }
 
 func decodeStatus(reply []byte, err error) (Status, error) {

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"muster/replication/pki"
 )
 
 // wipe stops the node and discards its log and its state.
@@ -159,7 +162,7 @@ func TestEmptiedFounderDoesNotElectItself(t *testing.T) {
 			n.stop()
 			n.start()
 			time.Sleep(10 * time.Second)
-			if s := n.Status(); !slices.Equal(s.Voters, []uint32{1}) || s.Role == "leader" || !s.Abstains {
+			if s := n.Status(); !slices.Equal(s.Voters, []uint32{1}) || s.Role != "follower" || !s.Abstains || s.Term > c.nodes[2].raft.CurrentTerm() {
 				t.Fatalf("%+v", s)
 			}
 		}
@@ -258,10 +261,89 @@ func TestIntactVoters(t *testing.T) {
 		{"two of four", of(4, up(2), up(3), Status{}), []uint32{2, 3}, false},
 		{"the missing node may have been promoted", of(2, up(2), Status{}), []uint32{2}, false},
 		{"the other of two", of(2, up(2)), []uint32{2}, true},
+		{"the other of two knows of more voters", of(5, up(2)), []uint32{2}, false},
 		{"nobody", of(2, Status{}), nil, false},
 	} {
 		if intact, enough := intactVoters(tt.others); !slices.Equal(intact, tt.intact) || enough != tt.enough {
 			t.Errorf("%s: %v, %v", tt.name, intact, enough)
+		}
+	}
+}
+
+// TestEmptiedNodesWaitForMembersTheyKnew: only node 4 has the record, and the outdated node 3 has never heard of it.
+func TestEmptiedNodesWaitForMembersTheyKnew(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{DeadVoter: 5 * time.Second})
+		lead, old := c.makeLeader(1), c.table()
+		lead.must("a", "old")
+		time.Sleep(time.Second)
+		c.nodes[3].stop()
+		c.add(4)
+		time.Sleep(20 * time.Second)
+		lead.must("a", "acknowledged")
+		time.Sleep(time.Second)
+		c.stop()
+		c.adjust = func(cfg *Config) {
+			cfg.Members = func() []Member {
+				if cfg.Machine.Applied() == 0 {
+					return nil
+				}
+				return old
+			}
+			cfg.FormerMembers = []pki.Peer{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}
+		}
+		c.nodes[1].wipe()
+		c.nodes[2].wipe()
+		for id := uint32(1); id <= 3; id++ {
+			c.nodes[id].start()
+		}
+		c.expectNoLeader()
+		c.adjust = func(*Config) {}
+		c.nodes[4].start()
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+// TestPartialNodeTableBlocksNoElection: the copy of the log ends where the node table lists a node that was removed later.
+func TestPartialNodeTableBlocksNoElection(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, Timing{})
+		for i := range 3 * maxAppend {
+			c.nodes[1].must("k", fmt.Sprint(i))
+		}
+		c.add(2)
+		c.makeLeader(1).must("a", "acknowledged")
+		time.Sleep(time.Second)
+		n := c.nodes[2]
+		n.wipe()
+		c.adjust = func(cfg *Config) {
+			cfg.FormerMembers = []pki.Peer{{ID: 1}}
+			cfg.Members = func() []Member { return append(c.table(), Member{ID: 9}) }
+		}
+		isolate := sync.OnceFunc(func() { c.isolate(2, true) })
+		n.wrapLog = func(l raft.LogStore) raft.LogStore { return afterStore{l, isolate} }
+		n.start()
+		time.Sleep(15 * time.Second)
+		c.isolate(2, false)
+		c.expectEverywhere("a", "acknowledged")
+	})
+}
+
+func TestRefillSeesACommitWithoutTheOtherNode(t *testing.T) {
+	r := &Recovery{dir: t.TempDir()}
+	if err := os.MkdirAll(LogDir(r.dir, ControlLog), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	err := withLog(r.dir, ControlLog, func(g *guardedLog, _, _ uint64) error {
+		return g.StoreLogs([]*raft.Log{{Index: 1, Term: 2, Data: emptyRecord},
+			{Index: 2, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(soleVoter(1))}})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for other, want := range map[logEnd]bool{{2, 1}: true, {1, 5}: true, {2, 2}: false} {
+		if got := r.committedAlone(ControlLog, Status{Node: 2, LastTerm: other.Term, LastLog: other.Index}); got != want {
+			t.Errorf("the other node's log ends at %v: %v", other, got)
 		}
 	}
 }

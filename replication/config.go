@@ -67,6 +67,14 @@ type Config struct {
 	// rejects the proposal. If nil, entries keep their Time, or get the local time.
 	Now func() (time.Time, error)
 
+	// FormerMembers are the nodes that this one knew when it joined, or when it last discarded a log.
+	FormerMembers []pki.Peer
+	// Control is the log whose state holds the node table; nil if it is this one.
+	Control *Group
+
+	// Patience returns the factor by which a CPU shortage extends a follower's Raft timeouts; at least 1. It may be nil.
+	Patience func() int
+
 	// Exit terminates the process with ExitStatus or RestartStatus. The reason is logged first. If nil, os.Exit is used.
 	Exit func(status int, reason string)
 	// OnUnhealthy is called with the reason when this node becomes unhealthy, and with "" when it recovers.

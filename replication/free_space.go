@@ -52,8 +52,11 @@ const timeoutFactor = 2
 // An election takes several writes: candidate and voter each store a term and a vote.
 const electionWrites = 8
 
-// adjustTimeouts extends or restores the Raft heartbeat and election timeouts. They are extended for a slow disk, and
-// while a sole voter checks with its peers at startup that its log was not rolled back.
+// maxPatience limits Config.Patience, because a failed election is repeated only after its timeout.
+const maxPatience = 4
+
+// adjustTimeouts extends or restores the Raft heartbeat and election timeouts. They are extended for a slow disk or a CPU
+// shortage, and while a sole voter checks with its peers at startup that its log was not rolled back.
 func (g *Group) adjustTimeouts() error {
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
@@ -62,6 +65,10 @@ func (g *Group) adjustTimeouts() error {
 	// A leader keeps the normal timeouts, because the Raft library derives its heartbeat interval from them.
 	if write := g.SlowDisk(); write > 0 && g.raft.State() != raft.Leader {
 		heartbeat, election = timeoutFactor*t.Heartbeat, max(timeoutFactor*t.Election, electionWrites*write.Round(SlowWrite))
+	}
+	if g.cfg.Patience != nil && g.raft.State() != raft.Leader {
+		factor := time.Duration(min(g.cfg.Patience(), maxPatience))
+		heartbeat, election = max(heartbeat, factor*t.Heartbeat), max(election, factor*t.Election)
 	}
 	if g.awaitingWatermarks.Load() {
 		heartbeat, election = max(heartbeat, soleVoterWait), max(election, soleVoterWait)

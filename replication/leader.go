@@ -33,6 +33,7 @@ func (g *Group) watchLeadership() {
 		if err := g.adjustTimeouts(); err != nil {
 			g.cfg.Logger.Warn("patience_not_set", "log", g.cfg.Name, "err", err)
 		}
+		g.stayFollower()
 		g.refreshLeadership()
 	}
 }

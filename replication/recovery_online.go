@@ -58,7 +58,7 @@ type survivingLog struct {
 	Marks  map[uint32]logEnd
 }
 
-func (l survivingLog) end() logEnd { return logEnd{l.Status.LastTerm, l.Status.LastLog} }
+func (l survivingLog) end() logEnd { return l.Status.end() }
 
 func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
 	k := r.gatekeeper

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -67,6 +68,9 @@ func (r *Recovery) awaitOthers(ctx context.Context, m *mesh.Mesh, name string) e
 		}
 		wg.Wait()
 		intact, enough := intactVoters(all)
+		if enough && len(all) == 1 && r.committedAlone(name, all[0]) {
+			intact, enough = nil, false
+		}
 		if enough {
 			return nil
 		}
@@ -81,6 +85,25 @@ func (r *Recovery) awaitOthers(ctx context.Context, m *mesh.Mesh, name string) e
 	}
 }
 
+// committedAlone reports whether this node's log shows that it went on without the other node of a pair, which may still
+// list itself as a voter. Damaged records show nothing.
+func (r *Recovery) committedAlone(name string, other Status) (alone bool) {
+	_ = withLog(r.dir, name, func(g *guardedLog, last, _ uint64) error {
+		first, err := g.FirstIndex()
+		alone = err == nil && first > other.LastLog+1
+		for i := max(first, other.Applied+1); i <= last && !alone; i++ {
+			var l raft.Log
+			if g.read(i, &l) == nil && l.Type == raft.LogConfiguration && other.end().isBehind(logEnd{l.Term, i}) {
+				alone = !slices.ContainsFunc(raft.DecodeConfiguration(l.Data).Servers, func(s raft.Server) bool {
+					return nodeOf(s.ID) == other.Node && s.Suffrage == raft.Voter
+				})
+			}
+		}
+		return nil
+	})
+	return alone
+}
+
 func refillRefusal(n cluster.Node, why string) error {
 	return fault.New(fault.NotAllowed, "cluster.refill", n.Name, why+". If the other nodes are lost, use muster cluster recover")
 }
@@ -91,7 +114,7 @@ func intactVoters(all []Status) (intact []uint32, enough bool) {
 	var term uint64
 	var newest Status
 	for _, s := range all {
-		if term = max(term, s.Term); (logEnd{newest.LastTerm, newest.LastLog}).isBehind(logEnd{s.LastTerm, s.LastLog}) {
+		if term = max(term, s.Term); newest.end().isBehind(s.end()) {
 			newest = s
 		}
 	}
@@ -100,5 +123,5 @@ func intactVoters(all []Status) (intact []uint32, enough bool) {
 			intact = append(intact, s.Node)
 		}
 	}
-	return intact, 2*len(intact) > len(newest.Voters) || len(all) == 1 && len(intact) == 1
+	return intact, 2*len(intact) > len(newest.Voters) || len(all) == 1 && len(intact) == 1 && len(newest.Voters) <= 2
 }

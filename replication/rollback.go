@@ -73,7 +73,7 @@ func (g *Group) checkRollback(h *NodeHealth, mark logEnd) {
 		// therefore diverged, which is reported as a rollback below.
 	case h.Node == g.Leader() && s.Role == roles[raft.Leader] && g.hasLeaderContact():
 		g.cfg.Logger.Error("records_lost", "log", g.cfg.Name, "from", s.LastLog+1, "to", mark.Index, "leader", h.Node)
-		g.watermarks.acceptLoss(logEnd{s.LastTerm, s.LastLog})
+		g.watermarks.acceptLoss(s.end())
 		return
 	}
 	g.reportRollback(Rollback{Node: h.Node, Had: mark.Index, Has: s.LastLog, Since: time.Now()})
@@ -178,12 +178,8 @@ func (t rollbackGuard) AppendEntries(id raft.ServerID, target raft.ServerAddress
 		}
 		return nil
 	}
-	end := logEnd{req.PrevLogTerm, req.PrevLogEntry}
-	if n := len(req.Entries); n > 0 {
-		end = logEnd{req.Entries[n-1].Term, req.Entries[n-1].Index}
-	}
-	if end.Index = min(end.Index, req.LeaderCommitIndex); end.Index > 0 {
-		t.g.watermarks.advance(node, end)
+	if p := positionOf(req); min(p.last, p.commit) > 0 {
+		t.g.watermarks.advance(node, logEnd{p.lastTerm, min(p.last, p.commit)})
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ const (
 	SlowWrite  = 500 * time.Millisecond
 	slowWrites = 3
 	slowHold   = 30 * time.Second
+	latestFor  = 10 * time.Second // age up to which LatestWrite reports a write
 )
 
 // diskSpeed detects a slow disk from its recent write latencies.
@@ -52,7 +53,7 @@ func (g *Group) LatestWrite() time.Duration {
 	s := &g.watch.speed
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.last) > 10*time.Second {
+	if time.Since(s.last) > latestFor {
 		return 0
 	}
 	return s.latest
