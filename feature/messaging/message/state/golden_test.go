@@ -31,7 +31,7 @@ func TestGolden(t *testing.T) {
 		goldentest.Record(state.SessionEntry(state.Session{ID: 77, User: alice.String(), Resource: "phone", Key: []byte("key"), Base: 2, Node: 1, Incarnation: 5,
 			Timeout: 5 * time.Minute, Published: 3, Presence: []byte("<presence/>"), Marks: map[string]string{"carbons": "yes", "interested": "1"}},
 			[]string{"carbons", "interested"})),
-		goldentest.Record(state.ClaimEntry(77, alice.String(), []byte("key"), 2, 9)),
+		goldentest.Record(state.ClaimEntry(&state.Claim{Session: 77, User: alice.String(), Key: []byte("key"), Node: 2, Incarnation: 9})),
 		goldentest.Record(log.New(log.MessageAck, &messagepb.Taken{ // as earlier builds wrote it
 			Inboxes:  []*messagepb.Inbox{{Owner: alice.String(), Numbers: []uint64{second}}, {Owner: bob.String(), Numbers: []uint64{second >> 1}}},
 			Progress: []*messagepb.Progress{{Session: 77, Confirmed: 4, Cursor: second}}})),

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"crypto/subtle"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -34,6 +33,8 @@ type Session struct {
 	Presence       []byte        // the last one, canonical; nil: not available
 	Marks          map[string]string
 	Time           time.Time // of this state
+	Requested      int64     // of the latest Claim
+	Began          uint64    // for SessionEntry: the message number at which the session became resumable; 0: unknown
 }
 
 // Step is how far a session has come.
@@ -56,18 +57,11 @@ type Progress struct {
 // SessionEntry records a session, or its new state. keys are the names of the marks in their order.
 func SessionEntry(s Session, keys []string) *log.Entry {
 	body := &messagepb.Session{Id: s.ID, User: s.User, Resource: fsm.Text(s.Resource), Key: s.Key, Base: s.Base, Node: s.Node,
-		Incarnation: s.Incarnation, Timeout: uint32(s.Timeout / time.Second), Claims: s.Claims, Published: s.Published, Presence: s.Presence}
+		Incarnation: s.Incarnation, Timeout: uint32(s.Timeout / time.Second), Claims: s.Claims, Published: s.Published, Presence: s.Presence, Began: s.Began}
 	for _, k := range keys {
 		body.Marks = append(body.Marks, &messagepb.Mark{Key: fsm.Text(k), Value: fsm.Text(s.Marks[k])})
 	}
 	return log.New(log.SessionPut, body)
-}
-
-// ClaimEntry moves a session to a node, where its input is numbered on from what
-// is on record then: what the log has not got by now of earlier claims, it takes
-// no more. Faults: NotFound if there is no such session of that user with that key.
-func ClaimEntry(session uint64, user string, key []byte, node uint32, incarnation uint64) *log.Entry {
-	return log.New(log.SessionClaim, &messagepb.Claim{Session: session, User: user, Key: key, Node: node, Incarnation: incarnation})
 }
 
 // SessionByID returns a recorded session and how far it has come.
@@ -99,7 +93,7 @@ func Recorded(r fsm.Reader, id uint64) bool {
 func session(row *messagepb.Session) Session {
 	s := Session{ID: row.Id, User: row.User, Resource: row.Resource, Key: row.Key, Base: row.Base, Node: row.Node,
 		Incarnation: row.Incarnation, Timeout: time.Duration(row.Timeout) * time.Second, Claims: row.Claims, Published: row.Published,
-		Presence: row.Presence, Marks: map[string]string{}, Time: time.Unix(0, row.Time).UTC()}
+		Presence: row.Presence, Marks: map[string]string{}, Time: time.Unix(0, row.Time).UTC(), Requested: row.Requested}
 	for _, m := range row.Marks {
 		s.Marks[m.Key] = m.Value
 	}
@@ -146,7 +140,7 @@ func Idle(r fsm.Reader, limit int) []Ended {
 	var out []Ended
 	r.Scan(inputs, nil, nil, func(k, _ []byte) bool {
 		id := numberOf(k)
-		if _, recorded := r.Get(Sessions, k); !recorded && progressOf(r, id).isOld(r.Index()) {
+		if _, recorded := r.Get(Sessions, k); !recorded && progressOf(r, id).isOld(r.Index()) && !isForgotten(r, id) {
 			out = append(out, Ended{id, AnyClaim})
 		}
 		return len(out) < limit
@@ -181,31 +175,14 @@ func putSession(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.TooLarge, "session.put", body.User, "the session's state is too large")
 	}
 	var have messagepb.Session
-	if fsm.Load(tx, Sessions, numberKey(body.Id), &have) && have.Claims > body.Claims {
+	switch exists := fsm.Load(tx, Sessions, numberKey(body.Id), &have); {
+	case exists && have.Claims > body.Claims:
 		return fault.New(fault.Stale, "session.put", body.User, "the session is at another node")
+	case !exists && mayBeForgotten(tx, &body):
+		return fault.New(fault.Stale, "session.put", body.User, "the session has ended")
 	}
-	body.Time = tx.Time().UnixNano()
+	body.Time, body.Requested, body.Began = tx.Time().UnixNano(), have.Requested, 0
 	tx.Save(Sessions, numberKey(body.Id), &body)
-	return nil
-}
-
-func claim(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body messagepb.Claim
-		row  messagepb.Session
-	)
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if !fsm.Load(tx, Sessions, numberKey(body.Session), &row) || row.User != body.User || subtle.ConstantTimeCompare(row.Key, body.Key) != 1 {
-		return fault.New(fault.NotFound, "session.claim", body.User, "there is no such session")
-	}
-	row.Node, row.Incarnation, row.Time = body.Node, body.Incarnation, tx.Time().UnixNano()
-	row.Claims++
-	tx.Save(Sessions, numberKey(body.Session), &row)
-	p := progressOf(tx, body.Session)
-	p.claims = row.Claims
-	p.save(tx, body.Session)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/log"
@@ -66,9 +67,9 @@ func TestSessionRefused(t *testing.T) {
 		{"no key", change(func(s *state.Session) { s.Key = nil }), fault.BadRequest},
 		{"long key", change(func(s *state.Session) { s.Key = make([]byte, state.MaxSessionKey+1) }), fault.BadRequest},
 		{"large", change(func(s *state.Session) { s.Marks["a"] = strings.Repeat("x", state.MaxSessionBytes) }), fault.TooLarge},
-		{"claim of an unknown session", state.ClaimEntry(8, alice, []byte("key"), 2, 1), fault.NotFound},
-		{"claim for another user", state.ClaimEntry(7, bob, []byte("key"), 2, 1), fault.NotFound},
-		{"claim with another key", state.ClaimEntry(7, alice, []byte("kex"), 2, 1), fault.NotFound},
+		{"claim of an unknown session", state.ClaimEntry(&state.Claim{Session: 8, User: alice, Key: []byte("key"), Node: 2, Incarnation: 1}), fault.NotFound},
+		{"claim for another user", state.ClaimEntry(&state.Claim{Session: 7, User: bob, Key: []byte("key"), Node: 2, Incarnation: 1}), fault.NotFound},
+		{"claim with another key", state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("kex"), Node: 2, Incarnation: 1}), fault.NotFound},
 		{"garbage", &log.Entry{Kind: log.SessionPut, Body: []byte{0xff}}, fault.BadRequest},
 		{"garbage to claim", &log.Entry{Kind: log.SessionClaim, Body: []byte{0xff}}, fault.BadRequest},
 		{"too many steps", state.TakenEntry(nil, make([]state.Step, 1<<14+1)), fault.TooLarge},
@@ -85,7 +86,7 @@ func TestSessionRefused(t *testing.T) {
 // TestClaim: whoever had the session before cannot change its record any more.
 func TestClaim(t *testing.T) {
 	r := newRig(t)
-	r.Must(record(phone()), state.ClaimEntry(7, alice, []byte("key"), 2, 9))
+	r.Must(record(phone()), state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 2, Incarnation: 9}))
 	got, _, _ := state.SessionByID(r.M, 7)
 	if got.Node != 2 || got.Incarnation != 9 || got.Claims != 1 || !got.Time.Equal(fsmtest.Start.Add(2*time.Second)) || got.Resource != "phone" {
 		t.Errorf("the claimed session is %+v", got)
@@ -93,7 +94,7 @@ func TestClaim(t *testing.T) {
 	r.Refused(record(phone()), fault.Stale)
 	mine := phone()
 	mine.Claims, mine.Node = 1, 2
-	r.Must(record(mine), state.ClaimEntry(7, alice, []byte("key"), 1, 10))
+	r.Must(record(mine), state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 1, Incarnation: 10}))
 	r.Refused(record(mine), fault.Stale)
 }
 
@@ -103,7 +104,7 @@ func TestFence(t *testing.T) {
 	r := newRig(t)
 	r.Must(record(phone()))
 	first, _ := r.put(state.Put{Session: 7, Input: 4})
-	r.Must(state.ClaimEntry(7, alice, []byte("key"), 2, 9))
+	r.Must(state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 2, Incarnation: 9}))
 	late := func(claims uint64) *log.Entry {
 		return state.PutEntry(usual(state.Put{Session: 7, Input: 6, Claims: claims}))
 	}
@@ -254,7 +255,7 @@ func TestRefusals(t *testing.T) {
 	want("after a message was confirmed", "a", "b", "c")
 	step(state.Step{Session: 7, Told: true, Refusals: text("c", "d")})
 	want("after two were confirmed", "c", "d")
-	r.Must(state.ClaimEntry(7, alice, []byte("key"), 2, 9))
+	r.Must(state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 2, Incarnation: 9}))
 	step(state.Step{Session: 7, Told: true})
 	want("after word of the earlier node", "c", "d")
 	large := strings.Repeat("x", 30<<10)
@@ -270,4 +271,59 @@ func TestRefusals(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 	r.Verify()
+}
+
+func newestRig(t *testing.T) *rig {
+	r := &rig{fsmtest.NewMessage(t, state.Module(), cluster.MessageModule())}
+	for v := r.M.Version() + 1; v <= log.NewestVersion; v++ {
+		r.Must(cluster.MessageVersionEntry(v))
+	}
+	return r
+}
+
+func TestClaimsAreOrdered(t *testing.T) {
+	r := newestRig(t)
+	request := func(node uint32, requested, after int64) *log.Entry {
+		return state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: node, Incarnation: 9, Requested: requested, After: after})
+	}
+	want := func(what string, node uint32, claims uint64) {
+		t.Helper()
+		if got, _, _ := state.SessionByID(r.M, 7); got.Node != node || got.Claims != claims || state.Claims(r.M, 7) != claims {
+			t.Errorf("%s: %+v", what, got)
+		}
+	}
+	mine := phone()
+	mine.Claims, mine.Node, mine.Incarnation = 1, 2, 9
+	r.Must(record(phone()), request(2, 100, 0), record(mine), request(2, 100, 0))
+	want("repeated request", 2, 1)
+	r.Refused(request(3, 99, 0), fault.Gone)
+	r.Must(request(3, 101, 0))
+	want("later concurrent request", 3, 2)
+	r.Refused(request(2, 100, 0), fault.Gone)
+	r.Refused(request(2, 200, -1), fault.Gone)
+	r.Must(request(3, 101, -1), request(1, 50, 101))
+	want("request at a node whose clock is behind", 1, 3)
+	local := &state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 1, Requested: 300, After: 50, Local: true, Claims: 2}
+	r.Refused(state.ClaimEntry(local), fault.Gone)
+	local.Claims = 3
+	r.Must(state.ClaimEntry(local))
+	r.Refused(request(2, 299, 50), fault.Gone)
+	want("later local resumption", 1, 3)
+}
+
+func TestForgottenRecordNeverReturns(t *testing.T) {
+	r := newestRig(t)
+	late := phone()
+	late.Began = state.Last(r.M)
+	claimed := late
+	claimed.ID, claimed.Claims = 8, 1
+	r.Refused(record(claimed), fault.Stale)
+	r.Must(record(late), state.ForgetEntry(state.Ended{Session: 7}))
+	r.Refused(record(late), fault.Stale)
+
+	r.M.Skip(r.M.Applied() + 1<<15)
+	r.Must(state.ForgetEntry(state.Ended{Session: 9}))
+	r.Refused(record(late), fault.Stale)
+	late.Began = state.Last(r.M)
+	r.Must(record(late)) // so its tombstone has expired
 }

@@ -56,7 +56,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Inboxes, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: put, log.MessageAck: taken, log.SessionDelete: forget,
 			log.MessageTrim: trim, log.MessageEndHold: endHold, log.MessagePurge: purge, log.MessageRename: rename, log.MessageMove: move,
 			log.SessionPut: putSession, log.SessionClaim: claim, log.MessageFence: applyFence},
@@ -471,12 +471,15 @@ func forget(tx *fsm.Tx, e *log.Entry) error {
 		tx.Delete(Sessions, numberKey(s))
 		tx.Delete(refusals, numberKey(s))
 		switch _, known := tx.Get(inputs, numberKey(s)); {
+		case tx.Version() >= claimsSince && claims != AnyClaim:
+			tx.Put(forgotten, numberKey(s), nil)
 		case !known:
+			continue
 		case p.isOld(tx.Index()):
 			tx.Delete(inputs, numberKey(s))
-		default:
-			tx.Insert(endedTable, binary.BigEndian.AppendUint32(numberKey(tx.Number()), uint32(i)), numberKey(s))
+			continue
 		}
+		tx.Insert(endedTable, binary.BigEndian.AppendUint32(numberKey(tx.Number()), uint32(i)), numberKey(s))
 	}
 	forgetInputs(tx, 2*len(body.Sessions))
 	return nil
@@ -498,5 +501,8 @@ func forgetInputs(tx *fsm.Tx, limit int) {
 	for i := range keys {
 		tx.Delete(endedTable, keys[i])
 		tx.Delete(inputs, ids[i])
+		if tx.Version() >= claimsSince {
+			tx.Delete(forgotten, ids[i])
+		}
 	}
 }

@@ -603,8 +603,10 @@ type Session struct {
 	Published     uint64                 `protobuf:"varint,9,opt,name=published,proto3" json:"published,omitempty"` // presence changes
 	Presence      []byte                 `protobuf:"bytes,10,opt,name=presence,proto3" json:"presence,omitempty"`   // the last one; empty: not available
 	Marks         []*Mark                `protobuf:"bytes,11,rep,name=marks,proto3" json:"marks,omitempty"`
-	Claims        uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"` // how often it was resumed at another node
-	Time          int64                  `protobuf:"fixed64,12,opt,name=time,proto3" json:"time,omitempty"`    // of this state, Unix nanoseconds; in rows only
+	Claims        uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"`        // how often it was resumed at another node
+	Time          int64                  `protobuf:"fixed64,12,opt,name=time,proto3" json:"time,omitempty"`           // of this state, Unix nanoseconds; in rows only
+	Requested     int64                  `protobuf:"fixed64,14,opt,name=requested,proto3" json:"requested,omitempty"` // of the latest Claim; in rows only, since cluster version 7
+	Began         uint64                 `protobuf:"varint,15,opt,name=began,proto3" json:"began,omitempty"`          // message number at which the session became resumable; in entries only, since cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -730,6 +732,20 @@ func (x *Session) GetTime() int64 {
 	return 0
 }
 
+func (x *Session) GetRequested() int64 {
+	if x != nil {
+		return x.Requested
+	}
+	return 0
+}
+
+func (x *Session) GetBegan() uint64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
 // Refusals is what a session's client may not have of errors for its messages.
 type Refusals struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -834,6 +850,10 @@ type Claim struct {
 	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	Node          uint32                 `protobuf:"varint,4,opt,name=node,proto3" json:"node,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Requested     int64                  `protobuf:"fixed64,6,opt,name=requested,proto3" json:"requested,omitempty"` // when the node received the client's request, Unix nanoseconds; 0: unknown
+	After         int64                  `protobuf:"fixed64,7,opt,name=after,proto3" json:"after,omitempty"`         // the session's requested at that time, as far as the node knew; -1: only complete a repetition
+	Local         bool                   `protobuf:"varint,8,opt,name=local,proto3" json:"local,omitempty"`          // the node has the session under the following claim, and only records requested
+	Claims        uint64                 `protobuf:"varint,9,opt,name=claims,proto3" json:"claims,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +919,34 @@ func (x *Claim) GetNode() uint32 {
 func (x *Claim) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *Claim) GetRequested() int64 {
+	if x != nil {
+		return x.Requested
+	}
+	return 0
+}
+
+func (x *Claim) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Claim) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+func (x *Claim) GetClaims() uint64 {
+	if x != nil {
+		return x.Claims
 	}
 	return 0
 }
@@ -1982,7 +2030,7 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x06cursor\x18\x03 \x01(\x04R\x06cursor\x12\x16\n" +
 	"\x06claims\x18\x04 \x01(\x04R\x06claims\x12\x12\n" +
 	"\x04told\x18\x05 \x01(\bR\x04told\x12\x1a\n" +
-	"\brefusals\x18\x06 \x03(\fR\brefusals\"\xd9\x02\n" +
+	"\brefusals\x18\x06 \x03(\fR\brefusals\"\x8d\x03\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -1997,18 +2045,24 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	" \x01(\fR\bpresence\x122\n" +
 	"\x05marks\x18\v \x03(\v2\x1c.muster.feature.message.MarkR\x05marks\x12\x16\n" +
 	"\x06claims\x18\r \x01(\x04R\x06claims\x12\x12\n" +
-	"\x04time\x18\f \x01(\x10R\x04time\"\x1c\n" +
+	"\x04time\x18\f \x01(\x10R\x04time\x12\x1c\n" +
+	"\trequested\x18\x0e \x01(\x10R\trequested\x12\x14\n" +
+	"\x05began\x18\x0f \x01(\x04R\x05began\"\x1c\n" +
 	"\bRefusals\x12\x10\n" +
 	"\x03xml\x18\x01 \x03(\fR\x03xml\".\n" +
 	"\x04Mark\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"}\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xdf\x01\n" +
 	"\x05Claim\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\"i\n" +
+	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x1c\n" +
+	"\trequested\x18\x06 \x01(\x10R\trequested\x12\x14\n" +
+	"\x05after\x18\a \x01(\x10R\x05after\x12\x14\n" +
+	"\x05local\x18\b \x01(\bR\x05local\x12\x16\n" +
+	"\x06claims\x18\t \x01(\x04R\x06claims\"i\n" +
 	"\x05Inbox\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x18\n" +
 	"\anumbers\x18\x02 \x03(\x04R\anumbers\x12\x18\n" +
