@@ -83,10 +83,17 @@ func (a *Actor) attach(req *attachRequest) {
 	}
 	old := a.attachmentOf(req.Session)
 	switch {
-	case old == nil:
-	case req.Claims < old.claims:
-		a.r.refuseAttach(req, fault.New(fault.Gone, "session.attach", a.user.String(), "the session was resumed at another node"))
+	case old != nil && req.Claims < old.claims:
+		a.r.refuseAttach(req, a.errResumedElsewhere())
 		return
+	case req.Reattached && req.Claims < a.r.sessions.Claims(req.Session):
+		if old != nil {
+			a.supersede(old)
+			a.r.attached.remove(old)
+		}
+		a.r.refuseAttach(req, a.errResumedElsewhere())
+		return
+	case old == nil:
 	case req.Claims > old.claims: // the client has resumed the session through another home node since this actor last saw it; discard the outdated state
 		a.supersede(old)
 		old = nil

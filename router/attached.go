@@ -44,6 +44,7 @@ type Attached struct {
 	current         uint64                 // sequence number of the client stanza being handled, or 0 if there is none
 	input           *stanza.Packet         // the stanza being handled
 	batchIndex      int                    // position of the current message, from 0, among the client's messages that are written to the log together
+	refusal         refusal                // state of the messages being handled that could not be stored
 	alone           bool                   // true if the current message must be the last one in its batch of message log writes
 	early           bool                   // true if the current stanza must be requeued until the client's earlier messages are written to the log
 	done            uint64                 // sequence number of the last client stanza that was completely handled
@@ -214,19 +215,13 @@ func (a *Actor) DeliverUnfiltered(at *Attached, p *stanza.Packet) {
 		at.deliveredDirect.add(p.Number)
 	}
 	switch {
+	case at == a.sender && at.bouncedBy(p):
+		a.bounceInput(at, p)
 	case at.session != nil:
 		at.session.Deliver(p, a.batch())
-	case at == a.sender && at.bouncedBy(p):
-		a.update(at, frame.Item{Op: frame.OpBounce, N: at.current, Packet: p})
 	default:
 		a.update(at, frame.Item{Op: frame.OpDeliver, Packet: p})
 	}
-}
-
-// bouncedBy reports whether p is an error reply to the client message that is being handled. An error for just one
-// recipient of a multicast message (SendCopies) does not count.
-func (at *Attached) bouncedBy(p *stanza.Packet) bool {
-	return p.IsBounce() && at.input != nil && at.input.Kind == stanza.KindMessage && p.From == at.input.To
 }
 
 // ShowPresence sends a session the presence of one resource. The resource belongs to a contact or to the session's own
@@ -286,7 +281,10 @@ func (a *Actor) Reply(p *stanza.Packet) {
 		return
 	}
 	if at := a.sender; at != nil && p.IsBounce() && p.To == at.JID {
-		at.bounces.Add(p) // remember the error until the client acknowledges it, even if the session has detached and Deliver is not called below
+		at.bounces.Add(p)                   // remember the error until the client acknowledges it, even if the session has detached and Deliver is not called below
+		if at.nodeDown && at.bouncedBy(p) { // never released: if the node still runs, the session replays this message and the later ones
+			a.holdInput(at)
+		}
 	}
 	if p.To.Local == a.user.Local && p.To.Domain == a.user.Domain && p.To.Resource != "" && !a.moved {
 		if at := a.SessionByResource(p.To.Resource); at != nil {
@@ -297,9 +295,12 @@ func (a *Actor) Reply(p *stanza.Packet) {
 	a.Route(p)
 }
 
-// ReplyFault replies to a stanza with an error, if one may be sent.
+// ReplyFault replies to a stanza with an error, if one may be sent. A client's message that lacked a quorum may instead
+// be handled again later, so its handler must have had no effect yet.
 func (a *Actor) ReplyFault(p *stanza.Packet, err error) {
-	a.Reply(p.ErrorReply(stanza.FromFault(err)))
+	if !a.postpone(p, err) {
+		a.Reply(p.ErrorReply(stanza.FromFault(err)))
+	}
 }
 
 // remove deletes a session from the actor's session list.

@@ -123,7 +123,7 @@ func (c *Ctx) ProposeMessage(done func(c *Ctx, res fsm.Result), e *log.Entry) {
 	switch {
 	case a.ReadOnly() && !doubt:
 		done(c, fsm.Result{Err: isolatedFault("message.propose", a.user)})
-	case a.overloaded():
+	case a.overloaded() && !doubt:
 		done(c, fsm.Result{Err: errOverloaded(a)})
 	default:
 		a.await(at)

@@ -20,6 +20,7 @@ func (a *Actor) input(e *event) {
 	if e.end != nil && e.end.Elsewhere {
 		at.done = max(at.done, e.end.Done) // skip the queued stanzas that another home node has already handled
 		a.releasePublishHold(at)
+		a.releaseBounces(at, at.refusal.awaited)
 	}
 	if at.held > 0 || len(at.pending) > 0 {
 		at.pending = append(at.pending, *e)
@@ -43,6 +44,9 @@ func (a *Actor) handleInput(e *event) {
 		a.finishInput(at)
 		return
 	}
+	if e.p.Kind == stanza.KindMessage {
+		at.refusal.messages = append(at.refusal.messages, *e)
+	}
 	a.from, a.sender = at.JID, at
 	defer func() {
 		a.sender = nil
@@ -58,6 +62,7 @@ func (a *Actor) handleInput(e *event) {
 
 // finishInput marks the client's current stanza as handled and schedules its acknowledgement.
 func (a *Actor) finishInput(at *Attached) {
+	at.endMessages()
 	if at.current == 0 || at.detached || at.replaced {
 		return
 	}
@@ -128,7 +133,7 @@ func (a *Actor) sendMessage(c *Ctx, p *stanza.Packet) {
 		p.To = a.user
 	}
 	if a.ReadOnly() && c.Session.current > c.Session.sent { // a node isolated from the cluster refuses new messages, but not resent ones: a previous home node may have persisted those
-		a.Reply(p.ErrorReply(stanza.FromFault(isolatedFault("message.send", a.user))))
+		a.ReplyFault(p, isolatedFault("message.send", a.user))
 		return
 	}
 	for _, fn := range a.r.reg.rewrite {

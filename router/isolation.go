@@ -36,6 +36,7 @@ func (r *Router) selfChanged(n cluster.Node) {
 				r.links.Expect(id) // the peers refused connections from this node while it was declared down
 			}
 		}
+		r.sessions.Renew()
 		r.fenced.Store(0)
 		r.leaderless.Store(false) // the rejoin was committed, so the cluster has a leader; resume service without waiting for LeaderContact, because other nodes already route here
 		r.updateIsolation()
@@ -43,13 +44,24 @@ func (r *Router) selfChanged(n cluster.Node) {
 }
 
 // LeaderContact tells the router how long ago (d) this node last heard from the control log's leader. If d exceeds
-// IsolationAfter, the node considers itself isolated. Call it at least twice a second.
+// IsolationTimeout, the node considers itself isolated. Call it at least twice a second.
 func (r *Router) LeaderContact(d time.Duration) {
-	lost := d > IsolationAfter
+	lost := d > r.IsolationTimeout()
 	if r.leaderless.Swap(lost) != lost {
 		r.feed.put(feedItem{call: r.updateIsolation})
 	}
 }
+
+// SetPatience multiplies the timeouts after which the leader and other nodes count as unreachable. The default is 1.
+func (r *Router) SetPatience(factor int) { r.links.SetPatience(factor) }
+
+// IsolationTimeout returns IsolationAfter, extended by SetPatience.
+func (r *Router) IsolationTimeout() time.Duration { return r.links.Patient(IsolationAfter) }
+
+// SetRecovering says whether a message that cannot be stored now is likely to succeed later, here or at another node
+// that will take this node's clients. That is so during an election or an overload, but not in a partition. The router
+// then postpones such messages and keeps its clients.
+func (r *Router) SetRecovering(is bool) { r.recovering.Store(is) }
 
 // updateIsolation enters or leaves isolation. A node is isolated if it has no contact with a leader or has been
 // declared down. It runs on the dispatch goroutine.
@@ -82,7 +94,13 @@ func (r *Router) updateIsolation() {
 // allows. It closes the sessions that began before the isolation, so that their clients try other nodes. A client that
 // then reconnects here evidently cannot reach another node, so its new session stays open.
 func (r *Router) graceOver() {
-	if r.isolated.Load() {
+	switch {
+	case !r.isolated.Load() || r.ctx.Err() != nil:
+	case r.recovering.Load():
+		r.graceMu.Lock()
+		defer r.graceMu.Unlock()
+		r.grace.Reset(max(time.Second, r.live.Duration(settingGrace)-time.Since(r.isolatedSince)))
+	default:
 		r.sessions.EndIsolated()
 	}
 }

@@ -89,7 +89,7 @@ func (r *Router) handleFrame(peer uint32, kind byte, payload []byte) error {
 				r.refuseAttach(req, err)
 			}
 		})
-	case frame.KindInput, frame.KindUndelivered, frame.KindUnbind, frame.KindPublished, frame.KindMore, frame.KindConfirmed:
+	case frame.KindInput, frame.KindUndelivered, frame.KindUnbind, frame.KindPublished, frame.KindMore, frame.KindConfirmed, frame.KindBounced:
 		f, err := frame.ParseInput(kind, payload)
 		if err == nil {
 			r.fromSession(peer, f)

@@ -204,6 +204,8 @@ func (ws *writes) try(batch []*write) (left []*write) {
 		case w.undecided(err), w.joins && len(left) > 0 && left[len(left)-1] == batch[i-1]:
 			left = append(left, w)
 			continue
+		case w.input != 0 && fault.Is(err, fault.Unavailable):
+			res.Err = unwritten{err}
 		}
 		if w.end(res) {
 			woken = w.c.Actor
@@ -266,7 +268,7 @@ func (a *Actor) scheduleInDoubtCheck(at *Attached, input uint64, after time.Dura
 }
 
 func (a *Actor) disconnectInDoubt(at *Attached) {
-	if a.ReadOnly() && at != nil && at.session != nil {
+	if a.ReadOnly() && !a.r.recovering.Load() && at != nil && at.session != nil {
 		at.session.Disconnect()
 		at.session.InDoubtSince(0) // restart the timeout
 	}

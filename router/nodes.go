@@ -173,7 +173,7 @@ func (r *Router) rehome() {
 func (r *Router) Silent() []uint32 {
 	var out []uint32
 	for _, p := range r.links.Peers() {
-		if r.upInLog(p.Node) && time.Since(p.LastReceived) > SilentAfter && r.nodeStarts.age(p.Node) > SilentAfter {
+		if r.upInLog(p.Node) && min(time.Since(p.LastReceived), r.nodeStarts.age(p.Node)) > r.links.Patient(SilentAfter) {
 			out = append(out, p.Node)
 		}
 	}

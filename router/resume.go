@@ -1,11 +1,13 @@
 package router
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
 
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router/frame"
 	"muster/router/presencestore"
 	"muster/router/session"
@@ -16,10 +18,23 @@ import (
 // Recorder persists the session records that other nodes need to resume this node's sessions.
 type Recorder interface {
 	session.Recorder
-	// Claim makes the given node the owner of a persisted session, so that the client can resume there. It runs in the
+	// Claim makes a node the owner of a persisted session, so that the client can resume there. It runs in the
 	// user's actor, as does the done callback, which receives the session's saved state. The error is NotFound if no
-	// session has that ID and key.
-	Claim(c *Ctx, session uint64, key []byte, node uint32, incarnation uint64, done func(s Recorded, err error))
+	// session has that ID and key, and Gone if a later request has overtaken this one.
+	Claim(c *Ctx, q Claim, done func(s Recorded, err error))
+	// Retain records that the client resumes at the node that has the session under that claim number, so that its earlier
+	// requests at other nodes lose. It returns once this node has applied that.
+	Retain(ctx context.Context, user jid.JID, q Claim, claims uint64) error
+}
+
+// Claim is a node's request to own a session. Repeating it changes nothing.
+type Claim struct {
+	Session     uint64
+	Key         []byte
+	Node        uint32
+	Incarnation uint64
+	Requested   int64 // when the node received the client's request, in Unix nanoseconds; 0: unknown
+	After       int64 // Recorded.Requested as the node knew it then, or session.RepeatOnly
 }
 
 // SetRecorder registers the feature that persists sessions. Without one, a session cannot be resumed after its node
@@ -39,7 +54,7 @@ func (a *Actor) resume(req *attachRequest) {
 		return
 	}
 	a.resuming = append(a.resuming, req)
-	rec.Claim(&a.self, req.Session, req.ResumeKey, req.node, req.Incarnation, func(got Recorded, err error) {
+	rec.Claim(&a.self, Claim{req.Session, req.ResumeKey, req.node, req.Incarnation, req.Requested, req.After}, func(got Recorded, err error) {
 		a.resuming = slices.DeleteFunc(a.resuming, func(other *attachRequest) bool { return other == req })
 		if err == nil {
 			err = a.attachClaimed(req, &got)
@@ -65,7 +80,9 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 	if err := a.checkHome(req); err != nil {
 		return err
 	}
-	if old := a.attachmentOf(req.Session); old != nil {
+	if old := a.attachmentOf(req.Session); old != nil && old.isLaterThan(req, got.Claims) {
+		return a.errResumedElsewhere()
+	} else if old != nil {
 		a.replaceBy(old, req, got)
 	}
 	attrs := map[string]string{}
@@ -77,7 +94,11 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 		got.Offered = got.FirstQueued - 1
 	}
 	if a.SessionByResource(got.Resource) != nil {
-		return session.Lapsed{Err: fault.New(fault.NotFound, "session.resume", a.user.String(), "the session cannot be resumed, because the resource has a newer session"), Handled: got.Handled - got.Base}
+		err := fault.New(fault.NotFound, "session.resume", a.user.String(), "the session cannot be resumed, because the resource has a newer session")
+		if len(got.Bounces) > 0 { // the count would acknowledge messages whose errors the client may lack
+			return err
+		}
+		return session.Lapsed{Err: err, Handled: got.Handled - got.Base}
 	}
 	req.Resource, req.ResumeKey, req.Reattached, req.Age = got.Resource, nil, true, presencestore.RecentFor
 	req.Presence, req.Published, req.Attrs, req.Offered = got.Presence, got.Published, got.Attrs, got.Offered
@@ -100,7 +121,7 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 // into the state to restore (the got argument). It copies nothing if the actor has missed an earlier resumption,
 // because the state in memory is then outdated.
 func (a *Actor) replaceBy(old *Attached, req *attachRequest, got *Recorded) {
-	if old.claims+1 == got.Claims {
+	if old.claims+1 >= got.Claims {
 		got.Handled, got.Attrs = max(got.Handled, old.durable), old.attrs.Map() // let the client resend everything after its last persisted message, because replies to those stanzas may have been lost
 		got.Presence, got.Published = old.Presence, old.published
 	}
@@ -109,6 +130,59 @@ func (a *Actor) replaceBy(old *Attached, req *attachRequest, got *Recorded) {
 		return
 	}
 	a.supersede(old)
+}
+
+// isLaterThan reports whether an attachment is from a later claim than a request, or from a later repetition of it.
+func (at *Attached) isLaterThan(req *attachRequest, claims uint64) bool {
+	repeated := at.Node == req.node && at.incarnation == req.Incarnation && int32(at.generation-req.Generation) > 0
+	return at.claims > claims || at.claims == claims && repeated
+}
+
+func (a *Actor) errResumedElsewhere() error {
+	return fault.New(fault.Gone, "session.attach", a.user.String(), "the session was resumed at another node")
+}
+
+// LastResumption returns ResumeRequest.After for a request that arrives now.
+func (r *Router) LastResumption(id uint64) int64 {
+	if r.reg.recorder == nil || r.ctx.Err() != nil {
+		return 0
+	}
+	rec, _ := r.reg.recorder.Lookup(id)
+	return rec.Requested
+}
+
+// Ownership says whether a session that this node remembers is still its own.
+type Ownership uint8
+
+// The results of Router.Retain.
+const (
+	Owned      Ownership = iota
+	Unverified           // this node knows of no later claim, but it is partitioned or cannot write
+	Superseded
+)
+
+// Retain checks a request for a session that this node has, or had, under a claim number. After an error, the client
+// should try again.
+func (r *Router) Retain(ctx context.Context, q ResumeRequest, claims uint64) (Ownership, error) {
+	var err error
+	switch rec := r.reg.recorder; {
+	case rec == nil:
+	case r.isolated.Load() && !r.recovering.Load():
+		err = isolatedFault("session.resume", q.User)
+	case (sessionNode{r}).ClusterVersion() < session.SinceClaimFence:
+		err = rec.Flush(ctx)
+	default:
+		err = rec.Retain(ctx, q.User, Claim{q.ID, q.Key, r.node, r.Incarnation(), q.Requested(), q.After}, claims)
+	}
+	switch {
+	case r.sessions.Claims(q.ID) > claims:
+		return Superseded, nil
+	case err == nil:
+		return Owned, nil
+	case r.recovering.Load():
+		return Unverified, err
+	}
+	return Unverified, nil
 }
 
 // ResumedElsewhere ends c's session here because the client has resumed it at another node. The client's current stanza

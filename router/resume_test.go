@@ -10,6 +10,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/router/stanza"
 )
 
@@ -28,7 +29,12 @@ func (s fakeRecorder) Lookup(uint64) (Recorded, bool) { return Recorded{}, false
 
 func (s fakeRecorder) Confirm(_ Progress, done func()) { go done() }
 
-func (s fakeRecorder) Claim(_ *Ctx, _ uint64, _ []byte, _ uint32, _ uint64, done func(Recorded, error)) {
+func (s fakeRecorder) Has(uint64) bool      { return true }
+func (s fakeRecorder) Claims(uint64) uint64 { return 0 }
+
+func (s fakeRecorder) Retain(context.Context, jid.JID, Claim, uint64) error { return nil }
+
+func (s fakeRecorder) Claim(_ *Ctx, _ Claim, done func(Recorded, error)) {
 	s.rec.Claims = s.claims.Add(1)
 	done(s.rec, nil)
 }

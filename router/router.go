@@ -121,6 +121,7 @@ type Router struct {
 	ended        chan struct{} // closed at the end of Stop
 	leaderless   atomic.Bool   // no contact with the control log's leader for IsolationAfter
 	fenced       atomic.Uint64 // nonzero while the cluster considers this node down; holds the incarnation (number of the start or rejoin) that was declared down
+	recovering   atomic.Bool   // see SetRecovering
 	isolated     atomic.Bool   // true while this node has no contact with the leader or is declared down
 
 	graceMu       sync.Mutex

@@ -100,7 +100,7 @@ func (r *Router) sendUpdate(node uint32, legacy bool, u frame.Update) (unsent []
 func (a *Actor) retain(at *Attached, items []frame.Item) {
 	for _, it := range items {
 		switch p := it.Packet; {
-		case it.Op != frame.OpDeliver && it.Op != frame.OpBounce:
+		case it.Op != frame.OpDeliver && (it.Op != frame.OpBounce || it.M != 0): // the replay of a message repeats an awaited bounce
 		case p.Number != 0:
 			a.redeliverLater(at, p)
 		case len(at.withheld) < MaxMailbox:
@@ -178,6 +178,8 @@ func (r *Router) fromSession(peer uint32, f frame.Input) {
 		home.More()
 	case frame.KindConfirmed:
 		home.Confirmed(f.Packet)
+	case frame.KindBounced:
+		home.Bounced()
 	case frame.KindPublished:
 		home.Published(f.Seq, f.Row)
 	}

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/frame"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -95,6 +96,7 @@ func randomResource() string {
 // Resume continues a saved session on this node, whichever node the client used before. It resends the stanzas that the
 // client has not acknowledged. The error codes are:
 //   - NotFound: there is no such session.
+//   - Gone: a later request has resumed the session.
 //   - Unavailable: no home node was reached before ctx ended, or the session is already resuming or still ending on
 //     this node.
 //   - NoQuorum or another log error: this node could not be recorded as the session's new owner.
@@ -180,6 +182,15 @@ func (n sessionNode) WhyGone(j jid.JID) string {
 
 // Member implements session.Node.
 func (n sessionNode) Member(node uint32) (cluster.Node, bool) { return n.homes.Node(node) }
+
+// ClusterVersion implements session.Node.
+func (n sessionNode) ClusterVersion() log.ClusterVersion {
+	if n.ctx.Err() != nil { // the database may be closed
+		return 0
+	}
+	info, _ := cluster.Get(n.state)
+	return info.Version
+}
 
 // IsIsolated implements session.Node.
 func (n sessionNode) IsIsolated() bool { return n.isolated.Load() }

@@ -28,6 +28,8 @@ var (
 		"Grace period during which the users of a failed node still appear online while their clients reconnect to another node. While logins are queued, the period is extended to at most 5 minutes. 0: the users appear offline immediately.")
 	settingGrace = config.Duration("session.isolation_grace", 30*time.Second, time.Second, time.Hour, config.Cluster,
 		"Time after which a node that has lost contact with the cluster closes its client sessions, so that they reconnect to other nodes.")
+	settingBounce = config.Bool("session.bounce_without_quorum", true, config.Cluster,
+		"Bounce the messages of resumable sessions (XEP-0198) at once on a partitioned node, and after session.isolation_grace on other nodes without a quorum. A client that then resumes elsewhere sends them again. Off: they stay unacknowledged, and no error is sent.").Since(7)
 )
 
 // Fixed limits and timeouts.

@@ -26,6 +26,8 @@ type turns struct {
 	slots     int             // bind slots in use
 	slotQueue []chan struct{} // streams that wait for one
 	resuming  int             // of those, the first so many resume a session
+
+	commitDelay func() time.Duration // Options.CommitDelay
 }
 
 // waiting is a stream that waits for its turn.

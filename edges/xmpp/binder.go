@@ -47,6 +47,12 @@ func (b routerBinder) Resume(ctx context.Context, q router.ResumeRequest) (Sessi
 	return s, at, nil
 }
 
+func (b routerBinder) LastResumption(session uint64) int64 { return b.r.LastResumption(session) }
+
+func (b routerBinder) Retain(ctx context.Context, q router.ResumeRequest, claims uint64) (router.Ownership, error) {
+	return b.r.Retain(ctx, q, claims)
+}
+
 func (b routerBinder) SuspendSessions(ctx context.Context) { b.r.SuspendSessions(ctx) }
 
 func (b routerBinder) StreamFeatures() []byte { return b.r.StreamFeatures() }

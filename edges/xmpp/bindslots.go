@@ -12,8 +12,19 @@ import (
 
 const (
 	bindSlotsPerTurn = 32
-	bindSlotLease    = time.Second // a request that takes longer waits for a failed node or a quorum, and frees its slot
+	bindSlotLease    = time.Second            // a request that takes longer waits for a failed node or a quorum, and frees its slot
+	slowCommit       = 500 * time.Millisecond // beyond it, the number of slots falls in proportion, so that connected users come first
+	minBindSlots     = 2
 )
+
+// slotLimits returns the number of slots for so many turns, and the time after which a request frees its slot.
+func (t *turns) slotLimits(most int) (slots int, lease time.Duration) {
+	delay := slowCommit
+	if t.commitDelay != nil {
+		delay = max(delay, t.commitDelay())
+	}
+	return max(minBindSlots, int(time.Duration(most*bindSlotsPerTurn)*slowCommit/delay)), bindSlotLease * (delay / time.Millisecond) / (slowCommit / time.Millisecond)
+}
 
 // acquireBindSlot gives up the stream's turn and waits until it may bind or resume a session.
 func (st *stream) acquireBindSlot(resuming bool) (release func()) {
@@ -24,8 +35,9 @@ func (st *stream) acquireBindSlot(resuming bool) (release func()) {
 // acquireSlot waits for a bind slot. Resumptions go before new sessions, because their sessions expire.
 // most is the number of turns. release may be called more than once.
 func (t *turns) acquireSlot(most int, resuming bool) (release func()) {
+	slots, _ := t.slotLimits(most)
 	t.mu.Lock()
-	if t.slots < most*bindSlotsPerTurn || t.stopped {
+	if t.slots < slots && len(t.slotQueue) == 0 || t.stopped {
 		t.slots++
 		t.mu.Unlock()
 	} else {
@@ -40,22 +52,22 @@ func (t *turns) acquireSlot(most int, resuming bool) (release func()) {
 		<-granted
 	}
 	free := sync.OnceFunc(func() { t.releaseSlot(most) })
-	lease := time.AfterFunc(bindSlotLease, free)
+	_, limit := t.slotLimits(most)
+	lease := time.AfterFunc(limit, free)
 	return func() {
 		lease.Stop()
 		free()
 	}
 }
 
-// releaseSlot passes a slot to the first stream in the queue.
+// releaseSlot frees a slot, and gives the free ones to the first streams in the queue.
 func (t *turns) releaseSlot(most int) {
+	slots, _ := t.slotLimits(most)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.slotQueue) == 0 {
-		t.slots--
-		return
+	for t.slots--; t.slots < slots && len(t.slotQueue) > 0; t.slots++ {
+		close(t.slotQueue[0])
+		t.slotQueue, t.resuming = t.slotQueue[1:], max(t.resuming-1, 0)
 	}
-	close(t.slotQueue[0])
-	t.slotQueue, t.resuming = t.slotQueue[1:], max(t.resuming-1, 0)
 	t.grant(most)
 }

@@ -2,6 +2,7 @@ package xmpp
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,5 +67,27 @@ func TestResumptionsGetBindSlotsFirst(t *testing.T) {
 		if order != " resume1 resume2 login1 login2" {
 			t.Errorf("order:%s", order)
 		}
+	})
+}
+
+func TestSlowCommitsPaceLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		delay.Store(int64(4 * slowCommit))
+		paced := &turns{commitDelay: func() time.Duration { return time.Duration(delay.Load()) }}
+		granted := make(chan func(), 2*bindSlotsPerTurn)
+		for range cap(granted) {
+			go func() { granted <- paced.acquireSlot(1, false) }()
+		}
+		time.Sleep(3 * bindSlotLease)
+		if len(granted) != bindSlotsPerTurn/4 {
+			t.Errorf("%d slots while commits are slow", len(granted))
+		}
+		delay.Store(0)
+		(<-granted)()
+		if synctest.Wait(); len(granted) != bindSlotsPerTurn {
+			t.Errorf("%d slots once they are fast", len(granted))
+		}
+		paced.stop()
 	})
 }

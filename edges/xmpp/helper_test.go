@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,6 +42,7 @@ var testKey = []byte("a key of the cluster, for tests only")
 
 // fakeRouter stands in for the router: it delivers messages between its own sessions and records the rest.
 type fakeRouter struct {
+	claims    atomic.Uint64
 	onSuspend func()
 	mu        sync.Mutex
 	sessions  map[jid.JID]*fakeSession
@@ -114,6 +116,15 @@ func (r *fakeRouter) StreamFeatures() []byte {
 	return []byte(`<ver xmlns="urn:xmpp:features:rosterver"/>`)
 }
 
+func (r *fakeRouter) LastResumption(uint64) int64 { return 0 }
+
+func (r *fakeRouter) Retain(_ context.Context, _ router.ResumeRequest, claims uint64) (router.Ownership, error) {
+	if r.claims.Load() > claims {
+		return router.Superseded, nil
+	}
+	return router.Owned, nil
+}
+
 func (r *fakeRouter) SuspendSessions(context.Context) {
 	r.mu.Lock()
 	fn := r.onSuspend
@@ -174,6 +185,11 @@ func (s *fakeSession) Record(rec router.Record) {
 }
 
 func (s *fakeSession) Confirm(uint64) {}
+
+func (s *fakeSession) Supersede() {
+	s.moved = true
+	s.Terminate(stanza.StreamConflict, "")
+}
 
 func (s *fakeSession) Moved() bool { return s.moved }
 

@@ -1,10 +1,11 @@
 package xmpp
 
 import (
+	"slices"
 	"sync"
 	"time"
 
-	"muster/internal/jid"
+	"muster/router/stanza"
 )
 
 // maxStale is how many ended sessions' counts are remembered, so that their clients learn what was handled; about 3 MiB.
@@ -14,12 +15,19 @@ const maxStale = 20_000
 type resumables struct {
 	mu    sync.Mutex
 	live  map[string]*session
-	stale map[string]uint32 // what was handled of sessions that have ended
-	order []string          // of stale, the oldest first
+	stale map[string]lastState // of sessions that have ended
+	order []string             // of stale, the oldest first
+}
+
+// lastState is a session's claim number on this node and, once it has ended, its count.
+type lastState struct {
+	claims  uint64
+	handled uint32
+	bounced bool // the count covers a message whose error the client has not acknowledged
 }
 
 func newResumables() *resumables {
-	return &resumables{live: map[string]*session{}, stale: map[string]uint32{}}
+	return &resumables{live: map[string]*session{}, stale: map[string]lastState{}}
 }
 
 // add makes a session resumable. Its mu is held.
@@ -29,35 +37,39 @@ func (r *resumables) add(s *session) {
 	r.live[s.sm.id] = s
 }
 
-// findSession returns the user's session of that id on this node, or else, if it is known, what was handled of one that has ended.
-func (r *run) findSession(id string, user jid.JID) (*session, *uint32) {
-	if _, _, ok := parseResumeID(r.srv.o.Key, id, user); !ok {
-		return nil, nil
+// find returns the session with that ID on this node. If it has ended, there is only its last state.
+func (r *resumables) find(id string) (s *session, last lastState, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.live[id]; s != nil {
+		return s, lastState{claims: s.sm.claims}, true
 	}
-	r.resumable.mu.Lock()
-	defer r.resumable.mu.Unlock()
-	if s := r.resumable.live[id]; s != nil {
-		return s, nil
+	last, known = r.stale[id]
+	return nil, last, known
+}
+
+// remove reports whether sm was the live one. A later claim on this node has the same ID. r.mu is held.
+func (r *resumables) remove(sm *management) bool {
+	s := r.live[sm.id]
+	if s == nil || s.sm != sm {
+		return false
 	}
-	if h, ok := r.resumable.stale[id]; ok {
-		return nil, &h
-	}
-	return nil, nil
+	delete(r.live, sm.id)
+	return true
 }
 
 // expire takes a session that has ended out, and remembers its count. The session's mu is held.
 func (r *resumables) expire(sm *management, handled uint32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.live[sm.id] == nil {
+	if !r.remove(sm) {
 		return
 	}
-	delete(r.live, sm.id)
 	if len(r.order) >= maxStale {
 		delete(r.stale, r.order[0])
 		r.order = r.order[1:]
 	}
-	r.stale[sm.id] = handled
+	r.stale[sm.id] = lastState{sm.claims, handled, slices.ContainsFunc(sm.unacked, (*stanza.Packet).IsBounce)}
 	r.order = append(r.order, sm.id)
 }
 
@@ -65,7 +77,7 @@ func (r *resumables) expire(sm *management, handled uint32) {
 func (r *resumables) forget(sm *management) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.live, sm.id)
+	r.remove(sm)
 }
 
 // all returns the resumable sessions.

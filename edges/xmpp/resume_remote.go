@@ -22,7 +22,6 @@ type comeback struct {
 	st    *stream
 	s     *session
 	q     router.ResumeRequest
-	h     uint32 // what the client has handled
 	until time.Time
 	done  chan struct{} // closed when there is an outcome, unless nobody waits for it
 	left  atomic.Bool   // the outcome is known, or nobody waits for it: whichever comes first
@@ -34,17 +33,12 @@ type comeback struct {
 }
 
 // resumeRecorded goes on with a session that is on record in the cluster: its node is gone, or the client has come
-// to this one. An error says that there is none; handled is what was handled of it, if that is known. A session that
+// to this one. Its results are those of resumeSession. A session that
 // cannot be had now, for want of a majority, may be there all the same: a client that was told that there is none would
 // give up what it keeps for it, so the stream is ended instead, and the client tries again, here or at another node.
-func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []byte) []byte) (handled *uint32, err error) {
-	id, key, ok := parseResumeID(st.run.srv.o.Key, previd, st.user)
-	if !ok {
-		return nil, fault.New(fault.NotFound, "xmpp.resume", st.user.String(), "the resumption ID does not belong to this user")
-	}
+func (st *stream) resumeRecorded(previd string, q router.ResumeRequest, say func(*session, []byte) []byte) (handled *uint32, answered bool) {
 	defer st.acquireBindSlot(true)()
-	c := &comeback{st: st, h: h, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{}), q: router.ResumeRequest{
-		User: st.user, ID: id, Key: key, Handled: h, Transport: st.transport(), Remote: st.remote()}}
+	c := &comeback{st: st, q: q, until: time.Now().Add(st.run.srv.resumeWait), done: make(chan struct{})}
 	go c.run(previd)
 	wait := time.NewTimer(time.Until(c.until))
 	defer wait.Stop()
@@ -53,11 +47,14 @@ func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []b
 	case <-wait.C:
 		if c.left.CompareAndSwap(false, true) {
 			st.notNow()
-			return nil, nil
+			return nil, true
 		}
 		<-c.done
 	}
 	switch {
+	case c.err == nil && st.run.stopping.Load(): // the end of this stream would be the session's
+		c.leave()
+		st.notNow()
 	case c.err == nil:
 		c.begin(say)
 	case isGone(c.err):
@@ -66,11 +63,11 @@ func (st *stream) resumeRecorded(previd string, h uint32, say func(*session, []b
 			n := uint32(c.at.Handled - c.at.Base)
 			handled = &n
 		}
-		return handled, c.err
+		return handled, false
 	default:
 		st.notNow()
 	}
-	return nil, nil
+	return nil, true
 }
 
 // notNow ends the stream of a client whose session cannot be had now.
@@ -94,10 +91,11 @@ func (c *comeback) run(previd string) {
 	for {
 		c.s = newSession(c.st)
 		c.s.grant.Store(c.st.grant)
-		c.s.sm = &management{id: previd, acked: c.h}
-		c.q.Sink = c.s
+		c.s.sm = &management{id: previd, acked: c.q.Handled}
+		c.q.Sink, c.q.Abandoned = c.s, c.left.Load
 		c.bound, c.at, c.err = run.srv.o.Router.Resume(ctx, c.q)
-		if c.err == nil || isGone(c.err) || c.left.Load() || ctx.Err() != nil || time.Now().Add(resumeRetry).After(c.until) {
+		overtaken := fault.Is(c.err, fault.Gone) // only the client knows whether it still wants this connection
+		if c.err == nil || isGone(c.err) || overtaken || c.left.Load() || ctx.Err() != nil || time.Now().Add(resumeRetry).After(c.until) {
 			break
 		}
 		_ = pause.For(ctx, resumeRetry)
@@ -116,7 +114,7 @@ func (c *comeback) settle() {
 	c.st.run.srv.counters.sessions.Add(1)
 	s.bound, s.full = c.bound, c.bound.JID()
 	s.given, s.done, s.lasting, s.sm.base = c.at.Handled, max(s.done, c.at.Handled), max(s.lasting, c.at.Handled), c.at.Base
-	s.sm.unseen = true
+	s.sm.claims, s.sm.unseen = c.at.Claims, true
 	s.run.resumable.add(s)
 }
 

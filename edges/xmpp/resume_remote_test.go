@@ -221,3 +221,32 @@ func TestComesBackToANodeThatItLeft(t *testing.T) {
 	back.send(resumeElement(id, 0))
 	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
 }
+
+// TestLaterClaimOverridesThisNode: the client has been at another node, and this one has not been told.
+func TestLaterClaimOverridesThisNode(t *testing.T) {
+	for _, ended := range []bool{false, true} {
+		f, c, id := resumable(t)
+		if ended {
+			c.send("</stream:stream>")
+			c.expect("</stream:stream>")
+			<-f.router.session("alice@example.com/desk").ended
+		}
+		f.router.claims.Store(1)
+		back := f.returning("alice")
+		back.send(resumeElement(id, 0))
+		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' `)
+	}
+}
+
+func TestOvertakenResumptionIsNotRepeated(t *testing.T) {
+	asked := 0
+	f, id := elsewhere(t, testPatience, func(context.Context, router.ResumeRequest) (Session, router.Resumed, error) {
+		asked++
+		return nil, router.Resumed{}, fault.New(fault.Gone, "fake.resume", "", "")
+	})
+	back := f.returning("alice")
+	back.send(resumeElement(id, 0))
+	if back.expect("resource-constraint"); asked != 1 {
+		t.Errorf("asked %d times", asked)
+	}
+}

@@ -57,6 +57,7 @@ type Session interface {
 	Location(direct bool) string
 	Confirm(input uint64)
 	Suspend() bool
+	Supersede()
 	Moved() bool
 	End(clean bool, undelivered []*stanza.Packet)
 }
@@ -67,6 +68,10 @@ type Binder interface {
 	Bind(ctx context.Context, b BindRequest) (Session, error)
 	// Resume makes a session that is on record in the cluster one whose stanzas go to q.Sink.
 	Resume(ctx context.Context, q router.ResumeRequest) (Session, router.Resumed, error)
+	// LastResumption returns router.ResumeRequest.After.
+	LastResumption(session uint64) int64
+	// Retain checks a request for a session that this node has, or had, under a claim number.
+	Retain(ctx context.Context, q router.ResumeRequest, claims uint64) (router.Ownership, error)
 	// SuspendSessions hands the resumable sessions over to the other nodes, if this node stops as a whole.
 	SuspendSessions(ctx context.Context)
 	// StreamFeatures returns what the features add to the stream features after login, canonical.
@@ -79,23 +84,24 @@ type Binder interface {
 
 // Options are what a Server needs.
 type Options struct {
-	Node       uint32                                     // this node's id; resumption ids carry it
-	StartTLS   []string                                   // addresses for STARTTLS, usually ":5222"
-	DirectTLS  []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
-	BOSH       []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
-	Redirect   func(location string) bool                 // whether Move may name another node's address in <see-other-host/>; nil: never
-	Certs      Certificates                               //
-	Router     Binder                                     //
-	State      fsm.Reader                                 // served domains
-	Live       *config.Live                               // settings
-	Auth       *auth.Service                              // password checks, lockout and login history
-	Registrar  Registrar                                  // makes accounts for clients that have none; nil: nobody does
-	Key        []byte                                     // the cluster's secret: resumption ids, resources and tokens derive from it
-	VoidTokens VoidTokens                                 // nil: no client gets a token (XEP-0484)
-	Closed     func() string                              // why clients are refused while the service is stopped; nil: nobody knows
-	Listen     func(address string) (net.Listener, error) // nil: TCP
-	WrapHTTP   func(http.Handler) http.Handler            // middleware for the BOSH port; nil: none
-	Logger     *slog.Logger                               // nil: slog.Default
+	Node        uint32                                     // this node's id; resumption ids carry it
+	StartTLS    []string                                   // addresses for STARTTLS, usually ":5222"
+	DirectTLS   []string                                   // addresses for direct TLS (XEP-0368), usually ":5223"
+	BOSH        []string                                   // addresses for BOSH alone (XEP-0124), besides the HTTPS port
+	Redirect    func(location string) bool                 // whether Move may name another node's address in <see-other-host/>; nil: never
+	Certs       Certificates                               //
+	Router      Binder                                     //
+	State       fsm.Reader                                 // served domains
+	Live        *config.Live                               // settings
+	Auth        *auth.Service                              // password checks, lockout and login history
+	Registrar   Registrar                                  // makes accounts for clients that have none; nil: nobody does
+	Key         []byte                                     // the cluster's secret: resumption ids, resources and tokens derive from it
+	VoidTokens  VoidTokens                                 // nil: no client gets a token (XEP-0484)
+	Closed      func() string                              // why clients are refused while the service is stopped; nil: nobody knows
+	CommitDelay func() time.Duration                       // how long commits take at present; logins are paced by it; nil: they are not
+	Listen      func(address string) (net.Listener, error) // nil: TCP
+	WrapHTTP    func(http.Handler) http.Handler            // middleware for the BOSH port; nil: none
+	Logger      *slog.Logger                               // nil: slog.Default
 }
 
 // Server serves XMPP clients on one node. It can be started again after Stop.
@@ -192,6 +198,7 @@ func (s *Server) Start(context.Context) error {
 		return fault.New(fault.Conflict, "xmpp.start", "", "started already")
 	}
 	r := &run{srv: s, gate: newGate(), streams: newStreamSet(), resumable: newResumables()}
+	r.turns.commitDelay = s.o.CommitDelay
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	var err error
 	if r.poller, err = newPoller(s.workers); err == nil {

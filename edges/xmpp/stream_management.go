@@ -1,6 +1,7 @@
 package xmpp
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -29,6 +30,7 @@ const (
 // management is a session's stream management, guarded by the session's mu.
 type management struct {
 	id      string           // for resumption; "" without
+	claims  uint64           // the claim under which this node has the session
 	base    uint64           // inputs before counting began
 	owed    []uint64         // acknowledgements that the client asked for: up to which input
 	since   time.Time        // when it began to wait for the first of them; zero: it was told what is certain
@@ -342,17 +344,44 @@ func (st *stream) resume(q resumption, say func(s *session, resumed []byte) []by
 		return managementFailed("bad-request", nil)
 	}
 	st.yield()
-	s, stale := st.run.findSession(q.previd, st.user)
-	if s != nil && st.resumeHere(s, uint32(h), say) {
-		return nil
-	}
-	if stale == nil {
-		if stale, err = st.resumeRecorded(q.previd, uint32(h), say); stale == nil && err == nil {
+	id, key, ok := parseResumeID(st.run.srv.o.Key, q.previd, st.user)
+	var handled *uint32
+	if ok {
+		request := router.ResumeRequest{User: st.user, ID: id, Key: key, Handled: uint32(h), Transport: st.transport(), Remote: st.remote(),
+			Received: time.Now(), After: st.run.srv.o.Router.LastResumption(id)}
+		if handled, ok = st.resumeSession(q.previd, request, say); ok {
 			return nil
 		}
 	}
 	st.run.srv.counters.resumeFailed.Add(1)
-	return managementFailed("item-not-found", stale)
+	return managementFailed("item-not-found", handled)
+}
+
+// resumeSession reports whether the stream has a session now, or has been ended. If not, it returns the session's count, if known.
+// What this node remembers of a session counts only if the log shows no later claim.
+func (st *stream) resumeSession(previd string, q router.ResumeRequest, say func(*session, []byte) []byte) (handled *uint32, answered bool) {
+	s, last, known := st.run.resumable.find(previd)
+	if !known {
+		return st.resumeRecorded(previd, q, say)
+	}
+	ctx, cancel := context.WithTimeout(st.run.ctx, takeOverWait)
+	defer cancel()
+	ownership, err := st.run.srv.o.Router.Retain(ctx, q, last.claims)
+	superseded := ownership == router.Superseded
+	switch {
+	case err != nil:
+		st.notNow()
+		return nil, true
+	case s != nil && superseded:
+		s.bound.Supersede()
+	case s != nil && st.resumeHere(s, q.Handled, say):
+		return nil, true
+	case s == nil && ownership == router.Owned && !last.bounced:
+		return &last.handled, false
+	case s == nil && !superseded:
+		return nil, false
+	}
+	return st.resumeRecorded(previd, q, say)
 }
 
 // resumeHere takes over a session of this node; false if that is over here, as when it has just been resumed at another node.

@@ -413,7 +413,7 @@ func TestStaleCountsAreBounded(t *testing.T) {
 	r := newResumables()
 	for i := range maxStale + 10 {
 		sm := &management{id: fmt.Sprint(i)}
-		r.live[sm.id] = &session{}
+		r.live[sm.id] = &session{sm: sm}
 		r.expire(sm, 0)
 	}
 	if len(r.stale) != maxStale || len(r.order) != maxStale || len(r.live) != 0 {

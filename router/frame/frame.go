@@ -44,6 +44,7 @@ const (
 	KindBatch     // several stanzas from a service actor for one client, sent to its home node (payload: Batch)
 	KindPromote   // asks a home node to prioritize a user's attach request (payload: the user's JID)
 	KindUpdate    // stanzas and state changes from a home node for one session (payload: Update)
+	KindBounced   // tells the home node that an OpBounce has reached its session (payload: Input)
 )
 
 // reader decodes a payload.

@@ -42,7 +42,7 @@ func TestRoundTrip(t *testing.T) {
 		{Epoch: 5, Session: 1, Generation: 2, Incarnation: 3, User: bob, Resource: "ä/b", Transport: "c2s", Remote: "192.0.2.1:5", Legacy: true},
 		{Session: 1 << 63, Generation: 1 << 31, User: bob, Resource: "r", Reattached: true, TracksView: true, Claims: 3, Done: 77, Sent: 78, Offered: 6,
 			Age: time.Hour, Published: 4, Row: row, Presence: packet, Bounces: []*stanza.Packet{packet}, Attrs: map[string]string{"a": "1", "b": "2"}},
-		{User: bob, ResumeKey: []byte("key")},
+		{User: bob, ResumeKey: []byte("key"), After: -1, Requested: 1 << 60},
 	} {
 		roundTrip(t, f, f.Encode(), ParseAttach)
 	}

@@ -41,6 +41,8 @@ type Attach struct {
 	Attrs     map[string]string
 	Bounces   []*stanza.Packet // error replies to the client's messages that the client has not yet acknowledged
 	ResumeKey []byte           // if set, the session is resumed from its persisted record, not from the fields above
+	Requested int64            // with ResumeKey: when the client asked, in Unix nanoseconds
+	After     int64            // with ResumeKey: the record's Requested at that time, as far as the node knew
 }
 
 // The bits of the flags byte in an encoded Attach frame.
@@ -65,7 +67,11 @@ func (a *Attach) Encode() []byte {
 		b = wire.AppendText(b, text)
 	}
 	b = append(b, flag(flagReattached, a.Reattached)|flag(flagResume, a.ResumeKey != nil)|flag(flagUpdates, !a.Legacy)|flag(flagTracksView, a.TracksView))
-	b = appendUint64s(b, a.Claims, a.Done, a.Sent, a.Published, a.Offered, uint64(a.Age), a.Row.Incarnation, a.Row.Sequence)
+	published, offered := a.Published, a.Offered
+	if a.ResumeKey != nil { // earlier releases ignore these fields of a resumption, and send 0
+		published, offered = uint64(a.Requested), uint64(a.After)
+	}
+	b = appendUint64s(b, a.Claims, a.Done, a.Sent, published, offered, uint64(a.Age), a.Row.Incarnation, a.Row.Sequence)
 	b = binary.AppendUvarint(appendNested(b, a.Presence), uint64(len(a.Bounces)))
 	for _, p := range a.Bounces {
 		b = appendNested(b, p)
@@ -95,7 +101,8 @@ func ParseAttach(b []byte) (Attach, error) {
 		a.Bounces = append(a.Bounces, r.decode(r.Bytes()))
 	}
 	if flags&flagResume != 0 {
-		a.ResumeKey = []byte(r.Text())
+		a.ResumeKey, a.Requested, a.After = []byte(r.Text()), int64(a.Published), int64(a.Offered)
+		a.Published, a.Offered = 0, 0
 	}
 	for len(r.B) > 0 && !r.Bad {
 		if a.Attrs == nil {

@@ -27,7 +27,7 @@ const (
 	OpRefused                // the home node refused the session. N: fault code. Value: error text. M: processed client stanzas (XEP-0198) plus 1, or 0 if unknown.
 	OpDetached               // the home node dropped the session, which must attach again
 	OpDeliver                // Packet is a stanza to deliver to the client
-	OpBounce                 // Packet is the error reply to the client's message with sequence number N
+	OpBounce                 // Packet is the error reply to the client's message with sequence number N. M is 1 if the home node waits for KindBounced.
 	OpPresence               // Packet is the new presence of a contact's resource, and N its version
 	OpSnapshot               // like OpPresence, but part of the full presence snapshot sent after an attach
 	OpSynced                 // marks the end of the presence snapshot

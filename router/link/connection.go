@@ -51,7 +51,7 @@ func (l *Link) hello() *hello {
 
 func (c *connection) read() error {
 	var buf []byte
-	_ = c.conn.SetReadDeadline(time.Now().Add(helloTimeout))
+	_ = c.conn.SetReadDeadline(time.Now().Add(c.l.m.Patient(helloTimeout)))
 	kind, payload, err := readFrame(c.r, &buf)
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (c *connection) write(first *hello) {
 		case <-c.l.wake:
 		case <-tick.C:
 			ping = true
-			if silent := c.l.m.now() - c.l.lastReceived.Load(); silent > int64(SilentAfter) {
+			if silent := c.l.m.now() - c.l.lastReceived.Load(); silent > int64(c.l.m.Patient(SilentAfter)) {
 				return
 			}
 		case <-c.closed:
@@ -225,7 +225,7 @@ func (c *connection) writePending(w *bufio.Writer, ping bool) error {
 		if len(batch) == 0 {
 			return c.flush(w)
 		}
-		_ = c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		_ = c.conn.SetWriteDeadline(time.Now().Add(c.l.m.Patient(writeTimeout)))
 		for _, f := range batch {
 			if err := c.emit(w, f.Kind, f.Payload); err != nil {
 				return err
@@ -293,6 +293,6 @@ func (c *connection) flush(w *bufio.Writer) error {
 	if w.Buffered() == 0 {
 		return nil
 	}
-	_ = c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+	_ = c.conn.SetWriteDeadline(time.Now().Add(c.l.m.Patient(writeTimeout)))
 	return w.Flush()
 }

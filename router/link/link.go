@@ -99,11 +99,12 @@ type Link struct {
 
 	lastReceived atomic.Int64 // when the last frame arrived, on the manager's clock
 	wake         chan struct{}
+	redial       chan struct{} // ends the wait before the next dial
 	done         chan struct{} // closed when the peer is removed
 }
 
 func newLink(m *Manager, peer uint32) *Link {
-	l := &Link{m: m, peer: peer, mine: identity(), since: time.Now(), wake: make(chan struct{}, 1), done: make(chan struct{})}
+	l := &Link{m: m, peer: peer, mine: identity(), since: time.Now(), wake: make(chan struct{}, 1), redial: make(chan struct{}, 1), done: make(chan struct{})}
 	l.drained = sync.NewCond(&l.mu)
 	l.lastReceived.Store(m.now())
 	return l
@@ -196,7 +197,7 @@ func (l *Link) reset() {
 func (l *Link) dialLoop() {
 	backoff := firstBackoff
 	for !l.ended() {
-		ctx, cancel := context.WithTimeout(l.m.ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(l.m.ctx, l.m.Patient(dialTimeout))
 		conn, err := l.m.mesh.Dial(ctx, l.peer)
 		cancel()
 		if err == nil {
@@ -209,6 +210,8 @@ func (l *Link) dialLoop() {
 		l.m.logger.Debug("link_down", "peer", l.peer, "error", err)
 		select {
 		case <-time.After(backoff):
+		case <-l.redial:
+			backoff = firstBackoff / 8 // the peer accepts links a moment after its start is committed
 		case <-l.done:
 		case <-l.m.ctx.Done():
 		}

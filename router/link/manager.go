@@ -32,6 +32,7 @@ type Manager struct {
 	mu    sync.RWMutex
 	links map[uint32]*Link
 
+	patience atomic.Int64
 	counters struct{ sent, received atomic.Uint64 }
 }
 
@@ -45,10 +46,23 @@ func New(self uint32, mesh Mesh, handler Handler, logger *slog.Logger) *Manager 
 // now returns the nanoseconds since the manager was created.
 func (m *Manager) now() int64 { return int64(time.Since(m.started)) }
 
+// SetPatience multiplies the timeouts of all links.
+func (m *Manager) SetPatience(factor int) { m.patience.Store(int64(factor)) }
+
+// Patient returns a timeout as SetPatience has extended it.
+func (m *Manager) Patient(timeout time.Duration) time.Duration {
+	return timeout * time.Duration(max(m.patience.Load(), 1))
+}
+
 // Expect restarts the timer that detects a silent peer. This gives a node that has just started time to connect.
+// It also dials at once, because that node's presence is outdated until then.
 func (m *Manager) Expect(peer uint32) {
 	if l := m.link(peer); l != nil {
 		l.lastReceived.Store(m.now())
+		select {
+		case l.redial <- struct{}{}:
+		default:
+		}
 	}
 }
 

@@ -11,8 +11,9 @@ import (
 
 // Operation types, as encoded in the replication stream and the database.
 const (
-	opPut    = 1
-	opDelete = 2
+	opPut     = 1
+	opDelete  = 2
+	opClaimed = 3 // a prefix with Row.Claims, if that is not 0
 )
 
 // operation is one replicated presence write: it stores or deletes a row. Only the node that holds the session creates
@@ -27,6 +28,9 @@ type operation struct {
 // appendOperation encodes op in this order: kind, version, session ID, time in nanoseconds, priority, Lingers flag,
 // user and resource. A put ends with the presence stanza, a delete with the unavailable presence and status text.
 func appendOperation(b []byte, op *operation) []byte {
+	if op.row.Claims != 0 {
+		b = binary.AppendUvarint(append(b, opClaimed), op.row.Claims)
+	}
 	b = append(b, op.kind)
 	b = binary.AppendUvarint(b, op.row.Version)
 	b = binary.BigEndian.AppendUint64(b, op.row.Session)
@@ -52,6 +56,9 @@ func read(b []byte) *reader { return &reader{wire.Reader{B: b}} }
 // operation reads one operation. Its byte slices are copies.
 func (r *reader) operation() (*operation, error) {
 	op := &operation{kind: r.Byte()}
+	if op.kind == opClaimed {
+		op.row.Claims, op.kind = r.Uvarint(), r.Byte()
+	}
 	op.row.Version = r.Uvarint()
 	op.row.Session = r.Uint64()
 	op.row.Since = time.Unix(0, int64(r.Uint64())).UTC()

@@ -8,6 +8,7 @@
 // Invariants:
 //   - All rows of an origin belong to one incarnation (run) of that node. When an incarnation is declared down, its
 //     rows and those of earlier ones are removed, once. Their writes that arrive later are rejected.
+//   - A session's row never replaces one with a higher claim number.
 //   - OnChange callbacks are called exactly once for every change that readers can see, in order per user.
 //   - The store knows how far it has applied each origin's writes (a Position). After a reconnect, only the missing
 //     writes are sent.
@@ -39,6 +40,7 @@ type Row struct {
 	Node        uint32 // the row's origin: the node that holds the session
 	Incarnation uint64 // identifies the server process that wrote the row; changes when its node restarts
 	Session     uint64 // session ID; 0 for account-level presence, which has no client to deliver stanzas to
+	Claims      uint64 // the session's claim number; must be 0 before cluster version 7
 	Version     uint64 // sequence number of this write in the writing node's replication stream
 	Priority    int8
 	Since       time.Time // when this presence was published

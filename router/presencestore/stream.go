@@ -287,7 +287,7 @@ func (s *Store) applyOne(op *operation, pos Position) {
 	if have != nil && have.Incarnation == op.row.Incarnation && have.Version >= op.row.Version {
 		return
 	}
-	if op.kind == opPut {
+	if op.kind == opPut && !sh.outdated(&op.row) {
 		b.put(&op.row)
 		if have != nil && have.Incarnation == op.row.Incarnation && have.Session == op.row.Session && have.Since.Equal(op.row.Since) && s.same(have, &op.row) {
 			sh.insert(s, &op.row) // the presence itself is unchanged, so store the new version without calling the OnChange callbacks
@@ -300,7 +300,7 @@ func (s *Store) applyOne(op *operation, pos Position) {
 		s.notify(Change{User: op.row.User, Resource: op.row.Resource, Before: s.before(before), After: &op.row})
 		return
 	}
-	if have == nil || have.Session != op.row.Session {
+	if have == nil || op.kind == opDelete && have.Session != op.row.Session { // an outdated put only ends its origin's previous row
 		return
 	}
 	change, changed := s.remove(sh, have, op)

@@ -1,6 +1,7 @@
 package presencestore
 
 import (
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -8,7 +9,8 @@ import (
 )
 
 // Put stores the presence of a local session, filling in the row's Node, Incarnation and Version. It returns the
-// write's position in the replication stream, or a TooLarge fault if the stanza exceeds MaxPresence.
+// write's position in the replication stream, or a TooLarge fault if the stanza exceeds MaxPresence. The position
+// is zero if a later claim of the session has a row.
 func (s *Store) Put(r Row) (Position, error) {
 	if len(r.Presence) > MaxPresence {
 		return Position{}, fault.New(fault.TooLarge, "hot.put", r.User.String(), "the presence is too large")
@@ -17,6 +19,9 @@ func (s *Store) Put(r Row) (Position, error) {
 	sh.emit.Lock()
 	defer sh.emit.Unlock()
 
+	if sh.outdated(&r) {
+		return Position{}, nil
+	}
 	s.retiring.Delete(r.Session)
 	s.own.mu.Lock()
 	s.own.seq++
@@ -223,6 +228,13 @@ func (s *Store) supersede(sh *shard, b batch, r *Row) (before *slot, known bool)
 func (s *Store) overdue(sl *slot) bool {
 	incarnation, ok := s.graceOver.Load(sl.Node)
 	return ok && sl.Incarnation <= incarnation.(uint64)
+}
+
+// outdated reports whether a later claim of r's session has a row. The nodes' streams are not ordered with each other.
+func (sh *shard) outdated(r *Row) bool {
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	return r.Session != 0 && slices.ContainsFunc(sh.users[r.User], func(sl *slot) bool { return sl.Session == r.Session && sl.Claims > r.Claims })
 }
 
 // sessionRows returns the presence rows that other nodes wrote for the same session before it moved. It skips rows that

@@ -94,7 +94,10 @@ func (s *Session) attach() {
 		Epoch: home.Epoch, Session: s.id, Generation: s.fence.current, Incarnation: t.node.Incarnation(), User: s.user,
 		Resource: s.resource, Transport: s.transport, Remote: s.remote, Reattached: s.bound == nil, TracksView: !s.view.partial.Load(),
 		Claims: s.claims, Done: s.seq, Sent: s.seq, Presence: s.presence, Published: s.published, Row: s.row, Offered: s.offered.Load(),
-		Age: time.Since(s.since), Attrs: s.requestAttrs(), Bounces: s.bounces.List(), ResumeKey: s.resumeKey,
+		Age: time.Since(s.since), Attrs: s.requestAttrs(), Bounces: s.bounces.List(),
+	}
+	if s.resuming != nil {
+		s.resuming.addTo(&req)
 	}
 	if len(s.inflight) > 0 {
 		req.Done = s.inflight[0].seq - 1
@@ -170,7 +173,7 @@ func (s *Session) refused(err error) {
 	cond := stanza.StreamNotAuthorized
 	switch fault.CodeOf(err) {
 	case fault.Gone:
-		s.moved.Store(true)
+		s.markSuperseded()
 		fallthrough
 	case fault.Conflict:
 		cond = stanza.StreamConflict

@@ -72,3 +72,26 @@ func (s *Session) bounceConfirmed(p *stanza.Packet) bool {
 	}
 	return true
 }
+
+// bounced delivers the error reply to the client's message it.N, and makes sure that no home node gets that message again.
+//
+// A late reply is dropped, and the next home node decides anew. A home node of an earlier release does not wait for its
+// reply to arrive. It may have stored later messages, so its late reply counts as long as the message is not replayed.
+func (s *Session) bounced(from Home, has updateLevel, it *frame.Item, batch Batch) {
+	awaited := it.M != 0
+	s.mu.Lock()
+	i := slices.IndexFunc(s.inflight, func(in numbered) bool { return in.seq == it.N && in.p != nil })
+	valid := has == current || i >= 0 && s.state != attached && (has == finishing || !awaited)
+	if valid && i >= 0 {
+		s.inflight[i].p, s.inflight[i].bounced = nil, true
+	}
+	s.mu.Unlock()
+	if valid {
+		s.Deliver(it.Packet, batch)
+	}
+	if awaited && has == current {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		from.Bounced()
+	}
+}

@@ -23,6 +23,8 @@ type Home interface {
 	More()
 	// Confirmed tells the user's actor that the client has acknowledged an error reply to one of its messages.
 	Confirmed(bounce *stanza.Packet)
+	// Bounced reports that the session has the error reply for which the actor waits (frame.OpBounce).
+	Bounced()
 	// Published reports that the session's nth presence change has been written to the presence store.
 	Published(n uint64, row presencestore.Position)
 }
@@ -63,6 +65,9 @@ func (h *remoteHome) More() { h.send(frame.Input{Kind: frame.KindMore}) }
 func (h *remoteHome) Confirmed(bounce *stanza.Packet) {
 	h.send(frame.Input{Kind: frame.KindConfirmed, Packet: bounce})
 }
+
+// Bounced implements Home.
+func (h *remoteHome) Bounced() { h.send(frame.Input{Kind: frame.KindBounced}) }
 
 // Published implements Home.
 func (h *remoteHome) Published(n uint64, row presencestore.Position) {

@@ -12,8 +12,9 @@ import (
 // numbered is a stanza from the client with its sequence number. The stanza is nil if the client has already been sent
 // a reply. The home node then only counts the number as processed.
 type numbered struct {
-	seq uint64
-	p   *stanza.Packet
+	seq     uint64
+	p       *stanza.Packet
+	bounced bool // the reply was a bounce
 }
 
 // Receive accepts the client's next stanza. The protocol adapter must have validated it and set From. While InputWindow
@@ -39,7 +40,7 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 		return fault.New(fault.Gone, "session.receive", s.user.String(), "the session has ended, so its stanza was not accepted; log in again")
 	}
 	s.seq++
-	s.inflight = append(s.inflight, numbered{s.seq, p})
+	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p})
 	home := s.home
 	idle := s.state == attached && home.Input(s.seq, p)
 	if s.state == attaching {
@@ -80,9 +81,10 @@ func (s *Session) settle(seq, durable uint64) {
 	s.settled, s.durable = max(s.settled, seq), max(s.durable, durable)
 	n, replicate := 0, false
 	for ; n < len(s.inflight) && s.inflight[n].seq <= seq; n++ {
-		replicate = replicate || s.inflight[n].seq > s.durable && !repeatable(s.inflight[n].p)
+		in := s.inflight[n]
+		replicate = replicate || in.seq > s.durable && (in.bounced || !repeatable(in.p))
 	}
-	if replicate && s.record != nil {
+	if replicate && s.record != nil && s.ending == nil {
 		s.Confirm(s.settled)
 	}
 	if n > 0 {
@@ -114,10 +116,10 @@ func (s *Session) unblock() {
 	}
 }
 
-// notifyHandled tells the protocol adapter how many of the client's stanzas it may acknowledge. The caller must hold
-// the s.mu mutex.
+// notifyHandled tells the protocol adapter how many of the client's stanzas it may acknowledge. After End the count
+// stays, because errors no longer reach the client. The caller must hold the s.mu mutex.
 func (s *Session) notifyHandled() {
-	if s.counter != nil {
+	if s.counter != nil && s.ending == nil {
 		s.counter.Handled(s.settled, s.durable)
 	}
 }

@@ -52,12 +52,16 @@ func (s *Session) putRow(p *stanza.Packet) (at presencestore.Position) {
 	if tag := s.Attr(TagAttr); tag != "" {
 		p = p.With(presencestore.Tag(tag).XML())
 	}
+	var claims uint64
+	if s.claims > 0 && s.t.node.ClusterVersion() >= SinceClaimFence {
+		claims = s.claims
+	}
 	s.rowLock.Lock()
 	defer s.rowLock.Unlock()
 	if s.rowClosed {
 		return at
 	}
-	at, err := s.t.presenceStore.Put(presencestore.Row{User: s.user, Resource: s.full.Resource, Session: s.id, Priority: Priority(p),
+	at, err := s.t.presenceStore.Put(presencestore.Row{User: s.user, Resource: s.full.Resource, Session: s.id, Claims: claims, Priority: Priority(p),
 		Since: time.Now(), Lingers: s.lingers(), Presence: p.AppendWithTo(make([]byte, 0, p.Size()), jid.JID{})})
 	if err != nil {
 		s.t.logger.Error("presence_refused", "session", s.full, "error", err)

@@ -21,6 +21,10 @@ type Recorder interface {
 	Flush(ctx context.Context) error
 	// Lookup returns a session's record from this node's replica of the state.
 	Lookup(session uint64) (Recorded, bool)
+	// Has reports whether that replica has a session's record.
+	Has(session uint64) bool
+	// Claims returns a session's claim number from that replica, also for a while after the session has ended.
+	Claims(session uint64) uint64
 }
 
 // Record holds the parameters for resuming a session at another node.
@@ -44,6 +48,8 @@ type Recorded struct {
 	Attrs       map[string]string
 	Handled     uint64           // sequence number of the last client stanza that was processed
 	Offered     uint64           // number of the last persisted message that reached the client or predates its login; write 0 to keep the stored value
+	Requested   int64            // for reading: the time of the latest resumption request, in Unix nanoseconds; 0: none is known
+	Began       uint64           // for writing: the message number at which the session became resumable; 0: unknown
 	FirstQueued uint64           // number of the first message in the user's offline queue; 0: the queue is empty
 	Bounces     []*stanza.Packet // error replies to processed stanzas that the client has not acknowledged
 }
@@ -68,10 +74,25 @@ const (
 func (s *Session) Record(rec Record) {
 	s.mu.Lock()
 	s.record = &rec
-	s.writeRecord(s.t.node.LastStored())
+	last := s.t.node.LastStored()
+	if s.t.node.ClusterVersion() >= SinceClaimFence {
+		s.began = last
+	}
+	s.writeRecord(last)
 	s.mu.Unlock()
 	if s.lingers() {
 		s.t.presenceStore.Linger(s.user, s.full.Resource, s.id)
+	}
+}
+
+// Renew rewrites the records after this node has rejoined the cluster. Those of an ended incarnation would expire.
+func (t *Table) Renew() {
+	for _, s := range t.All() {
+		s.mu.Lock()
+		if s.record != nil {
+			s.recordLater()
+		}
+		s.mu.Unlock()
 	}
 }
 
@@ -92,7 +113,7 @@ func (s *Session) writeRecord(before uint64) {
 		return
 	}
 	rec := Recorded{Record: *s.record, ID: s.id, User: s.user, Resource: s.full.Resource, Node: s.t.self, Incarnation: s.t.node.Incarnation(),
-		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: map[string]string{}, Offered: before}
+		Claims: s.claims, Published: s.published, Presence: s.presence, Attrs: map[string]string{}, Offered: before, Began: s.began}
 	for k, v := range s.attrs.m {
 		if s.attrs.bytes <= maxRecordBytes || len(k)+len(v) < smallAttr && !strings.Contains(k, "/") {
 			rec.Attrs[k] = v
@@ -145,6 +166,9 @@ func (s *Session) Confirm(n uint64) {
 func (s *Session) confirmed(n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.t.Claims(s.id) > s.claims { // the log may have ignored the count
+		return
+	}
 	s.durable = max(s.durable, n)
 	s.notifyHandled()
 }

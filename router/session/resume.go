@@ -8,7 +8,9 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/frame"
+	"muster/router/stanza"
 )
 
 // This file implements stream resumption (XEP-0198 section 5). A session with a persisted record survives the failure
@@ -21,7 +23,10 @@ type ResumeRequest struct {
 	User              jid.JID // bare JID of the authenticated user
 	ID                uint64
 	Key               []byte
-	Handled           uint32 // the client's XEP-0198 count of handled stanzas
+	Handled           uint32      // the client's XEP-0198 count of handled stanzas
+	Received          time.Time   // when the client asked; repeating a request with the same time is the same claim
+	After             int64       // Recorded.Requested at that time
+	Abandoned         func() bool // reports whether the client has stopped waiting; may be nil
 	Sink              Sink
 	Transport, Remote string
 }
@@ -30,6 +35,7 @@ type ResumeRequest struct {
 type Resumed struct {
 	Base    uint64 // number of stanzas that the client sent before it enabled stream management (XEP-0198)
 	Handled uint64 // sequence number of the last client stanza that was processed
+	Claims  uint64 // the session's claim number from now on
 	Known   bool   // true if the Handled field is valid even though Resume returned an error
 }
 
@@ -48,7 +54,7 @@ func (l Lapsed) Unwrap() error { return l.Err }
 // Resume restores a session on this node from its persisted record, whichever node held it before.
 func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed, error) {
 	s := t.newSession(q.ID, q.User, q.Sink, q.Transport, q.Remote)
-	s.resumeKey, s.preparing = q.Key, true
+	s.resuming, s.preparing = &q, true
 	s.assumeView()
 	bound := s.bound
 	if existing := t.add(s); existing != nil {
@@ -67,7 +73,7 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s, Resumed{Base: s.record.Base, Handled: s.settled}, nil
+	return s, Resumed{Base: s.record.Base, Handled: s.settled, Claims: s.claims}, nil
 }
 
 // resumed restores the session from its home node's reply, an encoded frame.Resumed.
@@ -79,7 +85,7 @@ func (s *Session) resumed(home Home, reply string) {
 		s.mu.Unlock()
 		return
 	}
-	s.state, s.home, s.resumeKey = attached, home, nil
+	s.state, s.home, s.resuming = attached, home, nil
 	s.resource, s.full = was.Resource, s.user.WithResource(was.Resource)
 	s.seq, s.settled, s.durable = was.Done, was.Done, was.Done
 	s.record, s.claims = &Record{Key: got.Key, Base: got.Base, Timeout: got.Timeout}, was.Claims
@@ -110,6 +116,49 @@ func (s *Session) resumed(home Home, reply string) {
 		s.bound <- nil
 		s.bound = nil
 	}
+}
+
+// SinceClaimFence is the cluster version from which records and presence rows are fenced by the claim number.
+const SinceClaimFence = log.ClusterVersion(7)
+
+// RepeatOnly replaces After in an abandoned request. It then completes its own claim, but makes none.
+const RepeatOnly = -1
+
+// Requested returns Received in Unix nanoseconds; 0 if it is unknown.
+func (q *ResumeRequest) Requested() int64 {
+	if q.Received.IsZero() {
+		return 0
+	}
+	return q.Received.UnixNano()
+}
+
+// addTo makes an attach request ask for this resumption.
+func (q *ResumeRequest) addTo(req *frame.Attach) {
+	req.ResumeKey, req.Requested, req.After = q.Key, q.Requested(), q.After
+	if q.Abandoned != nil && q.Abandoned() {
+		req.After = RepeatOnly
+	}
+}
+
+const resumedElsewhere = "the session was resumed elsewhere"
+
+// Claims returns a session's claim number according to this node's replica of the message log.
+func (t *Table) Claims(session uint64) uint64 {
+	if t.Recorder == nil || t.ctx.Err() != nil { // the database may be closed
+		return 0
+	}
+	return t.Recorder.Claims(session)
+}
+
+// Supersede drops a session that the message log shows under a later claim.
+func (s *Session) Supersede() {
+	s.markSuperseded()
+	s.Discard(stanza.StreamConflict, resumedElsewhere)
+}
+
+func (s *Session) markSuperseded() {
+	s.moved.Store(true)
+	s.superseded.Store(true)
 }
 
 // Moved reports whether the session continues at another node, or on another connection to this one.

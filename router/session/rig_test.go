@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/frame"
 	"muster/router/link"
 	"muster/router/presencestore"
@@ -51,6 +52,7 @@ func (g *rig) Locate(jid.JID) (cluster.Home, bool, bool) {
 }
 func (g *rig) Member(uint32) (cluster.Node, bool)      { return cluster.Node{}, false }
 func (g *rig) Incarnation() uint64                     { return 1 }
+func (g *rig) ClusterVersion() log.ClusterVersion      { return log.NewestVersion }
 func (g *rig) IsIsolated() bool                        { return false }
 func (g *rig) IsLocal(jid.JID) bool                    { return true }
 func (g *rig) LastStored() uint64                      { return g.stored.Load() }

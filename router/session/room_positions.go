@@ -82,6 +82,11 @@ func (s *Session) advancePosition(room string, n uint64) {
 	if s.attrs.m[ServiceAttr+room] == "" || !s.positions.raise(room, n) {
 		return
 	}
+	s.recordLater()
+}
+
+// recordLater has the session record rewritten at the pace of the checkpoints. The caller must hold the s.mu mutex.
+func (s *Session) recordLater() {
 	s.unrecorded = true
 	if !s.checkpointQueued {
 		s.checkpointQueued = true

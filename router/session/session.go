@@ -44,12 +44,13 @@ type Session struct {
 	settled    uint64     // sequence number of the last client stanza that the home node processed
 	durable    uint64     // the client's stanzas up to this sequence number are processed, and that fact is replicated to other nodes
 	windowOpen chan struct{}
-	doubt      uint64    // sequence number of the last client stanza whose outcome was unknown; see InDoubtSince
-	doubtSince time.Time // when the server became unsure whether that client stanza took effect; see InDoubtSince
-	record     *Record   // resumption parameters; nil if the session cannot be resumed at another node
-	claims     uint64    // number of times the session was resumed at another node
-	resumeKey  []byte    // the client's resumption secret; set only during a resumption
-	preparing  bool      // delays attaching to the home node during a resumption, until the previous node has persisted what the client received
+	doubt      uint64         // sequence number of the last client stanza whose outcome was unknown; see InDoubtSince
+	doubtSince time.Time      // when the server became unsure whether that client stanza took effect; see InDoubtSince
+	record     *Record        // resumption parameters; nil if the session cannot be resumed at another node
+	claims     uint64         // number of times the session was resumed at another node
+	began      uint64         // Recorded.Began
+	resuming   *ResumeRequest // nil once the session is resumed
+	preparing  bool           // delays attaching to the home node during a resumption, until the previous node has persisted what the client received
 	presence   *stanza.Packet
 	published  uint64                 // number of presence changes so far
 	row        presencestore.Position // position of the session's last presence change in this node's presence replication stream
@@ -58,7 +59,7 @@ type Session struct {
 	ended      time.Time
 
 	positions        positions // last acknowledged message of each joined room
-	unrecorded       bool      // the session record lacks the latest acknowledgements of room messages
+	unrecorded       bool      // the session record lacks the latest acknowledgements of room messages, or this node's new incarnation
 	checkpointQueued bool
 	copies           Copies
 	overlap          overlap

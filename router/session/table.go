@@ -18,6 +18,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/log"
 	"muster/router/frame"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -32,6 +33,7 @@ type Node interface {
 	// Member returns a node's membership record from the control log.
 	Member(node uint32) (cluster.Node, bool)
 	Incarnation() uint64
+	ClusterVersion() log.ClusterVersion
 	IsIsolated() bool
 	IsLocal(j jid.JID) bool
 	// LastStored returns the message number up to which this node has applied the message log. Messages that this node

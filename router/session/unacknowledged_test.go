@@ -74,6 +74,8 @@ type records struct {
 }
 
 func (*records) Confirm(Progress, func()) {}
+func (*records) Has(uint64) bool          { return true }
+func (*records) Claims(uint64) uint64     { return 0 }
 
 func (r *records) Flush(context.Context) error {
 	time.Sleep(r.commit)

@@ -136,9 +136,7 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 	case frame.OpDeliver:
 		s.Deliver(it.Packet, batch)
 	case frame.OpBounce:
-		if has == current || s.cancelReplay(it.N) {
-			s.Deliver(it.Packet, batch)
-		}
+		s.bounced(from, has, it, batch)
 	case frame.OpPresence, frame.OpSnapshot:
 		s.show(it, generation, batch)
 	case frame.OpSynced:
@@ -154,9 +152,8 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		s.resumed(from, it.Value)
 	case frame.OpEnd:
 		if it.Key == "" {
-			s.moved.Store(true)
-			s.superseded.Store(true)
-			s.Terminate(stanza.StreamConflict, "the session was resumed elsewhere")
+			s.markSuperseded()
+			s.Terminate(stanza.StreamConflict, resumedElsewhere)
 		} else {
 			s.Terminate(stanza.StreamCondition(it.Key), it.Value)
 		}
@@ -186,23 +183,4 @@ func (s *Session) applyToAttachment(from Home, it *frame.Item) {
 	case it.Op == frame.OpDetached && s.state == attached: // Wait before reattaching. This node may not know the new home node yet, and would otherwise retry the old one in a tight loop.
 		s.refused(fault.New(fault.Stale, "session.attach", s.user.String(), "the user's home node has ended the session"))
 	}
-}
-
-// cancelReplay is called when a former home node has answered one of the client's messages with an error. The argument
-// is the message's sequence number. cancelReplay stops the session from resending that message to the new home node.
-// Otherwise the client could get an error for a message that is then delivered. It returns false if it is too late,
-// because the new home node already has the message.
-func (s *Session) cancelReplay(input uint64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.state == attached {
-		return false
-	}
-	for i := range s.inflight {
-		if in := &s.inflight[i]; in.seq == input && in.p != nil {
-			in.p = nil
-			return true
-		}
-	}
-	return false
 }

@@ -76,20 +76,24 @@ func TestReplay(t *testing.T) {
 	credit := func(n uint64) frame.Item { return frame.Item{Op: frame.OpCredit, N: n} }
 	attr := frame.Item{Op: frame.OpAttr, Key: "k", Value: "v"}
 	bounce := frame.Item{Op: frame.OpBounce, N: 1, Packet: message("error", "bob/b", "1")}
+	awaited := bounce
+	awaited.M = 1
 	for name, tc := range map[string]struct {
 		reset   bool
 		updates [][]frame.Item
 		replay  string
 		bounced bool
 	}{
-		"nothing":                     {replay: "12"},
-		"credit":                      {updates: [][]frame.Item{{credit(1)}}, replay: "2"},
-		"credit with a mark":          {updates: [][]frame.Item{{attr, credit(1)}}, replay: "12"},
-		"credit after a mark":         {updates: [][]frame.Item{{attr}, {credit(2)}}, replay: "12"},
-		"credit after a link reset":   {reset: true, updates: [][]frame.Item{{credit(1)}}, replay: "12"},
-		"bounce after a link reset":   {reset: true, updates: [][]frame.Item{{bounce, credit(2)}}, replay: "2", bounced: true},
-		"bounce that is sent again":   {reset: true, updates: [][]frame.Item{{bounce}, {bounce}}, replay: "2", bounced: true},
-		"bounce and credit in a move": {updates: [][]frame.Item{{bounce, credit(2)}}, bounced: true},
+		"nothing":                      {replay: "12"},
+		"credit":                       {updates: [][]frame.Item{{credit(1)}}, replay: "2"},
+		"credit with a mark":           {updates: [][]frame.Item{{attr, credit(1)}}, replay: "12"},
+		"credit after a mark":          {updates: [][]frame.Item{{attr}, {credit(2)}}, replay: "12"},
+		"credit after a link reset":    {reset: true, updates: [][]frame.Item{{credit(1)}}, replay: "12"},
+		"bounce after a link reset":    {reset: true, updates: [][]frame.Item{{bounce, credit(2)}}, replay: "2", bounced: true},
+		"bounce that is sent again":    {reset: true, updates: [][]frame.Item{{bounce}, {bounce}}, replay: "2", bounced: true},
+		"awaited bounce after a reset": {reset: true, updates: [][]frame.Item{{awaited}}, replay: "12"},
+		"awaited bounce in a move":     {updates: [][]frame.Item{{awaited}}, replay: "2", bounced: true},
+		"bounce and credit in a move":  {updates: [][]frame.Item{{bounce, credit(2)}}, bounced: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -231,6 +235,8 @@ func TestLegacyHome(t *testing.T) {
 // progress is a Recorder that stores the last confirmed handled count.
 type progress struct{ handled uint64 }
 
+func (*progress) Has(uint64) bool                { return true }
+func (*progress) Claims(uint64) uint64           { return 0 }
 func (*progress) Record(Recorded)                {}
 func (*progress) Flush(context.Context) error    { return nil }
 func (*progress) Lookup(uint64) (Recorded, bool) { return Recorded{}, false }

@@ -48,7 +48,8 @@ var messageGenerators = []func(*rapid.T) *log.Entry{
 			Node: node(rt), Presence: []byte("<presence/>"), Marks: map[string]string{"b": "2", "a": "1"}}, []string{"b", "a"})
 	},
 	func(rt *rapid.T) *log.Entry {
-		return message.ClaimEntry(session(rt), who(rt).String(), []byte{byte(node(rt) % 2)}, node(rt), number(rt))
+		return message.ClaimEntry(&message.Claim{Session: session(rt), User: who(rt).String(), Key: []byte{byte(node(rt) % 2)}, Node: node(rt), Incarnation: number(rt),
+			Requested: int64(node(rt)), After: int64(node(rt)) - 2, Local: node(rt) == 1})
 	},
 	func(rt *rapid.T) *log.Entry { return message.TrimEntry(number(rt)) },
 	func(rt *rapid.T) *log.Entry { return message.PurgeEntry(who(rt).String(), number(rt)) },

@@ -64,8 +64,7 @@ func count(all []*stanza.Packet, kind stanza.Kind) (n int) {
 	return n
 }
 
-// TestRefusedThenKept: a message that is kept counts an earlier one as handled that was refused; the record has the
-// error until the client confirms it.
+// TestRefusedThenKept: a bounced message counts as handled, and the record has the error until the client confirms it.
 func TestRefusedThenKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 1)
@@ -87,7 +86,7 @@ func TestRefusedThenKept(t *testing.T) {
 		alice.session.Record(router.Record{Key: []byte("key"), Timeout: time.Minute})
 		alice.send("<message type='chat' id='1' to='bob@example.com'><body>one</body></message>")
 		alice.send("<message type='chat' id='2' to='bob@example.com'><body>two</body></message>")
-		record("after the refusal", 1, 0)
+		record("after the refusal", 2, 1)
 		alice.send("<message type='chat' id='3' to='carol@example.com'><body>three</body></message>")
 		record("after the next message", 3, 1)
 		alice.session.Acknowledged(alice.take())

@@ -86,7 +86,7 @@ func withRoomAtFailedNode(t *testing.T, test func(t *testing.T, w *world, room j
 
 // claim moves a device's session record to a node, which is the first step of a resumption.
 func (w *world) claim(d *device, node uint32) {
-	w.mustMessage(message.ClaimEntry(d.session.ID(), d.session.JID().Bare().String(), []byte("key"), node, w.nodes[node].incarnation))
+	w.mustMessage(message.ClaimEntry(&message.Claim{Session: d.session.ID(), User: d.session.JID().Bare().String(), Key: []byte("key"), Node: node, Incarnation: w.nodes[node].incarnation}))
 }
 
 // leavesSeen counts the unavailable presences of bob that alice got from a room.

@@ -7,6 +7,7 @@ import (
 
 	"muster/feature/messaging/message/state"
 	"muster/fsm"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -23,7 +24,7 @@ var _ router.Recorder = recorder{}
 // Record implements router.Recorder.
 func (r recorder) Record(s router.Recorded) {
 	row := state.Session{ID: s.ID, User: s.User.String(), Resource: s.Resource, Key: s.Key, Base: s.Base, Node: s.Node,
-		Incarnation: s.Incarnation, Timeout: s.Timeout, Claims: s.Claims, Published: s.Published, Marks: s.Attrs}
+		Incarnation: s.Incarnation, Timeout: s.Timeout, Claims: s.Claims, Published: s.Published, Marks: s.Attrs, Began: s.Began}
 	if s.Presence != nil {
 		row.Presence = s.Presence.AppendTo(nil)
 	}
@@ -48,31 +49,55 @@ func (r recorder) Flush(ctx context.Context) error { return r.c.flush(ctx) }
 
 // Lookup implements router.Recorder.
 func (r recorder) Lookup(session uint64) (router.Recorded, bool) {
-	got, err := recorded(r.messages, session)
-	return got, err == nil && got.ID != 0
+	row, at, ok := state.SessionByID(r.messages, session)
+	got, err := recorded(row, at)
+	return got, ok && err == nil
 }
 
-// Claim implements router.Recorder. The entry is applied here when it is
-// answered, and all that was written before it: what the record says then is the last word.
-func (r recorder) Claim(c *router.Ctx, session uint64, key []byte, node uint32, incarnation uint64, done func(router.Recorded, error)) {
+// Claims implements router.Recorder.
+func (r recorder) Claims(session uint64) uint64 { return state.Claims(r.messages, session) }
+
+// Has implements router.Recorder.
+func (r recorder) Has(session uint64) bool { return state.Recorded(r.messages, session) }
+
+// Retain implements router.Recorder. It ignores the entry's result, since the caller reads the claim number afterwards.
+func (r recorder) Retain(ctx context.Context, user jid.JID, q router.Claim, claims uint64) error {
+	c := claimOf(user.String(), q)
+	c.Local, c.Claims = true, claims
+	_, err := r.c.propose(ctx, state.ClaimEntry(c))
+	return err
+}
+
+func claimOf(user string, q router.Claim) *state.Claim {
+	return &state.Claim{Session: q.Session, User: user, Key: q.Key, Node: q.Node, Incarnation: q.Incarnation, Requested: q.Requested, After: q.After}
+}
+
+// Claim implements router.Recorder. The record is read after the entry is applied, so it may belong to a later claim.
+func (r recorder) Claim(c *router.Ctx, q router.Claim, done func(router.Recorded, error)) {
+	user := c.User().String()
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
-		if res.Err != nil {
+		row, at, ok := state.SessionByID(c.Messages(), q.Session)
+		switch {
+		case res.Err != nil:
 			done(router.Recorded{}, res.Err)
-			return
+		case !ok:
+			done(router.Recorded{}, fault.New(fault.NotFound, "session.resume", user, "the session has ended"))
+		case row.Node != q.Node || row.Requested != 0 && row.Requested != q.Requested:
+			done(router.Recorded{}, state.ErrOvertaken(user))
+		default:
+			got, err := recorded(row, at)
+			if waiting := state.Inbox(c.Messages(), user); len(waiting) > 0 {
+				got.FirstQueued = waiting[0]
+			}
+			done(got, err)
 		}
-		got, err := recorded(c.Messages(), session)
-		if waiting := state.Inbox(c.Messages(), c.User().String()); len(waiting) > 0 {
-			got.FirstQueued = waiting[0]
-		}
-		done(got, err)
-	}, state.ClaimEntry(session, c.User().String(), key, node, incarnation))
+	}, state.ClaimEntry(claimOf(user, q)))
 }
 
-func recorded(r fsm.Reader, session uint64) (got router.Recorded, err error) {
-	row, at, _ := state.SessionByID(r, session)
+func recorded(row state.Session, at state.Progress) (got router.Recorded, err error) {
 	user, _ := jid.Parse(row.User) // valid if there is a row
 	got = router.Recorded{ID: row.ID, User: user, Resource: row.Resource, Node: row.Node, Incarnation: row.Incarnation,
-		Claims: row.Claims, Published: row.Published, Attrs: row.Marks, Handled: at.Handled, Offered: at.Cursor}
+		Claims: row.Claims, Requested: row.Requested, Published: row.Published, Attrs: row.Marks, Handled: at.Handled, Offered: at.Cursor}
 	got.Key, got.Base, got.Timeout = row.Key, row.Base, row.Timeout
 	for _, xml := range at.Refusals {
 		if p, err := stanza.ParsePacket(xml); err == nil {

@@ -402,6 +402,8 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 		case fault.Is(err, fault.Timeout) && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
 			c.InDoubt()
 			f.say(c, p, q, try+1)
+		case about == askPrivate: // its carbon copies are out, so it must not be postponed
+			c.Reply(p.ErrorReply(stanza.FromFault(err)))
 		default:
 			c.ReplyFault(p, err)
 		}
