@@ -16,9 +16,10 @@ const (
 	FaultBehind = "node-behind"
 	FaultStall  = "disk-stalled"
 	FaultClock  = "clock-wrong"
+	FaultCPU    = "cpu-shortage"
 )
 
-// Fault is a failure of a node, a network link, a disk or a clock. All nodes that are connected to the cluster see the same
+// Fault is a failure of a node, a network link, a disk or a clock, or a CPU shortage. All nodes that are connected to the cluster see the same
 // faults.
 type Fault struct {
 	Kind  string   `json:"kind"`
@@ -61,6 +62,9 @@ func (t Topology) Faults() (out []Fault) {
 		}
 		if s.Clock.State != ClockAgreed {
 			out = append(out, Fault{FaultClock, name, s.Clock.Text(n.Name)})
+		}
+		if s.CPUDelay > 0 {
+			out = append(out, Fault{FaultCPU, name, textFaultCPU.Text(n.Name, s.CPUDelay.Round(100*time.Millisecond).String())})
 		}
 		if s.SlowDisk > 0 {
 			out = append(out, Fault{FaultDisk, name, SlowDiskText(n.Name, s.SlowDisk)})

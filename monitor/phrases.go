@@ -30,6 +30,7 @@ var (
 	textCertificateWeakSignature       = phrase.New("certificate.weak-signature", "is signed with %s, which clients reject as too weak: have it reissued")
 	textCertificateWrongNames          = phrase.New("certificate.wrong-names", "%s and does not cover %s, so those clients reject it: request one that lists every IM domain")
 	textFaultBehind                    = phrase.New("fault.behind", "node %s is behind in replication: %s")
+	textFaultCPU                       = phrase.New("fault.cpu", "node %s is short of CPU time: musterd waits %s for a processor; check the host's load and the VM's CPU reservation")
 	textFaultDisk                      = phrase.New("fault.disk", "the disk of %s is slow: a log write took %s; check its storage")
 	textFaultStall                     = phrase.New("fault.stall", "the disk of %s is stalled: a write has not ended for more than 5 seconds; check its storage")
 	textClockAhead                     = phrase.New("fault.clock-ahead", "the clock of %s is %s ahead of the other nodes; correct it, and check NTP")

@@ -33,6 +33,7 @@ type NodeState struct {
 	Lag      time.Duration `json:"lag,omitempty"`       // time since another node applied an entry that this one has not, in either log
 	Behind   string        `json:"behind,omitempty"`    // why the node is too far behind in replication to serve clients; empty if it is not
 	SlowDisk time.Duration `json:"slow_disk,omitempty"` // duration of a recent log write, if the disk is slow
+	CPUDelay time.Duration `json:"cpu_delay,omitempty"` // ShortageMeter.Delay
 	Stalled  bool          `json:"stalled,omitempty"`   // a write does not end, so the node has left a log's replication
 	Clock    ClockVerdict  `json:"clock,omitzero"`
 	Write    time.Duration `json:"write,omitempty"`    // duration of the node's latest log write; 0 if there was no recent write
@@ -157,6 +158,9 @@ func (t Topology) QuorumElsewhere() bool {
 		return id != t.Self && (!reports || r.State.Logs[ControlLog].Leader != 0)
 	})
 }
+
+// ReachesQuorum reports whether this node has heartbeats from a majority of the message log's voters.
+func (t Topology) ReachesQuorum() bool { return t.isQuorum(MessageLog, t.running) }
 
 // ReadyElsewhere reports whether another node is ready.
 func (t Topology) ReadyElsewhere() bool {

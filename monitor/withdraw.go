@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"slices"
+	"time"
 
 	"muster/fsm/cluster"
 )
@@ -24,6 +25,12 @@ const (
 type Withdrawal struct {
 	Node  cluster.Node
 	Cause string
+}
+
+// ForSlowness reports whether a withdrawal may be due to a CPU shortage of that node or this one.
+func (t Topology) ForSlowness(w Withdrawal) bool {
+	ambiguous := w.Cause == CauseSilent || w.Cause == CauseLink || w.Cause == CauseBehind
+	return ambiguous && t.Reports[t.Self].Links[w.Node.ID].Patience > 1
 }
 
 // Failed returns the nodes that are marked as up but that no node can reach any more. At least one voter besides this
@@ -78,7 +85,7 @@ func (t Topology) Unreached() (out []cluster.Node) {
 	return out
 }
 
-// unfit returns the cause for which a node says that it cannot serve; "" if there is none.
+// unfit returns why a node cannot serve, according to its own report; "" if it can.
 func (t Topology) unfit(id uint32) string {
 	switch s := t.Reports[id].State; {
 	case slices.Contains(t.Started, id):
@@ -86,7 +93,7 @@ func (t Topology) unfit(id uint32) string {
 		return CauseStalled
 	case s.Clock.State == ClockWrong:
 		return CauseClock
-	case s.Behind != "":
+	case s.Behind != "" && s.Lag >= BehindLag*time.Duration(t.Reports[id].Patience):
 		return CauseBehind
 	}
 	return ""

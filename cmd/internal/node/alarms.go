@@ -64,6 +64,9 @@ var (
 	alarmClock = monitor.DeclareAlarm(monitor.FaultClock+"/NODE", monitor.Critical,
 		"The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If there is no majority of clocks, all nodes keep serving and raise this alarm.",
 		"Correct the clock and check NTP. No restart is needed.")
+	alarmCPU = monitor.DeclareAlarm(monitor.FaultCPU+"/NODE", monitor.Warning,
+		"The node's process repeatedly waits 100 ms or more for a processor. Chat is slow, logins are admitted more slowly, and the cluster takes longer to declare the node down.",
+		"Check the load on the host and its other VMs, and compare the node's CPUs with `muster size`. The alarm clears 30 seconds after the shortage.")
 	alarmBehind = monitor.DeclareAlarm(monitor.FaultBehind+"/NODE", monitor.Warning,
 		"Replication to the node lags by at least 10 seconds. The node serves no users until it has caught up.",
 		"Follow progress with `muster node wait` on that node. If the lag does not shrink, check the node's disk and its network link to the Raft leader.")

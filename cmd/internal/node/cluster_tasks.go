@@ -36,7 +36,12 @@ type keeper struct{ n *Node }
 
 // Propose implements router.Proposer.
 func (k keeper) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	return k.n.proposeTo(ctx, k.n.messages, entries)
+	began := time.Now()
+	results, err := k.n.proposeTo(ctx, k.n.messages, entries)
+	if err == nil {
+		k.n.commits.observe(time.Since(began))
+	}
+	return results, err
 }
 
 func (n *Node) proposeTo(ctx context.Context, g *replication.Group, entries []*log.Entry) ([]fsm.Result, error) {

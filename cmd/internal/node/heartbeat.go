@@ -43,7 +43,7 @@ type start struct {
 }
 
 // recent returns the nodes whose start is newer than the oldest valid report, and the release to which a node changed last.
-func (s *starts) recent(nodes []cluster.Node) (ids []uint32, rollout string) {
+func (s *starts) recent(nodes []cluster.Node, patience int) (ids []uint32, rollout string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := make(map[uint32]start, len(nodes))
@@ -55,7 +55,7 @@ func (s *starts) recent(nodes []cluster.Node) (ids []uint32, rollout string) {
 			}
 			st = start{n.Incarnation, n.Software, time.Now()}
 		}
-		if seen[n.ID] = st; time.Since(st.at) < heartbeat.MaxAge {
+		if seen[n.ID] = st; time.Since(st.at) < heartbeat.MaxAge*time.Duration(patience) {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -73,7 +73,7 @@ func textOf(p *atomic.Pointer[string]) string {
 // newDetector returns the failure detector. It may run once both logs are open.
 func (n *Node) newDetector() *heartbeat.Detector[monitor.NodeState] {
 	return heartbeat.New(heartbeat.Config[monitor.NodeState]{
-		Self: n.identity.NodeID, State: n.nodeState,
+		Self: n.identity.NodeID, State: n.nodeState, Patience: func() int { return int(n.shortage.own.Load()) },
 		Peers: func() (ids []uint32) {
 			for _, peer := range n.nodes() {
 				ids = append(ids, peer.ID)
@@ -93,7 +93,7 @@ func (n *Node) logs() [2]*replication.Group { return [2]*replication.Group{n.gro
 // nodeState is this node's part of its heartbeats.
 func (n *Node) nodeState() monitor.NodeState {
 	s := monitor.NodeState{Lag: time.Duration(n.standing.lag.Load()), Behind: textOf(&n.standing.behind), SlowDisk: n.slowDisk(),
-		Stalled: n.stalled() != "", Clock: n.clockVerdict(),
+		CPUDelay: time.Duration(n.shortage.delay.Load()), Stalled: n.stalled() != "", Clock: n.clockVerdict(),
 		Leaving: n.stopping.Load() || n.removed.Load(), Ready: n.standing.ready.Load(), Closed: n.standing.closed.Load(), Outage: n.outageReason(),
 		Draining: n.drain.active.Load(), Clients: int(n.drain.clients.Load()), Backlog: int(n.drain.backlog.Load())}
 	for i, g := range n.logs() {
@@ -106,8 +106,14 @@ func (n *Node) nodeState() monitor.NodeState {
 	return s
 }
 
-// slowDisk returns the duration of a recent write if either log's disk is slow, and otherwise 0.
-func (n *Node) slowDisk() time.Duration { return max(n.group.SlowDisk(), n.messages.SlowDisk()) }
+// slowDisk returns the duration of a recent write if either log's disk is slow, and otherwise 0. During a CPU
+// shortage the duration says nothing about the disk.
+func (n *Node) slowDisk() time.Duration {
+	if n.shortage.delay.Load() > 0 {
+		return 0
+	}
+	return max(n.group.SlowDisk(), n.messages.SlowDisk())
+}
 
 // stalled says that this node has left a log's replication because a write does not end; otherwise "".
 func (n *Node) stalled() string {
@@ -127,7 +133,7 @@ func (n *Node) slowerThanOthers(t monitor.Topology) string {
 
 func (n *Node) topology() monitor.Topology {
 	nodes := n.nodes()
-	started, rollout := n.starts.recent(nodes)
+	started, rollout := n.starts.recent(nodes, n.shortage.factor())
 	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: started, Rollout: rollout, Reports: n.detector.Reports(),
 		Voters: [2][]uint32{n.group.Voters(), n.messages.Voters()}, Stranded: n.strandedCounter(nodes)}
 }
@@ -187,9 +193,12 @@ func (n *Node) watchPeers() {
 		}
 		looked = now
 		n.standing.settled.Store(now.Sub(unsettled) >= heartbeat.SilentAfter)
-		n.router.LeaderContact(n.group.LeaderContact())
 		n.readClocks()
 		t := n.topology()
+		n.shortage.update(now, t)
+		n.router.SetPatience(n.shortage.factor())
+		n.router.SetRecovering(t.ReadyElsewhere() || t.ReachesQuorum() && n.diskFull() == "" && n.wrongClock() == "")
+		n.router.LeaderContact(n.group.LeaderContact())
 		n.measureLag(t, &meters)
 		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
@@ -198,7 +207,7 @@ func (n *Node) watchPeers() {
 		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere() && !n.standing.outdated.Load():
 			included = now
 			n.standing.suspended.Store(nil)
-		case now.Sub(included) >= suspendAfter:
+		case now.Sub(included) >= t.ClientGrace(), n.standing.outdated.Load():
 			n.standing.suspended.Store(new(included))
 		}
 	})
@@ -243,9 +252,9 @@ func behindText(g *replication.Group, wanted uint64) string {
 	return textBehindIndex.Text(g.Name(), g.Applied(), wanted)
 }
 
-// faultAlarms raises an alarm for each broken link, slow or stalled disk, wrong clock and node that is behind. nodeAlarms covers nodes that are down.
+// faultAlarms raises an alarm for each broken link, slow or stalled disk, wrong clock, CPU shortage and node that is behind. nodeAlarms covers nodes that are down.
 func (n *Node) faultAlarms() {
-	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}, alarmStalled: {}, alarmClock: {}}
+	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}, alarmStalled: {}, alarmClock: {}, alarmCPU: {}}
 	for _, f := range n.faults(n.topology()) {
 		subject := f.Nodes[0]
 		if len(f.Nodes) > 1 {
@@ -253,7 +262,7 @@ func (n *Node) faultAlarms() {
 		}
 		if alarms := want[f.Kind+"/"]; alarms != nil {
 			a := monitor.Alarm{Severity: monitor.Critical, Reason: f.Text}
-			if f.Kind == monitor.FaultBehind {
+			if f.Kind == monitor.FaultBehind || f.Kind == monitor.FaultCPU {
 				a.Severity = monitor.Warning
 			}
 			alarms[subject] = a
@@ -267,6 +276,8 @@ func (n *Node) faultAlarms() {
 func (n *Node) heartbeatSamples() []metric.Sample {
 	out := []metric.Sample{
 		metric.Gauge("muster_replication_lag_seconds", "Time for which this node has been behind the other nodes in either log.", time.Duration(n.standing.lag.Load()).Seconds()),
+		metric.Gauge("muster_cpu_delay_seconds", "Time for which musterd waits for a processor during a CPU shortage. 0: no shortage.", time.Duration(n.shortage.delay.Load()).Seconds()),
+		metric.Gauge("muster_message_commit_seconds", "Recent average time to commit this node's message log entries. Above 0.5, logins are admitted more slowly.", n.commits.delay().Seconds()),
 		metric.Gauge("muster_disk_slow", "1 while this node's log writes are slow.", metric.Flag(n.slowDisk() > 0)),
 		metric.Gauge("muster_disk_stalled", "1 while this node has left replication because a write does not end.", metric.Flag(n.stalled() != "")),
 		metric.Gauge("muster_clock_wrong", "1 while this node's clock does not agree with a majority of the nodes.", metric.Flag(n.clockVerdict().State != monitor.ClockAgreed)),

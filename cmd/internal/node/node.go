@@ -96,6 +96,8 @@ type Node struct {
 	detector  *heartbeat.Detector[monitor.NodeState]
 	table     atomic.Pointer[nodeTable]
 	drain     drain
+	shortage  shortage
+	commits   commitMeter
 	standing  standing
 	starts    starts
 	transfers transfers
@@ -289,7 +291,7 @@ func (n *Node) start() (err error) {
 	}
 	n.background.Go(func() { n.trackCatchUp(n.group, &n.controlProgress) })
 	n.background.Go(func() { n.trackCatchUp(n.messages, &n.messageProgress) })
-	for _, duty := range []func(){n.watchPeers, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
+	for _, duty := range []func(){n.watchPeers, n.measureScheduling, n.moveClients, n.declareDown, n.placeLeadership, n.keepAvailable, n.pollHealth, n.rejoin, n.keepMembers, n.raiseMessages, func() { n.space.Run(n.ctx) }, func() { n.certs.Run(n.ctx) }, func() { n.people.Run(n.ctx) }, n.keepCertificate, n.runJobs} {
 		n.background.Go(duty)
 	}
 	n.background.Go(n.probeControlLog)

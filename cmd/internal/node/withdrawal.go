@@ -8,12 +8,11 @@ import (
 	"muster/internal/network/heartbeat"
 	"muster/internal/process/pause"
 	"muster/monitor"
-	"muster/router"
 )
 
 const (
-	// suspendAfter is how long a withdrawn node keeps its clients. A node that returns to service within it costs them no reconnection.
-	suspendAfter = 3 * time.Second
+	// slowInterval separates withdrawals that may be due to a CPU shortage, so that the other nodes can ask for more patience.
+	slowInterval = 10 * time.Second
 	// A node that closes its client ports again within flapWindow of its last return waits until its links have worked for flapHold.
 	flapWindow = 5 * time.Minute
 	flapHold   = 10 * time.Second
@@ -21,6 +20,7 @@ const (
 
 // declareDown has the control log's leader declare down the nodes that have failed or cannot serve.
 func (n *Node) declareDown() {
+	var lastSlow time.Time
 	n.eachHeartbeat(func() {
 		if !n.confirmedLeader() {
 			return
@@ -38,6 +38,12 @@ func (n *Node) declareDown() {
 			}
 		}
 		for _, w := range down {
+			if t.ForSlowness(w) {
+				if time.Since(lastSlow) < slowInterval {
+					continue
+				}
+				lastSlow = time.Now()
+			}
 			_, err := n.order(cluster.DownEntry(w.Node.ID, w.Node.Incarnation))
 			n.logger.Warn("node_silent", "peer", w.Node.Name, "incarnation", w.Node.Incarnation, "cause", w.Cause, "declared_down", err == nil, "error", err)
 		}
@@ -60,7 +66,7 @@ func (n *Node) outageReason() string {
 		return textOutageStarting.Text()
 	case n.stalled() != "":
 		return n.stalled()
-	case n.fresh.Load() && n.group.LeaderContact() > router.IsolationAfter: // it cannot learn that it is declared down
+	case n.fresh.Load() && (n.group.LeaderContact() > n.router.IsolationTimeout() || n.standing.outdated.Load()): // it cannot learn that it is declared down
 		return textOutageNoLeader.Text(n.group.Name())
 	case n.fresh.Load():
 		return ""
@@ -85,6 +91,7 @@ func (n *Node) rejoin() {
 		case <-n.ctx.Done():
 			return
 		}
+		n.shortage.withdrawn()
 		flapping := !returned.IsZero() && time.Since(returned) < flapWindow
 		var broken time.Time // when a link was last seen broken
 		for ; n.ctx.Err() == nil && !n.stopping.Load(); _ = pause.UntilTick(n.ctx, heartbeat.Interval) {

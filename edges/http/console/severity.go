@@ -120,7 +120,7 @@ type task struct {
 // URL is where something can be done about a task; "" where no page helps.
 func (t task) URL() string {
 	switch kind := t.Kind; {
-	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down" || kind == monitor.FaultDisk || kind == monitor.FaultStall || kind == monitor.FaultClock:
+	case strings.HasPrefix(kind, "node-") || kind == "critical-service-down" || kind == monitor.FaultDisk || kind == monitor.FaultStall || kind == monitor.FaultClock || kind == monitor.FaultCPU:
 		if t.Subject != "" {
 			return Root + "nodes/" + t.Subject
 		}
@@ -144,7 +144,7 @@ func (t task) URL() string {
 const kindWithdrawn = "node-withdrawn"
 
 // causeKinds are the tasks under which others are grouped. Of several possible causes, the first in this list is chosen.
-var causeKinds = []string{monitor.FaultNode, monitor.FaultLink, monitor.FaultStall, monitor.FaultClock, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
+var causeKinds = []string{monitor.FaultNode, monitor.FaultCPU, monitor.FaultLink, monitor.FaultStall, monitor.FaultClock, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
 
 // tasks lists the alarms, the most severe first, with each consequence under its cause.
 func tasks(alarms []monitor.Alarm, p *picture, t *texts) []task {
@@ -204,6 +204,8 @@ func follows(t, cause task, self string) bool {
 		return running && cause.names(raisedOn)
 	case kindWithdrawn:
 		return running && cause.Kind != kindWithdrawn && cause.names(t.Subject)
+	case monitor.FaultLink, monitor.FaultBehind:
+		return cause.Kind == monitor.FaultCPU && t.names(cause.Subject)
 	case "node-failed-over", "critical-service-down":
 		return running && cause.names(t.Subject)
 	}

@@ -6,8 +6,9 @@
 //
 // Invariants: a link's ages advance only while this process runs, so a node
 // that was paused does not blame its peers. A report is dated by the request
-// that fetched it, so a delayed one never looks recent. Nothing here is
-// replicated or needed for safety.
+// that fetched it, so a delayed one never looks recent. If either end of a link
+// asks for patience, the link ages more slowly. Nothing here is replicated or
+// needed for safety.
 package heartbeat
 
 import (
@@ -43,6 +44,7 @@ type Link struct {
 	Unanswered time.Duration `json:"u,omitempty"` // since it answered a heartbeat, or since its data resumed after a silence
 	Refused    bool          `json:"r,omitempty"` // it answered before, and now its port refuses connections
 	Answers    bool          `json:"a,omitempty"` // it answered within SilentAfter
+	Patience   int           `json:"-"`           // the factor by which its timeouts are extended; at least 1
 	Reached    bool          `json:"-"`           // it has answered since this process started
 }
 
@@ -54,11 +56,12 @@ func (l Link) Broken() bool { return l.Silent >= BrokenAfter || l.Unanswered >= 
 
 // Report is what a node says about its links and itself.
 type Report[S any] struct {
-	Node  uint32          `json:"node"`
-	Age   time.Duration   `json:"age,omitempty"`
-	Clock int64           `json:"clock,omitempty"` // the node's wall clock, in Unix milliseconds; earlier releases send none
-	Links map[uint32]Link `json:"links"`
-	State S               `json:"state"`
+	Node     uint32          `json:"node"`
+	Age      time.Duration   `json:"age,omitempty"`
+	Clock    int64           `json:"clock,omitempty"`    // the node's wall clock, in Unix milliseconds; earlier releases send none
+	Patience int             `json:"patience,omitempty"` // Config.Patience
+	Links    map[uint32]Link `json:"links"`
+	State    S               `json:"state"`
 }
 
 // Reading is a peer's wall clock at an instant of this node's monotonic clock.
@@ -84,6 +87,7 @@ type Config[S any] struct {
 	Call     func(ctx context.Context, peer uint32, request []byte) ([]byte, error)
 	Received func(peer uint32) uint64 // a counter that rises whenever any data arrives from the peer
 	State    func() S                 // this node's state, for its report
+	Patience func() int               // the factor by which this node wants the timeouts of its links extended; 0: not at all. May be nil.
 }
 
 // Detector measures this node's links and collects the reports of the others.
@@ -113,13 +117,16 @@ type peer struct {
 	stop context.CancelFunc
 }
 
-func (p *peer) link() Link {
-	return Link{Silent: max(p.silent, 0), Unanswered: max(p.unanswered, 0), Refused: p.refused, Reached: p.answered,
+func (p *peer) link(patience int) Link {
+	return Link{Silent: max(p.silent, 0), Unanswered: max(p.unanswered, 0), Refused: p.refused, Reached: p.answered, Patience: patience,
 		Answers: p.answered && !p.refused && p.sinceAnswer < SilentAfter}
 }
 
 // New returns a Detector that knows no peer before Run.
 func New[S any](cfg Config[S]) *Detector[S] {
+	if cfg.Patience == nil {
+		cfg.Patience = func() int { return 0 }
+	}
 	return &Detector[S]{cfg: cfg, peers: map[uint32]*peer{}, reports: map[uint32]dated[S]{}, changed: make(chan struct{})}
 }
 
@@ -139,7 +146,8 @@ func (d *Detector[S]) Run(ctx context.Context) {
 				delete(d.reports, id)
 				continue
 			}
-			p.silent, p.unanswered, p.sinceAnswer = p.silent+elapsed, p.unanswered+elapsed, p.sinceAnswer+elapsed
+			age := elapsed / time.Duration(d.patienceWith(id))
+			p.silent, p.unanswered, p.sinceAnswer = p.silent+age, p.unanswered+age, p.sinceAnswer+age
 			d.countData(id, p)
 			p.poke()
 		}
@@ -154,6 +162,11 @@ func (d *Detector[S]) Run(ctx context.Context) {
 		d.notify()
 		d.mu.Unlock()
 	}
+}
+
+// patienceWith returns Link.Patience. A peer's last report counts however old it is. The caller holds mu.
+func (d *Detector[S]) patienceWith(id uint32) int {
+	return max(1, d.cfg.Patience(), d.reports[id].Patience)
 }
 
 // countData ends a peer's silence if data has arrived. The caller holds mu.
@@ -196,7 +209,10 @@ func (d *Detector[S]) poll(ctx context.Context, id uint32, p *peer) {
 
 // beat sends one heartbeat and records its outcome.
 func (d *Detector[S]) beat(ctx context.Context, id uint32, p *peer) error {
-	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
+	d.mu.Lock()
+	timeout := AnswerTimeout * time.Duration(d.patienceWith(id))
+	d.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body, _ := json.Marshal(d.request(p)) // numbers only
 	sent := time.Now()
@@ -272,13 +288,13 @@ func (d *Detector[S]) Serve(_ context.Context, from uint32, body []byte) ([]byte
 
 // Reports returns this node's report and the recent ones of its peers, by node. The caller must not change their links.
 func (d *Detector[S]) Reports() map[uint32]Report[S] {
-	own := Report[S]{Node: d.cfg.Self, Clock: time.Now().UnixMilli(), Links: d.Links()}
+	own := Report[S]{Node: d.cfg.Self, Clock: time.Now().UnixMilli(), Patience: d.cfg.Patience(), Links: d.Links()}
 	own.State = d.cfg.State() // after the links: a report of a lost leader has the log's final position
 	all := map[uint32]Report[S]{own.Node: own}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, r := range d.reports {
-		if r.Age = time.Since(r.at); r.Age < MaxAge {
+		if r.Age = time.Since(r.at); r.Age < MaxAge*time.Duration(d.patienceWith(id)) {
 			all[id] = r.Report
 		}
 	}
@@ -305,7 +321,7 @@ func (d *Detector[S]) Links() map[uint32]Link {
 	links := make(map[uint32]Link, len(d.peers))
 	for id, p := range d.peers {
 		d.countData(id, p)
-		links[id] = p.link()
+		links[id] = p.link(d.patienceWith(id))
 	}
 	return links
 }

@@ -16,6 +16,7 @@ import (
 type wires struct {
 	nodes    [4]*Detector[string]
 	received [4][4]atomic.Uint64
+	patience [4]int
 	faults   sync.Map // [2]uint32{from, to} → error, or nil for a timeout
 }
 
@@ -25,6 +26,7 @@ func connect(t *testing.T, before func(*wires)) *wires {
 	for self := uint32(1); self <= 3; self++ {
 		w.nodes[self] = New(Config[string]{Self: self, Peers: func() []uint32 { return []uint32{1, 2, 3} },
 			State:    func() string { return string(rune('0' + self)) },
+			Patience: func() int { return w.patience[self] },
 			Received: func(peer uint32) uint64 { return w.received[self][peer].Load() },
 			Call: func(ctx context.Context, peer uint32, body []byte) ([]byte, error) {
 				if f, failing := w.faults.Load([2]uint32{self, peer}); failing && f != nil {
@@ -81,6 +83,24 @@ func TestDataDelaysButDoesNotReplaceAnAnswer(t *testing.T) {
 		time.Sleep(2 * Interval)
 		if l := w.nodes[1].Links()[2]; l.Lost() || !l.Broken() {
 			t.Errorf("after the timeout: %+v", l)
+		}
+	})
+}
+
+func TestPatienceExtendsTheTimeoutsOfOneNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := connect(t, func(w *wires) { w.patience[2] = 4 })
+		for _, peer := range []uint32{2, 3} {
+			w.fail(1, peer, nil)
+			w.fail(peer, 1, nil)
+		}
+		time.Sleep(3 * SilentAfter)
+		if links := w.nodes[1].Links(); links[2].Lost() || !links[2].Answers || !links[3].Lost() || w.nodes[2].Links()[1].Lost() {
+			t.Errorf("after three seconds: %+v", links)
+		}
+		time.Sleep(SilentAfter + 2*Interval)
+		if l := w.nodes[1].Links()[2]; !l.Lost() || l.Broken() {
+			t.Errorf("after four seconds: %+v", l)
 		}
 	})
 }

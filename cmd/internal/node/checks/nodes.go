@@ -45,6 +45,9 @@ var (
 		Fix: "Repair the network or the firewall rules between the two nodes. Recovery is automatic."})
 	ruleSlowDisk = health.Declare(health.Rule{Name: "disk-slow", Group: health.Nodes, Severity: health.Critical, Page: nodePage,
 		Failed: "%s has a slow disk", Problem: "Recent log writes were slow. If another node's disk is healthy, this node is not ready and its users fail over.", Fix: fixDisk})
+	ruleCPU = health.Declare(health.Rule{Name: "cpu-shortage", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
+		Failed: "%s is short of CPU time", Problem: "Chat and logins are slow, and a failure of this node is detected later.",
+		Fix: "Reduce the load on the host, or reserve the CPUs that muster size recommends."})
 	ruleBehind = health.Declare(health.Rule{Name: "node-behind", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
 		Failed: "%s is behind in replication", Problem: "The node serves no users until replication has caught up.", Fix: fixLag})
 	ruleLag = health.Declare(health.Rule{Name: "replication-lag", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
@@ -80,6 +83,8 @@ func Nodes(s *adminapi.Snapshot, alarms map[string][]monitor.Alarm) (all []healt
 				Explaining(f.Kind+"/"+f.Nodes[0]+"+"+f.Nodes[1], monitor.AlarmQuorumAtRisk))
 		case monitor.FaultDisk:
 			all = append(all, ruleSlowDisk.Result(false, f.Nodes[0]).Because(f.Text).Explaining(f.Kind+"/"+f.Nodes[0]))
+		case monitor.FaultCPU:
+			all = append(all, ruleCPU.Result(false, f.Nodes[0]).Because(f.Text).Explaining(f.Kind+"/"+f.Nodes[0]))
 		case monitor.FaultBehind:
 			all = append(all, ruleBehind.Result(false, f.Nodes[0]).Because(f.Text).Explaining(f.Kind+"/"+f.Nodes[0]))
 		}
@@ -133,7 +138,7 @@ func replica(s *adminapi.Snapshot, node string, control, messages adminapi.Repli
 	if !s.HasFault(node, monitor.FaultBehind) {
 		all = append(all, ruleLag.Result(lag <= adminapi.MaxLag, node, lag))
 	}
-	if !s.HasFault(node, monitor.FaultDisk) {
+	if !s.HasFault(node, monitor.FaultDisk) && !s.HasFault(node, monitor.FaultCPU) {
 		all = append(all, ruleDisk.Result(disk < slowDiskMS, node, fmt.Sprintf("%.0f ms", disk)))
 	}
 	return all

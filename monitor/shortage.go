@@ -1,0 +1,113 @@
+package monitor
+
+import (
+	"slices"
+	"time"
+)
+
+// A node that is short of CPU time looks like one with a broken link or a slow disk. Treating it so makes the shortage
+// worse, because failovers and reconnections cost CPU time. Such a node therefore asks for patience: a factor by which
+// the cluster extends its timeouts (DESIGN.md).
+const (
+	lateDelay   = 100 * time.Millisecond // a goroutine that waits so long for a processor is late
+	lateTotal   = 750 * time.Millisecond // so much lateness within lateWindow is a shortage,
+	lateSamples = 3                      // if it is spread over so many samples; one is a pause, such as a VM migration
+	lateWindow  = 5 * time.Second
+	// ShortageHold is how long a shortage lasts after its last sign.
+	ShortageHold = 30 * time.Second
+
+	firstPatience    = 4
+	maxPatience      = 16
+	withdrawalMemory = 10 * time.Minute
+)
+
+// ShortageMeter detects a CPU shortage from this process's scheduling delays. It is not safe for concurrent use.
+type ShortageMeter struct {
+	late        []lateSample
+	confirmed   time.Time
+	delay       time.Duration // the average of the late samples at that time
+	withdrawals []time.Time
+}
+
+type lateSample struct {
+	at    time.Time
+	delay time.Duration
+}
+
+// Observe adds a sample: a goroutine that was due at now ran so much later.
+func (m *ShortageMeter) Observe(now time.Time, delay time.Duration) {
+	if delay < lateDelay {
+		return
+	}
+	m.late = slices.DeleteFunc(m.late, func(s lateSample) bool { return now.Sub(s.at) > lateWindow })
+	m.late = append(m.late, lateSample{now.Add(delay), delay})
+	var total time.Duration
+	for _, s := range m.late {
+		total += s.delay
+	}
+	if len(m.late) >= lateSamples && total >= lateTotal {
+		m.confirmed, m.delay = now.Add(delay), total/time.Duration(len(m.late))
+	}
+}
+
+// Delay returns a typical delay during a shortage, and otherwise 0.
+func (m *ShortageMeter) Delay(now time.Time) time.Duration {
+	if now.Sub(m.confirmed) >= ShortageHold {
+		return 0
+	}
+	return m.delay
+}
+
+// Withdrawn notes that this node was declared down while it ran.
+func (m *ShortageMeter) Withdrawn(now time.Time) {
+	m.withdrawals = slices.DeleteFunc(m.withdrawals, func(at time.Time) bool { return now.Sub(at) > withdrawalMemory })
+	if m.Delay(now) > 0 {
+		m.withdrawals = append(m.withdrawals, now)
+	}
+}
+
+// Patience returns the factor that this node asks for; 0 without a shortage. It doubles with each recent withdrawal, and
+// is highest while another node is withdrawn during a shortage.
+func (m *ShortageMeter) Patience(now time.Time, t Topology) int {
+	if m.Delay(now) == 0 {
+		return 0
+	}
+	for _, n := range t.Nodes {
+		if n.ID != t.Self && !n.Up && t.Reports[n.ID].Patience > 0 {
+			return maxPatience
+		}
+	}
+	factor := firstPatience
+	for _, at := range m.withdrawals {
+		if now.Sub(at) <= withdrawalMemory {
+			factor = min(2*factor, maxPatience)
+		}
+	}
+	return factor
+}
+
+// Patience returns the highest factor that a running node asks for; at least 1.
+func (t Topology) Patience() int {
+	factor := 1
+	for _, r := range t.Reports {
+		factor = max(factor, r.Patience)
+	}
+	return factor
+}
+
+// SuspendAfter is ClientGrace without a shortage.
+const SuspendAfter = 3 * time.Second
+
+// ClientGrace returns how long this node keeps its clients while it is out of service and another node is ready. Within
+// that time, a return to service costs them no reconnection.
+func (t Topology) ClientGrace() time.Duration {
+	if t.Reports[t.Self].Patience == 0 {
+		return SuspendAfter
+	}
+	for id, r := range t.Reports {
+		if id != t.Self && r.State.Ready && r.Patience == 0 {
+			return 15 * time.Second
+		}
+	}
+	return 2 * time.Minute // no node is clearly better off
+}

@@ -1,0 +1,87 @@
+package monitor
+
+import (
+	"testing"
+	"time"
+
+	"muster/fsm/cluster"
+)
+
+func TestShortageNeedsRepeatedDelays(t *testing.T) {
+	for name, tc := range map[string]struct {
+		delay, gap time.Duration
+		samples    int
+		short      bool
+	}{
+		"short delays":     {90 * time.Millisecond, 200 * time.Millisecond, 100, false},
+		"a few delays":     {lateDelay, 200 * time.Millisecond, 7, false},
+		"constant delays":  {lateDelay, 200 * time.Millisecond, 8, true},
+		"one pause":        {20 * time.Second, 0, 1, false},
+		"rare delays":      {time.Second, 10 * time.Second, 100, false},
+		"repeated delays":  {300 * time.Millisecond, 200 * time.Millisecond, 3, true},
+		"very long delays": {2 * time.Second, 200 * time.Millisecond, 3, true},
+	} {
+		var m ShortageMeter
+		now := time.Unix(1e9, 0)
+		for range tc.samples {
+			now = now.Add(tc.gap)
+			m.Observe(now, tc.delay)
+			now = now.Add(tc.delay)
+		}
+		if got := m.Delay(now); (got == tc.delay) != tc.short || m.Delay(now.Add(ShortageHold)) != 0 {
+			t.Errorf("%s: the delay is %v", name, got)
+		}
+	}
+}
+
+func TestPatienceGrows(t *testing.T) {
+	var m ShortageMeter
+	now := time.Unix(1e9, 0)
+	alone := Topology{Self: 1, Nodes: []cluster.Node{{ID: 1, Up: true}, {ID: 2}}}
+	want := func(what string, view Topology, factor int) {
+		t.Helper()
+		if got := m.Patience(now, view); got != factor {
+			t.Errorf("%s: %d instead of %d", what, got, factor)
+		}
+	}
+	starve := func() {
+		for range lateSamples {
+			m.Observe(now, lateTotal)
+		}
+	}
+	m.Withdrawn(now)
+	want("no shortage", alone, 0)
+	starve()
+	want("shortage", alone, 4)
+	withdrawn := alone
+	withdrawn.Reports = map[uint32]Report{2: {Patience: 4}}
+	want("another slow node is withdrawn", withdrawn, 16)
+	for _, factor := range []int{8, 16, 16} {
+		m.Withdrawn(now)
+		want("withdrawn", alone, factor)
+	}
+	now = now.Add(withdrawalMemory + time.Second)
+	starve()
+	want("a later shortage", alone, 4)
+}
+
+func TestSlowNodeKeepsItsClients(t *testing.T) {
+	for _, tc := range []struct {
+		own, other int
+		grace      time.Duration
+	}{{0, 0, SuspendAfter}, {0, 4, SuspendAfter}, {4, 0, 15 * time.Second}, {4, 4, 2 * time.Minute}} {
+		view := Topology{Self: 1, Reports: map[uint32]Report{1: {Patience: tc.own}, 2: {Patience: tc.other, State: NodeState{Ready: true}}}}
+		if got := view.ClientGrace(); got != tc.grace {
+			t.Errorf("%+v: %v", tc, got)
+		}
+	}
+}
+
+func TestSlowNodeMayLagLonger(t *testing.T) {
+	for lag, want := range map[time.Duration]string{3 * BehindLag: "", 4 * BehindLag: CauseBehind} {
+		view := Topology{Reports: map[uint32]Report{2: {Patience: 4, State: NodeState{Behind: "behind", Lag: lag}}}}
+		if got := view.unfit(2); got != want {
+			t.Errorf("with a lag of %v: %q", lag, got)
+		}
+	}
+}
