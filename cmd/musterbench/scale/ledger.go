@@ -19,7 +19,8 @@ type Messages struct {
 	Sent             int      `json:"sent"`
 	Acknowledged     int      `json:"acknowledged"`
 	Delivered        int      `json:"delivered"`
-	Bounced          int      `json:"bounced"`    // returned to the sender as an error
+	Bounced          int      `json:"bounced"` // returned to the sender as an error
+	BouncedDelivered int      `json:"bounced_and_delivered"`
 	Missing          int      `json:"missing"`    // acknowledged, but neither delivered nor bounced
 	Unanswered       int      `json:"unanswered"` // not acknowledged, delivered or bounced
 	Duplicates       int      `json:"duplicates"` // deliveries after the first
@@ -126,6 +127,7 @@ func (l *ledger) summarize(first, end int) Messages {
 		}
 		if m.bounce != "" {
 			sum.Bounced++
+			sum.BouncedDelivered += min(m.deliveries, 1)
 		}
 		switch {
 		case m.deliveries > 0:

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"muster/internal/process/pause"
 )
 
 const mebibyte = 1 << 20
@@ -40,7 +38,7 @@ func (r *run) measure(ctx context.Context, name string, hold time.Duration, step
 	r.logf("== %s", name)
 	before := r.last
 	steps = append(steps,
-		func(ctx context.Context) error { return pause.For(ctx, hold) },
+		func(ctx context.Context) error { return r.observe(ctx, hold) },
 		func(ctx context.Context) error { return r.drain(ctx, before.messages) },
 		func(ctx context.Context) error { return r.awaitOnline(ctx, r.started) },
 		r.awaitHealthy)

@@ -66,6 +66,7 @@ func (r *Report) finish(l *ledger, maxLatency time.Duration) {
 		p.Messages = m
 		delivered += m.Delivered
 		require(m.Missing == 0, "%s: %d acknowledged messages missing", p.Name, m.Missing)
+		require(m.BouncedDelivered == 0, "%s: %d messages both bounced and delivered", p.Name, m.BouncedDelivered)
 		require(m.Unanswered == 0, "%s: %d messages neither acknowledged nor delivered", p.Name, m.Unanswered)
 		require(maxLatency <= 0 || m.Slowest <= maxLatency.Seconds()*1000, "%s: the slowest message took %.0f ms (limit %s)", p.Name, m.Slowest, maxLatency)
 	}

@@ -93,9 +93,6 @@ func (r *run) execute(ctx context.Context, dir string) (_ *Report, err error) {
 	if err != nil {
 		r.report.Failures = append(r.report.Failures, "run incomplete: "+err.Error())
 	}
-	if r.clients.Violation != "" {
-		r.report.Failures = append(r.report.Failures, "invalid acknowledgement: "+r.clients.Violation)
-	}
 	r.report.finish(r.chatters.ledger, r.MaxLatency)
 	var text bytes.Buffer
 	if err = r.report.WriteJSON(&text); err == nil {
@@ -163,6 +160,8 @@ func (r *run) poll(q request) error {
 		}
 		sum.add(status)
 	}
-	r.clients = sum
+	if r.clients = sum; sum.Violation != "" {
+		return errors.New("invalid acknowledgement: " + sum.Violation)
+	}
 	return r.cluster.crashed()
 }

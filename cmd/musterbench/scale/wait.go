@@ -76,3 +76,19 @@ func (r *run) drain(ctx context.Context, first int) error {
 		return unless(n == 0, "%d messages outstanding", n), r.cluster.crashed()
 	}))
 }
+
+// observe lets time pass, and ends early if a node has crashed or a client has received an invalid acknowledgement.
+func (r *run) observe(ctx context.Context, d time.Duration) error {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		if err := pause.For(ctx, min(time.Until(end), progressEvery)); err != nil {
+			return err
+		}
+		if err := r.poll(request{}); err != nil {
+			return err
+		}
+		if r.clients.Online != r.started {
+			r.logf("   %d of %d clients online", r.clients.Online, r.started)
+		}
+	}
+	return nil
+}
