@@ -85,11 +85,7 @@ func (s *session) extendStay(t *token) {
 // checkRoomArrivals compares the room messages in an archive with what the sessions of its reader have received.
 func (w *world) checkRoomArrivals(report reporter, reader *account, archive []*token) {
 	for _, t := range filter(archive, func(t *token) bool { return t.room != "" && t.bounced }) {
-		if t.resent {
-			report("loss.bounce-resent", "%v was bounced, and also archived after a resumption", t)
-		} else {
-			report("loss.bounce", "%v was both bounced and archived", t)
-		}
+		w.checkBounced(report, t, "archived")
 	}
 	for _, d := range filter(w.devices, func(d *device) bool { return d.account == reader && d.session != nil }) {
 		for _, st := range d.session.stays {

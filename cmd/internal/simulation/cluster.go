@@ -139,6 +139,7 @@ func (w *world) install(s Script) {
 		for _, s := range settings {
 			errs = append(errs, w.do(c, "settings.set", setting(s[0], s[1]), nil))
 		}
+		errs = append(errs, w.do(c, "settings.set", setting("session.bounce_without_quorum", strconv.FormatBool(!s.NoBounce)), nil))
 		errs = append(errs, w.do(c, "user.create", input{"body": []input{{"jid": userJID(c.monitorName()), "password": monitorPassword}}}, nil))
 	}
 	for range s.Nodes - 1 {

@@ -45,7 +45,6 @@ type session struct {
 	received map[*token]delivery
 	outdated map[string]time.Time // since when each status in presence has been outdated
 
-	abandoned time.Time // when it last sent a resumption request without awaiting the reply
 	arrivals
 }
 

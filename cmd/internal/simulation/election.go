@@ -25,7 +25,7 @@ type voter struct {
 // checkElections checks that a quorum whose nodes reach each other elects a leader in time.
 func (w *world) checkElections(c *cluster) {
 	for i, name := range []string{controlLog: "control", messageLog: "message"} {
-		if w.rebuilding != nil || time.Since(w.diskFault) < slowDiskMemory || !w.leaderless(c.voters(i)) {
+		if w.rebuilding != nil || time.Since(w.diskFault) < slowDiskMemory || time.Since(w.shortage) < shortageHold || !w.leaderless(c.voters(i)) {
 			c.led[i] = time.Now()
 		} else if waited := min(time.Since(c.led[i]), time.Since(w.changed)); waited > electionLimit {
 			w.violate("health.leader", "a quorum of %s is connected, but its %s log has had no leader for %v", c.name, name, waited)

@@ -10,10 +10,11 @@ import (
 
 // disruption is what the simulation knows about present and past faults.
 type disruption struct {
-	impaired   bool          // a link, disk or clock is faulty
+	impaired   bool          // a link, disk, clock or processor is faulty
 	changed    time.Time     // when a fault last began or ended
 	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
 	diskFault  time.Time     // when a disk was last faulty
+	shortage   time.Time     // when a machine was last short of CPU time
 	crashed    time.Time     // when a node last crashed, was declared down or lost its quorum
 	rehomed    time.Time     // when a user was last seen to have a new home node
 	wrongClock *machine      // the latest with a wrong clock
@@ -74,6 +75,7 @@ func (w *world) repair() {
 	for _, m := range w.machines() {
 		m.Disk = datacenter.Disk{}
 		m.SetClock(0)
+		m.SetBusy(0)
 	}
 }
 
@@ -128,6 +130,10 @@ func (w *world) reset(args []string) bool {
 // delay adds latency, and as much jitter, to all links.
 func (w *world) delay(args []string) bool {
 	return w.impair("all", func(*machine) { w.SetDelay(duration(args[0]), duration(args[0])) })
+}
+
+func (w *world) busy(args []string) bool {
+	return w.impair(args[0], func(m *machine) { m.SetBusy(duration(args[1])) })
 }
 
 func (w *world) stall(args []string) bool {

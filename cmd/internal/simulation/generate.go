@@ -27,6 +27,7 @@ func Generate(seed uint64) Script {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), script: Script{Seed: seed}, taken: map[string]bool{}}
 	g.script.Nodes = []int{1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 5}[g.IntN(12)]
 	g.script.Witness = g.script.Nodes == 2 && g.IntN(3) > 0
+	g.script.NoBounce = g.IntN(2) == 0
 	g.chooseVerbs()
 	for range 3 + g.IntN(2) {
 		g.add(*verbNamed("create"))

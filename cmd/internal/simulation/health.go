@@ -12,6 +12,8 @@ const (
 	probeInterval = time.Second
 	readyLimit    = 5*time.Second + probeInterval + 3*time.Second // availability.md, and health.ready_delay
 	diskLimit     = readyLimit + 10*time.Second                   // health.md: users fail over after ha.critical_service_delay
+	shortageLimit = readyLimit + 32*time.Second                   // health.md: during a CPU shortage, failures are detected later
+	shortageHold  = 35 * time.Second                              // and for so long after it
 )
 
 // probe is a client that stays on one node.
@@ -28,6 +30,9 @@ func (w *world) checkReadiness(c *cluster, m *machine) {
 	p, limit := &m.probe, readyLimit
 	if time.Since(w.diskFault) < diskLimit {
 		limit = diskLimit
+	}
+	if time.Since(w.shortage) < shortageHold+shortageLimit {
+		limit = shortageLimit
 	}
 	resting := w.calmFor(2*probeInterval) && p.problem == nil && !p.running
 	switch {

@@ -88,11 +88,7 @@ func (d *device) checkDelivery(t *token, now delivery) {
 	case !repeated:
 		d.session.received[t] = now
 	case first.stanzaID != now.stanzaID || d.w.crashed.Before(t.sent):
-		check := "loss.repeat"
-		if first.stanzaID == now.stanzaID && first.at.Sub(d.session.abandoned).Abs() < abandonedFor {
-			check = "loss.repeat-overtaken"
-		}
-		d.w.violate(check, "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
+		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
 	default:
 		d.w.count("excused: repeated after a crash")
 	}
@@ -136,10 +132,18 @@ func (w *world) checkDelivered(report reporter) {
 		if t.accepted() && !t.delivered && !t.archiveExpired && w.facts().enabled(to) {
 			report("loss.delivery", "%v was acknowledged at %s, but neither delivered nor bounced", t, clock(t.acked))
 		}
-		if t.bounced && t.delivered && t.resent {
-			report("loss.bounce-resent", "%v was bounced, and also delivered after a resumption", t)
-		} else if t.bounced && t.delivered {
-			report("loss.bounce", "%v was both bounced and delivered", t)
+		if t.bounced && t.delivered {
+			w.checkBounced(report, t, "delivered")
 		}
 	}
+}
+
+// checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be
+// recorded, so the client sends the message again when it resumes elsewhere (availability.md).
+func (w *world) checkBounced(report reporter, t *token, fate string) {
+	if t.resent && !w.result.Played.NoBounce && w.crashed.After(t.sent) {
+		w.count("excused: bounced without a quorum, and sent again")
+		return
+	}
+	report("loss.bounce", "%v was both bounced and %s; sent again: %t", t, fate, t.resent)
 }

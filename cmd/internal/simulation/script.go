@@ -24,12 +24,13 @@ func (s Step) action() Step {
 
 // Script describes a world and what happens in it. An audit follows the last step.
 type Script struct {
-	Seed    uint64 // of the network's jitter and of crypto/rand
-	Nodes   int
-	Witness bool // in addition to Nodes
-	Peer    bool // a peer cluster with one node
-	Expect  *KnownFault
-	Steps   []Step
+	Seed     uint64 // of the network's jitter and of crypto/rand
+	Nodes    int
+	Witness  bool // in addition to Nodes
+	NoBounce bool // session.bounce_without_quorum is off
+	Peer     bool // a peer cluster with one node
+	Expect   *KnownFault
+	Steps    []Step
 }
 
 // KnownFault marks a script as an expected failure: "expect CHECK[,CHECK...] after VERB[,VERB...]".
@@ -49,6 +50,9 @@ func (s Script) String() string {
 	text := fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes)
 	if s.Witness {
 		text += "witness\n"
+	}
+	if s.NoBounce {
+		text += "no-bounce\n"
 	}
 	if s.Peer {
 		text += "peer\n"
@@ -96,12 +100,14 @@ func (s *Script) parseLine(words []string) (err error) {
 		}
 	case words[0] == "witness" && len(words) == 1:
 		s.Witness = true
+	case words[0] == "no-bounce" && len(words) == 1:
+		s.NoBounce = true
 	case words[0] == "peer" && len(words) == 1:
 		s.Peer = true
 	case words[0] == "expect" && len(words) == 4 && words[2] == "after":
 		s.Expect = &KnownFault{strings.Split(words[1], ","), strings.Split(words[3], ",")}
-	case slices.Contains([]string{"seed", "nodes", "witness", "peer", "expect"}, words[0]):
-		err = errors.New("write seed NUMBER, nodes NUMBER, witness, peer, or expect CHECK,… after VERB,…")
+	case slices.Contains([]string{"seed", "nodes", "witness", "no-bounce", "peer", "expect"}, words[0]):
+		err = errors.New("write seed NUMBER, nodes NUMBER, witness, no-bounce, peer, or expect CHECK,… after VERB,…")
 	default:
 		s.Steps, err = append(s.Steps, words), Step(words).validate()
 	}

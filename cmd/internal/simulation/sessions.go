@@ -57,7 +57,6 @@ func (w *world) resume(args []string) bool {
 		d.connecting = true
 		if s, err := w.dial(m, d.credentials, d.resource); err == nil {
 			s.write(session.resumeRequest())
-			session.abandoned = time.Now()
 			time.AfterFunc(rand.N(abandonedFor), s.close)
 		}
 		d.connecting = false

@@ -171,6 +171,7 @@ func init() {
 			{"cut", 2, disrupting, takes(aNode, aNode, oneOf("both one-way")), (*world).cut},
 			{"reset", 1, concurrent, takes(someNodes, someNodes), (*world).reset},
 			{"delay", 1, concurrent, takes(durations(0, maxWait, "2ms 20ms 40ms")), (*world).delay},
+			{"busy", 2, disrupting, takes(someNodes, durations(0, 2*time.Second, "100ms 400ms 700ms")), (*world).busy},
 		}},
 		{"disks", []verb{
 			{"stall", 1, disrupting, takes(someNodes), (*world).stall},

@@ -68,6 +68,9 @@ func (w *world) observe() {
 			if m.Disk != (datacenter.Disk{}) {
 				w.diskFault = time.Now()
 			}
+			if m.Busy() {
+				w.shortage = time.Now()
+			}
 		}
 		steady = steady && len(c.serving()) > 0
 		if c.hasQuorum() {

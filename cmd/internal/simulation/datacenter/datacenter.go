@@ -12,6 +12,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"syscall"
 	"time"
@@ -42,12 +43,13 @@ type Datacenter struct {
 	unit      Unit
 	logger    *slog.Logger
 	machines  int
-	processes []*process // by overlay.Clock; nil for the simulation itself
+	busy      map[string]time.Duration // by IP address; see Machine.SetBusy
+	processes []*process               // by overlay.Clock; nil for the simulation itself
 }
 
 // New returns an empty data center. Call it in a testing/synctest bubble, with an empty working directory.
 func New(seed uint64, unit Unit, logger *slog.Logger) *Datacenter {
-	d := &Datacenter{Net: simnet.New(seed), unit: unit, logger: logger, processes: []*process{nil}}
+	d := &Datacenter{Net: simnet.New(seed), unit: unit, logger: logger, busy: map[string]time.Duration{}, processes: []*process{nil}}
 	d.SetDelay(0, 0)
 	syscall.Umask(0o077)
 	sockets.Simulate(network{d})
@@ -64,10 +66,19 @@ func New(seed uint64, unit Unit, logger *slog.Logger) *Datacenter {
 	return d
 }
 
+// Now and then, a busy machine reads another node's data much later than usual.
+const longWaitEvery, longWaitFactor = 50, 5
+
 // SetDelay sets the latency beyond that of a LAN. Without any, a loop over the network would stop the virtual clock.
 func (d *Datacenter) SetDelay(base, jitter time.Duration) {
-	d.Net.SetDelay(func(string, string) (time.Duration, time.Duration) {
-		return base + 100*time.Microsecond, jitter + 400*time.Microsecond
+	d.Net.SetDelay(func(from, to string) (time.Duration, time.Duration) {
+		var wait time.Duration
+		if _, node := d.busy[from]; node && d.busy[to] > 0 {
+			if wait = d.busy[to]; rand.N(longWaitEvery) == 0 {
+				wait *= longWaitFactor
+			}
+		}
+		return base + 100*time.Microsecond, jitter + wait + 400*time.Microsecond
 	})
 }
 

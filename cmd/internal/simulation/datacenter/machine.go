@@ -55,7 +55,7 @@ type process struct {
 func (d *Datacenter) NewMachine(name string) *Machine {
 	d.machines++
 	m := &Machine{Name: name, IP: fmt.Sprint("192.0.2.", d.machines), d: d}
-	m.dir = m.newDir()
+	m.dir, d.busy[m.IP] = m.newDir(), 0
 	must(os.MkdirAll(m.dir, 0o700))
 	return m
 }
@@ -74,6 +74,7 @@ func (m *Machine) spawn() *process {
 	p := &process{machine: m, clock: overlay.Clock(len(m.d.processes)), dir: m.dir, ended: make(chan struct{})}
 	p.volume = &volume{FS: vfs.Default, p: p}
 	p.clock.Set(m.offset)
+	p.clock.Delay(m.d.busy[m.IP])
 	m.d.processes = append(m.d.processes, p)
 	return p
 }
@@ -186,6 +187,16 @@ func (m *Machine) SetClock(offset time.Duration) {
 		m.process.clock.Set(offset)
 	}
 }
+
+// SetBusy simulates a CPU shortage: timers, and data from other nodes, are late by a random time up to most.
+func (m *Machine) SetBusy(most time.Duration) {
+	if m.d.busy[m.IP] = most; m.process != nil {
+		m.process.clock.Delay(most)
+	}
+}
+
+// Busy reports whether the machine is short of CPU time.
+func (m *Machine) Busy() bool { return m.d.busy[m.IP] > 0 }
 
 // ClockIsWrong reports whether the wall clock differs from the true time.
 func (m *Machine) ClockIsWrong() bool { return m.offset != 0 }
