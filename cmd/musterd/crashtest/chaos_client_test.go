@@ -203,7 +203,9 @@ func (d *device) resume(conn *client.Conn) (fresh bool, err error) {
 	t := &d.troubles[len(d.troubles)-1]
 	t.tried, t.resumed = true, wire.Named(answer, "resumed")
 	if h, err := strconv.ParseUint(string(wire.Attr(answer, "h")), 10, 32); err == nil {
-		d.acknowledged(uint32(h))
+		if t.resumed || int32(uint32(h)-d.acked) > 0 { // the count in <failed/> is only a lower bound
+			d.acknowledged(uint32(h))
+		}
 	}
 	if !t.resumed {
 		t.why += "; " + string(answer)
@@ -385,8 +387,12 @@ func (d *device) handle(frame []byte) {
 
 // acknowledged takes in how many stanzas the server has taken over. d.mu is held.
 func (d *device) acknowledged(h uint32) {
+	if h-d.acked > uint32(len(d.unacked)) {
+		d.books.invalidCount(fmt.Sprintf("h=%d after %d, with %d unacknowledged", h, d.acked, len(d.unacked)))
+		return
+	}
 	now := time.Now()
-	for d.acked != h && len(d.unacked) > 0 {
+	for d.acked != h {
 		if p := d.unacked[0].parcel; p != nil {
 			d.books.note(p, func(p *parcel) { p.acked = now })
 		}

@@ -51,6 +51,13 @@ type books struct {
 	next      map[route]int
 	latest    map[route]*parcel // of those that have arrived, the one with the highest number
 	reordered []string
+	invalid   []string // handled counts that fell, or exceeded what was sent
+}
+
+func (b *books) invalidCount(what string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.invalid = append(b.invalid, what)
 }
 
 func newBooks(tag string) *books {
@@ -185,6 +192,7 @@ type account struct {
 	p99, wait         time.Duration // 99th percentile and the longest from sending to acknowledgement or bounce
 	gap               time.Duration // the longest without any acknowledgement while messages were under way
 	slowest           time.Duration // from sending to delivery, between clients that never lost their connection
+	invalid           []string      // books.invalid
 	reasons           map[string]int
 	problems          []string
 }
@@ -211,7 +219,7 @@ func (b *books) sum() account {
 	slowest := b.slowest()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a := account{slowest: slowest, reordered: len(b.reordered), problems: slices.Clone(b.reordered), reasons: map[string]int{}}
+	a := account{slowest: slowest, invalid: slices.Clone(b.invalid), reordered: len(b.reordered), problems: slices.Clone(b.reordered), reasons: map[string]int{}}
 	var acks []time.Time
 	var waits []time.Duration
 	for _, p := range b.parcels {

@@ -4,6 +4,7 @@ package crashtest
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/edges/http/adminapi"
+	"muster/monitor"
 )
 
 // downTime is how long a killed node stays away.
@@ -94,6 +96,39 @@ func saturate(c *trial) {
 		busy.Go(func() { _ = exec.CommandContext(ctx, "sh", "-c", "while :; do :; done").Run() }) // killed at the timeout
 	}
 	busy.Wait()
+	c.checkNoFailover(term)
+}
+
+// throttle gives each node an eighth of its time, as an overcommitted host does. Every node must name the cause, and none may
+// be declared down.
+func throttle(c *trial) {
+	c.at = time.Now()
+	term := c.term()
+	end := c.at.Add(longer(20*time.Second, time.Minute))
+	var throttled sync.WaitGroup
+	for _, n := range c.nodes {
+		throttled.Go(func() {
+			for time.Now().Before(end) {
+				stopped := 200*time.Millisecond + rand.N(400*time.Millisecond)
+				n.signal(syscall.SIGSTOP)
+				time.Sleep(stopped)
+				n.signal(syscall.SIGCONT)
+				time.Sleep(stopped / 7)
+			}
+		})
+	}
+	throttled.Wait()
+	for _, n := range c.nodes {
+		c.awaitAlarm(n, monitor.FaultCPU+"/"+n.name, true, 5*time.Second)
+	}
+	c.checkNoFailover(term)
+	for _, n := range c.nodes {
+		c.awaitAlarm(n, monitor.FaultCPU+"/"+n.name, false, 2*monitor.ShortageHold)
+	}
+}
+
+// checkNoFailover fails the case if a node has failed over since it began, and reports the elections since term.
+func (c *trial) checkNoFailover(term float64) {
 	var ha adminapi.HA
 	c.nodes[0].must(http.MethodGet, "/ha", nil, &ha)
 	for _, h := range ha.History {

@@ -66,6 +66,7 @@ var matrix = []chaos{
 	{id: "F32", name: "a node starts and hears no other", stage: onLinks, strike: neverSynced(false)},
 	{id: "F32", name: "the publisher starts and hears no other", stage: onLinks, strike: neverSynced(true)},
 	{id: "F33", name: "leader killed, slow lossy links, then SIGSTOP of another", stage: onLinks, strike: killInBadWeather},
+	{id: "F37", name: "all nodes short of CPU time, 300 more clients", short: true, prepare: gather, strike: throttle},
 	{id: "F36", name: "all cores saturated, 10 min", byHand: true, strike: saturate},
 }
 
@@ -180,6 +181,9 @@ func judge(t *testing.T, f *chaos, a account, back comeback, stuck int) {
 	if a.acked == 0 || a.lost+a.garbled+a.twice+a.reordered+a.both+a.unknown+stuck > 0 {
 		t.Errorf("acknowledged %d, lost %d, garbled %d, kept twice %d, reordered %d, bounced and delivered %d, without outcome %d, stuck %d",
 			a.acked, a.lost, a.garbled, a.twice, a.reordered, a.both, a.unknown, stuck)
+	}
+	if len(a.invalid) > 0 {
+		t.Errorf("invalid acknowledgements: %q", a.invalid)
 	}
 	if f.home && (back.tried == 0 || back.resumed*100 < back.tried*99) {
 		t.Errorf("%d of %d clients that tried resumed: %v", back.resumed, back.tried, back.refusals)
