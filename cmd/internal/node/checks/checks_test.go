@@ -22,3 +22,12 @@ func TestStoppedServiceNamesTheCommand(t *testing.T) {
 		t.Errorf("results: %+v", got)
 	}
 }
+
+func TestRoundTripWarnsFrom150ms(t *testing.T) {
+	for ms, want := range map[float64]bool{80: false, 149: false, 150: true} {
+		got := replica(&adminapi.Snapshot{}, "n1", adminapi.ReplicationNode{}, adminapi.ReplicationNode{PingMS: ms})[1]
+		if got.Name != "round-trip" || got.Status.Bad() != want {
+			t.Errorf("%.0f ms: %+v", ms, got)
+		}
+	}
+}
