@@ -84,6 +84,17 @@ func (a *audience) part(subject jid.JID, resource string, told *circle) {
 	a.parted[subject] = append(a.parted[subject], parting{resource, now, told})
 }
 
+// returned forgets the earlier ends of a resource that is available again.
+func (a *audience) returned(subject jid.JID, resource string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if left := slices.DeleteFunc(a.parted[subject], func(p parting) bool { return p.resource == resource }); len(left) > 0 {
+		a.parted[subject] = left
+	} else {
+		delete(a.parted, subject)
+	}
+}
+
 // unheard returns which of the resources that ended a moment ago the watcher
 // was not told of: it had lost the subject in the state already, but not yet in the change feed.
 func (a *audience) unheard(subject, watcher jid.JID, gone []presencestore.Gone) []string {

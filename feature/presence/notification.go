@@ -59,6 +59,8 @@ func (f *Feature) rowChanged(ch presencestore.Change) {
 		n.rules = &circle.rules
 		if ch.After == nil {
 			f.audience.part(ch.User, ch.Resource, circle)
+		} else if ch.Before == nil {
+			f.audience.returned(ch.User, ch.Resource)
 		}
 		if f.conceal(ch.User, circle, &ch, n) || retagged {
 			return

@@ -184,8 +184,12 @@ func TestUnheard(t *testing.T) {
 	if got := fmt.Sprint(a.unheard(alice, carol, gone)); got != "[phone desk]" {
 		t.Errorf("carol did not hear of %s", got)
 	}
+	a.returned(alice, "phone")
+	if got := fmt.Sprint(a.unheard(alice, bob, gone)); got != "[phone desk]" {
+		t.Errorf("after the phone's second session, bob did not hear of %s", got)
+	}
 	a.cleaned = now.Add(-2 * memory)
-	a.parted[alice][1].at = now.Add(-2 * memory)
+	a.parted[alice][0].at = now.Add(-2 * memory)
 	a.part(bob, "pad", &circle{})
 	if len(a.parted) != 1 {
 		t.Errorf("%d subjects are remembered", len(a.parted))
