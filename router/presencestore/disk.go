@@ -135,6 +135,7 @@ func (s *Store) load() error {
 		if len(k) == 5 && len(v) == 16 {
 			o := s.origins.get(binary.BigEndian.Uint32(k[1:]))
 			o.pos = Position{binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(v[8:])}
+			o.saved = true
 		}
 	}); err != nil {
 		return err

@@ -251,7 +251,7 @@ func TestResume(t *testing.T) {
 		frames int                          // maximum number of frames expected
 		told   []string
 	}{
-		{"nothing happened", func(*testing.T, *bench) {}, 0, nil},
+		{"nothing happened", func(*testing.T, *bench) {}, 1, nil},
 		{"a few operations", func(t *testing.T, a *bench) {
 			a.put(t, "alice", "x", 1, "2")
 			a.put(t, "bob", "y", 2, "1")
@@ -580,5 +580,28 @@ func BenchmarkPut(b *testing.B) {
 	for b.Loop() {
 		_, _ = s.Put(Row{User: user("alice"), Resource: "r", Session: 1, Since: time.Now(), Presence: text})
 		s.notified = s.notified[:0]
+	}
+}
+
+// Saved rows may be of any age, so they get no grace period until their node has confirmed them.
+func TestSavedRowsLingerOnlyIfConfirmed(t *testing.T) {
+	for _, confirmed := range []bool{false, true} {
+		fs := vfs.NewMem()
+		a, b := open(t, 1), reopen(t, 2, fs, 0)
+		a.put(t, "alice", "x", 1, "saved")
+		a.Linger(user("alice"), "x", 1)
+		connect(t, a, b)
+		b.Close()
+		if err := b.db.Close(); err != nil {
+			t.Fatal(err)
+		}
+		again := reopen(t, 2, fs, 0)
+		if confirmed {
+			connect(t, a, again)
+		}
+		again.DropNode(1, 100, time.Hour)
+		if again.Online(user("alice")) != confirmed {
+			t.Errorf("confirmed: %t, but %d rows", confirmed, again.Count())
+		}
 	}
 }

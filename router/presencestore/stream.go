@@ -84,6 +84,9 @@ func (s *Store) Subscribe(peer uint32, have Position, to Stream) {
 		for _, frame := range s.own.ring[have.Sequence-oldest:] {
 			to.Send(frame)
 		}
+		if have.Sequence == s.own.seq { // an empty frame confirms the peer's rows
+			to.Send(binary.BigEndian.AppendUint64([]byte{frameOps}, s.own.inc))
+		}
 		return
 	}
 	to.Send(binary.BigEndian.AppendUint64([]byte{frameBegin}, s.own.inc))
@@ -159,7 +162,7 @@ type origin struct {
 	pos   Position
 	floor uint64           // the sender's latest run (incarnation) that was declared down; frames from that run and earlier ones are ignored
 	seen  map[rowID]uint64 // latest version of each row received during the current snapshot; nil outside a snapshot
-	last  uint64           // reset at the start of a snapshot, and otherwise unused
+	saved bool             // the rows are from before this node's start, and may be of any age
 }
 
 type rowID struct {
@@ -176,7 +179,8 @@ func (o *origins) get(node uint32) *origin {
 	return o.known[node]
 }
 
-func (o *origins) drop(node uint32, incarnation uint64) {
+// drop ignores an incarnation's further frames, and reports whether its rows were only saved ones.
+func (o *origins) drop(node uint32, incarnation uint64) (saved bool) {
 	or := o.get(node)
 	or.mu.Lock()
 	defer or.mu.Unlock()
@@ -184,6 +188,7 @@ func (o *origins) drop(node uint32, incarnation uint64) {
 	if or.pos.Incarnation <= incarnation {
 		or.pos, or.seen = Position{}, nil
 	}
+	return or.saved
 }
 
 func (o *origins) incarnations() map[uint32]uint64 {
@@ -236,7 +241,7 @@ func (s *Store) Apply(node uint32, frame []byte) error {
 	}
 	switch kind {
 	case frameBegin:
-		o.pos, o.seen, o.last = Position{Incarnation: inc}, map[rowID]uint64{}, 0
+		o.pos, o.seen = Position{Incarnation: inc}, map[rowID]uint64{}
 		return nil
 	case frameEnd:
 		seq := r.Uint64()
@@ -246,6 +251,7 @@ func (s *Store) Apply(node uint32, frame []byte) error {
 		s.complete(node, o, Position{inc, seq})
 		return nil
 	case frameOps:
+		o.saved = o.saved && o.seen != nil
 		return s.applyOps(node, inc, o, r)
 	}
 	return fault.New(fault.BadRequest, "hot.apply", "", "unknown frame")
@@ -323,7 +329,7 @@ func (s *Store) same(have *slot, r *Row) bool {
 // complete finishes receiving a node's snapshot, and removes that node's rows that the snapshot did not include.
 func (s *Store) complete(node uint32, o *origin, pos Position) {
 	seen := o.seen
-	o.pos, o.seen = pos, nil
+	o.pos, o.seen, o.saved = pos, nil, false
 	s.eachShard(func(sh *shard) {
 		s.removeIf(sh, node, func(sl *slot) bool {
 			_, arrived := seen[rowID{sl.User, sl.Resource}]

@@ -120,7 +120,9 @@ func (s *Store) deleteIf(wanted func() bool, user jid.JID, resource string, sess
 // resume at other nodes without appearing offline. If there are more than maxInlineExpiry rows, the removal continues
 // after DropNode returns.
 func (s *Store) DropNode(node uint32, incarnation uint64, linger time.Duration) {
-	s.origins.drop(node, incarnation)
+	if saved := s.origins.drop(node, incarnation); saved {
+		linger = 0
+	}
 	s.expire(node, func(sl *slot) bool { return sl.Incarnation <= incarnation && (!sl.Lingers || linger == 0) })
 	if linger > 0 {
 		limit := time.Now().Add(max(linger, maxLinger))
