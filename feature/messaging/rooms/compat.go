@@ -16,6 +16,9 @@ import (
 // versionedSince is the cluster version from which rooms stamp their stanzas and store kicks.
 const versionedSince = 5
 
+// refusalResponseSince is the cluster version from which a sender's home node reads the response to askSay.
+const refusalResponseSince = 7
+
 // versioned reports whether the cluster has reached versionedSince.
 func (f *Feature) versioned() bool {
 	if !f.upgraded.Load() {

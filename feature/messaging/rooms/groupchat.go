@@ -71,18 +71,18 @@ func (r *room) takeMessage(c *router.Ctx, q *question, done func(error)) {
 	s := r.seats[p.From]
 	if s == nil {
 		if s = r.readmit(c, q); s == nil {
-			if !committed(c, p, q) { // else it is a replay from before the session left
-				r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
+			if committed(c, p, q) { // a replay from before the session left
+				done(nil)
+			} else {
+				done(stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 			}
-			done(nil)
 			return
 		}
 		m, _ := parseSessionAttr(q.mark)
 		r.resend(c, s, m, true)
 	}
 	if refusal := r.maySay(s.who, p); refusal != nil {
-		r.refuse(c, p, refusal)
-		done(nil)
+		done(refusal)
 		return
 	}
 	out := r.said(s.who, p)

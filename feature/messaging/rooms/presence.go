@@ -281,9 +281,13 @@ func (r *room) update(c *router.Ctx, s *seat, q *question) {
 
 // refuse answers a stanza with an error of the room.
 func (r *room) refuse(c *router.Ctx, p *stanza.Packet, err *stanza.Error) {
+	c.Reply(r.errorFor(p, err))
+}
+
+func (r *room) errorFor(p *stanza.Packet, err *stanza.Error) *stanza.Packet {
 	e := *err
 	e.By = r.jid
-	c.Reply(refusal(p, &e))
+	return refusal(p, &e)
 }
 
 // refusal is the error for a stanza to a room. In a presence an <x/> says that it is about entering: some clients wait for that (XEP-0045 section 7.2).

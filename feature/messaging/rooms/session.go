@@ -3,6 +3,7 @@ package rooms
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -27,6 +29,10 @@ func (f *Feature) asked(take func(c *router.Ctx, r *room, q *question, reply fun
 		q, err := decodeQuestion(body)
 		if err != nil {
 			reply(nil, err)
+			return
+		}
+		if from := q.packet.From.Bare(); q.session != 0 && q.packet.Type != stanza.TypeUnavailable && !f.r.IsUser(from) { // nothing could be routed to the sender
+			reply(nil, fault.New(fault.Unavailable, "rooms.ask", from.String(), "the room's node does not know your account yet; try again"))
 			return
 		}
 		f.inFrom(c, q.packet.From, func(c *router.Ctx, r *room) {
@@ -86,8 +92,19 @@ func (r *room) giveWay(c *router.Ctx, user jid.JID, since time.Time) {
 	c.After(wayEvery, func(c *router.Ctx) { r.giveWay(c, user, since) })
 }
 
+// takeMessage returns a refusal in the RPC's response, so that the message is not acknowledged if the error is lost.
 func (f *Feature) takeMessage(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	r.takeMessage(c, q, func(err error) { reply(nil, err) })
+	r.takeMessage(c, q, func(err error) {
+		e, refused := errors.AsType[*stanza.Error](err)
+		if !refused {
+			reply(nil, err)
+		} else if info, _ := cluster.Get(c.State()); q.session != 0 && info.Version >= refusalResponseSince {
+			reply(r.errorFor(q.packet, e).AppendTo(nil), nil)
+		} else {
+			r.refuse(c, q.packet, e)
+			reply(nil, nil)
+		}
+	})
 }
 
 // numberAnswer is the answer that a client has the messages up to a number.
@@ -393,9 +410,14 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 	if p.MessageType() != stanza.TypeGroupchat {
 		about = askPrivate
 	}
-	c.Call(p.To.Bare(), about, q.encode(), func(c *router.Ctx, _ []byte, err error) {
+	c.Call(p.To.Bare(), about, q.encode(), func(c *router.Ctx, response []byte, err error) {
+		var refused *stanza.Packet
+		if len(response) > 0 {
+			refused, err = stanza.ParsePacket(response)
+		}
 		switch {
 		case err == nil:
+			c.Reply(refused)
 		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
 			f.say(c, p, q, try+1)
 		case committed(c, p, q):
