@@ -84,6 +84,9 @@ func (s *session) uncount() {
 func (s *session) Handled(n, lasting uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.over { // the count could cover a message whose error the client no longer gets
+		return
+	}
 	s.done, s.lasting = max(s.done, n), max(s.lasting, lasting)
 	if s.sm != nil && len(s.sm.owed) > 0 {
 		s.pay()

@@ -77,7 +77,7 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 }
 
 // resumed restores the session from its home node's reply, an encoded frame.Resumed.
-func (s *Session) resumed(home Home, reply string) {
+func (s *Session) resumed(home Home, reply string, batch Batch) {
 	got, err := frame.ParseResumed(reply)
 	was := &got.State
 	s.mu.Lock()
@@ -109,6 +109,9 @@ func (s *Session) resumed(home Home, reply string) {
 		s.publish(was.Published, was.Presence)
 	} else {
 		s.clearView()
+	}
+	for _, p := range was.Bounces {
+		s.Deliver(p, batch)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -149,7 +149,7 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		from.Published(it.N, row)
 		s.mu.Unlock()
 	case frame.OpResumed:
-		s.resumed(from, it.Value)
+		s.resumed(from, it.Value, batch)
 	case frame.OpEnd:
 		if it.Key == "" {
 			s.markSuperseded()

@@ -43,6 +43,8 @@ func claim(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.NotFound, "session.claim", body.User, "there is no such session")
 	}
 	switch {
+	case tx.Version() < claimsSince && body.Local: // for a moment after the control log's version is raised
+		return nil
 	case tx.Version() < claimsSince || body.Requested == 0:
 		body.Requested = 0
 	case row.Requested == body.Requested && row.Node == body.Node && row.Incarnation == body.Incarnation:

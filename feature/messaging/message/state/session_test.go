@@ -327,3 +327,11 @@ func TestForgottenRecordNeverReturns(t *testing.T) {
 	late.Began = state.Last(r.M)
 	r.Must(record(late)) // so its tombstone has expired
 }
+
+func TestLocalClaimBeforeItsVersion(t *testing.T) {
+	r := newRig(t)
+	r.Must(record(phone()), state.ClaimEntry(&state.Claim{Session: 7, User: alice, Key: []byte("key"), Node: 1, Requested: 100, Local: true}))
+	if got := state.Claims(r.M, 7); got != 0 {
+		t.Errorf("%d claims", got)
+	}
+}
