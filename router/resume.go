@@ -103,7 +103,7 @@ func (a *Actor) attachClaimed(req *attachRequest, got *Recorded) error {
 	req.Resource, req.ResumeKey, req.Reattached, req.Age = got.Resource, nil, true, presencestore.RecentFor
 	req.Presence, req.Published, req.Attrs, req.Offered = got.Presence, got.Published, got.Attrs, got.Offered
 	req.Claims, req.Done, req.Sent = got.Claims, got.Handled, got.Handled // treat all further client stanzas as new: after a resumption, the log rejects any late write by a previous home node
-	if (sessionNode{a.r}).ClusterVersion() >= session.SinceClaimFence { // the errors arrive together with the count that covers them
+	if (sessionNode{a.r}).ClusterVersion() >= session.SinceClaimFence {   // the errors arrive together with the count that covers them
 		req.Bounces, got.Bounces = got.Bounces, nil
 	}
 	at := a.add(req, got.Resource)

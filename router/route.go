@@ -119,15 +119,20 @@ func (r *Router) toActor(p *stanza.Packet, hops uint8, after order.Dependency, v
 	case nowhere:
 		r.unreachable(p)
 	case unknownUser:
-		typ := p.Type
-		if p.Kind == stanza.KindMessage {
-			typ = p.MessageType()
-		}
-		if response := r.reg.unknownUserReply(p); response != nil {
-			r.route(response, 0)
-		} else if refuseUnknown(p.Kind, typ) {
-			r.bounce(p, stanza.NewError(stanza.ServiceUnavailable, ""))
-		}
+		r.toUnknownUser(p)
+	}
+}
+
+// toUnknownUser answers or drops a stanza for a local JID that has no account.
+func (r *Router) toUnknownUser(p *stanza.Packet) {
+	typ := p.Type
+	if p.Kind == stanza.KindMessage {
+		typ = p.MessageType()
+	}
+	if response := r.reg.unknownUserReply(p); response != nil {
+		r.route(response, 0)
+	} else if refuseUnknown(p.Kind, typ) {
+		r.bounce(p, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 }
 

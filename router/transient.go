@@ -29,7 +29,10 @@ func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
 		return
 	}
 	c.Session.alone = a.writeBatch != nil // end the batch here: this message is routed only after the log write, so later messages in the same write would overtake it
-	copied := a.copies
+	copied, route := a.copies, a.Route
+	if to := p.To.Bare(); to.Local != "" && a.r.Resolve(to).Class == LocalJID && !a.r.IsUser(to) {
+		route = a.r.toUnknownUser // an account that is created during the write would get this message after later, persisted ones
+	}
 	c.ProposeMessage(func(c *Ctx, res fsm.Result) {
 		if res.Err != nil {
 			c.ReplyFault(p, res.Err)
@@ -37,7 +40,7 @@ func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
 		}
 		defer func(was bool) { a.copies = was }(a.copies)
 		a.copies = copied
-		a.Route(p)
+		route(p)
 		a.sent(c, p)
 	}, e)
 }
