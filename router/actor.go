@@ -47,6 +47,7 @@ type Actor struct {
 	bound           uint64      // counter that numbers the user's sessions in order; holds the latest value given to Attached.number
 	recent          recentDeliveries
 	delivered       numberRing // numbers of the persisted messages recently delivered to any of the user's sessions
+	bounced         numberRing // persisted messages that a filter has bounced
 	pendingReplies  []pendingReply
 	waitingMessages []waitingMessage // persisted messages delayed until their sender's earlier stanzas arrive
 	unflushed       []*Attached      // sessions for which the actor has unsent updates, or unsent acknowledgements of the client's stanzas

@@ -247,7 +247,8 @@ func (c *Ctx) Accepts(p *stanza.Packet) bool {
 		}
 		a.r.count.filtered.Add(1)
 		a.r.acknowledge(Acknowledged{User: a.user, Numbers: []uint64{p.Number}})
-		if v.err != nil {
+		if v.err != nil && (p.Number == 0 || !a.bounced.has(p.Number)) { // another session may read it before its removal commits
+			a.bounced.add(p.Number)
 			told := p.Clone()
 			told.Number = 0
 			a.r.bounce(told, v.err)
