@@ -20,7 +20,7 @@ import (
 
 const (
 	handoverTimeout = 500 * time.Millisecond // wait for the previous node's reply; longer than a log commit on healthy disks
-	settleTimeout   = 2 * time.Second        // how long a resumption waits for pending writes to commit, both before reading the session record and after updating it
+	settleTimeout   = 4 * time.Second        // how long a resumption waits for pending writes to commit, both before reading the session record and after updating it
 	sinceHandover   = log.ClusterVersion(2)
 )
 
@@ -43,9 +43,10 @@ func (s *Session) completeHandover(ctx context.Context, q ResumeRequest) error {
 	if rec, ok := t.Recorder.Lookup(q.ID); ok {
 		t.requestHandover(ctx, rec.Node, q)
 	}
-	if t.node.IsIsolated() || t.flush(ctx, settleTimeout) != nil {
-		return nil // the message log is unavailable, so the resumption fails at its next step anyway
+	if t.node.IsIsolated() {
+		return nil // the resumption fails at its next step
 	}
+	_ = t.flush(ctx, settleTimeout) // the claim may succeed although this timed out, so a known ledger must still be settled
 	rec, ok := t.Recorder.Lookup(q.ID)
 	if !ok || rec.User != s.user || subtle.ConstantTimeCompare(rec.Key, q.Key) != 1 {
 		return nil // unknown session, or wrong user or key: the home node will reject the resumption
