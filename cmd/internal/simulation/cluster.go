@@ -35,6 +35,7 @@ type machine struct {
 	*datacenter.Machine
 	cluster *cluster
 	ready   bool
+	able    time.Time // when it was last ready, or not meant to be
 	reason  string
 	leader  bool
 	applied [2]uint64

@@ -178,7 +178,11 @@ func (d *device) resume(s *stream) error {
 	}
 	d.w.count("resumptions")
 	d.stream, session.resumed = s, true
+	pending := session.unacked
 	d.acknowledged(reply)
+	for _, o := range pending[:len(pending)-len(session.unacked)] { // the reply to a leave can be lost with the connection (availability.md)
+		maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) bool { return o.xml == d.roomPresence(room, "no") })
+	}
 	for _, o := range session.unacked {
 		if s.write(o.xml); o.token != nil {
 			o.token.resent = true

@@ -15,7 +15,7 @@ type disruption struct {
 	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
 	diskFault  time.Time     // when a disk was last faulty
 	shortage   time.Time     // when a machine was last short of CPU time
-	crashed    time.Time     // when a node last crashed, was declared down or lost its quorum
+	crashed    time.Time     // when a node last crashed, was declared down or could not write
 	rehomed    time.Time     // when a user was last seen to have a new home node
 	wrongClock *machine      // the latest with a wrong clock
 	clockFault time.Time     // when heal last corrected that clock

@@ -64,15 +64,21 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			report("cache.presence-reused", "%v sees %v with the status %q of the JID's previous holder", d, other, status)
 		case other.account == d.account || subscribed && !w.separated(d.account, other.account):
 			w.count("presence views")
-			if !seen && other.session.resumed {
-				report("cache.resumed-offline", "%v sees %v as offline, which has resumed its session", d, other)
+			if !seen && (w.tradedName(d.account) || w.tradedName(other.account)) {
+				report("cache.presence-reused", "%v sees %v as offline", d, other)
+			} else if !seen && (d.session.resumed || other.session.resumed) {
+				report("cache.resumed-offline", "%v sees %v as offline after a resumption", d, other)
 			} else if status != other.session.status {
 				report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, other.session.status)
 			}
 		case seen && w.facts().walled(d.account, other.account):
 			report("wall.presence", "%v sees %v as %q", d, other, status)
 		case seen && !slices.Contains(d.account.blocked, other.account): // XEP-0191 leaves the blocking user's view to the client
-			report("leak.presence", "%v sees %v as %q with the subscription %q", d, other, status, subscription)
+			check := "leak.presence"
+			if w.tradedName(d.account) || w.tradedName(other.account) {
+				check = "leak.presence-reused"
+			}
+			report(check, "%v sees %v as %q with the subscription %q", d, other, status, subscription)
 		}
 	}
 	for jid, status := range d.session.presence {
@@ -80,4 +86,11 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
 		}
 	}
+}
+
+// tradedName reports whether an account and another one were both renamed, have held the same JID, and one of them has moved.
+func (w *world) tradedName(a *account) bool {
+	return len(a.names) > 1 && slices.ContainsFunc(w.accounts, func(b *account) bool {
+		return b != a && len(b.names) > 1 && (a.moved || b.moved) && slices.ContainsFunc(b.names, func(name string) bool { return slices.Contains(a.names, name) })
+	})
 }

@@ -68,6 +68,11 @@ func (w *world) observe() {
 			if m.Disk != (datacenter.Disk{}) {
 				w.diskFault = time.Now()
 			}
+			if m.ready || m.drained || m.leaving || m.Witness || !m.Running() {
+				m.able = time.Now()
+			} else if time.Since(m.able) > quorumLoss && !m.able.IsZero() {
+				w.crashed = time.Now()
+			}
 			if m.Busy() {
 				w.shortage = time.Now()
 			}
