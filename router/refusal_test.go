@@ -55,16 +55,21 @@ func withFlakyLog(t *testing.T, fn func(g *rig, alice *client, failing *atomic.B
 func TestMessagesArePostponedWhileRecovering(t *testing.T) {
 	withFlakyLog(t, func(g *rig, alice *client, failing *atomic.Bool, stored func() []string) {
 		g.nodes[1].r.SetRecovering(true)
-		before := alice.done
+		done := func() uint64 {
+			alice.mu.Lock()
+			defer alice.mu.Unlock()
+			return alice.done
+		}
+		before := done()
 		alice.message("bob", "1")
 		alice.message("bob", "2")
 		time.Sleep(20 * time.Second)
-		if alice.want(); alice.done != before {
-			t.Errorf("handled %d after %d", alice.done, before)
+		if alice.want(); done() != before {
+			t.Errorf("handled %d after %d", done(), before)
 		}
 		failing.Store(false)
-		if got := stored(); !slices.Equal(got, []string{"1", "2"}) || alice.done != before+2 {
-			t.Errorf("stored %v, handled %d after %d", got, alice.done, before)
+		if got := stored(); !slices.Equal(got, []string{"1", "2"}) || done() != before+2 {
+			t.Errorf("stored %v, handled %d after %d", got, done(), before)
 		}
 
 		failing.Store(true)
