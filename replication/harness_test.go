@@ -436,6 +436,7 @@ func (n *node) record(to *[]string, s string) {
 }
 
 func (n *node) recorded(from *[]string) []string {
+	synctest.Wait() // a group reports from goroutines of its own
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]string(nil), *from...)
