@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/jid"
 	"muster/log"
 	"muster/router/frame"
 	"muster/router/stanza"
@@ -62,8 +63,13 @@ func (a *Actor) postpone(p *stanza.Packet, err error) bool {
 
 // isHandling reports whether p is a message from the client that is being handled, and not one copy of a multicast.
 func (at *Attached) isHandling(p *stanza.Packet) bool {
-	return p.Kind == stanza.KindMessage && at.input != nil && at.input.Kind == stanza.KindMessage &&
-		(p.To == at.input.To || at.input.To.IsZero() && p.To == at.JID.Bare())
+	return p.Kind == stanza.KindMessage && at.isSendingTo(p.To)
+}
+
+// isSendingTo reports whether the client stanza that is being handled is a message to that address.
+func (at *Attached) isSendingTo(to jid.JID) bool {
+	in := at.input
+	return in != nil && in.Kind == stanza.KindMessage && (to == in.To || in.To.IsZero() && to == at.JID.Bare())
 }
 
 // holdInput makes the session's later stanzas wait for Actor.release.
@@ -87,8 +93,7 @@ func (at *Attached) endMessages() {
 // bouncedBy reports whether p is an error reply to the client message that is being handled. An error for just one
 // recipient of a multicast message (SendCopies) does not count.
 func (at *Attached) bouncedBy(p *stanza.Packet) bool {
-	in := at.input
-	return p.IsBounce() && in != nil && in.Kind == stanza.KindMessage && (p.From == in.To || in.To.IsZero() && p.From == at.JID.Bare())
+	return p.IsBounce() && at.isSendingTo(p.From)
 }
 
 // bounceInput sends a session the error for its current message. If the session is on another node, its later stanzas

@@ -146,9 +146,8 @@ func (s *Session) attachedTo(home Home, resource string, done uint64) {
 		s.bound <- nil
 		s.bound = nil
 	}
-	for _, in := range s.inflight {
-		s.forward(in)
-	}
+	s.forwarding.last, s.forwarding.lastOther = 0, 0
+	s.forwardAndStart()
 	if s.ending != nil {
 		s.home.End(s.ending)
 	}

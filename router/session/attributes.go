@@ -96,5 +96,5 @@ func (s *Session) setAttr(key, value string) {
 	if name, ok := strings.CutPrefix(key, ServiceAttr); ok && value == "" {
 		delete(s.positions, name)
 	}
-	s.writeRecord(0)
+	s.recordChange(0)
 }

@@ -59,6 +59,14 @@ func (rs *Bounces) List() []*stanza.Packet {
 	return slices.Clone(rs.ps)
 }
 
+// confirm persists p with the current list. The lock keeps an older list from being written after a newer one.
+func (rs *Bounces) confirm(rec Recorder, p Progress, done func()) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	p.Bounces = slices.Clone(rs.ps)
+	rec.Confirm(p, done)
+}
+
 // bounceConfirmed stops tracking an error reply that the client has acknowledged, both here and at the home node. It
 // returns false if the reply was not being tracked.
 func (s *Session) bounceConfirmed(p *stanza.Packet) bool {
@@ -75,8 +83,8 @@ func (s *Session) bounceConfirmed(p *stanza.Packet) bool {
 
 // bounced delivers the error reply to the client's message it.N, and makes sure that no home node gets that message again.
 //
-// A late reply is dropped, and the next home node decides anew. A home node of an earlier release does not wait for its
-// reply to arrive. It may have stored later messages, so its late reply counts as long as the message is not replayed.
+// A late reply is dropped, and the next home node processes the message again. A home node of an earlier release does
+// not wait for its reply to arrive. It may have stored later messages, so its late reply counts until the message is replayed.
 func (s *Session) bounced(from Home, has updateLevel, it *frame.Item, batch Batch) {
 	awaited := it.M != 0
 	s.mu.Lock()

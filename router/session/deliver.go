@@ -116,7 +116,7 @@ func (s *Session) AcknowledgedPaced(ps []*stanza.Packet) bool {
 		}
 	}
 	if rec := s.t.Recorder; bounces && rec != nil && t.Session != 0 {
-		rec.Confirm(Progress{Session: t.Session, Claims: t.Claims, Bounces: s.bounces.List()}, func() {})
+		s.bounces.confirm(rec, Progress{Session: t.Session, Claims: t.Claims}, func() {})
 	}
 	if len(t.Numbers) == 0 {
 		return false

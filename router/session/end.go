@@ -41,6 +41,7 @@ func (s *Session) End(clean bool, undelivered []*stanza.Packet) {
 	case finished: // the home node has already released the session, so reroute the stanzas from here
 		go s.returnAll(undelivered)
 	case attached:
+		s.forwardAndStart()
 		s.home.End(s.ending)
 	}
 }

@@ -162,8 +162,7 @@ func (t *Table) handleHandover(peer uint32, payload []byte) error {
 		ctx, cancel := context.WithTimeout(t.ctx, handoverTimeout/2)
 		defer cancel()
 		s.reportRoomAcks(ctx)
-		p.Bounces = s.bounces.List()
-		t.Recorder.Confirm(p, reply) // reply to the new node only after this write and the client's earlier acknowledgements are committed
+		s.bounces.confirm(t.Recorder, p, reply) // reply to the new node only after this write and the client's earlier acknowledgements are committed
 	})
 	return nil
 }

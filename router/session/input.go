@@ -42,7 +42,7 @@ func (s *Session) Receive(ctx context.Context, p *stanza.Packet) error {
 	s.seq++
 	s.inflight = append(s.inflight, numbered{seq: s.seq, p: p})
 	home := s.home
-	idle := s.state == attached && home.Input(s.seq, p)
+	idle := s.forward()
 	if s.state == attaching {
 		s.promoteAttach()
 	}
@@ -63,16 +63,7 @@ func (s *Session) Skip() {
 	}
 	s.seq++
 	s.inflight = append(s.inflight, numbered{seq: s.seq})
-	if s.state == attached {
-		s.forward(numbered{seq: s.seq})
-	}
-}
-
-// forward sends a client stanza to the user's actor on the home node. The caller must hold the s.mu mutex.
-func (s *Session) forward(in numbered) {
-	if s.home.Input(in.seq, in.p) {
-		s.home.Start()
-	}
+	s.forwardAndStart()
 }
 
 // settle records the home node's progress with the client's stanzas. The arguments are the sequence numbers of the last

@@ -32,7 +32,7 @@ func (s *Session) publish(n uint64, p *stanza.Packet) (at presencestore.Position
 	if available {
 		s.presence = p
 	}
-	s.writeRecord(0)
+	s.recordChange(0)
 	s.mu.Unlock()
 	if available {
 		at = s.putRow(p)

@@ -13,8 +13,8 @@ import (
 type Recorder interface {
 	// Record persists a session's state, replacing its earlier record. It never blocks.
 	Record(s Recorded)
-	// Confirm persists how many of a client's stanzas have been processed, and then calls the done callback. It never
-	// blocks.
+	// Confirm persists how many of a client's stanzas have been processed, and then calls the done callback on
+	// another goroutine. It never blocks.
 	Confirm(p Progress, done func())
 	// Flush waits until all earlier Record and Confirm calls are committed. It also waits until this node has applied
 	// every log entry that was committed before Flush was called.
@@ -78,7 +78,7 @@ func (s *Session) Record(rec Record) {
 	if s.t.node.ClusterVersion() >= SinceClaimFence {
 		s.began = last
 	}
-	s.writeRecord(last)
+	s.recordChange(last)
 	s.mu.Unlock()
 	if s.lingers() {
 		s.t.presenceStore.Linger(s.user, s.full.Resource, s.id)
@@ -156,14 +156,15 @@ func (rec *Recorded) setDeliveryState(ps positions, l *ledger) {
 // Confirm persists that the client's stanzas up to sequence number n are processed, so that they can be acknowledged to
 // the client. Counter.Handled is called after the commit. Confirm never blocks.
 func (s *Session) Confirm(n uint64) {
+	changes := s.forwarding.changes.Load()
 	if rec := s.t.Recorder; rec != nil {
-		rec.Confirm(Progress{s.id, s.claims, n, s.bounces.List()}, func() { s.confirmed(n) })
+		s.bounces.confirm(rec, Progress{Session: s.id, Claims: s.claims, Handled: n}, func() { s.confirmed(n, changes) })
 		return
 	}
-	go s.confirmed(n)
+	go s.confirmed(n, changes)
 }
 
-func (s *Session) confirmed(n uint64) {
+func (s *Session) confirmed(n, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.t.Claims(s.id) > s.claims { // the log may have ignored the count
@@ -171,4 +172,5 @@ func (s *Session) confirmed(n uint64) {
 	}
 	s.durable = max(s.durable, n)
 	s.notifyHandled()
+	s.stateRecorded(changes)
 }

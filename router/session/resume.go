@@ -103,6 +103,8 @@ func (s *Session) resumed(home Home, reply string, batch Batch) {
 	ended := s.ending != nil
 	if ended {
 		s.home.End(s.ending)
+	} else if was.Presence == nil { // the home node may have newer attributes than the record; publish records them too
+		s.recordChange(0)
 	}
 	s.mu.Unlock()
 	if was.Presence != nil && !ended {

@@ -43,6 +43,7 @@ type Session struct {
 	seq        uint64     // sequence number of the last stanza received from the client
 	settled    uint64     // sequence number of the last client stanza that the home node processed
 	durable    uint64     // the client's stanzas up to this sequence number are processed, and that fact is replicated to other nodes
+	forwarding forwarding
 	windowOpen chan struct{}
 	doubt      uint64         // sequence number of the last client stanza whose outcome was unknown; see InDoubtSince
 	doubtSince time.Time      // when the server became unsure whether that client stanza took effect; see InDoubtSince

@@ -98,6 +98,7 @@ func (s *Session) freeze(ctx context.Context) bool {
 	if !ok {
 		return false
 	}
+	s.suspendForwarding()
 	s.out.Lock() // waits for a delivery in progress
 	s.closed = true
 	s.out.Unlock()
@@ -148,6 +149,7 @@ func (s *Session) abandonResumption() bool {
 // release removes the session from this node and closes its connection without ending the stream, so that the client
 // can resume elsewhere. The session's sink must implement Suspender.
 func (s *Session) release() {
+	s.suspendForwarding()
 	s.t.suspended.Store(s.id, true)
 	s.t.remove(s)
 	s.sink.(Suspender).Suspend()

@@ -170,6 +170,7 @@ func (s *Session) applyToAttachment(from Home, it *frame.Item) {
 	switch {
 	case it.Op == frame.OpCredit:
 		s.settle(it.N, it.M)
+		s.forwardAndStart()
 	case it.Op == frame.OpAttached && s.state == attaching:
 		s.attachedTo(from, it.Value, it.N)
 	case it.Op == frame.OpRefused && s.state == attaching:
