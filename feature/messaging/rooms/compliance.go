@@ -91,7 +91,7 @@ func (r *room) mediate(c *router.Ctx, q *question, all []mediated, done func(err
 }
 
 func (f *Feature) takePrivate(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	done := func(err error) { reply(nil, err) }
+	done := r.respond(c, q, reply)
 	if q.packet.To.Resource == "" {
 		r.mediate(c, q, r.toRoom(c, q.packet), done)
 		return

@@ -27,17 +27,24 @@ const (
 func (r *room) toOccupant(c *router.Ctx, q *question, done func(error)) {
 	p := q.packet
 	s, o := r.seats[p.From], r.nicks[p.To.Resource]
+	refuse := func(e *stanza.Error) {
+		if done != nil {
+			done(e)
+		} else {
+			r.refuse(c, p, e)
+		}
+	}
 	switch {
 	case p.MessageType() == stanza.TypeGroupchat:
-		r.refuse(c, p, stanza.NewError(stanza.BadRequest, "a private message must not be of type groupchat"))
+		refuse(stanza.NewError(stanza.BadRequest, "a private message must not be of type groupchat"))
 	case s == nil:
-		r.refuse(c, p, stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
+		refuse(stanza.NewError(stanza.NotAcceptable, "you are not in this room"))
 	case o == nil:
-		r.refuse(c, p, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
+		refuse(stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
 	case !r.occupantAccess(s.who).may(toWhisper):
-		r.refuse(c, p, r.occupantAccess(s.who).decide(toWhisper))
+		refuse(r.occupantAccess(s.who).decide(toWhisper))
 	case r.open(o) && !c.Router().FilterPersisted(o.user, p).Passes(): // where people do not see who somebody is, an answer would tell who blocks
-		r.refuse(c, p, stanza.NewError(stanza.ServiceUnavailable, ""))
+		refuse(stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
 		p = r.sanitize(p).With(stanza.NewBuilder("").Leaf("x", stanza.NSMUCUser).Bytes())
 		out := p.With(r.idElement(s.who))
@@ -59,9 +66,6 @@ func (r *room) toOccupant(c *router.Ctx, q *question, done func(error)) {
 			return
 		}
 		deliver(c)
-	}
-	if done != nil {
-		done(nil)
 	}
 }
 

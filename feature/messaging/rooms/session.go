@@ -92,9 +92,14 @@ func (r *room) giveWay(c *router.Ctx, user jid.JID, since time.Time) {
 	c.After(wayEvery, func(c *router.Ctx) { r.giveWay(c, user, since) })
 }
 
-// takeMessage returns a refusal in the RPC's response, so that the message is not acknowledged if the error is lost.
 func (f *Feature) takeMessage(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
-	r.takeMessage(c, q, func(err error) {
+	r.takeMessage(c, q, r.respond(c, q, reply))
+}
+
+// respond returns the function that ends the RPC for a message. It puts a refusal in the response, so that the message
+// is not acknowledged if the error is lost.
+func (r *room) respond(c *router.Ctx, q *question, reply func([]byte, error)) func(error) {
+	return func(err error) {
 		e, refused := errors.AsType[*stanza.Error](err)
 		if !refused {
 			reply(nil, err)
@@ -104,7 +109,7 @@ func (f *Feature) takeMessage(c *router.Ctx, r *room, q *question, reply func([]
 			r.refuse(c, q.packet, e)
 			reply(nil, nil)
 		}
-	})
+	}
 }
 
 // numberAnswer is the answer that a client has the messages up to a number.
