@@ -57,7 +57,7 @@ func (d *device) checkUnavailable(from, kind string) {
 // checkBounce checks that a message bounces once. The error is transient, so a failover or fallback may repeat it (availability.md).
 func (d *device) checkBounce(t *token) {
 	if w := d.w; slices.Contains(d.session.bounces, t) {
-		if w.observe(); w.crashed.Before(t.sent) && w.changed.Before(t.sent) && w.rehomed.Before(t.sent) {
+		if w.observe(); !w.interrupted(t, d.session) && w.changed.Before(t.sent) && w.rehomed.Before(t.sent) {
 			w.violate("loss.repeat", "%v received two errors for %v", d, t)
 		}
 	}

@@ -36,6 +36,7 @@ type machine struct {
 	cluster *cluster
 	ready   bool
 	able    time.Time // when it was last ready, or not meant to be
+	unable  time.Time // when it had last been unable to write for longer than quorumLoss
 	reason  string
 	leader  bool
 	applied [2]uint64

@@ -32,6 +32,7 @@ type device struct {
 type session struct {
 	id       string
 	cluster  *cluster
+	nodes    []*machine // all at which it has been
 	resumed  bool
 	handled  int // stanzas from the server
 	acked    int // stanzas that the server has handled
@@ -134,6 +135,7 @@ func (d *device) connect(m *machine) error {
 		return err
 	}
 	_ = s.tcp.SetDeadline(time.Time{})
+	d.session.nodes = append(d.session.nodes, m)
 	go d.listen(s)
 	return nil
 }

@@ -3,6 +3,8 @@ package simulation
 import (
 	"fmt"
 	"time"
+
+	"muster/monitor"
 )
 
 const monitorPassword = "password of the monitor"
@@ -13,7 +15,7 @@ const (
 	readyLimit    = 5*time.Second + probeInterval + 3*time.Second // availability.md, and health.ready_delay
 	diskLimit     = readyLimit + 10*time.Second                   // health.md: users fail over after ha.critical_service_delay
 	shortageLimit = readyLimit + 32*time.Second                   // health.md: during a CPU shortage, failures are detected later
-	shortageHold  = 35 * time.Second                              // and for so long after it
+	shortageHold  = monitor.ShortageHold + 5*time.Second          // and for so long after it
 )
 
 // probe is a client that stays on one node.

@@ -62,6 +62,11 @@ type delivery struct {
 	stanzaID string
 }
 
+// interrupted reports whether, since a token was sent, a node has crashed, or the cluster or a node of the session could not write.
+func (w *world) interrupted(t *token, s *session) bool {
+	return !w.crashed.Before(t.sent) || slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.unable.After(t.sent) })
+}
+
 func (d *device) receiveMessage(e *element) {
 	if result := e.Child("result"); result != nil {
 		id := result.Attr("queryid")
@@ -87,7 +92,7 @@ func (d *device) checkDelivery(t *token, now delivery) {
 	switch {
 	case !repeated:
 		d.session.received[t] = now
-	case first.stanzaID != now.stanzaID || d.w.crashed.Before(t.sent):
+	case first.stanzaID != now.stanzaID || !d.w.interrupted(t, d.session):
 		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
 	default:
 		d.w.count("excused: repeated after a crash")
@@ -141,7 +146,7 @@ func (w *world) checkDelivered(report reporter) {
 // checkBounced judges a message that was both bounced and stored. An error that was sent without a quorum cannot be
 // recorded, so the client sends the message again when it resumes elsewhere (availability.md).
 func (w *world) checkBounced(report reporter, t *token, fate string) {
-	if t.resent && !w.result.Played.NoBounce && w.crashed.After(t.sent) {
+	if t.resent && !w.result.Played.NoBounce && w.interrupted(t, t.session) {
 		w.count("excused: bounced without a quorum, and sent again")
 		return
 	}

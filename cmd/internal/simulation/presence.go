@@ -66,8 +66,6 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			w.count("presence views")
 			if !seen && (w.tradedName(d.account) || w.tradedName(other.account)) {
 				report("cache.presence-reused", "%v sees %v as offline", d, other)
-			} else if !seen && (d.session.resumed || other.session.resumed) {
-				report("cache.resumed-offline", "%v sees %v as offline after a resumption", d, other)
 			} else if status != other.session.status {
 				report("cache.presence", "%v sees %v as %q instead of %q", d, other, status, other.session.status)
 			}

@@ -71,7 +71,7 @@ func (w *world) observe() {
 			if m.ready || m.drained || m.leaving || m.Witness || !m.Running() {
 				m.able = time.Now()
 			} else if time.Since(m.able) > quorumLoss && !m.able.IsZero() {
-				w.crashed = time.Now()
+				m.unable = time.Now()
 			}
 			if m.Busy() {
 				w.shortage = time.Now()
