@@ -69,29 +69,33 @@ func (s *Store) Linger(user jid.JID, resource string, session uint64) {
 // and its status text; both may be empty. Delete returns the deletion's position in the replication stream, or the zero
 // Position if the session had no row.
 func (s *Store) Delete(user jid.JID, resource string, session uint64, unavailable []byte, status string) Position {
-	return s.deleteIf(func() bool { return true }, user, resource, session, unavailable, status)
+	return s.deleteIf(func(present bool) bool { return present }, user, resource, session, unavailable, status)
 }
 
 // Retire deletes a local session's presence row after the given delay. This gives a session that was resumed elsewhere
-// time to replace the row. If the session has written a newer row by then, on any node, nothing is deleted.
+// time to replace the row. If the session has written a newer row by then, on any node, that row stays.
+//
+// The deletion is replicated even if the successor has replaced the row here. Another node may have received the row
+// after the successor had ended, as when this node returns from a partition.
 func (s *Store) Retire(user jid.JID, resource string, session uint64, delay time.Duration) {
 	token := new(session)
 	s.retiring.Store(session, token)
 	time.AfterFunc(delay, func() {
-		s.deleteIf(func() bool { return s.retiring.CompareAndDelete(session, token) }, user, resource, session, nil, "")
+		s.deleteIf(func(bool) bool { return s.retiring.CompareAndDelete(session, token) }, user, resource, session, nil, "")
 	})
 }
 
-// deleteIf is like Delete, but removes the row only if the callback returns true. No Put can run between the check and
-// the removal.
-func (s *Store) deleteIf(wanted func() bool, user jid.JID, resource string, session uint64, unavailable []byte, status string) Position {
+// deleteIf is like Delete, but acts only if the callback returns true. The callback is told whether the session has a
+// row. No Put can run between the check and the removal.
+func (s *Store) deleteIf(wanted func(present bool) bool, user jid.JID, resource string, session uint64, unavailable []byte, status string) Position {
 	sh := s.shard(user)
 	sh.emit.Lock()
 	defer sh.emit.Unlock()
 
 	s.own.mu.Lock()
 	victim := sh.find(user, resource, s.self)
-	if !wanted() || victim == nil || victim.Session != session {
+	present := victim != nil && victim.Session == session
+	if !wanted(present) {
 		s.own.mu.Unlock()
 		return Position{}
 	}
@@ -99,8 +103,11 @@ func (s *Store) deleteIf(wanted func() bool, user jid.JID, resource string, sess
 	at := Position{s.own.inc, s.own.seq}
 	op := &operation{kind: opDelete, unavailable: unavailable, status: status,
 		row: Row{User: user, Resource: resource, Session: session, Version: s.own.seq, Since: time.Now()}}
+	if s.own.record(op); !present {
+		s.own.mu.Unlock()
+		return at
+	}
 	change, changed := s.remove(sh, victim, op)
-	s.own.record(op)
 	s.own.mu.Unlock()
 
 	b := s.batch()

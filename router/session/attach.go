@@ -172,7 +172,7 @@ func (s *Session) refused(err error) {
 	cond := stanza.StreamNotAuthorized
 	switch fault.CodeOf(err) {
 	case fault.Gone:
-		s.markSuperseded()
+		s.markSuperseded(lateSuccessorTimeout)
 		fallthrough
 	case fault.Conflict:
 		cond = stanza.StreamConflict

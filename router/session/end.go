@@ -70,8 +70,8 @@ func (s *Session) finish() {
 		s.formerHome = 0
 	}
 	s.mu.Unlock()
-	if s.superseded.Load() {
-		s.retireRow()
+	if grace := time.Duration(s.rowGrace.Load()); grace > 0 {
+		s.retireRow(grace)
 	} else {
 		s.dropRow(nil)
 	}

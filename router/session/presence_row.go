@@ -88,19 +88,22 @@ func (s *Session) dropRow(unavailable *stanza.Packet) presencestore.Position {
 	return s.t.presenceStore.Delete(s.user, s.full.Resource, s.id, xml, status)
 }
 
-// successorTimeout is how long the presence of a session that was resumed elsewhere stays in the presence store,
-// waiting for the new node to replace it.
-const successorTimeout = 10 * time.Second
+// How long the presence of a session that was resumed elsewhere stays in the presence store, waiting for the new node to
+// replace it.
+const (
+	successorTimeout     = 10 * time.Second
+	lateSuccessorTimeout = time.Second // this node learns of the resumption only when it reattaches, so the successor may have ended
+)
 
 // retireRow keeps the session's presence in the presence store for a while after the client has resumed at another
 // node. That node will replace it. Removing it at once would briefly show the user as offline.
-func (s *Session) retireRow() {
+func (s *Session) retireRow(grace time.Duration) {
 	s.rowLock.Lock()
 	defer s.rowLock.Unlock()
 	s.mu.Lock()
 	s.rowClosed = true
 	s.mu.Unlock()
-	s.t.presenceStore.Retire(s.user, s.full.Resource, s.id, successorTimeout)
+	s.t.presenceStore.Retire(s.user, s.full.Resource, s.id, grace)
 }
 
 // TagAttr is the session attribute that says which privacy list applies to the session's presence (see

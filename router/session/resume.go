@@ -157,13 +157,13 @@ func (t *Table) Claims(session uint64) uint64 {
 
 // Supersede drops a session that the message log shows under a later claim.
 func (s *Session) Supersede() {
-	s.markSuperseded()
+	s.markSuperseded(successorTimeout)
 	s.Discard(stanza.StreamConflict, resumedElsewhere)
 }
 
-func (s *Session) markSuperseded() {
+func (s *Session) markSuperseded(rowGrace time.Duration) {
 	s.moved.Store(true)
-	s.superseded.Store(true)
+	s.rowGrace.Store(int64(rowGrace))
 }
 
 // Moved reports whether the session continues at another node, or on another connection to this one.

@@ -67,10 +67,10 @@ type Session struct {
 	frozen           bool    // the session has stopped all traffic in order to move to another node; its saved state must not change any more
 	ledger           *ledger // messages that the client has not acknowledged, listed for the node where it resumes; nil until the session starts to move
 
-	moved      atomic.Bool   // the session was resumed at another node or on another connection
-	superseded atomic.Bool   // the client resumed elsewhere; keep its presence until the new session replaces it, so that contacts see no logout
-	offered    atomic.Uint64 // number of the last persisted message that was delivered
-	bounces    Bounces
+	moved    atomic.Bool   // the session was resumed at another node or on another connection
+	rowGrace atomic.Int64  // if the client resumed elsewhere: for how long its presence stays, so that contacts see no logout
+	offered  atomic.Uint64 // number of the last persisted message that was delivered
+	bounces  Bounces
 
 	out        sync.Mutex // serializes output to the client; held while the sink is called
 	closed     bool       // no more stanzas can be sent to the client

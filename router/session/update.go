@@ -152,7 +152,7 @@ func (s *Session) apply(from Home, generation uint32, has updateLevel, batch Bat
 		s.resumed(from, it.Value, batch)
 	case frame.OpEnd:
 		if it.Key == "" {
-			s.markSuperseded()
+			s.markSuperseded(successorTimeout)
 			s.Terminate(stanza.StreamConflict, resumedElsewhere)
 		} else {
 			s.Terminate(stanza.StreamCondition(it.Key), it.Value)
