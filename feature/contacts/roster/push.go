@@ -96,8 +96,22 @@ func catchUp(c *router.Ctx) {
 		return
 	}
 	since = pushDeltas(c, deltas, since)
+	hideFormerContacts(c, deltas)
 	if lost { // not on every takeover: it reads the account of each contact
 		pushNames(c, since)
+	}
+}
+
+// hideFormerContacts repeats the unavailable presence that a resumed client has missed with the end of a subscription.
+// The presence snapshot follows, and covers only the present contacts.
+func hideFormerContacts(c *router.Ctx, deltas []state.Delta) {
+	if c.Session.TracksView() || !c.Session.Available() {
+		return
+	}
+	for _, d := range deltas {
+		if !d.Item.Sub.HasTo() {
+			c.ShowPresence(c.Session, stanza.WithInner(stanza.KindPresence, stanza.TypeUnavailable, "", d.Item.Contact, c.User(), nil), 0)
+		}
 	}
 }
 
