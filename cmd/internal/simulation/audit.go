@@ -75,7 +75,7 @@ func (w *world) checkReachability(report reporter) {
 	phones := filter(online, func(d *device) bool { return d.resource == "phone" })
 	for _, from := range phones {
 		for _, to := range phones {
-			if t := from.chat(to.name, ""); t != nil && !w.separated(from.account, to.account) {
+			if t := from.chat(to.name, ""); t != nil && !w.separated(from.account, to.account) && !w.mayInheritWall(from.account) && !w.mayInheritWall(to.account) {
 				sent = append(sent, t)
 			}
 		}
@@ -87,6 +87,12 @@ func (w *world) checkReachability(report reporter) {
 	for _, t := range filter(sent, func(t *token) bool { return !t.delivered }) {
 		report("health.chat", "all nodes are ready, but %v was not delivered (bounced: %v)", t, t.bounced)
 	}
+}
+
+// mayInheritWall reports whether an account has the JID of a deleted user of the peer, which stays in ethical walls (peering.md).
+func (w *world) mayInheritWall(a *account) bool {
+	f := w.facts()
+	return slices.ContainsFunc(w.accounts, func(b *account) bool { return b.moved && f.name(b) == "" && slices.Contains(b.names, f.name(a)) })
 }
 
 func (w *world) checkClients(report reporter) {

@@ -13,6 +13,7 @@ type disruption struct {
 	impaired   bool          // a link, disk, clock or processor is faulty
 	changed    time.Time     // when a fault last began or ended
 	unsteady   time.Time     // when the world was last impaired, or had a node that was neither off nor ready
+	lastFault  time.Time     // when it was last impaired
 	diskFault  time.Time     // when a disk was last faulty
 	shortage   time.Time     // when a machine was last short of CPU time
 	crashed    time.Time     // when a node last crashed, was declared down or could not write
@@ -65,7 +66,9 @@ func (w *world) heal([]string) bool {
 }
 
 func (w *world) repair() {
-	w.disturb()
+	if w.disturb(); w.impaired {
+		w.lastFault = time.Now()
+	}
 	w.impaired = false
 	if w.wrongClock != nil && w.wrongClock.ClockIsWrong() {
 		w.clockFault = time.Now()

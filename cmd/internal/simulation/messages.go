@@ -60,6 +60,7 @@ func (w *world) revise(name, element string) *token {
 type delivery struct {
 	at       time.Time
 	stanzaID string
+	node     *machine
 }
 
 // interrupted reports whether, since a token was sent, a node has crashed, or the cluster or a node of the session could not write.
@@ -81,17 +82,19 @@ func (d *device) receiveMessage(e *element) {
 	default:
 		d.w.checkAuthor(d.w.violate, d, t, e)
 		t.delivered, t.arrived = true, cmp.Or(t.arrived, len(d.w.versions))
-		d.checkDelivery(t, delivery{time.Now(), e.Child("stanza-id").Attr("id")})
+		d.checkDelivery(t, delivery{time.Now(), e.Child("stanza-id").Attr("id"), d.session.nodes[len(d.session.nodes)-1]})
 	}
 }
 
-// checkDelivery checks that a session receives a token once. After a crash or a loss of quorum it may be repeated, with
-// the same ID (messages.md).
+// checkDelivery checks that a session receives a token once. It may be repeated, with the same ID, after a crash, a loss
+// of quorum, or a handover that a fault has delayed (messages.md).
 func (d *device) checkDelivery(t *token, now delivery) {
 	first, repeated := d.session.received[t]
 	switch {
 	case !repeated:
 		d.session.received[t] = now
+	case first.stanzaID == now.stanzaID && first.node != now.node && (d.w.impaired || d.w.lastFault.After(first.at)):
+		d.w.count("excused: repeated after a resumption during a fault")
 	case first.stanzaID != now.stanzaID || !d.w.interrupted(t, d.session):
 		d.w.violate("loss.repeat", "%v received %v at %s as %q, and again as %q", d, t, clock(first.at), first.stanzaID, now.stanzaID)
 	default:
@@ -121,6 +124,9 @@ func (w *world) closeTokens() {
 				t.recipient = a
 			}
 		}
+		if t.crossing && t.recipient != nil && !t.delivered && w.facts().name(t.from) == "" {
+			t.recipient, t.stranded = nil, t.accepted()
+		}
 		if t.accepted() && (t.recipient != nil || t.room != "") {
 			w.count("messages that must persist")
 		}
@@ -130,6 +136,9 @@ func (w *world) closeTokens() {
 // checkDelivered checks that each accepted chat message has reached a client, and that no bounced one has.
 func (w *world) checkDelivered(report reporter) {
 	for _, t := range w.tokens {
+		if t.stranded && !t.delivered && !t.rolledBack {
+			report("loss.deleted-sender", "%v was acknowledged, but its sender was deleted before it reached the peer", t)
+		}
 		to := t.recipient
 		if to == nil || t.rolledBack || w.versions[t.first:].any(func(f facts) bool { return f.walled(to, t.from) || f.blocks(to, t.from) }) {
 			continue // a new wall or block also stops offline messages

@@ -124,8 +124,9 @@ func (w *world) checkUserData(report reporter, d *device) {
 	}
 }
 
-// separated reports whether a wall or a block list is between two accounts at the last audit. A block list keeps the JID
-// of a deleted user (revocation.md), so it can cover more accounts than the facts say.
+// separated reports whether a wall or a block list is between two accounts. A block list keeps the JID of a deleted
+// user (revocation.md), so the lists of the last audit can cover more accounts than the facts say.
 func (w *world) separated(a, b *account) bool {
-	return w.facts().walled(a, b) || slices.Contains(a.blocked, b) || slices.Contains(b.blocked, a)
+	f := w.facts()
+	return f.walled(a, b) || f.blocks(a, b) || f.blocks(b, a) || slices.Contains(a.blocked, b) || slices.Contains(b.blocked, a)
 }

@@ -28,6 +28,7 @@ type token struct {
 	delivered      bool // to a client of its recipient, other than from the archive
 	arrived        int  // like end, for its arrival in the other cluster
 	audited        bool
+	stranded       bool     // it had not reached the other cluster when its sender was deleted
 	recipient      *account // whose archive must have it; set by its first audit
 	rolledBack     bool     // a recovery or a restore may have lost it
 	archiveExpired bool

@@ -59,6 +59,9 @@ func (w *world) watch() {
 // observe updates the state of all machines, and what the model derives from it.
 func (w *world) observe() {
 	steady := !w.impaired
+	if w.impaired {
+		w.lastFault = time.Now()
+	}
 	for _, c := range w.clusters() {
 		for _, m := range c.machines {
 			m.ready, m.reason = m.Ready()
