@@ -100,7 +100,6 @@ func TestRetire(t *testing.T) {
 			row := Row{User: user("u"), Resource: "desk", Session: 1, Presence: []byte("<presence/>")}
 			_, _ = s.Put(row)
 			s.Retire(row.User, row.Resource, row.Session, time.Minute)
-			s.Begin(2)
 			if time.Sleep(time.Second); !s.Online(row.User) {
 				t.Error("the row is gone before its time")
 			}
@@ -112,4 +111,19 @@ func TestRetire(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRetiredRowDoesNotRejoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(Options{Self: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		row := Row{User: user("u"), Resource: "desk", Session: 1, Presence: []byte("<presence/>")}
+		_, _ = s.Put(row)
+		s.Retire(row.User, row.Resource, row.Session, time.Minute)
+		if s.Begin(2); s.Online(row.User) {
+			t.Error("the new incarnation publishes the row of a session that was resumed elsewhere")
+		}
+	})
 }

@@ -105,7 +105,11 @@ func (s *Store) OnChange(fn func(Change)) { s.watchers = append(s.watchers, fn) 
 //
 // A node can be declared down while it is still running. Its existing rows then carry the old number, and Begin gives
 // them the new one. Afterwards, call Subscribe again for each peer.
+// Rows that await deletion (Retire) are deleted instead, because their successors may have ended meanwhile.
 func (s *Store) Begin(incarnation uint64) {
+	for _, remove := range s.retiring.Range {
+		(*remove.(*func()))()
+	}
 	s.own.mu.Lock()
 	defer s.own.mu.Unlock()
 	s.own.restart(incarnation)

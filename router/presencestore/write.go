@@ -78,11 +78,12 @@ func (s *Store) Delete(user jid.JID, resource string, session uint64, unavailabl
 // The deletion is replicated even if the successor has replaced the row here. Another node may have received the row
 // after the successor had ended, as when this node returns from a partition.
 func (s *Store) Retire(user jid.JID, resource string, session uint64, delay time.Duration) {
-	token := new(session)
-	s.retiring.Store(session, token)
-	time.AfterFunc(delay, func() {
-		s.deleteIf(func(bool) bool { return s.retiring.CompareAndDelete(session, token) }, user, resource, session, nil, "")
-	})
+	remove := new(func())
+	*remove = func() {
+		s.deleteIf(func(bool) bool { return s.retiring.CompareAndDelete(session, remove) }, user, resource, session, nil, "")
+	}
+	s.retiring.Store(session, remove)
+	time.AfterFunc(delay, *remove)
 }
 
 // deleteIf is like Delete, but acts only if the callback returns true. The callback is told whether the session has a
