@@ -8,6 +8,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"
@@ -28,12 +29,23 @@ func (f *Feature) subscription(c *router.Ctx, p *stanza.Packet, typ rosterstate.
 	case typ == rosterstate.Subscribe && bare.To.Local == "":
 		return stanza.NewError(stanza.ServiceUnavailable, "subscriptions to the server's own presence are not supported")
 	}
+	proposeSubscription(c, p, bare, f.entry(c, bare, typ), subscriptionTries)
+	return nil
+}
+
+// subscriptionTries is how often a subscription stanza is proposed while its outcome is unknown.
+const subscriptionTries = 6
+
+// proposeSubscription retries after a timeout, because the rosters may have changed, and the contact must then get the
+// stanza. The entry keeps its idempotency key, so a retry returns the first result.
+func proposeSubscription(c *router.Ctx, p, bare *stanza.Packet, entry *log.Entry, tries int) {
 	c.Propose(func(c *router.Ctx, res fsm.Result) {
-		if err := passOn(c, res, bare); err != nil {
+		if fault.Is(res.Err, fault.Timeout) && tries > 1 {
+			proposeSubscription(c, p, bare, entry, tries-1)
+		} else if err := passOn(c, res, bare); err != nil {
 			c.Reply(p.ErrorReply(stanza.FromFault(err)))
 		}
-	}, f.entry(c, bare, typ))
-	return nil
+	}, entry)
 }
 
 func (f *Feature) entry(c *router.Ctx, bare *stanza.Packet, typ rosterstate.Type) *log.Entry {
