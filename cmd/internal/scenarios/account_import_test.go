@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"muster/cmd/internal/modules"
 	pubsub "muster/feature/messaging/pubsub/state"
@@ -201,6 +202,26 @@ func TestImportSkipsRenamedUsers(t *testing.T) {
 				t.Errorf("%s was not created", in.User)
 			}
 			operate[migration.Taken](w, "user.import", &migration.Piece{User: in.User}) // a later piece
+		}
+	})
+}
+
+// TestImportAwaitsPurge: the account exists, as after an interrupted import, but the deleted one's messages are still there.
+func TestImportAwaitsPurge(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.addUser("alice", false)
+		operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: "<offline-messages>" +
+			"<message xmlns='jabber:client' from='bob@example.com/x' to='alice@example.com' type='chat'><body>kept</body></message></offline-messages>"})
+		account := &migration.Piece{User: at("alice"), XML: w.whole(at("alice")), Recreate: true}
+		time.Sleep(time.Millisecond)
+		w.must(user.DeleteEntry(at("alice")))
+		w.addUser("alice", false)
+		if _, err := w.tryOperation("user.import", account); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("an import before the purge: %v", err)
+		}
+		time.Sleep(time.Minute)
+		if operate[migration.Taken](w, "user.import", account); !strings.Contains(w.whole(at("alice")), "kept") {
+			t.Error("the import after the purge has lost the message")
 		}
 	})
 }
