@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
+	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/operations/migration"
 	"muster/fsm/cluster"
@@ -210,8 +211,9 @@ func TestImportSkipsRenamedUsers(t *testing.T) {
 func TestImportAwaitsPurge(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.addUser("alice", false)
-		operate[migration.Taken](w, "user.import", &migration.Piece{User: at("alice"), XML: "<offline-messages>" +
-			"<message xmlns='jabber:client' from='bob@example.com/x' to='alice@example.com' type='chat'><body>kept</body></message></offline-messages>"})
+		w.addUser("bob", false)
+		w.login("bob/x").send("<message to='alice@example.com' type='chat' id='m'><body>kept</body></message>")
+		w.settle()
 		account := &migration.Piece{User: at("alice"), XML: w.whole(at("alice")), Recreate: true}
 		time.Sleep(time.Millisecond)
 		w.must(user.DeleteEntry(at("alice")))
@@ -219,7 +221,9 @@ func TestImportAwaitsPurge(t *testing.T) {
 		if _, err := w.tryOperation("user.import", account); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("an import before the purge: %v", err)
 		}
-		time.Sleep(time.Minute)
+		if _, err := w.router.MessageLog().Propose(t.Context(), message.PurgeEntry(at("alice"), message.Last(w.messages)+1)); err != nil {
+			t.Fatal(err)
+		}
 		if operate[migration.Taken](w, "user.import", account); !strings.Contains(w.whole(at("alice")), "kept") {
 			t.Error("the import after the purge has lost the message")
 		}
