@@ -546,6 +546,7 @@ func TestIdleInputsAreForgotten(t *testing.T) {
 		if got := remembered(); !slices.Equal(got, []uint64{1, 3}) {
 			t.Fatalf("at first the sessions %v are remembered", got)
 		}
+		synctest.Wait() // a probe is due now, and Skip bypasses the lock of the rig
 		k.messages.M.Skip(k.messages.M.Applied() + 1<<14)
 		send(2)
 		time.Sleep(4 * time.Minute)
