@@ -86,7 +86,7 @@ func (s *Store) Retire(user jid.JID, resource string, session uint64, delay time
 	time.AfterFunc(delay, *remove)
 }
 
-// deleteIf is like Delete, but acts only if the callback returns true. The callback is told whether the session has a
+// deleteIf is like Delete, but acts only if the callback returns true. Its argument is true if the session has a
 // row. No Put can run between the check and the removal.
 func (s *Store) deleteIf(wanted func(present bool) bool, user jid.JID, resource string, session uint64, unavailable []byte, status string) Position {
 	sh := s.shard(user)
