@@ -1,11 +1,13 @@
 package message_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"muster/feature/messaging/message/state"
+	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -50,6 +52,23 @@ func TestResumedBeforeItConfirmedAnything(t *testing.T) {
 		s.comeBack(phone, key).want("waits", "new")
 		if _, at, ok := state.SessionByID(s.messages.M, phone.sess.ID()); !ok || at.Cursor == 0 {
 			t.Errorf("on record: %v, at %d", ok, at.Cursor)
+		}
+	})
+}
+
+func TestOversizedStateIsNotResumedAsAnEarlierOne(t *testing.T) {
+	serve(t, func(s *server) {
+		key := []byte("0123456789ab")
+		phone := s.login("bob@example.com/phone")
+		phone.sess.Record(router.Record{Key: key, Timeout: time.Minute})
+		phone.send("<presence><status>early</status></presence>")
+		phone.send("<presence><status>" + strings.Repeat("x", state.MaxSessionBytes) + "</status></presence>")
+		time.Sleep(time.Second)
+		s.r.Depart()
+		phone.sess.Suspend()
+		_, _, err := s.r.Resume(s.t.Context(), router.ResumeRequest{User: phone.sess.JID().Bare(), ID: phone.sess.ID(), Key: key, Sink: &client{s: s}})
+		if !fault.Is(err, fault.NotFound) {
+			s.t.Errorf("resumption: %v, want NotFound", err)
 		}
 	})
 }

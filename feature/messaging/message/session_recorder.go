@@ -21,6 +21,9 @@ type recorder struct {
 
 var _ router.Recorder = recorder{}
 
+// unmatchedKey is shorter than any resumption key, so claims of its record fail.
+var unmatchedKey = []byte{0}
+
 // Record implements router.Recorder.
 func (r recorder) Record(s router.Recorded) {
 	row := state.Session{ID: s.ID, User: s.User.String(), Resource: s.Resource, Key: s.Key, Base: s.Base, Node: s.Node,
@@ -28,7 +31,10 @@ func (r recorder) Record(s router.Recorded) {
 	if s.Presence != nil {
 		row.Presence = s.Presence.AppendTo(nil)
 	}
-	r.c.record(state.SessionEntry(row, slices.Sorted(maps.Keys(s.Attrs))), state.Step{Session: s.ID, Claims: s.Claims, Cursor: s.Offered})
+	if row.Size() > state.MaxSessionBytes { // the log would keep the earlier state, and another node would resume that
+		row.Presence, row.Marks, row.Key = nil, nil, unmatchedKey
+	}
+	r.c.record(state.SessionEntry(row, slices.Sorted(maps.Keys(row.Marks))), state.Step{Session: s.ID, Claims: s.Claims, Cursor: s.Offered})
 }
 
 // Confirm implements router.Recorder.

@@ -37,6 +37,15 @@ type Session struct {
 	Began          uint64    // for SessionEntry: the message number at which the session became resumable; 0: unknown
 }
 
+// Size returns the bytes that count towards MaxSessionBytes.
+func (s Session) Size() int {
+	size := len(s.Presence)
+	for k, v := range s.Marks {
+		size += len(k) + len(v)
+	}
+	return size
+}
+
 // Step is how far a session has come.
 type Step struct {
 	Session   uint64
@@ -164,14 +173,10 @@ func putSession(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	size := len(body.Presence)
-	for _, m := range body.Marks {
-		size += len(m.Key) + len(m.Value)
-	}
 	switch {
 	case body.Id == 0 || body.User == "" || body.Resource == "" || len(body.Key) == 0 || len(body.Key) > MaxSessionKey:
 		return fault.New(fault.BadRequest, "session.put", body.User, "a session needs an id, a user, a resource and a key")
-	case size > MaxSessionBytes:
+	case session(&body).Size() > MaxSessionBytes:
 		return fault.New(fault.TooLarge, "session.put", body.User, "the session's state is too large")
 	}
 	var have messagepb.Session
