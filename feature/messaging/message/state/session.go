@@ -40,7 +40,7 @@ type Session struct {
 // Size returns the bytes that count towards MaxSessionBytes.
 func (s Session) Size() int {
 	size := len(s.Presence)
-	for k, v := range s.Marks {
+	for k, v := range s.Marks { // order: a sum
 		size += len(k) + len(v)
 	}
 	return size
