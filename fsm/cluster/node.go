@@ -9,6 +9,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster/clusterpb"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -34,6 +35,8 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	var row clusterpb.InfoRow
 	if fsm.Load(tx, InfoTable, nil, &row) {
 		deleteAllNodes(tx)
+	} else {
+		config.RecordOrigin(tx, log.ClusterVersion(body.Version))
 	}
 	row.Id, row.Name, row.CaCert = body.Id, body.Name, body.CaCert
 	putVersion(tx, &row, body.Version)

@@ -41,7 +41,7 @@ type InUse func(tx *fsm.Tx, domain string) error
 func Module(inUse ...InUse) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/config",
-		Tables: []*fsm.Table{DomainTable, SettingTable, historyTable},
+		Tables: []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    addDomain,
 			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },

@@ -34,8 +34,10 @@ func (l *Live) Reload() {
 		return true
 	})
 	// order: map iteration order does not matter, because each iteration writes a different key
-	for name := range values {
-		values[name] = registry[name].read(l.r, l.node)
+	for name, d := range registry {
+		if _, stored := values[name]; stored || d.upgraded != "" {
+			values[name] = d.read(l.r, l.node)
+		}
 	}
 	l.values.Store(&values)
 }
@@ -44,7 +46,7 @@ func (l *Live) Reload() {
 // called concurrently.
 func (l *Live) Update(changes []fsm.Change) bool {
 	for _, c := range changes {
-		if c.Table == SettingTable {
+		if c.Table == SettingTable || c.Table == originTable {
 			l.Reload()
 			return true
 		}

@@ -44,6 +44,7 @@ type Declaration struct {
 	Since   log.ClusterVersion `json:"since"` // lowest cluster version that supports the setting
 	Doc     string             `json:"doc"`
 
+	upgraded  string // the default on clusters that were created before the setting; "": the same
 	parse     func(value string) (any, error)
 	def       any
 	longSince log.ClusterVersion // first cluster version in which the higher length limit (maxLong) applies to this setting; 0 if it never applies
@@ -120,7 +121,7 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 	if b, ok := r.Get(SettingTable, settingKey(name, 0)); ok {
 		return visible(name, string(b)), "cluster", true
 	}
-	return d.Default, "default", true
+	return d.DefaultOn(r), "default", true
 }
 
 func (d *Declaration) check(value string, version log.ClusterVersion) error {

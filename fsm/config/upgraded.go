@@ -1,0 +1,38 @@
+package config
+
+import (
+	"strconv"
+
+	"muster/fsm"
+	"muster/log"
+)
+
+// A setting that changes existing behavior has two defaults, so that an upgrade changes nothing by itself.
+
+const sinceOrigin log.ClusterVersion = 7
+
+var originTable = fsm.NewTable("config.origin").Since(sinceOrigin) // one row: the cluster version at creation; none before version 7
+
+// RecordOrigin stores the version with which a cluster is created. A restored cluster keeps that of its backup.
+func RecordOrigin(tx *fsm.Tx, version log.ClusterVersion) {
+	if version >= sinceOrigin {
+		tx.Put(originTable, nil, []byte{byte(version)})
+	}
+}
+
+// OnUpgrade sets the default for clusters that were created with a release that lacks the setting.
+func (s *BoolSetting) OnUpgrade(value bool) *BoolSetting {
+	s.d.upgraded = strconv.FormatBool(value)
+	return s
+}
+
+// DefaultOn returns the setting's default on a cluster.
+func (d *Declaration) DefaultOn(r fsm.Reader) string {
+	if d.upgraded == "" {
+		return d.Default
+	}
+	if origin, ok := r.Get(originTable, nil); ok && log.ClusterVersion(origin[0]) >= d.Since {
+		return d.Default
+	}
+	return d.upgraded
+}
