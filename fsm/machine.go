@@ -65,6 +65,10 @@ type Module struct {
 	// renamed or deleted.
 	RightsShelved RenameHook
 
+	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module
+	// that stores credentials or roles sets it, so that a restore does not revive them.
+	Revoked func(h History, c Change) Revocation
+
 	// Redate is called before the replicated time is set back to now. It moves a bounded number of later timestamps to
 	// now and reports whether more remain, or returns why the time cannot be set back. It is nil if later timestamps in
 	// the module's tables do no harm. A module of the control log finishes in one call, so that a dry run meets every refusal.

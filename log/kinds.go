@@ -85,6 +85,11 @@ func Changes() []Change {
 		{6, "Users can be synchronized from LDAP, and shared roster groups can be defined without LDAP."},
 		{6, "Bots and incoming webhooks can send messages, with idempotency keys."},
 		{6, "A Presence Web Service subscription does not follow a JID to a re-created account."},
+		{7, "A session that was resumed on another node, or has ended, cannot be overwritten by its previous node."},
+		{7, "The replicated time can be set back after a clock error (muster time repair)."},
+		{7, "An email address that help desk sets, or that LDAP withdraws, is not a login name. The next LDAP synchronization updates each user with an address once."},
+		{7, "Messages to a renamed user's old JID bounce with <gone/>, and muster config apply refuses to pass rights to the JID's next holder."},
+		{7, "An imported account keeps its LDAP entry and suspension."},
 	}
 }
 
@@ -259,6 +264,8 @@ const (
 	TimeRepair        Kind = 430
 	TimeConfirm       Kind = 431
 	MessageTimeRepair Kind = 432
+	UserRevoke        Kind = 440
+	SSOBind           Kind = 441
 )
 
 // KindInfo describes one kind of log entry.
@@ -441,6 +448,8 @@ var kinds = []KindInfo{
 	{TimeRepair, "time.repair", "fsm/cluster", Control, 7, false, false},
 	{TimeConfirm, "time.confirm", "fsm/cluster", Control, 7, false, false},
 	{MessageTimeRepair, "message.time-repair", "fsm/cluster", Message, 7, false, false},
+	{UserRevoke, "user.revoke", "fsm/user", Control, 7, false, false},
+	{SSOBind, "sso.bind", "feature/identity/sso/state", Control, 7, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

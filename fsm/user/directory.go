@@ -83,6 +83,19 @@ func DirectoryEntry(u User, d Directory) *log.Entry {
 	return e
 }
 
+func (d Directory) valid() bool { return d.Status <= DirectoryReplaced && len(d.ID) <= MaxDirectoryID }
+
+func errDirectory(op, name string) error {
+	return fault.New(fault.BadRequest, op, name, "malformed LDAP account state")
+}
+
+func (d Directory) encode() *userpb.Directory {
+	if d == (Directory{}) {
+		return nil
+	}
+	return &userpb.Directory{Status: uint32(d.Status), Id: fsm.Text(d.ID), PasswordSet: d.PasswordSet}
+}
+
 func decodeDirectory(d *userpb.Directory) Directory {
 	return Directory{DirectoryStatus(d.GetStatus()), d.GetId(), d.GetPasswordSet()}
 }
@@ -99,8 +112,8 @@ func (h Hooks) setDirectory(tx *fsm.Tx, e *log.Entry) error {
 	before, after := decodeDirectory(row.Directory), decodeDirectory(body.Directory)
 	var lost fsm.Rights
 	switch {
-	case after.Status > DirectoryReplaced || len(after.ID) > MaxDirectoryID:
-		return fault.New(fault.BadRequest, "user.directory", body.Name, "malformed LDAP account state")
+	case !after.valid():
+		return errDirectory("user.directory", body.Name)
 	case row.Sha256 != nil || row.Sha1 != nil:
 		return fault.New(fault.Stale, "user.directory", body.Name, "the user has a local password")
 	case before.Status == DirectoryActive && after.Status != DirectoryActive,

@@ -155,6 +155,7 @@ func (h Hooks) admit(tx *fsm.Tx, e *log.Entry) error {
 		putHandover(tx, name, at, false) // the outbound queue is this account's
 	}
 	row.Im, row.Presence, row.DisplayName, row.Email, row.Sha256, row.Sha1 = body.Im, body.Presence, body.DisplayName, body.Email, body.Sha256, body.Sha1
+	setEmailOrigin(tx, &row, in.EmailOrigin)
 	if err := checkTexts("move.account", &row, name); err != nil {
 		return err
 	}
@@ -191,7 +192,7 @@ func (h Hooks) depart(tx *fsm.Tx, e *log.Entry) error {
 	if err := run(tx, body.Name, h.Depart); err != nil {
 		return err
 	}
-	tx.Delete(Table, []byte(body.Name))
+	deleteAccount(tx, body.Name)
 	addCount(tx, jid.MustParse(body.Name).Domain, -1)
 	cluster.Unassign(tx, body.Name)
 	config.RemoveUser(tx, body.Name)

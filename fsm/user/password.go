@@ -91,12 +91,16 @@ func PasswordEntry(name string, sha256, sha1 Verifier) *log.Entry {
 // PasswordEntryRetaining returns the log entry that changes a user's password. The last argument selects the sessions
 // and FAST login tokens that stay valid.
 func PasswordEntryRetaining(name string, sha256, sha1 Verifier, k Retained) *log.Entry {
-	a, b := sha256.encode(), sha1.encode()
-	if a != nil && b != nil {
+	a, b := k.encode(sha256, sha1)
+	return log.New(log.UserPassword, &userpb.Password{Name: fsm.Text(name), Sha256: a, Sha1: b})
+}
+
+func (k Retained) encode(sha256, sha1 Verifier) (a, b *userpb.Verifier) {
+	if a, b = sha256.encode(), sha1.encode(); a != nil && b != nil {
 		a.KeepSessions, a.KeepResource = k.Sessions, fsm.Text(k.Resource)
 		a.TokenKey, b.TokenKey = k.Tokens[0], k.Tokens[1]
 	}
-	return log.New(log.UserPassword, &userpb.Password{Name: fsm.Text(name), Sha256: a, Sha1: b})
+	return a, b
 }
 
 // CompleteEntry returns the log entry that adds the SCRAM keys for the SASLprep-normalized form of a user's password.

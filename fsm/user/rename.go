@@ -135,6 +135,8 @@ func (h Hooks) rename(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	copyHandover(tx, from, to)
+	endTenure(tx, from)
+	keepID(tx, row, from, to)
 	row.Generation = tx.Index()              // distinguishes this account from all earlier accounts that had the new JID
 	Hooks{}.save(tx, to, row, AllRights, "") // revoke all credentials, so that those issued for the old JID stay invalid even if the user is renamed back
 	addCount(tx, jid.MustParse(to).Domain, 1)

@@ -77,9 +77,6 @@ func EpochSalt(epoch uint64) []byte {
 	return binary.BigEndian.AppendUint64(nil, epoch)
 }
 
-// Active reports whether the account is enabled, both locally and in the LDAP directory, and is not locked.
-func (u User) Active() bool { return u.IM && u.Directory.Status == DirectoryActive && !u.Locked }
-
 // HasPassword reports whether the account has a local password.
 func (u User) HasPassword() bool { return !u.SHA256.IsZero() || !u.SHA1.IsZero() }
 

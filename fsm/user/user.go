@@ -111,7 +111,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts},
+		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, renamedAccounts},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        h.create,
 			log.UserAdmit:         h.admit,
@@ -126,8 +126,10 @@ func ModuleWith(h Hooks) fsm.Module {
 			log.UserDepart:        h.depart,
 			log.UserRemoteRenames: h.remoteRenames,
 			log.UserDelete:        h.remove,
+			log.UserRevoke:        h.revokeAgain,
 		},
-		Redate: refuseRedate,
+		Revoked: revoked,
+		Redate:  refuseRedate,
 	}
 }
 
@@ -148,6 +150,7 @@ type User struct {
 	Admin       bool   // whether the user may administer the cluster
 	DisplayName string
 	Email       string
+	EmailOrigin EmailOrigin
 	SHA256      Verifier // password verifier for SCRAM-SHA-256
 	SHA1        Verifier // password verifier for SCRAM-SHA-1
 	Retained    Retained
@@ -156,19 +159,23 @@ type User struct {
 	Locked      bool // whether logins are blocked because the account is being moved between clusters
 	Created     time.Time
 	Revision    uint64 // log index of the last change
+
+	id         ID // as stored
+	generation uint64
 }
 
 // Update lists changes to a user. Nil fields are left unchanged.
 type Update struct {
 	IM, Presence, Admin *bool
 	DisplayName, Email  *string
+	EmailOrigin         EmailOrigin // applies only with Email
 }
 
 // CreateEntry returns the log entry that creates a user. u.Created and u.Revision are ignored.
 func CreateEntry(u User) *log.Entry {
 	return log.New(log.UserCreate, &userpb.Create{
 		Name: fsm.Text(u.Name), Im: u.IM, Presence: u.Presence, Admin: u.Admin, DisplayName: fsm.Text(u.DisplayName),
-		Email: fsm.Text(u.Email), Sha256: u.SHA256.encode(), Sha1: u.SHA1.encode(),
+		Email: fsm.Text(u.Email), EmailOrigin: uint32(u.EmailOrigin), Sha256: u.SHA256.encode(), Sha1: u.SHA1.encode(), Directory: u.Directory.encode(),
 	})
 }
 
@@ -176,7 +183,7 @@ func CreateEntry(u User) *log.Entry {
 func UpdateEntry(name string, up Update) *log.Entry {
 	return log.New(log.UserUpdate, &userpb.Update{
 		Name: fsm.Text(name), Im: up.IM, Presence: up.Presence, Admin: up.Admin,
-		DisplayName: text(up.DisplayName), Email: text(up.Email),
+		DisplayName: text(up.DisplayName), Email: text(up.Email), EmailOrigin: uint32(up.EmailOrigin),
 	})
 }
 
@@ -280,6 +287,7 @@ func decode(name string, b []byte) User {
 		SHA256: decodeVerifier(row.Sha256), SHA1: decodeVerifier(row.Sha1), Retained: decodeRetained(row.Sha256, row.Sha1),
 		Created: time.Unix(0, row.Created).UTC(), Revision: row.Revision,
 		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory), Locked: row.Locked,
+		EmailOrigin: EmailOrigin(row.EmailOrigin), id: ID(row.Id), generation: row.Generation,
 	}
 }
 
@@ -353,6 +361,12 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 	if tx.Version() >= SinceEpochs {
 		row.Generation = tx.Index()
 	}
+	setEmailOrigin(tx, row, body.EmailOrigin)
+	if tx.Version() >= SinceAccountIDs && body.Directory != nil && row.Sha256 == nil && row.Sha1 == nil {
+		if row.Directory = body.Directory; !decodeDirectory(row.Directory).valid() {
+			return errDirectory("user.create", body.Name)
+		}
+	}
 	if err := checkTexts("user.create", row, body.Name); err != nil {
 		return err
 	}
@@ -410,7 +424,9 @@ func (h Hooks) update(tx *fsm.Tx, e *log.Entry) error {
 	set(&row.Presence, body.Presence)
 	set(&row.Admin, body.Admin)
 	set(&row.DisplayName, body.DisplayName)
-	set(&row.Email, body.Email)
+	if set(&row.Email, body.Email); body.Email != nil {
+		setEmailOrigin(tx, row, body.EmailOrigin)
+	}
 	if err := checkTexts("user.update", row, body.Name); err != nil {
 		return err
 	}
@@ -476,7 +492,8 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
 	if err != nil {
 		return err
 	}
-	tx.Delete(Table, []byte(body.Name))
+	endTenure(tx, body.Name)
+	deleteAccount(tx, body.Name)
 	addCount(tx, j.Domain, -1)
 	cluster.Unassign(tx, body.Name)
 	if tx.Version() >= SinceEpochs {

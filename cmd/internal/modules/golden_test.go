@@ -114,6 +114,7 @@ func script() []goldentest.Step {
 		goldentest.Setup(cluster.VersionEntry(7)),
 		goldentest.Record(cluster.TimeRepairEntry(log.Control)),
 		goldentest.Record(cluster.TimeConfirmEntry()),
+		goldentest.Record(user.RevokeEntry(user.User{Name: "leah@" + alice.Domain, Directory: user.Directory{ID: "1"}, Epochs: user.Epochs{Login: 5, SIP: 6, Role: 7}})),
 	}
 }
 

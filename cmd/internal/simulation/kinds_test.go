@@ -28,6 +28,8 @@ var unwrittenKinds = map[string]string{
 	"file.copied":             "it needs an SFTP server, and the simulated network has none",
 	"restore.deleted":         "it needs an S3 bucket, and the simulated network has none",
 	"sso.login":               "it needs an identity provider, and the simulated network has none",
+	"sso.bind":                "it needs an identity provider, and the simulated network has none",
+	"user.revoke":             "only a restore writes it, before the node starts",
 	"sso.end":                 "it needs a session from sso.login",
 	"pws.expire":              "endpoints and subscriptions last at least an hour, which is longer than a run",
 	"compliance.journal":      "it needs an SMTP server, and the simulated network has none",

@@ -135,15 +135,18 @@ func (x *Verifier) GetKeepResource() string {
 }
 
 type Create struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // bare JID
-	Im            bool                   `protobuf:"varint,2,opt,name=im,proto3" json:"im,omitempty"`
-	Presence      bool                   `protobuf:"varint,3,opt,name=presence,proto3" json:"presence,omitempty"`
-	Admin         bool                   `protobuf:"varint,4,opt,name=admin,proto3" json:"admin,omitempty"`
-	DisplayName   string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Email         string                 `protobuf:"bytes,6,opt,name=email,proto3" json:"email,omitempty"`
-	Sha256        *Verifier              `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Sha1          *Verifier              `protobuf:"bytes,8,opt,name=sha1,proto3" json:"sha1,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // bare JID
+	Im          bool                   `protobuf:"varint,2,opt,name=im,proto3" json:"im,omitempty"`
+	Presence    bool                   `protobuf:"varint,3,opt,name=presence,proto3" json:"presence,omitempty"`
+	Admin       bool                   `protobuf:"varint,4,opt,name=admin,proto3" json:"admin,omitempty"`
+	DisplayName string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Email       string                 `protobuf:"bytes,6,opt,name=email,proto3" json:"email,omitempty"`
+	Sha256      *Verifier              `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha1        *Verifier              `protobuf:"bytes,8,opt,name=sha1,proto3" json:"sha1,omitempty"`
+	// From cluster version 7.
+	EmailOrigin   uint32     `protobuf:"varint,9,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"`
+	Directory     *Directory `protobuf:"bytes,10,opt,name=directory,proto3" json:"directory,omitempty"` // ignored if there is a verifier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +237,20 @@ func (x *Create) GetSha1() *Verifier {
 	return nil
 }
 
+func (x *Create) GetEmailOrigin() uint32 {
+	if x != nil {
+		return x.EmailOrigin
+	}
+	return 0
+}
+
+func (x *Create) GetDirectory() *Directory {
+	if x != nil {
+		return x.Directory
+	}
+	return nil
+}
+
 type Update struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -242,6 +259,7 @@ type Update struct {
 	Admin         *bool                  `protobuf:"varint,4,opt,name=admin,proto3,oneof" json:"admin,omitempty"`
 	DisplayName   *string                `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3,oneof" json:"display_name,omitempty"`
 	Email         *string                `protobuf:"bytes,6,opt,name=email,proto3,oneof" json:"email,omitempty"`
+	EmailOrigin   uint32                 `protobuf:"varint,7,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"` // with email; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +334,13 @@ func (x *Update) GetEmail() string {
 		return *x.Email
 	}
 	return ""
+}
+
+func (x *Update) GetEmailOrigin() uint32 {
+	if x != nil {
+		return x.EmailOrigin
+	}
+	return 0
 }
 
 type Password struct {
@@ -434,12 +459,15 @@ type UserRow struct {
 	Created     int64                  `protobuf:"varint,8,opt,name=created,proto3" json:"created,omitempty"`
 	Revision    uint64                 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	// From cluster version 5.
-	LoginEpoch    uint64     `protobuf:"varint,10,opt,name=login_epoch,json=loginEpoch,proto3" json:"login_epoch,omitempty"` // how often the right was revoked
-	SipEpoch      uint64     `protobuf:"varint,11,opt,name=sip_epoch,json=sipEpoch,proto3" json:"sip_epoch,omitempty"`
-	RoleEpoch     uint64     `protobuf:"varint,12,opt,name=role_epoch,json=roleEpoch,proto3" json:"role_epoch,omitempty"`
-	Directory     *Directory `protobuf:"bytes,13,opt,name=directory,proto3" json:"directory,omitempty"`
-	Generation    uint64     `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"` // log index of the creation
-	Locked        bool       `protobuf:"varint,21,opt,name=locked,proto3" json:"locked,omitempty"`         // during a move between clusters
+	LoginEpoch uint64     `protobuf:"varint,10,opt,name=login_epoch,json=loginEpoch,proto3" json:"login_epoch,omitempty"` // how often the right was revoked
+	SipEpoch   uint64     `protobuf:"varint,11,opt,name=sip_epoch,json=sipEpoch,proto3" json:"sip_epoch,omitempty"`
+	RoleEpoch  uint64     `protobuf:"varint,12,opt,name=role_epoch,json=roleEpoch,proto3" json:"role_epoch,omitempty"`
+	Directory  *Directory `protobuf:"bytes,13,opt,name=directory,proto3" json:"directory,omitempty"`
+	Generation uint64     `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"` // log index of the creation
+	Locked     bool       `protobuf:"varint,21,opt,name=locked,proto3" json:"locked,omitempty"`         // during a move between clusters
+	// From cluster version 7.
+	Id            []byte `protobuf:"bytes,22,opt,name=id,proto3" json:"id,omitempty"` // absent until the first rename; see User.ID
+	EmailOrigin   uint32 `protobuf:"varint,23,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +607,126 @@ func (x *UserRow) GetLocked() bool {
 	return false
 }
 
+func (x *UserRow) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *UserRow) GetEmailOrigin() uint32 {
+	if x != nil {
+		return x.EmailOrigin
+	}
+	return 0
+}
+
+// Revoke repeats a revocation that a restore has undone.
+type Revoke struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Later         *UserRow               `protobuf:"bytes,2,opt,name=later,proto3" json:"later,omitempty"` // only im, admin, the verifiers, the epochs and directory
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revoke) Reset() {
+	*x = Revoke{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revoke) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revoke) ProtoMessage() {}
+
+func (x *Revoke) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
+func (*Revoke) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Revoke) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Revoke) GetLater() *UserRow {
+	if x != nil {
+		return x.Later
+	}
+	return nil
+}
+
+// Tenure is a row of user.names.
+type Tenure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // Unix nanoseconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tenure) Reset() {
+	*x = Tenure{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tenure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tenure) ProtoMessage() {}
+
+func (x *Tenure) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tenure.ProtoReflect.Descriptor instead.
+func (*Tenure) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Tenure) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *Tenure) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 type RotateSIP struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -588,7 +736,7 @@ type RotateSIP struct {
 
 func (x *RotateSIP) Reset() {
 	*x = RotateSIP{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +748,7 @@ func (x *RotateSIP) String() string {
 func (*RotateSIP) ProtoMessage() {}
 
 func (x *RotateSIP) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +761,7 @@ func (x *RotateSIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSIP.ProtoReflect.Descriptor instead.
 func (*RotateSIP) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{6}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RotateSIP) GetName() string {
@@ -635,7 +783,7 @@ type Directory struct {
 
 func (x *Directory) Reset() {
 	*x = Directory{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +795,7 @@ func (x *Directory) String() string {
 func (*Directory) ProtoMessage() {}
 
 func (x *Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +808,7 @@ func (x *Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Directory.ProtoReflect.Descriptor instead.
 func (*Directory) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{7}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Directory) GetStatus() uint32 {
@@ -694,7 +842,7 @@ type SetDirectory struct {
 
 func (x *SetDirectory) Reset() {
 	*x = SetDirectory{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +854,7 @@ func (x *SetDirectory) String() string {
 func (*SetDirectory) ProtoMessage() {}
 
 func (x *SetDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +867,7 @@ func (x *SetDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDirectory.ProtoReflect.Descriptor instead.
 func (*SetDirectory) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetDirectory) GetName() string {
@@ -747,7 +895,7 @@ type Purged struct {
 
 func (x *Purged) Reset() {
 	*x = Purged{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +907,7 @@ func (x *Purged) String() string {
 func (*Purged) ProtoMessage() {}
 
 func (x *Purged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +920,7 @@ func (x *Purged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purged.ProtoReflect.Descriptor instead.
 func (*Purged) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{9}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Purged) GetName() string {
@@ -806,7 +954,7 @@ type SetRemote struct {
 
 func (x *SetRemote) Reset() {
 	*x = SetRemote{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +966,7 @@ func (x *SetRemote) String() string {
 func (*SetRemote) ProtoMessage() {}
 
 func (x *SetRemote) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +979,7 @@ func (x *SetRemote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemote.ProtoReflect.Descriptor instead.
 func (*SetRemote) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{10}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetRemote) GetName() string {
@@ -863,7 +1011,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +1023,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +1036,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{11}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Rename) GetFrom() string {
@@ -944,7 +1092,7 @@ type RemoteRenames struct {
 
 func (x *RemoteRenames) Reset() {
 	*x = RemoteRenames{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1104,7 @@ func (x *RemoteRenames) String() string {
 func (*RemoteRenames) ProtoMessage() {}
 
 func (x *RemoteRenames) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1117,7 @@ func (x *RemoteRenames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteRenames.ProtoReflect.Descriptor instead.
 func (*RemoteRenames) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{12}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoteRenames) GetPeer() string {
@@ -997,7 +1145,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1157,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1170,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{13}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Move) GetTarget() string {
@@ -1049,7 +1197,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1209,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1222,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{14}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Admit) GetName() string {
@@ -1104,7 +1252,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1264,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1277,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{15}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Release) GetIndex() uint64 {
@@ -1178,7 +1326,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x13prepared_server_key\x18\x06 \x01(\fR\x11preparedServerKey\x12\x1b\n" +
 	"\ttoken_key\x18\a \x01(\fR\btokenKey\x12#\n" +
 	"\rkeep_sessions\x18\b \x01(\bR\fkeepSessions\x12#\n" +
-	"\rkeep_resource\x18\t \x01(\tR\fkeepResource\"\xf9\x01\n" +
+	"\rkeep_resource\x18\t \x01(\tR\fkeepResource\"\xd6\x02\n" +
 	"\x06Create\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02im\x18\x02 \x01(\bR\x02im\x12\x1a\n" +
@@ -1187,14 +1335,18 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\fdisplay_name\x18\x05 \x01(\tR\vdisplayName\x12\x14\n" +
 	"\x05email\x18\x06 \x01(\tR\x05email\x121\n" +
 	"\x06sha256\x18\a \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
-	"\x04sha1\x18\b \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\xe9\x01\n" +
+	"\x04sha1\x18\b \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\x12!\n" +
+	"\femail_origin\x18\t \x01(\rR\vemailOrigin\x128\n" +
+	"\tdirectory\x18\n" +
+	" \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"\x8c\x02\n" +
 	"\x06Update\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x13\n" +
 	"\x02im\x18\x02 \x01(\bH\x00R\x02im\x88\x01\x01\x12\x1f\n" +
 	"\bpresence\x18\x03 \x01(\bH\x01R\bpresence\x88\x01\x01\x12\x19\n" +
 	"\x05admin\x18\x04 \x01(\bH\x02R\x05admin\x88\x01\x01\x12&\n" +
 	"\fdisplay_name\x18\x05 \x01(\tH\x03R\vdisplayName\x88\x01\x01\x12\x19\n" +
-	"\x05email\x18\x06 \x01(\tH\x04R\x05email\x88\x01\x01B\x05\n" +
+	"\x05email\x18\x06 \x01(\tH\x04R\x05email\x88\x01\x01\x12!\n" +
+	"\femail_origin\x18\a \x01(\rR\vemailOriginB\x05\n" +
 	"\x03_imB\v\n" +
 	"\t_presenceB\b\n" +
 	"\x06_adminB\x0f\n" +
@@ -1205,7 +1357,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
 	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\x1c\n" +
 	"\x06Delete\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xeb\x03\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x9e\x04\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -1226,7 +1378,15 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
 	"generation\x12\x16\n" +
-	"\x06locked\x18\x15 \x01(\bR\x06locked\"\x1f\n" +
+	"\x06locked\x18\x15 \x01(\bR\x06locked\x12\x0e\n" +
+	"\x02id\x18\x16 \x01(\fR\x02id\x12!\n" +
+	"\femail_origin\x18\x17 \x01(\rR\vemailOrigin\"L\n" +
+	"\x06Revoke\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
+	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"8\n" +
+	"\x06Tenure\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\tDirectory\x12\x16\n" +
@@ -1277,7 +1437,7 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),      // 0: muster.fsm.user.Verifier
 	(*Create)(nil),        // 1: muster.fsm.user.Create
@@ -1285,32 +1445,36 @@ var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Password)(nil),      // 3: muster.fsm.user.Password
 	(*Delete)(nil),        // 4: muster.fsm.user.Delete
 	(*UserRow)(nil),       // 5: muster.fsm.user.UserRow
-	(*RotateSIP)(nil),     // 6: muster.fsm.user.RotateSIP
-	(*Directory)(nil),     // 7: muster.fsm.user.Directory
-	(*SetDirectory)(nil),  // 8: muster.fsm.user.SetDirectory
-	(*Purged)(nil),        // 9: muster.fsm.user.Purged
-	(*SetRemote)(nil),     // 10: muster.fsm.user.SetRemote
-	(*Rename)(nil),        // 11: muster.fsm.user.Rename
-	(*RemoteRenames)(nil), // 12: muster.fsm.user.RemoteRenames
-	(*Move)(nil),          // 13: muster.fsm.user.Move
-	(*Admit)(nil),         // 14: muster.fsm.user.Admit
-	(*Release)(nil),       // 15: muster.fsm.user.Release
+	(*Revoke)(nil),        // 6: muster.fsm.user.Revoke
+	(*Tenure)(nil),        // 7: muster.fsm.user.Tenure
+	(*RotateSIP)(nil),     // 8: muster.fsm.user.RotateSIP
+	(*Directory)(nil),     // 9: muster.fsm.user.Directory
+	(*SetDirectory)(nil),  // 10: muster.fsm.user.SetDirectory
+	(*Purged)(nil),        // 11: muster.fsm.user.Purged
+	(*SetRemote)(nil),     // 12: muster.fsm.user.SetRemote
+	(*Rename)(nil),        // 13: muster.fsm.user.Rename
+	(*RemoteRenames)(nil), // 14: muster.fsm.user.RemoteRenames
+	(*Move)(nil),          // 15: muster.fsm.user.Move
+	(*Admit)(nil),         // 16: muster.fsm.user.Admit
+	(*Release)(nil),       // 17: muster.fsm.user.Release
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0,  // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
 	0,  // 1: muster.fsm.user.Create.sha1:type_name -> muster.fsm.user.Verifier
-	0,  // 2: muster.fsm.user.Password.sha256:type_name -> muster.fsm.user.Verifier
-	0,  // 3: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
-	0,  // 4: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
-	0,  // 5: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
-	7,  // 6: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
-	7,  // 7: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
-	11, // 8: muster.fsm.user.RemoteRenames.renames:type_name -> muster.fsm.user.Rename
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	9,  // 2: muster.fsm.user.Create.directory:type_name -> muster.fsm.user.Directory
+	0,  // 3: muster.fsm.user.Password.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 4: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
+	0,  // 5: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 6: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
+	9,  // 7: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
+	5,  // 8: muster.fsm.user.Revoke.later:type_name -> muster.fsm.user.UserRow
+	9,  // 9: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
+	13, // 10: muster.fsm.user.RemoteRenames.renames:type_name -> muster.fsm.user.Rename
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fsm_user_userpb_user_proto_init() }
@@ -1325,7 +1489,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

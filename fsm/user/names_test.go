@@ -1,0 +1,76 @@
+package user_test
+
+import (
+	"testing"
+
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
+	"muster/fsm/user"
+	"muster/log"
+)
+
+func clusterAt(t *testing.T, version log.ClusterVersion) *fsmtest.Rig {
+	r := fsmtest.New(t, cluster.Module(), config.Module(user.DomainInUse), user.Module())
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Version: version, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}}),
+		config.AddDomainEntry("x.test"))
+	return r
+}
+
+func renameFully(r *fsmtest.Rig, from, to string) {
+	r.Must(user.RenamedEntry(user.Rename{From: from, To: to, Index: r.Must(user.RenameEntry(from, to)).Index}))
+}
+
+func TestPreviousHolder(t *testing.T) {
+	const a, b, c = "a@x.test", "b@x.test", "c@x.test"
+	r := clusterAt(t, user.SinceAccountIDs)
+	want := func(name, renamedTo string, found bool) {
+		t.Helper()
+		if to, ok := user.PreviousHolder(r.M, name); to != renamedTo || ok != found {
+			t.Errorf("%s: %q, %v; want %q, %v", name, to, ok, renamedTo, found)
+		}
+	}
+	r.Must(user.CreateEntry(user.User{Name: a}))
+	first, _ := user.Get(r.M, a)
+	want(a, "", false)
+	renameFully(r, a, b)
+	renameFully(r, b, a)
+	want(a, "", false)
+	renameFully(r, a, c)
+	want(a, c, true)
+	want(b, c, true)
+	r.Must(user.CreateEntry(user.User{Name: a}))
+	want(a, c, true)
+	renamed, _ := user.Get(r.M, c)
+	if second, _ := user.Get(r.M, a); renamed.ID() != first.ID() || second.ID() == first.ID() {
+		t.Errorf("IDs: first %x, renamed %x, successor %x", first.ID(), renamed.ID(), second.ID())
+	}
+	r.Must(user.DeleteEntry(c))
+	want(a, "", true)
+	r.Verify()
+}
+
+// TestVersion6IgnoresNewFields: nodes of release 1.6 must compute the same rows.
+func TestVersion6IgnoresNewFields(t *testing.T) {
+	r := clusterAt(t, 6)
+	r.Must(user.CreateEntry(user.User{Name: "a@x.test", Email: "a@mail.test", EmailOrigin: user.EmailUnverified, Directory: user.Directory{ID: "1"}}),
+		user.UpdateEntry("a@x.test", user.Update{Email: new("b@mail.test"), EmailOrigin: user.EmailUnverified}))
+	renameFully(r, "a@x.test", "b@x.test")
+	u, _ := user.Get(r.M, "b@x.test")
+	if _, found := user.PreviousHolder(r.M, "a@x.test"); found || u.LoginEmail() != "b@mail.test" || u.Directory.ID != "" {
+		t.Errorf("history: %v, account: %+v", found, u)
+	}
+}
+
+var setNew = config.Bool("upgrade.new_behavior", true, config.Cluster, "For a test.").OnUpgrade(false)
+
+func TestUpgradedClusterKeepsItsDefault(t *testing.T) {
+	for _, created := range []log.ClusterVersion{6, 7} {
+		r := clusterAt(t, created)
+		node := cluster.Member{Name: "n2", ClusterAddr: "n2:7300", NewestVersion: log.NewestVersion}
+		r.Must(cluster.InitEntry(cluster.Init{ID: "restored", Replaces: "c-1", Version: 7, Node: node}))
+		if want := created == 7; setNew.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setNew) != want {
+			t.Errorf("created with version %d: want the default %v", created, want)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package user
+
+import (
+	"bytes"
+	"maps"
+
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+	"muster/log"
+)
+
+// RestoredJIDs follows accounts through the records after a restored state. It holds the JIDs whose holder has changed.
+type RestoredJIDs map[string]string
+
+// Of is fsm.History.JID.
+func (m RestoredJIDs) Of(later string) string {
+	if restored, changed := m[later]; changed {
+		return restored
+	}
+	return later
+}
+
+// Follow takes the changes of the next record, and the state after it.
+func (m RestoredJIDs) Follow(later fsm.Reader, changes []fsm.Change) {
+	next := RestoredJIDs{}
+	for _, c := range changes {
+		name, before, after, ok := DecodeChange(c)
+		if !ok || before != nil && after != nil && before.ID() == after.ID() {
+			continue
+		}
+		next[name] = ""
+		if p, ok := PendingRename(later, name); ok && p.To == name && p.Index == c.Index {
+			next[name] = m.Of(p.From)
+		}
+	}
+	maps.Copy(m, next)
+}
+
+// revoked is fsm.Module.Revoked. The account takes its later password, but no right that the restored state lacks.
+func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
+	later, before, after, ok := DecodeChange(c)
+	if !ok || before == nil || after == nil {
+		return fsm.Revocation{}
+	}
+	restored, exists := Get(h.Restored, h.JID(later))
+	if !exists || before.IM == after.IM && before.Admin == after.Admin && before.Epochs == after.Epochs &&
+		before.Directory.Status == after.Directory.Status && bytes.Equal(before.PasswordKey(), after.PasswordKey()) {
+		return fsm.Revocation{}
+	}
+	after.IM, after.Admin = after.IM && restored.IM, after.Admin && restored.Admin
+	var change string
+	if lost, ok := RevocationOf(c); ok {
+		change = lost.Cause.String()
+	}
+	after.Name = restored.Name
+	return fsm.Revokes(restored.Name, change, RevokeEntry(*after))
+}
+
+// RevokeEntry gives an account the login right, administrator role, password, LDAP state and epochs of a later state of it.
+func RevokeEntry(later User) *log.Entry {
+	sha256, sha1 := later.Retained.encode(later.SHA256, later.SHA1)
+	return log.New(log.UserRevoke, &userpb.Revoke{Name: later.Name, Later: &userpb.UserRow{
+		Im: later.IM, Admin: later.Admin, Sha256: sha256, Sha1: sha1, Directory: later.Directory.encode(),
+		LoginEpoch: later.Epochs.Login, SipEpoch: later.Epochs.SIP, RoleEpoch: later.Epochs.Role}})
+}
+
+// revokeAgain also applies to the last administrator, whose successor the restored state may lack.
+func (h Hooks) revokeAgain(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.Revoke
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	row, err := load(tx, e, body.Name)
+	if err != nil {
+		return err
+	}
+	later, wasEnabled := body.Later, row.Im
+	var lost fsm.Rights
+	raise := func(epoch *uint64, to uint64, right fsm.Rights) { // to the later value, so that no revoked epoch is reached again
+		if to > *epoch {
+			*epoch, lost = to, lost|right
+		}
+	}
+	raise(&row.LoginEpoch, later.GetLoginEpoch(), RightLogin)
+	raise(&row.SipEpoch, later.GetSipEpoch(), RightSIP)
+	raise(&row.RoleEpoch, later.GetRoleEpoch(), RightRole)
+	row.Im, row.Admin, row.Sha256, row.Sha1, row.Directory = later.GetIm(), later.GetAdmin(), later.GetSha256(), later.GetSha1(), later.GetDirectory()
+	h.save(tx, body.Name, row, 0, "")
+	h.revoke(tx, body.Name, lost, "")
+	if wasEnabled && !row.Im {
+		return run(tx, body.Name, h.Disable)
+	}
+	return nil
+}
