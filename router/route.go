@@ -123,19 +123,6 @@ func (r *Router) toActor(p *stanza.Packet, hops uint8, after order.Dependency, v
 	}
 }
 
-// toUnknownUser answers or drops a stanza for a local JID that has no account.
-func (r *Router) toUnknownUser(p *stanza.Packet) {
-	typ := p.Type
-	if p.Kind == stanza.KindMessage {
-		typ = p.MessageType()
-	}
-	if response := r.reg.unknownUserReply(p); response != nil {
-		r.route(response, 0)
-	} else if refuseUnknown(p.Kind, typ) {
-		r.bounce(p, stanza.NewError(stanza.ServiceUnavailable, ""))
-	}
-}
-
 // isolatedReplyHome returns the home node of a reply's recipient while this node is isolated from the cluster.
 // Router.locate cannot be used then, because it reports every user as local. The second result is true only if this
 // node is isolated and the stanza is a reply to a client on another node.

@@ -53,6 +53,7 @@ type Error struct {
 	Type      ErrorType
 	Condition Condition
 	Text      string  // human-readable description; may be empty
+	Alternate string  // the URI inside <gone/> or <redirect/>; may be empty
 	By        jid.JID // the entity that generated the error; may be zero
 	Extra     []byte  // canonical application-specific condition element; may be nil
 }
@@ -84,7 +85,11 @@ func (e *Error) Error() string {
 // Append appends the <error/> element, assuming jabber:client as the default namespace.
 func (e *Error) Append(dst []byte) []byte {
 	b := NewBuilder(NSClient).Open("error", NSClient, "by", e.By.String(), "type", string(e.Type))
-	b.Leaf(string(e.Condition), NSStanzas)
+	if e.Alternate == "" {
+		b.Leaf(string(e.Condition), NSStanzas)
+	} else {
+		b.TextElement(string(e.Condition), NSStanzas, e.Alternate)
+	}
 	if e.Text != "" {
 		b.TextElement("text", NSStanzas, e.Text, "xml:lang", "en")
 	}

@@ -58,7 +58,7 @@ func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) (all 
 	t = t.folded()
 	user.Scan(r, "", "", func(u user.User) bool {
 		j, err := jid.Parse(u.Name)
-		if err == nil && u.IM && j.Domain == domain && t.match(j, &u, named) && !hidden(j) {
+		if err == nil && u.Live() && j.Domain == domain && t.match(j, &u, named) && !hidden(j) {
 			all = append(all, account(&u))
 		}
 		return len(all) < maxFound
@@ -80,7 +80,7 @@ func merge(r fsm.Reader, all []found, cards []person.Card) []found {
 	for _, card := range cards {
 		address := card.Who.String()
 		u, known := user.Get(r, address)
-		if known && !u.IM {
+		if known && !u.Live() {
 			continue
 		}
 		i, ok := at[address]

@@ -1,6 +1,6 @@
-// Package account ends the sessions of deleted, renamed or disabled accounts, and renames users. It reacts to the
-// revocation event, so it works regardless of who changed the user and through which interface. Password changes are
-// handled by the c2s edge, which knows each session's credentials.
+// Package account ends the sessions of deleted, renamed or disabled accounts, refuses messages to inactive ones, and
+// renames users. It reacts to the revocation event, so it works regardless of who changed the user and through which
+// interface. Password changes are handled by the c2s edge, which knows each session's credentials.
 //
 // Scenario tests are in feature/identity/account/testdata.
 package account
@@ -27,6 +27,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.reg = reg
 	reg.OnRevoke(f.revoked)
 	reg.OnBind(f.bound)
+	reg.FilterPersisted(f.refuseInactive)
+	reg.FilterIn(func(c *router.Ctx, p *stanza.Packet) router.Verdict { return f.refuseInactive(c.State(), c.User(), p) })
 	return nil
 }
 

@@ -19,8 +19,8 @@ func (f *Feature) checkAccount(peerID string, p *stanza.Packet) verdict {
 	case user.ArrivalOf(f.r.State(), name) != user.NotArriving:
 		return verdict{outcome: deferred, reason: name + " is being moved between clusters"}
 	case p.Type == stanza.TypeChat && p.Has(stanza.NSBot, "bot"):
-		if u, ok := user.Get(f.r.State(), name); ok && (!u.IM || u.Directory.Status != user.DirectoryActive) {
-			return verdict{outcome: refused, reason: "the account " + name + " is disabled"}
+		if u, ok := user.Get(f.r.State(), name); ok && !u.Live() {
+			return verdict{outcome: refused, reason: "the account " + name + " is " + u.Status().String()}
 		}
 	}
 	return verdict{}

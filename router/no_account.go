@@ -1,0 +1,39 @@
+package router
+
+import (
+	"net/url"
+
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router/stanza"
+)
+
+// toUnknownUser answers or drops a stanza for a local JID that has no account.
+func (r *Router) toUnknownUser(p *stanza.Packet) {
+	typ := p.Type
+	if p.Kind == stanza.KindMessage {
+		typ = p.MessageType()
+	}
+	if response := r.reg.unknownUserReply(p); response != nil {
+		r.route(response, 0)
+	} else if refuseUnknown(p.Kind, typ) {
+		r.bounce(p, r.noAccount(p))
+	}
+}
+
+// noAccount returns the error for a stanza to a local JID without an account. A message to a renamed user's old JID gets
+// <gone/>, with the new JID if the sender is internal and may reach that user.
+func (r *Router) noAccount(p *stanza.Packet) *stanza.Error {
+	var renamedTo string
+	if p.Kind == stanza.KindMessage {
+		renamedTo, _ = user.PreviousHolder(r.state, p.To.Bare().String())
+	}
+	if renamedTo == "" {
+		return stanza.NewError(stanza.ServiceUnavailable, "")
+	}
+	gone, to := stanza.NewError(stanza.Gone, ""), jid.MustParse(renamedTo)
+	if r.IsMeshUser(p.From.Bare()) && r.FilterPersisted(to, p).Passes() {
+		gone.Text, gone.Alternate = "the account was renamed to "+renamedTo, "xmpp:"+url.PathEscape(to.Local)+"@"+to.Domain
+	}
+	return gone
+}
