@@ -206,6 +206,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"sso.metadata":   {{web: "POST sso/metadata", noop: true, shows: "SPSSODescriptor"}},
 		"sso.recovery":   {{in: object{"state": "on"}, prepare: first("sso.recovery", object{"state": "off"})}},
 		"sso.remove":     {{prepare: first("sso.import", idp)}},
+		"sso.unbind":     {{in: ofCarol, prepare: freshCarol, noop: true}},
 		"sso.test-login": {{web: "POST sso/test", prepare: first("sso.import", idp), shows: "/sso/login", noop: true}},
 
 		"journal.password": {{in: password}},

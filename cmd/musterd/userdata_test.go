@@ -19,6 +19,7 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	vcard "muster/feature/contacts/vcard/state"
 	schemestate "muster/feature/identity/scheme/state"
+	sso "muster/feature/identity/sso/state"
 	archive "muster/feature/messaging/archive/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/operations/migration"
@@ -99,6 +100,7 @@ func TestUserDataFollowsTheAccount(t *testing.T) {
 				{Order: 2, Type: blocking.ByJID, Value: "spam@example.org", Deny: true}}),
 			blocking.DefaultEntry(who, "quiet"),
 			schemestate.UserIDEntry(who, "alee@sim.test"),
+			sso.BindEntry(mover, "", sso.NewBinding("4711", "urn:test:idp")),
 			archive.SetEntry(who, archive.Prefs{Default: archive.Roster, Never: []string{other.String()}}),
 			calendar.PersonEntry(who, calendar.Person{Off: true, Mailbox: "a.lee@example.org"}),
 			callcontrol.ForwardingEntry(who, "1001", "2002"), callcontrol.DoNotDisturbEntry(who, "1003", true),

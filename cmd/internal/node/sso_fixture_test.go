@@ -199,6 +199,7 @@ func (b *labBrowser) opens(path string) bool {
 // labResponse is the IdP's answer to a request, before it is signed.
 type labResponse struct {
 	request, relayState, user, group, audience, acs, id string
+	nameID                                              string // the element
 	issued                                              time.Time
 	loginAge                                            time.Duration       // of the session at the IdP
 	key                                                 *labKey             // nil: unsigned
@@ -214,7 +215,7 @@ func (b *labBrowser) start(path, user string) *labResponse {
 	deflated, _ := base64.StdEncoding.DecodeString(to.Query().Get("SAMLRequest"))
 	request, _ := io.ReadAll(flate.NewReader(bytes.NewReader(deflated)))
 	return &labResponse{request: submatch(` ID="(.*?)"`, string(request)), acs: submatch(`ServiceURL="(.*?)"`, string(request)), relayState: to.Query().Get("RelayState"),
-		user: user, audience: b.audience, id: "_" + rand.Text(), issued: time.Now(), key: b.key.Load(), alter: func(s string) string { return s }}
+		nameID: "<NameID>id-" + user + "</NameID>", user: user, audience: b.audience, id: "_" + rand.Text(), issued: time.Now(), key: b.key.Load(), alter: func(s string) string { return s }}
 }
 
 const samlNamespaces = `xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" xmlns="urn:oasis:names:tc:SAML:2.0:assertion" Version="2.0"`
@@ -222,10 +223,10 @@ const samlNamespaces = `xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" xmlns="ur
 func (b *labBrowser) finish(r *labResponse) (*nethttp.Response, string) {
 	now, until := r.issued.UTC().Format(time.RFC3339), r.issued.Add(5*time.Minute).UTC().Format(time.RFC3339)
 	assertion := fmt.Sprintf(`<Assertion xmlns="urn:oasis:names:tc:SAML:2.0:assertion" Version="2.0" ID=%q IssueInstant=%q><Issuer>urn:test:idp</Issuer>
-<Subject><NameID>id-%s</NameID><SubjectConfirmation Method="urn:oasis:names:tc:SAML:2.0:cm:bearer"><SubjectConfirmationData InResponseTo=%q Recipient=%q NotOnOrAfter=%q/></SubjectConfirmation></Subject>
+<Subject>%[10]s<SubjectConfirmation Method="urn:oasis:names:tc:SAML:2.0:cm:bearer"><SubjectConfirmationData InResponseTo=%[4]q Recipient=%q NotOnOrAfter=%q/></SubjectConfirmation></Subject>
 <Conditions NotBefore=%[2]q NotOnOrAfter=%[6]q><AudienceRestriction><Audience>%[7]s</Audience></AudienceRestriction></Conditions><AuthnStatement AuthnInstant=%[9]q SessionIndex=%[1]q/>
 <AttributeStatement><Attribute Name="uid"><AttributeValue>%[3]s</AttributeValue></Attribute><Attribute Name="groups"><AttributeValue>%[8]s</AttributeValue></Attribute></AttributeStatement></Assertion>`,
-		r.id, now, r.user, r.request, r.acs, until, r.audience, r.group, r.issued.Add(-r.loginAge).UTC().Format(time.RFC3339))
+		r.id, now, r.user, r.request, r.acs, until, r.audience, r.group, r.issued.Add(-r.loginAge).UTC().Format(time.RFC3339), r.nameID)
 	if r.key != nil {
 		assertion = b.sign(assertion, r.key)
 	}

@@ -158,6 +158,9 @@ func (f *Feature) Finish(ctx context.Context, r auth.SAMLResponse) (login auth.S
 	if p.For == auth.ForTest {
 		return login, f.passTest(ctx, login)
 	}
+	if err := f.bind(ctx, u, samlSubject(assertion, names[0])); err != nil {
+		return login, err
+	}
 	session, err := newSession(assertion, groups, live.Duration(setLifetime))
 	if err != nil {
 		return login, err

@@ -83,7 +83,11 @@ func (f *Feature) VerifyToken(ctx context.Context, token string, wait func()) (w
 	} else if err != nil {
 		return refuse(fault.Public(err))
 	}
-	if _, err := f.activeUser(who.User, issued); err != nil {
+	u, err := f.activeUser(who.User, issued)
+	if err == nil {
+		err = f.bind(ctx, u, tokenSubject(claims, name))
+	}
+	if err != nil {
 		return who, err
 	}
 	f.tokens.Add(1)

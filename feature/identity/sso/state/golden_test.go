@@ -34,6 +34,7 @@ func TestGolden(t *testing.T) {
 		goldentest.Setup(state.ConfigureEntry(&ssopb.Configure{Enabled: new(true), Tested: tested})),
 		goldentest.Record(login("a1", "staff")),
 		goldentest.Record(state.EndEntry(&ssopb.End_Key{User: alice.Name, Id: "a1"})),
+		goldentest.Record(state.BindEntry(alice.Name, "", state.NewBinding("n1", "urn:test:idp"))),
 	)
 }
 

@@ -259,12 +259,14 @@ func userRevoked(tx *fsm.Tx, name string, lost fsm.Rights, _ string) {
 }
 
 // userRenamed keeps tokens of an earlier holder of the new JID away from the account.
-func userRenamed(tx *fsm.Tx, _, to string) error {
+func userRenamed(tx *fsm.Tx, from, to string) error {
+	tx.MovePrefix(bindings, from, to)
 	cutOff(tx, to)
 	return nil
 }
 
 func userDeleted(tx *fsm.Tx, name string) error {
+	unbind(tx, name)
 	deleteSessions(tx, name)
 	if _, ok := tx.Get(cutoffs, []byte(name)); ok {
 		tx.Delete(cutoffs, []byte(name))
@@ -274,4 +276,13 @@ func userDeleted(tx *fsm.Tx, name string) error {
 		tx.Put(expiries, expiryKey(tx.Time().Add(deletedFor).Unix(), cutoffRow, deletedKey(name)), nil)
 	}
 	return nil
+}
+
+// revoked is fsm.Module.Revoked.
+func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
+	name, id, _ := strings.Cut(string(c.Key), "\x00")
+	if _, restored := h.Restored.Get(sessions, c.Key); c.Table != sessions || c.After != nil || !restored || h.JID(name) == "" {
+		return fsm.Revocation{}
+	}
+	return fsm.Revokes(name, "a single sign-on session ended", EndEntry(&ssopb.End_Key{User: name, Id: id}))
 }

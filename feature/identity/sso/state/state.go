@@ -36,11 +36,12 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/sso/state",
-		Tables:      []*fsm.Table{configs, sessions, subjects, replays, expiries, cutoffs},
-		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: configure, log.SSOLogin: login, log.SSOEnd: end},
+		Tables:      []*fsm.Table{configs, sessions, subjects, replays, expiries, cutoffs, bindings},
+		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: configure, log.SSOLogin: login, log.SSOEnd: end, log.SSOBind: bind},
 		UserDeleted: userDeleted,
 		UserRenamed: userRenamed,
 		UserRevoked: userRevoked,
+		Revoked:     revoked,
 		Redate:      redateCutoffs,
 	}
 }

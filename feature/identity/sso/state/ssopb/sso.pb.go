@@ -507,6 +507,75 @@ func (x *End) GetSessions() []*End_Key {
 	return nil
 }
 
+// Bind binds an account to its subjects at identity providers, or deletes the bindings of accounts.
+type Bind struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // user.ID; absent: not checked
+	Bindings      []*Bind_Binding        `protobuf:"bytes,3,rep,name=bindings,proto3" json:"bindings,omitempty"`
+	ResetUsers    []string               `protobuf:"bytes,4,rep,name=reset_users,json=resetUsers,proto3" json:"reset_users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bind) Reset() {
+	*x = Bind{}
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bind) ProtoMessage() {}
+
+func (x *Bind) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bind.ProtoReflect.Descriptor instead.
+func (*Bind) Descriptor() ([]byte, []int) {
+	return file_feature_identity_sso_state_ssopb_sso_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Bind) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Bind) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *Bind) GetBindings() []*Bind_Binding {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
+func (x *Bind) GetResetUsers() []string {
+	if x != nil {
+		return x.ResetUsers
+	}
+	return nil
+}
+
 type End_Key struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -517,7 +586,7 @@ type End_Key struct {
 
 func (x *End_Key) Reset() {
 	*x = End_Key{}
-	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[6]
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +598,7 @@ func (x *End_Key) String() string {
 func (*End_Key) ProtoMessage() {}
 
 func (x *End_Key) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[6]
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,6 +626,58 @@ func (x *End_Key) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+type Bind_Binding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Provider      string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"` // hexadecimal hash of what the subject is unique in
+	Subject       []byte                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`   // SHA-256
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bind_Binding) Reset() {
+	*x = Bind_Binding{}
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bind_Binding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bind_Binding) ProtoMessage() {}
+
+func (x *Bind_Binding) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_identity_sso_state_ssopb_sso_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bind_Binding.ProtoReflect.Descriptor instead.
+func (*Bind_Binding) Descriptor() ([]byte, []int) {
+	return file_feature_identity_sso_state_ssopb_sso_proto_rawDescGZIP(), []int{6, 0}
+}
+
+func (x *Bind_Binding) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *Bind_Binding) GetSubject() []byte {
+	if x != nil {
+		return x.Subject
+	}
+	return nil
 }
 
 var File_feature_identity_sso_state_ssopb_sso_proto protoreflect.FileDescriptor
@@ -611,7 +732,16 @@ const file_feature_identity_sso_state_ssopb_sso_proto_rawDesc = "" +
 	"\bsessions\x18\x01 \x03(\v2\x1b.muster.feature.sso.End.KeyR\bsessions\x1a)\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02idB)Z'muster/feature/identity/sso/state/ssopbb\x06proto3"
+	"\x02id\x18\x02 \x01(\tR\x02id\"\xd4\x01\n" +
+	"\x04Bind\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\x12<\n" +
+	"\bbindings\x18\x03 \x03(\v2 .muster.feature.sso.Bind.BindingR\bbindings\x12\x1f\n" +
+	"\vreset_users\x18\x04 \x03(\tR\n" +
+	"resetUsers\x1a?\n" +
+	"\aBinding\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\fR\asubjectB)Z'muster/feature/identity/sso/state/ssopbb\x06proto3"
 
 var (
 	file_feature_identity_sso_state_ssopb_sso_proto_rawDescOnce sync.Once
@@ -625,26 +755,29 @@ func file_feature_identity_sso_state_ssopb_sso_proto_rawDescGZIP() []byte {
 	return file_feature_identity_sso_state_ssopb_sso_proto_rawDescData
 }
 
-var file_feature_identity_sso_state_ssopb_sso_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_feature_identity_sso_state_ssopb_sso_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_feature_identity_sso_state_ssopb_sso_proto_goTypes = []any{
-	(*Provider)(nil),  // 0: muster.feature.sso.Provider
-	(*Configure)(nil), // 1: muster.feature.sso.Configure
-	(*ConfigRow)(nil), // 2: muster.feature.sso.ConfigRow
-	(*Login)(nil),     // 3: muster.feature.sso.Login
-	(*Session)(nil),   // 4: muster.feature.sso.Session
-	(*End)(nil),       // 5: muster.feature.sso.End
-	(*End_Key)(nil),   // 6: muster.feature.sso.End.Key
+	(*Provider)(nil),     // 0: muster.feature.sso.Provider
+	(*Configure)(nil),    // 1: muster.feature.sso.Configure
+	(*ConfigRow)(nil),    // 2: muster.feature.sso.ConfigRow
+	(*Login)(nil),        // 3: muster.feature.sso.Login
+	(*Session)(nil),      // 4: muster.feature.sso.Session
+	(*End)(nil),          // 5: muster.feature.sso.End
+	(*Bind)(nil),         // 6: muster.feature.sso.Bind
+	(*End_Key)(nil),      // 7: muster.feature.sso.End.Key
+	(*Bind_Binding)(nil), // 8: muster.feature.sso.Bind.Binding
 }
 var file_feature_identity_sso_state_ssopb_sso_proto_depIdxs = []int32{
 	0, // 0: muster.feature.sso.Configure.provider:type_name -> muster.feature.sso.Provider
 	0, // 1: muster.feature.sso.ConfigRow.provider:type_name -> muster.feature.sso.Provider
 	4, // 2: muster.feature.sso.Login.session:type_name -> muster.feature.sso.Session
-	6, // 3: muster.feature.sso.End.sessions:type_name -> muster.feature.sso.End.Key
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 3: muster.feature.sso.End.sessions:type_name -> muster.feature.sso.End.Key
+	8, // 4: muster.feature.sso.Bind.bindings:type_name -> muster.feature.sso.Bind.Binding
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_feature_identity_sso_state_ssopb_sso_proto_init() }
@@ -659,7 +792,7 @@ func file_feature_identity_sso_state_ssopb_sso_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_identity_sso_state_ssopb_sso_proto_rawDesc), len(file_feature_identity_sso_state_ssopb_sso_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,127 @@
+package sso
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/crewjam/saml"
+
+	"muster/feature/identity/sso/state"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+)
+
+var setBind = config.Bool("sso.bind_subjects", true, config.Cluster,
+	"Bind each account to the identity provider's subject at its first login, and then refuse other subjects with the same user name. Off by default on clusters created before release 1.7.").OnUpgrade(false)
+
+var (
+	textOtherSubject = phrase.New("sso.other-subject", "the account %s belongs to another user of the identity provider; if it is yours, ask your administrator to run muster sso unbind")
+	textUnbound      = phrase.New("sso.unbound", "Accounts unbound: %d. The next single sign-on binds each again.")
+)
+
+const (
+	bindTimeout    = 2 * time.Second // a login does not wait longer for a log without a quorum
+	unbindPerEntry = 1000
+)
+
+// stableAttributes are the SAML attributes that identify a user for good, in order of preference.
+var stableAttributes = []string{
+	"urn:oasis:names:tc:SAML:attribute:subject-id",
+	"urn:oasis:names:tc:SAML:attribute:pairwise-id",
+	"http://schemas.microsoft.com/identity/claims/objectidentifier",
+}
+
+// isName reports whether a subject is a user name or an email address, which can change hands like the login name itself.
+func isName(subject, name string) bool {
+	return subject == "" || strings.EqualFold(subject, name) || strings.Contains(subject, "@")
+}
+
+// samlSubject returns nil if an assertion has no stable subject. name is the value of the user attribute.
+func samlSubject(a *saml.Assertion, name string) *state.Binding {
+	id := a.Subject.NameID
+	scope := []string{a.Issuer.Value}
+	if a.Conditions != nil && len(a.Conditions.AudienceRestrictions) > 0 { // pairwise subjects depend on the SP's entity ID
+		scope = append(scope, a.Conditions.AudienceRestrictions[0].Audience.Value)
+	}
+	for _, attribute := range stableAttributes {
+		if values := valuesOf(a, attribute); len(values) == 1 && values[0] != "" {
+			return state.NewBinding(strings.ToLower(values[0]), append(scope, attribute)...)
+		}
+	}
+	if id.Format != string(saml.PersistentNameIDFormat) || isName(id.Value, name) {
+		return nil
+	}
+	return state.NewBinding(id.Value, append(scope, id.Format)...)
+}
+
+// tokenSubject returns nil if a token has no stable subject. A subject may be pairwise (OpenID Connect Core section 8),
+// so each client has a binding of its own.
+func tokenSubject(claims map[string]any, name string) *state.Binding {
+	text := func(claim string) string { value, _ := claims[claim].(string); return value }
+	if fromEntra(claims) && text("oid") != "" {
+		return state.NewBinding(text("oid"), text("tid"))
+	}
+	if isName(text("sub"), name) {
+		return nil
+	}
+	client := text("azp")
+	if client == "" {
+		client = strings.Join(slices.Sorted(slices.Values(audiencesOf(claims))), " ")
+	}
+	return state.NewBinding(text("sub"), text("iss"), client)
+}
+
+// bind refuses a subject other than the one to which an account is bound, and binds an account that has none. If the log
+// accepts no writes, the login proceeds and a later one binds the account.
+func (f *Feature) bind(ctx context.Context, u user.User, subject *state.Binding) error {
+	if subject == nil || !f.router.Live().Bool(setBind) {
+		return nil
+	}
+	bound, same := state.Bound(f.router.State(), u.Name, subject)
+	if !bound {
+		ctx, cancel := context.WithTimeout(operation.As(ctx, operation.Caller{Name: u.Name, Surface: "system"}), bindTimeout)
+		defer cancel()
+		switch err := f.router.Propose(ctx, state.BindEntry(u.Name, u.ID(), subject)); {
+		case fault.Is(err, fault.NotFound), fault.Is(err, fault.TooLarge):
+			return fault.New(fault.Forbidden, "sso.user", u.Name, fault.Public(err))
+		default:
+			same = !fault.Is(err, fault.Conflict)
+		}
+	}
+	if !same {
+		return fault.New(fault.Forbidden, "sso.user", u.Name, textOtherSubject.Text(u.Name))
+	}
+	return nil
+}
+
+// Unbind is the input of sso.unbind.
+type Unbind struct {
+	User string `json:"user,omitempty" arg:"" optional:"" account:"" help:"JID of the user."`
+	All  bool   `json:"all,omitempty" help:"Unbind all accounts, for example after the identity provider was rebuilt."`
+}
+
+func (f *Feature) unbind(ctx context.Context, in *Unbind) (*Done, error) {
+	var names []string
+	switch who, err := jid.Parse(in.User); {
+	case in.All == (in.User != ""):
+		return nil, fault.New(fault.BadRequest, "sso.unbind", in.User, "name either a user or --all")
+	case in.All:
+		names = state.BoundUsers(f.router.State())
+	case err != nil || !f.router.IsUser(who):
+		return nil, fault.New(fault.NotFound, "sso.unbind", in.User, "no user "+in.User)
+	default:
+		names = []string{who.String()}
+	}
+	for part := range slices.Chunk(names, unbindPerEntry) {
+		if err := f.router.Propose(ctx, state.UnbindEntry(part...)); err != nil {
+			return nil, err
+		}
+	}
+	return &Done{textUnbound.Text(len(names))}, nil
+}

@@ -1,0 +1,101 @@
+package state
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"muster/feature/identity/sso/state/ssopb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/log"
+)
+
+// A provider can give a user name or email address to another person, but not a subject. An account's first login
+// therefore binds it to the subject.
+
+// MaxBindings is the number of providers and clients with which one account can be bound.
+const MaxBindings = 32
+
+const providerSize = 16 // bytes of the hash
+
+var bindings = fsm.NewTable("sso.bindings").Since(user.SinceAccountIDs) // user, Binding.Provider → Binding.Subject
+
+// Binding is a user's subject at one provider. It holds only hashes.
+type Binding = ssopb.Bind_Binding
+
+// NewBinding returns the Binding of a subject. scope names the provider and whatever else the subject depends on.
+func NewBinding(subject string, scope ...string) *Binding {
+	return &Binding{Provider: hex.EncodeToString(hash(string(fsm.Key(scope...)))[:providerSize]), Subject: hash(subject)}
+}
+
+// BindEntry binds an account, provided that it has the ID, if one is given. Faults: Conflict if it has another subject
+// at one of the providers, TooLarge beyond MaxBindings, NotFound.
+func BindEntry(name string, account user.ID, all ...*Binding) *log.Entry {
+	return log.New(log.SSOBind, &ssopb.Bind{User: fsm.Text(name), Account: []byte(account), Bindings: all})
+}
+
+// UnbindEntry deletes the bindings of accounts.
+func UnbindEntry(names ...string) *log.Entry {
+	return log.New(log.SSOBind, &ssopb.Bind{ResetUsers: names})
+}
+
+// Bound reports whether an account is bound at b's provider, and whether to b's subject.
+func Bound(r fsm.Reader, name string, b *Binding) (bound, same bool) {
+	subject, bound := r.Get(bindings, fsm.Key(name, b.Provider))
+	return bound, bytes.Equal(subject, b.Subject)
+}
+
+// Bindings returns the bindings of an account.
+func Bindings(r fsm.Reader, name string) (all []*Binding) {
+	r.Scan(bindings, fsm.Prefix(name), nil, func(k, v []byte) bool {
+		all = append(all, &Binding{Provider: fsm.SplitKey(k)[1], Subject: bytes.Clone(v)})
+		return true
+	})
+	return all
+}
+
+// BoundUsers returns the JIDs of all accounts with a binding.
+func BoundUsers(r fsm.Reader) (all []string) {
+	for _, key := range fsm.Keys(r, bindings, nil) {
+		all = append(all, fsm.SplitKey(key)[0])
+	}
+	return slices.Compact(all)
+}
+
+func bind(tx *fsm.Tx, e *log.Entry) error {
+	var body ssopb.Bind
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	for _, name := range body.ResetUsers {
+		unbind(tx, name)
+	}
+	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.bind", body.User, text) }
+	u, exists := user.Get(tx, body.User)
+	for _, b := range body.Bindings {
+		provider, err := hex.DecodeString(b.GetProvider())
+		if err != nil || len(provider) != providerSize || len(b.Subject) != sha256.Size {
+			return refuse(fault.BadRequest, "malformed single sign-on subject")
+		}
+		switch bound, same := Bound(tx, body.User, b); {
+		case !exists || len(body.Account) > 0 && user.ID(body.Account) != u.ID():
+			return refuse(fault.NotFound, "the account was deleted or renamed during the login")
+		case same:
+		case bound:
+			return refuse(fault.Conflict, "the account is bound to another subject")
+		case len(Bindings(tx, body.User)) >= MaxBindings:
+			return refuse(fault.TooLarge, "the account is bound at too many providers: ask your administrator to run muster sso unbind")
+		}
+		tx.Put(bindings, fsm.Key(body.User, b.Provider), b.Subject)
+	}
+	return nil
+}
+
+func unbind(tx *fsm.Tx, name string) {
+	for _, key := range fsm.Keys(tx, bindings, fsm.Prefix(name)) {
+		tx.Delete(bindings, key)
+	}
+}
