@@ -129,7 +129,7 @@ func (c *userShowCmd) Run(a *app) error {
 		return printJSON(a.out, u)
 	}
 	fmt.Fprintf(a.out, "%s\n  name      %s\n  e-mail    %s\n  IM        %s\n  presence  %s\n  admin     %s\n  created   %s\n  home      %s\n  backup    %s\n  sessions  %d\n",
-		u.JID, orDash(u.DisplayName), orDash(u.Email), yes(u.IM), yes(u.Presence), yes(u.Admin), clock(u.Created), orDash(u.Home), orDash(u.Backup), len(u.Sessions))
+		u.JID, orDash(u.DisplayName), describeEmail(u), yes(u.IM), yes(u.Presence), yes(u.Admin), clock(u.Created), orDash(u.Home), orDash(u.Backup), len(u.Sessions))
 	for _, s := range u.Sessions {
 		fmt.Fprintf(a.out, "    %s on %s since %s, priority %s\n", s.JID, s.Node, clock(s.Since), strconv.Itoa(s.Priority))
 	}

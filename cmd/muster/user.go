@@ -21,6 +21,7 @@ type userCmd struct {
 	Admin   userAdminCmd   `cmd:"" help:"Grant or revoke administrator rights."`
 	Passwd  userPasswdCmd  `cmd:"" help:"Set a user's password and end the existing sessions."`
 	Name    userNameCmd    `cmd:"" help:"Change the display name that contacts see."`
+	Email   userEmailCmd   `cmd:"" help:"Set or confirm a user's email address, which is also a login name."`
 	List    userListCmd    `cmd:"" help:"List users."`
 	Show    userShowCmd    `cmd:"" help:"Show a user with sessions, logins and login failures."`
 	Import  userImportCmd  `cmd:"" help:"Import users from a CSV or Excel file, or migrate accounts and rooms from ejabberd, Prosody, Openfire or an XEP-0227 export."`

@@ -277,3 +277,29 @@ func TestLDAPRenameOfMovedUser(t *testing.T) {
 		}
 	})
 }
+
+func TestLDAPWithdrawsOnlyItsOwnEmailAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		defer w.close()
+		want := func(name, shown, login string) {
+			t.Helper()
+			if u, _ := user.Get(w.machine, name+"@"+domain); u.Email != shown || u.LoginEmail() != login {
+				t.Errorf("%s has %q and logs in with %q, want %q and %q", name, u.Email, u.LoginEmail(), shown, login)
+			}
+		}
+		sync := func(email string) {
+			all := ldapEntries(2)
+			all[0].Email = email
+			w.setLDAPUsers(all...)
+			w.do("directory.sync-users", nil)
+		}
+		sync("a@mail.test")
+		w.must(user.UpdateEntry("p1@"+domain, user.Update{Email: new("b@mail.test")}))
+		sync("")
+		want("p0", "a@mail.test", "")
+		want("p1", "b@mail.test", "b@mail.test")
+		sync("a@mail.test")
+		want("p0", "a@mail.test", "a@mail.test")
+	})
+}

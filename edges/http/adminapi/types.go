@@ -79,22 +79,23 @@ type Outcome struct {
 
 // User is one user as shown.
 type User struct {
-	JID         string    `json:"jid"`
-	DisplayName string    `json:"display_name,omitempty"`
-	Email       string    `json:"email,omitempty"`
-	IM          bool      `json:"im"`
-	Presence    bool      `json:"presence"`
-	Admin       bool      `json:"admin"`
-	Created     time.Time `json:"created"`
-	Home        string    `json:"home,omitempty"`   // node name
-	Backup      string    `json:"backup,omitempty"` // node name
-	Sessions    []Session `json:"sessions,omitempty"`
-	Password    bool      `json:"password"`            // has one here
-	Directory   bool      `json:"directory"`           // has none here, and so that of the company's directory
-	Suspended   string    `json:"suspended,omitempty"` // status of the LDAP entry: disabled, missing or replaced
-	Bot         bool      `json:"bot,omitempty"`       // a bot account, which cannot log in
-	Access      *Logins   `json:"access,omitempty"`    // of one user that is shown
-	Phones      []Phone   `json:"phones,omitempty"`    // the same
+	JID             string    `json:"jid"`
+	DisplayName     string    `json:"display_name,omitempty"`
+	Email           string    `json:"email,omitempty"`
+	IM              bool      `json:"im"`
+	Presence        bool      `json:"presence"`
+	Admin           bool      `json:"admin"`
+	Created         time.Time `json:"created"`
+	Home            string    `json:"home,omitempty"`   // node name
+	Backup          string    `json:"backup,omitempty"` // node name
+	Sessions        []Session `json:"sessions,omitempty"`
+	Password        bool      `json:"password"`                   // has one here
+	Directory       bool      `json:"directory"`                  // has none here, and so that of the company's directory
+	Suspended       string    `json:"suspended,omitempty"`        // status of the LDAP entry: disabled, missing or replaced
+	EmailUnverified bool      `json:"email_unverified,omitempty"` // the email address is not a login name: help desk set it, or LDAP withdrew it
+	Bot             bool      `json:"bot,omitempty"`              // a bot account, which cannot log in
+	Access          *Logins   `json:"access,omitempty"`           // of one user that is shown
+	Phones          []Phone   `json:"phones,omitempty"`           // the same
 }
 
 // Phone is a line or device that a user has at the call manager.

@@ -86,7 +86,7 @@ func (q *request) among(u user.User, which string) bool {
 		s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
 		return err == nil && len(s.Sessions) > 0
 	case "disabled":
-		return !u.IM
+		return !u.Live()
 	case "roles":
 		return u.Admin || q.c.o.People.Role(u.Name) != ""
 	}
@@ -102,7 +102,7 @@ func bareOf(full string) string {
 }
 
 func (q *request) person(u user.User, nodes map[uint32]string) person {
-	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin}, Role: q.c.o.People.Role(u.Name)}
+	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension()}, Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
 	if s, err := execute(q, http.SessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
 		p.Count, p.Shown = len(s.Sessions), shown(s.Sessions)
@@ -367,7 +367,11 @@ func setPassword(q *request) error {
 
 func editUser(q *request) error {
 	name, mail := strings.TrimSpace(q.PostFormValue("display")), strings.TrimSpace(q.PostFormValue("email"))
-	if _, err := q.changeUser(adminapi.UserChange{DisplayName: &name, Email: &mail}); err != nil {
+	change := adminapi.UserChange{DisplayName: &name}
+	if u, _ := user.Get(q.c.o.State, bareOf(q.PathValue("user"))); mail != u.Email || q.PostFormValue("confirm_email") != "" {
+		change.Email = &mail // an administrator who saves it makes it a login name
+	}
+	if _, err := q.changeUser(change); err != nil {
 		return q.again(userForm("edituser"), err)
 	}
 	return q.done(userURL(q.PathValue("user")), "user.saved")

@@ -95,7 +95,11 @@ func describe(r fsm.Reader, name string) (a names.Account, keys []string) {
 		}
 	}
 	keys = []string{a.UserID.Local}
-	for _, address := range []string{u.Email, p.URI} {
+	email := u.LoginEmail()
+	if synced && p.Email == u.Email { // whoever entered it here
+		email = p.Email
+	}
+	for _, address := range []string{email, p.URI} {
 		if j, ok := user.JIDInScheme(user.SchemeDirectoryURI, "", address, ""); ok {
 			keys = append(keys, j.String())
 		}
@@ -149,12 +153,20 @@ func (f *Feature) find(key string) (all []names.Account) {
 // ByUserID implements names.Index.
 func (f *Feature) ByUserID(id string) []names.Account { return f.find(id) }
 
-// ByAddress implements names.Index.
-func (f *Feature) ByAddress(address jid.JID) (all []jid.JID) {
+// ByAddress implements names.Index. An account that cannot log in is found only while no live account has the address.
+func (f *Feature) ByAddress(address jid.JID) []jid.JID {
+	var live, others []jid.JID
 	for _, a := range f.find(address.String()) {
-		all = append(all, a.JID)
+		if u, _ := user.Get(f.router.State(), a.JID.String()); u.Live() {
+			live = append(live, a.JID)
+		} else {
+			others = append(others, a.JID)
+		}
 	}
-	return all
+	if len(live) == 0 {
+		return others
+	}
+	return live
 }
 
 // ByNumber implements names.Index.

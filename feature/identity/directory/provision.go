@@ -31,7 +31,7 @@ func (f *Feature) Provision(ctx context.Context, who jid.JID, name, email string
 		u.DisplayName = name
 	}
 	if len(email) <= user.MaxEmail {
-		u.Email = email
+		u.Email, u.EmailOrigin = email, user.EmailListed
 	}
 	e := user.CreateEntry(u)
 	e.Actor, e.Surface = u.Name, "xmpp"

@@ -9,6 +9,7 @@ import (
 
 	cucm "muster/feature/telephony/cucm/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/person"
@@ -25,11 +26,15 @@ type userPlan struct {
 	accounts  map[string]user.User
 	byID      map[string]*person.Entry
 	byJID     map[string]*person.Entry // nil value: several entries have the name
+
+	storesOrigins bool // of email addresses
 }
 
 // planUsers compares LDAP with the accounts in the given domains.
 func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan {
 	pl := &userPlan{targets: map[string]string{}, accounts: map[string]user.User{}, byID: map[string]*person.Entry{}, byJID: map[string]*person.Entry{}}
+	info, _ := cluster.Get(r)
+	pl.storesOrigins = info.Version >= user.SinceAccountIDs
 	byName, domain := setMatchByName.Get(r, 0), strings.ToLower(setUsersDomain.Get(r, 0))
 	for i := range entries {
 		e := &entries[i]
@@ -106,16 +111,22 @@ func (pl *userPlan) chooseJID(e *person.Entry, preferred ...string) (name string
 	return "", false
 }
 
-// follow plans the changes of an existing account. An attribute without a value changes nothing.
+// follow plans the changes of an existing account. An attribute without a value leaves the account's, but an email address
+// that the entry no longer lists stops being a login name.
 func (pl *userPlan) follow(u user.User, e *person.Entry, domain string) {
 	if !slices.ContainsFunc(e.JIDs, func(j jid.JID) bool { return j.String() == u.Name }) {
 		if to, ok := pl.chooseJID(e, domainOf(u.Name), domain); ok {
 			pl.targets[u.Name] = to
 		}
 	}
-	name, email := cmp.Or(fit(e.Name, user.MaxDisplayName), u.DisplayName), cmp.Or(fit(e.Email, user.MaxEmail), u.Email)
-	if name != u.DisplayName || email != u.Email {
-		u.DisplayName, u.Email = name, email
+	name, email, origin := cmp.Or(fit(e.Name, user.MaxDisplayName), u.DisplayName), u.Email, u.EmailOrigin
+	if listed := fit(e.Email, user.MaxEmail); listed != "" {
+		email, origin = listed, user.EmailListed
+	} else if origin == user.EmailListed && email != "" {
+		origin = user.EmailUnverified
+	}
+	if name != u.DisplayName || email != u.Email || origin != u.EmailOrigin && pl.storesOrigins {
+		u.DisplayName, u.Email, u.EmailOrigin = name, email, origin
 		pl.updates = append(pl.updates, u)
 	}
 }
@@ -156,7 +167,7 @@ func (pl *userPlan) create(r fsm.Reader, e *person.Entry, domain string) {
 		pl.skip(name, textUsersOtherEntry.Text())
 	default:
 		pl.creations = append(pl.creations, user.User{Name: name, IM: true, Presence: true, DisplayName: fit(e.Name, user.MaxDisplayName),
-			Email: fit(e.Email, user.MaxEmail), Directory: user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}})
+			Email: fit(e.Email, user.MaxEmail), EmailOrigin: user.EmailListed, Directory: user.Directory{ID: e.ID, PasswordSet: e.PasswordSet}})
 	}
 }
 

@@ -114,7 +114,7 @@ func (s *syncRun) apply(ctx context.Context) error {
 	}
 	for batch := range slices.Chunk(pl.updates, recordBatch) {
 		done, err := s.write(ctx, batch, func(u user.User) *log.Entry {
-			return user.UpdateEntry(u.Name, user.Update{DisplayName: &u.DisplayName, Email: &u.Email})
+			return user.UpdateEntry(u.Name, user.Update{DisplayName: &u.DisplayName, Email: &u.Email, EmailOrigin: u.EmailOrigin})
 		})
 		if s.counts.Updated += len(done); err != nil {
 			return err

@@ -34,7 +34,7 @@ func (o *Operator) namesEntry(ctx context.Context, n adminapi.Names) (*log.Entry
 	if n.DisplayName != "" && n.DisplayName != u.DisplayName {
 		up.DisplayName = &n.DisplayName
 	}
-	if n.Email != "" && n.Email != u.Email {
+	if n.Email != "" && n.Email != u.LoginEmail() {
 		up.Email = &n.Email
 	}
 	if up == (user.Update{}) {

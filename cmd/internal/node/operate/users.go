@@ -44,7 +44,7 @@ func (o *Operator) ListUsers(ctx context.Context, prefix, after string, limit in
 func (o *Operator) show(u user.User, names map[uint32]string) adminapi.User {
 	a, _ := cluster.AssignmentOf(o.p.State, u.Name)
 	bot := bots.BotID(o.p.State, u.Name) != 0
-	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
+	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, EmailUnverified: u.Email != u.LoginEmail(), IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
 		Created: u.Created, Bot: bot, Password: u.HasPassword() && !bot, Directory: !u.HasPassword() && o.inDirectory(u.Name), Home: names[a.Home], Backup: names[a.Backup]}
 }
 
@@ -186,6 +186,11 @@ func (o *Operator) ChangeUser(ctx context.Context, name string, c adminapi.UserC
 	var entries []*log.Entry
 	var done adminapi.Done
 	up := user.Update{IM: c.IM, Presence: c.Presence, Admin: c.Admin, DisplayName: c.DisplayName, Email: c.Email}
+	if c.Email != nil && !operation.CallerOf(ctx).May(operation.Administrator) {
+		if up.EmailOrigin = u.EmailOrigin; *c.Email != u.Email {
+			up.EmailOrigin = user.EmailUnverified
+		}
+	}
 	if up != (user.Update{}) {
 		entries = append(entries, user.UpdateEntry(u.Name, up))
 	}

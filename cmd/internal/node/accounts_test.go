@@ -1,0 +1,127 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/nodetest"
+	"muster/edges/http"
+	"muster/edges/http/adminapi"
+	"muster/feature/identity/sso"
+	message "muster/feature/messaging/message/state"
+	"muster/fsm/user"
+	"muster/internal/operation"
+)
+
+func TestInactiveAccountRefusesMessages(t *testing.T) {
+	nodetest.Run(t, testInactiveAccountRefusesMessages)
+}
+
+func testInactiveAccountRefusesMessages(t *testing.T) {
+	const name = "max@x.test"
+	l := newLab(t, "local")
+	l.commit(user.CreateEntry(user.User{Name: name, DisplayName: "Max Lang", IM: true}))
+	c := l.session("desk")
+	defer c.Close()
+	send := func(pattern string) string {
+		return c.exchange("<message type='chat' to='"+name+"'><body>Hello</body></message><iq type='get' id='p' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", pattern)
+	}
+	found := func() bool {
+		return strings.Contains(c.iq("type='set' to='search.x.test'", "<query xmlns='jabber:iq:search'><last>Lang</last></query>"), name)
+	}
+	setStatus := func(status user.DirectoryStatus) {
+		u, _ := user.Get(l.machine, name)
+		l.commit(user.DirectoryEntry(u, user.Directory{ID: "1", Status: status}))
+	}
+	send("<iq")
+	setStatus(user.DirectoryMissing)
+	send("service-unavailable.*the account max@x.test is suspended")
+	if found() {
+		t.Error("search offers a suspended user")
+	}
+	if setStatus(user.DirectoryActive); !found() {
+		t.Error("search omits a reactivated user")
+	}
+	l.commit(user.UpdateEntry(name, user.Update{IM: new(false)}))
+	send("service-unavailable.*the account max@x.test is disabled")
+	l.set("account.refuse_inactive", "false")
+	send("<iq")
+	l.await("the offline queue does not hold exactly the two accepted messages", func() bool { return len(message.Inbox(l.messageMachine, name)) == 2 })
+}
+
+func TestLoginNames(t *testing.T) { nodetest.Run(t, testLoginNames) }
+
+func testLoginNames(t *testing.T) {
+	l := newLab(t, "local")
+	idp := l.newIdP().enable()
+	setEmail := func(role operation.Role, name, address string) {
+		ctx := operation.As(t.Context(), operation.Caller{Name: "test", Role: role})
+		_, err := http.UserChange.Do(ctx, l.router.Executor(), adminapi.ChangeUser{User: name, Body: adminapi.UserChange{Email: &address}})
+		l.check(err)
+	}
+	opens := func(address, want string) {
+		t.Helper()
+		if got := idp.chatAs(address); want == "" && strings.Contains(got, "token") || !strings.Contains(got, want) {
+			t.Errorf("%s opens %s, want %q", address, got, want)
+		}
+	}
+	l.createWithEmail("max@x.test", "m.lang@mail.test")
+	l.createWithEmail("mia@x.test", "")
+	setEmail(operation.HelpDesk, "max@x.test", "m.lang@mail.test")
+	setEmail(operation.HelpDesk, "mia@x.test", "m.lang@mail.test")
+	opens("m.lang@mail.test", "max@x.test")
+	setEmail(operation.HelpDesk, "mia@x.test", "mia@mail.test")
+	opens("mia@mail.test", "")
+	setEmail(operation.Administrator, "mia@x.test", "mia@mail.test")
+	opens("mia@mail.test", "mia@x.test")
+
+	setEmail(operation.Administrator, "mia@x.test", "m.lang@mail.test")
+	opens("m.lang@mail.test", "")
+	l.commit(user.UpdateEntry("max@x.test", user.Update{IM: new(false)}))
+	opens("m.lang@mail.test", "mia@x.test")
+}
+
+func TestSubjectBinding(t *testing.T) { nodetest.Run(t, testSubjectBinding) }
+
+func testSubjectBinding(t *testing.T) {
+	l := newLab(t, "local")
+	idp := l.newIdP().enable()
+	token := func(name, subject, client string, want bool) {
+		t.Helper()
+		claims := map[string]any{"preferred_username": name, "sub": subject, "azp": client, "iat": time.Now().Unix() + 1}
+		c, failure := l.bearerLogin(idp.token(idp.key.Load(), claims))
+		if _ = c.Close(); (failure == "") != want {
+			t.Errorf("%s as %s with client %s: %q", subject, name, client, failure)
+		}
+	}
+	token("lea", "1", "phone", true)
+	token("lea", "2", "phone", false)
+	l.expect("login history", l.lastRefusal(), "muster sso unbind")
+	token("lea", "1", "phone", true)
+	token("lea", "pairwise", "desk", true)
+	l.asAdministrator("sso.unbind", &sso.Unbind{User: "lea@x.test"}, nil)
+	token("lea", "2", "phone", true)
+	token("lea", "1", "phone", false)
+	l.set("sso.bind_subjects", "false")
+	token("lea", "1", "phone", true)
+	l.set("sso.bind_subjects", "true")
+
+	assertion := func(name, subject string, want bool) {
+		t.Helper()
+		b := idp.browser()
+		r := b.start("/sso/login?for=chat", name)
+		r.nameID = `<NameID Format="urn:oasis:names:tc:SAML:2.0:nameid-format:persistent">` + subject + `</NameID>`
+		b.finish(r)
+		if _, session := b.send("POST", "/sso/chat/session", nil); strings.Contains(session, "token") != want {
+			t.Errorf("%s as %s: %s", subject, name, session)
+		}
+	}
+	assertion("bob", "G-1", true)
+	assertion("bob", "G-2", false)
+	l.asAdministrator("user.rename", map[string]string{"user": "bob@x.test", "to": "rob"}, nil)
+	assertion("rob", "G-2", false)
+	l.asAdministrator("sso.unbind", &sso.Unbind{All: true}, nil)
+	assertion("rob", "G-2", true)
+	token("lea", "3", "phone", true)
+}
