@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -74,6 +75,8 @@ func describeLog(r *backup.Report) string {
 		return "  archived log: not read; it requires the directory " + backupstore.LogDir + " next to the backup, and --until to restore from a named file\n"
 	case r.Log == nil:
 		return ""
+	case r.Log.Segments == 0 && r.Log.UndoneUntil.After(r.Log.Until):
+		return "  archived log: read only for later revocations; restoring it from a named file requires --until\n"
 	}
 	text := fmt.Sprintf("  archived log: %s, replayed until %s\n", plural.Count(r.Log.Segments, "segment", "segments"), clock(r.Log.Until))
 	if r.Log.Estimated {
@@ -82,19 +85,26 @@ func describeLog(r *backup.Report) string {
 	return text
 }
 
-// printUndone lists the revocations that a restore undoes.
+func printChanges(w io.Writer, heading string, all []backup.Undone, repeated bool) error {
+	if all = slices.DeleteFunc(slices.Clone(all), func(u backup.Undone) bool { return u.Repeated != repeated }); len(all) == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "\n%s:\n", heading)
+	t := newTable(w, "TIME", "SUBJECT", "CHANGE")
+	for _, u := range all {
+		t.row(clock(u.Time), u.Subject, u.Change)
+	}
+	return t.flush()
+}
+
+// printUndone lists the later changes that a restore has repeated or undone.
 func printUndone(w io.Writer, r *backup.Report) error {
 	known := r.Moment()
 	if l := r.Log; l != nil {
-		if known = l.UndoneUntil; len(l.Undone) > 0 {
-			fmt.Fprint(w, "\nUndone revocations, legal holds and settings; repeat those that must stay in force:\n")
-			t := newTable(w, "TIME", "SUBJECT", "CHANGE")
-			for _, u := range l.Undone {
-				t.row(clock(u.Time), u.Subject, u.Change)
-			}
-			if err := t.flush(); err != nil {
-				return err
-			}
+		known = l.UndoneUntil
+		if err := errors.Join(printChanges(w, "Later revocations that stay in force; to undo them too, restore with --undo-revocations", l.Undone, true),
+			printChanges(w, "Undone revocations, legal holds and settings; repeat those that must stay in force", l.Undone, false)); err != nil {
+			return err
 		}
 		if l.Problem != "" {
 			fmt.Fprintf(w, "\nThe list of undone changes is incomplete: %s.\n", l.Problem)

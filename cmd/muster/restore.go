@@ -16,6 +16,7 @@ type restoreCmd struct {
 	Name              string `help:"Name of the new cluster (default: the name in the backup)."`
 	AllowMissingFiles bool   `help:"Restore even if uploaded files of a stored backup are missing or damaged."`
 	NewKey            bool   `help:"Replace the cluster key, for example after a compromise. SIP passwords, component secrets, the SFTP client key and FAST tokens change."`
+	UndoRevocations   bool   `help:"Also undo the password changes, disabled users and revoked roles and tokens that the archived log holds after the restored time."`
 	Quiet             bool   `short:"q" help:"Do not show progress."`
 }
 
@@ -28,7 +29,7 @@ func (c *restoreCmd) Run(a *app) error {
 	return c.read(a, func(in backup.Input, passphrase pki.Secret) error {
 		in.AllowMissing = c.AllowMissingFiles
 		r, id, err := backup.Restore(a.ctx, backup.RestoreOptions{Input: in, Passphrase: passphrase, Dir: conf.Data, Node: member(conf), Name: c.Name,
-			NewKey: c.NewKey, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
+			NewKey: c.NewKey, UndoRevocations: c.UndoRevocations, Actor: "local:" + strconv.Itoa(os.Getuid()), Machines: node.BackupMachines(), Progress: a.progress(c.Quiet)})
 		if err != nil {
 			return err
 		}

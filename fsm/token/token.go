@@ -44,6 +44,7 @@ func Module() fsm.Module {
 		Name:     "fsm/token",
 		Tables:   []*fsm.Table{clientTable, userTable},
 		Handlers: map[log.Kind]fsm.Handler{log.TokenRevoke: revoke},
+		Revoked:  revoked,
 
 		UserDeleted: DeleteUser, UserDisabled: DisableUser,
 		UserRenamed: func(tx *fsm.Tx, _, to string) error { return DisableUser(tx, to) }, // revokes any tokens that were issued for the new JID in the past
@@ -176,4 +177,19 @@ func evictClients(tx *fsm.Tx, name string, today uint32) {
 	row.Before = max(row.Before, lowest)
 	tx.Save(userTable, []byte(name), &row)
 	deleteClients(tx, name, func(_ []byte, before uint32) bool { return before <= row.Before })
+}
+
+// revoked is fsm.Module.Revoked.
+func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
+	if c.Table != clientTable || c.After == nil {
+		return fsm.Revocation{}
+	}
+	agent := len(c.Key) - len(Agent{})
+	name := h.JID(string(c.Key[:agent-1]))
+	if name == "" {
+		return fsm.Revocation{}
+	}
+	var row tokenpb.ClientRow
+	fsm.Decode(clientTable, c.After, &row)
+	return fsm.Revokes(name, "a FAST token was revoked", RevokeEntry(Revocation{name, Agent(c.Key[agent:]), row.Before}))
 }

@@ -530,6 +530,9 @@ type unpacked struct {
 	chain    *chainReader // reads the archived log that follows the backup; nil if no log is replayed
 	replayed *LogReport
 	omitted  map[string]bool // IDs (see poolID) of the uploaded files that the log archive left out, and that may therefore be missing
+
+	repeats     bool         // whether to collect revocations
+	revocations []*log.Entry // repeat those that the archived log holds after the restored time
 }
 
 func (b *unpacked) pooled() bool { return b.m.Uploads != nil && !b.m.embeds() }

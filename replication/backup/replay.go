@@ -20,6 +20,8 @@ const (
 	ReplayIfPresent          // unless the store has nothing of the backup's timeline
 	ReplayIfContinued        // unless the backup names no timeline
 	ReplayRequired
+
+	replayRevocations // restore only the full backup, but read the archived log for revocations if it is there
 )
 
 // LogReport describes the replay of the archived log.
@@ -36,12 +38,13 @@ type LogReport struct {
 	Problem     string    `json:"problem,omitempty"` // error that stopped the reading of records after the restored time, so the Undone list may be incomplete
 }
 
-// Undone is a change, such as a revocation, that the restore reverts because it was made after the restored time. An
-// administrator may need to repeat it.
+// Undone is a change, such as a revocation, that was made after the restored time. Unless the restore has repeated it,
+// an administrator may need to.
 type Undone struct {
-	Time    time.Time `json:"time"`
-	Subject string    `json:"subject"`
-	Change  string    `json:"change"`
+	Time     time.Time `json:"time"`
+	Subject  string    `json:"subject"`
+	Change   string    `json:"change"`
+	Repeated bool      `json:"repeated,omitempty"`
 }
 
 func replayFault(text string) error { return fault.New(fault.BadRequest, "backup.replay", "", text) }
@@ -55,10 +58,10 @@ func (b *unpacked) planReplay(ctx context.Context, in Input) error {
 	}
 	if c != nil && in.pool() != nil && b.m.Messages != nil {
 		chain, err := openChain(ctx, in.pool(), b.key, c.Timeline)
-		if err != nil {
+		if err != nil && in.Replay != replayRevocations {
 			return err
 		}
-		if len(chain.chain) > 0 || !chain.head.Written.IsZero() {
+		if err == nil && (len(chain.chain) > 0 || !chain.head.Written.IsZero()) {
 			b.chain = chain.from(c.Base)
 		}
 	}
@@ -130,6 +133,7 @@ type replayer struct {
 
 	restored *fsm.View // the control log's state at the requested time; nil until the replay passes that time
 	record   []byte    // the record that is currently being applied
+	reached  bool      // all segments up to the requested time are applied
 }
 
 // replay applies the archived log to the unpacked state machines and updates their manifest. The result is the state at
@@ -141,7 +145,9 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 	base := b.m.Continued.Base
 	r := &replayer{unpacked: b, machines: machines, report: LogReport{From: time.Unix(base.From, 0).UTC()},
 		target: target{until: in.Until.Truncate(time.Second), floor: backupstore.Point{Cut: base.Cut}}}
-	if last := b.chain.head.Point; in.Until.IsZero() {
+	if last := b.chain.head.Point; in.Replay == replayRevocations {
+		r.target, r.reached = target{bounded: true}, true
+	} else if in.Until.IsZero() {
 		r.target = target{until: last.Time(), floor: last, ceiling: last, bounded: true}
 	}
 	if b.omitted = map[string]bool{}; allFiles {
@@ -153,7 +159,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 			return err
 		}
 	}
-	r.watchUndone()
+	r.watchLaterChanges()
 	err = r.run(ctx, in.Until.IsZero())
 	if broken, ok := errors.AsType[*brokenChain](err); ok {
 		return &partialDamage{error: broken.Unwrap(), until: broken.until}
@@ -184,38 +190,43 @@ func (r *replayer) close() {
 	}
 }
 
-// run processes all archive segments after the backup. Segments after the requested time serve only to list the changes
-// that the restore reverts, so a failure to read them only shortens that list. If toEnd is true, every segment is
-// required.
+// run processes all archive segments after the backup. Segments after the requested time serve only to find the later
+// changes, so a failure to read them only shortens that list. If toEnd is true, every segment is required.
 func (r *replayer) run(ctx context.Context, toEnd bool) error {
-	for reached := false; ; {
+	for {
 		s, err := r.chain.next(ctx)
+		if s != nil {
+			err = r.applySegment(s)
+		}
 		switch {
-		case err != nil && reached && ctx.Err() == nil:
+		case err != nil && r.reached && ctx.Err() == nil:
 			r.report.Problem = fault.Explain(err)
 			return nil
-		case s == nil && err == nil && !reached && !toEnd:
+		case s == nil && err == nil && !r.reached && !toEnd:
 			return endsEarly(r.target.until, r.chain.until)
-		case s == nil:
+		case s == nil || err != nil:
 			return err
-		}
-		r.target.observe(s.Points)
-		for i, records := range s.records {
-			for n, record := range records {
-				if err := r.apply(i, r.chain.last.Start[i]+1+uint64(n), record); err != nil {
-					return err
-				}
-			}
-		}
-		if reached {
+		case r.reached:
 			continue
 		}
 		if err := r.noteFiles(ctx, s); err != nil {
 			return err
 		}
 		r.report.Segments++
-		reached = !toEnd && r.target.bounded && s.End.Covers(r.target.ceiling.Cut)
+		r.reached = !toEnd && r.target.bounded && s.End.Covers(r.target.ceiling.Cut)
 	}
+}
+
+func (r *replayer) applySegment(s *segment) error {
+	r.target.observe(s.Points)
+	for i, records := range s.records {
+		for n, record := range records {
+			if err := r.apply(i, r.chain.last.Start[i]+1+uint64(n), record); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (r *replayer) noteFiles(ctx context.Context, s *segment) error {
@@ -235,8 +246,7 @@ func (r *replayer) noteFiles(ctx context.Context, s *segment) error {
 }
 
 // apply applies one archived record. Before a log's first record after the requested time, it saves that log's state as
-// the result. Later records of the control log are still applied, but only to list the changes that the restore
-// reverts.
+// the result. Later records of the control log are still applied, but only to find the later changes.
 func (r *replayer) apply(log int, index uint64, record []byte) error {
 	s := r.states[log]
 	if anchor := r.m.Continued.Anchors[log]; index == anchor.Index && anchorOf(r.key, index, record) != anchor {
@@ -261,23 +271,4 @@ func (r *replayer) apply(log int, index uint64, record []byte) error {
 	}
 	r.record = record
 	return s.apply(index, record)
-}
-
-func (r *replayer) watchUndone() {
-	listed := map[[2]string]bool{}
-	r.states[controlLog].machine.OnApply(func(_ uint64, changes []fsm.Change) {
-		if r.restored == nil || r.machines.Undone == nil {
-			return
-		}
-		var at time.Time
-		for _, c := range changes {
-			subject, change := r.machines.Undone(r.restored, c)
-			if key := [2]string{subject, change}; change != "" && !listed[key] {
-				if listed[key] = true; at.IsZero() {
-					at = proposedAt(r.record)
-				}
-				r.report.Undone = append(r.report.Undone, Undone{at, subject, change})
-			}
-		}
-	})
 }

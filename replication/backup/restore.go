@@ -29,6 +29,8 @@ type RestoreOptions struct {
 	Actor      string         // administrator to name in the audit log; empty means "system"
 	Machines   Machines
 	Progress   Progress
+
+	UndoRevocations bool // make the credentials and roles valid again that were revoked after the restored time
 }
 
 // Restore bootstraps a new single-node cluster from a backup. Users, rosters, settings, archives and offline messages
@@ -53,7 +55,10 @@ func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, 
 func restore(ctx context.Context, opts RestoreOptions, files *sink) (*Report, *pki.Identity, error) {
 	dirs := folders{control: filepath.Join(replication.LogDir(opts.Dir, replication.ControlLog), "restoring"),
 		message: filepath.Join(replication.LogDir(opts.Dir, replication.MessageLog), "restoring")}
-	b := &unpacked{dirs: dirs, sink: files}
+	b := &unpacked{dirs: dirs, sink: files, repeats: !opts.UndoRevocations}
+	if b.repeats && opts.Input.Replay == NoReplay {
+		opts.Input.Replay = replayRevocations
+	}
 	if err := b.unpack(ctx, opts.Input, opts.Passphrase, opts.Progress); err != nil {
 		return nil, nil, err
 	}
@@ -76,6 +81,7 @@ func restore(ctx context.Context, opts RestoreOptions, files *sink) (*Report, *p
 		if opts.Machines.Adopt != nil {
 			later = slices.Insert(later, 0, opts.Machines.Adopt(machine, r))
 		}
+		later = append(later, b.revocationRecords()...)
 		for _, record := range later {
 			opts.stamp(f, record)
 		}

@@ -71,7 +71,7 @@ func TestPointInTimeRestore(t *testing.T) {
 			t.Errorf("the user or the file is not restored: %+v", report.UploadReport)
 		}
 		for _, want := range []string{"lea@x.test the account was deleted", "robot the API token was revoked", "case the legal hold was placed on bob@x.test",
-			"ci-bot@x.test the bot's token was revoked", "the webhook for lea@x.test was revoked"} {
+			"ci-bot@x.test the bot's token was revoked"} {
 			if !strings.Contains(fmt.Sprint(report.Log.Undone), want) {
 				t.Errorf("%q is not in %v", want, report.Log.Undone)
 			}

@@ -26,6 +26,7 @@ import (
 	blocking "muster/feature/contacts/blocking/state"
 	directory "muster/feature/identity/directory/state"
 	roles "muster/feature/identity/roles/state"
+	ssostate "muster/feature/identity/sso/state"
 	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	push "muster/feature/messaging/push/state"
@@ -101,11 +102,11 @@ const (
 
 var restoredViews = map[string]restoredView{
 	"users":          {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
-	"renamed user":   {"roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
-	"single sign-on": {"sso.config sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
+	"renamed user":   {"user.names user.ids roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"single sign-on": {"sso.config sso.bindings sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":  {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":        {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
-	"settings":       {"config.settings config.history", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
+	"settings":       {"config.settings config.history config.origin", viaAPI("GET", "/settings/sip.trunks", ""), "127.0.0.2"},
 	"roster":         {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
 	"blocking":       {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
 	"privacy lists":  {"blocking.privacy", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:privacy'><list name='invisible'/></query>"), "presence-out"},
@@ -360,6 +361,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.commit(record.GapEntry(record.Gap{Kind: record.AcceptedLoss, Start: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), End: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}))
 	l.fillSecrets()
 	l.fillClientData()
+	l.commit(ssostate.BindEntry("carol@x.test", "", ssostate.NewBinding("4711", "urn:test:idp")))
 	l.commit(blocking.PutListEntry(labUser, "invisible", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}))
 	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), transfer.RecordEntry(jid.MustParse("dan@x.test"), []uint64{1}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
 	for _, call := range [][2]string{

@@ -41,6 +41,7 @@ func Module() fsm.Module {
 			log.JabberContacts: changeContacts, log.JabberLogout: logout, log.JabberUserConfig: setUserConfig,
 		},
 		UserDeleted: deleteUser,
+		Revoked:     revoked,
 		UserRenamed: fsm.MoveRows(assignments, contacts, userConfig),
 	}
 }
@@ -67,6 +68,14 @@ func LogoutEntry(session []byte, expires time.Time) *log.Entry {
 func LoggedOut(r fsm.Reader, session []byte, expires time.Time) bool {
 	_, ok := r.Get(logouts, logoutKey(session, expires.Unix()))
 	return ok
+}
+
+// revoked is fsm.Module.Revoked.
+func revoked(_ fsm.History, c fsm.Change) fsm.Revocation {
+	if c.Table != logouts || c.After == nil {
+		return fsm.Revocation{}
+	}
+	return fsm.Revokes("", "", LogoutEntry(c.Key[8:], time.Unix(int64(binary.BigEndian.Uint64(c.Key)), 0)))
 }
 
 func logoutKey(session []byte, expires int64) []byte {

@@ -38,6 +38,7 @@ func Module() fsm.Module {
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(roles, TOTPTable),
 		UserRevoked: revoked,
+		Revoked:     laterRevocation,
 		Redate:      redateLockouts,
 	}
 }

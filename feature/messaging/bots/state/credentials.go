@@ -173,3 +173,22 @@ func revoke(tx *fsm.Tx, e *log.Entry) error {
 	remove(tx, c)
 	return nil
 }
+
+// revoked is fsm.Module.Revoked.
+func (rooms Ownership) revoked(h fsm.History, c fsm.Change) (none fsm.Revocation) {
+	if c.Table != Credentials {
+		return none
+	}
+	var before, after Credential
+	fsm.Decode(Credentials, c.Before, &before)
+	fsm.Decode(Credentials, c.After, &after)
+	restored := Get(h.Restored, string(c.Key))
+	switch isRoom, _ := rooms(h.Later, before.Target, before.Account); {
+	case restored.GetAccount() == "" || after.Account != "" || h.JID(before.Account) == "":
+	case restored.Target == "":
+		return fsm.Revokes(restored.Account, "the bot's token was revoked", RevokeEntry(restored.Id))
+	case isRoom || user.Exists(h.Later, before.Target): // else it ended with its target, which the restore brings back
+		return fsm.Revokes(restored.Id, "the webhook for "+restored.Target+" was revoked", RevokeEntry(restored.Id))
+	}
+	return none
+}

@@ -43,6 +43,7 @@ func Module(rooms Ownership) fsm.Module {
 		UserDeleted: userDeleted,
 		UserRevoked: userRevoked,
 		UserRenamed: userRenamed,
+		Revoked:     rooms.revoked,
 	}
 }
 

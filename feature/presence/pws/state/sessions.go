@@ -121,3 +121,21 @@ func deletePrefix(tx *fsm.Tx, t *fsm.Table, prefix []byte) {
 		tx.Delete(t, key)
 	}
 }
+
+// revoked is fsm.Module.Revoked.
+func revoked(h fsm.History, c fsm.Change) (none fsm.Revocation) {
+	restored, ok := h.Restored.Get(c.Table, c.Key)
+	switch name := string(c.Key); {
+	case !ok:
+	case c.Table == applications && c.After == nil:
+		return fsm.Revokes(name, "the application was deleted", DeleteApplicationEntry(name))
+	case c.Table == applications && c.Before != nil:
+		return fsm.Revokes(name, "the application's password was changed", PasswordEntry(name, GetApplication(h.Later, name).GetPasswordHash()))
+	case c.Table == SessionTable:
+		s := &Session{}
+		if fsm.Decode(SessionTable, restored, s); s.User == "" || h.JID(s.User) != "" {
+			return fsm.Revokes("", "", LogoutEntry(s))
+		}
+	}
+	return none
+}

@@ -51,6 +51,7 @@ func Module() fsm.Module {
 			log.PWSApplication: setApplication, log.PWSLogin: login, log.PWSLogout: logout,
 			log.PWSEndpoint: setEndpoint, log.PWSSubscription: setSubscription, log.PWSExpire: expire,
 		},
+		Revoked: revoked,
 		UserDeleted: func(tx *fsm.Tx, name string) error {
 			endUser(tx, name)
 			return nil
