@@ -103,7 +103,7 @@ func (im *imported) newUser() (user.User, error) {
 	if el := im.el.Find(migrate.NSAccount, "account"); el != nil {
 		for _, f := range accountFields(&u) {
 			if !f.set(strings.TrimSpace(el.Attr(f.name))) {
-				return u, fault.New(fault.BadRequest, "user.import", u.Name, "the account's attribute "+f.name+" must be true, false, 1 or 0: correct it and import again")
+				return u, fault.New(fault.BadRequest, "user.import", u.Name, "the account's attribute "+f.name+" must be "+f.allowed+": correct it and import again")
 			}
 		}
 	}
@@ -149,7 +149,7 @@ func (im *imported) proposeAccount(ctx context.Context, u user.User) error {
 		return err
 	}
 	im.Report.Warn(migrate.Accounts, u.Name, "a bot's token and webhooks are not exported: create new ones")
-	return im.f.r.Propose(ctx, user.UpdateEntry(u.Name, user.Update{IM: &u.IM, Email: &u.Email}))
+	return im.f.r.Propose(ctx, user.UpdateEntry(u.Name, user.Update{IM: &u.IM, Email: &u.Email, EmailOrigin: u.EmailOrigin}))
 }
 
 // setPassword gives a user what is usable of the exported credentials, and returns why anything is not.

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"encoding/base64"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,11 +12,15 @@ import (
 )
 
 // accountFields and accountCredentials declare what exports, imports and moves carry of an account.
-// The administrator flag and what tokens derive from stay behind.
+// The administrator flag and what tokens derive from stay behind. A move ignores the LDAP entry, since the peer cluster
+// may use another directory.
 func accountFields(u *user.User) []field {
 	return []field{
 		textField("name", &u.DisplayName, user.MaxDisplayName),
 		textField("email", &u.Email, user.MaxEmail),
+		enumField("email-origin", &u.EmailOrigin, "", "ldap", "unverified"),
+		textField("ldap-id", &u.Directory.ID, user.MaxDirectoryID),
+		enumField("ldap-status", &u.Directory.Status, "", "disabled", "missing", "replaced"),
 		boolField("disabled", !u.IM, func(v bool) { u.IM = !v }),
 		boolField("presence", u.Presence, func(v bool) { u.Presence = v }),
 	}
@@ -28,6 +33,7 @@ func accountCredentials(u *user.User) []credential {
 // field is an attribute of the account element.
 type field struct {
 	name, value string
+	allowed     string // describes the valid values
 	set         func(value string) (valid bool)
 }
 
@@ -39,7 +45,7 @@ type credential struct {
 
 // textField ignores a value that an account cannot store.
 func textField(name string, text *string, maxBytes int) field {
-	return field{name, *text, func(v string) bool {
+	return field{name, *text, "", func(v string) bool {
 		if len(v) <= maxBytes {
 			*text = v
 		}
@@ -47,9 +53,18 @@ func textField(name string, text *string, maxBytes int) field {
 	}}
 }
 
+// enumField writes the name at a value's index, and reads it in any letter case.
+func enumField[T ~uint32](name string, value *T, names ...string) field {
+	return field{name, names[*value], "one of " + strings.Join(names[1:], ", ") + ", or absent", func(v string) bool {
+		i := slices.Index(names, strings.ToLower(v))
+		*value = T(max(i, 0))
+		return i >= 0
+	}}
+}
+
 // boolField reads an xsd:boolean in any letter case. An empty value leaves the default.
 func boolField(name string, value bool, set func(bool)) field {
-	return field{name, strconv.FormatBool(value), func(v string) bool {
+	return field{name, strconv.FormatBool(value), "true, false, 1 or 0", func(v string) bool {
 		switch strings.ToLower(v) {
 		case "true", "1":
 			set(true)

@@ -4,7 +4,14 @@ import (
 	"bytes"
 	"testing"
 
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
 	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 // TestPortable pins the fields that peers of cluster version 5 send and expect.
@@ -18,5 +25,26 @@ func TestPortable(t *testing.T) {
 		if got := Portable(u); !bytes.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestExportKeepsLDAPEntryAndEmailOrigin(t *testing.T) {
+	u := user.User{Email: "mo@example.org", EmailOrigin: user.EmailUnverified, Directory: user.Directory{ID: "4711", Status: user.DirectoryMissing}}
+	b := stanza.NewBuilder("").Open("user", userdata.NS)
+	writeAccount(b, &u)
+	el, err := stanza.ParseElement(b.Bytes())
+	if err != nil {
+		t.Fatal(err)
+	}
+	im := imported{Import: userdata.Import{User: jid.MustParse("mo@example.com")}, el: el}
+	got, err := im.newUser()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := fsmtest.New(t, cluster.Module(), config.Module(), user.Module())
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}}),
+		config.AddDomainEntry("example.com"), user.CreateEntry(got))
+	if got, _ = user.Get(r.M, got.Name); got.Directory != u.Directory || got.Email != u.Email || got.LoginEmail() != "" {
+		t.Errorf("imported as %+v", got)
 	}
 }
