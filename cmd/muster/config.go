@@ -34,12 +34,14 @@ type configFlags struct {
 	File  string `arg:"" help:"YAML file in the format of muster config export."`
 	Prune bool   `help:"Also remove the items, and reset the settings, that a section of the file does not list."`
 	JSON  bool   `help:"Print JSON."`
+
+	AcceptNewHolders bool `help:"Give roles and memberships to JIDs that belonged to a user who was since renamed or deleted."`
 }
 
 // request reads the file and resolves its secret references.
 func (c configFlags) request() (configfile.Request, error) {
 	text, err := readTextFile(c.File)
-	request := configfile.Request{YAML: text, Prune: c.Prune, Secrets: map[string]string{}}
+	request := configfile.Request{YAML: text, Prune: c.Prune, AcceptNewHolders: c.AcceptNewHolders, Secrets: map[string]string{}}
 	if err != nil {
 		return request, fault.New(fault.BadRequest, "config", c.File, "cannot read the cluster configuration: "+err.Error())
 	}

@@ -104,6 +104,21 @@ func testConfigFile(t *testing.T) {
 			t.Errorf("committed in part: %v", err)
 		}
 	})
+	nodetest.Step(t, "a file does not pass rights to a JID's next holder", func() {
+		r.createUser("jroth@x.test", "")
+		texts := []string{"roles: {jroth@x.test: compliance}", "wall_groups: {Trading: [jroth@x.test]}", "roster_groups: {Desk: [jroth@x.test]}", "settings: {rooms.administrators: JRoth@x.test}"}
+		s.must("config", "apply", file(strings.Join(texts, "\n")))
+		s.must("user", "rename", "jroth@x.test", "jkern")
+		s.fails(fault.BadRequest, "renamed to jkern@x.test", "config", "apply", file(texts[1]))
+		r.createUser("jroth@x.test", "")
+		for _, text := range texts {
+			s.fails(fault.BadRequest, "renamed to jkern@x.test", "config", "apply", file(text))
+		}
+		s.must("user", "delete", "--yes", "jkern@x.test")
+		s.fails(fault.BadRequest, "belonged to a deleted account", "config", "apply", file(texts[0]))
+		s.must("config", "apply", "--accept-new-holders", file(texts[0]))
+		contains(t, s.must("config", "apply", file(texts[0])), "No changes.")
+	})
 	nodetest.Step(t, "retention", func() {
 		r.send(r.bind(alice), "<message type='chat' id='m1' to='"+bob+"'><body>hello</body></message>")
 		r.await("the message", func() (found bool) {

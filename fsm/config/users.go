@@ -19,6 +19,16 @@ func (s *StringSetting) Users() *StringSetting {
 	return s
 }
 
+// UsersIn returns the bare JIDs in a value, if the setting lists users.
+func UsersIn(setting, value string) (all []string) {
+	for word := range strings.FieldsSeq(value) {
+		if j, err := jid.Parse(word); err == nil && slices.Contains(userLists, setting) {
+			all = append(all, j.Bare().String())
+		}
+	}
+	return all
+}
+
 // RemoveUser removes a user from all settings that list user JIDs (see StringSetting.Users). It also removes other
 // spellings of the bare JID, such as one with capital letters.
 func RemoveUser(tx *fsm.Tx, name string) { RenameUser(tx, name, "") }

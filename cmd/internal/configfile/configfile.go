@@ -49,6 +49,8 @@ type Request struct {
 	Secrets        map[string]string `json:"secrets,omitempty"`         // values of the file's references, by secret name
 	Prune          bool              `json:"prune,omitempty"`           // remove the items that a section does not list
 	AcceptDeletion bool              `json:"accept_deletion,omitempty"` // apply retention changes that delete data
+
+	AcceptNewHolders bool `json:"accept_new_holders,omitempty"` // give roles and memberships to JIDs whose holder has changed
 }
 
 type input struct {
@@ -57,7 +59,11 @@ type input struct {
 
 // AuditSubject implements operation.Described.
 func (in *input) AuditSubject() string {
-	return fmt.Sprintf("sha256=%x prune=%t accept_deletion=%t", sha256.Sum256([]byte(in.Body.YAML)), in.Body.Prune, in.Body.AcceptDeletion)
+	subject := fmt.Sprintf("sha256=%x prune=%t accept_deletion=%t", sha256.Sum256([]byte(in.Body.YAML)), in.Body.Prune, in.Body.AcceptDeletion)
+	if in.Body.AcceptNewHolders {
+		subject += " accept_new_holders=true"
+	}
+	return subject
 }
 
 // Audited implements operation.Auditable: a comparison reveals whether a guessed secret is right.

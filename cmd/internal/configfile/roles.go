@@ -34,8 +34,9 @@ var roles = section[string]{
 		}
 		return canonicalUser(user)
 	},
-	differ: transition[string],
-	put:    setRole,
+	differ:   transition[string],
+	grantees: func(user, _, _ string) []string { return []string{user} },
+	put:      setRole,
 	remove: func(ctx context.Context, s *session, user, old string) error {
 		return setRole(ctx, s, user, old, "none")
 	},

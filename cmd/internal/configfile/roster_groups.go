@@ -36,7 +36,8 @@ var rosterGroups = section[[]string]{
 		}
 		return nil
 	},
-	differ: differMembers,
+	differ:   differMembers,
+	grantees: addedMembers,
 	put: func(ctx context.Context, s *session, name string, _, members []string) error {
 		return s.Executor.Call(ctx, "roster.group-add", directory.NewMembers{Group: name, Users: members, Replace: true}, nil)
 	},

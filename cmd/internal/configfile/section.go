@@ -24,6 +24,8 @@ type section[V any] struct {
 	check func(items map[string]V) error
 	// differ describes how two values differ, or returns "" if they are equivalent. A missing one is the zero value.
 	differ func(old, wanted V) string
+	// grantees returns the JIDs that a change gives a role or a membership. It may be nil.
+	grantees func(name string, old, wanted V) []string
 	// put and remove change an item, only through s.Executor. Without remove, items are never pruned.
 	put    func(ctx context.Context, s *session, name string, old, wanted V) error
 	remove func(ctx context.Context, s *session, name string, old V) error
@@ -58,8 +60,16 @@ func (c section[V]) compare(ctx context.Context, s *session, node *yaml.Node, fo
 		if exists {
 			change.Action = Update
 		}
-		if !exists || change.Detail != "" {
-			changes = append(changes, change)
+		if exists && change.Detail == "" {
+			continue
+		}
+		if changes = append(changes, change); c.grantees == nil || s.AcceptNewHolders {
+			continue
+		}
+		for _, grantee := range c.grantees(name, old, wanted[name]) {
+			if err := checkHolder(s.State, grantee); err != nil {
+				found.add(lines[name], c.name+" "+name, err)
+			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(current)) {

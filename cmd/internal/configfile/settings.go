@@ -41,6 +41,10 @@ var settings = section[settingValue]{
 		return nil
 	},
 	differ: func(old, wanted settingValue) string { return certs.HideKeys(transition(old, wanted)) },
+	grantees: func(key string, old, wanted settingValue) []string {
+		name, _, _ := strings.Cut(key, "@")
+		return without(config.UsersIn(name, string(wanted)), sortedSet(config.UsersIn(name, string(old))))
+	},
 	put: func(ctx context.Context, s *session, key string, _, value settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
 		_, err := http.SettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})

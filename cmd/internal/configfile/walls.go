@@ -30,7 +30,8 @@ var wallGroups = section[[]string]{
 		*name, *members = strings.TrimSpace(*name), sortedSet(*members)
 		return nil
 	},
-	differ: differMembers,
+	differ:   differMembers,
+	grantees: addedMembers,
 	put: func(ctx context.Context, s *session, name string, old, members []string) error {
 		if len(old)+len(members) == 0 {
 			return errors.New("a new wall group needs at least one member")
