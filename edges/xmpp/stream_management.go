@@ -2,16 +2,10 @@ package xmpp
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"time"
 
-	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/xmltok"
@@ -153,7 +147,7 @@ func (s *session) record() {
 	if m == nil || m.id == "" {
 		return
 	}
-	if _, key, ok := parseResumeID(s.run.srv.o.Key, m.id, s.user); ok {
+	if _, key, ok := s.run.srv.readResumeID(m.id, s.user); ok {
 		s.bound.Record(router.Record{Key: key, Base: m.base, Timeout: s.run.srv.o.Live.Duration(router.ResumeTimeout)})
 	}
 }
@@ -292,7 +286,7 @@ func (s *session) newManagement(bound Session, resume string) (*management, []by
 	b := []byte(`<enabled xmlns='` + stanza.NSSM + `'`)
 	m := &management{}
 	if (resume == "true" || resume == "1") && timeout > 0 {
-		m.id = newResumeID(s.run.srv.o.Key, bound.ID(), s.user)
+		m.id = s.run.srv.issueResumeID(bound.ID(), s.user)
 		b = append(append(b, ` resume='true' id='`...), m.id...)
 		b = strconv.AppendInt(append(b, `' max='`...), int64(timeout/time.Second), 10)
 		b = append(b, '\'')
@@ -347,7 +341,7 @@ func (st *stream) resume(q resumption, say func(s *session, resumed []byte) []by
 		return managementFailed("bad-request", nil)
 	}
 	st.yield()
-	id, key, ok := parseResumeID(st.run.srv.o.Key, q.previd, st.user)
+	id, key, ok := st.run.srv.readResumeID(q.previd, st.user)
 	var handled *uint32
 	if ok {
 		request := router.ResumeRequest{User: st.user, ID: id, Key: key, Handled: uint32(h), Transport: st.transport(), Remote: st.remote(),
@@ -498,36 +492,4 @@ func managementFailed(condition string, h *uint32) []byte {
 		b = append(b, '\'')
 	}
 	return append(b, `><`+condition+` xmlns='`+stanza.NSStanzas+`'/></failed>`...)
-}
-
-// A resumption id is the session's number, random bytes, and a code over both
-// and the user, so that any node can tell an id of its cluster, and which session it names.
-
-func newResumeID(key []byte, session uint64, user jid.JID) string {
-	b := make([]byte, 8+resumeIDRandom, 8+resumeIDRandom+resumeIDMAC)
-	binary.BigEndian.PutUint64(b, session)
-	rand.Read(b[8:])
-	return base64.RawURLEncoding.EncodeToString(append(b, resumeMAC(key, b, user)...))
-}
-
-// parseResumeID returns the session with that id and the random bytes, which
-// are the key to its record; false if the id is not one of this user in this cluster.
-func parseResumeID(key []byte, id string, user jid.JID) (session uint64, random []byte, ok bool) {
-	b, err := base64.RawURLEncoding.DecodeString(id)
-	if err != nil || len(b) != 8+resumeIDRandom+resumeIDMAC {
-		return 0, nil, false
-	}
-	body, mac := b[:8+resumeIDRandom], b[8+resumeIDRandom:]
-	if !hmac.Equal(mac, resumeMAC(key, body, user)) {
-		return 0, nil, false
-	}
-	return binary.BigEndian.Uint64(body), body[8:], true
-}
-
-func resumeMAC(key, body []byte, user jid.JID) []byte {
-	m := hmac.New(sha256.New, key)
-	m.Write([]byte("muster resumption\x00"))
-	m.Write(body)
-	m.Write([]byte(user.String()))
-	return m.Sum(nil)[:resumeIDMAC]
 }

@@ -125,3 +125,26 @@ func testSubjectBinding(t *testing.T) {
 	assertion("rob", "G-2", true)
 	token("lea", "3", "phone", true)
 }
+
+func TestSuccessorCannotUseResumptionID(t *testing.T) {
+	nodetest.Run(t, testSuccessorCannotUseResumptionID)
+}
+
+func testSuccessorCannotUseResumptionID(t *testing.T) {
+	l := newLab(t, "local")
+	l.createWithEmail("max@x.test", "")
+	old := l.sessionOf("max", "desk")
+	id := old.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
+	old.exchange("<presence/><r xmlns='urn:xmpp:sm:3'/>", "<a ")
+	l.commit(user.DeleteEntry("max@x.test"))
+	l.createWithEmail("max@x.test", "")
+	_ = old.Close()
+	l.Kill() // only the record remains, as at another node
+	l.restart(l.o.Config)
+	c := l.streamOf("max")
+	defer c.Close()
+	c.exchange(sasl2("PLAIN", "\x00max\x00"+labPassword, ""), "</success>")
+	if got := c.exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed|<failed"); got != "<failed" {
+		t.Errorf("the next holder of the JID gets %s", got)
+	}
+}
