@@ -58,7 +58,7 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 	s.assumeView()
 	bound := s.bound
 	if existing := t.add(s); existing != nil {
-		if existing.hasEnded() && !existing.Moved() {
+		if existing.hasEnded() && !existing.Moved() && !existing.isResuming() { // a cancelled resumption may have left the record untouched
 			return nil, Resumed{}, fault.New(fault.NotFound, "session.resume", q.User.String(), "the session is being ended and cannot be resumed; log in again")
 		}
 		return nil, Resumed{}, fault.New(fault.Unavailable, "session.resume", q.User.String(), "the session is being transferred between nodes")
@@ -74,6 +74,12 @@ func (t *Table) Resume(ctx context.Context, q ResumeRequest) (*Session, Resumed,
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s, Resumed{Base: s.record.Base, Handled: s.settled, Claims: s.claims}, nil
+}
+
+func (s *Session) isResuming() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.resuming != nil
 }
 
 // resumed restores the session from its home node's reply, an encoded frame.Resumed.

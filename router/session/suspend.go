@@ -135,10 +135,7 @@ func (s *Session) suspend() bool {
 // abandonResumption drops a session whose resumption is in progress on a stopping or isolated node, and reports whether it did.
 // Ending it would delete its record, although the client will try another node.
 func (s *Session) abandonResumption() bool {
-	s.mu.Lock()
-	resuming := s.resuming != nil
-	s.mu.Unlock()
-	if !resuming || !s.t.departing.Load() && !s.t.node.IsIsolated() {
+	if !s.isResuming() || !s.t.departing.Load() && !s.t.node.IsIsolated() {
 		return false
 	}
 	s.t.suspended.Store(s.id, true)
