@@ -28,6 +28,14 @@ func (l *diskLatency) observe(took time.Duration) {
 	l.writes++
 }
 
+// ForgetDiskLatency discards the samples behind Status.DiskP99, for when they have measured something else than the disk.
+func (g *Group) ForgetDiskLatency() {
+	l := &g.watch.latency
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.writes = 0
+}
+
 // p99 returns the 99th percentile of the writes within latencyWindow. For an idle log it returns the median of the
 // older writes, so that an outlier expires while a consistently slow disk is still reported.
 func (l *diskLatency) p99() time.Duration {

@@ -195,7 +195,10 @@ func (n *Node) watchPeers() {
 		n.standing.settled.Store(now.Sub(unsettled) >= heartbeat.SilentAfter)
 		n.readClocks()
 		t := n.topology()
-		n.shortage.update(now, t)
+		if n.shortage.update(now, t); n.shortage.delay.Load() > 0 {
+			n.group.ForgetDiskLatency()
+			n.messages.ForgetDiskLatency()
+		}
 		n.router.SetPatience(n.shortage.factor())
 		n.router.SetRecovering(t.ReadyElsewhere() || t.ReachesQuorum() && n.diskFull() == "" && n.wrongClock() == "")
 		n.router.LeaderContact(n.group.LeaderContact())
@@ -264,6 +267,9 @@ func (n *Node) faultAlarms() {
 			a := monitor.Alarm{Severity: monitor.Critical, Reason: f.Text}
 			if f.Kind == monitor.FaultBehind || f.Kind == monitor.FaultCPU {
 				a.Severity = monitor.Warning
+			}
+			if f.Kind == monitor.FaultLink {
+				a.Reason = n.shortage.explain(a.Reason)
 			}
 			alarms[subject] = a
 		}

@@ -130,6 +130,7 @@ func (n *Node) majorityAlarms() {
 		want = monitor.QuorumAlarms(n.identity.Name, time.Now(), n.quorums())
 	}
 	for _, a := range want {
+		a.Reason = n.shortage.explain(a.Reason)
 		n.alarms.Raise(a)
 	}
 	for _, name := range []string{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmNoCommit, monitor.AlarmQuorumAtRisk} {

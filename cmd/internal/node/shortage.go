@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/internal/network/heartbeat"
+	"muster/internal/phrase"
 	"muster/internal/process/pause"
 	"muster/monitor"
 )
@@ -55,6 +56,16 @@ func (s *shortage) withdrawn() {
 
 // factor returns by how much this node extends its timeouts; at least 1.
 func (s *shortage) factor() int { return max(1, int(s.patience.Load())) }
+
+var textShortageFirst = phrase.New("alarm.cpu-first", "a CPU shortage is the probable cause, so resolve the alarm cpu-shortage first: %s")
+
+// explain puts a CPU shortage of any node before the reason of an alarm that it can cause.
+func (s *shortage) explain(reason string) string {
+	if s.factor() == 1 {
+		return reason
+	}
+	return textShortageFirst.Text(reason)
+}
 
 // commitMeter is a moving average of the time that this node's message log entries take to commit.
 type commitMeter struct {

@@ -134,7 +134,10 @@ func Failovers(nodes []cluster.Node, states []monitor.NodeAvailability) (all []h
 // replica judges a reachable node's replication, disk and link.
 func replica(s *adminapi.Snapshot, node string, control, messages adminapi.ReplicationNode) []health.Result {
 	lag, disk, ping := max(control.Lag, messages.Lag), max(control.DiskP99MS, messages.DiskP99MS), max(control.PingMS, messages.PingMS)
-	all := []health.Result{ruleReachable.Result(true, node), ruleRoundTrip.Result(ping < slowLinkMS, node, fmt.Sprintf("%.1f ms", ping))}
+	all := []health.Result{ruleReachable.Result(true, node)}
+	if !s.HasFault(node, monitor.FaultCPU) && !s.HasFault(s.Status.Node, monitor.FaultCPU) {
+		all = append(all, ruleRoundTrip.Result(ping < slowLinkMS, node, fmt.Sprintf("%.1f ms", ping)))
+	}
 	if !s.HasFault(node, monitor.FaultBehind) {
 		all = append(all, ruleLag.Result(lag <= adminapi.MaxLag, node, lag))
 	}
