@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"muster/auth/names"
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
+	"muster/feature/identity/aliases"
 	"muster/feature/identity/sso"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm/user"
@@ -80,6 +82,14 @@ func testLoginNames(t *testing.T) {
 	opens("m.lang@mail.test", "")
 	l.commit(user.UpdateEntry("max@x.test", user.Update{IM: new(false)}))
 	opens("m.lang@mail.test", "mia@x.test")
+
+	l.createWithEmail("anna@x.test", "anna@x.test")
+	l.createWithEmail("anna-admin@x.test", "anna@x.test")
+	l.commit(user.UpdateEntry("anna@x.test", user.Update{IM: new(false)}))
+	who, _, err := names.Resolver{State: l.machine, Index: partsAs[*aliases.Feature](l.Node)[0]}.Resolve(t.Context(), names.Query{Name: "anna@x.test", Kind: names.Asserted, Email: true, NoWait: true})
+	if err != nil || who.String() != "anna@x.test" {
+		t.Errorf("a disabled user's address leads to %s: %v", who, err)
+	}
 }
 
 func TestSubjectBinding(t *testing.T) { nodetest.Run(t, testSubjectBinding) }
@@ -99,7 +109,8 @@ func testSubjectBinding(t *testing.T) {
 	token("lea", "2", "phone", false)
 	l.expect("login history", l.lastRefusal(), "muster sso unbind")
 	token("lea", "1", "phone", true)
-	token("lea", "pairwise", "desk", true)
+	token("lea", "2", "desk", false)
+	token("lea", `CORP\lea`, "desk", true)
 	l.asAdministrator("sso.unbind", &sso.Unbind{User: "lea@x.test"}, nil)
 	token("lea", "2", "phone", true)
 	token("lea", "1", "phone", false)

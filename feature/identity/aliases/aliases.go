@@ -153,11 +153,12 @@ func (f *Feature) find(key string) (all []names.Account) {
 // ByUserID implements names.Index.
 func (f *Feature) ByUserID(id string) []names.Account { return f.find(id) }
 
-// ByAddress implements names.Index. An account that cannot log in is found only while no live account has the address.
+// ByAddress implements names.Index. An account that cannot log in is found only while no live account has the address,
+// or if that is its JID: disabling a user must not lead the login to the user's second account.
 func (f *Feature) ByAddress(address jid.JID) []jid.JID {
 	var live, others []jid.JID
 	for _, a := range f.find(address.String()) {
-		if u, _ := user.Get(f.router.State(), a.JID.String()); u.Live() {
+		if u, _ := user.Get(f.router.State(), a.JID.String()); u.Live() || a.JID == address {
 			live = append(live, a.JID)
 		} else {
 			others = append(others, a.JID)

@@ -30,51 +30,59 @@ const (
 	unbindPerEntry = 1000
 )
 
+const pairwiseID = "urn:oasis:names:tc:SAML:attribute:pairwise-id"
+
 // stableAttributes are the SAML attributes that identify a user for good, in order of preference.
 var stableAttributes = []string{
 	"urn:oasis:names:tc:SAML:attribute:subject-id",
-	"urn:oasis:names:tc:SAML:attribute:pairwise-id",
 	"http://schemas.microsoft.com/identity/claims/objectidentifier",
+	pairwiseID,
 }
 
-// isName reports whether a subject is a user name or an email address, which can change hands like the login name itself.
+// isName reports whether a subject is derived from a name that can change, such as jdoe@corp.example, CORP\jdoe or
+// Keycloak's f:ID:jdoe. name is the login name that came with it.
 func isName(subject, name string) bool {
-	return subject == "" || strings.EqualFold(subject, name) || strings.Contains(subject, "@")
+	userID := func(text string) string {
+		text, _, _ = strings.Cut(text[strings.LastIndexAny(text, `\:`)+1:], "@")
+		return text
+	}
+	return subject == "" || strings.ContainsAny(subject, `@\`) || strings.HasPrefix(subject, "f:") || strings.EqualFold(userID(subject), userID(name))
 }
 
 // samlSubject returns nil if an assertion has no stable subject. name is the value of the user attribute.
 func samlSubject(a *saml.Assertion, name string) *state.Binding {
-	id := a.Subject.NameID
-	scope := []string{a.Issuer.Value}
-	if a.Conditions != nil && len(a.Conditions.AudienceRestrictions) > 0 { // pairwise subjects depend on the SP's entity ID
-		scope = append(scope, a.Conditions.AudienceRestrictions[0].Audience.Value)
+	var sp string // on which pairwise subjects depend
+	if a.Conditions != nil && len(a.Conditions.AudienceRestrictions) > 0 {
+		sp = a.Conditions.AudienceRestrictions[0].Audience.Value
 	}
 	for _, attribute := range stableAttributes {
 		if values := valuesOf(a, attribute); len(values) == 1 && values[0] != "" {
-			return state.NewBinding(strings.ToLower(values[0]), append(scope, attribute)...)
+			if attribute != pairwiseID {
+				sp = ""
+			}
+			return state.NewBinding(strings.ToLower(values[0]), a.Issuer.Value, sp, attribute)
 		}
 	}
+	id := a.Subject.NameID
 	if id.Format != string(saml.PersistentNameIDFormat) || isName(id.Value, name) {
 		return nil
 	}
-	return state.NewBinding(id.Value, append(scope, id.Format)...)
+	return state.NewBinding(id.Value, a.Issuer.Value, sp, id.Format)
 }
 
-// tokenSubject returns nil if a token has no stable subject. A subject may be pairwise (OpenID Connect Core section 8),
-// so each client has a binding of its own.
+// tokenSubject returns nil if a token has no stable subject. Entra ID and AD FS issue pairwise subjects (OpenID Connect
+// Core section 8), and only the former has a public one too.
 func tokenSubject(claims map[string]any, name string) *state.Binding {
 	text := func(claim string) string { value, _ := claims[claim].(string); return value }
-	if fromEntra(claims) && text("oid") != "" {
+	switch {
+	case fromEntra(claims) && text("oid") != "":
 		return state.NewBinding(text("oid"), text("tid"))
-	}
-	if isName(text("sub"), name) {
+	case isName(text("sub"), name):
 		return nil
+	case strings.Contains(text("iss"), "/adfs"):
+		return state.NewBinding(text("sub"), append(slices.Sorted(slices.Values(audiencesOf(claims))), text("iss"), text("appid"))...)
 	}
-	client := text("azp")
-	if client == "" {
-		client = strings.Join(slices.Sorted(slices.Values(audiencesOf(claims))), " ")
-	}
-	return state.NewBinding(text("sub"), text("iss"), client)
+	return state.NewBinding(text("sub"), text("iss"))
 }
 
 // bind refuses a subject other than the one to which an account is bound, and binds an account that has none. If the log
