@@ -102,7 +102,7 @@ func printUndone(w io.Writer, r *backup.Report) error {
 	known := r.Moment()
 	if l := r.Log; l != nil {
 		known = l.UndoneUntil
-		if err := errors.Join(printChanges(w, "Later revocations that stay in force; to undo them too, restore with --undo-revocations", l.Undone, true),
+		if err := errors.Join(printChanges(w, "Later revocations that were applied again; to undo them too, restore with --undo-revocations", l.Undone, true),
 			printChanges(w, "Undone revocations, legal holds and settings; repeat those that must stay in force", l.Undone, false)); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package user
 import (
 	"bytes"
 	"maps"
+	"strings"
 
 	"muster/fsm"
 	"muster/fsm/user/userpb"
@@ -37,23 +38,36 @@ func (m RestoredJIDs) Follow(later fsm.Reader, changes []fsm.Change) {
 }
 
 // revoked is fsm.Module.Revoked. The account takes its later password, but no right that the restored state lacks.
-func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
+func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
 	later, before, after, ok := DecodeChange(c)
 	if !ok || before == nil || after == nil {
-		return fsm.Revocation{}
+		return r
 	}
 	restored, exists := Get(h.Restored, h.JID(later))
-	if !exists || before.IM == after.IM && before.Admin == after.Admin && before.Epochs == after.Epochs &&
+	if !exists {
+		return r
+	}
+	r.Subject = restored.Name
+	if email := restored.LoginEmail(); email != "" && before.LoginEmail() == email && !strings.EqualFold(after.LoginEmail(), email) {
+		r = fsm.Revokes(restored.Name, email+" stopped being a login name", UpdateEntry(restored.Name, Update{Email: &email, EmailOrigin: EmailUnverified}))
+	}
+	if before.IM == after.IM && before.Admin == after.Admin && before.Epochs == after.Epochs &&
 		before.Directory.Status == after.Directory.Status && bytes.Equal(before.PasswordKey(), after.PasswordKey()) {
-		return fsm.Revocation{}
+		return r
 	}
-	after.IM, after.Admin = after.IM && restored.IM, after.Admin && restored.Admin
-	var change string
-	if lost, ok := RevocationOf(c); ok {
-		change = lost.Cause.String()
+	after.Name, after.IM, after.Admin = restored.Name, after.IM && restored.IM, after.Admin && restored.Admin
+	if restored.Directory.Suspension() != "" { // whatever lifted that may be the mistake
+		after.Directory, after.SHA256, after.SHA1 = restored.Directory, Verifier{}, Verifier{}
 	}
-	after.Name = restored.Name
-	return fsm.Revokes(restored.Name, change, RevokeEntry(*after))
+	if lost, _ := RevocationOf(c); after.Live() && !before.Live() {
+		r.Change = "the account was enabled again"
+	} else if lost.Rights != 0 {
+		r.Change = lost.Cause.String()
+	} else if after.Admin && !before.Admin {
+		r.Change = "the role was given back"
+	}
+	r.Entries = append(r.Entries, RevokeEntry(*after))
+	return r
 }
 
 // RevokeEntry gives an account the login right, administrator role, password, LDAP state and epochs of a later state of it.

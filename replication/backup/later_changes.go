@@ -15,6 +15,7 @@ const revocationsPerRecord = 500
 // watchLaterChanges collects the revocations after the restored time, and lists them with the other changes that matter.
 func (r *replayer) watchLaterChanges() {
 	machine, jids, listed := r.states[controlLog].machine, user.RestoredJIDs{}, map[[2]string]bool{}
+	last := map[string]string{} // by subject: the repeated change that was listed last, which a later one may reverse
 	machine.OnApply(func(_ uint64, changes []fsm.Change) {
 		if r.restored == nil {
 			return
@@ -30,7 +31,10 @@ func (r *replayer) watchLaterChanges() {
 			if len(lost.Entries) == 0 && r.machines.Undone != nil {
 				lost.Subject, lost.Change = r.machines.Undone(r.restored, c)
 			}
-			if key := [2]string{lost.Subject, lost.Change}; lost.Change != "" && !listed[key] {
+			if key := [2]string{lost.Subject, lost.Change}; lost.Change != "" && (!listed[key] || repeated && last[lost.Subject] != lost.Change) {
+				if repeated {
+					last[lost.Subject] = lost.Change
+				}
 				if listed[key] = true; at.IsZero() {
 					at = proposedAt(r.record)
 				}

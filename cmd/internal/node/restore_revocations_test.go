@@ -30,6 +30,8 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	}
 	l.commit(roles.SetEntry("officer@x.test", operation.Compliance), roles.SetEntry("deleted@x.test", operation.Auditor))
 	revoked, kept := l.tokenOf("bob@x.test", "robot"), l.tokenOf("bob@x.test", "monitor")
+	l.createWithEmail("mailed@x.test", "m@mail.test")
+	l.commit(user.CreateEntry(user.User{Name: "replaced@x.test", IM: true, Directory: user.Directory{ID: "1", Status: user.DirectoryReplaced}}))
 	l.seedBot()
 	l.set("backup.folder", store.Path)
 	l.scheduleBackups(labPassphrase)
@@ -47,6 +49,7 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	l.createWithEmail("deleted@x.test", "") // the successor's changes are not the restored account's
 	setIM("deleted", false)
 	l.commit(user.UpdateEntry("leaver@x.test", user.Update{Admin: new(true)}))
+	l.commit(user.UpdateEntry("mailed@x.test", user.Update{Email: new("")}), user.DirectoryEntry(user.User{Name: "replaced@x.test"}, user.Directory{}))
 	l.archived(store, "")
 
 	conf := l.elsewhere()
@@ -64,6 +67,7 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	for what, valid := range map[string]bool{
 		"a disabled user":              logsIn("leaver", labPassword),
 		"a renamed and disabled user":  logsIn("renamed", labPassword),
+		"a withdrawn email address":    logsIn("m@mail.test", labPassword),
 		"a replaced password":          logsIn("lea", labPassword),
 		"a revoked API token":          l.gets("/api/users", "Authorization", revoked)(),
 		"a removed role":               roles.Get(l.machine, "officer@x.test") != "",
@@ -75,6 +79,9 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 		}
 	}
 	leaver, _ := user.Get(l.machine, "leaver@x.test")
+	if replaced, _ := user.Get(l.machine, "replaced@x.test"); replaced.Live() {
+		t.Error("the restore repeated the lifting of a suspension")
+	}
 	if !logsIn("deleted", labPassword) || roles.Get(l.machine, "deleted@x.test") != operation.Auditor || !logsIn("paused", labPassword) ||
 		!l.gets("/api/users", "Authorization", kept)() || leaver.Admin {
 		t.Error("the restore changed access that was not revoked")

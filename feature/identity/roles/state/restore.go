@@ -23,7 +23,10 @@ func laterRevocation(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	case c.Table == roles:
 		switch had := Get(h.Restored, name); had {
 		case "":
-		case operation.Role(c.After): // given back
+		case operation.Role(c.After):
+			if c.Before != nil || string(c.Key) == name { // else the row has only followed a rename
+				return fsm.Revokes(name, "the role was given back", SetEntry(name, had))
+			}
 			return fsm.Revokes("", "", SetEntry(name, had))
 		default:
 			return fsm.Revokes(name, "the role "+string(had)+" was removed", SetEntry(name, ""))
