@@ -126,7 +126,11 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
 		f.unkept(p, Left, "the addressed resource is offline, and the message cannot be delivered to another one")
 	case !f.r.FilterPersisted(to, p).Passes():
-		f.unkept(p, Left, "the recipient blocks the sender")
+		if u, _ := user.Get(f.r.State(), to.String()); !u.Live() {
+			f.unkept(p, Refused, "the recipient's account is "+u.Status().String())
+		} else {
+			f.unkept(p, Left, "the recipient blocks the sender")
+		}
 	default:
 		return true
 	}
