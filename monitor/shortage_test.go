@@ -85,3 +85,14 @@ func TestSlowNodeMayLagLonger(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowLeaderIsNotLedElsewhere(t *testing.T) {
+	for leader, want := range map[uint32]bool{0: false, 1: false, 2: true, 3: true} {
+		other := NodeState{Ready: true}
+		other.Logs[ControlLog].Leader = leader
+		view := Topology{Self: 1, Reports: map[uint32]Report{2: {State: other}}}
+		if got := view.LedElsewhere(); got != want {
+			t.Errorf("node 2 follows %d: got %v, want %v", leader, got, want)
+		}
+	}
+}

@@ -172,11 +172,12 @@ func (t Topology) ReadyElsewhere() bool {
 	return false
 }
 
-// LedElsewhere reports whether another node is ready for clients and says that the control log has a leader. Being
-// ready does not prove that there is a leader: a node stays ready for health.ready_delay after it loses the leader.
+// LedElsewhere reports whether another node is ready for clients and says that the control log has a leader other than
+// this node. Being ready does not prove that: a node stays ready for health.ready_delay after it loses the leader. And a
+// leader that is slow to confirm its lease misses nothing, since only it can commit.
 func (t Topology) LedElsewhere() bool {
 	for id, r := range t.Reports {
-		if id != t.Self && r.State.Ready && r.State.Logs[ControlLog].Leader != 0 {
+		if leader := r.State.Logs[ControlLog].Leader; id != t.Self && r.State.Ready && leader != 0 && leader != t.Self {
 			return true
 		}
 	}
