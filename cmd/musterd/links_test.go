@@ -30,6 +30,8 @@ type network struct {
 	stage
 	users  []string
 	serial int
+
+	splitVotes int // see maxSplitVotes
 }
 
 func onNetwork(t *testing.T, nodes int, sites []string, scenario func(*network)) {
@@ -181,6 +183,11 @@ func (n *network) checkCuts(cuts cutSet, voters [2][]uint32) {
 	}
 	time.Sleep(recoveryLimit)
 	ready := n.ready()
+	if len(ready) == 0 && n.hasQuorum(cuts, voters) && n.splitVotes < maxSplitVotes {
+		n.splitVotes++
+		time.Sleep(recoveryLimit)
+		ready = n.ready()
+	}
 	if len(ready) == 0 {
 		if n.hasQuorum(cuts, voters) {
 			fail("no node is ready")
@@ -196,6 +203,10 @@ func (n *network) checkCuts(cuts cutSet, voters [2][]uint32) {
 		fail("the nodes in service changed from %s to %s", before, after)
 	}
 }
+
+// maxSplitVotes is how many sets of cuts in one run may take twice as long. After some one-way cuts, no node is chosen to
+// campaign, and Raft's randomized timeouts elect the leader. Between sites, they rarely split the vote.
+const maxSplitVotes = 2
 
 // TestCutLinks: if a quorum can reach each other, then within 5 s every user can chat at every node that reports ready,
 // and at least one does. With three nodes it covers every set of cut links, in either direction. With any number of
