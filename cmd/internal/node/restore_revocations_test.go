@@ -44,6 +44,7 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	l.setPassword("a later password")
 	l.commit(roles.RevokeEntry("robot"), roles.SetEntry("officer@x.test", ""), user.DeleteEntry("deleted@x.test"))
 	l.admin("POST", "/operations/bot.revoke", `{"bot":"ci-bot@x.test"}`)
+	l.commit(bots.RevokeEntry(bots.Naming(l.machine, labUser.String())[0].Id))
 	l.asAdministrator("user.rename", map[string]string{"user": "renamed@x.test", "to": "married"}, nil)
 	setIM("married", false)
 	l.createWithEmail("deleted@x.test", "") // the successor's changes are not the restored account's
@@ -71,6 +72,7 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 		"a replaced password":          logsIn("lea", labPassword),
 		"a revoked API token":          l.gets("/api/users", "Authorization", revoked)(),
 		"a removed role":               roles.Get(l.machine, "officer@x.test") != "",
+		"a revoked webhook":            len(bots.Naming(l.machine, labUser.String())) > 0,
 		"a revoked bot token":          bots.TokenOf(l.machine, "ci-bot@x.test") != nil,
 		"the lack of the new password": !logsIn("lea", "a later password"),
 	} {
@@ -86,7 +88,9 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 		!l.gets("/api/users", "Authorization", kept)() || leaver.Admin {
 		t.Error("the restore changed access that was not revoked")
 	}
-	if want := fmt.Sprint("renamed@x.test the account was disabled ", !options.UndoRevocations); !strings.Contains(fmt.Sprint(report.Log.Undone), want) {
-		t.Errorf("%q is not in %v", want, report.Log.Undone)
+	for _, change := range []string{"renamed@x.test the account was disabled ", "the webhook for lea@x.test was revoked "} {
+		if want := fmt.Sprint(change, !options.UndoRevocations); !strings.Contains(fmt.Sprint(report.Log.Undone), want) {
+			t.Errorf("%q is not in %v", want, report.Log.Undone)
+		}
 	}
 }
