@@ -14,6 +14,7 @@ async function setUp() {
   const server = new Server(), { session, talks } = server, rows = [];
   const result = ({ sid, id, jid, inner }) => ({ sid, time: Number(sid), el: parse(`<message xmlns='${ns.client}' type='chat'
     id='${id ?? `m${sid}`}' from='${id ? me : jid}' to='${id ? jid : me}'>${inner}<stanza-id xmlns='${ns.sid}' by='${me}' id='${sid}'/></message>`) });
+  session.domain = 'x';
   session.people.relearn = () => {};
   session.on.renamed = (moves) => { session.open = moves.get(session.open) ?? session.open; };
   session.archive.page = async ({ person, ids, before, after }) => {
@@ -28,6 +29,8 @@ async function setUp() {
     server, session, talks, rows,
     post: (jid, text, extra = '') => talks.take(result(rows[rows.push({ sid: String(++sids), jid, inner: `<body>${text}</body>${extra}` }) - 1]).el),
     rename: (names) => { for (const row of rows) row.jid = names[row.jid] ?? row.jid; },
+    event: (from, to, sender = 'x') => talks.renames.took(parse(`<message xmlns='${ns.client}' type='headline' from='${sender}'>
+      <renamed xmlns='urn:muster:inbox:0' from='${from}' to='${to}'/></message>`)),
     async chats() {
       await server.settle(() => { for (const fn of timers.splice(0)) fn(); });
       return Object.fromEntries(talks.recent().map((t) => [t.jid, t.messages.map((m) => m.text).join()]));
@@ -42,101 +45,67 @@ async function setUp() {
   return page;
 }
 
-const tag = (id) => `<occupant-id xmlns='${ns.occupant}' id='${id}'/>`;
+const alias = 'ben#deleted-7f3a09c1@x';
 
-test('a correction from the new JID moves the open chat and its draft', async () => {
-  const { post, rename, chats, session } = await setUp();
-  rename({ 'ben@x': 'benny@x' });
-  post('benny@x', 'corrected', `<replace xmlns='${ns.correct}' id='m2'/>`);
-  assert.deepEqual(await chats(), { 'benny@x': 'hello,corrected' });
-  assert.deepEqual([session.open.jid, session.open.draft], ['benny@x', 'for Ben']);
-});
-
-test('a rename during sleep is found, although the oldest message has expired', async () => {
-  const { server, rows, rename, chats } = await setUp();
-  server.disconnect();
-  rename({ 'ben@x': 'benny@x' });
-  rows.shift();
-  server.connect();
-  assert.deepEqual(await chats(), { 'benny@x': 'secret' });
-});
-
-for (const [draft, open] of [['', 'ben@x'], ['for Ben', 'benny@x']]) {
-  test(`the next holder gets neither the renamed user's messages nor the draft "${draft}"`, async () => {
-    const { post, rename, chats, session, talks } = await setUp();
-    talks.draft(session.open, draft);
-    rename({ 'ben@x': 'benny@x' });
-    post('ben@x', 'new here', tag('next'));
-    assert.deepEqual(await chats(), { 'ben@x': 'new here', 'benny@x': 'hello,secret' });
-    assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], [open, draft, '']);
-  });
+for (const jid of ['benny@x', alias]) {
+  for (const missed of [false, true]) {
+    test(`the draft moves to ${jid}, not to the next holder, if the event is ${missed ? 'missed' : 'late'}`, async () => {
+      const { post, rename, event, chats, session, talks } = await setUp();
+      rename({ 'ben@x': jid });
+      post('ben@x', 'new here');
+      if (missed) talks.resume(); else event('ben@x', jid);
+      assert.deepEqual(await chats(), { 'ben@x': 'new here', [jid]: 'hello,secret' });
+      assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], [jid, 'for Ben', '']);
+    });
+  }
 }
 
-for (const [holder, want, open] of [
-  ['benny@x', { 'benny@x': 'hello,secret,mine' }, 'benny@x'],
-  ['ben@x', { 'ben@x': 'mine', 'benny@x': 'hello,secret' }, 'ben@x'],
-  [undefined, { 'ben@x': 'mine', 'benny@x': 'hello,secret' }, 'benny@x'],
-]) {
-  test(`a sent message that is archived with ${holder ?? 'no JID'} is displayed once`, async () => {
-    const { rows, rename, chats, session, talks } = await setUp();
-    talks.draft(session.open, '');
-    const { id } = talks.say(session.open, { text: 'mine' });
-    await chats();
-    rename({ 'ben@x': 'benny@x' });
-    if (holder) rows.push({ sid: '9', id, jid: holder, inner: '<body>mine</body>' });
+test("only the user's own domain can send the event, which moves the draft immediately", async () => {
+  const { event, session } = await setUp();
+  for (const sender of ['eve@x', 'other.test', 'conference.x', me, '']) assert.equal(event('ben@x', 'eve@x', sender), false);
+  assert.deepEqual([event('ben@x', ''), session.open.jid], [false, 'ben@x']);
+  assert.deepEqual([event('ben@x', 'benny@x'), session.open.jid, session.open.draft], [true, 'benny@x', 'for Ben']);
+});
+
+test("the chat follows an eviction and a restore during the login's check, with a sent message displayed once", async () => {
+  const { rows, rename, event, chats, session, talks } = await setUp();
+  rows.push({ sid: '9', id: talks.say(session.open, { text: 'mine' }).id, jid: 'ben@x', inner: '<body>mine</body>' });
+  await chats();
+  for (const [from, to] of [['ben@x', alias], [alias, 'benny@x']]) {
+    rename({ [from]: to });
     talks.resume();
-    assert.deepEqual([await chats(), session.open.jid], [want, open]);
-  });
-}
-
-test('drafts follow two users who swap JIDs', async () => {
-  const { post, rename, chats, session, talks } = await setUp();
-  post('eve@x', 'from Eve');
-  talks.draft(talks.get('eve@x'), 'for Eve');
-  rename({ 'ben@x': 'eve@x', 'eve@x': 'ben@x' });
-  post('ben@x', 'again', tag('eve'));
-  assert.deepEqual(await chats(), { 'ben@x': 'from Eve,again', 'eve@x': 'hello,secret' });
-  assert.deepEqual([session.open.jid, session.open.draft, talks.get('ben@x').draft], ['eve@x', 'for Ben', 'for Eve']);
-});
-
-for (const when of ['online', 'offline', 'in a closed page']) {
-  test(`a message that was written ${when} is not sent to the old JID`, async () => {
-    const { server, rename, chats, session, talks } = await setUp();
-    rename({ 'ben@x': 'benny@x' });
-    if (when !== 'online') server.disconnect();
-    const m = talks.say(session.open, { text: 'private' }), stored = session.store.get('waiting.0');
-    if (when === 'in a closed page') {
-      talks.drop(session.open, m);
-      talks.restore(stored);
-    }
-    if (when !== 'online') server.connect();
-    assert.deepEqual(await chats(), { 'benny@x': 'hello,secret,private' });
-    assert.deepEqual([server.archive, server.rejected], [[], ['Not sent: ben@x was renamed to benny@x.']]);
-    const again = talks.retry(session.open, session.open.messages.at(-1));
-    await chats();
-    assert.deepEqual([again.to, again.state], ['benny@x', 'sent']);
-  });
-}
-
-test('a failing or hanging archive does not stop messages', async () => {
-  for (const page of [() => Promise.reject(new Error('failed')), () => new Promise(() => {})]) {
-    const { chats, session, talks } = await setUp();
-    session.archive.page = page;
-    const m = talks.say(session.open, { text: 'urgent' });
-    await chats();
-    assert.equal(m.state, 'sent');
+    event(from, to);
+    assert.deepEqual([await chats(), session.open.jid, session.open.draft], [{ [to]: 'hello,secret,mine' }, to, 'for Ben']);
   }
 });
 
-test('a stored draft follows a rename that happened while the page was closed', async () => {
-  const { rows, rename, chats, session } = await setUp();
+test('a missed rename is found, although the oldest message has expired and the first check fails', async () => {
+  const { server, rows, rename, chats, session } = await setUp(), { page } = session.archive;
+  server.disconnect();
   rename({ 'ben@x': 'benny@x' });
-  rows.push({ sid: '9', jid: 'ben@x', inner: '<body>new here</body>' });
+  rows.shift();
+  session.archive.page = () => Promise.reject(new Error('failed'));
+  server.connect();
+  session.archive.page = page;
+  assert.deepEqual(await chats(), { 'benny@x': 'secret' });
+});
+
+test('drafts follow two users who swapped JIDs while the page was closed', async () => {
+  const { post, rename, chats, session, talks: closed } = await setUp();
+  post('eve@x', 'from Eve');
+  closed.draft(closed.get('eve@x'), 'for Eve');
+  rename({ 'ben@x': 'eve@x', 'eve@x': 'ben@x' });
   const talks = new Conversations(session);
-  talks.renames.restore();
-  session.open = talks.get('ben@x');
-  assert.equal(talks.renames.reference(session.open), '2');
   talks.resume();
   await chats();
-  assert.deepEqual([talks.get('ben@x').draft, talks.get('benny@x').draft], ['', 'for Ben']);
+  assert.deepEqual([talks.get('ben@x').draft, talks.get('eve@x').draft], ['for Eve', 'for Ben']);
+});
+
+test('messages are sent without an archive query, including stored ones that have the field after', async () => {
+  const { server, chats, session, talks } = await setUp();
+  session.archive.page = () => new Promise(() => {});
+  talks.restore([{ id: 'old', to: 'ben@x', text: "<message type='chat' to='ben@x' id='old'><body>stored</body></message>", after: '2' }]);
+  const { id } = talks.say(session.open, { text: 'new' });
+  await chats();
+  assert.deepEqual([server.archive.map((row) => row.id), talks.waiting], [['old', id], []]);
 });

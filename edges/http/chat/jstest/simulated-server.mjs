@@ -40,10 +40,7 @@ export class Server {
         invitations: new Map(), listedInvitations: nothing, at: nothing, has: () => false, joined: () => true, nick: () => 'me',
         isMe: (_, m) => m.from.endsWith('/me'), mentions: (_, text) => text.includes('@me'),
       },
-      stream: {
-        online: true, get: () => this.#request(nothing),
-        send: (text, attempt) => this.session.stream.online && this.up.push(() => this.#receive(text, attempt)) > 0,
-      },
+      stream: { online: true, send: (text, attempt) => this.session.stream.online && this.up.push(() => this.#receive(text, attempt)) > 0 },
       archive: { page: (query) => this.#request(() => this.#page(query)) },
       inbox: { list: () => this.#request(() => (listed ? this.#list() : room ? [] : refuse('service-unavailable'))) },
       publish: (_, __, marker) => this.#request(() => this.mark(/ id='(.*?)'/.exec(marker)[1])),

@@ -454,6 +454,7 @@ const acts = {
   'dismiss-unread': () => { ui.session.open.backlog = undefined; $('.stream').focus(); render(); },
   latest: () => { messageList.toEnd(); $('.stream').focus(); },
   cancel: () => composer.cancel(),
+  'discard-draft': () => { ui.session.talks.draft(ui.session.open, ''); composer.turn(); $('.stream').focus(); render(); },
   mention: (el) => composer.mention(el.dataset.nick),
   emojis: () => composer.emojis(),
   meeting: async () => {

@@ -6,7 +6,7 @@ import { JingleChannel, acknowledge } from './jingle-channel.js';
 import { readContents } from './jingle-sdp.js';
 import { unacceptable } from './jingle-session.js';
 import { bare, resource, stamp } from './message.js';
-import { isExternal } from './names.js';
+import { isAlias, isExternal } from './names.js';
 import { tr } from './texts.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
@@ -33,7 +33,7 @@ export class Calls {
   get active() { return this.latest?.ended ? undefined : this.latest; }
 
   /** @param {string} jid */
-  canCall(jid) { return this.enabled && this.#isUser(jid) && !this.session.blocking.entry(jid); }
+  canCall(jid) { return this.enabled && this.#isUser(jid) && !isAlias(jid) && !this.session.blocking.entry(jid); }
 
   /** Reads the administrator's switches. The server enforces them. */
   async loadPolicy() {

@@ -3,7 +3,7 @@
 import { $, briefly, face, fill, h, icon, part, put } from './dom.js';
 import { notificationLevel } from './notification-level.js';
 import { isOwner, mayManage } from './owner.js';
-import { compareNames } from './names.js';
+import { compareNames, isAlias } from './names.js';
 import { VisibleRows } from './visible-rows.js';
 import { states } from './people.js';
 import { link, person } from './list.js';
@@ -51,7 +51,7 @@ function somebody(s, jid, name) {
       (card.mails ?? []).map((m) => h('li', null, h('a', { href: `mailto:${m}` }, icon('mail'), h('span.clip', null, m)))),
       !card.mails?.includes(jid) && h('li', null, h('span', null, icon('tally'), h('span.clip', null, jid))))),
     files(s),
-    h('section', null, entry && h('button.button', { 'data-do': 'edit-contact', 'data-jid': jid }, icon('pen'), tr`Edit name and groups`), entry && entry.subscription !== 'none' || entry?.ask
+    !isAlias(jid) && h('section', null, entry && h('button.button', { 'data-do': 'edit-contact', 'data-jid': jid }, icon('pen'), tr`Edit name and groups`), entry && entry.subscription !== 'none' || entry?.ask
       ? h('button.button', { 'data-do': 'unfriend', 'data-jid': jid }, tr`Remove from contacts`)
       : h('button.button', { 'data-do': 'add', 'data-jid': jid }, icon('plus'), tr`Add to contacts`), !entry && h('p.note', null, tr`Once ${name} accepts, you see each other’s presence.`),
       s.blocking.supported && (blocked ? h('button.button', { 'data-do': 'unblock', 'data-jid': blocked }, tr`Unblock`) : h('button.button', { 'data-do': 'block', 'data-jid': jid }, icon('dnd'), tr`Block`))),

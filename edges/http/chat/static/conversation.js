@@ -87,12 +87,9 @@ export class Conversation {
     this.history = new History(this.timeline, query, loaded);
   }
 
-  /**
-   * Discards the messages that the archive has, so that they are loaded again.
-   * @param {number} archived the index up to which that includes sent messages without an archive ID
-   */
-  unload(archived) {
-    const unarchived = this.messages.filter((m, i) => !m.sid && (!m.mine || unsent(m) || i > archived));
+  /** Discards the messages that the archive has, so that they are loaded again. */
+  unload() {
+    const unarchived = this.messages.filter((m) => !m.sid && (!m.mine || unsent(m)));
     this.timeline = new Timeline();
     this.history = new History(this.timeline, this.history.query, this.history.changed);
     this.fresh = this.found = this.backlog = this.since = undefined;

@@ -6,7 +6,6 @@ import { backlogOf } from './first-unread.js';
 import { archiveID, bare, read, stamp, write } from './message.js';
 import { Outbox } from './outbox.js';
 import { ReadMarkers } from './read-markers.js';
-import { RecipientCheck } from './recipient-check.js';
 import { RenamedChats } from './renamed-chats.js';
 import { tr } from './texts.js';
 import { hasContent } from './timeline.js';
@@ -39,10 +38,7 @@ export class Conversations {
     this.sync = new ConversationSync(this);
     /** @type {RenamedChats} */
     this.renames = new RenamedChats(this);
-    /** @type {RecipientCheck} */
-    this.recipients = new RecipientCheck(this, (item, jid) => this.#recipientRenamed(item, jid));
-    /** @type {Outbox} */
-    this.outbox = new Outbox(session, (item) => this.ready && (isGroupchat(item.text) ? session.rooms.joined(item.to) : this.recipients.passed(item)));
+    this.outbox = new Outbox(session, ({ to, text }) => this.ready && (!isGroupchat(text) || session.rooms.joined(to)));
   }
 
   get waiting() { return this.outbox.items; }
@@ -112,7 +108,6 @@ export class Conversations {
     if (talk.room && !group) m.sid = undefined; // it is in the user's archive, not the room's
     const isNew = talk.timeline.add(m) && hasContent(m) && (!changes || talk.find(m.key) === m); // a correction without an original is a message
     if (isNew) talk.arrived(m);
-    if (isNew || changes) this.renames.received(talk, m);
     if (m.mine && m.displayed) talk.displayed = m.displayed;
     this.#reflected(talk, m);
     this.count(talk);
@@ -154,7 +149,6 @@ export class Conversations {
 
   /** Records that the connection is lost. Even a resumed session may have missed carbon copies. */
   interrupt() {
-    this.recipients.interrupt();
     this.#paused = new WeakSet();
     for (const talk of this.all.values()) talk.history.interrupt();
   }
@@ -162,7 +156,7 @@ export class Conversations {
   /** Catches up after a login or a resumption. */
   async resume() {
     this.markers.resend();
-    if (this.sync.loaded || [...this.all.values()].some((t) => t.draft)) this.renames.schedule();
+    this.renames.check();
     for (const talk of this.all.values()) this.#load(talk);
     await this.sync.refresh();
   }
@@ -301,9 +295,9 @@ export class Conversations {
    * @param {Conversation} talk
    * @param {object} what see write() in message.js
    */
-  say(talk, what, after = this.renames.reference(talk)) {
+  say(talk, what) {
     const id = crypto.randomUUID();
-    return this.send(talk, id, String(write(id, talk.jid, talk.room, what)), after);
+    return this.send(talk, id, String(write(id, talk.jid, talk.room, what)));
   }
 
   /**
@@ -314,21 +308,19 @@ export class Conversations {
   retry(talk, m) {
     const id = crypto.randomUUID();
     this.drop(talk, m);
-    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id), m.after)
-      : this.say(talk, m.file ? { file: m.file } : { text: m.text }, m.after);
+    return m.sent && !m.edited ? this.send(talk, id, m.sent.replaceAll(m.id, id)) : this.say(talk, m.file ? { file: m.file } : { text: m.text });
   }
 
   /**
    * @param {Conversation} talk
    * @param {string} id
    * @param {string} stanza
-   * @param {string} [after] see Stored
    */
-  send(talk, id, stanza, after) {
-    const m = { ...this.#own(talk, stanza), after };
+  send(talk, id, stanza) {
+    const m = this.#own(talk, stanza);
     this.show(talk, m);
     if (new Blob([stanza]).size > this.session.stream.limit) this.#fail(talk, m, tr`the message is too long. Send it in parts.`);
-    else this.outbox.add({ id, to: talk.jid, text: stanza, after });
+    else this.outbox.add({ id, to: talk.jid, text: stanza });
     this.outbox.flush();
     return m;
   }
@@ -351,7 +343,7 @@ export class Conversations {
   restore(items) {
     for (const item of items) {
       const talk = this.get(item.to, isGroupchat(item.text));
-      talk.timeline.add({ ...this.#own(talk, item.text), after: item.after });
+      talk.timeline.add(this.#own(talk, item.text));
       this.outbox.add(item).repeat = true;
     }
     this.outbox.flush();
@@ -363,7 +355,7 @@ export class Conversations {
     const talk = item && this.all.get(item.to);
     if (!talk) return;
     const misplaced = item.repeat || (!talk.room && talk.unread > 0); // only the archive knows which messages precede it
-    const reload = misplaced || (!talk.room && !talk.messages.some((m) => m.sid)); // RecipientCheck needs an archive ID
+    const reload = misplaced || (!talk.room && !talk.messages.some((m) => m.sid)); // RenamedChats.check needs an archive ID
     if (reload) talk.history.interrupt();
     this.#sent(talk, item.id);
     this.#load(talk, reload);
@@ -404,28 +396,12 @@ export class Conversations {
     const talk = this.all.get(jid);
     const m = talk?.timeline.own(id);
     if (!talk || !m || (talk.room && m.sid)) return;
-    this.renames.schedule();
     const error = child(el, 'error');
     if (error?.getAttribute('type') === 'wait' && m.sent) {
       talk.timeline.setState(m, 'waiting');
-      this.outbox.defer({ id, to: jid, text: m.sent, after: m.after }, m.time);
+      this.outbox.defer({ id, to: jid, text: m.sent }, m.time);
     } else this.#fail(talk, m, textOf(error, 'text', ns.stanzas) || tr`the message could not be delivered to ${this.session.name(jid)}.`);
     this.count(talk);
-  }
-
-  /**
-   * Moves an unsent message to its recipient's new JID. The user decides, and may have meant the old JID's next holder.
-   * @param {Stored} item
-   * @param {string} jid
-   */
-  #recipientRenamed({ id, to, text, after }, jid) {
-    const from = this.get(to), talk = this.get(jid), old = from.timeline.own(id), problem = tr`${to} was renamed to ${jid}.`;
-    const m = { ...this.#own(talk, text.replace(/ to='.*?'/, () => String(xml` to='${jid}'`))), after };
-    if (old) this.drop(from, old);
-    this.show(talk, m);
-    this.#fail(talk, m, problem);
-    if (m.state === 'failed') this.session.on.rejected(tr`Not sent: ${problem}`);
-    this.renames.schedule([], [0]);
   }
 
   /**

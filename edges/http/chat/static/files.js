@@ -62,7 +62,6 @@ export class Uploads {
     const m = { id: crypto.randomUUID(), from: this.session.me, mine: true, time: Date.now(), state: 'sending', talk, blob: file, about, text: about?.text, file: { name: file.name, kind: file.type || 'application/octet-stream', size: file.size, sent: 0 } };
     if (visible.test(file.type)) m.file.preview = URL.createObjectURL(file);
     m.measured = this.#measure(m);
-    m.after = this.session.talks.renames.reference(talk);
     this.session.talks.show(talk, m);
     this.send(m);
   }
@@ -89,8 +88,8 @@ export class Uploads {
         if (!this.all.delete(m)) break; // it was stopped
         const { sent, preview, ...file } = m.file;
         this.#forget(m);
-        this.session.talks.say(m.talk, { file: { ...file, url } }, m.after);
-        if (m.about) this.session.talks.say(m.talk, m.about, m.after);
+        this.session.talks.say(m.talk, { file: { ...file, url } });
+        if (m.about) this.session.talks.say(m.talk, m.about);
       } catch (error) {
         if (error.passing || ['offline', 'timeout'].includes(error.condition)) { await new Promise((r) => { setTimeout(r, retryTime); }); continue; }
         if (this.all.delete(m)) Object.assign(m, { state: 'failed', problem: error.message });

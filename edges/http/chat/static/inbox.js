@@ -14,7 +14,6 @@ import { child, children, ns, textOf, xml } from './xml.js';
  */
 
 const nsInbox = 'urn:xmpp:inbox:1';
-const nsDetails = 'urn:muster:inbox:0';
 const recent = 100; // conversations that are listed even if they are read
 
 /** @type {(el: Element | null, name: string) => string} */
@@ -36,7 +35,7 @@ export class Inbox {
   took(el) {
     const entry = child(el, 'entry', nsInbox);
     if (!entry || (el.getAttribute('from') ?? this.session.me) !== this.session.me) return false;
-    const details = child(entry, 'details', nsDetails);
+    const details = child(entry, 'details', ns.inboxDetails);
     this.#queries.get(attribute(details, 'queryid'))?.push({
       jid: attribute(entry, 'jid'),
       room: attribute(details, 'type') === 'groupchat',
@@ -45,7 +44,7 @@ export class Inbox {
         mentioned: Number(attribute(details, 'mentions')) > 0, more: attribute(details, 'more') === 'true',
       },
       last: forwardedResult(child(el, 'result', ns.mam)),
-      invitations: children(entry, 'invitation', nsDetails).map((i) => ({
+      invitations: children(entry, 'invitation', ns.inboxDetails).map((i) => ({
         room: attribute(i, 'room'), by: attribute(i, 'from').split('/')[0], sid: attribute(i, 'id'),
         reason: attribute(i, 'reason'), password: attribute(i, 'password') || undefined,
       })),
@@ -55,8 +54,8 @@ export class Inbox {
 
   /** Call it before room messages are loaded, since their mentions depend on it. */
   async loadFormerJIDs() {
-    const answer = await this.session.stream.get(xml`<former-jids xmlns='${nsDetails}'/>`);
-    this.formerJIDs = children(child(answer, 'former-jids', nsDetails), 'item')
+    const answer = await this.session.stream.get(xml`<former-jids xmlns='${ns.inboxDetails}'/>`);
+    this.formerJIDs = children(child(answer, 'former-jids', ns.inboxDetails), 'item')
       .map((el) => ({ jid: attribute(el, 'jid'), until: Date.parse(attribute(el, 'until')) }));
   }
 

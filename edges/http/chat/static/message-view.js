@@ -5,6 +5,7 @@ import { emojiKey } from './emoji-picker.js';
 import { about, near, visible } from './files.js';
 import { summary } from './list.js';
 import { mentionPattern, ownIdentity } from './mentions.js';
+import { isAlias } from './names.js';
 import { mayModerate, permitted } from './owner.js';
 import { styledText } from './styled-text.js';
 import { tr } from './texts.js';
@@ -54,7 +55,7 @@ export const reactionsOf = (s, talk, m) => {
 
 /** @type {(s: any, talk: any, m: Message) => string[][]} What the user may do with a message: action, label and icon. */
 export const actionsOf = (s, talk, m) => {
-  if (m.gone || m.call || m.state === 'failed' || m.state === 'sending') return [];
+  if (m.gone || m.call || m.state === 'failed' || m.state === 'sending' || isAlias(talk.jid)) return [];
   const room = m.sid && s.rooms.at(talk.jid);
   return [
     ['reply', tr`Reply`, 'reply'],

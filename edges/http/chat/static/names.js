@@ -1,4 +1,4 @@
-// Names of users: the mark for external ones, sorting and matching.
+// Names of users: the mark for external ones, aliases of deleted ones, sorting and matching.
 
 import { tr } from './texts.js';
 
@@ -22,6 +22,9 @@ export const domainOf = (jid) => jid.split('/')[0].split('@').at(-1) ?? '';
 /** Whether a user is outside the IM domains of this cluster and its peers. @type {(jid: string) => boolean} */
 export const isExternal = (jid) => !internal.has(domainOf(jid));
 
+/** Whether a JID stands for a deleted user, such as aberg#deleted-7f3a09c1@example.com. @type {(jid: string) => boolean} */
+export const isAlias = (jid) => /^[^@/]+#deleted-[0-9a-f]{8}@[^/]+$/.test(jid) && !isExternal(jid);
+
 /** Whether a room's service is under none of those domains. @type {(jid: string) => boolean} */
 export const isExternalRoom = (jid) => !domainOf(jid).split('.').some((_, i, labels) => internal.has(labels.slice(i).join('.')));
 
@@ -39,5 +42,5 @@ export function markExternal(name, jid) {
 /** The first name, with its mark. @type {(name: string) => string} */
 export const shortName = (name) => name.split(' ', name.startsWith('[') ? 2 : 1).join(' ');
 
-/** A name without its mark and domain, for initials. @type {(name: string) => string} */
-export const unmarked = (name) => name.replace(/^\[[^\]]+\] (.*?)(?: \(\S+\))?$/s, '$1');
+/** A name without its marks and domain, for initials. @type {(name: string) => string} */
+export const unmarked = (name) => name.replace(/^\[[^\]]+\] (.*?)(?: \(\S+\))?$/s, '$1').replace(tr`${''} (deleted)`, '');

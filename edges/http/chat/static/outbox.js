@@ -1,9 +1,6 @@
 // Stanzas that the server has not acknowledged. They survive a reload, and the server recognizes a repeat by its origin-id.
 
-/**
- * @typedef {{id: string, to: string, text: string, after?: string}} Stored The format in the browser's storage.
- * text is the stanza. after is the archive ID of an earlier message with the same recipient.
- */
+/** @typedef {{id: string, to: string, text: string}} Stored The format in the browser's storage. text is the stanza. */
 /**
  * @typedef {Stored & {since: number, attempt?: string, deferred?: boolean, repeat?: boolean}} Item
  * attempt names the transmission that is under way. repeat: the server may have it from an earlier one.
@@ -60,9 +57,8 @@ export class Outbox {
   flush() {
     const blocked = new Set();
     for (const item of this.items) {
-      if (item.attempt) continue;
       if (item.deferred || !this.sendable(item)) blocked.add(item.to);
-      if (blocked.has(item.to)) continue;
+      if (item.attempt || blocked.has(item.to)) continue;
       const attempt = String(++this.#attempts);
       if (this.session.stream.send(item.text, attempt)) item.attempt = attempt;
     }
@@ -81,6 +77,6 @@ export class Outbox {
   /** @param {Item[]} items */
   #save(items) {
     this.items = items;
-    this.session.store.set(`waiting.${this.session.place}`, items.length ? items.map(({ id, to, text, after }) => ({ id, to, text, after })) : undefined);
+    this.session.store.set(`waiting.${this.session.place}`, items.length ? items.map(({ id, to, text }) => ({ id, to, text })) : undefined);
   }
 }

@@ -1,7 +1,7 @@
 // People: who is in the contact list, how they can be reached, what their card says.
 
 import { bare, local, resource } from './message.js';
-import { compareNames, isExternal, isExternalRoom, markExternal } from './names.js';
+import { compareNames, isAlias, isExternal, isExternalRoom, markExternal } from './names.js';
 import { idleNamespace } from './status.js';
 import { TemporaryPresence } from './temporary-presence.js';
 import { tr } from './texts.js';
@@ -84,10 +84,7 @@ export class People {
 
   /** A change of the contact list that the server tells. */
   pushed(query) {
-    for (const item of children(query, 'item')) {
-      this.#entry(item);
-      if (this.session.talks.all.has(item.getAttribute('jid'))) this.session.talks.renames.schedule();
-    }
+    for (const item of children(query, 'item')) this.#entry(item);
     this.changed();
   }
 
@@ -138,6 +135,7 @@ export class People {
   /** A user's name, marked if the user is external. A JID with a resource is a room's occupant. */
   name(jid) {
     if (resource(jid)) return this.occupantName(jid);
+    if (isAlias(jid)) return tr`${local(jid).slice(0, local(jid).lastIndexOf('#'))} (deleted)`;
     const external = isExternal(jid) && (!this.session.rooms.has(jid) || isExternalRoom(jid));
     return external && jid !== this.session.me ? markExternal(this.#plainName(jid), jid) : this.#plainName(jid);
   }
@@ -165,7 +163,7 @@ export class People {
 
   /** Looks up how somebody is called who is no contact: strangers' cards are closed, the search is not. */
   async learn(jid) {
-    if (!this.session.stream?.online || this.names.has(jid) || this.roster.get(jid)?.name || !jid.endsWith(`@${this.session.domain}`)) return;
+    if (!this.session.stream?.online || this.names.has(jid) || isAlias(jid) || this.roster.get(jid)?.name || !jid.endsWith(`@${this.session.domain}`)) return;
     this.names.set(jid, '');
     for (const word of local(jid).split(/[^\p{L}\p{N}]+/u).filter((w) => w.length > 1).reverse()) {
       const found = (await this.#search(xml`<nick>${word}*</nick>`)).find((p) => p.jid === jid) ?? (await this.#search(xml`<last>${word}</last>`)).find((p) => p.jid === jid);

@@ -1,5 +1,6 @@
 // Synchronizes how far each conversation is read with the user's other devices (XEP-0490) and with the sender (XEP-0333).
 
+import { isAlias } from './names.js';
 import { ns, xml } from './xml.js';
 
 /** @import { Conversation } from './conversation.js' */
@@ -54,7 +55,7 @@ export class ReadMarkers {
     for (const talk of this.#due) {
       const last = talk.find(talk.seen);
       const marker = markerOf(talk.room ? talk.jid : session.me, talk.seen);
-      if (!talk.room && last?.markable && last.id && session.settings.receipts) {
+      if (!talk.room && !isAlias(talk.jid) && last?.markable && last.id && session.settings.receipts) {
         const displayed = xml`<displayed xmlns='${ns.markers}' id='${last.id}'/>`;
         session.stream.send(xml`<message type='chat' to='${talk.jid}'>${displayed}${marker}<store xmlns='${ns.hints}'/></message>`);
       } else session.publish(ns.displayed, talk.jid, marker).catch(() => {}); // it stays unconfirmed

@@ -1,26 +1,17 @@
-// Follows a chat partner's rename. The server moves the archived messages to the new JID without notifying clients,
-// but they keep their archive IDs, so the page asks which JID its loaded messages have now.
+// Moves a chat and its draft when the server has rewritten the partner's JID in the archive: after a rename,
+// or to an alias when a deleted user's JID is reused.
 
 import { unsupported } from './conversation-sync.js';
 import { unsent } from './timeline.js';
+import { child, ns } from './xml.js';
 
 /** @import { Conversation } from './conversation.js' */
 /** @import { Conversations } from './conversations.js' */
-/** @import { Message } from './timeline.js' */
 
-const delays = [1000, 15_000]; // ms before each check; the server may still be moving the archive at the first
+const retryDelay = 15_000; // ms after a failed check
 const maxIDs = 50; // per query
 
 export class RenamedChats {
-  /** @type {Map<number, Map<Conversation, string>>} for each scheduled check, the archive IDs of new senders' first messages */
-  #scheduled = new Map();
-  /** @type {WeakMap<Conversation, string>} the account tag of each chat's latest live message */
-  #senders = new WeakMap();
-  /** @type {Set<string | undefined>} archive IDs that have expired */
-  #missing = new Set();
-  /** @type {WeakMap<Conversation, Message | undefined>} the newest message when a draft began, which identifies its recipient */
-  #answered = new WeakMap();
-
   /** @param {Conversations} talks */
   constructor(talks) {
     this.talks = talks;
@@ -28,142 +19,83 @@ export class RenamedChats {
   }
 
   /**
-   * Takes a live message, correction or retraction. The first from an account may continue a chat under another JID.
-   * @param {Conversation} talk
-   * @param {Message} m
+   * @param {Element} el
+   * @returns {boolean} whether the stanza is the server's rename event
    */
-  received(talk, m) {
-    const tag = m.occupant ?? '';
-    if (!isChat(talk) || m.mine || !m.sid || this.#senders.get(talk) === tag) return;
-    this.#senders.set(talk, tag);
-    this.schedule(tag || !talk.summary?.id ? [[talk, m.sid]] : []);
+  took(el) {
+    const event = child(el, 'renamed', ns.inboxDetails), from = event?.getAttribute('from'), to = event?.getAttribute('to');
+    if (!from || !to || el.getAttribute('from') !== this.session.domain || el.getAttribute('type') !== 'headline') return false;
+    this.#apply([{ from: this.talks.get(from), to: this.talks.get(to), follow: true }]);
+    return true;
   }
 
   /**
-   * Call this when a chat's draft has changed or its history has loaded.
-   * @param {Conversation} talk
+   * Stores the archive ID of the newest message when a draft begins, which identifies the draft's recipient.
+   * @param {Conversation} talk one whose draft has changed or whose history has loaded
    */
   drafted(talk) {
-    if (!talk.draft) this.#answered.delete(talk);
-    else if (this.#answered.get(talk)) return;
-    else this.#answered.set(talk, talk.messages.findLast((m) => this.#locatable(m)));
-    this.session.store.set(this.#storePrefix + talk.jid, talk.draft ? this.reference(talk) : undefined);
-  }
-
-  /** Reads which accounts the stored drafts were written for. */
-  restore() {
-    const { store } = this.session;
-    for (const key of [...store.keys()].filter((k) => k.startsWith(this.#storePrefix) && store.get(k))) {
-      this.#answered.set(this.talks.get(key.slice(this.#storePrefix.length)), /** @type {Message} */ ({ sid: store.get(key) }));
-    }
+    const { store } = this.session, key = this.#storePrefix + talk.jid;
+    store.set(key, talk.draft && isChat(talk) ? store.get(key) ?? talk.messages.findLast((m) => m.sid)?.sid : undefined);
   }
 
   get #storePrefix() { return `draft-after.${this.session.place}.`; }
 
-  /**
-   * Returns the archive ID of a message with the account that the user is writing to.
-   * @param {Conversation} talk
-   */
-  reference(talk) { return isChat(talk) ? this.#ends(talk).findLast((m) => m.sid)?.sid : undefined; }
-
-  /** @param {Iterable<[Conversation, string]>} started chats that may have a history which the conversation list lacks */
-  schedule(started = [], after = delays) {
-    for (const delay of after) {
-      if (!this.#scheduled.has(delay)) setTimeout(() => this.#run(delay), delay);
-      this.#scheduled.set(delay, new Map([...started, ...this.#scheduled.get(delay) ?? []]));
-    }
-  }
-
-  /** @param {number} delay */
-  async #run(delay) {
-    const started = this.#scheduled.get(delay) ?? new Map();
-    this.#scheduled.delete(delay);
+  /** Finds the renames whose events the page has missed. Archive IDs do not change, so it asks which JID they have now. */
+  async check() {
+    const { talks, session: { store, stream } } = this, prefix = this.#storePrefix;
+    for (const key of store.keys()) if (key.startsWith(prefix) && store.get(key)) talks.get(key.slice(prefix.length));
+    const chats = [...talks.all.values()].filter(isChat).map((talk) => {
+      const archived = talk.messages.filter((m) => m.sid); // the newest may be from the JID's next holder
+      return { talk, timeline: talk.timeline, ids: [archived[0]?.sid, archived.at(-1)?.sid, store.get(prefix + talk.jid)].filter(Boolean) };
+    });
+    /** @type {Map<string, string | undefined>} */
+    const found = new Map(), pending = [...new Set(chats.flatMap((chat) => chat.ids))];
     try {
-      await this.#check(started);
+      while (pending.length) await this.#locate(pending.splice(0, maxIDs), found);
     } catch (error) {
       if (error instanceof TypeError) reportError(error);
-      else if (this.session.stream.online && !unsupported(error)) this.schedule(started, delays.slice(-1));
+      else if (stream.online && !unsupported(error)) setTimeout(() => this.check(), retryDelay);
+      return;
     }
-  }
-
-  /** @param {Map<Conversation, string>} started */
-  async #check(started) {
-    /** @type {Map<string | undefined, string>} the present JID by archive ID, and for the user's own messages also by ID */
-    const found = new Map();
-    for (const [talk, before] of started) await this.#read({ person: talk.jid, before, max: 5 }, found);
-    if (found.size) this.talks.sync.schedule();
-    const chats = [...this.talks.all.values()].filter(isChat).map((talk) => ({ talk, timeline: talk.timeline, ends: this.#ends(talk) }));
-    const ids = [...new Set(chats.flatMap(({ ends }) => ends.flatMap((m) => m.sid ?? [])))];
-    while (ids.length) await this.#locate(ids.splice(0, maxIDs), found);
-    const moved = () => chats.filter((chat) => chat.timeline === chat.talk.timeline).flatMap(({ talk, ends }) => {
-      const jids = ends.flatMap((m) => found.get(m.sid ?? m.id) ?? []);
-      return [...new Set(jids)].filter((jid) => jid !== talk.jid).map((jid) => ({ from: talk, to: this.talks.get(jid), follow: jid === jids.at(-1) }));
+    const moves = chats.filter(({ talk, timeline }) => talk.timeline === timeline).flatMap(({ talk, ids }) => { // else it has moved meanwhile
+      const jids = ids.flatMap((id) => found.get(id) ?? []);
+      return [...new Set(jids)].filter((jid) => jid !== talk.jid).map((jid) => ({ from: talk, to: talks.get(jid), follow: jid === jids.at(-1) }));
     });
-    // The page has no archive IDs for the messages that it has sent.
-    for (const talk of new Set(moved().flatMap(({ from, to }) => [from, to]))) await this.#read({ person: talk.jid, before: '', max: maxIDs }, found);
-    if (moved().length) this.#apply(moved(), found);
-  }
-
-  /** @param {Message} m */
-  #locatable(m) { return m.sid ? !this.#missing.has(m.sid) : !!m.mine && !unsent(m); }
-
-  /**
-   * Returns a chat's oldest and newest messages, or for a draft those of its time. Later ones may be the next holder's.
-   * @param {Conversation} talk
-   */
-  #ends(talk) {
-    const answered = this.#answered.get(talk), end = answered && talk.messages.indexOf(answered) + 1;
-    if (!end && answered?.sid && this.#locatable(answered)) return [answered]; // the draft is older than the page
-    const all = talk.messages.slice(0, end || undefined).filter((m) => this.#locatable(m)), archived = all.filter((m) => m.sid);
-    return [...archived.slice(0, 1), ...archived.slice(-1), ...all.slice(-1)];
+    if (moves.length) this.#apply(moves);
   }
 
   /**
+   * One expired ID fails the whole query, which is then split.
    * @param {string[]} ids
-   * @param {Map<string | undefined, string>} found
+   * @param {Map<string, string | undefined>} found receives the present JID of each
    */
   async #locate(ids, found) {
-    if (await this.#read({ ids, max: maxIDs }, found)) return;
-    if (ids.length === 1) this.#missing.add(ids[0]);
-    else for (const half of [ids.slice(0, ids.length / 2), ids.slice(ids.length / 2)]) await this.#locate(half, found);
-  }
-
-  /**
-   * @param {object} query
-   * @param {Map<string | undefined, string>} found
-   * @returns {Promise<boolean>} false if the archive lacks one of the query's IDs
-   */
-  async #read(query, found) {
-    const page = await this.session.archive.page(query).catch((/** @type {{condition?: string}} */ error) => {
-      if (error.condition !== 'item-not-found') throw error;
-    });
-    for (const result of page?.results ?? []) {
-      const { jid, m } = this.talks.parse(result.el, result) ?? {};
-      if (jid && m) for (const id of m.mine ? [m.sid, m.id] : [m.sid]) found.set(id, jid);
+    try {
+      const { results } = await this.session.archive.page({ ids, max: maxIDs });
+      for (const result of results) found.set(result.sid, this.talks.parse(result.el, result)?.jid);
+    } catch (error) {
+      if (/** @type {{condition?: string}} */ (error).condition !== 'item-not-found') throw error;
+      if (ids.length > 1) for (const half of [ids.slice(0, ids.length / 2), ids.slice(ids.length / 2)]) await this.#locate(half, found);
     }
-    return !!page;
   }
 
   /**
    * Reloads the chats, all at once, because two users may have swapped JIDs.
    * @param {{from: Conversation, to: Conversation, follow: boolean}[]} moves follow: the user is writing to the renamed account
-   * @param {Map<string | undefined, string>} found
    */
-  #apply(moves, found) {
+  #apply(moves) {
     const { talks, session } = this;
     const followed = moves.filter(({ from, follow }) => follow && (from.draft || !from.messages.some(unsent))) // else a bounce stays in view
       .map((move) => ({ ...move, draft: move.from.draft }));
     for (const talk of new Set(moves.flatMap(({ from, to }) => [from, to]))) {
-      this.#senders.delete(talk);
       session.people.relearn(talk.jid);
-      this.#answered.delete(talk);
-      talk.unload(talk.messages.findLastIndex((m) => m.sid || (m.mine && found.has(m.id))));
+      talk.unload();
       talk.history.catchUp();
     }
     for (const { from } of followed) talks.draft(from, '');
     for (const { to, draft } of followed) talks.draft(to, [to.draft, draft].filter(Boolean).join('\n'));
     session.on.renamed(new Map(followed.map(({ from, to }) => [from, to])));
-    talks.sync.refresh();
+    talks.sync.schedule();
   }
 }
 

@@ -80,7 +80,6 @@ export class Session {
 
   /** What waited when this tab or another one was closed. */
   #takeUp() {
-    this.talks.renames.restore();
     for (const key of this.store.keys().filter((k) => k.startsWith('waiting.'))) {
       const n = Number(key.slice(8));
       const take = () => {
@@ -209,7 +208,7 @@ export class Session {
     this.people.noteOccupant(el);
     if (el.localName === 'presence') { if (!this.rooms.presence(el)) this.people.presence(el); return; }
     if (el.localName === 'iq') { this.#answer(el); return; }
-    if (this.inbox.took(el) || this.archive.took(el)) return;
+    if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el)) return;
     const own = !from || bare(from) === this.me;
     const event = child(el, 'event', ns.event);
     this.people.temporary.take(from, child(event, 'items'));

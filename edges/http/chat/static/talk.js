@@ -4,7 +4,7 @@ import { $, clock, face, fill, h, icon, part, put, strokes } from './dom.js';
 import { callButtons } from './call-view.js';
 import { pinsButton } from './pin-list.js';
 import { link } from './list.js';
-import { shortName } from './names.js';
+import { isAlias, shortName } from './names.js';
 import { tongue, tr } from './texts.js';
 
 const longWait = 60_000; // after which people hear that the server takes no messages
@@ -34,8 +34,12 @@ export function showTalk(s) {
 }
 
 /** Why the user cannot write in a conversation, and the remedy. It replaces the composer. */
-function barrier(s, { jid, room: isRoom }) {
+function barrier(s, { jid, room: isRoom, draft }) {
   const button = (act, name, to = jid) => h('button.button.small', { 'data-do': act, 'data-jid': to }, name);
+  if (isAlias(jid)) {
+    return [h('span', null, tr`This user was deleted and cannot receive messages or calls.`),
+      !!draft && [h('span.draft', { tabindex: 0 }, h('em', null, tr`Draft: `), draft), button('discard-draft', tr`Discard draft`)]];
+  }
   const room = isRoom && s.rooms.at(jid);
   if (room?.problem) return [h('span', null, room.problem), !room.deleted && button('join', tr`Join again`), button('leave-now', tr`Remove from list`)];
   const entry = s.blocking.entry(jid);

@@ -1,6 +1,6 @@
 // The presence of displayed users who are not contacts. The server decides whose is visible.
 
-import { isExternal } from './names.js';
+import { isAlias, isExternal } from './names.js';
 import { child, ns, textOf, xml } from './xml.js';
 
 const node = 'http://webex.com/connect/temp-presence';
@@ -39,7 +39,8 @@ export class TemporaryPresence {
   #subscribe() {
     this.#scheduled = false;
     const { people, stream } = this.session;
-    const wanted = [...new Set(Object.values(this.#views).flat())].filter((jid) => !isExternal(jid) && !people.subscribed(jid)).slice(0, serverLimit).sort();
+    const wanted = [...new Set(Object.values(this.#views).flat())]
+      .filter((jid) => !isExternal(jid) && !isAlias(jid) && !people.subscribed(jid)).slice(0, serverLimit).sort();
     if (!stream.online || wanted.join() === this.#subscribed.join()) return;
     this.#subscribed = wanted;
     for (const jid of this.known.keys()) if (!wanted.includes(jid)) this.known.delete(jid);

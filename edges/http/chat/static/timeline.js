@@ -45,7 +45,6 @@ import { Ranges } from './ranges.js';
  * @property {number} [when] time of the receipt
  * @property {string} [problem] why it failed
  * @property {string} [sent] the stanza, if this page sent it
- * @property {string} [after] see Stored in outbox.js
  * @property {string} [replaces]
  * @property {string} [retracts]
  * @property {boolean} [moderated] the retraction comes from the room itself
@@ -57,7 +56,7 @@ import { Ranges } from './ranges.js';
 
 /** The fields that a correction does not replace. */
 const fixed = new Set(['key', 'id', 'origin', 'sid', 'from', 'to', 'type', 'occupant', 'time', 'mine', 'live', 'file', 'reply', 'markable', 'replaces', 'bot',
-  'state', 'when', 'problem', 'sent', 'after']);
+  'state', 'when', 'problem', 'sent']);
 
 /** @type {(m: Message) => Partial<Message>} */
 const contentOf = (m) => Object.fromEntries(Object.entries(m).filter(([name]) => !fixed.has(name)));
