@@ -24,7 +24,7 @@ func (d users) Account(j jid.JID) (sasl.Account, bool) {
 	if !ok {
 		return sasl.Account{}, false
 	}
-	a := sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Created: u.Created, Disabled: !u.Active(), Moving: u.Locked, Admin: u.Admin}
+	a := sasl.Account{User: j, SHA256: scram.Verifier(u.SHA256), SHA1: scram.Verifier(u.SHA1), TokenKeys: u.TokenKeys(), Incarnation: u.Incarnation(), Disabled: !u.Active(), Moving: u.Locked, Admin: u.Admin}
 	if !u.HasPassword() && u.Directory.ID != "" && d.followed != nil && d.followed(j.Domain) {
 		a.Followed, a.TokenKeys = true, u.DirectoryTokenKeys()
 	}

@@ -75,7 +75,7 @@ func TestSIPLockout(t *testing.T) {
 		t.Error("the lockout is not listed or cannot be lifted")
 	}
 
-	rig.Must(user.DeleteEntry(alice))
+	rig.Must(user.EraseEntry(alice))
 	s.Changes(rig.Changes)
 	for range pairAllowance.burst {
 		_ = try(office, errWrong)

@@ -45,6 +45,12 @@ type Module struct {
 	// UserRenamed moves a user's rows to the new JID. A module that sets UserDeleted must also set this hook, unless
 	// its rows are credentials, which a rename deletes.
 	UserRenamed RenameHook
+	// UserRetained runs before the deletion hooks if the account can be restored. It moves the user's rows to the
+	// account's alias, or sets them aside with user.Keep. UserRestored brings them back, after the account is written.
+	// UserDeleted runs for the alias after a restore or purge. Where one of the two is nil, UserRenamed runs.
+	UserRetained, UserRestored RenameHook
+	// MessagesSetAside runs when stored messages are to be renamed to or from an alias or a placeholder. It may be nil.
+	MessagesSetAside RenameHook
 	// UserDeparted runs instead of UserDeleted when a user moves to a peer cluster, so that other users' rows can still
 	// refer to the JID. If it is nil, UserDeleted runs.
 	UserDeparted func(tx *Tx, user string) error
@@ -52,7 +58,7 @@ type Module struct {
 	// stores no such JIDs.
 	ContactRenamed ContactHook
 	// ContactRenaming runs before the rights of a peer cluster's user move to a new JID. It may be nil.
-	ContactRenaming func(tx *Tx, from, to string) error
+	ContactRenaming RenameHook
 	// UserDeleting is called before any module's UserDeleted hook when a user is deleted. It is not called for a rename
 	// or a move to another cluster. It may be nil.
 	UserDeleting func(tx *Tx, user string) error
@@ -62,8 +68,10 @@ type Module struct {
 	// RightsShelved moves the rights that the module has granted to one JID to another JID. It is called when a new
 	// local account has the same JID as a peer cluster's user. The peer user's rights then move to a placeholder JID,
 	// so that the local account does not inherit them. It is called again to move them back when the local account is
-	// renamed or deleted.
+	// renamed or deleted. It also moves them to and from the alias of a peer's user whose deletion can be undone.
 	RightsShelved RenameHook
+	// PeerDirectory is set by the module that stores the peer clusters' users.
+	PeerDirectory PeerDirectory
 
 	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module
 	// that stores credentials or roles sets it, so that a restore does not revive them.

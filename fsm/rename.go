@@ -32,6 +32,17 @@ func AsForUsers(deleted func(tx *Tx, user string) error) DeletionHook {
 	return func(tx *Tx, user string, _ []string) error { return deleted(tx, user) }
 }
 
+// PeerDirectory is the stored copy of the peer clusters' directories.
+type PeerDirectory interface {
+	// Identity returns the identity of the peer's user whose rights are stored under a JID, or 0.
+	Identity(r Reader, name string) uint64
+	// Unlist removes a JID from one peer's directory, if it is listed there.
+	Unlist(tx *Tx, peerID, name string) error
+}
+
+// LeaveRows is a RenameHook that does nothing.
+func LeaveRows(*Tx, string, string) error { return nil }
+
 // KeepRows is a Module.UserDeparted hook that does nothing. Use it if a module's rows stay valid after the user moves
 // to a peer cluster.
 func KeepRows(*Tx, string) error { return nil }

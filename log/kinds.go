@@ -90,6 +90,8 @@ func Changes() []Change {
 		{7, "An email address that help desk sets, or that LDAP withdraws, is not a login name. The next LDAP synchronization updates each user with an address once."},
 		{7, "Messages to a renamed user's old JID bounce with <gone/>, and muster config apply refuses to pass rights to the JID's next holder."},
 		{7, "An imported account keeps its LDAP entry and suspension."},
+		{7, "Deleted users can be restored, once account.deleted_retention is set."},
+		{7, "When a deleted user's JID is reused, that user's messages in other users' archives move to an alias such as aberg#deleted-7f3a09c1@example.com."},
 	}
 }
 
@@ -266,6 +268,7 @@ const (
 	MessageTimeRepair Kind = 432
 	UserRevoke        Kind = 440
 	SSOBind           Kind = 441
+	UserRestore       Kind = 442
 )
 
 // KindInfo describes one kind of log entry.
@@ -450,6 +453,7 @@ var kinds = []KindInfo{
 	{MessageTimeRepair, "message.time-repair", "fsm/cluster", Message, 7, false, false},
 	{UserRevoke, "user.revoke", "fsm/user", Control, 7, false, false},
 	{SSOBind, "sso.bind", "feature/identity/sso/state", Control, 7, false, false},
+	{UserRestore, "user.restore", "fsm/user", Control, 7, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/router/frame"
 	"muster/router/session"
@@ -51,6 +52,7 @@ func (r *Router) canDefer(req *attachRequest) bool {
 
 // checkHome returns a Stale fault if the session may not attach to this actor now. That is so in these cases:
 //   - This node is not the user's home node.
+//   - This node's message log may still name an earlier account by the user's JID.
 //   - The client is connected to another node, and that node is down.
 //   - The client is connected to another node, and this node is isolated from the cluster.
 func (a *Actor) checkHome(req *attachRequest) error {
@@ -58,6 +60,8 @@ func (a *Actor) checkHome(req *attachRequest) error {
 	switch _, where := a.r.locate(a.user); {
 	case where != here || a.moved:
 		why = "this node is not the user's home node"
+	case a.r.Unsettled(a.user.String()):
+		why = user.UnsettledReason
 	case req.session != nil:
 		return nil
 	case a.ReadOnly():

@@ -43,8 +43,9 @@ type Transfer struct {
 	Time int64 // when the sending cluster accepted the stanza, in Unix nanoseconds; 0 turns off duplicate detection for the stanza
 	ID   uint64
 
-	Recipient Binding // of an outbound queued stanza
-	Checked   uint64  // of an inbound stanza: the control log index at which its accounts were checked; 0: unknown
+	Recipient     Binding // of an outbound queued stanza
+	DeletedSender string  // of an outbound queued stanza: the alias of its sender, if that account is deleted
+	Checked       uint64  // of an inbound stanza: the control log index at which its accounts were checked; 0: unknown
 }
 
 // Binding names the account that a peer cluster's JID had when this node looked it up.

@@ -61,7 +61,7 @@ type Account struct {
 	User         jid.JID // bare
 	SHA256, SHA1 scram.Verifier
 	TokenKeys    [2][]byte // what its tokens derive from
-	Created      time.Time // a later account of that name has another
+	Incarnation  uint64    // a later account of that name has another
 	Followed     bool      // an LDAP user whose entry is polled for revocations
 	Disabled     bool
 	Moving       bool // with Disabled: locked during a move between clusters

@@ -75,6 +75,8 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		newCarol                  = object{"body": []object{{"jid": carol, "password": testSecret}}}
 		noCarol, withCarol        = first("user.delete", ofCarol), first("user.create", newCarol)
 		freshCarol                = both(noCarol, withCarol)
+		ofDora                    = object{"user": "dora@x.test"}
+		deletedDora               = both(both(first("user.purge", object{"user": "dora@x.test", "delete": true}), first("user.create", object{"body": []object{{"jid": "dora@x.test", "password": testSecret}}})), first("user.delete", ofDora))
 		names                     = object{"body": []object{{"jid": carol, "display_name": "Carol"}}}
 		pair                      = object{"body": []object{{"user": carol, "contact": bob}}}
 		off, on                   = object{"user": carol, "body": object{"im": false, "presence": false}}, object{"user": carol, "body": object{"im": true, "presence": true}}
@@ -453,6 +455,9 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"user.import": {{in: object{"user": carol, "password": testSecret, "recreate": true}, prepare: noCarol,
 			cli: "user import --recreate --format xep0227 " + r.file("carol.xml", "<server-data xmlns='urn:xmpp:pie:0'><host jid='x.test'><user name='carol' password='"+testSecret+"'/></host></server-data>")}},
 		"user.list":       {{cli: "user list", web: "GET users", shows: bob}},
+		"user.deleted":    {{cli: "user deleted", web: "GET deleted-users", shows: "dora@x.test", prepare: deletedDora}},
+		"user.restore":    {{in: ofDora, cli: "user restore dora@x.test", web: "POST deleted-users/restore?user=dora@x.test", prepare: deletedDora}},
+		"user.purge":      {{in: ofDora, cli: "user purge dora@x.test", prepare: deletedDora}},
 		"user.rename":     {{in: object{"user": alice, "to": bob}, web: "POST users/" + alice + "/rename?to=" + bob, fails: "already exists"}},
 		"user.name":       {{in: names, cli: "user import --names " + namesCSV, prepare: freshCarol}},
 		"user.name-check": {{in: names, cli: "user import --names --dry-run " + namesCSV, prepare: freshCarol}},

@@ -5,17 +5,21 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
+	"muster/feature/identity/account"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/process/pause"
 )
 
 type userCmd struct {
 	Create  userCreateCmd  `cmd:"" help:"Create a user with a generated, prompted or piped password."`
-	Delete  userDeleteCmd  `cmd:"" help:"Delete a user with all data."`
+	Delete  userDeleteCmd  `cmd:"" help:"Delete a user. The account can be restored for account.deleted_retention."`
 	Enable  userEnableCmd  `cmd:"" help:"Enable a user for login and presence."`
 	Disable userDisableCmd `cmd:"" help:"Disable a user. The data is retained."`
 	Admin   userAdminCmd   `cmd:"" help:"Grant or revoke administrator rights."`
@@ -86,7 +90,32 @@ func (c *userCreateCmd) Run(a *app) error {
 	if len(got) == 1 && got[0].Warning != "" {
 		fmt.Fprintln(a.out, "Warning:", got[0].Warning)
 	}
+	if len(got) == 1 && got[0].Waiting {
+		return a.awaitUser(jid)
+	}
 	return nil
+}
+
+// awaitUser waits until a new account with a reused JID can log in.
+func (a *app) awaitUser(jid string) error {
+	const poll, report = time.Second, 10
+	fmt.Fprintln(a.errs, "Waiting until the messages of the JID's previous holder are moved. This continues if you interrupt the command.")
+	for polls := 1; ; polls++ {
+		var u adminapi.User
+		if err := a.node.Call(a.ctx, http.MethodGet, "/users/"+url.PathEscape(jid), nil, &u); err != nil {
+			return err
+		}
+		if !u.Waiting {
+			fmt.Fprintln(a.errs, jid, "can log in now")
+			return nil
+		}
+		if polls%report == 0 {
+			fmt.Fprintf(a.errs, "still waiting after %v; muster job list shows failures of message-retention\n", time.Duration(polls)*poll)
+		}
+		if err := pause.For(a.ctx, poll); err != nil {
+			return err
+		}
+	}
 }
 
 // outcomeFault turns one subject's outcome into the fault that it stands for.
@@ -129,8 +158,9 @@ func (a *app) userPath(user string) (string, error) {
 }
 
 type userDeleteCmd struct {
-	User string `arg:"" help:"JID of the user."`
-	Yes  bool   `short:"y" help:"Do not ask for confirmation. There is no prompt without a terminal."`
+	User  string `arg:"" help:"JID of the user."`
+	Yes   bool   `short:"y" help:"Do not ask for confirmation. There is no prompt without a terminal."`
+	Purge bool   `help:"Erase all data now, unless a legal hold forbids it. This cannot be undone."`
 }
 
 // Run deletes the user.
@@ -140,11 +170,29 @@ func (c *userDeleteCmd) Run(a *app) error {
 		return err
 	}
 	if !c.Yes {
-		if err := a.confirm("Delete "+c.User+" with all contacts and messages? This cannot be undone.", c.User+" was not deleted"); err != nil {
+		if err := a.confirm(c.question(a), c.User+" was not deleted"); err != nil {
 			return err
 		}
 	}
-	return a.change(http.MethodDelete, path, nil, c.User+" deleted")
+	if !c.Purge {
+		return a.change(http.MethodDelete, path, nil, c.User+" deleted")
+	}
+	var out account.Purged
+	if err := a.operate(a.ctx, "user.purge", account.Purge{User: c.User, Delete: true}, &out); err != nil {
+		return err
+	}
+	fmt.Fprintln(a.out, out.Text)
+	return nil
+}
+
+func (c *userDeleteCmd) question(a *app) string {
+	var setting adminapi.Setting
+	if err := a.node.Call(a.ctx, http.MethodGet, "/settings/account.deleted_retention", nil, &setting); err == nil && !c.Purge {
+		if period, _ := time.ParseDuration(setting.Value); period > 0 {
+			return "Delete " + c.User + "? You can undo this for " + config.DurationInWords(period) + " with muster user restore."
+		}
+	}
+	return "Delete " + c.User + " with all contacts and messages? This cannot be undone."
 }
 
 // change sends a change and says that it is done.
@@ -157,6 +205,9 @@ func (a *app) change(method, path string, in any, done string) error {
 		done += fmt.Sprintf(" (log index %d)", d.Index)
 	}
 	fmt.Fprintln(a.out, done)
+	if !d.RestorableUntil.IsZero() {
+		fmt.Fprintln(a.errs, "muster user restore undoes this until", clock(d.RestorableUntil))
+	}
 	if d.Warning != "" {
 		fmt.Fprintln(a.errs, "warning:", oneLine(d.Warning))
 	}

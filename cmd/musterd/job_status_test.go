@@ -58,7 +58,7 @@ func TestPeerJobsReportAnOutage(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		awaitJobState(t, h, "peer-renames", "running") // b has all renames
 
-		a.Must(user.DeleteEntry("alicia@sim.test"))
+		a.Must(user.EraseEntry("alicia@sim.test"))
 		all := []string{"peer-renames", "peer-sync", "peer-walls"}
 		for _, job := range all {
 			if got := awaitJobState(t, h, job, "failing"); !strings.HasPrefix(got, "peer b: ") || strings.Contains(got, "peer c: ") {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,7 +48,7 @@ func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
 				}
 				chatTo(a.Login("alice", "first", nil), "dave@c.example", "from the predecessor")
 				c.Until("the message is stored", trafficWait, func() bool { return archivedWith("dave@c.example", mover) })
-				a.Must(user.DeleteEntry(mover))
+				a.Must(user.EraseEntry(mover))
 				a.Until("the JID is free", trafficWait, func() bool { return user.MessagesSettled(controlOf(a), mover) })
 				a.CreateUsers("alice")
 				postText(a.Login("alice", "desk", nil), "chat", "carol@sim.test", "1", "secret", "")
@@ -69,8 +70,9 @@ func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
 					return strings.Contains(got, "corrected") && !strings.Contains(got, "secret")
 				})
 				awaitPeerRenames(a, c)
-				if !archivedWith("dave@c.example", mover) || rosterOf(c, "carol") != "" {
-					t.Errorf("the predecessor's conversation was renamed, or the roster %q changed", rosterOf(c, "carol"))
+				with := message.Correspondents(c.AnyReady().Node().Router().Messages(), "dave@c.example")
+				if !slices.ContainsFunc(with, user.IsAlias) || slices.Contains(with, "alix@sim.test") || rosterOf(c, "carol") != "" {
+					t.Errorf("dave has conversations with %v, and carol the roster %q", with, rosterOf(c, "carol"))
 				}
 			})
 		})
@@ -121,9 +123,9 @@ func TestOccupantIDFollowsTheAccount(t *testing.T) {
 		a.CreateUsers("alice")
 		speak(a, "alice", "successor", "repeated")
 		c.CreateUsers("alicia") // a duplicate, which shelves the rights on c
-		c.Must(user.DeleteEntry("alicia@sim.test"))
+		c.Must(user.EraseEntry("alicia@sim.test"))
 		speak(b, "alicia", "unshelved", "unshelved")
-		b.Must(user.DeleteEntry("alicia@sim.test"))
+		b.Must(user.EraseEntry("alicia@sim.test"))
 		b.CreateUsers("alicia")
 		speak(b, "alicia", "recreated", "unshelved")
 	})

@@ -54,13 +54,13 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 	// Each case deletes alice, and returns the cluster of the next account with her JID.
 	for name, replace := range map[string]func(m *simnode.Mesh, a, b, c *simnode.Cluster, alice *simnode.Client) *simnode.Cluster{
 		"re-created at once": func(_ *simnode.Mesh, a, _, _ *simnode.Cluster, _ *simnode.Client) *simnode.Cluster {
-			a.Must(user.DeleteEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
+			a.Must(user.EraseEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
 			return a
 		},
 		"the link is down": func(m *simnode.Mesh, a, _, c *simnode.Cluster, alice *simnode.Client) *simnode.Cluster {
 			m.Cut(a, c)
 			askIQ(alice, "set", "", "<query xmlns='jabber:iq:roster'><item jid='carol@sim.test' subscription='remove'/></query>")
-			a.Must(user.DeleteEntry(mover))
+			a.Must(user.EraseEntry(mover))
 			a.CreateUsers("alice")
 			a.KillAll()
 			a.StartAll()
@@ -71,7 +71,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 			b.CreateUsers("alice")
 			m.Settle(a, b, c)
 			m.Cut(a, c)
-			a.Must(user.DeleteEntry(mover))
+			a.Must(user.EraseEntry(mover))
 			time.Sleep(time.Minute)
 			m.Heal(a, c)
 			awaitConfirmation(a, c)
@@ -81,7 +81,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 			acceptMoves(b, "a")
 			startMove(a, b, mover)
 			awaitPhase(b, "done")
-			b.Must(user.DeleteEntry(mover))
+			b.Must(user.EraseEntry(mover))
 			b.CreateUsers("alice")
 			return b
 		},
@@ -117,7 +117,7 @@ func TestNewAccountWaitsForThePeer(t *testing.T) {
 		m.Settle(a, c)
 		peer, _ := peeringOf(c.AnyReady()).PeerByName("b")
 		c.Must(moves.StartEntry(1, "ann@sim.test", peer.ID, peer.Name, true)) // b disowns it after three seconds
-		a.Must(user.RenameEntry("anne@sim.test", "ann@sim.test"), user.DeleteEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
+		a.Must(user.RenameEntry("anne@sim.test", "ann@sim.test"), user.EraseEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
 		time.Sleep(500 * time.Millisecond) // for the old sessions to end
 		alice := a.Login("alice", "new", nil)
 		mustContain(t, "joining", joinRoom(alice, privateRoomOnC), `type="error"`, "new account")
@@ -133,14 +133,14 @@ func TestRightsOnPeersOutliveOtherEvents(t *testing.T) {
 		alice, _ := grantRights(t, a, c)
 		b.CreateUsers("alice")
 		m.Settle(a, b, c)
-		b.Must(user.DeleteEntry(mover)) // a duplicate to which nobody else routes
+		b.Must(user.EraseEntry(mover)) // a duplicate to which nobody else routes
 		awaitConfirmation(b, a)
 		awaitConfirmation(b, c)
 		m.Settle(a, b, c) // else the removal below hands the JID to the duplicate
 		expectRights(t, alice, true)
 
 		c.Must(removalOf(c, "a"))
-		a.Must(user.DeleteEntry(mover))
+		a.Must(user.EraseEntry(mover))
 		time.Sleep(10 * time.Second)
 		a.Must(removalOf(a, "c"))
 		if got := rosterOf(c, "carol"); got != mover+" both" {
@@ -159,7 +159,7 @@ func TestLocalDuplicateHasItsOwnRights(t *testing.T) {
 			c.CreateUsers("alice")
 			time.Sleep(time.Second) // for the room to remove the peer's user
 		}
-		for i, resolve := range []*log.Entry{user.RenameEntry(mover, "alicia@sim.test"), user.DeleteEntry(mover)} {
+		for i, resolve := range []*log.Entry{user.RenameEntry(mover, "alicia@sim.test"), user.EraseEntry(mover)} {
 			duplicate()
 			mustContain(t, "the duplicate joins", joinRoom(c.Login("alice", "duplicate", nil), privateRoom), "registration-required")
 			c.Must(resolve)
@@ -172,9 +172,9 @@ func TestLocalDuplicateHasItsOwnRights(t *testing.T) {
 		mustContain(t, "the renamed duplicate joins", joinRoom(c.Login("alicia", "desk", nil), privateRoom), "registration-required")
 
 		duplicate()
-		a.Must(user.DeleteEntry(mover))
+		a.Must(user.EraseEntry(mover))
 		awaitConfirmation(a, c)
-		c.Must(user.DeleteEntry(mover))
+		c.Must(user.EraseEntry(mover))
 		a.CreateUsers("alice")
 		m.Settle(a, c)
 		mustContain(t, "the next account joins", joinRoom(a.Login("alice", "new", nil), privateRoomOnC), "registration-required")

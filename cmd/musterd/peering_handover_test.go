@@ -60,20 +60,20 @@ func TestHandoverLeavesNothingToInherit(t *testing.T) {
 		"a duplicate is re-created after the removal": func(_ *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
 			c.CreateUsers("alice")
 			unpair(a, c)
-			c.Must(user.DeleteEntry(mover))
+			c.Must(user.EraseEntry(mover))
 			c.CreateUsers("alice")
 			return c
 		},
 		"re-created while unpaired": func(m *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
 			unpair(a, c)
-			a.Must(user.DeleteEntry(mover))
+			a.Must(user.EraseEntry(mover))
 			a.CreateUsers("alice")
 			m.Heal(a, c)
 			m.Peer(a, c)
 			return a
 		},
 		"re-created on its cluster": func(m *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
-			a.Must(user.DeleteEntry(mover))
+			a.Must(user.EraseEntry(mover))
 			a.CreateUsers("alice")
 			m.Heal(a, c)
 			return a
@@ -119,7 +119,7 @@ func TestHandoverSparesTheSameAccount(t *testing.T) {
 		time.Sleep(time.Second)
 		chatTo(carol, "alice", "m for the duplicate")
 		time.Sleep(time.Second)
-		c.Must(user.DeleteEntry(mover))
+		c.Must(user.EraseEntry(mover))
 		c.Until("the duplicate is purged", trafficWait, func() bool { return user.MessagesSettled(controlOf(c), mover) })
 		m.Heal(a, c)
 		expectOnce(t, alice, "m ", []string{"m for the original"})
@@ -281,7 +281,7 @@ func TestDeletionCancelsFederatedSubscriptions(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
 		a, contact := m.Add("a", 1), simnode.User("pat@partner.example")
 		a.CreateUsers("alice")
-		a.Must(roster.SubscriptionEntry(roster.Request{From: simnode.User("alice"), To: contact, Type: roster.Subscribe}), user.DeleteEntry(mover))
+		a.Must(roster.SubscriptionEntry(roster.Request{From: simnode.User("alice"), To: contact, Type: roster.Subscribe}), user.EraseEntry(mover))
 		a.Until("the user is purged", trafficWait, func() bool { return user.MessagesSettled(controlOf(a), mover) })
 		messages, queued := a.AnyReady().Node().Router().Messages(), ""
 		for _, n := range message.Inbox(messages, contact.String()) {

@@ -196,8 +196,8 @@ func TestPeerDirectory(t *testing.T) {
 			t.Errorf("duplicates: %+v", got)
 		}
 		awaitPeerAlarms(a, "peer-duplicates")
-		a.Must(user.DeleteEntry("twin@sim.test"))
-		b.Must(user.DeleteEntry("bob@sim.test"))
+		a.Must(user.EraseEntry("twin@sim.test"))
+		b.Must(user.EraseEntry("bob@sim.test"))
 		awaitHome(a, "twin", "b", time.Second)
 		awaitHome(a, "bob", "c", time.Second)
 		awaitPeerAlarms(a)
@@ -277,7 +277,7 @@ func TestPeerFailures(t *testing.T) {
 
 		// Both sides die while changes are in flight, and b's clock is two months behind afterwards.
 		a.CreateUsers("ann")
-		b.Must(user.DeleteEntry("bob@sim.test"))
+		b.Must(user.EraseEntry("bob@sim.test"))
 		a.KillAll()
 		b.KillAll()
 		b.Hosts()[0].SkewPeerClock(-60 * 24 * time.Hour)

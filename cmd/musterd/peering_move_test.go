@@ -292,7 +292,7 @@ func TestMoveIsRefused(t *testing.T) {
 		b.CreateUsers("alice")
 		refused("already has an account")
 
-		b.Must(user.DeleteEntry(mover), config.ResetEntry("blocking.max_blocked", 0))
+		b.Must(user.EraseEntry(mover), config.ResetEntry("blocking.max_blocked", 0))
 		a.Must(compliance.PlaceEntry("case", "", "test", []string{mover}))
 		notStarted("legal hold")
 		a.Must(compliance.ReleaseEntry("case"), blocking.GroupEntry("traders", []jid.JID{simnode.User("alice")}, nil),

@@ -93,8 +93,8 @@ func TestReusedJIDWithLaggingReceiver(t *testing.T) {
 		renameAndSettle(a, mover, "alicia@sim.test")
 		createAtLeader(a, mover)
 		a.Until("the node knows the new account", trafficWait, func() bool { return user.Exists(r.State(), mover) && user.MessagesSettled(r.State(), mover) })
-		if all, own := message.Inbox(r.Messages(), mover), message.OwnInbox(r.State(), r.Messages(), mover); len(all) != 1 || len(own) != 0 {
-			t.Errorf("the lagging node has the offline messages %v, and offers %v to the new account", all, own)
+		if all := message.Inbox(r.Messages(), mover); len(all) != 1 || !r.Unsettled(mover) {
+			t.Errorf("the lagging node has the offline messages %v, and would attach the new account's sessions", all)
 		}
 		slow.Stall(false)
 		expectOnce(t, a.Login("alicia", "desk", nil), "m ", []string{"m old"})
@@ -158,8 +158,8 @@ func TestReusedJIDOfASender(t *testing.T) {
 		chatTo(alice, "carol", "m old")
 		chatTo(alice, "dave@c.example", "m bounces")
 		time.Sleep(time.Second)
-		c.Must(user.DeleteEntry("dave@c.example"))
-		a.Must(user.DeleteEntry(mover))
+		c.Must(user.EraseEntry("dave@c.example"))
+		a.Must(user.EraseEntry(mover))
 		a.CreateUsers("alice")
 		m.Heal(a, c)
 		expectOnce(t, carol, "m ", []string{"m old"})
@@ -173,13 +173,13 @@ func TestReusedJIDOfASender(t *testing.T) {
 		expectOnce(t, next, "Your message", nil)
 		chatTo(next, "carol", "m new")
 		expectOnce(t, carol, "m ", []string{"m old", "m new"})
-		var tags []string
-		message.Walk(c.AnyReady().Node().Router().Messages(), message.Range{Owner: "carol@sim.test", With: mover}, func(m *message.Message) bool {
-			tags = append(tags, message.TagOf(m.XML))
+		var senders []string
+		message.Walk(c.AnyReady().Node().Router().Messages(), message.Range{Owner: "carol@sim.test"}, func(m *message.Message) bool {
+			senders = append(senders, m.From)
 			return true
 		})
-		if len(tags) != 2 || tags[0] == tags[1] {
-			t.Errorf("the messages of the two accounts have the tags %q", tags)
+		if len(senders) != 2 || !user.IsAlias(senders[0]) || senders[1] != mover {
+			t.Errorf("the messages of the two accounts are from %q", senders)
 		}
 	})
 }
@@ -187,7 +187,7 @@ func TestReusedJIDOfASender(t *testing.T) {
 // loseAccount removes alice as a restore does: without a journal row for the peer c.
 func loseAccount(a *simnode.Cluster) {
 	peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
-	a.Must(peers.RemoveEntry(peer.ID), user.DeleteEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
+	a.Must(peers.RemoveEntry(peer.ID), user.EraseEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
 }
 
 func TestReconcileCancelsSubscriptionsWithLostAccounts(t *testing.T) {
@@ -242,7 +242,7 @@ func TestReusedJIDLeavesThePeersRooms(t *testing.T) {
 		carol := c.Login("carol", "desk", nil)
 		createRoom(carol, privateRoom)
 		mustContain(t, "joining", joinRoom(a.Login("alice", "desk", nil), privateRoomOnC), `role="participant"`)
-		a.Must(user.DeleteEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
+		a.Must(user.EraseEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
 		carol.Expect(`from="`+privateRoom+`/alice"`, `type="unavailable"`)
 	})
 }

@@ -526,7 +526,7 @@ func TestPeerSpeaksOnlyForItsOwn(t *testing.T) {
 		twin.Send("<presence><status>on c</status></presence>")
 		twin.Send("<message type='chat' id='twin' to='alice@sim.test'><body>forged</body></message>")
 		twin.Expect(`id="twin"`, "duplicate")
-		b.Must(user.DeleteEntry("bob@sim.test"))
+		b.Must(user.EraseEntry("bob@sim.test"))
 		seesStatus(a, alice, twin, "on c")
 		seesStatus(a, alice, bob, "")
 	})

@@ -31,7 +31,7 @@ var (
 		func(ctx context.Context, op Operator, in *adminapi.ChangeUser) (adminapi.Done, error) {
 			return op.ChangeUser(ctx, in.User, in.Body)
 		}, changes)
-	UserDelete = declare("user.delete", "DELETE /users/{user}", operation.Administrator, "Delete a user with all data.",
+	UserDelete = declare("user.delete", "DELETE /users/{user}", operation.Administrator, "Delete a user. The account can be restored for account.deleted_retention.",
 		func(ctx context.Context, op Operator, in *adminapi.ByUser) (adminapi.Done, error) {
 			return op.DeleteUser(ctx, in.User)
 		}, changes)

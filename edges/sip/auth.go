@@ -81,7 +81,7 @@ func (s *service) password(u jid.JID) (string, error) {
 	}
 	mac := hmac.New(sha256.New, s.Key)
 	mac.Write([]byte("phone password\x00" + u.String() + "\x00"))
-	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(account.Created.UnixNano())))
+	mac.Write(binary.BigEndian.AppendUint64(nil, account.Incarnation()))
 	mac.Write(account.PasswordKey())
 	mac.Write(user.EpochSalt(account.Epochs.SIP))
 	return strings.ToLower(base32.StdEncoding.EncodeToString(mac.Sum(nil)[:15])), nil // 120 bits: no hash of it can be guessed

@@ -141,7 +141,7 @@ func (st *stream) loggedIn(step sasl.Step) {
 func (st *stream) enter(a sasl.Account) {
 	st.run.srv.counters.logins.Add(1)
 	st.user = a.User
-	st.noteGrant(a.Created, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
+	st.noteGrant(a.Incarnation, user.PasswordKey(a.SHA256.StoredKey, a.SHA1.StoredKey, a.TokenKeys))
 	st.grant.sso = a.Session
 	st.neg.exchange, st.neg.request = nil, nil
 	st.admitted()

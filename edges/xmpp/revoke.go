@@ -2,7 +2,6 @@ package xmpp
 
 import (
 	"encoding/binary"
-	"time"
 
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -16,10 +15,10 @@ import (
 
 // grant identifies the credential that a client logged in with.
 type grant struct {
-	created  int64  // of the account, in Unix nanoseconds
-	epoch    uint64 // the account's login epoch
-	password uint64 // see passwordMark
-	sso      string // the single sign-on session; "": none
+	incarnation uint64 // of the account
+	epoch       uint64 // the account's login epoch
+	password    uint64 // see passwordMark
+	sso         string // the single sign-on session; "": none
 }
 
 // passwordMark tells the passwords of an account apart.
@@ -31,9 +30,9 @@ func passwordMark(storedKey []byte) uint64 {
 }
 
 // noteGrant records the account and password that the stream's user just authenticated against.
-func (st *stream) noteGrant(created time.Time, storedKey []byte) {
+func (st *stream) noteGrant(incarnation uint64, storedKey []byte) {
 	u, _ := user.Get(st.run.srv.o.State, st.user.String())
-	st.grant = &grant{created.UnixNano(), u.Epochs.Login, passwordMark(storedKey), ""}
+	st.grant = &grant{incarnation, u.Epochs.Login, passwordMark(storedKey), ""}
 }
 
 // revoked handles the revocation event.
@@ -69,7 +68,7 @@ func (s *session) recheckGrant() {
 }
 
 func grantOf(u user.User) grant {
-	return grant{u.Created.UnixNano(), u.Epochs.Login, passwordMark(u.PasswordKey()), ""}
+	return grant{u.Incarnation(), u.Epochs.Login, passwordMark(u.PasswordKey()), ""}
 }
 
 func (s *session) endIfRevoked(u user.User) {
@@ -81,7 +80,7 @@ func (s *session) endIfRevoked(u user.User) {
 	switch {
 	case had == nil:
 		return
-	case had.created != now.created:
+	case had.incarnation != now.incarnation:
 		cause = user.CauseDeleted
 	case !u.Active():
 		cause = user.CauseDisabled

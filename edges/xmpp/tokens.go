@@ -71,7 +71,7 @@ func (t *tokens) standing(c tokenClient) token.Validity {
 }
 
 func (t *tokens) deriver(a sasl.Account, agent token.Agent, mechanism string, generation uint64) *token.Deriver {
-	return token.NewDeriver(t.key, token.Owner{User: a.User.String(), Created: a.Created, Agent: agent, Mechanism: mechanism,
+	return token.NewDeriver(t.key, token.Owner{User: a.User.String(), Incarnation: a.Incarnation, Agent: agent, Mechanism: mechanism,
 		Password: a.TokenKeys, Generation: generation})
 }
 

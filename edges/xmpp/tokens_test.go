@@ -380,9 +380,9 @@ func TestChangesThatEndTokens(t *testing.T) {
 		{"disabled and enabled again", func(*testing.T) []*log.Entry {
 			return []*log.Entry{user.UpdateEntry("alice@example.com", user.Update{IM: &no}), user.UpdateEntry("alice@example.com", user.Update{IM: &yes})}
 		}, false},
-		{"deleted", func(*testing.T) []*log.Entry { return []*log.Entry{user.DeleteEntry("alice@example.com")} }, false},
+		{"deleted", func(*testing.T) []*log.Entry { return []*log.Entry{user.EraseEntry("alice@example.com")} }, false},
 		{"deleted and made again with the same verifiers", func(t *testing.T) []*log.Entry {
-			return []*log.Entry{user.DeleteEntry("alice@example.com"), createUser(t, "alice", testPassword, 1)}
+			return []*log.Entry{user.EraseEntry("alice@example.com"), createUser(t, "alice", testPassword, 1)}
 		}, false},
 		{"another name to show", func(*testing.T) []*log.Entry {
 			name := "Alice"

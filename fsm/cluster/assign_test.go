@@ -139,7 +139,7 @@ func TestEffectiveHome(t *testing.T) {
 	check("1/2 true") // failed over until it falls back
 	r.Must(cluster.FallbackStepEntry(2, 0, cluster.Automatic))
 	check("2/1 true")
-	r.Must(user.DeleteEntry(u))
+	r.Must(user.EraseEntry(u))
 	check("0/0 false")
 }
 
@@ -355,7 +355,7 @@ func TestDecodeAssignment(t *testing.T) {
 	if got := fmt.Sprint(seen()); got != "[u000@x.org false true]" {
 		t.Errorf("created: %s", got)
 	}
-	r.Must(user.DeleteEntry(name(0)))
+	r.Must(user.EraseEntry(name(0)))
 	if got := fmt.Sprint(seen()); got != "[u000@x.org true false]" {
 		t.Errorf("deleted: %s", got)
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"strconv"
+	"time"
 
 	"muster/fsm"
 	"muster/log"
@@ -23,6 +24,12 @@ func RecordOrigin(tx *fsm.Tx, version log.ClusterVersion) {
 // OnUpgrade sets the default for clusters that were created with a release that lacks the setting.
 func (s *BoolSetting) OnUpgrade(value bool) *BoolSetting {
 	s.d.upgraded = strconv.FormatBool(value)
+	return s
+}
+
+// OnUpgrade sets the default for clusters that were created with a release that lacks the setting.
+func (s *DurationSetting) OnUpgrade(value time.Duration) *DurationSetting {
+	s.d.upgraded = value.String()
 	return s
 }
 

@@ -47,6 +47,25 @@ func RenameUser(tx *fsm.Tx, name, to string) {
 	removeFromHistory(tx, name)
 }
 
+// SettingsListing returns the keys in SettingTable of the values that list a user.
+func SettingsListing(r fsm.Reader, name string) (keys [][]byte) {
+	for _, setting := range userLists {
+		r.Scan(SettingTable, fsm.Prefix(setting), nil, func(key, value []byte) bool {
+			if withoutUser(string(value), name) != string(value) {
+				keys = append(keys, slices.Clone(key))
+			}
+			return true
+		})
+	}
+	return keys
+}
+
+// AddUser adds a user to the value at a key that SettingsListing returned.
+func AddUser(tx *fsm.Tx, key []byte, name string) {
+	value, _ := tx.Get(SettingTable, key)
+	tx.Put(SettingTable, key, []byte(strings.TrimSpace(withoutUser(string(value), name)+" "+name)))
+}
+
 // withoutUser removes a bare JID from a space-separated list. A list that lacks the JID is returned unchanged.
 func withoutUser(list, name string) string {
 	all := strings.Fields(list)

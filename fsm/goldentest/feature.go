@@ -1,6 +1,7 @@
 package goldentest
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -87,7 +88,7 @@ func ownedBy(modules []fsm.Module) func(log.KindInfo) bool {
 // auditTables lists the tables that hold audit data. Their rows survive a user's deletion and have their own retention
 // rules.
 var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempotency",
-	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "move.finished", "move.renames", "move.successors"}
+	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "user.names", "move.finished", "move.renames", "move.successors"}
 
 // peerTables names the tables that list users of other clusters. The deletion and rename checks skip these tables,
 // because such a user may have the same JID as the local test user.
@@ -115,9 +116,21 @@ func NamesAlice(r *fsmtest.Rig, m fsm.Module) bool {
 func CheckDeletion(r *fsmtest.Rig) {
 	r.TB.Helper()
 	r.Must(user.CreateEntry(user.User{Name: "zoe@" + Alice.Domain, IM: true, Admin: true})) // add an administrator, because Alice cannot be deleted if she is the last one
-	r.Must(user.PurgedEntry(user.Tombstone{Name: Alice.String(), Index: r.Must(user.DeleteEntry(Alice.String())).Index}))
+	r.Must(user.EraseEntry(Alice.String()))
+	Settle(r)
 	for table, key := range aliceRows(r) {
 		r.TB.Errorf("%s still has %q after %s was deleted", table, key, Alice)
 	}
 	r.Verify()
+}
+
+// Settle reports all pending renames and purges of messages as done.
+func Settle(r *fsmtest.Rig) {
+	r.TB.Helper()
+	for pending := user.PendingRenames(r.M); len(pending) > 0; pending = user.PendingRenames(r.M) {
+		r.Must(user.RenamedEntry(pending[0]))
+	}
+	for _, t := range user.Tombstones(r.M, math.MaxInt) {
+		r.Must(user.PurgedEntry(t))
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 )
@@ -37,9 +38,10 @@ func CheckRename(r *fsmtest.Rig) {
 	from, to := Alice.String(), "alicia@"+Alice.Domain
 	no := ""
 	r.Must(user.UpdateEntry(from, user.Update{Email: &no})) // clear the email address, which may equal the JID but is not renamed
+	Settle(r)
 	before := rowsNaming(r, from)
-	index := r.Must(user.RenameEntry(from, to)).Index
-	r.Must(user.RenamedEntry(user.Rename{From: from, To: to, Index: index}))
+	r.Must(user.RenameEntry(from, to))
+	Settle(r)
 	for table := range rowsNaming(r, from) {
 		r.TB.Errorf("%s still names %s after the rename", table, from)
 	}
@@ -48,6 +50,48 @@ func CheckRename(r *fsmtest.Rig) {
 		if after[table] < n && !slices.Contains(endedByRename, table) {
 			r.TB.Errorf("%s has %d of %d rows after a rename: move them in the module's UserRenamed", table, after[table], n)
 		}
+	}
+	r.Verify()
+}
+
+// endedByDeletion lists the further tables whose rows a restore does not bring back: credentials, and copies that a
+// synchronization repeats.
+var endedByDeletion = []string{"bots.credentials", "bots.jids", "sync.lines", "sync.reach"}
+
+// CheckRestore deletes Alice reversibly. It fails the test for each table that names her meanwhile, has lost rows after
+// a restore, or has her alias after a purge.
+func CheckRestore(r *fsmtest.Rig) {
+	r.TB.Helper()
+	name, no := Alice.String(), ""
+	r.Must(user.CreateEntry(user.User{Name: "zoe@" + Alice.Domain, IM: true, Admin: true}), user.UpdateEntry(name, user.Update{Email: &no}),
+		config.SetEntry(user.DeletedRetention.Name(), "1h", 0))
+	before := rowsNaming(r, name)
+	remove := func() (alias string) {
+		r.Must(user.DeleteEntry(r.M, name))
+		Settle(r)
+		return user.DeletedWith(r.M, name)[0].Alias
+	}
+	alias := remove()
+	for table := range rowsNaming(r, name) {
+		if table != user.DeletedTable.Name() && table != "user.kept" {
+			r.TB.Errorf("%s still names %s after the deletion", table, name)
+		}
+	}
+	r.Must(user.RestoreEntry(alias, ""))
+	Settle(r)
+	after := rowsNaming(r, name)
+	for table, n := range before {
+		if after[table] < n && !slices.Contains(endedByRename, table) && !slices.Contains(endedByDeletion, table) {
+			r.TB.Errorf("%s has %d of %d rows after a restore: see the module's UserRetained and UserRestored", table, after[table], n)
+		}
+	}
+	for table := range rowsNaming(r, alias) {
+		r.TB.Errorf("%s still has the alias after a restore", table)
+	}
+	r.Must(user.EraseEntry(remove()))
+	Settle(r)
+	for table := range rowsNaming(r, alias) {
+		r.TB.Errorf("%s still has the alias after a purge", table)
 	}
 	r.Verify()
 }

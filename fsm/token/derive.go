@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"hash"
-	"time"
 )
 
 // Agent identifies a client installation by the UUID v4 of its user agent (XEP-0388 section 2.3). The zero value means
@@ -29,12 +28,12 @@ func ParseAgent(s string) (a Agent, ok bool) {
 // Owner identifies the user and client to which a FAST login token is issued. The token is derived from all of these
 // fields, so changing any of them invalidates all earlier tokens.
 type Owner struct {
-	User       string    // bare JID
-	Created    time.Time // creation time of the account
-	Password   [2][]byte // keys derived from the user's password, so that a password change can invalidate the tokens; see user.User.TokenKeys
-	Generation uint64    // changes when all of the user's tokens are revoked; see Validity
-	Agent      Agent
-	Mechanism  string // the only SASL mechanism that the token is valid for
+	User        string    // bare JID
+	Incarnation uint64    // of the account
+	Password    [2][]byte // keys derived from the user's password, so that a password change can invalidate the tokens; see user.User.TokenKeys
+	Generation  uint64    // changes when all of the user's tokens are revoked; see Validity
+	Agent       Agent
+	Mechanism   string // the only SASL mechanism that the token is valid for
 }
 
 // Deriver computes the FAST login tokens for one client of one user (see Owner). It is not safe for concurrent use.
@@ -52,7 +51,7 @@ func NewDeriver(key []byte, o Owner) *Deriver {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(part)))
 		b = append(b, part...)
 	}
-	b = binary.BigEndian.AppendUint64(b, uint64(o.Created.UnixNano()))
+	b = binary.BigEndian.AppendUint64(b, o.Incarnation)
 	b = binary.BigEndian.AppendUint64(b, o.Generation)
 	return &Deriver{mac: hmac.New(sha256.New, key), prefix: b}
 }

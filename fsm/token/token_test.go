@@ -98,7 +98,7 @@ func TestDisabledAndDeletedUsers(t *testing.T) {
 	if got := token.ValidityOf(r.M, alice, agent(1)); got != (token.Validity{Generation: index, Before: today}) {
 		t.Errorf("enabled again: %+v", got)
 	}
-	r.Must(user.DeleteEntry(alice))
+	r.Must(user.EraseEntry(alice))
 	for k := range r.Store.Rows() {
 		if strings.HasPrefix(k, "token.") && strings.Contains(k, alice) {
 			t.Errorf("row %q is left", k)
@@ -233,7 +233,7 @@ func FuzzParseAgent(f *testing.F) {
 // TestDerive checks that a token depends on the key, the day and every Owner field, and on nothing else.
 func TestDerive(t *testing.T) {
 	owner := func() token.Owner {
-		return token.Owner{User: alice, Created: fsmtest.Start, Password: [2][]byte{[]byte("a"), []byte("bc")}, Generation: 1, Agent: agent(1), Mechanism: "HT-SHA-256-NONE"}
+		return token.Owner{User: alice, Incarnation: uint64(fsmtest.Start.UnixNano()), Password: [2][]byte{[]byte("a"), []byte("bc")}, Generation: 1, Agent: agent(1), Mechanism: "HT-SHA-256-NONE"}
 	}
 	key := []byte("key")
 	first := string(token.NewDeriver(key, owner()).Token(20_000))
@@ -246,7 +246,7 @@ func TestDerive(t *testing.T) {
 		change func(*token.Owner)
 	}{
 		{"user", func(o *token.Owner) { o.User = "alicE@example.com" }},
-		{"created", func(o *token.Owner) { o.Created = o.Created.Add(1) }},
+		{"created", func(o *token.Owner) { o.Incarnation++ }},
 		{"password", func(o *token.Owner) { o.Password[0] = []byte("x") }},
 		{"the other verifier", func(o *token.Owner) { o.Password[1] = nil }},
 		{"border between verifiers", func(o *token.Owner) { o.Password = [2][]byte{[]byte("ab"), []byte("c")} }},

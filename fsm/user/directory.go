@@ -1,6 +1,7 @@
 package user
 
 import (
+	"cmp"
 	"fmt"
 
 	"muster/fsm"
@@ -77,8 +78,7 @@ func (u User) DirectoryTokenKeys() [2][]byte {
 // DirectoryEntry returns the log entry that stores the state of a user's LDAP account. The entry fails with fault.Stale
 // if the user's row has changed since the caller read it.
 func DirectoryEntry(u User, d Directory) *log.Entry {
-	e := log.New(log.UserDirectory, &userpb.SetDirectory{Name: fsm.Text(u.Name),
-		Directory: &userpb.Directory{Status: uint32(d.Status), Id: fsm.Text(d.ID), PasswordSet: d.PasswordSet}})
+	e := log.New(log.UserDirectory, &userpb.SetDirectory{Name: fsm.Text(u.Name), Directory: cmp.Or(d.encode(), &userpb.Directory{})})
 	e.Expect = u.Revision
 	return e
 }

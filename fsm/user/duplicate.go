@@ -7,12 +7,13 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/config"
+	"muster/fsm/user/userpb"
 )
 
 // A local account can have the same JID as a user of a peer cluster. Rights, such as MUC room affiliations, are granted
 // to a JID, so the local account would inherit the peer user's rights. To prevent this, the peer user's rights are
 // "shelved": moved to a placeholder JID while the local account exists. Renaming or deleting the local account
-// therefore does not affect them.
+// therefore does not affect them. From cluster version 7, the peer user's messages move with the rights.
 
 // PeerTransport is the value in RemoteTable that routes a user's stanzas to a peer cluster.
 const PeerTransport = "peer"
@@ -52,16 +53,19 @@ func (h Hooks) unshelve(tx *fsm.Tx, name string) error {
 	return h.moveRights(tx, placeholder(name), name)
 }
 
-// followShelved handles the rename or deletion of a peer cluster's user who shared a JID with a local account. Such a
-// user's rights, for example MUC room affiliations, are stored under a placeholder JID.
-//
-// After a rename, the rights move to the new JID. They stay in place if the new JID is invalid.
-// After a deletion (the new JID is empty), the rights are removed.
+// deleteShelved handles the deletion of a peer cluster's user whose rights are shelved. d may be nil.
+func (h Hooks) deleteShelved(tx *fsm.Tx, name string, d *userpb.Rename) error {
+	putHandover(tx, name, tx.Time().UnixNano(), false)
+	if err := h.deletePeerUser(tx, placeholder(name), &userpb.Rename{Account: d.GetAccount(), Retained: d.GetRetained()}); err != nil {
+		return err
+	}
+	return h.evict(tx, placeholder(name))
+}
+
+// followShelved handles the rename of a peer cluster's user whose rights are shelved. They stay in place if the new JID is invalid.
 func (h Hooks) followShelved(tx *fsm.Tx, from, to string) error {
 	putHandover(tx, from, tx.Time().UnixNano(), false)
 	switch {
-	case to == "":
-		return h.deleteContact(tx, placeholder(from), nil)
 	case IsAccountJID(to) && !Exists(tx, to):
 		if err := h.vacate(tx, placeholder(from), to); err != nil {
 			return err
@@ -99,12 +103,12 @@ func PeerRightsJID(r fsm.Reader, name string) string {
 	return ""
 }
 
+// moveRights moves a peer cluster's user to or from a placeholder, or from an alias.
 func (h Hooks) moveRights(tx *fsm.Tx, from, to string) error {
-	for _, fn := range h.Shelve {
-		if err := fn(tx, from, to); err != nil {
-			return err
-		}
+	if err := runRename(tx, from, to, h.Shelve); err != nil {
+		return err
 	}
 	config.RenameUser(tx, from, to)
-	return nil
+	restoreSettings(tx, from, to)
+	return h.transfer(tx, OriginalJID(from), from, to)
 }

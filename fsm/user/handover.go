@@ -41,45 +41,75 @@ func TakeFormerPeer(tx *fsm.Tx, name string) string {
 	if ok {
 		tx.Delete(former, []byte(name))
 	}
+	if journalState(tx, name) != "" {
+		tx.Delete(former, journalKey(name))
+	}
 	return string(id)
 }
+
+// From cluster version 7, former also records what the peer's journal of renames and deletions says about the JID.
+const (
+	journalAwaited  = "awaited"  // the peer had renames outstanding, and the user's may be among them
+	journalReported = "reported" // the user was renamed or deleted
+)
+
+func journalKey(name string) []byte { return fsm.Key(name, "journal") }
+
+func journalState(r fsm.Reader, name string) string {
+	state, _ := r.Get(former, journalKey(name))
+	return string(state)
+}
+
+func setJournalState(tx *fsm.Tx, name, state string) {
+	if tx.Version() >= SinceAccountIDs && FormerPeer(tx, name) != "" {
+		tx.Put(former, journalKey(name), []byte(state))
+	}
+}
+
+// AwaitJournal records that an unlisted user may have been renamed, which the peer has yet to report.
+func AwaitJournal(tx *fsm.Tx, name string) { setJournalState(tx, name, journalAwaited) }
 
 // RevokePeerUser revokes the rights of the peer cluster's user who had a JID, as the deletion of that user would.
 // A local account with the JID is not affected.
 func RevokePeerUser(tx *fsm.Tx, name string) error {
 	switch h := HooksOf(tx.Modules()...); {
 	case !Exists(tx, name):
-		return h.deleteContact(tx, name, nil)
+		return h.deletePeerUser(tx, name, nil)
 	case isShelved(tx, name):
-		return h.followShelved(tx, name, "")
+		return h.deleteShelved(tx, name, nil)
 	}
 	return nil
 }
 
 // takeOver runs before a new or renamed account gets a JID. It revokes the rights of a former peer user with that JID.
 func (h Hooks) takeOver(tx *fsm.Tx, name string, local bool) error {
+	journal := journalState(tx, name)
+	if local && journal == journalAwaited { // the rights must be able to follow the rename
+		return h.shelve(tx, name)
+	}
 	if TakeFormerPeer(tx, name) == "" {
 		return nil
 	}
-	if err := h.deleteContact(tx, name, nil); err != nil {
-		return err
+	var err error
+	if journal == journalReported {
+		err = h.deleteContact(tx, name, nil)
+	} else {
+		err = h.deletePeerUser(tx, name, nil)
 	}
 	putHandover(tx, name, tx.Time().UnixNano(), local)
-	return nil
+	return err
 }
 
 // vacate runs before the rights of a peer cluster's user move to a new JID. It revokes those of that JID's earlier holder.
 func (h Hooks) vacate(tx *fsm.Tx, from, to string) error {
-	for _, fn := range h.RenamingContact {
-		if err := fn(tx, from, to); err != nil {
-			return err
-		}
+	if err := runRename(tx, from, to, h.RenamingContact); err != nil {
+		return err
 	}
 	if !Exists(tx, to) {
 		return h.takeOver(tx, to, false)
 	}
 	if TakeFormerPeer(tx, to) != "" {
-		return h.followShelved(tx, to, "")
+		return h.deleteShelved(tx, to, nil)
 	}
 	return nil
 }

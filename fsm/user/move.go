@@ -48,7 +48,7 @@ func MovedTo(r fsm.Reader, name string) string {
 // EndReason returns the message that explains to a user why their sessions are being closed.
 func EndReason(r fsm.Reader, name string, cause Cause) string {
 	var row userpb.Move
-	if p, ok := PendingRename(r, name); ok && p.From == name {
+	if p, ok := PendingRename(r, name); ok && p.From == name && !p.SetsAside() {
 		return "the account was renamed to " + p.To
 	} else if u, exists := Get(r, name); (u.Locked || !exists) && fsm.Load(r, MoveTable, []byte(name), &row) {
 		return "the account is being moved to the cluster " + row.Target + "; log in there in a moment"
@@ -73,7 +73,7 @@ func BeginMove(tx *fsm.Tx, name, target string) error {
 	if err := checkNotMoving(tx, "move.start", name); err != nil {
 		return err
 	}
-	if !MessagesSettled(tx, name) {
+	if !MessagesSettled(tx, name) || VacatedBy(tx, name) != "" { // the directory has yet to list the account, which evicts the deleted one
 		return fault.New(fault.Unavailable, "move.start", name, "the messages under "+name+" are still being renamed or purged; try again shortly")
 	}
 	tx.Save(MoveTable, []byte(name), &userpb.Move{Target: target})
@@ -97,7 +97,7 @@ func EndMove(tx *fsm.Tx, name, movedTo string) {
 		}
 		return
 	}
-	if _, deleted := tx.Get(tombstones, []byte(name)); !deleted {
+	if _, deleted := tx.Get(TombstoneTable, []byte(name)); !deleted {
 		putTombstone(tx, name, true)
 	}
 	if movedTo != "" {
@@ -120,11 +120,18 @@ func Lock(tx *fsm.Tx, e *log.Entry, name string) error {
 	return nil
 }
 
+// Portable returns the account data for AdmitEntry.
+func Portable(u User, id ID) []byte {
+	body := createBody(u)
+	body.Id = []byte(id)
+	return fsm.Encode(body)
+}
+
 // AdmitEntry returns the log entry that creates or updates the account of a user who is moving here from a peer
 // cluster. The account is locked, so the user cannot log in yet. It never gets an administrative role.
 //
-// BeginMove must have reserved the JID. The portable argument holds the account data, encoded like the body of a
-// CreateEntry. The entry can fail with BadRequest, NotAcceptable, NotFound or Conflict.
+// BeginMove must have reserved the JID. The portable argument is the result of Portable.
+// The entry can fail with BadRequest, NotAcceptable, NotFound or Conflict.
 func AdmitEntry(name string, portable []byte) *log.Entry {
 	return log.New(log.UserAdmit, &userpb.Admit{Name: name, Account: portable})
 }
@@ -156,6 +163,9 @@ func (h Hooks) admit(tx *fsm.Tx, e *log.Entry) error {
 	}
 	row.Im, row.Presence, row.DisplayName, row.Email, row.Sha256, row.Sha1 = body.Im, body.Presence, body.DisplayName, body.Email, body.Sha256, body.Sha1
 	setEmailOrigin(tx, &row, in.EmailOrigin)
+	if tx.Version() >= SinceAccountIDs && len(in.Id) == idSize {
+		row.Id = in.Id
+	}
 	if err := checkTexts("move.account", &row, name); err != nil {
 		return err
 	}
@@ -192,13 +202,13 @@ func (h Hooks) depart(tx *fsm.Tx, e *log.Entry) error {
 	if err := run(tx, body.Name, h.Depart); err != nil {
 		return err
 	}
-	deleteAccount(tx, body.Name)
+	tx.Delete(Table, []byte(body.Name))
 	addCount(tx, jid.MustParse(body.Name).Domain, -1)
 	cluster.Unassign(tx, body.Name)
 	config.RemoveUser(tx, body.Name)
 	if tx.Version() >= SinceHandover && isShelved(tx, body.Name) { // the JID stays with this account, so the other one's rights cannot return
 		tx.Delete(shelved, []byte(body.Name))
-		if err := h.followShelved(tx, body.Name, ""); err != nil {
+		if err := h.deleteShelved(tx, body.Name, nil); err != nil {
 			return err
 		}
 	}

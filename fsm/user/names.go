@@ -3,66 +3,139 @@ package user
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"time"
 
 	"muster/fsm"
 	"muster/fsm/user/userpb"
 	"muster/log"
 )
 
-// SinceAccountIDs is the cluster version from which an account keeps its ID through renames.
+// SinceAccountIDs is the cluster version from which accounts have a history of names, can be restored, and are evicted
+// before their JID is reused.
 const SinceAccountIDs log.ClusterVersion = 7
 
-var (
-	names           = fsm.NewTable("user.names").Since(SinceAccountIDs) // ReleaseKey, log index of the rename or deletion → Tenure
-	renamedAccounts = fsm.NewTable("user.ids").Since(SinceAccountIDs)   // ID of an account that was renamed → its JID
-)
+// names records how each local or peer account has left each of its JIDs. A tick is a time in Unix nanoseconds, raised
+// where necessary to order the rows. The empty key holds the latest tick.
+var names = fsm.NewTable("user.names").Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
 
-// ID identifies a local account: 16 bytes that no other account has.
+// ID identifies an account: idSize bytes that no other account has.
 type ID string
+
+const idSize = 16
+
+func deriveID(name string, created time.Time, generation uint64) ID {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(name), uint64(created.UnixNano())), generation))
+	return ID(sum[:idSize])
+}
 
 // ID returns the account's ID. It is derived from the first JID, so accounts of earlier releases need no migration.
 func (u User) ID() ID {
 	if u.id != "" {
 		return u.id
 	}
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(u.Name), uint64(u.Created.UnixNano())), u.generation))
-	return ID(sum[:16])
+	return deriveID(u.Name, u.Created, u.generation)
 }
 
-// PreviousHolder reports whether a JID has belonged to a local account other than its present one, if any. It returns
-// the present JID of the latest such account, or "" if that was deleted or has moved to a peer cluster.
+// Incarnation distinguishes the holders of one JID in credentials and in the entries of earlier releases, whose
+// values must not change. Use ID for anything new.
+func (u User) Incarnation() uint64 { return uint64(u.Created.UnixNano()) }
+
+// tenure is a row of names.
+type tenure struct {
+	*userpb.Tenure
+	name string
+	tick uint64
+}
+
+func decodeTenure(name string, key, value []byte) tenure {
+	t := tenure{new(userpb.Tenure), name, binary.BigEndian.Uint64(key[len(key)-8:])}
+	fsm.Decode(names, value, t.Tenure)
+	return t
+}
+
+func tenureKey(name string, tick uint64) []byte {
+	return binary.BigEndian.AppendUint64(ReleaseKey(name), tick)
+}
+
+// next returns the JID that the account got: its new one, or its alias.
+func (t tenure) next() string {
+	if t.RenamedTo != "" {
+		return t.RenamedTo
+	}
+	return Alias(t.name, ID(t.Account))
+}
+
+// eachTenure calls fn for the ended tenures of a JID, latest first, until it returns false.
+func eachTenure(r fsm.Reader, name string, fn func(tenure) bool) {
+	r.ScanBack(names, ReleaseKey(name), nil, func(k, v []byte) bool { return fn(decodeTenure(name, k, v)) })
+}
+
+// lastTenure returns the JID's latest ended tenure, whose row is nil if there is none.
+func lastTenure(r fsm.Reader, name string) (last tenure) {
+	eachTenure(r, name, func(t tenure) bool { last = t; return false })
+	return last
+}
+
+func latestTick(r fsm.Reader) uint64 {
+	if v, ok := r.Get(names, nil); ok {
+		return binary.BigEndian.Uint64(v)
+	}
+	return 0
+}
+
+// endTenure records that an account leaves a JID.
+func endTenure(tx *fsm.Tx, name string, row *userpb.Tenure) {
+	if tx.Version() < SinceAccountIDs {
+		return
+	}
+	tick := max(uint64(tx.Time().UnixNano()), latestTick(tx)+1)
+	tx.Put(names, nil, binary.BigEndian.AppendUint64(nil, tick))
+	tx.Save(names, tenureKey(name, tick), row)
+}
+
+// follow returns the present JID or alias of the account that had a JID at a tick.
+func follow(r fsm.Reader, name string, tick uint64) string {
+	for {
+		var ended tenure
+		r.Scan(names, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
+			ended = decodeTenure(name, k, v)
+			return false
+		})
+		if ended.Tenure == nil {
+			return name
+		}
+		name, tick = ended.next(), ended.tick
+	}
+}
+
+// PreviousHolder reports whether a JID has belonged to an account other than its present one, if any. It returns the
+// present JID of the latest such account, or "" if that was deleted or is hidden by a duplicate.
 func PreviousHolder(r fsm.Reader, name string) (renamedTo string, found bool) {
-	present, held := Get(r, name)
-	r.ScanBack(names, ReleaseKey(name), nil, func(_, v []byte) bool {
-		var row userpb.Tenure
-		fsm.Decode(names, v, &row)
-		if found = !held || ID(row.Account) != present.ID(); found {
-			to, _ := r.Get(renamedAccounts, row.Account)
-			renamedTo = string(to)
+	eachTenure(r, name, func(t tenure) bool {
+		now := follow(r, t.next(), t.tick)
+		if found = now != name; found && !IsStandIn(now) {
+			renamedTo = now
 		}
 		return !found
 	})
 	return renamedTo, found
 }
 
-// endTenure records that an account gives up its JID.
-func endTenure(tx *fsm.Tx, name string) {
-	if u, _ := Get(tx, name); tx.Version() >= SinceAccountIDs {
-		tx.Save(names, binary.BigEndian.AppendUint64(ReleaseKey(name), tx.Index()), &userpb.Tenure{Account: []byte(u.ID()), Until: tx.Time().UnixNano()})
-	}
+// LastLeft returns when an account last left a JID, or the zero time. If before is not zero, later times are ignored.
+func LastLeft(r fsm.Reader, name string, before time.Time) (left time.Time) {
+	eachTenure(r, name, func(t tenure) bool {
+		if at := time.Unix(0, int64(t.tick)); before.IsZero() || at.Before(before) {
+			left = at
+		}
+		return left.IsZero()
+	})
+	return left
 }
 
-// keepID stores an account's ID in the row that it gets under a new JID.
-func keepID(tx *fsm.Tx, row *userpb.UserRow, from, to string) {
-	if u, _ := Get(tx, from); tx.Version() >= SinceAccountIDs {
-		row.Id = []byte(u.ID())
-		tx.Put(renamedAccounts, row.Id, []byte(to))
+// VacatedBy returns the ID of the deleted account that stored messages still name by a JID, or "".
+func VacatedBy(r fsm.Reader, name string) ID {
+	if t := lastTenure(r, name); t.GetVacant() {
+		return ID(t.Account)
 	}
-}
-
-func deleteAccount(tx *fsm.Tx, name string) {
-	if u, _ := Get(tx, name); u.id != "" {
-		tx.Delete(renamedAccounts, []byte(u.id))
-	}
-	tx.Delete(Table, []byte(name))
+	return ""
 }

@@ -45,7 +45,7 @@ func TestPreviousHolder(t *testing.T) {
 	if second, _ := user.Get(r.M, a); renamed.ID() != first.ID() || second.ID() == first.ID() {
 		t.Errorf("IDs: first %x, renamed %x, successor %x", first.ID(), renamed.ID(), second.ID())
 	}
-	r.Must(user.DeleteEntry(c))
+	r.Must(user.EraseEntry(c))
 	want(a, "", true)
 	r.Verify()
 }
@@ -72,5 +72,31 @@ func TestUpgradedClusterKeepsItsDefault(t *testing.T) {
 		if want := created == 7; setNew.Get(r.M, 0) != want || config.NewLive(r.M, 0).Bool(setNew) != want {
 			t.Errorf("created with version %d: want the default %v", created, want)
 		}
+	}
+}
+
+// TestHolderOfVersion6IsEvicted: its correspondents' archives still name it.
+func TestHolderOfVersion6IsEvicted(t *testing.T) {
+	const name = "a@x.test"
+	r := clusterAt(t, 6)
+	r.Must(user.CreateEntry(user.User{Name: name}))
+	if user.DeletedRetention.Get(r.M, 0) != 0 {
+		t.Error("an upgraded cluster retains deleted users")
+	}
+	r.Must(user.PurgedEntry(user.Tombstone{Name: name, Index: r.Must(user.DeleteEntry(r.M, name)).Index}))
+	r.Must(cluster.VersionEntry(7))
+	r.Must(user.CreateEntry(user.User{Name: name}), user.CreateEntry(user.User{Name: "b@x.test"}))
+	if pending := user.PendingRenames(r.M); len(pending) != 1 || pending[0].From != name || !user.IsAlias(pending[0].To) {
+		t.Errorf("pending: %+v", pending)
+	}
+}
+
+// TestVersion6TakesAnAliasForAJID: a peer at cluster version 7 reports aliases, and nodes of release 1.6 must compute the same rows.
+func TestVersion6TakesAnAliasForAJID(t *testing.T) {
+	const alias = "a#deleted-7f3a09c1@x.test"
+	r := clusterAt(t, 6)
+	r.Must(user.RemoteRenamesEntry("peer", []user.RemoteRename{{Position: 1, From: alias}}))
+	if user.QueueCutoff(r.M, alias).IsZero() {
+		t.Error("no handover is recorded")
 	}
 }

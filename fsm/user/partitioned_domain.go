@@ -49,7 +49,14 @@ func onlyIMDomains(r fsm.Reader, value string) error {
 			return fault.New(fault.NotAcceptable, "setting.set", domain, domain+" is not an IM domain of this cluster; list a partner's domain in sipfederation.domains")
 		}
 	}
-	return nil
+	var err error
+	ScanDeleted(r, func(d Deleted) bool { // its offline messages would be sent to the SIP server
+		if _, domain, _ := strings.Cut(d.Name, "@"); slices.Contains(strings.Fields(value), domain+"="+RoutingBasic) && VacatedBy(r, d.Name) == d.ID() {
+			err = fault.New(fault.NotAcceptable, "setting.set", domain, "basic routing would take the JID of the deleted user "+d.Name+"; restore or purge the domain's deleted users first")
+		}
+		return err == nil
+	})
+	return err
 }
 
 // BasicDomains returns the IM domains in which unknown users are assumed to be on an external SIP server (see
@@ -67,7 +74,7 @@ func BasicDomains(r fsm.Reader) (all []string) {
 // cluster. This is the case if the domain uses RoutingBasic and j is a user JID without a local account. An explicit
 // route in RemoteTable takes precedence over this default.
 func RoutedByDefault(r fsm.Reader, j jid.JID) bool {
-	return j.Local != "" && slices.Contains(BasicDomains(r), j.Domain) && !Exists(r, j.Bare().String())
+	return j.Local != "" && slices.Contains(BasicDomains(r), j.Domain) && !Exists(r, j.Bare().String()) && (!IsAlias(j.Local) || latestTick(r) == 0)
 }
 
 // recordArrival checks whether a new account's JID was routed to an external SIP server until now. If so, it adds the

@@ -9,7 +9,7 @@ import (
 	"muster/internal/fault"
 )
 
-// An account releases its JID when it is deleted or renamed, or has moved to a peer cluster. Nodes apply the control
+// An account releases its JID when it is deleted, evicted or renamed, or has moved to a peer cluster. Nodes apply the control
 // log and the message log independently, so a release records its position in both (docs/adr/0018-reused-jids.md).
 var releases = fsm.NewTable("user.releases").Since(SinceHandover) // ReleaseKey → Release
 
@@ -26,7 +26,6 @@ type Release struct {
 	Index        uint64    // in the control log
 	Settled      time.Time // when the account's messages had been moved or purged; zero until then
 	MessageIndex uint64    // of the message log at that time
-	Since        time.Time // until MessageIndex, the JID's older messages are the previous holder's
 }
 
 // ReleaseKey returns a hash of a JID, for rows that outlive a deleted user.
@@ -45,7 +44,7 @@ func ReleaseOf(r fsm.Reader, name string) Release {
 	if fsm.Decode(releases, b, &row); row.Settled == 0 {
 		return Release{Index: row.Index}
 	}
-	return Release{row.Index, time.Unix(0, row.Settled), row.MessageIndex, time.Unix(0, row.Since)}
+	return Release{row.Index, time.Unix(0, row.Settled), row.MessageIndex}
 }
 
 // ReleasedAfter reports whether a stanza's sender or recipient has released its JID after the control log index at
@@ -79,7 +78,7 @@ func settleRelease(tx *fsm.Tx, name string, index, messageIndex uint64) {
 	if tx.Version() < SinceHandover || ReleaseOf(tx, name).Index != index {
 		return
 	}
-	since := tx.Time()
+	since := tx.Time() // release 1.6 reads it
 	if u, ok := Get(tx, name); ok {
 		since = u.Created
 	}

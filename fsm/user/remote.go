@@ -51,7 +51,7 @@ func IsLocal(r fsm.Reader, j jid.JID) bool {
 	return config.IsDomain(r, j.Domain) && RemoteTransport(r, j) == "" && !RoutedByDefault(r, j)
 }
 
-func setRemote(tx *fsm.Tx, e *log.Entry) error {
+func (h Hooks) setRemote(tx *fsm.Tx, e *log.Entry) error {
 	var body userpb.SetRemote
 	if err := e.Unmarshal(&body); err != nil {
 		return err
@@ -71,7 +71,7 @@ func setRemote(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.Conflict, "user.remote", body.Name, "the JID has a local account")
 	}
 	tx.Put(RemoteTable, []byte(body.Name), []byte(body.Transport))
-	return nil
+	return h.evict(tx, body.Name)
 }
 
 func clearRemote(tx *fsm.Tx, j jid.JID) {

@@ -20,6 +20,11 @@ type RemoteRename struct {
 	Position uint64   // sequence number, which increases with each rename in the peer cluster
 	From, To string   // old and new bare JID; To is empty if the user was deleted; if both are empty, only the sequence number is recorded
 	Contacts []string // local users who may have the old JID in their rosters or archives
+
+	// Of a deletion, if the peer has cluster version 7. Retained means that a row from the account's alias follows:
+	// a rename if it is restored, or a deletion if it is purged.
+	Account  []byte `json:",omitempty"` // ID
+	Retained bool   `json:",omitempty"`
 }
 
 // RemoteRenamesEntry returns the log entry that updates this cluster after a peer cluster has renamed or deleted users.
@@ -31,7 +36,7 @@ type RemoteRename struct {
 func RemoteRenamesEntry(peer string, renames []RemoteRename) *log.Entry {
 	body := &userpb.RemoteRenames{Peer: peer}
 	for _, r := range renames {
-		body.Renames = append(body.Renames, &userpb.Rename{From: r.From, To: r.To, Index: r.Position, Contacts: r.Contacts})
+		body.Renames = append(body.Renames, &userpb.Rename{From: r.From, To: r.To, Index: r.Position, Contacts: r.Contacts, Account: r.Account, Retained: r.Retained})
 	}
 	return log.New(log.UserRemoteRenames, body)
 }
@@ -61,34 +66,62 @@ func (h Hooks) remoteRenames(tx *fsm.Tx, e *log.Entry) error {
 			continue
 		}
 		r.Contacts = slices.DeleteFunc(r.Contacts, func(name string) bool { return !Exists(tx, name) })
-		if Exists(tx, r.From) && isShelved(tx, r.From) {
-			if err := h.followShelved(tx, r.From, r.To); err != nil {
-				return err
-			}
-		} else if IsAccountJID(r.From) && r.To == "" && !Exists(tx, r.From) {
-			if err := h.deleteContact(tx, r.From, r.Contacts); err != nil {
-				return err
-			}
-		} else if IsAccountJID(r.From) && IsAccountJID(r.To) && r.From != r.To && !Exists(tx, r.From) && !Exists(tx, r.To) {
-			if !MessagesSettled(tx, r.From) || !MessagesSettled(tx, r.To) {
-				break
-			}
-			if err := h.renameContact(tx, r); err != nil {
-				return err
-			}
-		} else if IsAccountJID(r.From) && !Exists(tx, r.From) && becomesDuplicate(tx, r.To) {
-			putHandover(tx, r.From, tx.Time().UnixNano(), false)
-			if err := h.shelveRenamed(tx, r.From, r.To); err != nil {
-				return err
-			}
+		if postponed, err := h.remoteRename(tx, r); err != nil || postponed {
+			return err
+		}
+		if err := h.unlist(tx, body.Peer, r); err != nil {
+			return err
 		}
 		tx.Put(renameCursors, []byte(body.Peer), binary.BigEndian.AppendUint64(nil, r.Index))
 	}
 	return nil
 }
 
+func (h Hooks) remoteRename(tx *fsm.Tx, r *userpb.Rename) (postponed bool, err error) {
+	fromAlias := IsReserved(tx, r.From)
+	switch shelved := Exists(tx, r.From) && isShelved(tx, r.From); {
+	case shelved && r.To == "":
+		return false, h.deleteShelved(tx, r.From, r)
+	case shelved:
+		return false, h.followShelved(tx, r.From, r.To)
+	case !IsAccountJID(r.From) || Exists(tx, r.From) || IsReserved(tx, r.To):
+	case r.To == "" && fromAlias:
+		dropKept(tx, r.From)
+		return false, h.deleteContact(tx, r.From, nil)
+	case r.To == "":
+		return false, h.deletePeerUser(tx, r.From, r)
+	case IsAccountJID(r.To) && r.From != r.To && !Exists(tx, r.To):
+		if !MessagesSettled(tx, r.From) || !MessagesSettled(tx, r.To) {
+			return true, nil
+		}
+		if err := h.vacate(tx, r.From, r.To); err != nil {
+			return false, err
+		}
+		if fromAlias {
+			return false, h.moveRights(tx, r.From, r.To)
+		}
+		return false, h.renameContact(tx, r)
+	case becomesDuplicate(tx, r.To):
+		if !fromAlias {
+			putHandover(tx, r.From, tx.Time().UnixNano(), false)
+		}
+		return false, h.shelveRenamed(tx, r.From, r.To)
+	}
+	return false, nil
+}
+
+// unlist takes a renamed or deleted user's JID out of the peer's directory, so that its next holder is listed anew.
+func (h Hooks) unlist(tx *fsm.Tx, peer string, r *userpb.Rename) error {
+	if tx.Version() < SinceAccountIDs || h.Directory == nil || r.From == "" {
+		return nil
+	}
+	err := h.Directory.Unlist(tx, peer, r.From)
+	setJournalState(tx, r.From, journalReported)
+	return err
+}
+
 func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
-	if err := h.vacate(tx, r.From, r.To); err != nil {
+	if err := h.evict(tx, r.To); err != nil {
 		return err
 	}
 	copyHandover(tx, r.From, r.To)
@@ -98,11 +131,31 @@ func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
 		}
 	}
 	tx.Move(departed, []byte(r.From), []byte(r.To))
-	pending := &userpb.Rename{From: r.From, To: r.To, Index: tx.Index(), Time: tx.Time().UnixNano(), Contacts: r.Contacts}
-	tx.Save(RenameTable, []byte(r.From), pending)
-	tx.Save(RenameTable, []byte(r.To), pending)
-	release(tx, r.From)
+	endTenure(tx, r.From, &userpb.Tenure{RenamedTo: r.To})
+	queueRename(tx, r.From, r.To, r.Contacts)
 	return nil
+}
+
+// deletePeerUser ends the rights that a peer cluster's user has under a JID or a placeholder. d is the peer's report, or nil.
+func (h Hooks) deletePeerUser(tx *fsm.Tx, name string, d *userpb.Rename) error {
+	if tx.Version() < SinceAccountIDs || VacatedBy(tx, name) != "" {
+		return h.deleteContact(tx, name, d.GetContacts())
+	}
+	ended := &userpb.Tenure{Account: d.GetAccount(), Vacant: true}
+	if h.Directory != nil {
+		ended.Identity = h.Directory.Identity(tx, name)
+	}
+	if len(ended.Account) != idSize {
+		ended.Account = []byte(deriveID(name, tx.Time(), latestTick(tx)))
+	} else if alias := Alias(name, ID(ended.Account)); d.Retained {
+		keepSettings(tx, name, alias)
+		if err := runRename(tx, name, alias, h.Shelve); err != nil {
+			return err
+		}
+	}
+	err := h.deleteContact(tx, name, d.GetContacts())
+	endTenure(tx, name, ended)
+	return err
 }
 
 func (h Hooks) deleteContact(tx *fsm.Tx, name string, contacts []string) error {
@@ -112,7 +165,7 @@ func (h Hooks) deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 		}
 	}
 	config.RemoveUser(tx, name)
-	if !IsPlaceholder(name) {
+	if !IsPlaceholder(name) && !IsReserved(tx, name) {
 		putHandover(tx, name, tx.Time().UnixNano(), false)
 	}
 	return nil

@@ -30,8 +30,13 @@ func (m RestoredJIDs) Follow(later fsm.Reader, changes []fsm.Change) {
 			continue
 		}
 		next[name] = ""
-		if p, ok := PendingRename(later, name); ok && p.To == name && p.Index == c.Index {
-			next[name] = m.Of(p.From)
+		if before != nil {
+			next[Alias(name, before.ID())] = m.Of(name)
+		}
+		for _, p := range pendingOf(later, name) {
+			if after != nil && p.To == name && p.Index == c.Index {
+				next[name] = m.Of(p.From)
+			}
 		}
 	}
 	maps.Copy(m, next)

@@ -93,7 +93,7 @@ func RevocationOf(c fsm.Change) (r Revocation, ok bool) {
 			r.Cause, r.Rights = max(r.Cause, cause), r.Rights|rights
 		}
 	}
-	if after == nil || !after.Created.Equal(before.Created) {
+	if after == nil || after.Incarnation() != before.Incarnation() {
 		return Revocation{name, CauseDeleted, AllRights}, true
 	}
 	password := !bytes.Equal(before.PasswordKey(), after.PasswordKey())

@@ -73,7 +73,7 @@ func TestDeletedUserLeavesSettings(t *testing.T) {
 	const list = "Lea@Example.com clea@example.com"
 	for version, want := range map[log.ClusterVersion]string{4: list, 5: "clea@example.com"} {
 		r := rigAt(t, version)
-		r.Must(user.CreateEntry(user.User{Name: lea}), config.SetEntry("test.users", list, 0), user.DeleteEntry(lea))
+		r.Must(user.CreateEntry(user.User{Name: lea}), config.SetEntry("test.users", list, 0), user.EraseEntry(lea))
 		if got := userList.Get(r.M, 0); got != want {
 			t.Errorf("version %d: %q, want %q", version, got, want)
 		}

@@ -1,6 +1,7 @@
 package user
 
 import (
+	"bytes"
 	"encoding/binary"
 	"time"
 
@@ -10,17 +11,22 @@ import (
 )
 
 // Accounts are stored in the control log, and messages in the separate message log. One log entry therefore cannot
-// delete both. Deleting an account leaves a tombstone: a record that its messages must still be deleted. While the
-// tombstone exists, a new account with the same JID sees only the messages stored after it was created.
+// delete both. Deleting an account leaves a tombstone: a record of the work that the message log's leader has yet to do.
 
-var tombstones = fsm.NewTable("user.tombstones").Since(SinceEpochs) // deleted users whose messages still exist: bare JID → log index of the deletion, plus one byte if Tombstone.KeepQueue is set
+// Tables of tombstones. Their keys are JIDs or aliases, and their values begin with the log index of the deletion.
+var (
+	TombstoneTable = fsm.NewTable("user.tombstones").Since(SinceEpochs)  // one more byte follows if Tombstone.KeepQueue is set
+	ClosingTable   = fsm.NewTable("user.closing").Since(SinceAccountIDs) // those with Tombstone.KeepMessages
+)
 
-// Tombstone marks a deleted user whose messages are not purged yet.
+// Tombstone marks a deleted user whose JID is not fenced yet, whose federated subscriptions are not cancelled, and whose
+// messages are not purged.
 type Tombstone struct {
 	Name  string
 	Index uint64
 
-	KeepQueue bool // whether to keep the JID's outbound queue, whose messages must still be sent to the peer cluster that hosts the user
+	KeepMessages bool // the account can be restored, or its messages await the purge under its alias
+	KeepQueue    bool // whether to keep the JID's outbound queue, whose messages must still be sent to the peer cluster that hosts the user
 
 	MessageIndex uint64 // for PurgedEntry: the message log's index after the purge
 }
@@ -30,22 +36,39 @@ func putTombstone(tx *fsm.Tx, name string, keepQueue bool) {
 	if keepQueue {
 		value = append(value, 1)
 	}
-	tx.Put(tombstones, []byte(name), value)
+	tx.Put(TombstoneTable, []byte(name), value)
 	release(tx, name)
 }
 
-// Tombstones lists the deleted users whose messages must still be deleted, up to the given limit.
+func putClosing(tx *fsm.Tx, name string) {
+	tx.Put(ClosingTable, []byte(name), binary.BigEndian.AppendUint64(nil, tx.Index()))
+	release(tx, name)
+}
+
+// moveTombstone runs when a rename of a JID's messages is queued.
+func moveTombstone(tx *fsm.Tx, from, to string) {
+	if v, ok := tx.Get(TombstoneTable, []byte(from)); ok && tx.Version() >= SinceAccountIDs {
+		tx.Put(ClosingTable, []byte(from), bytes.Clone(v[:8]))
+		tx.Move(TombstoneTable, []byte(from), []byte(to))
+	}
+}
+
+// Tombstones lists up to limit tombstones, those with KeepMessages first.
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
-	r.Scan(tombstones, nil, nil, func(k, v []byte) bool {
-		all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepQueue: len(v) > 8})
-		return len(all) < limit
-	})
+	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
+		r.Scan(t, nil, nil, func(k, v []byte) bool {
+			if len(all) < limit {
+				all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepMessages: t == ClosingTable, KeepQueue: len(v) > 8})
+			}
+			return len(all) < limit
+		})
+	}
 	return all
 }
 
 // Purging reports whether a JID's queue may still hold offline messages of a deleted account.
 func Purging(r fsm.Reader, name string) bool {
-	v, _ := r.Get(tombstones, []byte(name))
+	v, _ := r.Get(TombstoneTable, []byte(name))
 	return len(v) == 8
 }
 
@@ -64,11 +87,10 @@ func FederatedContacts(r fsm.Reader, name string) (all []string) {
 	return all
 }
 
-// MessagesSince keeps a new account from seeing the messages of a deleted account with the same JID. Callers must hide
-// messages older than the returned time. While the old messages await deletion, that is the new account's creation
-// time. Otherwise it is the zero time.
+// MessagesSince returns the creation time of an account whose JID still has a deleted account's messages, and otherwise
+// the zero time. That is possible only below cluster version 7.
 func MessagesSince(r fsm.Reader, name string) time.Time {
-	if _, ok := r.Get(tombstones, []byte(name)); !ok {
+	if _, ok := r.Get(TombstoneTable, []byte(name)); !ok {
 		return time.Time{}
 	}
 	u, _ := Get(r, name)
@@ -87,11 +109,14 @@ func purged(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if v, ok := tx.Get(tombstones, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
-		tx.Delete(tombstones, []byte(body.Name))
-		settleRelease(tx, body.Name, body.Index, body.MessageIndex)
-		for _, key := range fsm.Keys(tx, federatedContacts, fsm.Prefix(body.Name)) {
-			tx.Delete(federatedContacts, key)
+	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
+		if v, ok := tx.Get(t, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
+			tx.Delete(t, []byte(body.Name))
+			settleRelease(tx, body.Name, body.Index, body.MessageIndex)
+			for _, key := range fsm.Keys(tx, federatedContacts, fsm.Prefix(body.Name)) {
+				tx.Delete(federatedContacts, key)
+			}
+			break
 		}
 	}
 	return nil

@@ -6,13 +6,14 @@
 // Invariants:
 //   - A user's domain is an IM domain.
 //   - A user has an assignment row (fsm/cluster) from creation to deletion.
-//   - The entry that deletes a user also deletes the user's data in other modules.
+//   - The entry that deletes a user also deletes the user's data in other modules, or moves it to the account's alias.
+//   - Live data never names one JID for two accounts (eviction.go).
 //   - The log never contains passwords, only SCRAM verifiers.
 package user
 
 import (
 	"encoding/binary"
-	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -41,69 +42,6 @@ var (
 	countTable = fsm.NewTable("user.counts") // domain → number of users; the empty key holds the total
 )
 
-// Hook is a callback of another module that runs in the transaction that changes a user.
-type Hook = func(tx *fsm.Tx, user string) error
-
-// Hooks holds other modules' callbacks for each user event. They run in order, in the transaction that causes the
-// event.
-type Hooks struct {
-	Create  []Hook           // called when a user is created
-	Delete  []Hook           // called when a user is deleted
-	Disable []Hook           // called when an enabled user is disabled
-	Revoke  []fsm.RevokeHook // called when a user loses rights
-	Rename  []fsm.RenameHook // called when a user gets a new JID; the Delete hooks then run for the old JID
-
-	Depart          []Hook                                    // called when a user moves to a peer cluster
-	RenameContact   []fsm.ContactHook                         // called when a peer cluster's user gets a new JID
-	RenamingContact []func(tx *fsm.Tx, from, to string) error // called before that
-	DeleteContact   []fsm.DeletionHook                        // called when a peer cluster's user is deleted
-	Shelve          []fsm.RenameHook                          // called to set a peer cluster user's rights aside while a local account has the same JID, and to restore them; see duplicate.go
-	Deleting        []Hook                                    // called before the Delete hooks when a user is deleted, but not for a rename
-}
-
-// HooksOf collects the callbacks that the given modules define for user events, such as creation and deletion. The
-// callbacks run in the order of the arguments.
-func HooksOf(modules ...fsm.Module) (h Hooks) {
-	for _, m := range modules {
-		if m.UserCreated != nil {
-			h.Create = append(h.Create, m.UserCreated)
-		}
-		if m.UserDeleted != nil {
-			h.Delete = append(h.Delete, m.UserDeleted)
-		}
-		if m.UserDeparted != nil {
-			h.Depart = append(h.Depart, m.UserDeparted)
-		} else if m.UserDeleted != nil {
-			h.Depart = append(h.Depart, m.UserDeleted)
-		}
-		if m.ContactRenaming != nil {
-			h.RenamingContact = append(h.RenamingContact, m.ContactRenaming)
-		}
-		if m.ContactRenamed != nil {
-			h.RenameContact = append(h.RenameContact, m.ContactRenamed)
-		}
-		if m.ContactDeleted != nil {
-			h.DeleteContact = append(h.DeleteContact, m.ContactDeleted)
-		}
-		if m.RightsShelved != nil {
-			h.Shelve = append(h.Shelve, m.RightsShelved)
-		}
-		if m.UserDeleting != nil {
-			h.Deleting = append(h.Deleting, m.UserDeleting)
-		}
-		if m.UserDisabled != nil {
-			h.Disable = append(h.Disable, m.UserDisabled)
-		}
-		if m.UserRevoked != nil {
-			h.Revoke = append(h.Revoke, m.UserRevoked)
-		}
-		if m.UserRenamed != nil {
-			h.Rename = append(h.Rename, m.UserRenamed)
-		}
-	}
-	return h
-}
-
 // Module returns the state machine module for user accounts. The onDelete hooks run when a user is deleted.
 func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDelete}) }
 
@@ -111,7 +49,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, tombstones, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, renamedAccounts},
+		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, DeletedTable, kept},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        h.create,
 			log.UserAdmit:         h.admit,
@@ -119,27 +57,19 @@ func ModuleWith(h Hooks) fsm.Module {
 			log.UserPassword:      h.setPassword,
 			log.UserRotateSIP:     h.rotateSIP,
 			log.UserDirectory:     h.setDirectory,
-			log.UserRemote:        setRemote,
+			log.UserRemote:        h.setRemote,
 			log.UserPurged:        purged,
 			log.UserRename:        h.rename,
 			log.UserRenamed:       renamed,
 			log.UserDepart:        h.depart,
 			log.UserRemoteRenames: h.remoteRenames,
 			log.UserDelete:        h.remove,
+			log.UserRestore:       h.restore,
 			log.UserRevoke:        h.revokeAgain,
 		},
 		Revoked: revoked,
 		Redate:  refuseRedate,
 	}
-}
-
-func run(tx *fsm.Tx, name string, hooks []Hook) error {
-	for _, fn := range hooks {
-		if err := fn(tx, name); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // User is a user account.
@@ -172,11 +102,13 @@ type Update struct {
 }
 
 // CreateEntry returns the log entry that creates a user. u.Created and u.Revision are ignored.
-func CreateEntry(u User) *log.Entry {
-	return log.New(log.UserCreate, &userpb.Create{
+func CreateEntry(u User) *log.Entry { return log.New(log.UserCreate, createBody(u)) }
+
+func createBody(u User) *userpb.Create {
+	return &userpb.Create{
 		Name: fsm.Text(u.Name), Im: u.IM, Presence: u.Presence, Admin: u.Admin, DisplayName: fsm.Text(u.DisplayName),
 		Email: fsm.Text(u.Email), EmailOrigin: uint32(u.EmailOrigin), Sha256: u.SHA256.encode(), Sha1: u.SHA1.encode(), Directory: u.Directory.encode(),
-	})
+	}
 }
 
 // UpdateEntry returns the log entry that changes a user's permissions, display name or email address.
@@ -185,12 +117,6 @@ func UpdateEntry(name string, up Update) *log.Entry {
 		Name: fsm.Text(name), Im: up.IM, Presence: up.Presence, Admin: up.Admin,
 		DisplayName: text(up.DisplayName), Email: text(up.Email), EmailOrigin: uint32(up.EmailOrigin),
 	})
-}
-
-// DeleteEntry returns the log entry that deletes a user's account and all of the user's data in the control log's
-// tables. The user's messages are in a separate log and are deleted later (see Tombstone).
-func DeleteEntry(name string) *log.Entry {
-	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name)})
 }
 
 func text(s *string) *string {
@@ -257,7 +183,14 @@ func DomainInUse(tx *fsm.Tx, domain string) error {
 	if readCount(tx, domain) > 0 {
 		return fault.New(fault.Conflict, "domain.remove", domain, "the domain has users; delete them first")
 	}
-	return nil
+	var err error
+	ScanDeleted(tx, func(d Deleted) bool {
+		if strings.HasSuffix(d.Name, "@"+domain) {
+			err = fault.New(fault.Conflict, "domain.remove", domain, "the domain has deleted users who can still be restored; erase them first with muster user purge")
+		}
+		return err == nil
+	})
+	return err
 }
 
 func readCount(r fsm.Reader, domain string) uint64 {
@@ -282,6 +215,10 @@ func addCount(tx *fsm.Tx, domain string, delta int64) {
 func decode(name string, b []byte) User {
 	var row userpb.UserRow
 	fsm.Decode(Table, b, &row)
+	return userOf(name, &row)
+}
+
+func userOf(name string, row *userpb.UserRow) User {
 	return User{
 		Name: name, IM: row.Im, Presence: row.Presence, Admin: row.Admin, DisplayName: row.DisplayName, Email: row.Email,
 		SHA256: decodeVerifier(row.Sha256), SHA1: decodeVerifier(row.Sha1), Retained: decodeRetained(row.Sha256, row.Sha1),
@@ -333,10 +270,13 @@ func (h Hooks) create(tx *fsm.Tx, e *log.Entry) error {
 	}
 	transport, _ := tx.Get(RemoteTable, []byte(body.Name))
 	duplicate := string(transport) == PeerTransport
-	if err := h.insert(tx, &body); err != nil || !duplicate {
+	if err := h.insert(tx, &body); err != nil {
 		return err
 	}
-	return h.shelve(tx, body.Name)
+	if duplicate {
+		return h.shelve(tx, body.Name)
+	}
+	return h.evictForLocal(tx, body.Name)
 }
 
 func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
@@ -346,12 +286,14 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 		return fault.New(fault.BadRequest, "user.create", body.Name, "malformed address")
 	case j.Local == "" || !j.IsBare() || j.String() != body.Name:
 		return fault.New(fault.BadRequest, "user.create", body.Name, "a user is name@domain, in its normal form "+j.Bare().String())
+	case IsReserved(tx, body.Name):
+		return fault.New(fault.BadRequest, "user.create", body.Name, reservedText)
 	case !config.IsDomain(tx, j.Domain):
 		return fault.New(fault.NotFound, "user.create", body.Name, "the domain is not one of the cluster's; add it first")
 	case Exists(tx, body.Name):
 		return fault.New(fault.Conflict, "user.create", body.Name, "the user exists already")
 	}
-	if err := checkNotRenaming(tx, "user.create", body.Name); err != nil {
+	if err := checkNotRenaming(tx, "user.create", body.Name); err != nil && tx.Version() < SinceAccountIDs { // later, the account waits
 		return err
 	}
 	row := &userpb.UserRow{
@@ -470,35 +412,4 @@ func (h Hooks) setPassword(tx *fsm.Tx, e *log.Entry) error {
 	}
 	h.save(tx, body.Name, row, lost, body.Sha256.GetKeepResource())
 	return nil
-}
-
-func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
-	var body userpb.Delete
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
-	if row, err := load(tx, e, body.Name); err != nil {
-		return err
-	} else if row.Locked {
-		return errMoving("user.delete", body.Name)
-	}
-	if err := checkNotLastAdmin(tx, e, body.Name); err != nil {
-		return err
-	}
-	if err := run(tx, body.Name, slices.Concat(h.Deleting, h.Delete)); err != nil {
-		return err
-	}
-	j, err := jid.Parse(body.Name)
-	if err != nil {
-		return err
-	}
-	endTenure(tx, body.Name)
-	deleteAccount(tx, body.Name)
-	addCount(tx, j.Domain, -1)
-	cluster.Unassign(tx, body.Name)
-	if tx.Version() >= SinceEpochs {
-		config.RemoveUser(tx, body.Name)
-		putTombstone(tx, body.Name, false)
-	}
-	return h.unshelve(tx, body.Name)
 }

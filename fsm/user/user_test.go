@@ -138,19 +138,19 @@ func TestDeleteRunsTheHooksInTheSameEntry(t *testing.T) {
 	r := rig(t, func(_ *fsm.Tx, u string) error { cleared = append(cleared, u); return failing })
 	r.Must(user.CreateEntry(user.User{Name: "alice@example.com"}))
 	failing = fault.New(fault.Conflict, "test", "", "not now")
-	r.Refused(user.DeleteEntry("alice@example.com"), fault.Conflict)
+	r.Refused(user.EraseEntry("alice@example.com"), fault.Conflict)
 	if !user.Exists(r.M, "alice@example.com") {
 		t.Fatal("a refused deletion deleted")
 	}
 	failing = nil
-	r.Must(user.DeleteEntry("alice@example.com"))
+	r.Must(user.EraseEntry("alice@example.com"))
 	if len(cleared) != 2 || cleared[1] != "alice@example.com" || user.Exists(r.M, "alice@example.com") || user.Count(r.M) != 0 {
 		t.Errorf("cleared %v, %d users", cleared, user.Count(r.M))
 	}
 	if got := cluster.Counts(r.M); len(got) != 0 {
 		t.Errorf("assignments left: %v", got)
 	}
-	r.Refused(user.DeleteEntry("alice@example.com"), fault.NotFound)
+	r.Refused(user.EraseEntry("alice@example.com"), fault.NotFound)
 	r.Verify()
 }
 
@@ -189,7 +189,7 @@ func TestDomainWithUsersStays(t *testing.T) {
 	r := rig(t)
 	r.Must(user.CreateEntry(user.User{Name: "alice@example.com"}))
 	r.Refused(config.RemoveDomainEntry("example.com"), fault.Conflict)
-	r.Must(user.DeleteEntry("alice@example.com"), config.RemoveDomainEntry("example.com"))
+	r.Must(user.EraseEntry("alice@example.com"), config.RemoveDomainEntry("example.com"))
 	r.Refused(user.CreateEntry(user.User{Name: "alice@example.com"}), fault.NotFound)
 }
 
@@ -205,7 +205,7 @@ func TestGarbageBodiesAreRejected(t *testing.T) {
 func TestLastAdminStays(t *testing.T) {
 	no := false
 	for name, away := range map[string]func(name string) *log.Entry{
-		"deleted":  user.DeleteEntry,
+		"deleted":  user.EraseEntry,
 		"disabled": func(name string) *log.Entry { return user.UpdateEntry(name, user.Update{IM: &no}) },
 		"revoked":  func(name string) *log.Entry { return user.UpdateEntry(name, user.Update{Admin: &no}) },
 	} {

@@ -115,6 +115,7 @@ feature/operations/backups -> feature/compliance/state: old backups are deleted 
 feature/operations/clock -> feature/compliance/state: a time jump delays deletion by the grace period
 feature/telephony/cucm -> feature/compliance/state: former users are deleted by the deletion time
 feature/peering/move -> feature/compliance/state: a legal hold stops a move
+feature/identity/account -> feature/compliance/state: a legal hold prevents the purge of a deleted user
 feature/identity/account -> feature/telephony/cucm/state: CUCM users are renamed in CUCM
 feature/messaging/message -> feature/compliance/state: a stored message is recorded by the same entry
 feature/messaging/message -> feature/compliance/capture: messages are recorded where they enter
@@ -168,15 +169,14 @@ feature/messaging/rooms -> feature/messaging/bots/state: nicknames of bots are r
 feature/messaging/revision -> feature/messaging/message/state: amendments are later messages of the log
 feature/messaging/rooms -> feature/messaging/mention: rooms enforce the permission for @all
 feature/messaging/push -> feature/messaging/mention: mentions trigger notifications
-feature/messaging/archive -> feature/messaging/authorship: archives prove who may amend a message
-feature/federation/remote -> feature/messaging/authorship: amendments from peer clusters are checked
-feature/messaging/message -> feature/messaging/authorship: a rename onto a reused JID tags messages
+feature/messaging/archive -> feature/messaging/authorship: it tags the messages of reused JIDs
+feature/federation/remote -> feature/messaging/authorship: it tags messages from and to peer clusters
 feature/messaging/message -> feature/messaging/displayed: a rename moves read markers
 feature/messaging/message/state -> router/stanza: a rename tags only messages without an occupant ID
 feature/messaging/archive/state -> feature/peering/state: a rename's tag derives from the account's identity
 feature/messaging/authorship -> feature/messaging/archive/state: it lists the reused JIDs
-feature/messaging/authorship -> feature/messaging/message/state: archives prove who may amend a message
-feature/messaging/authorship -> feature/messaging/revision: it reads amendments and holder tags
+feature/messaging/authorship -> feature/messaging/message/state: a previous holder's queued messages get a tag
+feature/messaging/authorship -> feature/messaging/revision: it reads and writes holder tags
 feature/messaging/authorship -> feature/peering/state: a holder tag derives from the account's identity
 feature/messaging/rooms -> feature/messaging/archive/state: a reused JID gets a new occupant ID
 feature/messaging/archive -> feature/messaging/revision: retractions and corrections apply on reading

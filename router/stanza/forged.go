@@ -10,6 +10,9 @@ import (
 // NSBot is the namespace of the element with which the server marks a message from a bot or webhook.
 const NSBot = "urn:muster:bot:0"
 
+// NSMusterInbox is the namespace of Muster's additions to the conversation list.
+const NSMusterInbox = "urn:muster:inbox:0"
+
 // StripForged returns a client's stanza without the children that only servers may add, and that could deceive the
 // recipient (XEP-0359 section 6, XEP-0203 section 4, XEP-0280 section 11, XEP-0313 section 6, XEP-0421, XEP-0045):
 //

@@ -20,6 +20,7 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/token"
 	"muster/fsm/user"
+	"muster/fsm/user/userpb"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -85,7 +86,7 @@ func script() []goldentest.Step {
 		goldentest.Record(cluster.PublisherEntry(2)),
 		goldentest.Record(cluster.DownEntry(1, 5)),
 		goldentest.Record(cluster.RemoveEntry(1)),
-		goldentest.Record(user.DeleteEntry(bob.String())),
+		goldentest.Record(user.EraseEntry(bob.String())),
 		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 3)),
 		goldentest.Setup(cluster.VersionEntry(3)),
 		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 4)),
@@ -115,6 +116,9 @@ func script() []goldentest.Step {
 		goldentest.Record(cluster.TimeRepairEntry(log.Control)),
 		goldentest.Record(cluster.TimeConfirmEntry()),
 		goldentest.Record(user.RevokeEntry(user.User{Name: "leah@" + alice.Domain, Directory: user.Directory{ID: "1"}, Epochs: user.Epochs{Login: 5, SIP: 6, Role: 7}})),
+		goldentest.Setup(user.CreateEntry(user.User{Name: "dan@" + alice.Domain})),
+		goldentest.Setup(log.New(log.UserDelete, &userpb.Delete{Name: "dan@" + alice.Domain, Retention: 1})),
+		goldentest.Record(user.RestoreEntry("dan#deleted-2812f11f@"+alice.Domain, "daniel@"+alice.Domain)),
 	}
 }
 

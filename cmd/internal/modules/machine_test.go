@@ -103,7 +103,7 @@ var generators = []func(*rapid.T) *log.Entry{
 	},
 	func(rt *rapid.T) *log.Entry { return user.UpdateEntry(who(rt).String(), user.Update{}) },
 	func(rt *rapid.T) *log.Entry { return user.PasswordEntry(who(rt).String(), verifier(32), verifier(20)) },
-	func(rt *rapid.T) *log.Entry { return user.DeleteEntry(who(rt).String()) },
+	func(rt *rapid.T) *log.Entry { return user.EraseEntry(who(rt).String()) },
 	func(rt *rapid.T) *log.Entry { return roster.SetEntry(who(rt), who(rt), nodeName(rt), nil) },
 	func(rt *rapid.T) *log.Entry { return roster.RemoveEntry(who(rt), who(rt)) },
 	func(rt *rapid.T) *log.Entry {

@@ -137,13 +137,12 @@ func TestRenameRefusals(t *testing.T) {
 	r.Refused(to(bob.String()), fault.Conflict)
 	r.Refused(to("alice@example.org"), fault.NotFound)
 	r.Refused(to("Alicia@example.com"), fault.BadRequest)
-	r.Must(user.DeleteEntry(carol.String()))
+	r.Must(user.EraseEntry(carol.String()))
 	r.Refused(to(carol.String()), fault.Unavailable) // her messages are not purged yet
 
 	index := r.Must(to(alicia.String())).Index
 	r.Refused(to(alicia.String()), fault.NotFound)
 	r.Must(user.RenamedEntry(user.Rename{From: alice.String(), Index: index - 1})) // of an earlier rename
-	r.Refused(user.CreateEntry(user.User{Name: alice.String()}), fault.Unavailable)
 	r.Refused(user.RenameEntry(bob.String(), alice.String()), fault.Unavailable)
 	r.Refused(user.RenameEntry(alicia.String(), "ali@example.com"), fault.Unavailable)
 	r.Must(user.RenamedEntry(user.Rename{From: alice.String(), Index: index}))

@@ -197,7 +197,7 @@ func TestRepairIsRefused(t *testing.T) {
 	}{
 		"new user":     {log.Control, entries{user.CreateEntry(user.User{Name: ben})}, "creation"},
 		"renamed user": {log.Control, entries{user.RenameEntry(ann, ben)}, "rename"},
-		"deleted user": {log.Control, entries{user.DeleteEntry(ann)}, "deletion"},
+		"deleted user": {log.Control, entries{user.EraseEntry(ann)}, "deletion"},
 		"restore":      {log.Control, entries{restore.RecordEntry(restore.Source{ClusterID: "old"})}, "restore"},
 		"hold":         {log.Control, entries{compliance.PlaceEntry("case", "", "", []string{ann}), compliance.ReleaseEntry("case")}, "legal hold"},
 		"gap":          {log.Control, entries{compliance.GapEntry(compliance.Gap{Kind: compliance.RecordingOff, Start: ahead})}, "compliance.enabled"},

@@ -20,6 +20,11 @@ func TestDeletedUsersAreGone(t *testing.T) {
 // TestRenamedUsersKeepEverything fails for a table that ignores renames.
 func TestRenamedUsersKeepEverything(t *testing.T) { goldentest.CheckRename(withAllRows(t)) }
 
+// TestRestoredUsersKeepEverything fails for a table that ignores reversible deletions.
+func TestRestoredUsersKeepEverything(t *testing.T) {
+	goldentest.CheckRestore(withAllRows(t, log.ComplianceHold, log.HoldAdopt, log.UserRestore))
+}
+
 // withAllRows returns a state machine with all modules and the rows of all golden entries, except those of some kinds.
 func withAllRows(t *testing.T, except ...log.Kind) *fsmtest.Rig {
 	r := fsmtest.New(t, modules.Control()...)

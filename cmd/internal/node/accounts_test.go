@@ -147,7 +147,7 @@ func testSuccessorCannotUseResumptionID(t *testing.T) {
 	old := l.sessionOf("max", "desk")
 	id := old.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
 	old.exchange("<presence/><r xmlns='urn:xmpp:sm:3'/>", "<a ")
-	l.commit(user.DeleteEntry("max@x.test"))
+	l.commit(user.EraseEntry("max@x.test"))
 	l.createWithEmail("max@x.test", "")
 	_ = old.Close()
 	l.Kill() // only the record remains, as at another node

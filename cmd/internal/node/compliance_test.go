@@ -43,7 +43,7 @@ func testLegalHoldCoversFiles(t *testing.T) {
 	if l.check(remove(unrelated)); l.serves(unrelated, "soup")() {
 		t.Error("a deleted attachment is still served")
 	}
-	l.commit(user.DeleteEntry(labUser.String()))
+	l.commit(user.EraseEntry(labUser.String()))
 	if count, _ := files.Usage(l.State(), labUser); count != 0 || l.serves(sent, "the deal")() {
 		t.Error("the deleted user's file is still served, or counts for the JID's next holder")
 	}

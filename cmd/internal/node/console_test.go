@@ -281,7 +281,7 @@ var (
 	everybody = []string{"GET {$}", "POST logout", "POST language", "GET totp", "POST totp", "POST totp/remove", "GET nodes", "GET nodes/{node}", "GET groups", "GET alarms", "GET checks", "GET reports", "POST reports", "GET reports/{name}", "GET reports/compare", "GET reports/saved/{id}", "GET settings",
 		"GET domains", "GET peers", "GET certificates", "GET rooms", "GET rooms/{room}", "GET presence", "GET integrations/{integration}", "GET features", "GET features/{name}", "GET do/{name}", "POST do/{name}"}
 	ofRole = map[operation.Role][]string{
-		operation.HelpDesk: {"GET users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
+		operation.HelpDesk: {"GET users", "GET deleted-users", "GET users/{user}", "GET users/{user}/password", "POST users/{user}/password", "POST users/{user}/end",
 			"POST users/{user}/access", "GET users/{user}/edit", "POST users/{user}/edit", "GET logins", "POST logins", "POST presence", "POST checks"},
 		operation.Auditor: {"GET audit"},
 		operation.Compliance: {"GET compliance", "GET compliance/records/{id}", "GET compliance/holds", "POST compliance/holds", "POST compliance/holds/release",
@@ -395,7 +395,7 @@ func TestSessionsEnd(t *testing.T) {
 			no := false
 			d.world.Rig.Must(user.UpdateEntry(name, user.Update{Admin: &no}))
 		},
-		"the account is deleted":   func(d *desk, _ string) { d.world.Rig.Must(user.DeleteEntry(name)) },
+		"the account is deleted":   func(d *desk, _ string) { d.world.Rig.Must(user.EraseEntry(name)) },
 		"logging out at a node":    func(d *desk, session string) { d.ask(console.Root+"logout", session, url.Values{}) },
 		"half an hour of no work":  func(*desk, string) { time.Sleep(31 * time.Minute) },
 		"another cluster's secret": func(d *desk, _ string) { d.key = "another"; d.open() },

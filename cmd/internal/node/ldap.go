@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/auth"
 	"muster/auth/sasl"
@@ -56,7 +57,7 @@ func (n *Node) openDirectory() {
 	secret := func() (string, error) { return vault{n}.Open(directory.SecretName) }
 	o := ldap.Options{Live: n.live, Secret: secret, Alarms: n.alarms, Outside: n.outside, Logger: n.logger, Epoch: func(who jid.JID) uint64 {
 		u, _ := user.Get(n.machine, who.String())
-		return uint64(u.Created.Unix())<<24 + u.Epochs.Login // also differs for a new account with the same name
+		return u.Incarnation()/uint64(time.Second)<<24 + u.Epochs.Login // also differs for a new account with the same name
 	}}
 	policy := part[accountPolicy](n)
 	if policy != nil {

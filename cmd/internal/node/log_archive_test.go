@@ -52,7 +52,7 @@ func TestPointInTimeRestore(t *testing.T) {
 		l.token("robot")
 		l.seedBot()
 		_, until := l.archived(store, "")
-		l.commit(roles.RevokeEntry("robot"), user.DeleteEntry(labUser.String()))
+		l.commit(roles.RevokeEntry("robot"), user.EraseEntry(labUser.String()))
 		l.admin("POST", "/operations/bot.revoke", `{"bot":"ci-bot@x.test"}`)
 		l.admin("POST", "/operations/compliance.hold", `{"name":"case","jids":["bob@x.test"]}`)
 		l.check(l.backups().SetPassphrase(t.Context(), "another passphrase"))

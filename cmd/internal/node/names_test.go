@@ -180,7 +180,7 @@ func testConflictingNames(t *testing.T) {
 	refused("mberg@x.test", "ambiguous between max.berg@x.test and mberg@x.test")
 	refused("mberg@partner.example", "not an IM domain")
 	refused(`PARTNER\mberg`, "PARTNER")
-	l.commit(user.DeleteEntry("max.berg@x.test"))
+	l.commit(user.EraseEntry("max.berg@x.test"))
 	refused("mberg", "no account has the user ID mberg")
 	l.asAdministrator("scheme.bind", &scheme.Binding{User: "mberg@x.test", UserID: "Mia"}, new(scheme.Binding))
 	l.expect("bound user ID", idp.chatAs("mia"), `"mberg@x.test"`)

@@ -93,8 +93,8 @@ func TestLoginAtPeer(t *testing.T) { nodetest.Run(t, testLoginAtPeer) }
 
 func testLoginAtPeer(t *testing.T) {
 	front, home := newLab(t, "local"), newLab(t, "local")
-	front.commit(user.DeleteEntry(labUser.String()))
-	home.commit(user.DeleteEntry("bob@x.test"))
+	front.commit(user.EraseEntry(labUser.String()))
+	home.commit(user.EraseEntry("bob@x.test"))
 	peerNode{front.Node, t}.pair("front", peerNode{home.Node, t}, "home")
 	peerNode{front.Node, t}.awaitHome("lea", "home")
 	redirect := ">" + home.o.Config.ClientTLSListen + "</see-other-host>"
@@ -191,7 +191,7 @@ func testLoginAtPeer(t *testing.T) {
 	front.expect("LDAP user", front.plainLogin(unknown, labPassword), redirect)
 	outcome, _ = front.scramLogin(unknown, labPassword)
 	front.expect("LDAP user with SCRAM", outcome, "invalid-mechanism")
-	home.commit(user.DeleteEntry(unknown + "@x.test"))
+	home.commit(user.EraseEntry(unknown + "@x.test"))
 
 	for _, method := range []string{"login.verify", "names.resolve"} {
 		part[*peering.Feature](home.Node).Handle(method, func(context.Context, peering.Peer, []byte) ([]byte, error) {

@@ -124,7 +124,7 @@ func testPeeringSurvivesRestore(t *testing.T) {
 	// All of this is missing from the backup.
 	a.create("late")
 	c.create("cy")
-	b.check(b.router.Propose(t.Context(), user.DeleteEntry("bob@x.test")))
+	b.check(b.router.Propose(t.Context(), user.EraseEntry("bob@x.test")))
 	b.awaitHome("late", "a")
 	c.awaitHome("late", "a")
 

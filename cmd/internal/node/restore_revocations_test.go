@@ -42,7 +42,7 @@ func testRestoreRepeatsRevocations(t *testing.T, mode string) {
 	setIM("paused", false)
 	setIM("paused", true)
 	l.setPassword("a later password")
-	l.commit(roles.RevokeEntry("robot"), roles.SetEntry("officer@x.test", ""), user.DeleteEntry("deleted@x.test"))
+	l.commit(roles.RevokeEntry("robot"), roles.SetEntry("officer@x.test", ""), user.EraseEntry("deleted@x.test"))
 	l.admin("POST", "/operations/bot.revoke", `{"bot":"ci-bot@x.test"}`)
 	l.commit(bots.RevokeEntry(bots.Naming(l.machine, labUser.String())[0].Id))
 	l.asAdministrator("user.rename", map[string]string{"user": "renamed@x.test", "to": "married"}, nil)

@@ -34,6 +34,7 @@ import (
 	transfer "muster/feature/operations/migration/state"
 	notify "muster/feature/operations/notify/state"
 	callcontrol "muster/feature/telephony/callcontrol/state"
+	phones "muster/feature/telephony/phones/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -102,7 +103,8 @@ const (
 
 var restoredViews = map[string]restoredView{
 	"users":          {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
-	"renamed user":   {"user.names user.ids roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"renamed user":   {"user.names roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
+	"deleted user":   {"user.deleted user.kept", viaOperation("user.deleted", "{}"), "del@x.test"},
 	"single sign-on": {"sso.config sso.bindings sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":  {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":        {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
@@ -174,12 +176,12 @@ var otherTables = map[string]string{
 
 	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases move.acquisitions message.transfers": "progress of exchanges with a second cluster",
 
-	"user.releases message.fences": "they order messages that are in flight; TestFenceExpires",
+	"user.releases user.closing message.fences": "they order messages that are in flight; TestFenceExpires",
 
 	"scheme.user-ids": "written by a scheme change; TestConflictingNames",
 	"scheme.progress scheme.planned scheme.skipped sipfederation.arrivals": "progress of background work, which continues",
 
-	"archive.reused-jids":    "written by a deletion or rename; TestNextHolderAmendsOnlyItsOwnMessages",
+	"archive.reused-jids":    "written only at cluster version 6; TestNextHolderAmendsOnlyItsOwnMessages",
 	"archive.occupant-seeds": "written by a rename or move; TestOccupantIDFollowsTheAccount",
 
 	"sipfederation.dialogs": "the partner subscribes again when a dialog expires",
@@ -363,6 +365,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.fillClientData()
 	l.commit(ssostate.BindEntry("carol@x.test", "", ssostate.NewBinding("4711", "urn:test:idp")))
 	l.commit(blocking.PutListEntry(labUser, "invisible", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}))
+	l.commit(user.CreateEntry(user.User{Name: "del@x.test"}), phones.LineEntry(jid.MustParse("del@x.test"), "4711"), user.DeleteEntry(l.State(), "del@x.test"))
 	l.commit(user.CreateEntry(user.User{Name: "dan@x.test", IM: true}), transfer.RecordEntry(jid.MustParse("dan@x.test"), []uint64{1}), user.RenameEntry("dan@x.test", "dana@x.test"), transfer.RecordEntry(labUser, []uint64{1}))
 	for _, call := range [][2]string{
 		{"room.create", `{"room":"` + labRoom + `","owner":"bob@x.test"}`},

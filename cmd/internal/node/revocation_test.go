@@ -110,7 +110,7 @@ var revocationTriggers = []revocationTrigger{
 	{"disable", "local", wholeAccount, toggle(func(on *bool) user.Update { return user.Update{IM: on} })},
 	{"deletion", "local", wholeAccount, func(l *lab) func() {
 		u := l.user()
-		l.commit(user.DeleteEntry(u.Name))
+		l.commit(user.EraseEntry(u.Name))
 		return func() { l.commit(user.CreateEntry(u)) }
 	}},
 	{"administrator demoted", "local", "role token child-token", toggle(func(on *bool) user.Update { return user.Update{Admin: on} })},
@@ -265,7 +265,7 @@ func TestLDAPTokensRequirePolling(t *testing.T) { nodetest.Run(t, testLDAPTokens
 func testLDAPTokensRequirePolling(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.set("directory.make_accounts", "true")
-	l.commit(user.DeleteEntry(labUser.String())) // the login that creates the account gets a token too
+	l.commit(user.EraseEntry(labUser.String())) // the login that creates the account gets a token too
 	works := grantKinds[slices.IndexFunc(grantKinds, func(k grantKind) bool { return k.name == "FAST token" })].obtain(l)
 	l.await("the token never works", works)
 	l.set("directory.accounts_interval", "0s")
@@ -282,7 +282,7 @@ func TestLDAPLoginCreatesNoDuplicate(t *testing.T) { nodetest.Run(t, testLDAPLog
 func testLDAPLoginCreatesNoDuplicate(t *testing.T) {
 	l := newLab(t, "ldap")
 	l.set("directory.make_accounts", "true")
-	l.commit(user.DeleteEntry(labUser.String()), user.RemoteEntry(labUser.String(), "peer"))
+	l.commit(user.EraseEntry(labUser.String()), user.RemoteEntry(labUser.String(), "peer"))
 	if err := l.people.Check(t.Context(), labUser, labPassword); err == nil || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("got %v", err)
 	}
@@ -297,7 +297,7 @@ func testReusedNameInheritsNothing(t *testing.T) {
 	bob.exchange("<presence type='subscribed' to='lea@x.test'/><message type='chat' to='lea@x.test'><body>confidential</body></message>"+
 		"<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>", "approved")
 	u := l.user()
-	l.commit(user.DeleteEntry(u.Name))
+	l.commit(user.EraseEntry(u.Name))
 	l.commit(user.CreateEntry(u))
 	bob.exchange("", `subscription=['"]remove`)
 	if got := l.session("new").exchange("<presence/><iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>", "(.*)<fin"); strings.Contains(got, "confidential") {

@@ -87,6 +87,6 @@ func testJabberUserConfig(t *testing.T) {
 	l.contains("deletion", set(property("B", "")), "<success/>")
 	expect("bob", property("A", "R&amp;D"))
 	expect("lea", "")
-	l.commit(user.DeleteEntry("bob@x.test"), user.CreateEntry(user.User{Name: "bob@x.test", IM: true, Presence: true}))
+	l.commit(user.EraseEntry("bob@x.test"), user.CreateEntry(user.User{Name: "bob@x.test", IM: true, Presence: true}))
 	expect("bob", "")
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
-	message "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/operations/migration"
 	"muster/fsm/cluster"
@@ -45,11 +44,28 @@ func (w *world) tryOperation(name string, in any) (any, error) {
 	w.t.Helper()
 	for _, o := range modules.Operations(w.features) {
 		if o.Name == name {
-			return w.router.Do(w.t.Context(), o, in)
+			return w.withRenames(func() (any, error) { return w.router.Do(w.t.Context(), o, in) })
 		}
 	}
 	w.t.Fatalf("there is no operation %s", name)
 	return nil, nil
+}
+
+// withRenames runs an operation, and does the message leader's work if it waits for that.
+func (w *world) withRenames(do func() (any, error)) (out any, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		out, err = do()
+	}()
+	for {
+		select {
+		case <-done:
+			return out, err
+		case <-time.After(5 * time.Second):
+			w.finishRenames()
+		}
+	}
 }
 
 // whole is all of an account, as muster user export writes it.
@@ -170,7 +186,7 @@ func TestTransferArchive(t *testing.T) {
 		}
 		// what a deleted account leaves goes soon, so it is not there already for one that comes after it
 		account := w.whole("alice@example.com")
-		w.must(user.DeleteEntry("alice@example.com"))
+		w.must(user.EraseEntry("alice@example.com"))
 		if took := operate[migration.Taken](w, "user.import", &migration.Piece{User: "alice@example.com", XML: account, Recreate: true}); !took.Created || took.Messages != 4 || took.Kinds.Of(migrate.Offline).Imported != 2 {
 			t.Errorf("an account that was deleted comes back: %+v", took)
 		}
@@ -192,7 +208,7 @@ func TestImportSkipsRenamedUsers(t *testing.T) {
 		if pending, ok := user.PendingRename(w.machine, at("now")); ok {
 			w.must(user.RenamedEntry(pending))
 		}
-		w.must(user.DeleteEntry(at("deleted")))
+		w.must(user.EraseEntry(at("deleted")))
 		for _, name := range []string{"user.import-check", "user.import"} {
 			if _, err := w.tryOperation(name, &migration.Piece{User: at("renamed")}); !fault.Is(err, fault.Conflict) {
 				t.Errorf("%s of a renamed user: %v", name, err)
@@ -216,15 +232,10 @@ func TestImportAwaitsPurge(t *testing.T) {
 		w.settle()
 		account := &migration.Piece{User: at("alice"), XML: w.whole(at("alice")), Recreate: true}
 		time.Sleep(time.Millisecond)
-		w.must(user.DeleteEntry(at("alice")))
-		w.addUser("alice", false)
-		if _, err := w.tryOperation("user.import", account); !fault.Is(err, fault.Unavailable) {
-			t.Errorf("an import before the purge: %v", err)
-		}
-		if _, err := w.router.MessageLog().Propose(t.Context(), message.PurgeEntry(at("alice"), message.Last(w.messages)+1)); err != nil {
-			t.Fatal(err)
-		}
-		if operate[migration.Taken](w, "user.import", account); !strings.Contains(w.whole(at("alice")), "kept") {
+		w.must(user.EraseEntry(at("alice")))
+		w.must(user.CreateEntry(user.User{Name: at("alice"), IM: true}))
+		operate[migration.Taken](w, "user.import", account)
+		if w.finishRenames(); !strings.Contains(w.whole(at("alice")), "kept") {
 			t.Error("the import after the purge has lost the message")
 		}
 	})

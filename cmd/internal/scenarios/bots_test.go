@@ -170,7 +170,7 @@ func TestWebhookLifecycle(t *testing.T) {
 			}
 		}, 410, 200, 401},
 		"deleted and re-created": {func(b *botRig, account string) {
-			b.must(user.DeleteEntry(account))
+			b.must(user.EraseEntry(account))
 			b.addUser(jid.MustParse(account).Local, false)
 			b.operate("room.affiliation", "room="+b.room.String(), "jid="+account, "affiliation=owner")
 		}, 410, 404, 401},

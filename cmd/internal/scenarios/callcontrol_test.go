@@ -339,7 +339,7 @@ func TestCallControlRevocation(t *testing.T) {
 		func() { o.line("alice", "8005") },
 		func() { o.configure("enabled=false") },
 		func() { o.must(user.UpdateEntry(alice, user.Update{IM: &off})) },
-		func() { o.must(user.DeleteEntry(alice)); o.addUser("alice", false) },
+		func() { o.must(user.EraseEntry(alice)); o.addUser("alice", false) },
 	} {
 		c := o.session(1, "alice", "8001")
 		c.request("MakeCall", callTo("8002"))
@@ -349,7 +349,7 @@ func TestCallControlRevocation(t *testing.T) {
 		revoke()
 		c.accepts("BYE", "")
 		desk.cancelled(invite)
-		o.must(user.DeleteEntry(alice))
+		o.must(user.EraseEntry(alice))
 		o.addUser("alice", false)
 		o.line("alice", "8001")
 		o.configure("enabled=true")

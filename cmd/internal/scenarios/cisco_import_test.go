@@ -200,7 +200,7 @@ func (r *ciscoRig) accounts() {
 	r.run(&cisco.Import{}, 4, 0)
 	r.wantArchive("dave@", ciscoChat)
 
-	r.must(user.DeleteEntry("dave@" + domain))
+	r.must(user.EraseEntry("dave@" + domain))
 	r.addUser("dave", false)
 	r.exec("UPDATE jm SET sent_date = sent_date + interval '30 days' WHERE body_string = 'ok'")
 	r.run(&cisco.Import{}, 2, 0)

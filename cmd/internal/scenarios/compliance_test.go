@@ -280,8 +280,8 @@ func TestLegalHoldAndRetention(t *testing.T) {
 		w.must(user.RenameEntry("alice@example.com", "alicia@example.com"))
 		w.settle()
 		chatTo(w.login("alicia/x"), "bob@example.com", "renamed")
-		w.must(user.DeleteEntry("alicia@example.com"))
-		w.must(user.DeleteEntry("carol@example.com"))
+		w.must(user.EraseEntry("alicia@example.com"))
+		w.must(user.EraseEntry("carol@example.com"))
 		w.settle()
 		w.must(config.SetEntry("retention.grace", "0s", 0))
 		// A second stands in for the day: a virtual day costs seconds of CPU.

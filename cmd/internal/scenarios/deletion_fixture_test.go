@@ -63,12 +63,11 @@ var fileKinds = []string{plainFile, heldFile, plainAttachment, heldAttachment, r
 type deletionWorld struct {
 	*world
 	fileSetup
-	peer          *world
-	network       *simnet.Net
-	disk          vfs.FS
-	exists        map[string]func() bool
-	rooms         []jid.JID
-	stopRetention func()
+	peer    *world
+	network *simnet.Net
+	disk    vfs.FS
+	exists  map[string]func() bool
+	rooms   []jid.JID
 }
 
 // fileSetup says how a deletionWorld has its files.
@@ -102,8 +101,6 @@ func withDeletionWorld(t *testing.T, setup fileSetup, test func(*deletionWorld))
 		}
 		pairWorlds(t, w.world, w.peer, "pat")
 		w.fill()
-		ctx, stop := context.WithCancel(t.Context())
-		w.stopRetention = stop
 		runner := jobs.NewRunner(w.machine, w.router.Logger())
 		runner.Add(retention.NewRetention(retention.RetentionConfig{Control: w.machine, ControlLog: w.router.Proposer(), Messages: w.messages, Keeper: keeper{w.world},
 			CatchUp: func(context.Context) error { return nil }, DiskUsage: hugeArchive{}.ArchiveSize, Logger: slog.New(slog.DiscardHandler),
@@ -111,7 +108,7 @@ func withDeletionWorld(t *testing.T, setup fileSetup, test func(*deletionWorld))
 				return time.Time{}, user.Exists(w.machine, owner) || !strings.HasSuffix(owner, "@"+domain)
 			},
 			Gone: func(uint32, uint64) (time.Time, bool) { return time.Time{}, false }}).Job())
-		go runner.Run(ctx, func(jobs.Placement) bool { return true })
+		go runner.Run(t.Context(), func(jobs.Placement) bool { return true })
 		if err := w.uploads().Begin(); err != nil {
 			t.Fatal(err)
 		}
@@ -269,6 +266,6 @@ func (w *deletionWorld) alarmed() bool {
 
 func (w *deletionWorld) deleteUsers() {
 	for _, name := range deletionUsers {
-		w.must(user.DeleteEntry(at(name)))
+		w.must(user.EraseEntry(at(name)))
 	}
 }

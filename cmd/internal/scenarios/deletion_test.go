@@ -51,6 +51,18 @@ var deletionPaths = []struct {
 		w.must(directory.ChangeEntry("g2", "Interns", everyone, nil))
 	}},
 	{name: "deleting all users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: (*deletionWorld).deleteUsers},
+	{name: "the end of account.deleted_retention", deletes: []string{plainMessage, offlineMessage, plainFile}, run: func(w *deletionWorld) {
+		w.must(config.SetEntry("account.deleted_retention", "1h", 0))
+		for _, name := range deletionUsers {
+			w.must(user.DeleteEntry(w.machine, at(name)))
+		}
+		time.Sleep(time.Hour - time.Minute)
+		w.wantDeleted("while the users can be restored")
+		time.Sleep(3 * time.Minute)
+		if err := w.call("user.purge", map[string]any{"user": "hal"}, nil); !fault.Is(err, fault.NotAllowed) || len(user.DeletedWith(w.machine, at("hal"))) != 1 {
+			w.t.Errorf("purging a held user: %v", err)
+		}
+	}},
 	{name: "importing over deleted users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: importOverDeletedUsers},
 	{name: "moving all users to a peer", deletes: []string{plainMessage, offlineMessage}, run: moveUsers},
 	{name: "destroying all rooms", deletes: []string{plainRoom}, run: func(w *deletionWorld) {
@@ -83,23 +95,16 @@ var deletionPaths = []struct {
 
 const bucketSweep = "the bucket sweep"
 
-// importOverDeletedUsers stops the purge of deleted users, so that only the import deletes their messages.
 func importOverDeletedUsers(w *deletionWorld) {
-	w.stopRetention()
 	accounts, history := map[string]string{}, regexp.MustCompile(`(?s)<archive.*</archive>|<offline-messages.*</offline-messages>`)
 	for _, name := range deletionUsers {
 		accounts[name] = history.ReplaceAllString(w.whole(at(name)), "")
 	}
 	reimport := func(name string) error {
-		w.must(user.DeleteEntry(at(name)))
+		w.must(user.EraseEntry(at(name)))
 		_, err := w.tryOperation("user.import", &migration.Piece{User: at(name), XML: accounts[name], Recreate: true})
 		return err
 	}
-	w.must(record.PlaceEntry("late", "", "", []string{at("zed")}))
-	if err := reimport("ben"); !fault.Is(err, fault.Unavailable) {
-		w.t.Errorf("while a hold copies history: %v", err)
-	}
-	time.Sleep(time.Minute)
 	for _, name := range deletionUsers {
 		if err := reimport(name); err != nil {
 			w.t.Errorf("importing %s: %v", name, err)
@@ -178,7 +183,7 @@ func TestEveryDeletionSparesProtectedData(t *testing.T) {
 // TestAttachmentsEndWithTheirRecords: the files of a deleted user go when their records expire or their hold is released.
 func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
-		w.must(user.DeleteEntry(at("ann")))
+		w.must(user.EraseEntry(at("ann")))
 		w.must(config.SetEntry("compliance.retention", "1s", 0))
 		time.Sleep(testGrace + 5*time.Minute)
 		gone := []string{plainFile, plainRecord, plainAttachment}
@@ -219,7 +224,7 @@ func TestPeersKeepTheirAttachments(t *testing.T) {
 			return slices.ContainsFunc(w.uploads().Alarms(), func(a monitor.Alarm) bool { return a.Name == "files-peer" })
 		}
 		w.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
-		w.must(user.DeleteEntry(at("ann")))
+		w.must(user.EraseEntry(at("ann")))
 		time.Sleep(20 * time.Minute)
 		if w.wantDeleted("while the peer is unreachable"); !alarmed() {
 			t.Error("no alarm says that deletions wait")
@@ -273,7 +278,7 @@ func TestPeerKeepsFileOfUnrecordedSender(t *testing.T) {
 		}
 		w.login("ann/desk").send("<message type='chat' to='" + at("pat") + "'><body>https://example.com/files/" + keyOf(peerAttachment) + "/a.pdf</body></message>")
 		time.Sleep(10 * time.Second)
-		w.must(user.DeleteEntry(at("ann")))
+		w.must(user.EraseEntry(at("ann")))
 		time.Sleep(3 * time.Minute)
 		_, plain := files.Get(w.machine, keyOf(plainFile))
 		if linked, _ := files.Get(w.machine, keyOf(peerAttachment)); plain || !linked.Orphan {

@@ -377,7 +377,7 @@ func TestPartnersKnowPeopleByMail(t *testing.T) {
 			t.Errorf("nobody is told that two have one address: %+v", alarms)
 		}
 
-		w.must(user.DeleteEntry("alias@" + domain))
+		w.must(user.EraseEntry("alias@" + domain))
 		w.settle()
 		if len(f.Alarms()) > 0 {
 			t.Error("the alarm stays")

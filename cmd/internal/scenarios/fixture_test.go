@@ -17,6 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/cmd/internal/modules"
+	retention "muster/feature/messaging/message"
+	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -357,6 +359,23 @@ func (w *world) settle() {
 // addUser creates name@example.com.
 func (w *world) addUser(name string, admin bool) {
 	w.must(user.CreateEntry(user.User{Name: name + "@" + domain, IM: true, Presence: true, Admin: admin, SHA256: verifier(32), SHA1: verifier(20)}))
+	if user.Unsettled(w.machine, w.messages, name+"@"+domain, time.Now()) {
+		w.finishRenames()
+	}
+}
+
+// finishRenames does the message leader's work for renamed, evicted and deleted users.
+func (w *world) finishRenames() {
+	w.t.Helper()
+	job := retention.NewRetention(retention.RetentionConfig{Control: w.machine, ControlLog: w.router.Proposer(), Messages: w.messages, Keeper: keeper{w},
+		CatchUp: func(context.Context) error { return nil }, DiskUsage: func() uint64 { return 0 }, Logger: slog.New(slog.DiscardHandler),
+		Bounce: func(*message.Message) {}, Gone: func(uint32, uint64) (time.Time, bool) { return time.Time{}, false }}).Job()
+	for len(user.PendingRenames(w.machine))+len(user.Tombstones(w.machine, 1)) > 0 {
+		_, _ = keeper{w}.Propose(context.Background(), cluster.MessageVersionEntry(log.NewestVersion)) // it may have that version
+		if _, err := job.Step(context.Background()); err != nil {
+			w.t.Fatal(err)
+		}
+	}
 }
 
 // verifier is that of a password kept here, which nobody logs in with.

@@ -148,22 +148,10 @@ func TestMigrationAfterAccountChanges(t *testing.T) {
 		const export, anna, ben, cleo = "ejabberd.dump", "anna.ejabberd@example.test", "ben.ejabberd@example.test", "cleo.ejabberd@example.test"
 		change := func(e *log.Entry) {
 			w.must(e)
+			w.finishRenames()
 			w.settle()
 		}
-		rename := func(from, to string) {
-			w.must(user.RenameEntry(from, to))
-			pending, _ := user.PendingRename(w.machine, from)
-			for _, owner := range []string{from, cleo} {
-				for more := true; more; {
-					results, err := (keeper{w}).Propose(t.Context(), message.RenameEntry(pending, owner))
-					if err != nil || results[0].Err != nil {
-						t.Fatal(results, err)
-					}
-					more = message.More(results[0].Value)
-				}
-			}
-			change(user.RenamedEntry(pending))
-		}
+		rename := func(from, to string) { change(user.RenameEntry(from, to)) }
 		names := func(all []migrate.Reason, text, example string) bool {
 			return slices.ContainsFunc(all, func(r migrate.Reason) bool {
 				return strings.Contains(r.Text, text) && r.Count == 1 && r.Examples[0] == example
@@ -180,7 +168,7 @@ func TestMigrationAfterAccountChanges(t *testing.T) {
 			t.Error("an existing account must get its archive, with a warning in the first import only")
 		}
 
-		change(user.DeleteEntry(ben))
+		change(user.EraseEntry(ben))
 		change(user.CreateEntry(user.User{Name: ben, IM: true, Presence: true}))
 		rename(anna, "ann@example.test")
 		for _, dryRun := range []bool{true, false} {
@@ -200,7 +188,7 @@ func TestMigrationAfterAccountChanges(t *testing.T) {
 			t.Errorf("an account has its old JID again: %+v", got)
 		}
 
-		change(user.DeleteEntry(anna))
+		change(user.EraseEntry(anna))
 		for _, dryRun := range []bool{true, false} {
 			if report := w.migrateWith(export, dryRun, true); report.Of(migrate.Accounts).Imported != 1 || report.Of(migrate.Accounts).Skipped != 1 || report.Of(migrate.VCards).Imported != 1 {
 				t.Errorf("re-creation, dry run %v: %+v", dryRun, report)

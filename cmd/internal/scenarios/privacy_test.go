@@ -125,7 +125,7 @@ func TestWallCoversRoomAdministration(t *testing.T) {
 			t.Errorf("the history after its author was renamed: %q", seen)
 		}
 
-		w.must(user.DeleteEntry("cora@example.com"))
+		w.must(user.EraseEntry("cora@example.com"))
 		part(bob, room, "bob")
 		knock(bob, room)
 		w.settle()

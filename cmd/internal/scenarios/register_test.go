@@ -99,7 +99,7 @@ func TestLastWordIsForTheEndOnly(t *testing.T) {
 		w.router.LeaderContact(0)
 		w.settle()
 		alice.take()
-		w.must(user.DeleteEntry("alice@" + domain))
+		w.must(user.EraseEntry("alice@" + domain))
 		w.settle()
 		if got := alice.order(); !strings.HasPrefix(got, "not-authorized ") {
 			t.Errorf("got %s", got)

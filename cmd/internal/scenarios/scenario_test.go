@@ -152,7 +152,7 @@ func (w *world) step(line string) {
 		no := false
 		w.must(user.UpdateEntry(args[0]+"@"+domain, user.Update{IM: &no}))
 	case "delete":
-		w.must(user.DeleteEntry(args[0] + "@" + domain))
+		w.must(user.EraseEntry(args[0] + "@" + domain))
 	case "do":
 		w.do(args[0], args[1:])
 	case "phone":

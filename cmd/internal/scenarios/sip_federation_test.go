@@ -233,7 +233,7 @@ func TestSIPFederationRevocation(t *testing.T) {
 	g.must(user.UpdateEntry(sipAlice, user.Update{IM: &off}))
 	g.gets("NOTIFY", "active", sipShut)
 	g.gets("SUBSCRIBE", "expires:0")
-	g.must(user.DeleteEntry(sipAlice))
+	g.must(user.EraseEntry(sipAlice))
 	g.gets("NOTIFY", "terminated;reason=noresource")
 	g.addUser("alice", false)
 	g.applied()

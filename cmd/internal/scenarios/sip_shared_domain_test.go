@@ -40,6 +40,6 @@ func TestSIPPartnerReachesPeerUsers(t *testing.T) {
 	// Both clusters have alice. Without the local account, her JID is routed to the peer, as after a move.
 	link.want("200", "SUBSCRIBE", pat, "alice@"+domain, "")
 	front.gets("NOTIFY", "pending")
-	front.must(user.DeleteEntry("alice@" + domain))
+	front.must(user.EraseEntry("alice@" + domain))
 	front.gets("NOTIFY", "terminated;reason=deactivated")
 }

@@ -146,7 +146,7 @@ func TestSubscriptionsEndWithWatchedAccount(t *testing.T) {
 		alice.wantTemporary("Available")
 		subscribe(0, pwsapi.Available, bob)
 
-		w.must(user.DeleteEntry(bob))
+		w.must(user.EraseEntry(bob))
 		alice.wantTemporary("unavailable")
 		steps("wait 10s", "users bob", "online bob/new 1")
 		alice.wantTemporary("")

@@ -35,6 +35,8 @@ type Done struct {
 	Sessions int  `json:"sessions,omitempty"` // that the user had when the password was changed
 	Kept     bool `json:"kept,omitempty"`     // and that go on
 
+	RestorableUntil time.Time `json:"restorable_until,omitzero"` // of a deleted user
+
 	Uncounted []string `json:"uncounted,omitempty"` // nodes that did not say how many sessions the user had there
 }
 
@@ -75,6 +77,7 @@ type Outcome struct {
 	Code    string `json:"code,omitempty"` // "" for success, else a fault code's name: "conflict" exists already
 	Text    string `json:"text,omitempty"`
 	Warning string `json:"warning,omitempty"` // about a success
+	Waiting bool   `json:"waiting,omitempty"` // of a new user: see User.Waiting
 }
 
 // User is one user as shown.
@@ -94,6 +97,7 @@ type User struct {
 	Suspended       string    `json:"suspended,omitempty"`        // status of the LDAP entry: disabled, missing or replaced
 	EmailUnverified bool      `json:"email_unverified,omitempty"` // the email address is not a login name: help desk set it, or LDAP withdrew it
 	Bot             bool      `json:"bot,omitempty"`              // a bot account, which cannot log in
+	Waiting         bool      `json:"waiting,omitempty"`          // of one user that is shown: no sessions or messages yet, because those of the JID's previous holder are being moved
 	Access          *Logins   `json:"access,omitempty"`           // of one user that is shown
 	Phones          []Phone   `json:"phones,omitempty"`           // the same
 }

@@ -41,6 +41,8 @@ func init() { // the handlers show links to one another
 		{"POST " + Root + "users/{user}/role", "role.set", setRole},
 		{"GET " + Root + "logins", "login.list", showLogins},
 		{"POST " + Root + "logins", "login.unlock", unlock},
+		{"GET " + Root + "deleted-users", "user.deleted", listDeletedUsers},
+		{"POST " + Root + "deleted-users/restore", "user.restore", restoreUser},
 		{"GET " + Root + "users/{user}/delete", "user.delete", userForm("deleteuser")},
 		{"POST " + Root + "users/{user}/delete", "user.delete", deleteUser},
 

@@ -95,7 +95,7 @@ func (c *Console) mac(name string, body []byte) ([]byte, bool) {
 		return nil, false
 	}
 	m := hmac.New(sha256.New, c.o.Key)
-	for _, part := range [][]byte{u.PasswordKey(), binary.BigEndian.AppendUint64(nil, uint64(u.Created.UnixNano())), body} {
+	for _, part := range [][]byte{u.PasswordKey(), binary.BigEndian.AppendUint64(nil, u.Incarnation()), body} {
 		m.Write(binary.BigEndian.AppendUint32(nil, uint32(len(part))))
 		m.Write(part)
 	}

@@ -316,6 +316,9 @@ func createUser(q *request) error {
 	if out[0].Warning != "" {
 		return q.done(userURL(address), "peers.duplicatecreated", address)
 	}
+	if out[0].Waiting {
+		return q.done(userURL(address), "user.waits", address)
+	}
 	if u.Directory {
 		return q.done(userURL(address), "user.usesldap")
 	}
@@ -336,7 +339,8 @@ func userForm(page string) func(*request) error {
 		if err := q.mayChange(u); err != nil {
 			return err
 		}
-		return q.page(page, map[string]any{"User": u, "LDAP": q.offersLDAP(), "Password": q.suggestPassword(), "Name": cmp.Or(u.DisplayName, u.JID)})
+		return q.page(page, map[string]any{"User": u, "LDAP": q.offersLDAP(), "Password": q.suggestPassword(), "Name": cmp.Or(u.DisplayName, u.JID),
+			"Restorable": user.DeletedRetention.Get(q.c.o.State, 0) > 0})
 	}
 }
 

@@ -51,7 +51,7 @@ func newID() []byte {
 func (s *service) mac(purpose byte, data []byte, account user.User) []byte {
 	keys := account.TokenKeys()
 	m := hmac.New(sha256.New, s.Key)
-	m.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{purpose}, uint64(account.Created.UnixNano())), account.Epochs.Login))
+	m.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{purpose}, account.Incarnation()), account.Epochs.Login))
 	for _, part := range [][]byte{keys[0], keys[1], data} {
 		m.Write(binary.BigEndian.AppendUint32(nil, uint32(len(part))))
 		m.Write(part)

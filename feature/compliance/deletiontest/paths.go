@@ -42,6 +42,7 @@ func Paths() []Path {
 		{Nodes, "domain:example.com", records},
 		{Nodes, "members:Interns", records},
 		{Nodes, "deleting all users", purge},
+		{Nodes, "the end of account.deleted_retention", "identity/account/deleted.go:protection " + purge},
 		{Nodes, "importing over deleted users", "operations/migration/history.go:afresh"},
 		{Nodes, "moving all users to a peer", "peering/move/operations.go:start " + purge},
 		{Nodes, "destroying all rooms", "messaging/rooms/destroy.go:purge messaging/rooms/destroy.go:sweep"},

@@ -135,6 +135,9 @@ func (d *divergence) holder(owner string) (created time.Time, isRoom, ok bool) {
 	if u, found := user.Get(d.control, owner); found {
 		return u.Created, false, u.Created.Before(d.born)
 	}
+	if deleted, found := user.DeletedOwner(d.control, owner); found {
+		return deleted.Created, false, deleted.Created.Before(d.born)
+	}
 	j, err := jid.Parse(owner)
 	if err != nil {
 		return created, false, false

@@ -201,7 +201,7 @@ func renamedAfterBackup(r *rig) *rig {
 	next := r.renumbered("c-2")
 	r.now = r.now.Add(time.Hour)
 	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1))
-	r.change(user.DeleteEntry(bob))
+	r.change(user.EraseEntry(bob))
 	r.change(user.PurgedEntry(user.Tombstones(r.control, 1)[0]))
 	r.rename(carol, bob)
 	r.put(chat(alice, bob, "later", true))

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/fsm/user"
 )
 
-// PresentNames returns the JIDs that the users have now who were renamed from j.
+// PresentNames returns the JIDs that the users have now who were renamed from j, without aliases and placeholders.
 func PresentNames(control fsm.Reader, j string) (all []string) {
 	eachRename(control, j, func(to string, at time.Time) { all = append(all, PresentName(control, to, at)) })
 	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.DeleteFunc(slices.Compact(all), user.IsStandIn)
 }
 
 // FormerJIDs returns the JIDs from which users were renamed.

@@ -108,7 +108,7 @@ func Limits(control fsm.Reader, now time.Time) (all []Limit) {
 	_, tracked := control.Get(LimitTable, []byte(Retention.Name()))
 	for _, r := range Rules(control) {
 		l := Limit{Name: RuleName(r.Scope, r.Name), Title: r.Title, Wanted: int64(r.Period), Applied: NoRule}
-		if !l.load(control) && !tracked && !justRestored(control, now) {
+		if !l.load(control) && !tracked && !JustRestored(control, now) {
 			l.Applied = l.Wanted
 		}
 		all = append(all, l)
@@ -131,7 +131,7 @@ func SettingLimit(control fsm.Reader, name string, now time.Time) Limit {
 		return l
 	}
 	now = DeletionTime(control, now)
-	if justRestored(control, now) && name != MaxBytes.Name() {
+	if JustRestored(control, now) && name != MaxBytes.Name() {
 		return l
 	}
 	l.Applied = l.Wanted
@@ -174,7 +174,8 @@ func restoredAt(control fsm.Reader) int64 {
 	return 0
 }
 
-func justRestored(control fsm.Reader, now time.Time) bool {
+// JustRestored reports whether the grace period after a restore from backup is running.
+func JustRestored(control fsm.Reader, now time.Time) bool {
 	return HasGuard(control) && now.Before(time.Unix(restoredAt(control), 0).Add(Grace.Get(control, 0)))
 }
 

@@ -93,9 +93,12 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
 			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
 			log.ComplianceLimits: storeLimits, log.ComplianceFact: storeFact, log.HoldAdopt: adoptHold},
-		UserRenamed:    renameUser,
-		Redate:         redate,
-		ContactRenamed: fsm.ForContacts(renameUser),
+		UserRenamed:      renameUser,
+		UserRetained:     fsm.LeaveRows, // holds follow the messages
+		UserRestored:     fsm.LeaveRows,
+		MessagesSetAside: renameUser,
+		Redate:           redate,
+		ContactRenamed:   fsm.ForContacts(renameUser),
 	}
 }
 

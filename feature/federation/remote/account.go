@@ -54,9 +54,19 @@ func (f *Feature) transmitQueued(p *stanza.Packet, m *message.Message, to router
 		done(errOtherAccount(m.To))
 		return
 	}
-	f.transmit(authorship.ToPeer(r, f.r.Messages(), m, p), router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID(), Recipient: to}, done)
+	id := router.Transfer{Time: m.Time.UnixNano(), ID: m.SenderID(), Recipient: to}
+	if f.r.IsPeer(p.To) && p.Kind == stanza.KindMessage {
+		var known bool
+		if id.DeletedSender, known = m.DeletedSender(r, f.r.Messages()); !known {
+			done(fault.New(fault.Unavailable, "remote.send", m.To, "the messages of "+m.From+" are being renamed"))
+			return
+		}
+		p = authorship.ToPeer(r, f.r.Messages(), m, p)
+	}
+	f.transmit(p, id, done)
 }
 
 func errOtherAccount(name string) *fault.Error {
+	name = user.OriginalJID(name)
 	return fault.New(fault.NotFound, "remote.send", name, "the account "+name+" was deleted, or another account has taken its JID")
 }

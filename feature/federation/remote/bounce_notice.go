@@ -26,7 +26,7 @@ func (f *Feature) sessionEnded(sender jid.JID) bool {
 
 // notice returns the report for a queued message that bounces; nil if none is needed.
 func (f *Feature) notice(p *stanza.Packet, m *message.Message, cause error) *log.Entry {
-	if p.Kind != stanza.KindMessage || !p.Has(stanza.NSClient, "body") || !f.sessionEnded(p.From) || m.FromOtherAccount(f.r.State(), f.r.Messages()) {
+	if p.Kind != stanza.KindMessage || !p.Has(stanza.NSClient, "body") || !f.sessionEnded(p.From) || m.FromFormerAccount(f.r.State(), f.r.Messages()) {
 		return nil
 	}
 	return noticeEntry(p.From.Bare(), m, fault.Public(cause))
@@ -39,8 +39,10 @@ func (f *Feature) noticeReturned(c *router.Ctx, p *stanza.Packet) *log.Entry {
 		return nil
 	}
 	owner := p.To.Bare().String()
-	since := message.OwnSince(c.State(), c.Messages(), owner)
-	page, _ := message.Read(c.Messages(), message.Query{Owner: owner, Start: since, With: p.From.Bare().String(), Last: true, Max: searched}) // fails only for an unknown ID
+	if f.r.Unsettled(owner) {
+		return nil
+	}
+	page, _ := message.Read(c.Messages(), message.Query{Owner: owner, With: p.From.Bare().String(), Last: true, Max: searched}) // fails only for an unknown ID
 	i := slices.IndexFunc(page.Messages, func(m message.Message) bool {
 		sent, err := stanza.ParsePacket(m.XML)
 		return err == nil && sent.ID == p.ID && sent.From == p.To && sent.Has(stanza.NSClient, "body")

@@ -75,7 +75,7 @@ func (f *Feature) enqueue(c *router.Ctx, p *stanza.Packet) {
 func (f *Feature) subscriptionEntry(p *stanza.Packet) *log.Entry {
 	return message.PutEntry(message.Put{
 		From: p.From.Bare().String(), To: p.To.Bare().String(), XML: p.AppendTo(nil),
-		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To), Check: message.Check{Index: f.r.State().Index()},
+		SenderID: rand.Uint64(), RecipientID: rand.Uint64(), Limit: maxQueued, ForPeer: f.r.IsPeer(p.To), Check: message.CheckAccounts(f.r.State(), p.To.Bare().String()),
 	})
 }
 
@@ -152,7 +152,7 @@ func (f *Feature) sendQueued(c *router.Ctx, q *queue, destination string, m *mes
 	to := c.User()
 	q.flying[m.Number] = true
 	p, err := stanza.ParsePacket(m.XML)
-	if err != nil || copiedByMove(c.State(), m) || grantsRights(p) && m.FromOtherAccount(c.State(), c.Messages()) {
+	if err != nil || copiedByMove(c.State(), m) || grantsRights(p) && m.FromFormerAccount(c.State(), c.Messages()) {
 		f.windows.release(destination, len(m.XML))
 		f.r.AcknowledgeMessages(to, m.Number)
 		return
@@ -247,9 +247,14 @@ func (f *Feature) bounceQueued(p *stanza.Packet, m *message.Message, err error) 
 	if f.onBounce != nil && p.Kind == stanza.KindMessage {
 		f.onBounce(p, fault.Public(err))
 	}
-	if !m.FromOtherAccount(f.r.State(), f.r.Messages()) {
-		f.bounce(p, err)
+	if m.FromFormerAccount(f.r.State(), f.r.Messages()) {
+		return
 	}
+	if original, invalid := jid.Parse(user.OriginalJID(m.To)); invalid == nil && user.IsStandIn(m.To) { // clients match an error by its sender
+		p = p.Clone()
+		p.To = original.WithResource(p.To.Resource)
+	}
+	f.bounce(p, err)
 }
 
 // bounce tells the sender why a stanza was not delivered. Presence bounces only if the sender awaits an answer.

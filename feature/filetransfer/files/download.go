@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
 	"muster/internal/storage/blob"
@@ -36,7 +37,7 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 	if !ok && f.ours(id) {
 		file, ok = f.awaitRow(ctx, id)
 	}
-	if !ok || file.Orphan {
+	if !ok || file.Orphan || user.IsAlias(file.Owner) {
 		return nil, errNoFile(id)
 	}
 	return f.open(ctx, file, tryAnyway)

@@ -11,7 +11,7 @@ import (
 // loginMark returns a value that changes when the owner's login is revoked, and whether the owner may log in.
 func (f *Feature) loginMark(owner string) (mark string, active bool) {
 	u, _ := user.Get(f.r.State(), owner)
-	return sealed.EncodeToString(f.mac("login", fmt.Appendf(nil, "%d %d", u.Created.UnixNano(), u.Epochs.Login))[:9]), u.Active()
+	return sealed.EncodeToString(f.mac("login", fmt.Appendf(nil, "%d %d", u.Incarnation(), u.Epochs.Login))[:9]), u.Active()
 }
 
 // checkOwner refuses a slot whose owner's login was revoked after it was issued.

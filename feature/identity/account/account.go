@@ -1,5 +1,5 @@
 // Package account ends the sessions of deleted, renamed or disabled accounts, refuses messages to inactive ones, and
-// renames users. It reacts to the revocation event, so it works regardless of who changed the user and through which
+// renames, restores and purges users. It reacts to the revocation event, so it works regardless of who changed the user and through which
 // interface. Password changes are handled by the c2s edge, which knows each session's credentials.
 //
 // Scenario tests are in feature/identity/account/testdata.
@@ -27,6 +27,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.reg = reg
 	reg.OnRevoke(f.revoked)
 	reg.OnBind(f.bound)
+	reg.Schedule(f.expiryJob())
 	reg.FilterPersisted(f.refuseInactive)
 	reg.FilterIn(func(c *router.Ctx, p *stanza.Packet) router.Verdict { return f.refuseInactive(c.State(), c.User(), p) })
 	return nil

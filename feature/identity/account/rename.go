@@ -27,6 +27,9 @@ var (
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.Change("user.rename", operation.Administrator, "Change a user's JID and keep the roster, rooms, message archive and all other data.", f.rename),
+		operation.New("user.deleted", operation.HelpDesk, "List the deleted users that can be restored.", f.listDeleted),
+		operation.Change("user.restore", operation.Administrator, "Undo the deletion of a user, with the roster, message archive, rooms, files and ethical walls.", f.restore),
+		operation.Change("user.purge", operation.Administrator, "Erase a deleted user's data now. This cannot be undone.", f.purge),
 	}
 }
 
@@ -36,7 +39,7 @@ type Rename struct {
 	To   string `json:"to" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
 }
 
-// Renamed is the result of user.rename.
+// Renamed is the result of user.rename and user.restore.
 type Renamed struct {
 	Text     string `json:"text"`
 	User     string `json:"user"`     // new JID
@@ -69,24 +72,24 @@ func (f *Feature) rename(ctx context.Context, in *Rename) (*Renamed, error) {
 
 // jids returns the old and the new JID in normal form.
 func (in *Rename) jids() (from, to string, err error) {
-	old, err := parseUser(in.User)
+	old, err := parseUser("user.rename", in.User)
 	if err != nil {
 		return "", "", err
 	}
 	if to = strings.TrimSpace(in.To); !strings.Contains(to, "@") {
 		to += "@" + old.Domain
 	}
-	next, err := parseUser(to)
+	next, err := parseUser("user.rename", to)
 	if err == nil && next == old {
 		err = fault.New(fault.BadRequest, "user.rename", to, "the new JID equals the current one; JIDs ignore letter case")
 	}
 	return old.String(), next.String(), err
 }
 
-func parseUser(s string) (jid.JID, error) {
+func parseUser(op, s string) (jid.JID, error) {
 	j, err := jid.Parse(s)
 	if err != nil || j.Local == "" || !j.IsBare() {
-		return j, fault.New(fault.BadRequest, "user.rename", s, jid.ExplainUser(s))
+		return j, fault.New(fault.BadRequest, op, s, jid.ExplainUser(s))
 	}
 	return j, nil
 }

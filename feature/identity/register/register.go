@@ -99,7 +99,7 @@ func cancel(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 			_ = c.SetFinalStanza(c.Session, nil) // taking it back is never refused
 			c.ReplyFault(iq, res.Err)
 		}
-	}, user.DeleteEntry(c.User().String()))
+	}, user.DeleteEntry(c.State(), c.User().String()))
 }
 
 // changePassword is XEP-0077 section 3.3. The session of the client that asks goes on; the others were opened with the old password.

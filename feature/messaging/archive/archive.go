@@ -67,7 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Advertise(scope, stanza.NSMAM, nsExtended, nsGroupchat, nsText)
 	}
 	reg.Advertise(router.Account, stanza.NSRSM)
-	authorship.Setup(reg)
+	reg.RewriteMessage(authorship.FromUser)
 	reg.AddBoundElement(func(user jid.JID) []byte {
 		if f.external != nil && f.external.Continues(reg.Router().Messages(), user.String()) {
 			return nil // a login must not wait for the external archive
@@ -132,9 +132,6 @@ func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors, 
 	if refusal != nil {
 		c.Reply(iq.ErrorReply(refusal))
 		return
-	}
-	if since := message.OwnSince(c.State(), c.Messages(), req.Owner); since.After(req.Start) {
-		req.Start = since
 	}
 	if !c.Own() && req.With != "" { // whose message it is may be a secret of the room
 		c.Reply(iq.ErrorReply(badRequest("specify an occupant JID, such as " + c.User().String() + "/nickname")))

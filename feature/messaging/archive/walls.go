@@ -22,7 +22,7 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 	}
 	return func(m *message.Message) bool {
 		present := compliance.PresentName(r.State(), m.From, m.Time.Add(-clockSkew))
-		for _, name := range [...]string{m.From, present} {
+		for _, name := range [...]string{present, compliance.PresentName(r.State(), m.From, m.Time.Add(clockSkew))} {
 			author, err := jid.Parse(name)
 			if err == nil && (walls.Separates(reader, author) || author.Local != "" && r.IsLocal(author) && !user.Exists(r.State(), present)) {
 				return false

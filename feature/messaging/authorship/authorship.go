@@ -1,126 +1,72 @@
-// Package authorship keeps the next holder of a JID from amending the messages of its predecessors.
+// Package authorship tags the messages of accounts whose JID was reused at cluster version 6, without an eviction.
+// Package revision and the web chat treat the tag, an <occupant-id/> (XEP-0421), as part of the author.
 //
-// The messages of an account with a reused JID carry a tag in <occupant-id/> (XEP-0421). It stays with them through
-// renames, moves and exports, and package revision and the web chat treat it as part of the author. Other clients and
-// servers know only the JID, so a correction or retraction also needs proof that the account has sent its target.
-//
-// Callers: the archive feature for local senders, package remote for messages from and to peer clusters, and renames.
+// Callers: the archive feature for local senders, and package remote for messages from and to peer clusters.
 //
 // Invariants: clients cannot choose a tag; tags reach only local and peer users, so they cannot identify an occupant of
-// an anonymous MUC room; a refused correction is bounced or delivered as a new message.
-//
-// Scenario tests are in cmd/internal/scenarios/authorship_test.go.
+// an anonymous MUC room.
 package authorship
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+
+	archive "muster/feature/messaging/archive/state"
+	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	peers "muster/feature/peering/state"
-	"muster/internal/jid"
+	"muster/fsm"
 	"muster/router"
 	"muster/router/stanza"
 )
 
-// Setup registers the checks for the messages of local users.
-func Setup(reg *router.Registry) {
-	reg.FilterOut(filterOut)
-	reg.RewriteMessage(func(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
-		return revision.WithOccupantID(p, senderOf(c).nextTag)
-	})
-	reg.FilterIn(noteReflection)
-}
-
-func filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
-	if p.Kind != stanza.KindMessage {
-		return nil
-	}
-	s := senderOf(c)
-	tag, ok := s.check(c, p)
-	if s.nextTag = tag; !ok {
-		return stanza.NewError(stanza.Forbidden, "another account had this JID before, so only recent messages and reactions of this account can be changed; send a new message instead")
-	}
-	return nil
-}
-
-// FromPeer tags and checks a stanza from a peer cluster's user, in that user's actor. The peer may run an earlier release,
-// or not know the predecessor. An amendment without proof becomes a new message. Other stanzas are returned unchanged.
-func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
-	if p.Kind != stanza.KindMessage {
-		return p
-	}
-	s := senderOf(c)
-	if s.tag == "" {
-		return p
-	}
-	if len(peers.Homes(c.State(), s.name)) == 0 || revision.OccupantID(p) != "" && tagsMessages(c.State(), s.name) {
-		return p
-	}
-	tag, ok := s.check(c, p)
-	if !ok {
-		p = revision.AsOriginal(p)
-		tag, _ = s.check(c, p)
+// FromUser replaces the occupant ID in a local user's message.
+func FromUser(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
+	tag := tagOf(c)
+	if tag != "" && (p.IsError() || !p.To.IsZero() && !c.Router().IsMeshUser(p.To.Bare())) {
+		tag = ""
 	}
 	return revision.WithOccupantID(p, tag)
 }
 
-// check returns the tag for a message, and false if the message amends one that may be a predecessor's.
-func (s *sender) check(c *router.Ctx, p *stanza.Packet) (tag string, ok bool) {
-	targets, to := revision.Targets(p), p.To.Bare()
-	if to.IsZero() {
-		to = c.User()
+// FromPeer tags a message from a peer cluster's user, in that user's actor, unless the peer has done so.
+func FromPeer(c *router.Ctx, p *stanza.Packet) *stanza.Packet {
+	if p.Kind != stanza.KindMessage || p.IsError() || tagOf(c) == "" || !c.Router().IsUser(p.To.Bare()) {
+		return p
 	}
-	if s.tag == "" && (len(targets) == 0 || to == c.User()) || p.IsError() {
-		return "", true
+	homes := peers.Homes(c.State(), c.User().String())
+	if len(homes) == 0 || revision.OccupantID(p) != "" && peers.ReportsIdentities(c.State(), homes[0]) {
+		return p
 	}
-	v := conversation{sender: s, control: c.State(), messages: c.Messages(), with: to.String(), local: c.Router().IsUser(to)}
-	if v.local || len(peers.Homes(v.control, v.with)) > 0 {
-		tag = s.tag
-	} else if checksAuthors(c, to) {
-		return "", true
-	}
-	switch {
-	case s.tag == "":
-		return v.proveUnrecorded(targets)
-	case len(targets) > 1 || v.replacesReaction(revision.ReactionTarget(p)):
-		return "", false
-	case len(targets) == 1:
-		if tag, ok = v.prove(targets[0], tag); !ok || tag != s.tag && v.local {
-			return tag, ok // its ID is no proof under the present tag
-		}
-	}
-	s.remember(v.with, revision.IDs(p)...)
-	return tag, true
+	return revision.WithOccupantID(p, tagOf(c))
 }
 
-// checksAuthors reports whether a JID that is no user's needs no check: MUC rooms give each account its own occupant ID,
-// unless they run an earlier release, and each copy of a multicast message is checked.
-func checksAuthors(c *router.Ctx, to jid.JID) bool {
-	if !c.Router().IsPeerService(to) {
-		return !c.Router().IsRemote(to)
+// ToPeer gives a previous holder's queued message a tag that no account has. The peer would otherwise give it the present holder's.
+func ToPeer(control, messages fsm.Reader, m *message.Message, p *stanza.Packet) *stanza.Packet {
+	if archive.HolderChanged(control, m.From).IsZero() || !m.FromFormerAccount(control, messages) || revision.OccupantID(p) != "" {
+		return p
 	}
-	for _, peer := range peers.Peers(c.State()) {
-		if !peers.ReportsIdentities(c.State(), peers.ID(peer)) {
-			return false
-		}
-	}
-	return true
+	return revision.WithOccupantID(p, "previous-holder")
 }
 
-// noteReflection remembers the stanza ID that a remote MUC room gives to the user's message. Retractions refer to it.
-func noteReflection(c *router.Ctx, p *stanza.Packet) (pass router.Verdict) {
-	if p.Type != stanza.TypeGroupchat {
-		return pass
-	}
-	s := senderOf(c)
-	if len(s.recent) == 0 || p.Has(stanza.NSDelay, "delay") {
-		return pass
-	}
-	room := p.From.Bare().String()
-	for _, ch := range p.Children {
-		if ch.Space == stanza.NSStanzaID && ch.Local == "stanza-id" && s.remembers(room, p.ID) {
-			if el := p.Element(ch); el.Attr("by") == room {
-				s.remember(room, el.Attr("id"))
-			}
+// cachedTag is an actor's tag as of a control log index.
+type cachedTag struct {
+	index uint64
+	tag   string
+}
+
+type tagKey struct{}
+
+func tagOf(c *router.Ctx) string {
+	cached, r := router.Value(c.Actor, tagKey{}, func() *cachedTag { return new(cachedTag) }), c.State()
+	if index := r.Index(); index != cached.index {
+		*cached = cachedTag{index: index}
+		name := c.User().String()
+		if since := archive.HolderChanged(r, name); !since.IsZero() {
+			sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, archive.Author(peers.HolderIdentity(r, name), since)))
+			cached.tag = base64.RawURLEncoding.EncodeToString(sum[:9])
 		}
 	}
-	return pass
+	return cached.tag
 }

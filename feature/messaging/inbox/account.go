@@ -33,7 +33,6 @@ type account struct {
 	jid         jid.JID
 	name        string // the JID
 	displayName string
-	since       time.Time // older messages belong to a deleted account with the same JID
 	recent      time.Time // start of recentPeriod
 	earlierJIDs []compliance.Party
 
@@ -60,7 +59,7 @@ type marker struct {
 func newAccount(c *router.Ctx, muc *rooms.Feature) *account {
 	name := c.User().String()
 	u, _ := user.Get(c.State(), name)
-	a := &account{control: c.Router().State(), jid: c.User(), name: name, displayName: u.DisplayName, since: message.OwnSince(c.State(), c.Messages(), name),
+	a := &account{control: c.Router().State(), jid: c.User(), name: name, displayName: u.DisplayName,
 		recent: time.Now().Add(-recentPeriod), withinWalls: archive.WithinWalls(c.Router(), c.User(), nil), earlierJIDs: formerJIDs(c.State(), u),
 		rooms: map[string]*rooms.Readable{}, bookmarks: map[jid.JID]bookmark{}, formerJID: map[string]bool{}}
 	a.eachItem(nsBookmarks, func(id jid.JID, el *stanza.Element, published time.Time) {

@@ -21,8 +21,10 @@ func formerJIDs(control fsm.Reader, u user.User) []compliance.Party {
 		first = all[0].JID
 	}
 	released, _ := compliance.LastRenamed(control, first, u.Created)
-	if deleted := archive.HolderChanged(control, u.Name); deleted.After(released) && !deleted.After(u.Created) {
-		released = deleted
+	for _, left := range []time.Time{archive.HolderChanged(control, u.Name), user.LastLeft(control, first, u.Created.Add(time.Microsecond))} {
+		if left.After(released) && !left.After(u.Created.Add(time.Microsecond)) {
+			released = left
+		}
 	}
 	if !released.IsZero() {
 		all = slices.Insert(all, 0, compliance.Party{Until: released})

@@ -23,7 +23,7 @@ import (
 
 const (
 	nsInbox   = "urn:xmpp:inbox:1"
-	nsDetails = "urn:muster:inbox:0"
+	nsDetails = stanza.NSMusterInbox
 )
 
 // Feature serves conversation lists.

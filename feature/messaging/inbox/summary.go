@@ -72,17 +72,14 @@ type unreadMessage struct {
 // summarize returns the entries of a conversation, and how many archive entries it has examined.
 func (a *account) summarize(ctx context.Context, r fsm.Reader, c conversation) (entries []*entry, examined int) {
 	s := scan{account: a, owner: a.name, with: c.with}
-	in, since := message.Range{Owner: a.name, With: c.with, Reverse: true}, a.since
+	in := message.Range{Owner: a.name, With: c.with, Reverse: true}
 	if c.groupchat {
 		s.owner, s.room = c.with, a.rooms[c.with]
-		in.Owner, in.With, since, s.unreadSince = c.with, "", time.Time{}, a.unreadSince(s.room.JID)
+		in.Owner, in.With, s.unreadSince = c.with, "", a.unreadSince(s.room.JID)
 	}
 	size, budget := 0, maxExamined
 	s.isOrphan = func(m *message.Message) bool { return revision.IsOrphan(r, in, m, &budget) }
 	message.Walk(r, in, func(m *message.Message) bool {
-		if m.Time.Before(since) {
-			return false
-		}
 		if examined == maxExamined || size > maxExaminedBytes {
 			for _, e := range s.entries {
 				e.more = !e.read

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/stanza"
 )
 
 // Host is what retention needs of the node's logs.
@@ -26,7 +27,7 @@ func (f *Feature) setupRetention(reg *router.Registry) {
 		return
 	}
 	f.retention = NewRetention(RetentionConfig{Control: f.r.State(), ControlLog: f.r.Proposer(), Messages: f.r.Messages(), Keeper: f.r.MessageLog(),
-		Holder: f.holder, Gone: f.nodeGone, Bounce: f.bounceInFlight, CatchUp: host.CatchUp, DiskUsage: host.ArchiveSize, Logger: f.r.Logger()})
+		Holder: f.holder, Gone: f.nodeGone, Bounce: f.bounceInFlight, Renamed: f.announceRename, CatchUp: host.CatchUp, DiskUsage: host.ArchiveSize, Logger: f.r.Logger()})
 	reg.Schedule(f.retention.Job())
 	reg.OnReload(f.retention.ControlReplaced)
 }
@@ -36,6 +37,16 @@ func (f *Feature) setupRetention(reg *router.Registry) {
 func (f *Feature) Changes(changes []fsm.Change) {
 	if f.retention != nil {
 		f.retention.ControlChanges(changes)
+	}
+}
+
+// announceRename tells a user's online correspondents that their archives now have another JID.
+func (f *Feature) announceRename(r user.Rename, correspondents []string) {
+	event := stanza.NewBuilder("").Leaf("renamed", stanza.NSMusterInbox, "from", r.From, "to", r.To).Bytes()
+	for _, name := range correspondents {
+		if to, err := jid.Parse(name); err == nil && f.r.IsUser(to) && len(f.r.PresenceStore().Heads(to)) > 0 && state.HasWith(f.r.Messages(), name, r.To) {
+			f.r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", jid.JID{Domain: to.Domain}, to, event))
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package message
 
 import (
 	"muster/feature/messaging/message/state"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -25,7 +24,7 @@ func (f *Feature) checkAccounts(c *router.Ctx, from, to jid.JID) state.Check {
 	if last.from != from || last.to != to || last.index != index && !inBatch {
 		var accounts []string
 		for _, j := range []jid.JID{from, to} {
-			if j.Local != "" && f.r.IsLocal(j) {
+			if j.Local != "" {
 				accounts = append(accounts, j.String())
 			}
 		}
@@ -36,11 +35,6 @@ func (f *Feature) checkAccounts(c *router.Ctx, from, to jid.JID) state.Check {
 		check.Index = min(check.Index, admitted)
 	}
 	return check
-}
-
-// forPreviousHolder reports whether a new message was checked before its recipient's JID was released.
-func forPreviousHolder(c *router.Ctx, m *state.Message) bool {
-	return !m.ForPeer && m.CheckedBefore(c.State().Index()) && m.CheckedBefore(user.ReleaseOf(c.State(), m.To).Index)
 }
 
 // bounceInFlight is RetentionConfig.Bounce.

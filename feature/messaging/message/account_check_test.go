@@ -1,11 +1,13 @@
 package message
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"muster/feature/messaging/message/state"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/log"
@@ -35,35 +37,123 @@ func (k *keeping) putChecked(from, to string, check state.Check) uint64 {
 	return number
 }
 
-func TestMessageInFlightDuringRecreation(t *testing.T) {
-	withFences(t, func(k *keeping, old state.Check) {
-		k.must(user.DeleteEntry(reusedJID))
-		k.users("bob")
-		if k.putChecked(steadyJID, reusedJID, old) == 0 || k.putChecked(reusedJID, steadyJID, old) == 0 {
-			k.t.Fatal("refused before the fence")
-		}
-		own := k.putChecked(steadyJID, reusedJID, k.check())
-		if k.putChecked(steadyJID, reusedJID, old) != 0 || k.putChecked(reusedJID, steadyJID, old) != 0 {
-			k.t.Error("accepted after the new account's first message")
-		}
-		expectOwn := func(when string) {
-			page, _ := state.Read(k.messages.M, state.Query{Owner: reusedJID, Start: state.OwnSince(k.control.M, k.messages.M, reusedJID), Max: 10})
-			if inbox := state.OwnInbox(k.control.M, k.messages.M, reusedJID); !slices.Equal(inbox, []uint64{own}) || len(page.Messages) != 1 || page.Messages[0].Number != own {
-				k.t.Errorf("%s: offline %v, archived %v, want only %d", when, inbox, page.Messages, own)
+func (k *keeping) authors(owner string) (all []string) {
+	page, _ := state.Read(k.messages.M, state.Query{Owner: owner, Max: 10})
+	for _, m := range page.Messages {
+		all = append(all, m.From)
+	}
+	return all
+}
+
+func (k *keeping) unsettled(name string) bool {
+	return user.Unsettled(k.control.M, k.messages.M, name, time.Now())
+}
+
+func TestEvictionPrecedesTheNextHolder(t *testing.T) {
+	for _, retained := range []bool{false, true} {
+		withFences(t, func(k *keeping, old state.Check) {
+			first, _ := user.Get(k.control.M, reusedJID)
+			alias := user.Alias(reusedJID, first.ID())
+			k.must(config.SetEntry(user.DeletedRetention.Name(), map[bool]string{false: "0s", true: "1h"}[retained], 0))
+			k.must(user.DeleteEntry(k.control.M, reusedJID))
+			k.users("bob")
+			if k.putChecked(steadyJID, reusedJID, old) == 0 || k.putChecked(reusedJID, steadyJID, old) == 0 {
+				k.t.Fatal("a message in flight is refused before the fence")
 			}
-		}
-		expectOwn("before the purge")
+			if k.wait(2 * user.MaxReleaseLag); !k.unsettled(reusedJID) || k.putChecked(steadyJID, reusedJID, k.check()) != 0 {
+				k.t.Error("the next holder does not wait for the eviction")
+			}
+			k.start()
+			k.wait(2 * lookEvery)
+			if k.putChecked(steadyJID, reusedJID, old) != 0 || k.putChecked(reusedJID, steadyJID, old) != 0 {
+				k.t.Error("a paused node's message is accepted after the eviction")
+			}
+			own := k.putChecked(reusedJID, steadyJID, k.check())
+			if k.unsettled(reusedJID) || own == 0 || len(state.Inbox(k.messages.M, reusedJID)) > 0 || !slices.Equal(k.authors(reusedJID), []string{reusedJID}) {
+				k.t.Errorf("the next holder has the archive %v", k.authors(reusedJID))
+			}
+			if got := k.authors(steadyJID); !slices.Equal(got, []string{steadyJID, alias, reusedJID}) {
+				k.t.Errorf("the correspondent has messages from %v", got)
+			}
+			if kept := len(k.authors(alias)) + len(state.Inbox(k.messages.M, alias)); (kept == 3) != retained || !retained && kept != 0 {
+				k.t.Errorf("retained: %t, but the alias has %d archived and offline messages", retained, kept)
+			}
+		})
+	}
+}
+
+// TestEvictionFindsUnlinkedMessages covers those to which the deleted account's own archive does not lead.
+func TestEvictionFindsUnlinkedMessages(t *testing.T) {
+	for _, others := range []int{0, 2 * fewRenames} {
+		withFences(t, func(k *keeping, _ state.Check) {
+			k.users("carol")
+			for _, put := range []state.Put{{To: "carol@example.com", KeepReceived: true}, {To: steadyJID, Limit: 1}} {
+				put.From, put.XML = reusedJID, []byte("<message/>")
+				_, _ = k.Propose(k.ctx, state.PutEntry(put))
+			}
+			names := []string{"bob"}
+			for i := range others {
+				names = append(names, fmt.Sprint("u", i))
+			}
+			k.users(names[1:]...)
+			for _, name := range names {
+				k.must(user.EraseEntry(name + "@example.com"))
+			}
+			k.users(names...)
+			k.start()
+			k.wait(2 * lookEvery)
+			senders := k.authors("carol@example.com")
+			for _, n := range state.Inbox(k.messages.M, steadyJID) {
+				m, _ := state.ByNumber(k.messages.M, n)
+				senders = append(senders, m.From)
+			}
+			if len(senders) != 2 || slices.Contains(senders, reusedJID) {
+				k.t.Errorf("with %d other evictions, the senders are %v", others, senders)
+			}
+		})
+	}
+}
+
+// TestLateStepOfAnEvictionIsIgnored: a deposed leader, or one whose control log lags, must not evict the next holder.
+func TestLateStepOfAnEvictionIsIgnored(t *testing.T) {
+	withFences(t, func(k *keeping, _ state.Check) {
+		k.must(user.EraseEntry(reusedJID))
+		k.users("bob")
+		eviction := user.PendingRenames(k.control.M)[0]
 		k.start()
 		k.wait(2 * lookEvery)
-		expectOwn("after the purge")
-		if !user.MessagesSettled(k.control.M, reusedJID) || k.bounced.Load() != 1 {
-			k.t.Errorf("purged: %t, bounces: %d", user.MessagesSettled(k.control.M, reusedJID), k.bounced.Load())
+		k.putChecked(reusedJID, steadyJID, k.check())
+		_, _ = k.Propose(k.ctx, state.RenameEntry(eviction, reusedJID), state.RenameEntry(eviction, steadyJID))
+		if got := k.authors(steadyJID); !slices.Equal(got, []string{reusedJID}) {
+			k.t.Errorf("the next holder's message is from %v", got)
+		}
+	})
+}
+
+func TestRetainedArchiveSurvivesANewLeaderAndReturns(t *testing.T) {
+	withFences(t, func(k *keeping, old state.Check) {
+		k.putChecked(reusedJID, steadyJID, old)
+		k.must(config.SetEntry(user.DeletedRetention.Name(), "1h", 0))
+		k.must(user.DeleteEntry(k.control.M, reusedJID))
+		alias := user.DeletedWith(k.control.M, reusedJID)[0].Alias
+		k.start()
+		k.wait(2 * lookEvery)
+		k.users("bob")
+		k.wait(2 * lookEvery)
+		k.putChecked(reusedJID, steadyJID, k.check())
+		k.must(user.EraseEntry(reusedJID))
+		k.wait(2 * lookEvery)
+		k.must(user.RestoreEntry(alias, ""))
+		k.wait(2 * lookEvery)
+		got := k.authors(steadyJID)
+		if len(got) != 2 || got[0] != reusedJID || !user.IsAlias(got[1]) || got[1] == alias || !slices.Equal(k.authors(reusedJID), []string{reusedJID}) {
+			k.t.Errorf("the correspondent has messages from %v, the restored user from %v", got, k.authors(reusedJID))
 		}
 	})
 }
 
 func TestReleasedJIDAcceptsNoLateMessage(t *testing.T) {
-	for _, release := range []*log.Entry{user.DeleteEntry(reusedJID), user.RenameEntry(reusedJID, "robert@example.com")} {
+	for _, release := range []*log.Entry{user.EraseEntry(reusedJID), user.RenameEntry(reusedJID, "robert@example.com")} {
 		withFences(t, func(k *keeping, old state.Check) {
 			k.must(release)
 			k.start()
@@ -71,7 +161,8 @@ func TestReleasedJIDAcceptsNoLateMessage(t *testing.T) {
 			if k.putChecked(steadyJID, reusedJID, old) != 0 || k.putChecked(steadyJID, reusedJID, k.check()) != 0 {
 				k.t.Errorf("%v: a message is left for the next holder", release.Kind)
 			}
-			if k.users("bob"); k.putChecked(steadyJID, reusedJID, k.check()) == 0 {
+			k.users("bob")
+			if k.wait(2 * lookEvery); k.putChecked(steadyJID, reusedJID, k.check()) == 0 {
 				k.t.Errorf("%v: the next holder's message is refused", release.Kind)
 			}
 		})

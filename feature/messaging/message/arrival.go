@@ -41,7 +41,7 @@ func holds(c *router.Ctx, from, to string) bool {
 // holdID identifies the arrival of an account.
 func holdID(r fsm.Reader, name string) uint64 {
 	u, _ := user.Get(r, name)
-	return uint64(u.Created.UnixNano()) ^ uint64(crc32.ChecksumIEEE([]byte(name)))<<32
+	return u.Incarnation() ^ uint64(crc32.ChecksumIEEE([]byte(name)))<<32
 }
 
 // EndHoldEntry returns the entry after which no message for an arriving account is held, even by a node whose control log lags.

@@ -2,13 +2,10 @@ package message
 
 import (
 	"iter"
-	"slices"
 	"strconv"
-	"time"
 
 	"muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
-	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -66,12 +63,7 @@ const (
 // offer gives the session the next portion of what it was not offered yet.
 func (f *Feature) offer(c *router.Ctx, mode string) {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
-	if user.ReleaseOf(c.State(), owner).Lags(r, time.Now()) {
-		f.offerLater(c, mode)
-		return
-	}
 	last, read := state.Last(r), numberMark(at, router.ArchiveAttr)
-	first, _ := state.OwnStart(c.State(), r, owner)
 	var reads []uint64
 	var revised *revision.View
 	given, size, more := 0, 0, false
@@ -79,7 +71,7 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		if n > last {
 			break
 		}
-		if n < first || n <= at.Offered() || at.DeliveredEarly(n) {
+		if n <= at.Offered() || at.DeliveredEarly(n) {
 			continue
 		}
 		if n <= read && state.Archived(r, owner, n) { // XEP-0386 section 3.2
@@ -118,16 +110,6 @@ func (f *Feature) offer(c *router.Ctx, mode string) {
 		f.taken.add(router.Acknowledged{User: c.User(), Numbers: reads})
 	}
 	_ = c.SetAttr(at, backlog, mode) // a few bytes: there is room
-}
-
-// offerLater repeats offer after a pause. New messages wait behind the backlog meanwhile.
-func (f *Feature) offerLater(c *router.Ctx, mode string) {
-	_ = c.SetAttr(c.Session, backlog, mode) // a few bytes: there is room
-	c.After(user.ReleaseLagRetry, func(*router.Ctx) {
-		if at := c.Session; slices.Contains(c.Sessions(), at) && at.Eligible() && at.Attr(backlog) != "" {
-			f.offer(c, at.Attr(backlog))
-		}
-	})
 }
 
 type queueRevisionsKey struct{}

@@ -275,7 +275,7 @@ func (f *Feature) Arrived(ch fsm.Change) *router.Arrival {
 		if p == nil {
 			p, _ = stanza.ParsePacket(m.XML) // it was valid when it was taken
 		}
-		if p == nil || m.ForOtherAccount(c.State()) || forPreviousHolder(c, m) || outOfTurn(c, m, p.To) {
+		if p == nil || m.ForOtherAccount(c.State()) || outOfTurn(c, m, p.To) {
 			return nil
 		}
 		return ofArchive(p, m, c.User())

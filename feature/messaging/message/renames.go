@@ -7,11 +7,12 @@ import (
 	"time"
 
 	roster "muster/feature/contacts/roster/state"
-	"muster/feature/messaging/authorship"
 	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/message/state"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -22,34 +23,38 @@ const (
 	renameQueue = 20_000      // length of a remote JID's outbound queue up to which subscription stanzas are added
 )
 
-// renaming reports whether a JID's messages are still to be moved to a new JID.
-func (t *Retention) renaming(name string) bool {
-	r, ok := user.PendingRename(t.Control, name)
-	return ok && r.From == name
-}
-
-// moveRenamed completes all pending renames, oldest first. Each step can be repeated, so the next leader continues after a crash.
+// moveRenamed completes the renames that are due, oldest first. Each step can be repeated, so the next leader continues after a crash.
 func (t *Retention) moveRenamed(ctx context.Context) error {
-	pending, settled := user.PendingRenames(t.Control), time.Now().Add(renameGrace)
+	if len(user.PendingRenames(t.Control)) == 0 {
+		return nil
+	}
+	if err := t.withTimeout(ctx, t.CatchUp); err != nil { // another leader may have finished them
+		return err
+	}
+	pending := user.PendingRenames(t.Control)
+	if err := t.awaitInFlight(ctx, pending); err != nil {
+		return err
+	}
 	for _, r := range pending {
-		tagging := authorship.ForRename(t.Control, r)
-		if time.Now().Before(settled) {
-			if tagging.Tag == "" { // tags wait for the fence, which proves that the message log has cluster version 6
-				if err := t.moveMessages(ctx, r, tagging); err != nil {
-					return err
-				}
-			}
-			select {
-			case <-time.After(time.Until(settled)):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
 		if err := t.fence(ctx, r.From, r.Index); err != nil {
 			return err
 		}
-		if err := t.moveMessages(ctx, r, tagging); err != nil {
+	}
+	archives, queued := t.findArchives(ctx, pending), t.findQueued(pending)
+	for _, r := range pending {
+		others, err := t.moveMessages(ctx, r, archives[r.From])
+		if err != nil {
 			return err
+		}
+		for part := range slices.Chunk(queued[r.From], state.MaxSweep) {
+			if err := t.steps(ctx, func() *log.Entry { return state.RenameQueuedEntry(r, part) }); err != nil {
+				return err
+			}
+		}
+		if t.evicts() {
+			if err := t.write(ctx, t.Keeper, state.FinishRenameEntry(r)); err != nil {
+				return err
+			}
 		}
 		r.MessageIndex = t.Messages.Index()
 		if err := t.queueSubscriptions(ctx, roster.RenameStanzas(t.Control, jid.MustParse(r.From), jid.MustParse(r.To))); err != nil {
@@ -59,17 +64,44 @@ func (t *Retention) moveRenamed(ctx context.Context) error {
 			return err
 		}
 		t.Logger.Info("messages_renamed", "from", r.From, "to", r.To)
+		if t.Renamed != nil {
+			t.Renamed(r, others)
+		}
 	}
 	return nil
 }
 
-// moveMessages rewrites the user's own messages, then those that only a local correspondent or contact has archived,
-// and moves those users' read markers.
-func (t *Retention) moveMessages(ctx context.Context, r user.Rename, tagging state.Tagging) error {
-	if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, r.From) }); err != nil {
-		return err
+func (t *Retention) evicts() bool {
+	info, _ := cluster.Get(t.Control)
+	return info.Version >= user.SinceAccountIDs
+}
+
+// evictionDue reports whether a new account may be waiting for this job.
+func (t *Retention) evictionDue() bool {
+	return slices.ContainsFunc(user.PendingRenames(t.Control), user.Rename.SetsAside)
+}
+
+// awaitInFlight lets the messages that were in flight at a user's rename follow it, and moves the first user's meanwhile.
+func (t *Retention) awaitInFlight(ctx context.Context, pending []user.Rename) error {
+	if !slices.ContainsFunc(pending, func(r user.Rename) bool { return !r.SetsAside() }) {
+		return nil
 	}
-	others := append(state.Correspondents(t.Messages, r.To), r.Contacts...)
+	settled := time.Now().Add(renameGrace)
+	if !pending[0].SetsAside() {
+		if _, err := t.moveMessages(ctx, pending[0], nil); err != nil {
+			return err
+		}
+	}
+	return pause.For(ctx, time.Until(settled))
+}
+
+// moveMessages rewrites the user's own messages, then those that only a local correspondent, a contact or one of the
+// given owners has archived, and moves those users' read markers. It returns those users.
+func (t *Retention) moveMessages(ctx context.Context, r user.Rename, owners []string) ([]string, error) {
+	if err := t.steps(ctx, func() *log.Entry { return state.RenameEntry(r, r.From) }); err != nil {
+		return nil, err
+	}
+	others := slices.Concat(state.Correspondents(t.Messages, r.To), r.Contacts, owners)
 	for _, item := range roster.Items(t.Control, jid.MustParse(r.To)) {
 		others = append(others, item.Contact.String())
 	}
@@ -79,21 +111,22 @@ func (t *Retention) moveMessages(ctx context.Context, r user.Rename, tagging sta
 		if !state.HasWith(t.Messages, other, r.From) || !t.isAccount(other) { // a MUC room's archive keeps the author's JID of the time
 			continue
 		}
-		if err := t.steps(ctx, func() *log.Entry { return tagging.RenameEntry(r, other) }); err != nil {
-			return err
+		if err := t.steps(ctx, func() *log.Entry { return state.RenameEntry(r, other) }); err != nil {
+			return nil, err
 		}
 	}
 	for part := range slices.Chunk(others, state.MaxSweep) {
 		if err := t.withTimeout(ctx, func(ctx context.Context) error { return displayed.Rename(ctx, t.Control, t.ControlLog, r, part) }); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return others, nil
 }
 
-// isAccount reports whether an archive is a user's, possibly still under an old JID.
+// isAccount reports whether an archive is a user's, possibly a deleted one's or still under an old JID.
 func (t *Retention) isAccount(owner string) bool {
-	return user.Exists(t.Control, owner) || t.renaming(owner)
+	_, deleted := user.DeletedOwner(t.Control, owner)
+	return deleted || user.Exists(t.Control, owner) || user.Vacating(t.Control, owner)
 }
 
 // queueSubscriptions puts subscription stanzas into the outbound queue. Remote servers ignore duplicates.

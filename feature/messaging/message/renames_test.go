@@ -107,30 +107,11 @@ func TestSwappedUsersKeepTheirMessages(t *testing.T) {
 func TestDeletionDuringARenameLeavesNothing(t *testing.T) {
 	renaming(t, func(k *keeping) {
 		k.say(ben, ann, false, true)
-		k.must(user.RenameEntry(ann, anna), user.DeleteEntry(anna))
+		k.must(user.RenameEntry(ann, anna), user.EraseEntry(anna))
 		k.start()
 		k.wait(time.Minute)
 		if owner, ok := state.NextOwner(k.messages.M, ""); ok {
 			t.Errorf("%s has messages", owner)
-		}
-	})
-}
-
-func TestOnlyARenameOntoAReusedJIDTagsMessages(t *testing.T) {
-	renaming(t, func(k *keeping) {
-		for i, from := range []string{ann, ben, ben} {
-			xml := fmt.Appendf(nil, `<message from="%s/desk" to="%s"><body>text</body></message>`, from, cat)
-			_, _ = k.Propose(k.ctx, state.PutEntry(state.Put{From: from, To: cat, XML: xml, SenderID: 1, RecipientID: 2, KeepSent: i < 2, KeepReceived: true}))
-		}
-		k.rename(ann, anna)
-		k.rename(ben, ann)
-		var tags []string
-		state.Walk(k.messages.M, state.Range{Owner: cat}, func(m *state.Message) bool {
-			tags = append(tags, state.TagOf(m.XML))
-			return true
-		})
-		if len(tags) != 3 || tags[0] != "" || tags[1] == "" || tags[2] != tags[1] {
-			t.Errorf("tags: %q", tags)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -30,7 +31,7 @@ const (
 	clockSlack = time.Minute            // that the nodes' clocks may differ
 )
 
-// RetentionConfig says what a Retention works with. All fields are required.
+// RetentionConfig says what a Retention works with.
 type RetentionConfig struct {
 	Control    fsm.Reader      // the control log's machine
 	ControlLog router.Proposer // writes to the control log
@@ -47,7 +48,9 @@ type RetentionConfig struct {
 	Gone func(node uint32, incarnation uint64) (since time.Time, gone bool)
 	// Bounce returns an error to the sender of a message that was stored after its recipient was deleted.
 	Bounce func(m *state.Message)
-	Logger *slog.Logger
+	// Renamed is called after a rename, with the users whose archives may have changed. It may be nil.
+	Renamed func(r user.Rename, correspondents []string)
+	Logger  *slog.Logger
 }
 
 // Retention removes messages: those that are too old or too many, and those of
@@ -61,7 +64,7 @@ type Retention struct {
 	deleted map[string]uint64 // users to purge → number of the first message that stays
 	all     bool              // look through all owners
 
-	renamed jobs.Signal // signals a new rename
+	wake jobs.Signal // signals a new rename or tombstone
 
 	trimmed time.Time // of the last look
 	usage   uint64    // at the last look
@@ -70,20 +73,27 @@ type Retention struct {
 
 // NewRetention returns a retention that does nothing yet.
 func NewRetention(c RetentionConfig) *Retention {
-	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}, renamed: jobs.NewSignal()}
+	return &Retention{RetentionConfig: c, deleted: map[string]uint64{}, wake: jobs.NewSignal()}
 }
 
 // ControlChanges takes in what an entry of the control log changed, while that entry is applied.
 func (t *Retention) ControlChanges(changes []fsm.Change) {
-	renamed := map[string]bool{}
+	kept := map[string]bool{} // JIDs whose messages are moved or retained
 	for _, c := range changes {
-		if c.Table == user.RenameTable && c.After != nil {
-			renamed[string(c.Key)] = true
-			t.renamed.Send()
+		switch {
+		case c.Table == user.TombstoneTable && c.After == nil:
+			t.mu.Lock()
+			delete(t.deleted, string(c.Key))
+			t.mu.Unlock()
+		case c.Table == user.TombstoneTable:
+			t.wake.Send()
+		case (c.Table == user.RenameTable || c.Table == user.ClosingTable) && c.After != nil:
+			kept[string(c.Key)] = true
+			t.wake.Send()
 		}
 	}
 	for _, c := range changes {
-		if c.Table != user.Table || c.After != nil || renamed[string(c.Key)] {
+		if c.Table != user.Table || c.After != nil || kept[string(c.Key)] {
 			continue
 		}
 		if _, was, _, _ := user.DecodeChange(c); was != nil && was.Locked {
@@ -107,14 +117,17 @@ func (t *Retention) ControlReplaced() {
 
 // Job returns the retention's job.
 func (t *Retention) Job() router.Job {
-	return router.Job{Name: "message-retention", Where: jobs.MessageLeader, Every: lookEvery, MaxRetry: lookEvery, Delayed: true, Wake: t.renamed, Event: "retention_interrupted",
+	return router.Job{Name: "message-retention", Where: jobs.MessageLeader, Every: lookEvery, MaxRetry: lookEvery, Delayed: true, Wake: t.wake, Event: "retention_interrupted",
 		Begin: t.begin,
 		Step: func(ctx context.Context) (bool, error) {
 			err := t.round(ctx)
 			if err == nil || err == errSuspended {
 				return false, nil
 			}
-			t.trimmed = time.Time{} // the retry repeats what failed
+			t.trimmed = time.Time{} // the next round repeats what was interrupted
+			if err == errEvictionDue {
+				return true, nil
+			}
 			return false, err
 		}}
 }
@@ -165,6 +178,12 @@ func (t *Retention) purge(ctx context.Context) error {
 		if err := t.moveRenamed(ctx); err != nil { // the owner may have been re-created and renamed
 			return err
 		}
+		if t.spared(owner) {
+			t.mu.Lock()
+			delete(t.deleted, owner)
+			t.mu.Unlock()
+			continue
+		}
 		var since time.Time
 		if from, held := t.Holder(owner); held { // somebody new has the name: what came since is theirs
 			since = from.Add(-clockSlack)
@@ -173,6 +192,13 @@ func (t *Retention) purge(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// spared reports whether messages under a JID belong to a deleted account that can be restored, or are being moved.
+func (t *Retention) spared(owner string) bool {
+	_, deleted := user.DeletedOwner(t.Control, owner)
+	_, renaming := user.PendingRename(t.Control, owner) // second, because a restore queues one
+	return deleted || renaming || user.Moving(t.Control, owner)
 }
 
 func (t *Retention) next() (owner string, before uint64, ok bool) {
@@ -212,7 +238,7 @@ func (t *Retention) findOrphans(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, owner := range orphans {
-		if _, held := t.Holder(owner); !held && !t.renaming(owner) && !user.Moving(t.Control, owner) {
+		if _, held := t.Holder(owner); !held && !t.spared(owner) {
 			t.deleted[owner] = before
 		}
 	}
@@ -361,6 +387,8 @@ func (t *Retention) trim(ctx context.Context, why string, ask question, before u
 
 var errSuspended error = fault.New(fault.Unavailable, "message.retention", "", "message deletion is temporarily suspended by retention protection")
 
+var errEvictionDue error = fault.New(fault.Unavailable, "message.retention", "", "message deletion yields to an eviction")
+
 func (t *Retention) guard() *compliance.Guard {
 	return compliance.NewGuard(t.Control, t.Messages, time.Now())
 }
@@ -373,22 +401,29 @@ func keeps(why compliance.Cause) question {
 	return func(g *compliance.Guard) compliance.Reason { return g.Keeps(compliance.Item{}, why) }
 }
 
-// remove is steps for entries that delete messages. It asks before each one.
+// remove is steps for entries that delete messages. It asks before each one, and yields to evictions.
 func (t *Retention) remove(ctx context.Context, ask question, entry func() *log.Entry) error {
-	return t.steps(ctx, func() *log.Entry {
-		if ask(t.guard()) != compliance.Deletable {
-			return nil
+	var interruption error
+	err := t.steps(ctx, func() *log.Entry {
+		switch {
+		case t.evictionDue():
+			interruption = errEvictionDue
+		case ask(t.guard()) != compliance.Deletable:
+			interruption = errSuspended
+		default:
+			return entry()
 		}
-		return entry()
+		return nil
 	})
+	return cmp.Or(err, interruption)
 }
 
-// steps writes entries until one says that there is no more to do.
+// steps writes entries until one says that there is no more to do, or is nil.
 func (t *Retention) steps(ctx context.Context, entry func() *log.Entry) error {
 	for ctx.Err() == nil {
 		e := entry()
 		if e == nil {
-			return errSuspended
+			return nil
 		}
 		try, cancel := context.WithTimeout(ctx, stepTry)
 		results, err := t.Keeper.Propose(try, e)

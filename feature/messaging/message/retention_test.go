@@ -153,9 +153,11 @@ func (k *keeping) delivered(n int, to string) []uint64 {
 	return numbers
 }
 
-func (k *keeping) newestVersion() {
-	k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
-	_, _ = k.Propose(k.ctx, cluster.MessageVersionEntry(log.NewestVersion))
+func (k *keeping) newestVersion() { k.version(log.NewestVersion) }
+
+func (k *keeping) version(v log.ClusterVersion) {
+	k.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", Version: v, CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+	_, _ = k.Propose(k.ctx, cluster.MessageVersionEntry(v))
 }
 
 func (k *keeping) users(names ...string) {
@@ -325,7 +327,7 @@ func TestMessagesFromElsewhereGo(t *testing.T) {
 			k.past("alice", 300, 10)
 			k.past("bob", 3, 10)
 			k.failing.Store(true)
-			k.must(user.DeleteEntry("alice@example.com"))
+			k.must(user.EraseEntry("alice@example.com"))
 			k.wait(time.Hour)
 			k.users("alice")
 			k.failing.Store(false)
@@ -334,7 +336,7 @@ func TestMessagesFromElsewhereGo(t *testing.T) {
 			k.want("alice", 0, 0)
 			k.want("bob", 0, 0, 0)
 			k.leads.Store(false)
-			k.must(user.DeleteEntry("bob@example.com"))
+			k.must(user.EraseEntry("bob@example.com"))
 			k.wait(time.Minute)
 			k.leads.Store(true)
 			k.wait(time.Minute)
@@ -349,7 +351,7 @@ func TestMessagesOfDeletedUsersGo(t *testing.T) {
 		k.wait(lookEvery * 2)
 		bobs := k.put(700, "bob@example.com")
 		carols := k.put(2, "carol@example.com")
-		k.must(user.DeleteEntry("bob@example.com"))
+		k.must(user.EraseEntry("bob@example.com"))
 		k.wait(lookEvery * 2)
 		k.want("bob")
 		k.want("carol", carols...)
@@ -357,7 +359,7 @@ func TestMessagesOfDeletedUsersGo(t *testing.T) {
 		if len(state.Inbox(k.messages.M, "bob@example.com")) > 0 {
 			t.Error("messages still wait for bob")
 		}
-		k.must(user.DeleteEntry("alice@example.com"))
+		k.must(user.EraseEntry("alice@example.com"))
 		k.wait(lookEvery * 2)
 		k.want("alice")
 		k.want("carol", carols...)
@@ -374,7 +376,7 @@ func TestNewHolderOfAName(t *testing.T) {
 		k.wait(lookEvery * 2)
 		k.put(3, "bob@example.com")
 		k.failing.Store(true)
-		k.must(user.DeleteEntry("bob@example.com"))
+		k.must(user.EraseEntry("bob@example.com"))
 		k.wait(time.Hour) // the message log takes nothing
 		k.users("bob")
 		k.failing.Store(false)
@@ -392,7 +394,7 @@ func TestANewLeaderLooksThroughAllOwners(t *testing.T) {
 		k.users("alice", "bob", "carol")
 		k.put(3, "bob@example.com")
 		carols := k.put(3, "carol@example.com")
-		k.must(user.DeleteEntry("bob@example.com"))
+		k.must(user.EraseEntry("bob@example.com"))
 		k.wait(time.Minute)
 		if n := len(k.archive("bob")); n != 3 {
 			t.Errorf("a node that does not lead removed messages: %d are left", n)
@@ -412,20 +414,21 @@ func (c controlLog) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Res
 	return c.k.control.Apply(entries...), nil
 }
 
-// TestNameReusedBeforePurge: the old messages are hidden at once, and purged by a leader that did not see the deletion.
+// TestNameReusedBeforePurge: at cluster version 6, the new account waits for a purge that spares its messages, also by a
+// leader that did not see the deletion.
 func TestNameReusedBeforePurge(t *testing.T) {
 	keep(t, func(k *keeping) {
 		const bob = "bob@example.com"
 		k.leads.Store(false)
-		k.newestVersion()
+		k.version(6)
 		k.users("alice", "bob")
 		k.put(3, bob)
 		k.wait(time.Second)
-		k.must(user.DeleteEntry(bob))
+		k.must(user.EraseEntry(bob))
 		k.users("bob")
 		mine := k.put(2, bob)
-		if got := state.OwnInbox(k.control.M, k.messages.M, bob); !slices.Equal(got, mine) {
-			t.Errorf("inbox %v, want %v", got, mine)
+		if !k.unsettled(bob) {
+			t.Error("the new account can read the old messages")
 		}
 		k.wait(lookEvery * 2)
 		k.leads.Store(true)
@@ -463,7 +466,7 @@ func TestInterruptedPurgeGoesOn(t *testing.T) {
 		k.users("alice", "bob")
 		k.wait(lookEvery * 2)
 		k.put(2000, "bob@example.com")
-		k.must(user.DeleteEntry("bob@example.com"))
+		k.must(user.EraseEntry("bob@example.com"))
 		k.wait(lookEvery + 3*stepPause)
 		if n := len(k.archive("bob")); n == 0 || n == 2000 {
 			t.Fatalf("%d messages are left at once", n)

@@ -17,13 +17,16 @@ import (
 // Tombstones are replicated, so this survives a leader change even if the name already has a new account.
 func (t *Retention) purgeTombstones(ctx context.Context) error {
 	for len(user.Tombstones(t.Control, 1)) > 0 {
+		if err := t.moveRenamed(ctx); err != nil { // the user may have been deleted while messages were still to be moved
+			return err
+		}
 		before := state.Last(t.Messages) + 1
 		if err := t.withTimeout(ctx, t.CatchUp); err != nil { // the name may have an account that this node does not know yet
 			return err
 		}
 		for _, dead := range user.Tombstones(t.Control, 1) {
-			if err := t.moveRenamed(ctx); err != nil { // the user may have been deleted while messages were still to be moved
-				return err
+			if _, moving := user.PendingRename(t.Control, dead.Name); moving {
+				continue
 			}
 			if err := t.purgeTombstone(ctx, dead, before); err != nil {
 				return err
@@ -42,8 +45,10 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 	if err := t.fence(ctx, dead.Name, dead.Index); err != nil {
 		return err
 	}
-	if err := t.purgeOwner(ctx, dead, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
-		return err
+	if !dead.KeepMessages {
+		if err := t.purgeOwner(ctx, dead, before, user.MessagesSince(t.Control, dead.Name)); err != nil {
+			return err
+		}
 	}
 	dead.MessageIndex = t.Messages.Index()
 	if err := t.queueSubscriptions(ctx, roster.DeletionStanzas(t.Control, jid.MustParse(dead.Name))); err != nil {

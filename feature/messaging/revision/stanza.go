@@ -33,36 +33,6 @@ func Amends(p *stanza.Packet) bool {
 	return retractedID(p) != "" || childID(p, stanza.NSCorrect, "replace") != "" || p.Has(nsReactions, "") || p.Has(nsFasten, "apply-to")
 }
 
-// Targets returns the distinct IDs that a stanza retracts or corrects, at most two. Clients differ in which of several they use.
-func Targets(p *stanza.Packet) (ids []string) {
-	for i := range p.Children {
-		if ch := &p.Children[i]; len(ids) < 2 && revises(p, ch) {
-			ids = slices.Compact(append(ids, p.Element(*ch).Attr("id")))
-		}
-	}
-	return ids
-}
-
-func revises(p *stanza.Packet, ch *stanza.Child) bool {
-	return ch.Space == stanza.NSCorrect || ch.Space == nsRetract || ch.Space == nsOldRetract || ch.Space == nsFasten && MayAmend(p.ChildBytes(*ch))
-}
-
-// ReactionTarget returns the ID of the message that a stanza reacts to (XEP-0444), or "".
-func ReactionTarget(p *stanza.Packet) string { return childID(p, nsReactions, "reactions") }
-
-// AsOriginal returns a stanza without its corrections, retractions and reactions. The body stays.
-func AsOriginal(p *stanza.Packet) *stanza.Packet {
-	return p.Without(func(ch *stanza.Child) bool { return revises(p, ch) || ch.Space == nsReactions })
-}
-
-// IDs returns the id and origin-id by which amendments can refer to a stanza. One without text has none.
-func IDs(p *stanza.Packet) []string {
-	if !hasText(p) {
-		return nil
-	}
-	return slices.DeleteFunc([]string{p.ID, childID(p, stanza.NSStanzaID, "origin-id")}, func(id string) bool { return id == "" })
-}
-
 // hasText ignores the fallback bodies of retractions and reactions.
 func hasText(p *stanza.Packet) bool {
 	return (p.Has(stanza.NSClient, "body") || encrypted(p)) && retractedID(p) == "" && !p.Has(nsReactions, "")

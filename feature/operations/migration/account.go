@@ -40,9 +40,10 @@ func (im *imported) account(ctx context.Context, in *Piece) error {
 		return fault.New(fault.Conflict, "user.import", im.User.String(), whyVacated)
 	case relocated != "" && !in.Recreate:
 		return fault.New(fault.Conflict, "user.import", im.User.String(), relocated)
-	case exists && im.awaitsPurge():
-		return fault.New(fault.Unavailable, "user.import", im.User.String(), "the messages of a deleted account with this JID are still being purged; repeat the import in a minute")
 	case exists:
+		if err := im.f.r.AwaitSettled(ctx, u.Name); err != nil {
+			return err
+		}
 		if im.onlyAccount() {
 			im.Report.Have(migrate.Accounts)
 		}
@@ -110,21 +111,6 @@ func (im *imported) newUser() (user.User, error) {
 	return u, nil
 }
 
-// awaitsPurge reports whether the archive still has messages of a deleted account with the same JID, as it does if an
-// import was interrupted before afresh. They would count as imported already, and then be purged.
-func (im *imported) awaitsPurge() (found bool) {
-	created := user.MessagesSince(im.State, im.User.String())
-	if created.IsZero() || im.f.r.MessageLog() == nil {
-		return false
-	}
-	r := im.f.r.Messages()
-	message.Each(r, im.User.String(), 0, message.FirstSince(r, created), false, func(*message.Message) bool {
-		found = true
-		return false
-	})
-	return found
-}
-
 func (im *imported) create(ctx context.Context, u user.User) error {
 	had := uint64(0)
 	if im.f.r.MessageLog() != nil {
@@ -136,7 +122,10 @@ func (im *imported) create(ctx context.Context, u user.User) error {
 	if err := im.recordAccount(ctx, im.User); err != nil {
 		return err
 	}
-	return im.afresh(ctx, had)
+	if im.Version() < user.SinceEpochs { // a deletion leaves no tombstone
+		return im.afresh(ctx, had)
+	}
+	return im.f.r.AwaitSettled(ctx, u.Name)
 }
 
 func (im *imported) proposeAccount(ctx context.Context, u user.User) error {

@@ -88,7 +88,10 @@ func (f *Feature) ReadArchive(ctx context.Context, q message.Query) (page messag
 // writeArchive renders messages after one, and behind the last of them those that wait for the user.
 func (f *Feature) writeArchive(ctx context.Context, b *stanza.Builder, who jid.JID, after string) (next string, err error) {
 	r, owner := f.r.Messages(), who.String()
-	page, err := f.ReadArchive(ctx, message.Query{Owner: owner, Start: message.OwnSince(f.r.State(), f.r.Messages(), owner), After: after, Max: partMessages, MaxBytes: userdata.PartBytes})
+	if err := f.r.AwaitSettled(ctx, owner); err != nil {
+		return "", err
+	}
+	page, err := f.ReadArchive(ctx, message.Query{Owner: owner, After: after, Max: partMessages, MaxBytes: userdata.PartBytes})
 	if err != nil {
 		return "", err
 	}

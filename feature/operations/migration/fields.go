@@ -86,7 +86,7 @@ func Portable(u user.User) []byte {
 	for i, c := range accountCredentials(&u) {
 		*accountCredentials(&moved)[i].verifier = *c.verifier
 	}
-	return user.CreateEntry(moved).Body
+	return user.Portable(moved, u.ID())
 }
 
 func writeAccount(b *stanza.Builder, u *user.User) {

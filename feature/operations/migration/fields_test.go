@@ -22,6 +22,7 @@ func TestPortable(t *testing.T) {
 			SHA1:   user.Verifier{Iterations: 8192, Salt: []byte("f"), StoredKey: []byte("g"), ServerKey: []byte("h")}}
 		want := user.CreateEntry(u).Body
 		u.Name, u.Admin = "mo@example.com", true
+		want = append(append(want, 11<<3|2, 16), u.ID()...) // from cluster version 7
 		if got := Portable(u); !bytes.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}

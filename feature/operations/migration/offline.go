@@ -82,7 +82,6 @@ func (im *imported) letter(el *stanza.Element) {
 	var ids [16]byte
 	_, _ = rand.Read(ids[:]) // never fails
 	it.Entries = append(it.Entries, capture.OfflineEntry(im.offline.held, message.Put{From: p.From.Bare().String(), To: im.User.String(), XML: p.AppendTo(nil), KeepReceived: true,
-		Check:  message.ForPresentHolder(im.State, im.User.String()),
 		Origin: origin, Limit: partMessages * 100, SenderID: binary.BigEndian.Uint64(ids[:8]), RecipientID: binary.BigEndian.Uint64(ids[8:])}))
 	im.letters = append(im.letters, it)
 }

@@ -60,6 +60,11 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 		if len(renames) == 0 {
 			return position, false, nil
 		}
+		ready, err := f.awaitQueued(ctx, peerID, renames, position > start)
+		if err != nil || ready == 0 {
+			return position, err == nil, err
+		}
+		renames = renames[:ready]
 		switch err := f.call(ctx, peerID, methodRenames, renameBatch{Renames: renames}, &position); {
 		case err != nil:
 			return position, false, err

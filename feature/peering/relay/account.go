@@ -10,9 +10,8 @@ import (
 // bot's cluster does for its own users.
 func (f *Feature) checkAccount(peerID string, p *stanza.Packet) verdict {
 	sender := p.From.Bare().String()
-	rename, _ := user.PendingRename(f.r.State(), sender)
 	switch name := p.To.Bare().String(); {
-	case rename.From == sender: // a message of the JID's next holder would be attributed to the renamed user
+	case user.Vacating(f.r.State(), sender): // a message of the JID's next holder would be attributed to the previous one
 		return verdict{outcome: deferred, reason: "it is still renaming " + sender + " in its archives", wait: true}
 	case f.mesh.Withheld(peerID, p.To):
 		return newAccount(name)

@@ -49,12 +49,13 @@ func (f *Feature) bindAt(peerID string, to jid.JID) router.Binding {
 }
 
 // accountsOf returns the accounts of an outbound stanza. The binding is zero unless the outbound queue has made one.
-func (f *Feature) accountsOf(peerID string, p *stanza.Packet, to router.Binding) accounts {
+func (f *Feature) accountsOf(peerID string, p *stanza.Packet, id router.Transfer) accounts {
+	to := id.Recipient
 	if to.Peer == "" {
 		to = f.bindAt(peerID, p.To)
 	}
 	a := accounts{cursor: to.Cursor, recipient: to.Identity}
-	if from := p.From.Bare(); p.Type != stanza.TypeUnavailable && f.r.IsUser(from) { // unavailable presence uses no rights
+	if from := p.From.Bare(); p.Type != stanza.TypeUnavailable && f.r.IsUser(from) && id.DeletedSender == "" { // unavailable presence uses no rights
 		r, name := f.r.State(), from.String()
 		a.position, a.sender = moves.ReleasePosition(r, peerID, name), state.Identity(r, name)
 		if f.r.IsPeerService(p.To) { // a MUC room needs the rename for the sender's occupant ID and affiliation
@@ -72,6 +73,19 @@ func (f *Feature) checkBinding(peerID string, p *stanza.Packet, a *accounts) ver
 	}
 	if a.position != 0 && a.position > user.RenameCursor(r, peerID) || a.sender != 0 && state.Replaces(a.sender, state.KnownIdentity(r, peerID, from)) {
 		return verdict{outcome: deferred, reason: from + " is a new account, which is not in its directory yet", wait: true}
+	}
+	return verdict{}
+}
+
+// checkDeleted refuses a stanza for an account that was deleted after the sending node's view. If it were deferred, two
+// deleted users' messages to each other would hold up both deletions.
+func (f *Feature) checkDeleted(peerID string, p *stanza.Packet, a *accounts) verdict {
+	r, to := f.r.State(), p.To.Bare().String()
+	if a.cursor >= moves.ReleasePosition(r, peerID, to) {
+		return verdict{}
+	}
+	if later := moves.LaterJIDs(r, to, a.cursor); later[len(later)-1] == "" {
+		return verdict{outcome: refused, reason: "the account " + to + " was deleted"}
 	}
 	return verdict{}
 }

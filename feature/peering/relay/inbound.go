@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"net"
@@ -248,6 +249,9 @@ func (in *inbound) admit(lane []*incoming) ([]*incoming, verdict) {
 		v := in.f.checkStanza(in.peer, it.p, it.queued)
 		if v.outcome == accepted && it.accounts != nil {
 			v = in.f.checkBinding(in.peer, it.p, it.accounts)
+		}
+		if v.outcome == deferred && it.queued && it.accounts != nil {
+			v = cmp.Or(in.f.checkDeleted(in.peer, it.p, it.accounts), v)
 		}
 		if v.outcome == accepted && it.queued {
 			v = in.f.checkAccount(in.peer, it.p)

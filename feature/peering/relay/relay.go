@@ -16,6 +16,7 @@ import (
 	"muster/feature/federation/remote"
 	"muster/feature/peering"
 	"muster/feature/peering/state"
+	peers "muster/feature/peering/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -186,6 +187,8 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 		f.linkTo(peer).send(f.outward(p), id, 0, done)
 	case class != router.LocalJID && !f.external(p.From) && class != router.ServiceJID:
 		done(fault.New(fault.NotAcceptable, "relay.send", p.To.Domain, p.To.Bare().String()+" is on a peer cluster, which accepts stanzas only from this cluster's own users and rooms"))
+	case routed && id.DeletedSender != "":
+		f.sendForDeleted(peer, p, id, done)
 	case routed && p.Type != stanza.TypeUnavailable && f.mesh.Withheld(peer.ID, p.From):
 		done(fault.New(fault.Unavailable, "relay.send", p.To.Domain, "the peer cluster "+peer.Name+" has not learned yet that "+p.From.Bare().String()+" is a new account; try again shortly"))
 	case routed:
@@ -197,6 +200,18 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 	default:
 		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "no peer cluster has the user "+p.To.Bare().String()))
 	}
+}
+
+// sendForDeleted sends a deleted user's queued message under the JID by which the peer still knows that account.
+func (f *Feature) sendForDeleted(peer peering.Peer, p *stanza.Packet, id router.Transfer, done func(error)) {
+	known := peers.StillKnownAs(f.r.State(), peer.ID, id.DeletedSender)
+	if known == "" {
+		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "the peer cluster "+peer.Name+" does not know the deleted sender "+id.DeletedSender))
+		return
+	}
+	p = p.Clone()
+	p.From = jid.MustParse(known).WithResource(p.From.Resource)
+	f.linkTo(peer).send(f.outward(p), id, 0, done)
 }
 
 // destination gives each peer a window of its own, although peers share domains.

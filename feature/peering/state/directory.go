@@ -146,15 +146,12 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry) error {
 	// Identities are comparable only if this cluster has applied exactly the renames and deletions that they reflect.
 	identified := tx.Version() >= user.SinceHandover && body.Identities != nil && body.Identities.RenameCursor == user.RenameCursor(tx, body.Id)
 	for _, name := range body.Remove {
-		homes := Homes(tx, name)
-		if i := slices.Index(homes, body.Id); i >= 0 {
-			setListedIdentity(tx, body.Id, name, 0)
-			if err := setHomes(tx, name, slices.Delete(homes, i, i+1)); err != nil {
-				return err
-			}
-			bucket, term := Hash(name)
-			digests[bucket] -= term + deleteName(tx, body.Id, name)
-			count--
+		renamePossible := peer != nil && !identified && ListedIdentity(tx, body.Id, name) != 0
+		if err := (directory{}).Unlist(tx, body.Id, name); err != nil {
+			return err
+		}
+		if renamePossible {
+			user.AwaitJournal(tx, name)
 		}
 	}
 	for i, name := range body.Add {
@@ -191,6 +188,27 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry) error {
 	if len(body.Add) > 0 && Count(tx, body.Id) > MaxUsers {
 		return fault.New(fault.TooLarge, "peer.directory", peer.Name, fmt.Sprintf("the peer lists more than %d users", MaxUsers))
 	}
+	return nil
+}
+
+// directory implements fsm.PeerDirectory.
+type directory struct{}
+
+func (directory) Identity(r fsm.Reader, name string) uint64 { return number(r, grantees, []byte(name)) }
+
+func (directory) Unlist(tx *fsm.Tx, id, name string) error {
+	homes := Homes(tx, name)
+	i := slices.Index(homes, id)
+	if i < 0 {
+		return nil
+	}
+	setListedIdentity(tx, id, name, 0)
+	if err := setHomes(tx, name, slices.Delete(homes, i, i+1)); err != nil {
+		return err
+	}
+	bucket, term := Hash(name)
+	addTo(tx, bucketTable, bucketKey([]byte(id), bucket), -(term + deleteName(tx, id, name)))
+	addTo(tx, countTable, []byte(id), ^uint64(0))
 	return nil
 }
 

@@ -39,6 +39,11 @@ func handOver(tx *fsm.Tx, name string, homes []string) error {
 			return err
 		}
 	}
+	if key == name {
+		if err := user.Listed(tx, name, next); err != nil {
+			return err
+		}
+	}
 	if next != 0 {
 		setListedIdentity(tx, homes[0], name, next) // a revocation has expired it
 		putIdentity(tx, grantees, key, next)

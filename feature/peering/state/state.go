@@ -58,6 +58,7 @@ func Module() fsm.Module {
 		UserCreated:     userCreated,
 		UserDeleted:     userDeleted,
 		UserRenamed:     userRenamed,
+		PeerDirectory:   directory{},
 		UserDeparted:    userDeparted,
 		ContactRenamed:  fsm.ForContacts(moveGrantee),
 		ContactRenaming: revokeReplaced,

@@ -122,7 +122,7 @@ func TestDirectory(t *testing.T) {
 				r.Must(state.DirectoryEntry(id, nil, []string{name}))
 				homes[name] = slices.DeleteFunc(homes[name], func(other string) bool { return other == id })
 			case local[name]:
-				r.Must(user.DeleteEntry(name))
+				r.Must(user.EraseEntry(name))
 				local[name] = false
 			default:
 				r.Must(user.CreateEntry(user.User{Name: name}))

@@ -69,7 +69,7 @@ func (f *Feature) authorize(u jid.JID) (grant, error) {
 	if !ok || !account.Active() {
 		return grant{}, fault.New(fault.Forbidden, "callcontrol", u.String(), "user "+u.String()+" does not exist or is disabled")
 	}
-	return grant{u, fmt.Sprintf("%d %d %x", account.Created.UnixNano(), account.Epochs.SIP, account.PasswordKey())}, nil
+	return grant{u, fmt.Sprintf("%d %d %x", account.Incarnation(), account.Epochs.SIP, account.PasswordKey())}, nil
 }
 
 // holds reports whether a grant is still valid, for a line unless that is empty.

@@ -63,7 +63,7 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 		for done := 0; done < len(out.Users); done += forgetStep {
 			var entries []*log.Entry
 			for _, u := range out.Users[done:min(done+forgetStep, len(out.Users))] {
-				entries = append(entries, user.DeleteEntry(u.User))
+				entries = append(entries, user.DeleteEntry(f.r.State(), u.User))
 			}
 			if err := f.r.Propose(ctx, entries...); err != nil {
 				return nil, err
@@ -74,9 +74,9 @@ func (f *Feature) forget(ctx context.Context, in *Old) (*Forgotten, error) {
 	case len(out.Users) == 0:
 		out.Text = textSyncNoneDeprovisioned.Text()
 	case in.Delete:
-		out.Text = plural.Count(len(out.Users), "user is", "users are") + " deleted with all data."
+		out.Text = plural.Count(len(out.Users), "user is", "users are") + " deleted."
 	default:
-		out.Text = plural.Count(len(out.Users), "user", "users") + " can be deleted with all data: repeat the command with --delete."
+		out.Text = plural.Count(len(out.Users), "user", "users") + " can be deleted: repeat the command with --delete."
 	}
 	if more {
 		out.Text += " There are more: run the command again."

@@ -92,7 +92,7 @@ func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []cla
 
 // Resolution is the input of sync.resolve.
 type Resolution struct {
-	Decision string `json:"decision" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account with all data and create an empty one."`
+	Decision string `json:"decision" arg:"" enum:"keep,replace" help:"keep: it is the same person, so retain the account with its password, data and role. replace: delete the account and create an empty one."`
 	User     string `json:"user" arg:"" optional:"" help:"JID of the user."`
 	All      bool   `json:"all" help:"Keep the old accounts of all re-created CUCM users, for example after CUCM was reinstalled."`
 }
@@ -121,7 +121,7 @@ func (f *Feature) resolve(ctx context.Context, in *Resolution) (*Done, error) {
 				was.UUID, was.Source = c.UUID, c.Source
 				entries = append(entries, state.PeopleEntry([]string{c.Address}, map[string]state.Person{c.Address: was}))
 			} else if open {
-				entries = append(entries, user.DeleteEntry(c.Address))
+				entries = append(entries, user.DeleteEntry(f.r.State(), c.Address))
 			}
 		}
 		if len(entries) > 0 {

@@ -58,6 +58,6 @@ func (f *Feature) Lookup(username string) (owner, password string, expires time.
 	}
 	info, _ := cluster.Get(state)
 	mac := hmac.New(sha256.New, f.key)
-	fmt.Fprintf(mac, "%q %d %d %d %s", info.ID, account.Created.UnixNano(), user.Generation(state, owner), account.Epochs.Login, username)
+	fmt.Fprintf(mac, "%q %d %d %d %s", info.ID, account.Incarnation(), user.Generation(state, owner), account.Epochs.Login, username)
 	return owner, base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:18]), time.Unix(seconds, 0).UTC()
 }

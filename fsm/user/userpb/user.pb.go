@@ -147,6 +147,7 @@ type Create struct {
 	// From cluster version 7.
 	EmailOrigin   uint32     `protobuf:"varint,9,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"`
 	Directory     *Directory `protobuf:"bytes,10,opt,name=directory,proto3" json:"directory,omitempty"` // ignored if there is a verifier
+	Id            []byte     `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`               // only for a move
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +248,13 @@ func (x *Create) GetEmailOrigin() uint32 {
 func (x *Create) GetDirectory() *Directory {
 	if x != nil {
 		return x.Directory
+	}
+	return nil
+}
+
+func (x *Create) GetId() []byte {
+	if x != nil {
+		return x.Id
 	}
 	return nil
 }
@@ -405,7 +413,8 @@ func (x *Password) GetSha1() *Verifier {
 
 type Delete struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`            // from cluster version 7, also the alias of a deleted account
+	Retention     int64                  `protobuf:"varint,2,opt,name=retention,proto3" json:"retention,omitempty"` // nanoseconds for which the account can be restored; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +456,82 @@ func (x *Delete) GetName() string {
 	return ""
 }
 
+func (x *Delete) GetRetention() int64 {
+	if x != nil {
+		return x.Retention
+	}
+	return 0
+}
+
+// Deleted is a row of user.deleted. Times are Unix nanoseconds.
+type Deleted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Account       *UserRow               `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Expires       int64                  `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deleted) Reset() {
+	*x = Deleted{}
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deleted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deleted) ProtoMessage() {}
+
+func (x *Deleted) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deleted.ProtoReflect.Descriptor instead.
+func (*Deleted) Descriptor() ([]byte, []int) {
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Deleted) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Deleted) GetAccount() *UserRow {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *Deleted) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Deleted) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
 type UserRow struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Im          bool                   `protobuf:"varint,1,opt,name=im,proto3" json:"im,omitempty"`
@@ -466,7 +551,7 @@ type UserRow struct {
 	Generation uint64     `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"` // log index of the creation
 	Locked     bool       `protobuf:"varint,21,opt,name=locked,proto3" json:"locked,omitempty"`         // during a move between clusters
 	// From cluster version 7.
-	Id            []byte `protobuf:"bytes,22,opt,name=id,proto3" json:"id,omitempty"` // absent until the first rename; see User.ID
+	Id            []byte `protobuf:"bytes,22,opt,name=id,proto3" json:"id,omitempty"` // absent until the first rename, deletion or move; see User.ID
 	EmailOrigin   uint32 `protobuf:"varint,23,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -474,7 +559,7 @@ type UserRow struct {
 
 func (x *UserRow) Reset() {
 	*x = UserRow{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[5]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +571,7 @@ func (x *UserRow) String() string {
 func (*UserRow) ProtoMessage() {}
 
 func (x *UserRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[5]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +584,7 @@ func (x *UserRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRow.ProtoReflect.Descriptor instead.
 func (*UserRow) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{5}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UserRow) GetIm() bool {
@@ -632,7 +717,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +729,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[6]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +742,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{6}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Revoke) GetName() string {
@@ -677,15 +762,17 @@ func (x *Revoke) GetLater() *UserRow {
 // Tenure is a row of user.names.
 type Tenure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // Unix nanoseconds
+	RenamedTo     string                 `protobuf:"bytes,1,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // empty: the account was deleted
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                      // ID of the deleted account
+	Vacant        bool                   `protobuf:"varint,3,opt,name=vacant,proto3" json:"vacant,omitempty"`                       // stored messages still name the deleted account by this JID
+	Identity      uint64                 `protobuf:"varint,4,opt,name=identity,proto3" json:"identity,omitempty"`                   // by which a peer cluster listed the deleted account
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Tenure) Reset() {
 	*x = Tenure{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +784,7 @@ func (x *Tenure) String() string {
 func (*Tenure) ProtoMessage() {}
 
 func (x *Tenure) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[7]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +797,14 @@ func (x *Tenure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tenure.ProtoReflect.Descriptor instead.
 func (*Tenure) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{7}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Tenure) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
+	}
+	return ""
 }
 
 func (x *Tenure) GetAccount() []byte {
@@ -720,9 +814,16 @@ func (x *Tenure) GetAccount() []byte {
 	return nil
 }
 
-func (x *Tenure) GetUntil() int64 {
+func (x *Tenure) GetVacant() bool {
 	if x != nil {
-		return x.Until
+		return x.Vacant
+	}
+	return false
+}
+
+func (x *Tenure) GetIdentity() uint64 {
+	if x != nil {
+		return x.Identity
 	}
 	return 0
 }
@@ -736,7 +837,7 @@ type RotateSIP struct {
 
 func (x *RotateSIP) Reset() {
 	*x = RotateSIP{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +849,7 @@ func (x *RotateSIP) String() string {
 func (*RotateSIP) ProtoMessage() {}
 
 func (x *RotateSIP) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[8]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +862,7 @@ func (x *RotateSIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSIP.ProtoReflect.Descriptor instead.
 func (*RotateSIP) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RotateSIP) GetName() string {
@@ -783,7 +884,7 @@ type Directory struct {
 
 func (x *Directory) Reset() {
 	*x = Directory{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +896,7 @@ func (x *Directory) String() string {
 func (*Directory) ProtoMessage() {}
 
 func (x *Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[9]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +909,7 @@ func (x *Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Directory.ProtoReflect.Descriptor instead.
 func (*Directory) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{9}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Directory) GetStatus() uint32 {
@@ -842,7 +943,7 @@ type SetDirectory struct {
 
 func (x *SetDirectory) Reset() {
 	*x = SetDirectory{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +955,7 @@ func (x *SetDirectory) String() string {
 func (*SetDirectory) ProtoMessage() {}
 
 func (x *SetDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[10]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +968,7 @@ func (x *SetDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDirectory.ProtoReflect.Descriptor instead.
 func (*SetDirectory) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{10}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SetDirectory) GetName() string {
@@ -895,7 +996,7 @@ type Purged struct {
 
 func (x *Purged) Reset() {
 	*x = Purged{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1008,7 @@ func (x *Purged) String() string {
 func (*Purged) ProtoMessage() {}
 
 func (x *Purged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[11]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1021,7 @@ func (x *Purged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purged.ProtoReflect.Descriptor instead.
 func (*Purged) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{11}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Purged) GetName() string {
@@ -954,7 +1055,7 @@ type SetRemote struct {
 
 func (x *SetRemote) Reset() {
 	*x = SetRemote{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1067,7 @@ func (x *SetRemote) String() string {
 func (*SetRemote) ProtoMessage() {}
 
 func (x *SetRemote) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[12]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1080,7 @@ func (x *SetRemote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemote.ProtoReflect.Descriptor instead.
 func (*SetRemote) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{12}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SetRemote) GetName() string {
@@ -998,20 +1099,24 @@ func (x *SetRemote) GetTransport() string {
 
 // Rename is the body of user.rename and user.renamed, and the row of a pending rename.
 type Rename struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                                   // log index of the user.rename entry; unset in that entry's body
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`                                     // time of the user.rename entry, Unix nanoseconds; only in rows
-	Contacts      []string               `protobuf:"bytes,5,rep,name=contacts,proto3" json:"contacts,omitempty"`                              // for a peer cluster's user: the local contacts
-	MessageIndex  uint64                 `protobuf:"varint,6,opt,name=message_index,json=messageIndex,proto3" json:"message_index,omitempty"` // of the message log after the messages were moved; only in user.renamed, from cluster version 6
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	From         string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To           string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Index        uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                                   // log index of the user.rename entry; unset in that entry's body
+	Time         int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`                                     // time of the user.rename entry, Unix nanoseconds; only in rows
+	Contacts     []string               `protobuf:"bytes,5,rep,name=contacts,proto3" json:"contacts,omitempty"`                              // for a peer cluster's user: the local contacts
+	MessageIndex uint64                 `protobuf:"varint,6,opt,name=message_index,json=messageIndex,proto3" json:"message_index,omitempty"` // of the message log after the messages were moved; only in user.renamed, from cluster version 6
+	// From cluster version 7.
+	Later         []*Rename `protobuf:"bytes,7,rep,name=later,proto3" json:"later,omitempty"`        // only in rows: the JID's further pending renames, in order
+	Account       []byte    `protobuf:"bytes,8,opt,name=account,proto3" json:"account,omitempty"`    // only in user.remote-renames: ID of a deleted account
+	Retained      bool      `protobuf:"varint,9,opt,name=retained,proto3" json:"retained,omitempty"` // with account: it can be restored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1128,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[13]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1141,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{13}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Rename) GetFrom() string {
@@ -1081,6 +1186,27 @@ func (x *Rename) GetMessageIndex() uint64 {
 	return 0
 }
 
+func (x *Rename) GetLater() []*Rename {
+	if x != nil {
+		return x.Later
+	}
+	return nil
+}
+
+func (x *Rename) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *Rename) GetRetained() bool {
+	if x != nil {
+		return x.Retained
+	}
+	return false
+}
+
 // RemoteRenames are renames of a peer cluster's users. Their index is that cluster's position.
 type RemoteRenames struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1092,7 +1218,7 @@ type RemoteRenames struct {
 
 func (x *RemoteRenames) Reset() {
 	*x = RemoteRenames{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1230,7 @@ func (x *RemoteRenames) String() string {
 func (*RemoteRenames) ProtoMessage() {}
 
 func (x *RemoteRenames) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[14]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1243,7 @@ func (x *RemoteRenames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteRenames.ProtoReflect.Descriptor instead.
 func (*RemoteRenames) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{14}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoteRenames) GetPeer() string {
@@ -1145,7 +1271,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1283,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[15]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1296,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{15}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Move) GetTarget() string {
@@ -1197,7 +1323,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1335,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[16]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1348,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{16}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Admit) GetName() string {
@@ -1252,7 +1378,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1390,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_user_userpb_user_proto_msgTypes[17]
+	mi := &file_fsm_user_userpb_user_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1403,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{17}
+	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Release) GetIndex() uint64 {
@@ -1326,7 +1452,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x13prepared_server_key\x18\x06 \x01(\fR\x11preparedServerKey\x12\x1b\n" +
 	"\ttoken_key\x18\a \x01(\fR\btokenKey\x12#\n" +
 	"\rkeep_sessions\x18\b \x01(\bR\fkeepSessions\x12#\n" +
-	"\rkeep_resource\x18\t \x01(\tR\fkeepResource\"\xd6\x02\n" +
+	"\rkeep_resource\x18\t \x01(\tR\fkeepResource\"\xe6\x02\n" +
 	"\x06Create\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02im\x18\x02 \x01(\bR\x02im\x12\x1a\n" +
@@ -1338,7 +1464,8 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x04sha1\x18\b \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\x12!\n" +
 	"\femail_origin\x18\t \x01(\rR\vemailOrigin\x128\n" +
 	"\tdirectory\x18\n" +
-	" \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\"\x8c\x02\n" +
+	" \x01(\v2\x1a.muster.fsm.user.DirectoryR\tdirectory\x12\x0e\n" +
+	"\x02id\x18\v \x01(\fR\x02id\"\x8c\x02\n" +
 	"\x06Update\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x13\n" +
 	"\x02im\x18\x02 \x01(\bH\x00R\x02im\x88\x01\x01\x12\x1f\n" +
@@ -1355,9 +1482,15 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\bPassword\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
-	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"\x1c\n" +
+	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\":\n" +
 	"\x06Delete\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x9e\x04\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tretention\x18\x02 \x01(\x03R\tretention\"\x7f\n" +
+	"\aDeleted\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
+	"\aaccount\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\aaccount\x12\x12\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x18\n" +
+	"\aexpires\x18\x04 \x01(\x03R\aexpires\"\x9e\x04\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -1383,10 +1516,13 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\femail_origin\x18\x17 \x01(\rR\vemailOrigin\"L\n" +
 	"\x06Revoke\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
-	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"8\n" +
-	"\x06Tenure\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
-	"\x05until\x18\x02 \x01(\x03R\x05until\"\x1f\n" +
+	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"u\n" +
+	"\x06Tenure\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\x01 \x01(\tR\trenamedTo\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x16\n" +
+	"\x06vacant\x18\x03 \x01(\bR\x06vacant\x12\x1a\n" +
+	"\bidentity\x18\x04 \x01(\x04R\bidentity\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\tDirectory\x12\x16\n" +
@@ -1402,14 +1538,17 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\rmessage_index\x18\x03 \x01(\x04R\fmessageIndex\"=\n" +
 	"\tSetRemote\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\ttransport\x18\x02 \x01(\tR\ttransport\"\x97\x01\n" +
+	"\ttransport\x18\x02 \x01(\tR\ttransport\"\xfc\x01\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x1a\n" +
 	"\bcontacts\x18\x05 \x03(\tR\bcontacts\x12#\n" +
-	"\rmessage_index\x18\x06 \x01(\x04R\fmessageIndex\"V\n" +
+	"\rmessage_index\x18\x06 \x01(\x04R\fmessageIndex\x12-\n" +
+	"\x05later\x18\a \x03(\v2\x17.muster.fsm.user.RenameR\x05later\x12\x18\n" +
+	"\aaccount\x18\b \x01(\fR\aaccount\x12\x1a\n" +
+	"\bretained\x18\t \x01(\bR\bretained\"V\n" +
 	"\rRemoteRenames\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x121\n" +
 	"\arenames\x18\x02 \x03(\v2\x17.muster.fsm.user.RenameR\arenames\":\n" +
@@ -1437,44 +1576,47 @@ func file_fsm_user_userpb_user_proto_rawDescGZIP() []byte {
 	return file_fsm_user_userpb_user_proto_rawDescData
 }
 
-var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_fsm_user_userpb_user_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_fsm_user_userpb_user_proto_goTypes = []any{
 	(*Verifier)(nil),      // 0: muster.fsm.user.Verifier
 	(*Create)(nil),        // 1: muster.fsm.user.Create
 	(*Update)(nil),        // 2: muster.fsm.user.Update
 	(*Password)(nil),      // 3: muster.fsm.user.Password
 	(*Delete)(nil),        // 4: muster.fsm.user.Delete
-	(*UserRow)(nil),       // 5: muster.fsm.user.UserRow
-	(*Revoke)(nil),        // 6: muster.fsm.user.Revoke
-	(*Tenure)(nil),        // 7: muster.fsm.user.Tenure
-	(*RotateSIP)(nil),     // 8: muster.fsm.user.RotateSIP
-	(*Directory)(nil),     // 9: muster.fsm.user.Directory
-	(*SetDirectory)(nil),  // 10: muster.fsm.user.SetDirectory
-	(*Purged)(nil),        // 11: muster.fsm.user.Purged
-	(*SetRemote)(nil),     // 12: muster.fsm.user.SetRemote
-	(*Rename)(nil),        // 13: muster.fsm.user.Rename
-	(*RemoteRenames)(nil), // 14: muster.fsm.user.RemoteRenames
-	(*Move)(nil),          // 15: muster.fsm.user.Move
-	(*Admit)(nil),         // 16: muster.fsm.user.Admit
-	(*Release)(nil),       // 17: muster.fsm.user.Release
+	(*Deleted)(nil),       // 5: muster.fsm.user.Deleted
+	(*UserRow)(nil),       // 6: muster.fsm.user.UserRow
+	(*Revoke)(nil),        // 7: muster.fsm.user.Revoke
+	(*Tenure)(nil),        // 8: muster.fsm.user.Tenure
+	(*RotateSIP)(nil),     // 9: muster.fsm.user.RotateSIP
+	(*Directory)(nil),     // 10: muster.fsm.user.Directory
+	(*SetDirectory)(nil),  // 11: muster.fsm.user.SetDirectory
+	(*Purged)(nil),        // 12: muster.fsm.user.Purged
+	(*SetRemote)(nil),     // 13: muster.fsm.user.SetRemote
+	(*Rename)(nil),        // 14: muster.fsm.user.Rename
+	(*RemoteRenames)(nil), // 15: muster.fsm.user.RemoteRenames
+	(*Move)(nil),          // 16: muster.fsm.user.Move
+	(*Admit)(nil),         // 17: muster.fsm.user.Admit
+	(*Release)(nil),       // 18: muster.fsm.user.Release
 }
 var file_fsm_user_userpb_user_proto_depIdxs = []int32{
 	0,  // 0: muster.fsm.user.Create.sha256:type_name -> muster.fsm.user.Verifier
 	0,  // 1: muster.fsm.user.Create.sha1:type_name -> muster.fsm.user.Verifier
-	9,  // 2: muster.fsm.user.Create.directory:type_name -> muster.fsm.user.Directory
+	10, // 2: muster.fsm.user.Create.directory:type_name -> muster.fsm.user.Directory
 	0,  // 3: muster.fsm.user.Password.sha256:type_name -> muster.fsm.user.Verifier
 	0,  // 4: muster.fsm.user.Password.sha1:type_name -> muster.fsm.user.Verifier
-	0,  // 5: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
-	0,  // 6: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
-	9,  // 7: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
-	5,  // 8: muster.fsm.user.Revoke.later:type_name -> muster.fsm.user.UserRow
-	9,  // 9: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
-	13, // 10: muster.fsm.user.RemoteRenames.renames:type_name -> muster.fsm.user.Rename
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	6,  // 5: muster.fsm.user.Deleted.account:type_name -> muster.fsm.user.UserRow
+	0,  // 6: muster.fsm.user.UserRow.sha256:type_name -> muster.fsm.user.Verifier
+	0,  // 7: muster.fsm.user.UserRow.sha1:type_name -> muster.fsm.user.Verifier
+	10, // 8: muster.fsm.user.UserRow.directory:type_name -> muster.fsm.user.Directory
+	6,  // 9: muster.fsm.user.Revoke.later:type_name -> muster.fsm.user.UserRow
+	10, // 10: muster.fsm.user.SetDirectory.directory:type_name -> muster.fsm.user.Directory
+	14, // 11: muster.fsm.user.Rename.later:type_name -> muster.fsm.user.Rename
+	14, // 12: muster.fsm.user.RemoteRenames.renames:type_name -> muster.fsm.user.Rename
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_fsm_user_userpb_user_proto_init() }
@@ -1489,7 +1631,7 @@ func file_fsm_user_userpb_user_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_user_userpb_user_proto_rawDesc), len(file_fsm_user_userpb_user_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

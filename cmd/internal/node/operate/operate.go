@@ -63,6 +63,8 @@ type Replication interface {
 // Router is what administration needs of the router.
 type Router interface {
 	EndSessions(user jid.JID, resource string, cond stanza.StreamCondition, text string)
+	Unsettled(name string) bool
+	AwaitSettled(ctx context.Context, names ...string) error
 }
 
 // Presence is what lists of sessions need of the hot store.

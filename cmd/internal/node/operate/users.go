@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -112,11 +113,11 @@ func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, er
 	access := o.p.Logins(ctx, adminapi.LoginQuery{User: u.Name})
 	before := func(v adminapi.Visit) bool { return v.At.Before(u.Created.Truncate(time.Second)) } // of an earlier user of that name
 	access.Logins, access.Refusals = slices.DeleteFunc(access.Logins, before), slices.DeleteFunc(access.Refusals, before)
-	out.Access = &access
+	out.Access, out.Waiting = &access, o.p.Router.Unsettled(u.Name)
 	return out, nil
 }
 
-var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. The new account shares the presence subscriptions that local users have with that JID; see muster peer duplicates")
+var textDuplicate = phrase.New("peer.duplicate-created", "%s also exists on a peer cluster, whose user can no longer be reached from this one. See muster peer duplicates")
 
 // CreateUsers implements http.Users: all in one record, each with an outcome of its own.
 func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([]adminapi.Outcome, error) {
@@ -131,9 +132,16 @@ func (o *Operator) CreateUsers(ctx context.Context, users []adminapi.NewUser) ([
 		b.add(i, e)
 	}
 	out, err := b.run(ctx, o)
+	created := map[int]string{}
 	for i := range out {
-		if j, invalid := bare(out[i].Subject); invalid == nil && out[i].Code == "" && len(peering.Homes(o.p.State, j.String())) > 0 {
-			out[i].Warning = textDuplicate.Text(j.String())
+		if j, invalid := bare(out[i].Subject); invalid == nil && out[i].Code == "" {
+			created[i] = j.String()
+		}
+	}
+	_ = o.p.Router.AwaitSettled(ctx, slices.Collect(maps.Values(created))...) // the outcomes report those that still wait
+	for i, name := range created {
+		if out[i].Waiting = o.p.Router.Unsettled(name); len(peering.Homes(o.p.State, name)) > 0 {
+			out[i].Warning = textDuplicate.Text(name)
 		}
 	}
 	return out, err
@@ -249,7 +257,11 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) (adminapi.Done, 
 	if err := o.spareLastAdmin(ctx, u); err != nil {
 		return adminapi.Done{}, err
 	}
-	return o.change(ctx, user.DeleteEntry(u.Name))
+	done, err := o.change(ctx, user.DeleteEntry(o.p.State, u.Name))
+	if d, ok := user.GetDeleted(o.p.State, user.Alias(u.Name, u.ID())); ok {
+		done.RestorableUntil = d.Expires
+	}
+	return done, err
 }
 
 // ImportPairs implements http.Users: all pairs become contacts in one record.

@@ -88,7 +88,7 @@ func TestLimit(t *testing.T) {
 
 func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	r := rig(t)
-	r.Must(state.SetEntry(alice, "a", "b", []byte("<x/>")), state.SetEntry(alice, "c", "d", []byte("<x/>")), user.DeleteEntry(alice.String()))
+	r.Must(state.SetEntry(alice, "a", "b", []byte("<x/>")), state.SetEntry(alice, "c", "d", []byte("<x/>")), user.EraseEntry(alice.String()))
 	for key := range r.Store.Rows() {
 		if strings.HasPrefix(key, "private.") {
 			t.Errorf("row left: %q", key)

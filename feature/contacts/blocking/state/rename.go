@@ -45,11 +45,20 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		tx.Move(WallMembers, fsm.Key(group, from), fsm.Key(group, to))
 	}
 	renamePeerMember(tx, from, to)
-	return fsm.MoveRows(Lists, countTable, PrivacyTable)(tx, from, to)
+	return moveLists(tx, from, to)
 }
 
 // shelveWalls keeps the wall group memberships of a peer cluster's user. They restrict, so the local duplicate has them too.
+// A deleted user's memberships also stay with the JID.
 func shelveWalls(tx *fsm.Tx, from, to string) error {
+	switch {
+	case user.IsReserved(tx, to):
+		keepWalls(tx, from, to)
+		return nil
+	case user.IsReserved(tx, from):
+		restoreWalls(tx, from, to)
+		return nil
+	}
 	for _, group := range Groups(tx) {
 		if value, ok := tx.Get(WallMembers, fsm.Key(group, from)); ok {
 			tx.Put(WallMembers, fsm.Key(group, to), value)

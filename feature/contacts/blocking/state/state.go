@@ -43,6 +43,8 @@ func Module() fsm.Module {
 		},
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
+		UserRetained:   retainUser,
+		UserRestored:   restoreUser,
 		UserDeparted:   departUser,
 		RightsShelved:  shelveWalls,
 		ContactRenamed: fsm.ForContacts(renameUser),

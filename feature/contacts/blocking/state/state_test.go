@@ -117,7 +117,7 @@ func TestLimit(t *testing.T) {
 
 func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	r := rig(t)
-	r.Must(state.AddEntry(alice, jids("a.org b.org")), user.DeleteEntry(alice.String()))
+	r.Must(state.AddEntry(alice, jids("a.org b.org")), user.EraseEntry(alice.String()))
 	for key := range r.Store.Rows() {
 		if strings.HasPrefix(key, "blocking.") {
 			t.Errorf("row left: %q", key)

@@ -13,7 +13,7 @@ var (
 
 // shelveContact implements fsm.Module.RightsShelved.
 func shelveContact(tx *fsm.Tx, from, to string) error {
-	if user.IsPlaceholder(from) {
+	if user.IsPlaceholder(from) || user.IsReserved(tx, from) {
 		return unshelveContact(tx, from, to)
 	}
 	for _, holder := range holdersOf(tx, from) {

@@ -127,5 +127,5 @@ func RenameStanzas(r fsm.Reader, from, to jid.JID) (all []Stanza) {
 			all = append(all, Stanza{Type: Unsubscribe, From: from, To: i.Contact}, Stanza{Type: Subscribe, From: to, To: i.Contact})
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(s Stanza) bool { return user.IsAlias(s.From.String()) }) // the deletion has ended those
 }

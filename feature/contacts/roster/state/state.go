@@ -56,6 +56,8 @@ func Module() fsm.Module {
 		},
 		UserDeleted:    DeleteUser,
 		UserRenamed:    renameUser,
+		UserRetained:   retainUser,
+		UserRestored:   restoreUser,
 		UserDeparted:   departUser,
 		ContactRenamed: renameContact,
 		ContactDeleted: deleteContact,

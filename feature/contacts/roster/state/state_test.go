@@ -394,7 +394,7 @@ func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	send(r, alice, state.Subscribe, carol) // hidden at carol
 	send(r, carol, state.Subscribe, alice)
 	r.Must(state.SetEntry(alice, romeo, "", nil), state.RemoveEntry(alice, romeo))
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	if side(r, bob, alice) != "none" {
 		t.Errorf("bob still has %q", side(r, bob, alice))
 	}
@@ -475,7 +475,7 @@ func TestVersionOfAnEarlierUserGetsTheFullRoster(t *testing.T) {
 	r := rig(t)
 	r.Must(state.SetEntry(alice, bob, "", nil), state.SetEntry(alice, carol, "", nil))
 	old := state.Version(r.M, alice)
-	r.Must(user.DeleteEntry(alice.String()), user.CreateEntry(user.User{Name: alice.String()}))
+	r.Must(user.EraseEntry(alice.String()), user.CreateEntry(user.User{Name: alice.String()}))
 	r.Must(state.SetEntry(alice, romeo, "", nil))
 	if d, ok := state.Changed(r.M, alice, old); ok {
 		t.Errorf("got a delta %+v to a roster that is gone", d)
@@ -524,7 +524,7 @@ func TestVersionsJudgeAlike(t *testing.T) {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			r := founded(t, version)
 			befriend(r, alice, bob)
-			r.Must(user.DeleteEntry(alice.String()))
+			r.Must(user.EraseEntry(alice.String()))
 			if got := side(r, bob, alice); got != want.left {
 				t.Errorf("of a deleted contact stays %q, want %q", got, want.left)
 			}
@@ -553,7 +553,7 @@ func TestRequestsToNobodyLeaveNothing(t *testing.T) {
 	for name, end := range map[string]func(r *fsmtest.Rig){
 		"unsubscribed": func(r *fsmtest.Rig) { send(r, alice, state.Unsubscribe, ghost) },
 		"removed":      func(r *fsmtest.Rig) { r.Must(state.RemoveEntry(alice, ghost)) },
-		"deleted":      func(r *fsmtest.Rig) { r.Must(user.DeleteEntry(alice.String())) },
+		"deleted":      func(r *fsmtest.Rig) { r.Must(user.EraseEntry(alice.String())) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := founded(t, 2)

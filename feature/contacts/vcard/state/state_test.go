@@ -56,7 +56,7 @@ func TestRefused(t *testing.T) {
 
 func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	r := rig(t)
-	r.Must(state.SetEntry(alice, []byte("<vCard/>")), user.DeleteEntry(alice.String()), user.CreateEntry(user.User{Name: alice.String()}))
+	r.Must(state.SetEntry(alice, []byte("<vCard/>")), user.EraseEntry(alice.String()), user.CreateEntry(user.User{Name: alice.String()}))
 	if _, ok := state.Get(r.M, alice); ok {
 		t.Error("the next alice has the old one's card")
 	}

@@ -58,7 +58,7 @@ func TestCounted(t *testing.T) {
 	if gone, ok := state.DecodeGone(r.Changes[0]); !ok || gone.Copy != "b.x" {
 		t.Errorf("the change says %v %+v", ok, gone)
 	}
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	if a, all := usage(r, alice), usage(r, jid.JID{}); a != "0 0" || all != "1 5" {
 		t.Errorf("after her account was deleted alice has %s, all have %s", a, all)
 	}
@@ -136,7 +136,7 @@ func TestCopies(t *testing.T) {
 	if got := waiting(); got != "bcd" || !state.WaitsForCopy(r.M, "b") || state.WaitsForCopy(r.M, "a") || len(state.Of(r.M, bob)) != 2 {
 		t.Errorf("%q wait", got)
 	}
-	r.Must(state.CopiedEntry("b", "gone"), state.RemoveEntry("c"), user.DeleteEntry(bob.String()))
+	r.Must(state.CopiedEntry("b", "gone"), state.RemoveEntry("c"), user.EraseEntry(bob.String()))
 	if got := waiting(); got != "" {
 		t.Errorf("%q still wait", got)
 	}

@@ -38,11 +38,13 @@ var headKey = []byte("last")
 // Module returns the module of groups.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/identity/directory/state",
-		Tables:      []*fsm.Table{Groups, people, head},
-		Handlers:    map[log.Kind]fsm.Handler{log.DirectoryGroup: change, log.DirectoryLosses: recordLosses},
-		UserDeleted: forget,
-		UserRenamed: renameUser,
+		Name:         "feature/identity/directory/state",
+		Tables:       []*fsm.Table{Groups, people, head},
+		Handlers:     map[log.Kind]fsm.Handler{log.DirectoryGroup: change, log.DirectoryLosses: recordLosses},
+		UserDeleted:  forget,
+		UserRenamed:  renameUser,
+		UserRetained: retainUser,
+		UserRestored: restoreUser,
 	}
 }
 
@@ -226,5 +228,30 @@ func forget(tx *fsm.Tx, name string) error {
 		}
 	}
 	tx.Delete(people, []byte(name))
+	return nil
+}
+
+const keptGroups = "groups" // ID → the group's name if the deletion removed its last member
+
+func retainUser(tx *fsm.Tx, name, alias string) error {
+	for _, g := range Of(tx, jid.MustParse(name)) {
+		var emptied []byte
+		if len(g.Members) == 1 {
+			emptied = []byte(g.Name)
+		}
+		user.Keep(tx, alias, keptGroups, g.ID, emptied)
+	}
+	return nil
+}
+
+// restoreUser may exceed MaxMembers, because a group can be the side of an ethical wall.
+func restoreUser(tx *fsm.Tx, alias, name string) error {
+	for _, k := range user.TakeKept(tx, alias, keptGroups) {
+		g, _ := Get(tx, k.Key)
+		if next := (Group{ID: k.Key, Name: cmp.Or(g.Name, string(k.Value)), Members: append(slices.Clone(g.Members), name)}); next.Name != "" {
+			slices.Sort(next.Members)
+			replace(tx, &g, &next)
+		}
+	}
 	return nil
 }

@@ -99,7 +99,7 @@ func TestRowsAgree(t *testing.T) {
 			entry := state.ChangeEntry(rapid.SampledFrom([]string{"1", "2"}).Draw(rt, "id"), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "name"), some("joined"), some("left"))
 			if rapid.IntRange(0, 9).Draw(rt, "delete") == 0 {
 				name := rapid.SampledFrom(people).Draw(rt, "who")
-				r.Must(user.DeleteEntry(name))
+				r.Must(user.EraseEntry(name))
 				r.Must(user.CreateEntry(user.User{Name: name}))
 				continue
 			}

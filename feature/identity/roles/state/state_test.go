@@ -33,7 +33,7 @@ func TestRoles(t *testing.T) {
 	}
 	r.Refused(state.SetEntry(alice, operation.Administrator), fault.BadRequest) // fsm/user says who is one
 	r.Refused(state.SetEntry("nobody@example.com", operation.Reader), fault.NotFound)
-	r.Must(user.DeleteEntry(alice), user.CreateEntry(user.User{Name: alice, IM: true}))
+	r.Must(user.EraseEntry(alice), user.CreateEntry(user.User{Name: alice, IM: true}))
 	if got := state.Get(r.M, alice); got != "" {
 		t.Errorf("a later user of that name is %q", got)
 	}
@@ -77,7 +77,7 @@ func TestTokens(t *testing.T) {
 	r.Refused(state.TokenEntry(other), fault.BadRequest)
 	r.Must(state.RevokeEntry("backup"))
 	r.Refused(state.RevokeEntry("backup"), fault.NotFound)
-	r.Must(state.TokenEntry(one), user.DeleteEntry(alice))
+	r.Must(state.TokenEntry(one), user.EraseEntry(alice))
 	if _, ok := state.TokenOf(r.M, "a secret"); ok {
 		t.Error("a token outlives its owner")
 	}

@@ -41,7 +41,7 @@ func TestTOTP(t *testing.T) {
 	if got := state.TOTPOf(r.M, alice); got.Enrolled() || got.Failures != 0 || got.Generation <= locked.Generation {
 		t.Errorf("after the removal: %+v", got)
 	}
-	r.Must(state.EnrollEntry(alice, other, 1), user.DeleteEntry(alice), user.CreateEntry(user.User{Name: alice, IM: true}))
+	r.Must(state.EnrollEntry(alice, other, 1), user.EraseEntry(alice), user.CreateEntry(user.User{Name: alice, IM: true}))
 	if state.TOTPOf(r.M, alice).Enrolled() {
 		t.Error("a new account inherits the second factor")
 	}

@@ -31,11 +31,13 @@ var (
 // Module returns the module of scheme changes.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/identity/scheme/state",
-		Tables:      []*fsm.Table{ProgressTable, planned, skipped, UserIDTable},
-		Handlers:    map[log.Kind]fsm.Handler{log.SchemeStart: start, log.SchemeSkip: skip, log.SchemeUserID: setUserID},
-		UserDeleted: deleteUser,
-		UserRenamed: renameUser,
+		Name:         "feature/identity/scheme/state",
+		Tables:       []*fsm.Table{ProgressTable, planned, skipped, UserIDTable},
+		Handlers:     map[log.Kind]fsm.Handler{log.SchemeStart: start, log.SchemeSkip: skip, log.SchemeUserID: setUserID},
+		UserDeleted:  deleteUser,
+		UserRenamed:  renameUser,
+		UserRetained: user.KeepRow(UserIDTable),
+		UserRestored: user.RestoreRow(UserIDTable),
 	}
 }
 

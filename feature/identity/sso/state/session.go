@@ -37,7 +37,7 @@ const (
 
 // LoginEntry consumes an assertion and starts a session. The assertion must have been verified.
 func LoginEntry(u user.User, assertionID string, replayUntil time.Time, s *ssopb.Session) *log.Entry {
-	return log.New(log.SSOLogin, &ssopb.Login{User: u.Name, UserCreated: u.Created.UnixNano(), Assertion: hash(assertionID), ReplayUntil: replayUntil.Unix(), Session: s})
+	return log.New(log.SSOLogin, &ssopb.Login{User: u.Name, UserCreated: int64(u.Incarnation()), Assertion: hash(assertionID), ReplayUntil: replayUntil.Unix(), Session: s})
 }
 
 // EndEntry ends sessions. Without any, it deletes expired rows.
@@ -150,7 +150,7 @@ func login(tx *fsm.Tx, e *log.Entry) error {
 		return refuse(fault.Unauthorized, "the assertion was already used (replay)")
 	case body.ReplayUntil <= now: // its cache entry may have been deleted
 		return refuse(fault.Gone, "the assertion has expired")
-	case !exists || !u.Active() || u.Created.UnixNano() != body.UserCreated:
+	case !exists || !u.Active() || u.Incarnation() != uint64(body.UserCreated):
 		return refuse(fault.Forbidden, "the account was disabled or deleted during the login")
 	case recent >= MaxAssertions:
 		return refuse(fault.Overloaded, "too many logins of this user: try again in a few minutes")

@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"strconv"
+	"time"
 
 	"muster/fsm"
 	"muster/fsm/user"
@@ -34,7 +36,7 @@ func remoteSeed(r fsm.Reader, name string) string {
 	if seed, ok := storedSeed(r, name, 0); ok {
 		return seed
 	}
-	if changed := HolderChanged(r, name); !changed.IsZero() {
+	if changed := cmp.Or(user.LastLeft(r, name, time.Time{}), HolderChanged(r, name)); !changed.IsZero() {
 		return name + "\x00" + strconv.FormatInt(changed.UnixNano(), 10)
 	}
 	return name
@@ -81,10 +83,11 @@ func userDeparted(tx *fsm.Tx, name string) error {
 // rightsShelved moves the seed of a peer's user to or from a placeholder JID. None is derived from a placeholder,
 // because its changes of holder are not recorded.
 func rightsShelved(tx *fsm.Tx, from, to string) error {
-	if _, stored := storedSeed(tx, from, 0); stored || !user.IsPlaceholder(from) {
+	if _, stored := storedSeed(tx, from, 0); stored || !user.IsPlaceholder(from) && !user.IsReserved(tx, from) {
 		putSeed(tx, to, 0, remoteSeed(tx, from))
 	} else {
 		deleteSeed(tx, to)
 	}
+	moveTag(tx, from, to)
 	return holderLeft(tx, from)
 }

@@ -14,6 +14,13 @@ var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func
 	return slices.Concat(row.Always, row.Never)
 })
 
+// moveOwn moves the user's preferences, occupant seed and tag. Other users' lists keep the JID.
+func moveOwn(tx *fsm.Tx, from, to string) error {
+	holderRenamed(tx, from, to)
+	tx.MovePrefix(Table, from, to)
+	return nil
+}
+
 // renameUser moves the user's preferences and updates the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
 	holderRenamed(tx, from, to)

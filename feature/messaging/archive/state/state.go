@@ -76,6 +76,8 @@ func Module() fsm.Module {
 		UserDeparted:   userDeparted,
 		Redate:         refuseRedate,
 		UserRenamed:    renameUser,
+		UserRetained:   moveOwn,
+		UserRestored:   moveOwn,
 		ContactRenamed: fsm.ForContacts(renameUser),
 	}
 }

@@ -86,7 +86,7 @@ func TestPreferences(t *testing.T) {
 	want(chosen)
 	r.Must(state.SetEntry(alice, state.Prefs{Default: state.Always}))
 	want(state.Prefs{Default: state.Always})
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	for key := range r.Store.Rows() {
 		if strings.HasPrefix(key, "archive.") {
 			t.Errorf("row left: %q", key)

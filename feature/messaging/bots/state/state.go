@@ -37,13 +37,15 @@ type Ownership func(r fsm.Reader, room, user string) (exists, owner bool)
 // Module returns the module of bots.
 func Module(rooms Ownership) fsm.Module {
 	return fsm.Module{
-		Name:        "feature/messaging/bots/state",
-		Tables:      []*fsm.Table{accounts, Credentials, byJID},
-		Handlers:    map[log.Kind]fsm.Handler{log.BotCreate: create, log.BotGrant: rooms.grant, log.BotRevoke: revoke, log.BotUsage: report},
-		UserDeleted: userDeleted,
-		UserRevoked: userRevoked,
-		UserRenamed: userRenamed,
-		Revoked:     rooms.revoked,
+		Name:         "feature/messaging/bots/state",
+		Tables:       []*fsm.Table{accounts, Credentials, byJID},
+		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: create, log.BotGrant: rooms.grant, log.BotRevoke: revoke, log.BotUsage: report},
+		UserDeleted:  userDeleted,
+		UserRevoked:  userRevoked,
+		UserRenamed:  userRenamed,
+		UserRetained: user.KeepRow(accounts),
+		UserRestored: userRestored,
+		Revoked:      rooms.revoked,
 	}
 }
 
@@ -121,6 +123,16 @@ func userDeleted(tx *fsm.Tx, name string) error {
 	}
 	TargetDeleted(tx, name)
 	endAll(tx, name, "its account was deleted or moved to another cluster")
+	return nil
+}
+
+func userRestored(tx *fsm.Tx, alias, name string) error {
+	for _, k := range user.TakeKept(tx, alias, accounts.Name()) {
+		if err := checkJID(name); err != nil {
+			return err
+		}
+		tx.Put(accounts, []byte(name), k.Value)
+	}
 	return nil
 }
 

@@ -1,11 +1,14 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
+	"muster/internal/jid"
 	"muster/log"
 )
 
@@ -14,30 +17,36 @@ import (
 // or purged, and before the next holder's first one (docs/adr/0018-reused-jids.md).
 var fences = fsm.NewTable("message.fences").Since(user.SinceHandover) // user.ReleaseKey → Fence
 
+// barrierKey holds the highest index of any fence, from cluster version 7. A message that was checked later needs no lookup.
+var barrierKey = []byte("barrier")
+
 // Check records the control state on which a Put is based.
 type Check struct {
 	Index  uint64 // of the control log; 0: the message passes all fences
 	fences []*messagepb.Fence
 }
 
-// CheckAccounts returns the Check for a message from or to local accounts, which the caller has seen to exist.
+// CheckAccounts returns the Check for a message from or to bare JIDs. The caller has seen the local ones to exist.
+// The log refuses the message while one of them still names an earlier account.
 func CheckAccounts(control fsm.Reader, names ...string) Check {
 	c := Check{Index: control.Index()}
 	for _, name := range names {
-		if !user.Exists(control, name) {
-			c.Index = min(c.Index, user.ReleaseOf(control, name).Index-1) // wraps around if there was no release
+		released := user.ReleaseOf(control, name).Index
+		if released == 0 {
+			continue
 		}
-		c.fences = append(c.fences, ForPresentHolder(control, name).fences...)
+		fence := &messagepb.Fence{Name: name, Index: released}
+		j, _ := jid.Parse(name)
+		switch info, _ := cluster.Get(control); {
+		case !user.Exists(control, name) && user.IsLocal(control, j):
+			c.Index = min(c.Index, released-1)
+		case info.Version >= user.SinceAccountIDs && user.Vacating(control, name):
+			c.Index, c.fences = min(c.Index, released-1), append(c.fences, fence)
+		case user.Purging(control, name) && user.IsLocal(control, j): // keeps the message out of the purge
+			c.fences = append(c.fences, fence)
+		}
 	}
 	return c
-}
-
-// ForPresentHolder returns the Check for a message that is never refused, and never purged with a JID's previous holder.
-func ForPresentHolder(control fsm.Reader, name string) (c Check) {
-	if !user.Purging(control, name) {
-		return c
-	}
-	return Check{fences: []*messagepb.Fence{{Name: name, Index: user.ReleaseOf(control, name).Index}}}
 }
 
 // FenceEntry sets a JID's fence to the control log index of its release. It is idempotent.
@@ -80,6 +89,19 @@ func setFence(tx *fsm.Tx, f *messagepb.Fence) {
 	if old := fenceOf(tx, f.Name); old.GetIndex() != f.Index && !refuses(tx, old, f.Index) {
 		tx.Save(fences, user.ReleaseKey(f.Name), &messagepb.Fence{Index: f.Index, Number: tx.Number(), Time: tx.Time().UnixNano()})
 	}
+	if tx.Version() >= user.SinceAccountIDs && f.Index > barrier(tx) {
+		tx.Save(fences, barrierKey, &messagepb.Fence{Index: f.Index})
+	}
+}
+
+// barrier returns the highest index of any fence. The first call stores it.
+func barrier(tx *fsm.Tx) uint64 {
+	var highest messagepb.Fence
+	if !fsm.Load(tx, fences, barrierKey, &highest) {
+		fsm.AnyRow(tx, fences, func(f *messagepb.Fence) bool { highest.Index = max(highest.Index, f.Index); return false })
+		tx.Save(fences, barrierKey, &highest)
+	}
+	return highest.Index
 }
 
 // passFences sets the fences that a message carries, and fails if its sender's or its recipient's fence refuses it.
@@ -91,7 +113,12 @@ func passFences(tx *fsm.Tx, body *messagepb.Put) error {
 	for _, f := range body.Fences {
 		setFence(tx, f)
 	}
-	if body.Checked != 0 && (refuses(tx, fenceOf(tx, body.To), body.Checked) || refuses(tx, fenceOf(tx, body.From), body.Checked)) {
+	evicts := tx.Version() >= user.SinceAccountIDs
+	if body.Checked == 0 || evicts && body.Checked >= barrier(tx) {
+		return nil
+	}
+	carried := evicts && slices.ContainsFunc(body.Fences, func(f *messagepb.Fence) bool { return body.Checked < f.Index }) // an eviction can outlast user.MaxReleaseLag
+	if carried || refuses(tx, fenceOf(tx, body.To), body.Checked) || refuses(tx, fenceOf(tx, body.From), body.Checked) {
 		return user.ErrReleased("message.put", body.To)
 	}
 	return nil

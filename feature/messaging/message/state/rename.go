@@ -2,7 +2,10 @@ package state
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
@@ -26,12 +29,26 @@ const renameBytes = 2 << 20
 // if owner is the old JID, and otherwise the owner's archived messages with the user. More decodes the result.
 // Renames must be worked off oldest first. An entry of an older one is ignored, because its JIDs may have new holders.
 func RenameEntry(r user.Rename, owner string) *log.Entry {
-	return Tagging{}.RenameEntry(r, owner)
+	return log.New(log.MessageRename, renameBody(r, owner))
 }
 
-// RenameEntry returns a rename entry that also tags the messages, from cluster version 6.
-func (t Tagging) RenameEntry(r user.Rename, owner string) *log.Entry {
-	return log.New(log.MessageRename, &messagepb.Rename{From: r.From, To: r.To, Owner: owner, Time: r.Time.UnixNano(), Tag: t.Tag, TagDomains: t.Domains})
+// RenameQueuedEntry rewrites up to MaxSweep queued messages, to which no archive may lead. It requires cluster version 7.
+// If More is true for the result, repeat it.
+func RenameQueuedEntry(r user.Rename, numbers []uint64) *log.Entry {
+	body := renameBody(r, r.To)
+	body.Queued = numbers
+	return log.New(log.MessageRename, body)
+}
+
+// FinishRenameEntry makes the log ignore all further entries of a rename. It requires cluster version 7.
+func FinishRenameEntry(r user.Rename) *log.Entry {
+	body := renameBody(r, r.To)
+	body.Finish = true
+	return log.New(log.MessageRename, body)
+}
+
+func renameBody(r user.Rename, owner string) *messagepb.Rename {
+	return &messagepb.Rename{From: r.From, To: r.To, Owner: owner, Time: r.Time.UnixNano(), Index: r.Index}
 }
 
 // Rewritten returns a number that changes whenever a rename rewrites messages, for caches of their JIDs.
@@ -87,7 +104,12 @@ func rename(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.BadRequest, "message.rename", body.From, "a rename requires two different JIDs and an owner")
 	}
 	var last messagepb.RenameRow
-	if fsm.Load(tx, renames, renamesKey, &last); body.Time < last.Time {
+	fsm.Load(tx, renames, renamesKey, &last)
+	if body.Time > last.Time {
+		last.Finished = nil
+	}
+	hash := xxhash.Sum64String(fmt.Sprint(body.From, " ", body.To, " ", body.Index))
+	if body.Time < last.Time || slices.Contains(last.Finished, hash) {
 		tx.SetResult(moreResult(false))
 		return nil
 	}
@@ -95,7 +117,14 @@ func rename(tx *fsm.Tx, e *log.Entry) error {
 	if tx.Version() >= user.SinceHandover {
 		w.tagging = Tagging{body.Tag, body.TagDomains}
 	}
-	w.rewriteNext(body.Owner)
+	switch evicts := tx.Version() >= user.SinceAccountIDs; {
+	case evicts && body.Finish:
+		last.Finished = append(last.Finished, hash)
+	case evicts && len(body.Queued) > 0:
+		w.rewriteQueued(body.Queued)
+	default:
+		w.rewriteNext(body.Owner)
+	}
 	if last.Time = body.Time; w.rows > 0 {
 		last.Index = tx.Index()
 	}
@@ -132,6 +161,15 @@ func (w *rewriter) rewriteNext(owner string) {
 	w.moveQueued()
 }
 
+func (w *rewriter) rewriteQueued(numbers []uint64) {
+	for _, n := range numbers[:min(len(numbers), MaxSweep)] {
+		if m, _ := ByNumber(w.tx, n); m.From == w.from && !w.full() {
+			w.rewrite(n)
+		}
+	}
+	w.moveQueued()
+}
+
 func (w *rewriter) rewrite(n uint64) {
 	tx := w.tx
 	var row messagepb.MessageRow
@@ -148,6 +186,9 @@ func (w *rewriter) rewrite(n uint64) {
 	if row.From == w.from {
 		discard(tx, n, &row) // for its origin-id, which must not suppress a message of the JID's next holder
 		row.From, row.Origin, row.Xml = w.to, 0, w.tagging.apply(row.Xml, row.To)
+		if tx.Version() >= user.SinceAccountIDs {
+			row.Checked = 0 // it concerned the old JID
+		}
 		if row.To == w.to { // to an earlier holder of the new JID: Message.ID now takes the owner for the recipient
 			row.RecipientId = row.SenderId
 		}

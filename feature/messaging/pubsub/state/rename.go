@@ -72,5 +72,5 @@ func moved(r fsm.Reader, c fsm.Change, holder string, it Item) bool {
 		return was.Number == it.Number && was.Author != it.Author
 	}
 	p, ok := user.PendingRename(r, holder)
-	return ok && p.Index == c.Index
+	return ok && p.Index == c.Index || user.IsAlias(holder)
 }

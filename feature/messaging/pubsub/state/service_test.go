@@ -32,8 +32,8 @@ func TestServiceRefusals(t *testing.T) {
 	}{
 		{"no creator", []*log.Entry{state.CreateEntry(service, "m", nil)}, fault.BadRequest},
 		{"no author", []*log.Entry{state.PublishEntry(service, "n", nil, item("a", ""))}, fault.BadRequest},
-		{"deleted creator", []*log.Entry{user.DeleteEntry(bob.String()), state.CreateServiceEntry(service, "m", bob, nil)}, fault.NotAcceptable},
-		{"deleted subscriber", []*log.Entry{user.DeleteEntry(bob.String()), state.SubscribeEntry(service, "n", bob, "subscribed")}, fault.NotAcceptable},
+		{"deleted creator", []*log.Entry{user.EraseEntry(bob.String()), state.CreateServiceEntry(service, "m", bob, nil)}, fault.NotAcceptable},
+		{"deleted subscriber", []*log.Entry{user.EraseEntry(bob.String()), state.SubscribeEntry(service, "n", bob, "subscribed")}, fault.NotAcceptable},
 		{"last owner", []*log.Entry{state.AffiliateEntry(service, "n", alice, "publisher")}, fault.NotAcceptable},
 		{"bytes over all nodes of the creator", []*log.Entry{config.SetEntry("pubsub.service_max_bytes", "102400", 0),
 			state.CreateServiceEntry(service, "m", alice, nil), publishKiB("n", alice, "a", 60), publishKiB("m", alice, "b", 60)}, fault.TooLarge},
@@ -62,7 +62,7 @@ func TestServiceLeavesNoRows(t *testing.T) {
 	r.Must(state.CreateServiceEntry(service, "shared", alice, nil), state.CreateServiceEntry(service, "own", alice, nil),
 		state.AffiliateEntry(service, "shared", bob, "publisher"), state.SubscribeEntry(service, "shared", remote, "subscribed"),
 		publishKiB("shared", alice, "a", 1), publishKiB("shared", bob, "b", 1), publishKiB("own", alice, "c", 1))
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	if n, ok := state.GetNode(r.M, service, "shared"); !ok || n.Items != 2 || !n.Creator.IsZero() {
 		t.Fatalf("after its creator's deletion the node is %+v, %v", n, ok)
 	}

@@ -368,7 +368,7 @@ func TestDeletedUserLeavesNoTrace(t *testing.T) {
 		r.Must(state.PublishEntry(pair[0], "o", open, item("own", "")), state.ContributeEntry(pair[0], "o", pair[1], nil, []state.Item{item("a", "b")}, false),
 			state.SubscribeWithEntry(pair[0], "o", pair[1], "subscribed", lease))
 	}
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	for key, value := range r.Store.Rows() {
 		if strings.HasPrefix(key, "pubsub.") && strings.Contains(key+value, "alice") {
 			t.Errorf("row left: %q", key)
@@ -380,7 +380,7 @@ func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	if n, _ := state.GetNode(r.M, bob, "o"); n.Items != 1 {
 		t.Errorf("bob's other node has %d items", n.Items)
 	}
-	r.Must(user.DeleteEntry(bob.String()))
+	r.Must(user.EraseEntry(bob.String()))
 	for key := range r.Store.Rows() {
 		if strings.HasPrefix(key, "pubsub.") {
 			t.Errorf("row left: %q", key)

@@ -50,7 +50,7 @@ func TestServices(t *testing.T) {
 	if n := len(state.List(r.M, alice)); n != 0 {
 		t.Errorf("%d services after all were switched off", n)
 	}
-	r.Must(state.EnableEntry(alice, state.Service{JID: service}), user.DeleteEntry(alice.String()))
+	r.Must(state.EnableEntry(alice, state.Service{JID: service}), user.EraseEntry(alice.String()))
 	if n := len(state.List(r.M, alice)); n != 0 {
 		t.Errorf("%d services of a deleted user", n)
 	}

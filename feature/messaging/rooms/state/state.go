@@ -60,9 +60,11 @@ func Module() fsm.Module {
 		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
+		UserRetained:   retainUser,
+		UserRestored:   restoreUser,
 		UserDeparted:   fsm.KeepRows,
 		ContactRenamed: fsm.ForContacts(renameUser),
-		RightsShelved:  renameUser,
+		RightsShelved:  shelveUser,
 		Redate:         redate,
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 	}

@@ -69,11 +69,11 @@ func TestRoom(t *testing.T) {
 func TestDeletedUserLeavesRooms(t *testing.T) {
 	r := rig(t)
 	r.Must(state.SetEntry(state.Change{Room: lobby, People: append(people(state.Owner, alice), people(state.Member, bob)...)}))
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	if got, _ := state.Get(r.M, lobby); got.Owners != 0 || got.Affiliations != 1 || len(state.People(r.M, lobby)) != 1 {
 		t.Errorf("left of the room: %+v", got)
 	}
-	r.Must(user.DeleteEntry(bob.String()), state.DestroyEntry(lobby))
+	r.Must(user.EraseEntry(bob.String()), state.DestroyEntry(lobby))
 	nothingLeft(t, r)
 }
 

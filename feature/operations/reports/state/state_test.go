@@ -36,7 +36,7 @@ func TestReports(t *testing.T) {
 	r.Must(state.CloseEntry(alice, about(5)))
 	r.Refused(state.CloseEntry(alice, about(5)), fault.NotFound)
 	r.Refused(state.PutEntry(state.Report{Reporter: about(1), Reported: alice, Reason: "urn:x"}), fault.NotFound)
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	if n := len(state.List(r.M)); n != 0 {
 		t.Errorf("%d reports of a deleted user", n)
 	}

@@ -25,7 +25,7 @@ func TestSubscriptionFollowsTheAccount(t *testing.T) {
 	unlisted := []*log.Entry{peering.DirectoryEntry(peerID, nil, []string{name})}
 	removed := append([]*log.Entry{peering.RemoveEntry(peerID)}, unlisted...)
 	duringDuplicate := func(entries ...*log.Entry) []*log.Entry {
-		return slices.Concat([]*log.Entry{user.CreateEntry(user.User{Name: name})}, entries, []*log.Entry{user.DeleteEntry(name)})
+		return slices.Concat([]*log.Entry{user.CreateEntry(user.User{Name: name})}, entries, []*log.Entry{user.EraseEntry(name)})
 	}
 	renamedOnPeer := func(to string) *log.Entry {
 		return user.RemoteRenamesEntry(peerID, []user.RemoteRename{{Position: 1, From: name, To: to}})
@@ -39,7 +39,7 @@ func TestSubscriptionFollowsTheAccount(t *testing.T) {
 		"another peer takes the JID":     {slices.Concat(removed, listedBy("south")), bob, mo, roster.None},
 		"a move is learned late":         {slices.Concat(unlisted, listedBy("south")), bob, mo, roster.From},
 		"shelved, the owner is renamed":  {duringDuplicate(user.RenameEntry(bob.String(), robert.String())), robert, mo, roster.From},
-		"shelved, the owner is replaced": {duringDuplicate(user.DeleteEntry(bob.String()), user.CreateEntry(user.User{Name: bob.String()})), bob, mo, roster.None},
+		"shelved, the owner is replaced": {duringDuplicate(user.EraseEntry(bob.String()), user.CreateEntry(user.User{Name: bob.String()})), bob, mo, roster.None},
 		"shelved, renamed on the peer":   {duringDuplicate(renamedOnPeer(moe.String())), bob, moe, roster.From},
 		"shelved, deleted on the peer":   {duringDuplicate(renamedOnPeer("")), bob, mo, roster.None},
 	} {
@@ -79,13 +79,13 @@ func TestIdentityDecidesHandover(t *testing.T) {
 		"lost, then re-created": {entries: []*log.Entry{unlist, list(second)}},
 		"lost, then a known user is renamed to it": {entries: []*log.Entry{listBy(peerID, moe, second, 0), rename(1, moe, name)}},
 		"lost, then a new user is renamed to it":   {entries: []*log.Entry{rename(1, moe, name), listBy(peerID, mo, second, 1)}},
-		"lost behind a duplicate, then renamed to": {entries: []*log.Entry{create(mo), listBy(peerID, moe, second, 0), rename(1, moe, name), user.DeleteEntry(name)}},
+		"lost behind a duplicate, then renamed to": {entries: []*log.Entry{create(mo), listBy(peerID, moe, second, 0), rename(1, moe, name), user.EraseEntry(name)}},
 		"lost, then an older account is listed":    {entries: []*log.Entry{list(5 << 20)}},
 		"renamed again after a restore":            {[]*log.Entry{rename(1, mo, moe.String()), rename(2, mo, moe.String()), listBy(peerID, moe, first, 2)}, moe},
 		"lost, a duplicate remains":                {entries: []*log.Entry{listBy(peering.ID(south), mo, second, 0), unlist}},
 		"lost, created on another peer":            {entries: []*log.Entry{unlist, listBy(peering.ID(south), mo, second, 0)}},
 		"reinstalled":                              {entries: []*log.Entry{unpair, unlist, peering.AddEntry(reinstalled, "local", nil), listBy(peering.ID(reinstalled), mo, second, 0)}},
-		"re-created behind a duplicate":            {entries: []*log.Entry{create(mo), list(second), user.DeleteEntry(name)}},
+		"re-created behind a duplicate":            {entries: []*log.Entry{create(mo), list(second), user.EraseEntry(name)}},
 		"an older account is re-created":           {entries: []*log.Entry{list(inexact), list(second)}},
 		"renamed, then re-created":                 {entries: []*log.Entry{rename(1, mo, moe.String()), listBy(peerID, moe, second, 1)}},
 		"listed again":                             {[]*log.Entry{unlist, list(first)}, mo},
@@ -95,9 +95,9 @@ func TestIdentityDecidesHandover(t *testing.T) {
 		"renamed onto a freed JID, stale pull": {[]*log.Entry{listBy(peerID, moe, second, 0), rename(1, moe, ""), rename(2, mo, moe.String()),
 			listBy(peerID, moe, second, 0), listBy(peerID, moe, first, 2)}, moe},
 		"renamed onto a local JID":               {entries: []*log.Entry{create(moe), rename(1, mo, moe.String())}},
-		"renamed onto a local JID that is freed": {[]*log.Entry{create(moe), rename(1, mo, moe.String()), user.DeleteEntry(moe.String())}, moe},
+		"renamed onto a local JID that is freed": {[]*log.Entry{create(moe), rename(1, mo, moe.String()), user.EraseEntry(moe.String())}, moe},
 		"renamed onto a local JID and back":      {[]*log.Entry{create(moe), rename(1, mo, moe.String()), rename(2, moe, name), listBy(peerID, mo, first, 2)}, mo},
-		"renamed between local JIDs":             {[]*log.Entry{create(mo), create(moe), rename(1, mo, moe.String()), user.DeleteEntry(name), user.DeleteEntry(moe.String())}, moe},
+		"renamed between local JIDs":             {[]*log.Entry{create(mo), create(moe), rename(1, mo, moe.String()), user.EraseEntry(name), user.EraseEntry(moe.String())}, moe},
 	} {
 		t.Run(title, func(t *testing.T) {
 			r := newRig(t)

@@ -31,7 +31,8 @@ func RenamesAfter(r fsm.Reader, peerID string, position uint64, limit, maxBytes 
 	r.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, position+1), func(k, v []byte) bool {
 		var row movepb.Rename
 		if fsm.Decode(JournalTable, v, &row); slices.Contains(row.Peers, peerID) {
-			all = append(all, user.RemoteRename{Position: binary.BigEndian.Uint64(k), From: row.From, To: row.To, Contacts: row.Contacts})
+			all = append(all, user.RemoteRename{Position: binary.BigEndian.Uint64(k), From: row.From, To: row.To, Contacts: row.Contacts,
+				Account: row.Account, Retained: row.Retained})
 			maxBytes -= len(v)
 		}
 		return len(all) < limit && maxBytes > 0
@@ -126,7 +127,9 @@ func journalRename(tx *fsm.Tx, from, to string) error {
 
 // journalDeletion runs while the user still has a roster.
 func journalDeletion(tx *fsm.Tx, name string) error {
-	journal(tx, &movepb.Rename{From: name})
+	id := user.VacatedBy(tx, name)
+	_, retained := user.DeletedOwner(tx, name)
+	journal(tx, &movepb.Rename{From: name, Account: []byte(id), Retained: retained})
 	return nil
 }
 
@@ -177,7 +180,7 @@ func journal(tx *fsm.Tx, row *movepb.Rename) {
 		tx.Put(successors, []byte(row.From), key)
 	}
 	for _, id := range row.Peers {
-		peering.AwaitConfirmation(tx, id, row.From, position, deleted)
+		peering.AwaitConfirmation(tx, id, row.From, position, deleted || user.IsReserved(tx, row.From), row.Account) // a restored user must be listed with the rights back
 	}
 }
 

@@ -43,6 +43,7 @@ func Module() fsm.Module {
 		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: start, log.MoveUpdate: update, log.MoveRoster: adoptRoster, log.MoveConfirm: confirm},
 		UserDeleting: journalDeletion,
 		UserRenamed:  journalRename,
+		UserRetained: fsm.LeaveRows,
 		Redate:       refuseRedate,
 	}
 }

@@ -58,7 +58,7 @@ func TestSourceOfMove(t *testing.T) {
 	if got := user.EndReason(r.M, name, user.CauseDisabled); !strings.Contains(got, "moved to the cluster north") {
 		t.Errorf("sessions end with %q", got)
 	}
-	r.Refused(user.DeleteEntry(name), fault.Unavailable)
+	r.Refused(user.EraseEntry(name), fault.Unavailable)
 	r.Refused(enter(r, bob, state.Done), fault.Conflict)
 
 	depart := func() *log.Entry {

@@ -29,7 +29,7 @@ func TestPeople(t *testing.T) {
 	for _, address := range []string{"alice", "a b@example.com", "@example.com", "a@", "a@b@c", "<a@b>"} {
 		r.Refused(state.PersonEntry(alice, state.Person{Mailbox: address}), fault.BadRequest)
 	}
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	r.Must(user.CreateEntry(user.User{Name: alice.String()}))
 	if got := state.Of(r.M, alice.String()); got.Off {
 		t.Error("a new user of that name has the former one's choice")

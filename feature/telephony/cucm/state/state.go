@@ -49,8 +49,10 @@ func Module() fsm.Module {
 		Tables: []*fsm.Table{people, about, lines, reach, managers, configs, profiles, dndSet},
 		Handlers: map[log.Kind]fsm.Handler{log.SyncUsers: setPeople, log.SyncStatus: setStatus, log.SyncConfirm: confirm, log.SyncLines: setLines,
 			log.SyncManager: setManager, log.SyncConfig: setConfig, log.SyncDND: setDND},
-		UserDeleted: forget,
-		UserRenamed: renameUser,
+		UserDeleted:  forget,
+		UserRenamed:  renameUser,
+		UserRetained: user.KeepRow(people), // the next synchronization brings the lines back
+		UserRestored: user.RestoreRow(people),
 	}
 }
 

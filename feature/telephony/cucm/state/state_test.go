@@ -33,7 +33,7 @@ func TestOnlyUsersHaveRows(t *testing.T) {
 	if _, ok := state.Get(r.M, "bob@example.com"); ok {
 		t.Error("somebody without an account has a row")
 	}
-	r.Must(user.DeleteEntry(alice))
+	r.Must(user.EraseEntry(alice))
 	state.Each(r.M, func(address string, _ state.Person) { t.Errorf("%s is left", address) })
 	r.Verify()
 }
@@ -110,7 +110,7 @@ func TestLines(t *testing.T) {
 	if got := state.Reached(r.M, "SEP01"); len(got) != 1 || got[0] != bob {
 		t.Errorf("when alice has it no more, it tells of %q", got)
 	}
-	r.Must(user.DeleteEntry(bob), state.LinesEntry([]state.Holder{{Address: alice}}))
+	r.Must(user.EraseEntry(bob), state.LinesEntry([]state.Holder{{Address: alice}}))
 	for _, name := range []string{"SEP01", "SEP02", "12"} {
 		if got := state.Reached(r.M, name); got != nil {
 			t.Errorf("%s is left with %q", name, got)

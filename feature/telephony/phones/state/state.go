@@ -26,11 +26,13 @@ var owners = fsm.NewTable("phones.owners") // number → user
 // Module returns the module of phones.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:        "feature/telephony/phones/state",
-		Tables:      []*fsm.Table{Lines, owners},
-		Handlers:    map[log.Kind]fsm.Handler{log.PhoneLine: set},
-		UserDeleted: forget,
-		UserRenamed: renameUser,
+		Name:         "feature/telephony/phones/state",
+		Tables:       []*fsm.Table{Lines, owners},
+		Handlers:     map[log.Kind]fsm.Handler{log.PhoneLine: set},
+		UserDeleted:  forget,
+		UserRenamed:  renameUser,
+		UserRetained: user.KeepRow(Lines),
+		UserRestored: restoreUser,
 	}
 }
 
@@ -91,6 +93,17 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 	if number, ok := tx.Get(Lines, []byte(from)); ok {
 		tx.Put(owners, number, []byte(to))
 		tx.MovePrefix(Lines, from, to)
+	}
+	return nil
+}
+
+// restoreUser returns the line, unless another user has its number by now.
+func restoreUser(tx *fsm.Tx, alias, name string) error {
+	for _, k := range user.TakeKept(tx, alias, Lines.Name()) {
+		if _, taken := tx.Get(owners, k.Value); !taken {
+			tx.Put(Lines, []byte(name), k.Value)
+			tx.Put(owners, k.Value, []byte(name))
+		}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestLines(t *testing.T) {
 	for _, number := range []string{"80 01", "+", "eight", "8001;phone-context=x", "123456789012345678901234567890123"} {
 		r.Refused(state.LineEntry(bob, number), fault.BadRequest)
 	}
-	r.Must(user.DeleteEntry(alice.String()))
+	r.Must(user.EraseEntry(alice.String()))
 	r.Must(state.LineEntry(bob, "+15550100"))
 	r.Must(state.LineEntry(bob, ""))
 	if owner, ok := state.Owner(r.M, "+15550100"); ok {

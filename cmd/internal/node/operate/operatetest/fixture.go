@@ -261,6 +261,12 @@ func (w *World) EndSessions(user jid.JID, resource string, _ stanza.StreamCondit
 	w.Ended = append(w.Ended, user.WithResource(resource).String())
 }
 
+// Unsettled implements operate.Router.
+func (*World) Unsettled(string) bool { return false }
+
+// AwaitSettled implements operate.Router.
+func (*World) AwaitSettled(context.Context, ...string) error { return nil }
+
 // Verdict implements operate.Services.
 func (w *World) Verdict() monitor.NodeVerdict {
 	switch {

@@ -1491,13 +1491,17 @@ func (x *PastRemove) GetMost() uint32 {
 
 // Rename is the body of message.rename.
 type Rename struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // whose messages; from, or a user who exchanged messages with from
-	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"` // of user.rename, Unix nanoseconds
-	Tag           string                 `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`     // with tag_domains: state.Tagging; from cluster version 6
-	TagDomains    []string               `protobuf:"bytes,6,rep,name=tag_domains,json=tagDomains,proto3" json:"tag_domains,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	From       string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To         string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Owner      string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // whose messages; from, or a user who exchanged messages with from
+	Time       int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"` // of user.rename, Unix nanoseconds
+	Tag        string                 `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`     // with tag_domains: state.Tagging; from cluster version 6
+	TagDomains []string               `protobuf:"bytes,6,rep,name=tag_domains,json=tagDomains,proto3" json:"tag_domains,omitempty"`
+	// From cluster version 7.
+	Queued        []uint64 `protobuf:"varint,7,rep,packed,name=queued,proto3" json:"queued,omitempty"` // if set, only these messages are rewritten
+	Index         uint64   `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`          // of the rename in the control log
+	Finish        bool     `protobuf:"varint,9,opt,name=finish,proto3" json:"finish,omitempty"`        // rewrites nothing, and ends the rename
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1574,10 +1578,32 @@ func (x *Rename) GetTagDomains() []string {
 	return nil
 }
 
+func (x *Rename) GetQueued() []uint64 {
+	if x != nil {
+		return x.Queued
+	}
+	return nil
+}
+
+func (x *Rename) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Rename) GetFinish() bool {
+	if x != nil {
+		return x.Finish
+	}
+	return false
+}
+
 type RenameRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          int64                  `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`  // the latest Rename.time
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // of the last entry that rewrote a message
+	Time          int64                  `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`                // the latest Rename.time
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`               // of the last entry that rewrote a message
+	Finished      []uint64               `protobuf:"fixed64,3,rep,packed,name=finished,proto3" json:"finished,omitempty"` // hashes of the ended renames with that time; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1624,6 +1650,13 @@ func (x *RenameRow) GetIndex() uint64 {
 		return x.Index
 	}
 	return 0
+}
+
+func (x *RenameRow) GetFinished() []uint64 {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
 }
 
 // Move is the body of message.move.
@@ -2103,7 +2136,7 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
 	"\x05older\x18\x04 \x01(\x10R\x05older\x12\x12\n" +
-	"\x04most\x18\x05 \x01(\rR\x04most\"\x89\x01\n" +
+	"\x04most\x18\x05 \x01(\rR\x04most\"\xcf\x01\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -2111,10 +2144,14 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x10\n" +
 	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x1f\n" +
 	"\vtag_domains\x18\x06 \x03(\tR\n" +
-	"tagDomains\"5\n" +
+	"tagDomains\x12\x16\n" +
+	"\x06queued\x18\a \x03(\x04R\x06queued\x12\x14\n" +
+	"\x05index\x18\b \x01(\x04R\x05index\x12\x16\n" +
+	"\x06finish\x18\t \x01(\bR\x06finish\"Q\n" +
 	"\tRenameRow\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"v\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1a\n" +
+	"\bfinished\x18\x03 \x03(\x06R\bfinished\"v\n" +
 	"\x04Move\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12!\n" +
 	"\fedits_before\x18\x02 \x01(\x04R\veditsBefore\x12\x14\n" +

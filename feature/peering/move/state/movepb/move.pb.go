@@ -279,11 +279,14 @@ func (x *Roster) GetIdentity() uint64 {
 
 // Rename is a row of the journal.
 type Rename struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // empty: the user was deleted
-	Contacts      []string               `protobuf:"bytes,3,rep,name=contacts,proto3" json:"contacts,omitempty"`
-	Peers         []string               `protobuf:"bytes,4,rep,name=peers,proto3" json:"peers,omitempty"` // IDs of the peers at that time
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	From     string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To       string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // empty: the user was deleted
+	Contacts []string               `protobuf:"bytes,3,rep,name=contacts,proto3" json:"contacts,omitempty"`
+	Peers    []string               `protobuf:"bytes,4,rep,name=peers,proto3" json:"peers,omitempty"` // IDs of the peers at that time
+	// Of a deletion, from cluster version 7.
+	Account       []byte `protobuf:"bytes,5,opt,name=account,proto3" json:"account,omitempty"`
+	Retained      bool   `protobuf:"varint,6,opt,name=retained,proto3" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +347,20 @@ func (x *Rename) GetPeers() []string {
 		return x.Peers
 	}
 	return nil
+}
+
+func (x *Rename) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *Rename) GetRetained() bool {
+	if x != nil {
+		return x.Retained
+	}
+	return false
 }
 
 // Confirm records how far a peer has applied the journal.
@@ -425,12 +442,14 @@ const file_feature_peering_move_state_movepb_move_proto_rawDesc = "" +
 	"\x06Roster\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1a\n" +
-	"\bidentity\x18\x03 \x01(\x06R\bidentity\"^\n" +
+	"\bidentity\x18\x03 \x01(\x06R\bidentity\"\x94\x01\n" +
 	"\x06Rename\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1a\n" +
 	"\bcontacts\x18\x03 \x03(\tR\bcontacts\x12\x14\n" +
-	"\x05peers\x18\x04 \x03(\tR\x05peers\"9\n" +
+	"\x05peers\x18\x04 \x03(\tR\x05peers\x12\x18\n" +
+	"\aaccount\x18\x05 \x01(\fR\aaccount\x12\x1a\n" +
+	"\bretained\x18\x06 \x01(\bR\bretained\"9\n" +
 	"\aConfirm\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x04R\bpositionB*Z(muster/feature/peering/move/state/movepbb\x06proto3"

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"muster/feature/messaging/message/state"
+	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
-	"muster/fsm/user"
 	"muster/log"
 )
 
@@ -33,7 +33,7 @@ func TestRenameTags(t *testing.T) {
 		}
 		r.Must(state.PutEntry(state.Put{From: c.from, To: c.to, XML: xml, SenderID: 1, RecipientID: 2, KeepSent: true, KeepReceived: true}))
 		r.Must(state.PastEntry(past))
-		r.Must(state.Tagging{Tag: "new", Domains: []string{"x"}}.RenameEntry(user.Rename{From: "a@x", To: "b@x", Time: fsmtest.Start}, "a@x"))
+		r.Must(log.New(log.MessageRename, &messagepb.Rename{From: "a@x", To: "b@x", Owner: "a@x", Tag: "new", TagDomains: []string{"x"}}))
 		page, err := state.Read(r.M, state.Query{Owner: "b@x", Max: 10})
 		if err != nil || len(page.Messages) != 2 {
 			t.Fatalf("%s: %d messages, %v", name, len(page.Messages), err)

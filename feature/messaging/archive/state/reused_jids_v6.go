@@ -11,11 +11,11 @@ import (
 	"muster/fsm/user"
 )
 
-// reusedJIDs lists the JIDs under which archives and clients may have messages of an earlier account, local or on a peer
-// cluster. A move to a peer cluster adds no row. Rows outlive deleted users, so JIDs are hashed.
+// reusedJIDs lists the JIDs under which archives may have messages of an account that left at cluster version 6. From
+// version 7, no row is added, and a row moves with the JID's holder, whose messages keep their tag. A move to a peer cluster adds no row. Rows outlive deleted users, so JIDs are hashed.
 //
 // The value is a time in Unix nanoseconds. If the JID's only holder so far was renamed, the hash of its new JID follows.
-// Under mergeKey, the value is the log index of the latest rename onto the reused JID, and the result of Merges.
+// Under mergeKey, the value is the log index of the latest rename onto the reused JID, and an author, for release 1.6.
 var reusedJIDs = fsm.NewTable("archive.reused-jids").Since(user.SinceHandover)
 
 // HolderChanged returns when a JID last changed its holder, or the zero time if no change is recorded.
@@ -37,16 +37,6 @@ func putHolderChange(tx *fsm.Tx, name string, at time.Time, renamedTo []byte) {
 
 func mergeKey(name string) []byte { return append(user.ReleaseKey(name), 'm') }
 
-// Merges reports whether a pending rename merges conversations with those of the new JID's earlier holders. author
-// identifies the sender of the old JID's untagged messages. It stays the same if the account is deleted meanwhile.
-func Merges(r fsm.Reader, pending user.Rename) (author uint64, ok bool) {
-	v, ok := r.Get(reusedJIDs, mergeKey(pending.To))
-	if !ok || binary.BigEndian.Uint64(v) != pending.Index {
-		return 0, false
-	}
-	return binary.BigEndian.Uint64(v[8:]), true
-}
-
 // Author identifies an account with a reused JID. An identity is the same on all clusters, but earlier releases report none.
 func Author(identity uint64, holderChanged time.Time) uint64 {
 	return cmp.Or(identity, uint64(holderChanged.UnixNano()))
@@ -62,8 +52,22 @@ func putMerge(tx *fsm.Tx, from, to string, firstHolder bool) {
 
 func holderLeft(tx *fsm.Tx, name string) error {
 	deleteSeed(tx, name)
-	putHolderChange(tx, name, tx.Time(), nil)
+	if tx.Version() >= user.SinceAccountIDs {
+		tx.Delete(reusedJIDs, user.ReleaseKey(name))
+	} else {
+		putHolderChange(tx, name, tx.Time(), nil)
+	}
 	return nil
+}
+
+// moveTag reports whether the cluster has version 7, and then moves an account's row.
+func moveTag(tx *fsm.Tx, from, to string) bool {
+	if tx.Version() < user.SinceAccountIDs {
+		return false
+	}
+	tx.Delete(reusedJIDs, user.ReleaseKey(to))
+	tx.Move(reusedJIDs, user.ReleaseKey(from), user.ReleaseKey(to))
+	return true
 }
 
 func holderRenamed(tx *fsm.Tx, from, to string) {
@@ -72,7 +76,9 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 		_ = holderLeft(tx, from) // it cannot fail
 		return
 	}
-	renameSeed(tx, from, to)
+	if renameSeed(tx, from, to); moveTag(tx, from, to) {
+		return
+	}
 	changed := HolderChanged(tx, from)
 	switch v, reused := tx.Get(reusedJIDs, user.ReleaseKey(to)); {
 	case reused && changed.IsZero() && bytes.Equal(v[8:], user.ReleaseKey(from)): // the rename is undone

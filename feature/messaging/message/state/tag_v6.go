@@ -9,7 +9,7 @@ import (
 	"muster/router/stanza"
 )
 
-// Tagging is the occupant ID (XEP-0421) that a rename adds to the messages from the old JID that have none. It separates
+// Tagging is the occupant ID (XEP-0421) that a rename by release 1.6 adds to the messages from the old JID that have none. It separates
 // them from the messages of the new JID's earlier holders (package authorship). The zero Tagging adds nothing.
 type Tagging struct {
 	Tag     string

@@ -1,0 +1,152 @@
+package modules_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	blocking "muster/feature/contacts/blocking/state"
+	roster "muster/feature/contacts/roster/state"
+	archive "muster/feature/messaging/archive/state"
+	rooms "muster/feature/messaging/rooms/state"
+	"muster/fsm/config"
+	"muster/fsm/fsmtest"
+	"muster/fsm/goldentest"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+)
+
+func remove(r *fsmtest.Rig, who jid.JID) (alias string) {
+	r.Must(user.DeleteEntry(r.M, who.String()))
+	goldentest.Settle(r)
+	return user.DeletedWith(r.M, who.String())[0].Alias
+}
+
+func undelete(r *fsmtest.Rig, alias, as string) {
+	r.Must(user.RestoreEntry(alias, as))
+	goldentest.Settle(r)
+	r.Verify()
+}
+
+func create(r *fsmtest.Rig, who jid.JID) {
+	r.Must(user.CreateEntry(user.User{Name: who.String(), IM: true}))
+	goldentest.Settle(r)
+}
+
+func wantSubscription(r *fsmtest.Rig, a, b jid.JID, want roster.Sub) {
+	r.TB.Helper()
+	one, _ := roster.Own(r.M, a, b)
+	other, _ := roster.Own(r.M, b, a)
+	if one.Sub != want || other.Sub != want {
+		r.TB.Errorf("%s and %s have %v and %v, want %v", a, b, one.Sub, other.Sub, want)
+	}
+}
+
+func TestRestoredSubscriptionsFollowTheAccounts(t *testing.T) {
+	t.Run("the contact was renamed and its JID reused", func(t *testing.T) {
+		r := renameRig(t)
+		befriend(r, alice, bob)
+		alias := remove(r, alice)
+		rename(r, bob, alicia)
+		create(r, bob)
+		undelete(r, alias, "")
+		wantSubscription(r, alice, alicia, roster.Both)
+		wantSubscription(r, alice, bob, roster.None)
+	})
+	t.Run("the contact was replaced", func(t *testing.T) {
+		r := renameRig(t)
+		befriend(r, alice, bob)
+		alias := remove(r, alice)
+		r.Must(user.EraseEntry(bob.String()))
+		create(r, bob)
+		undelete(r, alias, "")
+		wantSubscription(r, alice, bob, roster.None)
+	})
+	for _, reversed := range []bool{false, true} {
+		r := renameRig(t)
+		befriend(r, alice, bob)
+		aliases := []string{remove(r, alice), remove(r, bob)}
+		if reversed {
+			slices.Reverse(aliases)
+		}
+		undelete(r, aliases[0], "")
+		wantSubscription(r, alice, bob, roster.None)
+		undelete(r, aliases[1], "")
+		wantSubscription(r, alice, bob, roster.Both)
+	}
+}
+
+func TestRestoreBesideTheNextHolder(t *testing.T) {
+	r, lobby, closed := renameRig(t), jid.MustParse("lobby@conference.example.com"), jid.MustParse("closed@conference.example.com")
+	own := func(room jid.JID, who jid.JID) {
+		r.Must(rooms.SetEntry(rooms.Change{Room: room, Config: &rooms.Config{}, People: []rooms.Person{{JID: who.String(), Affiliation: rooms.Owner}}}))
+	}
+	own(lobby, alice)
+	own(closed, alice)
+	befriend(r, alice, bob)
+	r.Must(blocking.AddEntry(alice, []jid.JID{carol}), blocking.AddEntry(carol, []jid.JID{alice}), config.SetEntry("rooms.administrators", alice.String(), 0))
+	before, _ := user.Get(r.M, alice.String())
+	seed := archive.OccupantSeed(r.M, alice.String())
+
+	alias := remove(r, alice)
+	r.Must(rooms.DestroyEntry(closed))
+	own(closed, carol)
+	create(r, alice)
+	r.Refused(user.RestoreEntry(alias, ""), fault.Conflict)
+	r.Refused(user.CreateEntry(user.User{Name: alias}), fault.BadRequest)
+	undelete(r, alias, alicia.String())
+
+	after, _ := user.Get(r.M, alicia.String())
+	if after.ID() != before.ID() || after.Epochs == before.Epochs || archive.OccupantSeed(r.M, alicia.String()) != seed || user.Count(r.M) != 4 {
+		t.Errorf("restored %+v from %+v", after, before)
+	}
+	wantSubscription(r, alicia, bob, roster.Both)
+	wantSubscription(r, alice, bob, roster.None)
+	if got := blocking.List(r.M, carol); !slices.Contains(got, alicia) {
+		t.Errorf("carol blocks %v", got)
+	}
+	if rooms.PersonOf(r.M, lobby, alicia).Affiliation != rooms.Owner || rooms.PersonOf(r.M, lobby, alice).Affiliation != rooms.None || rooms.PersonOf(r.M, closed, alicia).Affiliation != rooms.None {
+		t.Error("wrong affiliations")
+	}
+	if got, _, _ := config.Effective(r.M, "rooms.administrators", 0); got != alicia.String() || len(blocking.List(r.M, alicia)) != 1 || len(blocking.List(r.M, alice)) != 0 {
+		t.Errorf("rooms.administrators is %q, the blocklist %v", got, blocking.List(r.M, alicia))
+	}
+}
+
+func TestRenameWaitsBehindTheEviction(t *testing.T) {
+	r := renameRig(t)
+	alias := remove(r, alice)
+	r.Must(user.RenameEntry(bob.String(), alice.String()))
+	eviction := user.PendingRenames(r.M)
+	if len(eviction) != 1 || eviction[0].To != alias || !user.Vacating(r.M, alice.String()) || !user.Vacating(r.M, bob.String()) {
+		t.Fatalf("due: %+v", eviction)
+	}
+	r.Must(user.RenamedEntry(eviction[0]), user.RenamedEntry(eviction[0])) // the second is a retry
+	next := user.PendingRenames(r.M)
+	if len(next) != 1 || next[0].From != bob.String() || !next[0].Time.After(eviction[0].Time) || user.Vacating(r.M, alice.String()) {
+		t.Errorf("due: %+v after %+v", next, eviction)
+	}
+}
+
+func TestAliasOfAnyJID(t *testing.T) {
+	for _, local := range []string{"a", "a#deleted-1", "שלום", "jörg", strings.Repeat("x", jid.MaxPart)} {
+		r, who := renameRig(t), jid.MustParse(local+"@example.com")
+		create(r, who)
+		alias := remove(r, who)
+		if !user.IsAlias(alias) || !user.IsAccountJID(alias) || user.IsAlias(who.String()) {
+			t.Errorf("%.20s has the alias %.60s", local, alias)
+		}
+		create(r, who)
+		undelete(r, alias, alicia.String())
+	}
+}
+
+func TestDomainOfDeletedUsersStays(t *testing.T) {
+	r, dora := renameRig(t), jid.MustParse("dora@example.org")
+	r.Must(config.AddDomainEntry(dora.Domain))
+	create(r, dora)
+	alias := remove(r, dora)
+	r.Refused(config.RemoveDomainEntry(dora.Domain), fault.Conflict)
+	r.Must(user.EraseEntry(alias), config.RemoveDomainEntry(dora.Domain))
+}

@@ -1,0 +1,192 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	compliance "muster/feature/compliance/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/operation"
+	"muster/internal/phrase"
+	"muster/log"
+	"muster/router"
+	"muster/router/jobs"
+)
+
+const (
+	expiryInterval = time.Minute
+	expiryStep     = 20   // accounts in one record
+	listLimit      = 1000 // accounts in one answer
+)
+
+var (
+	textRestored = phrase.New("account.restored", "Restored %s. The password is unchanged, but SIP phones, API tokens and webhooks need new credentials.")
+	textPurged   = phrase.New("account.purged", "Erased %s. The messages are purged in the background.")
+)
+
+// DeletedQuery is the input of user.deleted.
+type DeletedQuery struct {
+	Prefix string `json:"prefix" arg:"" optional:"" help:"Only JIDs with this prefix."`
+}
+
+// DeletedUsers is the result of user.deleted.
+type DeletedUsers struct {
+	Users []DeletedUser `json:"users"`
+	More  bool          `json:"more,omitempty"` // the list is cut off: use a prefix
+}
+
+// DeletedUser is a line of DeletedUsers.
+type DeletedUser struct {
+	User    string    `json:"user"`
+	Name    string    `json:"name"`
+	Alias   string    `json:"alias"`
+	Deleted time.Time `json:"deleted"`
+	Expires time.Time `json:"expires"`
+	Held    bool      `json:"held"` // a legal hold prevents the purge
+}
+
+func (f *Feature) listDeleted(ctx context.Context, in *DeletedQuery) (*DeletedUsers, error) {
+	r, prefix := f.reg.Router().State(), strings.ToLower(strings.TrimSpace(in.Prefix))
+	out, held := &DeletedUsers{Users: []DeletedUser{}}, map[string]bool{}
+	if operation.CallerOf(ctx).May(operation.Administrator) { // who would learn it from a refused purge
+		held = compliance.Held(r)
+	}
+	user.ScanDeleted(r, func(d user.Deleted) bool {
+		if !strings.HasPrefix(d.Name, prefix) {
+			return true
+		}
+		if out.More = len(out.Users) == listLimit; !out.More {
+			out.Users = append(out.Users, DeletedUser{d.Name, d.DisplayName, d.Alias, d.Time, d.Expires, held[d.Name] || held[d.Alias]})
+		}
+		return !out.More
+	})
+	return out, nil
+}
+
+// Restore is the input of user.restore.
+type Restore struct {
+	User string `json:"user" arg:"" help:"JID of the deleted user, or the alias if several had that JID."`
+	As   string `json:"as" help:"Restore the user under this JID, for example because another account has the old one."`
+}
+
+func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
+	r := f.reg.Router()
+	d, err := findDeleted(r.State(), "user.restore", in.User)
+	if err != nil {
+		return nil, err
+	}
+	to, err := complete(r.State(), "user.restore", cmp.Or(strings.TrimSpace(in.As), d.Name))
+	if err != nil {
+		return nil, err
+	}
+	if !user.Exists(r.State(), to) {
+		f.awaitMessages(ctx, d.Alias, to)
+	}
+	if err := r.Propose(ctx, user.RestoreEntry(d.Alias, to)); err != nil {
+		return nil, err
+	}
+	out := &Renamed{Text: textRestored.Text(to), User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
+	if !out.Complete {
+		out.Text = textMoving.Text(out.Text)
+	}
+	return out, nil
+}
+
+// Purge is the input of user.purge.
+type Purge struct {
+	User   string `json:"user" arg:"" help:"JID of the deleted user, or the alias if several had that JID."`
+	Delete bool   `json:"delete" help:"If an account has this JID now, delete and erase that one."`
+}
+
+// Purged is the result of user.purge.
+type Purged struct {
+	Text string `json:"text"`
+}
+
+func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
+	r := f.reg.Router()
+	name, err := complete(r.State(), "user.purge", in.User)
+	if err != nil {
+		return nil, err
+	}
+	target := name
+	if !in.Delete || !user.Exists(r.State(), name) {
+		d, err := findDeleted(r.State(), "user.purge", name)
+		if err != nil {
+			return nil, err
+		}
+		name, target = d.Name, d.Alias
+	}
+	if reason := protection(compliance.NewGuard(r.State(), nil, time.Now()), name, target); reason != compliance.Deletable {
+		return nil, fault.New(fault.NotAllowed, "user.purge", name, name+" cannot be erased: "+string(reason))
+	}
+	return &Purged{textPurged.Text(name)}, r.Propose(ctx, user.EraseEntry(target))
+}
+
+func protection(g *compliance.Guard, names ...string) compliance.Reason {
+	return g.Keeps(compliance.Item{Kind: compliance.Account, Parties: names}, compliance.Removal)
+}
+
+// complete normalizes a JID, whose domain may be omitted if the cluster has only one.
+func complete(r fsm.Reader, op, name string) (string, error) {
+	if domains := config.Domains(r); !strings.Contains(name, "@") && len(domains) == 1 {
+		name = strings.TrimSpace(name) + "@" + domains[0]
+	}
+	j, err := parseUser(op, strings.TrimSpace(name))
+	return j.String(), err
+}
+
+// findDeleted returns the deleted account that a JID or an alias names.
+func findDeleted(r fsm.Reader, op, given string) (user.Deleted, error) {
+	name, err := complete(r, op, given)
+	if d, ok := user.GetDeleted(r, name); ok || err != nil {
+		return d, err
+	}
+	switch all := user.DeletedWith(r, name); {
+	case len(all) == 1:
+		return all[0], nil
+	case len(all) > 1:
+		var choices []string
+		for _, d := range all {
+			choices = append(choices, d.Alias+" (deleted "+d.Time.Format(time.DateTime)+" UTC)")
+		}
+		return user.Deleted{}, fault.New(fault.Conflict, op, name, "several deleted users had the JID "+name+"; name one of "+strings.Join(choices, ", "))
+	case user.Exists(r, name):
+		return user.Deleted{}, fault.New(fault.NotFound, op, name, name+" is not deleted")
+	case user.DeletedRetention.Get(r, 0) == 0:
+		return user.Deleted{}, fault.New(fault.NotFound, op, name, "no deleted user "+name+" is retained, because account.deleted_retention is 0")
+	}
+	return user.Deleted{}, fault.New(fault.NotFound, op, name, "no deleted user "+name+" is retained; see muster user deleted")
+}
+
+func (f *Feature) expiryJob() router.Job {
+	return router.Job{Name: "deleted-users", Where: jobs.ControlLeader, Every: expiryInterval, Delayed: true, AfterRestore: true,
+		Event: "deleted_users_not_purged", Step: f.expire}
+}
+
+// expire purges the next deleted accounts whose retention period has ended.
+func (f *Feature) expire(ctx context.Context) (more bool, err error) {
+	r := f.reg.Router()
+	guard := compliance.NewGuard(r.State(), nil, time.Now())
+	var expired []user.Deleted
+	var entries []*log.Entry
+	user.ScanDeleted(r.State(), func(d user.Deleted) bool {
+		if d.Expires.Before(guard.Now()) && protection(guard, d.Name, d.Alias) == compliance.Deletable {
+			expired, entries = append(expired, d), append(entries, user.EraseEntry(d.Alias))
+		}
+		return len(entries) < expiryStep
+	})
+	if len(entries) == 0 || compliance.JustRestored(r.State(), guard.Now()) { // the backup may have been restored for one of them
+		return false, nil
+	}
+	err = r.Propose(ctx, entries...)
+	for _, d := range expired {
+		r.Audit(ctx, "user.purge", d.Alias, err)
+	}
+	return len(entries) == expiryStep, err
+}

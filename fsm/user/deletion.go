@@ -1,0 +1,211 @@
+package user
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// DeletedRetention is the setting for how long a deletion can be undone.
+var DeletedRetention = config.Duration("account.deleted_retention", 30*24*time.Hour, 0, 3650*24*time.Hour, config.Cluster,
+	"Period for which a deleted user can be restored with all data. A change applies to later deletions. 0: erase the data at once, the default on clusters created before release 1.7.").OnUpgrade(0)
+
+// DeletedTable lists the accounts that can be restored.
+var DeletedTable = fsm.NewTable("user.deleted").Since(SinceAccountIDs) // alias → Deleted
+
+// Deleted is a deleted account that can be restored.
+type Deleted struct {
+	User
+	Alias         string
+	Time, Expires time.Time
+}
+
+// DeleteEntry returns the log entry that deletes a user. The account can be restored for DeletedRetention.
+func DeleteEntry(r fsm.Reader, name string) *log.Entry {
+	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name), Retention: int64(DeletedRetention.Get(r, 0))})
+}
+
+// EraseEntry returns the log entry that deletes a user, or a deleted account by its alias, with all data in the control
+// log. The messages are in a separate log and are purged later (see Tombstone).
+func EraseEntry(name string) *log.Entry {
+	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name)})
+}
+
+// RestoreEntry returns the log entry that brings a deleted account back, under its JID unless to is set. Its credentials
+// stay revoked, except for the password. The entry fails like RenameEntry.
+func RestoreEntry(alias, to string) *log.Entry {
+	return log.New(log.UserRestore, &userpb.Rename{From: fsm.Text(alias), To: fsm.Text(to)})
+}
+
+// GetDeleted returns a deleted account by its alias.
+func GetDeleted(r fsm.Reader, alias string) (Deleted, bool) {
+	v, ok := r.Get(DeletedTable, []byte(alias))
+	if !ok {
+		return Deleted{}, false
+	}
+	return decodeDeleted(alias, v), true
+}
+
+// ScanDeleted calls fn for the deleted accounts in order of alias, until it returns false.
+func ScanDeleted(r fsm.Reader, fn func(Deleted) bool) {
+	r.Scan(DeletedTable, nil, nil, func(k, v []byte) bool { return fn(decodeDeleted(string(k), v)) })
+}
+
+// DeletedWith returns the deleted accounts that had a JID, latest first.
+func DeletedWith(r fsm.Reader, name string) (all []Deleted) {
+	eachTenure(r, name, func(t tenure) bool {
+		if d, ok := GetDeleted(r, t.next()); ok && !slices.ContainsFunc(all, func(other Deleted) bool { return other.Alias == d.Alias }) {
+			all = append(all, d)
+		}
+		return true
+	})
+	return all
+}
+
+// DeletedOwner returns the deleted account whose messages are stored under a JID or an alias.
+func DeletedOwner(r fsm.Reader, name string) (Deleted, bool) {
+	if id := VacatedBy(r, name); id != "" {
+		name = Alias(name, id)
+	}
+	return GetDeleted(r, name)
+}
+
+func decodeDeleted(alias string, v []byte) Deleted {
+	var row userpb.Deleted
+	fsm.Decode(DeletedTable, v, &row)
+	return Deleted{userOf(row.Name, row.Account), alias, time.Unix(0, row.Time).UTC(), time.Unix(0, row.Expires).UTC()}
+}
+
+func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.Delete
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	name := body.Name
+	if d, ok := GetDeleted(tx, name); ok && body.Retention == 0 {
+		return h.purge(tx, d)
+	}
+	row, err := load(tx, e, name)
+	if err != nil {
+		return err
+	} else if row.Locked {
+		return errMoving("user.delete", name)
+	}
+	if err := checkNotLastAdmin(tx, e, name); err != nil {
+		return err
+	}
+	j, err := jid.Parse(name)
+	if err != nil {
+		return err
+	}
+	row.Id = []byte(userOf(name, row).ID())
+	endTenure(tx, name, &userpb.Tenure{Account: row.Id, Vacant: true})
+	retained := body.Retention > 0 && tx.Version() >= SinceAccountIDs
+	if retained {
+		if err := h.retain(tx, name, row, time.Duration(body.Retention)); err != nil {
+			return err
+		}
+	}
+	if err := run(tx, name, slices.Concat(h.Deleting, h.Delete)); err != nil {
+		return err
+	}
+	tx.Delete(Table, []byte(name))
+	addCount(tx, j.Domain, -1)
+	cluster.Unassign(tx, name)
+	if tx.Version() >= SinceEpochs {
+		config.RemoveUser(tx, name)
+		if retained {
+			putClosing(tx, name)
+		} else {
+			putTombstone(tx, name, false)
+		}
+	}
+	if err := h.unshelve(tx, name); err != nil || IsLocal(tx, j) {
+		return err
+	}
+	return h.evict(tx, name) // the JID is now routed to a peer cluster or a SIP server
+}
+
+// retain ends an account's credentials and moves its rows to its alias.
+func (h Hooks) retain(tx *fsm.Tx, name string, row *userpb.UserRow, period time.Duration) error {
+	alias := Alias(name, ID(row.Id))
+	h.revoke(tx, name, AllRights, "")
+	tx.Save(DeletedTable, []byte(alias), &userpb.Deleted{Name: name, Account: row, Time: tx.Time().UnixNano(), Expires: tx.Time().Add(period).UnixNano()})
+	keepSettings(tx, name, alias)
+	return runRename(tx, name, alias, h.Retain)
+}
+
+func (h Hooks) restore(tx *fsm.Tx, e *log.Entry) error {
+	var body userpb.Rename
+	if err := e.Unmarshal(&body); err != nil {
+		return err
+	}
+	var d userpb.Deleted
+	alias := body.From
+	if !fsm.Load(tx, DeletedTable, []byte(alias), &d) {
+		return fault.New(fault.NotFound, "user.restore", alias, "no such deleted user")
+	}
+	to := cmp.Or(body.To, d.Name)
+	if j, err := jid.Parse(to); err == nil && (Exists(tx, to) || RemoteTransport(tx, j) != "") {
+		return fault.New(fault.Conflict, "user.restore", to, to+" belongs to another account; restore the user under a different JID (--as), or rename or delete that account first")
+	}
+	if err := checkRename(tx, "user.restore", alias, to); err != nil {
+		return err
+	}
+	if err := h.takeOver(tx, to, true); err != nil {
+		return err
+	}
+	if to != d.Name {
+		if err := h.evictForLocal(tx, to); err != nil {
+			return err
+		}
+		d.Account.Generation = tx.Index()
+	}
+	tx.Delete(DeletedTable, []byte(alias))
+	tx.Delete(departed, []byte(to))
+	Hooks{}.save(tx, to, d.Account, AllRights, "")
+	addCount(tx, jid.MustParse(to).Domain, 1)
+	cluster.AssignNew(tx, to)
+	restoreSettings(tx, alias, to)
+	if err := runRename(tx, alias, to, h.Restore); err != nil {
+		return err
+	}
+	if err := run(tx, alias, h.Delete); err != nil {
+		return err
+	}
+	return h.transfer(tx, d.Name, alias, to)
+}
+
+func (h Hooks) purge(tx *fsm.Tx, d Deleted) error {
+	tx.Delete(DeletedTable, []byte(d.Alias))
+	dropKept(tx, d.Alias)
+	if VacatedBy(tx, d.Name) == d.ID() {
+		putTombstone(tx, d.Name, false)
+	} else {
+		putTombstone(tx, d.Alias, false)
+	}
+	return run(tx, d.Alias, slices.Concat(h.Deleting, h.Delete))
+}
+
+const keptSettings = "settings"
+
+// keepSettings records the settings that list a user.
+func keepSettings(tx *fsm.Tx, name, alias string) {
+	for _, key := range config.SettingsListing(tx, name) {
+		Keep(tx, alias, keptSettings, string(key), nil)
+	}
+}
+
+func restoreSettings(tx *fsm.Tx, alias, name string) {
+	for _, k := range TakeKept(tx, alias, keptSettings) {
+		config.AddUser(tx, []byte(k.Key), name)
+	}
+}

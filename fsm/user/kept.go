@@ -1,0 +1,67 @@
+package user
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"muster/fsm"
+)
+
+// A deleted account's own rows move to its alias. Its memberships would be visible there, as in a room's member list,
+// so modules set them aside in this table, and check at a restore whether they still apply.
+var kept = fsm.NewTable("user.kept").Since(SinceAccountIDs) // alias, kind, key → tick, value
+
+// Kept is a value that a module has set aside for a deleted account.
+type Kept struct {
+	Key   string
+	Value []byte
+
+	tick uint64
+}
+
+// Keep sets a value aside until the account is restored or purged. kind names the module's use.
+func Keep(tx *fsm.Tx, alias, kind, key string, value []byte) {
+	tx.Put(kept, append(fsm.Prefix(alias, kind), key...), append(binary.BigEndian.AppendUint64(nil, latestTick(tx)), value...))
+}
+
+// TakeKept removes and returns an account's values of one kind, in order of key.
+func TakeKept(tx *fsm.Tx, alias, kind string) (all []Kept) {
+	prefix := fsm.Prefix(alias, kind)
+	for _, key := range fsm.Keys(tx, kept, prefix) {
+		v, _ := tx.Get(kept, key)
+		all = append(all, Kept{string(key[len(prefix):]), bytes.Clone(v[8:]), binary.BigEndian.Uint64(v)})
+		tx.Delete(kept, key)
+	}
+	return all
+}
+
+// PresentJID returns the JID, alias or placeholder of the account whose JID was the key when the value was set aside.
+func (k Kept) PresentJID(r fsm.Reader) string { return follow(r, k.Key, k.tick) }
+
+func dropKept(tx *fsm.Tx, alias string) {
+	for _, key := range fsm.Keys(tx, kept, fsm.Prefix(alias)) {
+		tx.Delete(kept, key)
+	}
+}
+
+// KeepRow returns a hook for fsm.Module.UserRetained that sets aside the row of a table whose key is the JID.
+func KeepRow(t *fsm.Table) fsm.RenameHook {
+	return func(tx *fsm.Tx, name, alias string) error {
+		if row, ok := tx.Get(t, []byte(name)); ok {
+			Keep(tx, alias, t.Name(), name, row)
+		}
+		return nil
+	}
+}
+
+// RestoreRow is the counterpart of KeepRow. It drops the row if the account returns under another JID.
+func RestoreRow(t *fsm.Table) fsm.RenameHook {
+	return func(tx *fsm.Tx, alias, name string) error {
+		for _, k := range TakeKept(tx, alias, t.Name()) {
+			if k.Key == name {
+				tx.Put(t, []byte(name), k.Value)
+			}
+		}
+		return nil
+	}
+}
