@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"strconv"
+
 	"muster/internal/fault"
 )
 
@@ -45,12 +47,25 @@ func (w *world) delete(args []string) bool {
 	if a == nil {
 		return false
 	}
+	return w.deleteAccount(a, "user.delete", input{"user": w.jid(a)}, strconv.Itoa(len(w.versions)-1))
+}
+
+// erase deletes a user for good.
+func (w *world) erase(args []string) bool {
+	a := w.holder(args[0])
+	if a == nil || len(w.deletedWith(w.clusterOf(a), args[0])) > 0 { // a repetition would purge one of those
+		return false
+	}
+	return w.deleteAccount(a, "user.purge", input{"user": w.jid(a), "delete": true}, "")
+}
+
+func (w *world) deleteAccount(a *account, operation string, in input, lastVersion string) bool {
 	c := w.clusterOf(a)
-	w.released = append(w.released, userJID(args[0]))
-	return w.change(func() error {
-		err := w.do(c, "user.delete", input{"user": userJID(args[0])}, nil)
-		return tolerate(fault.NotFound, err)
-	}, func(f facts) { f.drop(func(key fact) bool { return key.of == a.number }) })
+	w.released = append(w.released, w.jid(a))
+	return w.change(func() error { return tolerate(fault.NotFound, w.do(c, operation, in, nil)) }, func(f facts) {
+		f.drop(func(key fact) bool { return key.of == a.number })
+		f.put(fact{kind: deletedFact, to: a.number}, lastVersion)
+	})
 }
 
 func (w *world) rename(args []string) bool {

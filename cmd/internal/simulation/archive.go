@@ -96,11 +96,7 @@ func (w *world) readArchive(report reporter, d *device, owner string, required f
 	}
 	for _, t := range w.tokens {
 		if t.accepted() && !t.archiveExpired && required(t) && !slices.Contains(found, t) {
-			check := "loss.archive"
-			if owner != "" && slices.ContainsFunc(t.from.names, func(name string) bool { return w.holder(name) != nil && w.holder(name) != t.from }) {
-				check = "loss.room-author-reused"
-			}
-			report(check, "%v does not find %v in the archive", d, t)
+			report("loss.archive", "%v does not find %v in the archive", d, t)
 		}
 	}
 	w.checkRoomArrivals(report, d.account, found)

@@ -77,7 +77,7 @@ func (g *generator) add(v verb, prefix ...string) {
 		step = append(step, g.draw(arg))
 	}
 	switch v.name {
-	case "create", "delete":
+	case "create", "delete", "erase":
 		g.taken[step[1]] = v.name == "create"
 	case "rename":
 		if g.taken[step[1]] && !g.taken[step[2]] {

@@ -51,6 +51,7 @@ const (
 	groupFact                     // of, name: a party of a wall, such as "group:g1"
 	memberFact                    // of, name: a room
 	holdFact                      // to, so that it outlasts the account
+	deletedFact                   // to: the number of the last version in which the account existed, while it can be restored
 	wallFact                      // name: the kind of its groups
 	roomFact                      // name: an ID that changes when the room is created again
 	retentionFact                 // name: a setting

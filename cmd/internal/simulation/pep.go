@@ -33,7 +33,7 @@ func (w *world) publish(args []string) bool {
 // share lets the second user publish to a new PEP node of the first, and subscribe to it while present.
 func (w *world) share(args []string) bool {
 	node, guest := w.unique("urn:example:board"), userJID(args[1])
-	if args[0] == args[1] || !w.online(args[0], "phone").setAll("",
+	if args[0] == args[1] || w.holder(args[1]) == nil || !w.online(args[0], "phone").setAll("",
 		pubsub("<create node='%s'/><configure>%s</configure>", node, pubsubForm("node_config", "access_model", "whitelist")),
 		pubsubOwner("<affiliations node='%s'><affiliation jid='%s' affiliation='publisher'/></affiliations>", node, guest)) {
 		return false

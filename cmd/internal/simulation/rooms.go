@@ -149,7 +149,21 @@ func (w *world) readable(reader *account, t *token, room string) bool {
 			return slices.ContainsFunc(aKind.values, func(kind string) bool { return f.has(fact{kind: wallFact, name: kind}) })
 		}
 		return f.walled(reader, t.from)
-	})
+	}) && !w.authorInDoubt(t)
+}
+
+// authorInDoubt reports whether a room message's JID had another holder within the clock tolerance of ethical walls (walls.md).
+func (w *world) authorInDoubt(t *token) bool {
+	const tolerance = 10*time.Second + clientTimeout
+	name := w.versions[t.first].name(t.from)
+	for i, v := range w.versions[:len(w.versions)-1] {
+		next := w.versions[i+1]
+		changed := slices.ContainsFunc(w.accounts, func(a *account) bool { return a != t.from && (v.name(a) == name) != (next.name(a) == name) })
+		if changed && next.confirmed.Sub(t.sent).Abs() < tolerance {
+			return true
+		}
+	}
+	return false
 }
 
 // checkRoomArchive checks that the members, and only they, can read a room's archive.

@@ -122,6 +122,9 @@ func init() {
 		}},
 		{"accounts", []verb{
 			{"delete", 2, 0, takes(aUser), (*world).delete},
+			{"undelete", 2, 0, takes(aFreeName), (*world).undelete},
+			{"erase", 1, 0, takes(aUser), (*world).erase},
+			{"purge", 1, 0, nil, (*world).purge},
 			{"rename", 3, 0, takes(aUser, aFreeName), (*world).rename},
 			{"enable", 2, 0, takes(aUser, yesOrNo), (*world).enable},
 			{"password", 1, 0, takes(aUser), (*world).password},
