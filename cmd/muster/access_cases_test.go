@@ -76,7 +76,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		noCarol, withCarol        = first("user.delete", ofCarol), first("user.create", newCarol)
 		freshCarol                = both(noCarol, withCarol)
 		ofDora                    = object{"user": "dora@x.test"}
-		deletedDora               = both(both(first("user.purge", object{"user": "dora@x.test", "delete": true}), first("user.create", object{"body": []object{{"jid": "dora@x.test", "password": testSecret}}})), first("user.delete", ofDora))
+		deletedDora               = both(both(both(first("user.purge", ofDora), first("user.purge", object{"user": "dora@x.test", "delete": true})), first("user.create", object{"body": []object{{"jid": "dora@x.test", "password": testSecret}}})), first("user.delete", ofDora))
 		names                     = object{"body": []object{{"jid": carol, "display_name": "Carol"}}}
 		pair                      = object{"body": []object{{"user": carol, "contact": bob}}}
 		off, on                   = object{"user": carol, "body": object{"im": false, "presence": false}}, object{"user": carol, "body": object{"im": true, "presence": true}}

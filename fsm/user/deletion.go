@@ -169,6 +169,9 @@ func (h Hooks) restore(tx *fsm.Tx, e *log.Entry) error {
 		}
 		d.Account.Generation = tx.Index()
 	}
+	if email := userOf(to, d.Account).LoginEmail(); email != "" && isLoginEmail(tx, email) {
+		d.Account.EmailOrigin = uint32(EmailUnverified)
+	}
 	tx.Delete(DeletedTable, []byte(alias))
 	tx.Delete(departed, []byte(to))
 	Hooks{}.save(tx, to, d.Account, AllRights, "")

@@ -1,6 +1,8 @@
 package user
 
 import (
+	"strings"
+
 	"muster/fsm"
 	"muster/fsm/user/userpb"
 )
@@ -21,6 +23,15 @@ func (u User) LoginEmail() string {
 		return ""
 	}
 	return u.Email
+}
+
+// isLoginEmail reports whether any account logs in with an address. It scans all users.
+func isLoginEmail(r fsm.Reader, email string) (found bool) {
+	Scan(r, "", "", func(u User) bool {
+		found = strings.EqualFold(u.LoginEmail(), email)
+		return !found
+	})
+	return found
 }
 
 func setEmailOrigin(tx *fsm.Tx, row *userpb.UserRow, origin uint32) {

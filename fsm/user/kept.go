@@ -21,7 +21,7 @@ type Kept struct {
 
 // Keep sets a value aside until the account is restored or purged. kind names the module's use.
 func Keep(tx *fsm.Tx, alias, kind, key string, value []byte) {
-	tx.Put(kept, append(fsm.Prefix(alias, kind), key...), append(binary.BigEndian.AppendUint64(nil, latestTick(tx)), value...))
+	tx.Put(kept, append(fsm.Prefix(alias, kind), key...), append(binary.BigEndian.AppendUint64(nil, Tick(tx)), value...))
 }
 
 // TakeKept removes and returns an account's values of one kind, in order of key.
@@ -36,7 +36,7 @@ func TakeKept(tx *fsm.Tx, alias, kind string) (all []Kept) {
 }
 
 // PresentJID returns the JID, alias or placeholder of the account whose JID was the key when the value was set aside.
-func (k Kept) PresentJID(r fsm.Reader) string { return follow(r, k.Key, k.tick) }
+func (k Kept) PresentJID(r fsm.Reader) string { return Follow(r, k.Key, k.tick) }
 
 func dropKept(tx *fsm.Tx, alias string) {
 	for _, key := range fsm.Keys(tx, kept, fsm.Prefix(alias)) {

@@ -76,7 +76,8 @@ func lastTenure(r fsm.Reader, name string) (last tenure) {
 	return last
 }
 
-func latestTick(r fsm.Reader) uint64 {
+// Tick returns the present place in the history of names, for Follow.
+func Tick(r fsm.Reader) uint64 {
 	if v, ok := r.Get(names, nil); ok {
 		return binary.BigEndian.Uint64(v)
 	}
@@ -88,13 +89,13 @@ func endTenure(tx *fsm.Tx, name string, row *userpb.Tenure) {
 	if tx.Version() < SinceAccountIDs {
 		return
 	}
-	tick := max(uint64(tx.Time().UnixNano()), latestTick(tx)+1)
+	tick := max(uint64(tx.Time().UnixNano()), Tick(tx)+1)
 	tx.Put(names, nil, binary.BigEndian.AppendUint64(nil, tick))
 	tx.Save(names, tenureKey(name, tick), row)
 }
 
-// follow returns the present JID or alias of the account that had a JID at a tick.
-func follow(r fsm.Reader, name string, tick uint64) string {
+// Follow returns the present JID or alias of the account that had a JID at a tick.
+func Follow(r fsm.Reader, name string, tick uint64) string {
 	for {
 		var ended tenure
 		r.Scan(names, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
@@ -112,7 +113,7 @@ func follow(r fsm.Reader, name string, tick uint64) string {
 // present JID of the latest such account, or "" if that was deleted or is hidden by a duplicate.
 func PreviousHolder(r fsm.Reader, name string) (renamedTo string, found bool) {
 	eachTenure(r, name, func(t tenure) bool {
-		now := follow(r, t.next(), t.tick)
+		now := Follow(r, t.next(), t.tick)
 		if found = now != name; found && !IsStandIn(now) {
 			renamedTo = now
 		}

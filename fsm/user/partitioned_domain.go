@@ -74,7 +74,7 @@ func BasicDomains(r fsm.Reader) (all []string) {
 // cluster. This is the case if the domain uses RoutingBasic and j is a user JID without a local account. An explicit
 // route in RemoteTable takes precedence over this default.
 func RoutedByDefault(r fsm.Reader, j jid.JID) bool {
-	return j.Local != "" && slices.Contains(BasicDomains(r), j.Domain) && !Exists(r, j.Bare().String()) && (!IsAlias(j.Local) || latestTick(r) == 0)
+	return j.Local != "" && slices.Contains(BasicDomains(r), j.Domain) && !Exists(r, j.Bare().String()) && (!IsAlias(j.Local) || Tick(r) == 0)
 }
 
 // recordArrival checks whether a new account's JID was routed to an external SIP server until now. If so, it adds the

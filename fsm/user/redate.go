@@ -24,7 +24,7 @@ func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	switch {
 	case newer != "":
 		return false, tx.CannotRedate("a user's creation is dated in the future (" + newer + ")")
-	case latestTick(tx) > uint64(limit),
+	case Tick(tx) > uint64(limit),
 		fsm.AnyRow(tx, RenameTable, func(r *userpb.Rename) bool { return r.Time > limit }),
 		fsm.AnyRow(tx, releases, func(r *userpb.Release) bool { return r.Settled > limit }),
 		slices.ContainsFunc(fsm.Keys(tx, HandoverTable, nil), handedOver):

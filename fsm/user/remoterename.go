@@ -146,7 +146,7 @@ func (h Hooks) deletePeerUser(tx *fsm.Tx, name string, d *userpb.Rename) error {
 		ended.Identity = h.Directory.Identity(tx, name)
 	}
 	if len(ended.Account) != idSize {
-		ended.Account = []byte(deriveID(name, tx.Time(), latestTick(tx)))
+		ended.Account = []byte(deriveID(name, tx.Time(), Tick(tx)))
 	} else if alias := Alias(name, ID(ended.Account)); d.Retained {
 		keepSettings(tx, name, alias)
 		if err := runRename(tx, name, alias, h.Shelve); err != nil {

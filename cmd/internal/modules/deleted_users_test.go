@@ -114,6 +114,17 @@ func TestRestoreBesideTheNextHolder(t *testing.T) {
 	}
 }
 
+func TestRestoreTakesNoLoginNameBack(t *testing.T) {
+	r, email := renameRig(t), "desk@mail.example"
+	r.Must(user.UpdateEntry(alice.String(), user.Update{Email: &email}))
+	alias := remove(r, alice)
+	r.Must(user.UpdateEntry(bob.String(), user.Update{Email: &email}))
+	undelete(r, alias, "")
+	if u, _ := user.Get(r.M, alice.String()); u.Email != email || u.LoginEmail() != "" {
+		t.Errorf("restored %+v", u)
+	}
+}
+
 func TestRenameWaitsBehindTheEviction(t *testing.T) {
 	r := renameRig(t)
 	alias := remove(r, alice)

@@ -56,6 +56,9 @@ var deletionPaths = []struct {
 		for _, name := range deletionUsers {
 			w.must(user.DeleteEntry(w.machine, at(name)))
 		}
+		if err := w.call("user.purge", map[string]any{"user": "ann", "delete": true}, nil); !fault.Is(err, fault.NotFound) {
+			w.t.Errorf("repeating user delete --purge: %v", err)
+		}
 		time.Sleep(time.Hour - time.Minute)
 		w.wantDeleted("while the users can be restored")
 		time.Sleep(3 * time.Minute)

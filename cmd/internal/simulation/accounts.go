@@ -53,7 +53,7 @@ func (w *world) delete(args []string) bool {
 // erase deletes a user for good.
 func (w *world) erase(args []string) bool {
 	a := w.holder(args[0])
-	if a == nil || len(w.deletedWith(w.clusterOf(a), args[0])) > 0 { // a repetition would purge one of those
+	if a == nil {
 		return false
 	}
 	return w.deleteAccount(a, "user.purge", input{"user": w.jid(a), "delete": true}, "")

@@ -17,7 +17,7 @@ type deletedAccount struct {
 func (w *world) deletedWith(c *cluster, name string) []deletedAccount {
 	var out struct{ Users []deletedAccount }
 	if w.do(c, "user.deleted", input{"prefix": userJID(name)}, &out) != nil {
-		return []deletedAccount{{}}
+		return nil
 	}
 	return out.Users
 }

@@ -15,6 +15,7 @@ import (
 	files "muster/feature/filetransfer/files/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
+	"muster/fsm/user"
 )
 
 // The rule of docs/adr/0018-reused-jids.md: live data never names one JID for two accounts.
@@ -51,7 +52,7 @@ func (w *world) checkRights(report reporter, c *cluster, control fsm.Reader) {
 			control.Scan(t, nil, nil, func(k, v []byte) bool {
 				w.count("rows scanned")
 				for _, match := range modelJID.FindAllSubmatch(slices.Concat(k, []byte{0}, v), -1) {
-					if name := string(match[1]); w.holder(name) == nil && !onlyAddress(control, t, k, v) {
+					if name := string(match[1]); w.holder(name) == nil && !revocable(control, name) && !onlyAddress(control, t, k, v) {
 						report("leak.row", "%s has a row of %s for the free JID %s: %q", c.name, t.Name(), userJID(name), k)
 					}
 				}
@@ -59,6 +60,11 @@ func (w *world) checkRights(report reporter, c *cluster, control fsm.Reader) {
 			})
 		}
 	}
+}
+
+// revocable reports whether a JID's rights end when it gets a new holder: those of a peer's user whom a restore has lost.
+func revocable(control fsm.Reader, name string) bool {
+	return user.FormerPeer(control, userJID(name)) != ""
 }
 
 // onlyAddress reports whether a row grants nothing: a withdrawn file, a roster item without a subscription, or an index of those.

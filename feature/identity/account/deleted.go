@@ -100,7 +100,7 @@ func (f *Feature) restore(ctx context.Context, in *Restore) (*Renamed, error) {
 // Purge is the input of user.purge.
 type Purge struct {
 	User   string `json:"user" arg:"" help:"JID of the deleted user, or the alias if several had that JID."`
-	Delete bool   `json:"delete" help:"If an account has this JID now, delete and erase that one."`
+	Delete bool   `json:"delete" help:"Delete and erase the account that has this JID now, instead of a deleted one."`
 }
 
 // Purged is the result of user.purge.
@@ -115,7 +115,10 @@ func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
 		return nil, err
 	}
 	target := name
-	if !in.Delete || !user.Exists(r.State(), name) {
+	if in.Delete && !user.Exists(r.State(), name) { // a repetition must not erase an earlier holder
+		return nil, fault.New(fault.NotFound, "user.purge", name, "no user "+name+"; muster user purge erases one that is already deleted")
+	}
+	if !in.Delete {
 		d, err := findDeleted(r.State(), "user.purge", name)
 		if err != nil {
 			return nil, err

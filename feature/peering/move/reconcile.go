@@ -20,8 +20,9 @@ import (
 	"muster/router/jobs"
 )
 
-// After a restore, a subscription can be in one cluster's roster only. Each cluster asks the other about its users'
-// subscriptions, and cancels those without a counterpart, as the answer to a probe would (RFC 6121 section 4.3.2).
+// After a restore from backup, or that of a deleted user beside a peer of release 1.6, a subscription can be in one
+// cluster's roster only. Each cluster asks the other about its users' subscriptions, and cancels those without a
+// counterpart, as the answer to a probe would (RFC 6121 section 4.3.2).
 // Rosters are comparable only while each cluster has applied all renames and deletions of the other.
 
 const (
@@ -35,14 +36,15 @@ type reconciled struct{ restore, at time.Time }
 func (f *Feature) reconcileJob() router.Job {
 	wake, done := jobs.NewSignal(), map[string]reconciled{}
 	f.mesh.OnPeer(func(peering.Peer, bool) { wake.Send() })
-	return router.Job{Name: "peer-subscriptions", Every: time.Hour, Wake: wake, Tables: []*fsm.Table{peers.PeerTable, cluster.InfoTable},
+	return router.Job{Name: "peer-subscriptions", Every: time.Hour, Wake: wake, Tables: []*fsm.Table{peers.PeerTable, cluster.InfoTable, user.DeletedTable},
 		Step: func(ctx context.Context) (_ bool, failure error) {
 			if f.indexing() {
 				err := f.propose(ctx, roster.IndexEntry())
 				return err == nil, err
 			}
+			userRestore := state.LatestUserRestore(f.r.State())
 			for _, p := range f.mesh.Peers() {
-				restore, last := f.mesh.LatestRestore(p.ID), done[p.ID]
+				restore, last := slices.MaxFunc([]time.Time{f.mesh.LatestRestore(p.ID), userRestore}, time.Time.Compare), done[p.ID]
 				if time.Since(restore) > state.Retention || !f.mesh.Reachable(p.ID) || last.restore.Equal(restore) && time.Since(last.at) < reconcileEvery {
 					continue
 				}

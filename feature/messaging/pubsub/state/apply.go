@@ -31,7 +31,7 @@ func open(tx *fsm.Tx, op, name, node string) (*shelf, error) {
 		if j, err := jid.Parse(name); err != nil || j.String() != name || !j.IsDomain() {
 			return nil, s.refuse(fault.BadRequest, "invalid service domain")
 		}
-	} else if !user.Exists(tx, name) {
+	} else if !hasNodes(tx, op, name) {
 		return nil, fault.New(fault.NotFound, op, name, "no such user")
 	}
 	if err := s.checkName("node", node); err != nil {
@@ -41,6 +41,15 @@ func open(tx *fsm.Tx, op, name, node string) (*shelf, error) {
 	table, key := s.quota()
 	fsm.Load(tx, table, key, &s.account)
 	return s, nil
+}
+
+// hasNodes reports whether a JID's PEP nodes can be changed. Those of a deleted account only lose the items of erased users.
+func hasNodes(tx *fsm.Tx, op, name string) bool {
+	if user.Exists(tx, name) {
+		return true
+	}
+	_, deleted := user.GetDeleted(tx, name)
+	return deleted && op == opWithdraw
 }
 
 // existing is open for a node that must be there.

@@ -157,7 +157,7 @@ func withdraw(tx *fsm.Tx, name string) {
 		return true
 	})
 	for _, it := range items {
-		if s, err := existing(tx, "pubsub.withdraw", it[1], it[2]); err == nil {
+		if s, err := existing(tx, opWithdraw, it[1], it[2]); err == nil {
 			if s.service {
 				s.forgetAuthor(it[3])
 			} else {
@@ -306,3 +306,5 @@ func lapse(tx *fsm.Tx, e *log.Entry) error {
 	}
 	return nil
 }
+
+const opWithdraw = "pubsub.withdraw"

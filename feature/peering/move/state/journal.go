@@ -40,6 +40,18 @@ func RenamesAfter(r fsm.Reader, peerID string, position uint64, limit, maxBytes 
 	return all
 }
 
+// LatestUserRestore returns when a deleted user was last restored, or the zero time if the journal has no such row.
+func LatestUserRestore(r fsm.Reader) (at time.Time) {
+	r.ScanBack(JournalTable, nil, nil, func(k, v []byte) bool {
+		var row movepb.Rename
+		if fsm.Decode(JournalTable, v, &row); row.To != "" && user.IsAlias(row.From) {
+			at = time.Unix(0, int64(binary.BigEndian.Uint64(k)))
+		}
+		return at.IsZero()
+	})
+	return at
+}
+
 // ReleasePosition returns the position of the latest rename or deletion of a JID if it concerns a peer, and otherwise 0.
 func ReleasePosition(r fsm.Reader, peerID, name string) uint64 {
 	return positionIn(r, releases, peerID, name)
