@@ -41,6 +41,15 @@ func setMuted(at *router.Attached, now muted) (before muted) {
 	return before
 }
 
+func addMuted(at *router.Attached, contact jid.JID) {
+	all, _ := at.Data(mutedKey{}).(muted)
+	if all == nil {
+		all = muted{}
+	}
+	all[contact] = true
+	setMuted(at, all)
+}
+
 // ApplyRules updates the actor's sessions after a change of lists, roster or walls.
 func (f *Feature) ApplyRules(c *router.Ctx) {
 	for _, at := range c.Sessions() {

@@ -143,7 +143,14 @@ func (f *Feature) userChanged(ch fsm.Change) {
 // not come to that yet, counts as gone too.
 func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 	if shown {
-		forAvailable(c, func(at *router.Attached) { showRows(c, at, f.visibleRows(subject, at.JID)) })
+		walled := c.Router().Separated(c.User(), subject)
+		forAvailable(c, func(at *router.Attached) {
+			if walled { // so that the wall's end shows it
+				addMuted(at, subject)
+			} else {
+				showRows(c, at, f.visibleRows(subject, at.JID))
+			}
+		})
 		return
 	}
 	store := c.Router().PresenceStore()
