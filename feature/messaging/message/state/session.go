@@ -173,10 +173,14 @@ func putSession(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
+	size := len(body.Presence)
+	for _, m := range body.Marks {
+		size += len(m.Key) + len(m.Value)
+	}
 	switch {
 	case body.Id == 0 || body.User == "" || body.Resource == "" || len(body.Key) == 0 || len(body.Key) > MaxSessionKey:
 		return fault.New(fault.BadRequest, "session.put", body.User, "a session needs an id, a user, a resource and a key")
-	case session(&body).Size() > MaxSessionBytes:
+	case size > MaxSessionBytes:
 		return fault.New(fault.TooLarge, "session.put", body.User, "the session's state is too large")
 	}
 	var have messagepb.Session
