@@ -111,6 +111,9 @@ func (im *Import) skip(k Kind, n int, example, reason string) {
 func (im *Import) send(ctx context.Context, stage stage, p *piece) error {
 	owners, kind, operation := im.accounts, Accounts, "user.import"
 	in := map[string]any{"user": p.owner, "password": p.password, "xml": p.xml.String()}
+	if p.asOf != "" {
+		in["as_of"] = p.asOf
+	}
 	if p.room {
 		owners, kind, operation = im.rooms, Rooms, "room.migrate"
 		in = map[string]any{"room": p.owner, "definition": p.define, "xml": p.xml.String()}

@@ -106,6 +106,7 @@ type piece struct {
 	room     bool
 	password string
 	define   string // a Room as JSON
+	asOf     string // see stream
 	xml      strings.Builder
 	in       section      // the last element's
 	counts   map[Kind]int // for the report, if the whole piece is skipped
@@ -122,12 +123,13 @@ type stream struct {
 	pieces   map[string]*piece
 	buffered int
 	last     string // owner of the latest element
+	asOf     string // the attribute of that name on the account that is being read, in Muster's exports
 }
 
 func (s *stream) piece(owner string) *piece {
 	p := s.pieces[owner]
 	if p == nil {
-		p = &piece{owner: owner, counts: map[Kind]int{}}
+		p = &piece{owner: owner, asOf: s.asOf, counts: map[Kind]int{}}
 		s.pieces[owner] = p
 	}
 	return p

@@ -130,6 +130,7 @@ func sectionOf(table map[string]section, name xml.Name) (section, bool) {
 
 func (p *pie) user(f *xmlFile, user *xml.StartElement) error {
 	owner := attr(user, "name") + "@" + p.host
+	p.out.asOf = ""
 	p.out.account(owner, attr(user, "password"))
 	add := func(in section, el *xml.StartElement) error {
 		if in.stage != p.out.stage {
@@ -147,6 +148,9 @@ func (p *pie) user(f *xmlFile, user *xml.StartElement) error {
 			return f.each(func(item *xml.StartElement) error { return add(in, item) })
 		}
 		if in, ok := sectionOf(pieElements, el.Name); ok {
+			if in == inAccount {
+				p.out.asOf = attr(el, "as-of")
+			}
 			return add(in, el)
 		}
 		if el.Name.Local != "pubsub" {

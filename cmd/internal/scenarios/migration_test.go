@@ -138,6 +138,38 @@ func TestMigrationWarnsOfAnEnabledAccount(t *testing.T) {
 	})
 }
 
+// TestImportOfAnOlderExport: one contact has been renamed since, and the JIDs of both have new holders.
+func TestImportOfAnOlderExport(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
+		for _, name := range []string{"tom", "anna", "ben"} {
+			w.addUser(name, false)
+		}
+		tom := jid.MustParse(at("tom"))
+		for _, name := range []string{"anna", "ben"} {
+			w.must(roster.ConnectEntry(tom, jid.MustParse(at(name)), false))
+			w.login(name + "/pc").send("<message type='chat' to='" + at("tom") + "'><body>from " + name + "</body></message>")
+		}
+		w.settle()
+		file := filepath.Join(t.TempDir(), "tom.xml")
+		if err := os.WriteFile(file, []byte("<server-data xmlns='urn:xmpp:pie:0'><host jid='"+domain+"'><user name='tom'>"+w.whole(at("tom"))+"</user></host></server-data>"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w.must(user.EraseEntry(at("tom")))
+		w.must(user.EraseEntry(at("anna")))
+		w.must(user.RenameEntry(at("ben"), at("benjamin")))
+		w.addUser("anna", false)
+		w.addUser("ben", false)
+		w.migrate(file, false)
+		for name, same := range map[string]bool{"anna": false, "ben": false, "benjamin": true} {
+			item, _ := roster.Own(w.machine, jid.MustParse(at(name)), tom)
+			if (item.Sub == roster.Both) != same || message.HasWith(w.messages, at("tom"), at(name)) != same {
+				t.Errorf("%s has the subscription %v, and tom has conversations with %v", name, item.Sub, message.Correspondents(w.messages, at("tom")))
+			}
+		}
+	})
+}
+
 // TestMigrationAfterAccountChanges: a repeated import follows the accounts, not their JIDs.
 func TestMigrationAfterAccountChanges(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

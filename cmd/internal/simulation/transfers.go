@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -79,6 +80,8 @@ func (w *world) exportUser(args []string) bool {
 	return true
 }
 
+var exportPosition = regexp.MustCompile(`as-of="([^"]*)"`)
+
 // importUser creates the exported account again, if it was deleted and its JID is free.
 func (w *world) importUser([]string) bool {
 	e := w.export
@@ -95,7 +98,7 @@ func (w *world) importUser([]string) bool {
 	a.origin, a.imported, w.export = e.account, e.tokens, nil
 	return w.change(func() error {
 		for i, part := range e.parts {
-			err := w.ensureUser(w.main, name, "user.import", input{"user": userJID(name), "xml": part, "recreate": true})
+			err := w.ensureUser(w.main, name, "user.import", input{"user": userJID(name), "xml": part, "recreate": true, "as_of": exportPosition.FindStringSubmatch(e.parts[0])[1]})
 			if err == errNotTried && i > 0 {
 				return fault.New(fault.Unavailable, "user.import", name, "the import was interrupted")
 			} else if err != nil {

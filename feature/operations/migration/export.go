@@ -37,7 +37,7 @@ func (f *Feature) part(ctx context.Context, u *user.User, after string, move boo
 	switch from, err := strconv.Atoi(place); {
 	case name == "":
 		if !move {
-			writeAccount(b, u)
+			writeAccount(b, u, asOf(r))
 		}
 		for _, k := range kinds {
 			if err := k.Write(r, who, b); err != nil {

@@ -89,12 +89,12 @@ func Portable(u user.User) []byte {
 	return user.Portable(moved, u.ID())
 }
 
-func writeAccount(b *stanza.Builder, u *user.User) {
+func writeAccount(b *stanza.Builder, u *user.User, asOf string) {
 	var attrs []string
 	for _, f := range accountFields(u) {
 		attrs = append(attrs, f.name, f.value)
 	}
-	b.Leaf("account", migrate.NSAccount, attrs...)
+	b.Leaf("account", migrate.NSAccount, append(attrs, "as-of", asOf)...)
 	for _, c := range accountCredentials(u) {
 		if v, encode := c.verifier, base64.StdEncoding.EncodeToString; !v.IsZero() {
 			b.Open("scram-credentials", nsScram, "mechanism", c.mechanism).TextElement("iter-count", "", strconv.Itoa(v.Iterations))

@@ -32,7 +32,7 @@ func TestPortable(t *testing.T) {
 func TestExportKeepsLDAPEntryAndEmailOrigin(t *testing.T) {
 	u := user.User{Email: "mo@example.org", EmailOrigin: user.EmailUnverified, Directory: user.Directory{ID: "4711", Status: user.DirectoryMissing}}
 	b := stanza.NewBuilder("").Open("user", userdata.NS)
-	writeAccount(b, &u)
+	writeAccount(b, &u, "")
 	el, err := stanza.ParseElement(b.Bytes())
 	if err != nil {
 		t.Fatal(err)

@@ -132,6 +132,7 @@ type Piece struct {
 	Password string `json:"password" secret:"" help:"Password, if the account has to be created."`
 	XML      string `json:"xml" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
 	Recreate bool   `json:"recreate" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`
+	AsOf     string `json:"as_of" help:"The as-of attribute of the exported <account> element, by which contacts are followed through later renames and deletions."`
 }
 
 // Taken says what became of a piece.
@@ -158,6 +159,7 @@ func (f *Feature) take(ctx context.Context, in *Piece, dryRun bool) (*Taken, err
 	if err := im.account(ctx, in); err != nil {
 		return nil, err
 	}
+	im.followAccounts(in.AsOf)
 	im.collect()
 	return im.write(ctx)
 }
