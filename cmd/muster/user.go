@@ -99,7 +99,7 @@ func (c *userCreateCmd) Run(a *app) error {
 // awaitUser waits until a new account with a reused JID can log in.
 func (a *app) awaitUser(jid string) error {
 	const poll, report = time.Second, 10
-	fmt.Fprintln(a.errs, "Waiting until the messages of the JID's previous holder are moved. This continues if you interrupt the command.")
+	fmt.Fprintln(a.errs, "Waiting until the messages of the JID's previous holder are moved (job message-retention). This continues if you interrupt the command.")
 	for polls := 1; ; polls++ {
 		var u adminapi.User
 		if err := a.node.Call(a.ctx, http.MethodGet, "/users/"+url.PathEscape(jid), nil, &u); err != nil {
@@ -110,7 +110,7 @@ func (a *app) awaitUser(jid string) error {
 			return nil
 		}
 		if polls%report == 0 {
-			fmt.Fprintf(a.errs, "still waiting after %v; muster job list shows failures of message-retention\n", time.Duration(polls)*poll)
+			fmt.Fprintf(a.errs, "still waiting after %v\n", time.Duration(polls)*poll)
 		}
 		if err := pause.For(a.ctx, poll); err != nil {
 			return err

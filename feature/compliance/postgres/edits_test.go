@@ -9,9 +9,10 @@ import (
 	"testing"
 
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/message/state/messagepb"
 	"muster/feature/messaging/revision"
 	"muster/fsm"
-	"muster/fsm/user"
+	"muster/log"
 )
 
 func testRenameTags(t *testing.T, r *rig) {
@@ -36,8 +37,7 @@ func testRenameTags(t *testing.T, r *rig) {
 		then()
 	}
 	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1))
-	tagging := message.Tagging{Tag: "next", Domains: []string{"example.com"}}
-	r.apply(tagging.RenameEntry(user.Rename{From: carol, To: bob, Time: r.now}, carol))
+	r.apply(log.New(log.MessageRename, &messagepb.Rename{From: carol, To: bob, Owner: carol, Time: r.now.UnixNano(), Tag: "next", TagDomains: []string{"example.com"}})) // as release 1.6 writes it
 
 	for _, export := range []func(){r.drain, r.moveAll} {
 		export()

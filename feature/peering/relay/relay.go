@@ -16,7 +16,6 @@ import (
 	"muster/feature/federation/remote"
 	"muster/feature/peering"
 	"muster/feature/peering/state"
-	peers "muster/feature/peering/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/router"
@@ -204,7 +203,7 @@ func (f *Feature) send(p *stanza.Packet, id router.Transfer, done func(error)) {
 
 // sendForDeleted sends a deleted user's queued message under the JID by which the peer still knows that account.
 func (f *Feature) sendForDeleted(peer peering.Peer, p *stanza.Packet, id router.Transfer, done func(error)) {
-	known := peers.StillKnownAs(f.r.State(), peer.ID, id.DeletedSender)
+	known := state.StillKnownAs(f.r.State(), peer.ID, id.DeletedSender)
 	if known == "" {
 		done(fault.New(fault.NotFound, "relay.send", p.To.Domain, "the peer cluster "+peer.Name+" does not know the deleted sender "+id.DeletedSender))
 		return
