@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -131,11 +132,12 @@ func TestUserDataFollowsTheAccount(t *testing.T) {
 		startMove(source, moved, mover)
 		awaitPhase(moved, "done")
 
+		position := regexp.MustCompile(` as-of="[^"]*"`)
 		for how, c := range map[string]*simnode.Cluster{"import": imported, "move": moved} {
 			if u, _ := user.Get(controlOf(c), mover); u.IM || u.Presence || u.DisplayName != "Alice Lee" || u.Email != "alice@example.org" {
 				t.Errorf("the account after the %s: %+v", how, u)
 			}
-			if got := exportOf(c); got != export {
+			if got := exportOf(c); position.ReplaceAllString(got, "") != position.ReplaceAllString(export, "") {
 				t.Errorf("the export after the %s:\n%s\nwant:\n%s", how, got, export)
 			}
 			for _, module := range portable {

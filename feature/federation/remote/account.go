@@ -38,9 +38,10 @@ func (at arrival) outdated(r fsm.Reader) bool {
 	return at.id.Checked != 0 && at.id.Checked < r.Index() && user.ReleasedAfter(r, at.id.Checked, at.p.From.Bare().String(), at.p.To.Bare().String())
 }
 
-// grantsRights reports whether a stanza starts a subscription, which would be the JID's present holder's.
-func grantsRights(p *stanza.Packet) bool {
-	return p.Kind == stanza.KindPresence && (p.Type == stanza.TypeSubscribe || p.Type == stanza.TypeSubscribed)
+// endsWithSender reports whether a queued stanza is dropped once its sender has left the JID. A new subscription would be
+// the present holder's. A peer cluster ends the old ones itself, and would wait for that before it takes the stanza.
+func (f *Feature) endsWithSender(p *stanza.Packet) bool {
+	return p.Kind == stanza.KindPresence && (p.Type == stanza.TypeSubscribe || p.Type == stanza.TypeSubscribed || f.r.IsPeer(p.To))
 }
 
 // transmitQueued is transmit for a queued stanza. It fails for an earlier holder's, including a deleted duplicate's offline message.
