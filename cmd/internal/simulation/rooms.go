@@ -110,14 +110,7 @@ func (w *world) checkOccupants(report reporter, room string, online []*device) {
 	for _, d := range inside {
 		nicknames[d.nickname()] = true
 	}
-	var list struct {
-		Occupants []struct {
-			Nickname string
-			Away     bool
-		}
-	}
-	_ = w.do(w.main, "room.occupants", input{"room": room + roomDomain}, &list) // the room may not exist
-	for _, o := range list.Occupants {
+	for _, o := range w.occupantsOf(room) {
 		if o.Away { // rooms.md: a failed node's clients stay while they can resume
 			nicknames[o.Nickname] = true
 		} else if !nicknames[o.Nickname] {
@@ -178,7 +171,7 @@ func (w *world) checkRoomArchive(report reporter, d *device, room string) {
 		}
 		return
 	}
-	if slices.ContainsFunc(w.devices, func(other *device) bool { return other.in(room) && f.walled(d.account, other.account) }) {
+	if slices.ContainsFunc(w.devices, func(other *device) bool { return other.in(room) && f.walled(d.account, other.account) }) || w.walledByAway(d.account, room) {
 		return // only those who may join can read the archive (rooms.md)
 	}
 	for _, t := range w.readArchive(report, d, room+roomDomain, func(t *token) bool { return w.readable(d.account, t, room) }) {
@@ -186,4 +179,24 @@ func (w *world) checkRoomArchive(report reporter, d *device, room string) {
 			report("wall.history", "%v finds %v in the archive of %s", d, t, room)
 		}
 	}
+}
+
+// listedOccupant is a line of room.occupants.
+type listedOccupant struct {
+	Nickname string
+	Away     bool
+}
+
+func (w *world) occupantsOf(room string) []listedOccupant {
+	var list struct{ Occupants []listedOccupant }
+	_ = w.do(w.main, "room.occupants", input{"room": room + roomDomain}, &list) // the room may not exist
+	return list.Occupants
+}
+
+// walledByAway reports whether an ethical wall separates an account from an occupant whose node has failed, and who can still resume.
+func (w *world) walledByAway(a *account, room string) bool {
+	walled := filter(w.devices, func(d *device) bool { return w.facts().walled(a, d.account) })
+	return len(walled) > 0 && slices.ContainsFunc(w.occupantsOf(room), func(o listedOccupant) bool {
+		return o.Away && slices.ContainsFunc(walled, func(d *device) bool { return d.nickname() == o.Nickname })
+	})
 }
