@@ -69,6 +69,9 @@ func revocable(control fsm.Reader, name string) bool {
 
 // onlyAddress reports whether a row grants nothing: a withdrawn file, a roster item without a subscription, or an index of those.
 func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
+	if t.Name() == "roster.shelved" {
+		t = roster.Rosters // it has the same rows
+	}
 	if _, _, item, ok := roster.DecodeChange(fsm.Change{Table: t, Key: key, After: value}); ok {
 		return item.Sub == roster.None && !item.Approved
 	}
@@ -76,7 +79,7 @@ func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 		file, _ := files.Get(control, string(key))
 		return file.Orphan
 	}
-	return slices.Contains([]string{"roster.mentions", "roster.holders", "roster.rosters"}, t.Name())
+	return slices.Contains([]string{"roster.mentions", "roster.holders", "roster.rosters", "roster.shelved-contacts"}, t.Name())
 }
 
 // checkMessageJIDs checks that a chat message names a JID's present holder only if that account sent it or was its recipient.

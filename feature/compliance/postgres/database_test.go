@@ -319,9 +319,10 @@ func testRejectedText(t *testing.T, r *rig) {
 
 func (r *rig) rename(from, to string) {
 	r.change(user.RenameEntry(from, to))
-	pending, _ := user.PendingRename(r.control, from)
-	r.apply(message.RenameEntry(pending, from))
-	r.change(user.RenamedEntry(pending))
+	for pending := user.PendingRenames(r.control); len(pending) > 0; pending = user.PendingRenames(r.control) { // an eviction may come first
+		r.apply(message.RenameEntry(pending[0], pending[0].From))
+		r.change(user.RenamedEntry(pending[0]))
+	}
 }
 
 func testEdits(t *testing.T, r *rig) {
