@@ -73,12 +73,15 @@ func (f *Feature) ApplyRules(c *router.Ctx) {
 }
 
 func (f *Feature) mute(c *router.Ctx, at *router.Attached, contact jid.JID) {
-	if c.Router().IsRemote(contact) { // its resources are not tracked, and a bare JID stands for all of them
-		c.Deliver(at, unavailable(contact, c.User()))
-		return
+	r := c.Router()
+	if !r.IsRemote(contact) {
+		for _, row := range r.PresenceStore().Heads(contact) {
+			hide(c, at, contact, row.Resource)
+		}
 	}
-	for _, row := range c.Router().PresenceStore().Heads(contact) {
-		hide(c, at, contact, row.Resource)
+	// A bare JID stands for the resources without a row: a remote contact's, and those that await resumption after a restart.
+	if r.IsRemote(contact) || r.Separated(c.User(), contact) {
+		c.Deliver(at, unavailable(contact, c.User()))
 	}
 }
 
