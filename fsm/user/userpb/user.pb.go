@@ -762,10 +762,10 @@ func (x *Revoke) GetLater() *UserRow {
 // Tenure is a row of user.names.
 type Tenure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	RenamedTo     string                 `protobuf:"bytes,1,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // empty: the account was deleted
-	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                      // ID of the deleted account
+	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                      // ID of the deleted account
 	Vacant        bool                   `protobuf:"varint,3,opt,name=vacant,proto3" json:"vacant,omitempty"`                       // stored messages still name the deleted account by this JID
 	Identity      uint64                 `protobuf:"varint,4,opt,name=identity,proto3" json:"identity,omitempty"`                   // by which a peer cluster listed the deleted account
+	RenamedTo     string                 `protobuf:"bytes,5,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // empty: the account was deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,13 +800,6 @@ func (*Tenure) Descriptor() ([]byte, []int) {
 	return file_fsm_user_userpb_user_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *Tenure) GetRenamedTo() string {
-	if x != nil {
-		return x.RenamedTo
-	}
-	return ""
-}
-
 func (x *Tenure) GetAccount() []byte {
 	if x != nil {
 		return x.Account
@@ -826,6 +819,13 @@ func (x *Tenure) GetIdentity() uint64 {
 		return x.Identity
 	}
 	return 0
+}
+
+func (x *Tenure) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
+	}
+	return ""
 }
 
 type RotateSIP struct {
@@ -1516,13 +1516,13 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\femail_origin\x18\x17 \x01(\rR\vemailOrigin\"L\n" +
 	"\x06Revoke\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
-	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"u\n" +
-	"\x06Tenure\x12\x1d\n" +
-	"\n" +
-	"renamed_to\x18\x01 \x01(\tR\trenamedTo\x12\x18\n" +
-	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x16\n" +
+	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"{\n" +
+	"\x06Tenure\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x16\n" +
 	"\x06vacant\x18\x03 \x01(\bR\x06vacant\x12\x1a\n" +
-	"\bidentity\x18\x04 \x01(\x04R\bidentity\"\x1f\n" +
+	"\bidentity\x18\x04 \x01(\x04R\bidentity\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\x05 \x01(\tR\trenamedToJ\x04\b\x02\x10\x03\"\x1f\n" +
 	"\tRotateSIP\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\tDirectory\x12\x16\n" +
