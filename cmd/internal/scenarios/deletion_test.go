@@ -183,6 +183,17 @@ func TestEveryDeletionSparesProtectedData(t *testing.T) {
 	deletiontest.RequireRows(t, deletiontest.Nodes, rows)
 }
 
+// TestHoldCoversDeletedUsersFiles: the files of a user who can be restored belong to an alias that the hold does not list.
+func TestHoldCoversDeletedUsersFiles(t *testing.T) {
+	withDeletionWorld(t, fileSetup{age: time.Hour}, func(w *deletionWorld) {
+		w.must(config.SetEntry("account.deleted_retention", "720h", 0))
+		w.must(user.DeleteEntry(w.machine, at("hal")))
+		w.must(config.SetEntry("files.expiry", "1h", 0))
+		time.Sleep(testGrace + 5*time.Minute)
+		w.wantDeleted("after the expiry", plainFile)
+	})
+}
+
 // TestAttachmentsEndWithTheirRecords: the files of a deleted user go when their records expire or their hold is released.
 func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {

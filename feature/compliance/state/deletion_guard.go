@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/log"
 )
 
@@ -138,8 +139,9 @@ func (g *Guard) Suspended(kind Kind, why Cause) Reason {
 	return Deletable
 }
 
+// holds reports whether a party is under a hold. A deleted user's files belong to their alias, which a hold need not list.
 func (g *Guard) holds(parties []string) bool {
-	return slices.ContainsFunc(parties, func(j string) bool { return g.held()[j] })
+	return slices.ContainsFunc(parties, func(j string) bool { return g.held()[j] || g.held()[user.OriginalJID(j)] })
 }
 
 func (g *Guard) expired(it Item) bool {

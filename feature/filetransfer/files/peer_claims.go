@@ -8,6 +8,7 @@ import (
 
 	compliance "muster/feature/compliance/state"
 	"muster/feature/filetransfer/files/state"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/storage/fileid"
@@ -27,6 +28,11 @@ const (
 type claimedFile struct {
 	ID    string `json:"id"`
 	Owner string `json:"owner,omitempty"`
+}
+
+// claimed names a deleted owner by their JID, because the peer does not know the alias.
+func claimed(f state.File) claimedFile {
+	return claimedFile{fileid.Public(f.ID), user.OriginalJID(f.Owner)}
 }
 
 // claimsAnswer has the public IDs of the files that a cluster requires.
@@ -70,7 +76,7 @@ func (c *claims) ask(ctx context.Context, files ...state.File) []compliance.Item
 	for some := range slices.Chunk(open, maxClaims) {
 		var asked []claimedFile
 		for _, i := range some {
-			asked = append(asked, claimedFile{fileid.Public(files[i].ID), files[i].Owner})
+			asked = append(asked, claimed(files[i]))
 		}
 		c.silent = c.silent || !c.call(ctx, asked)
 		for j, i := range some {
@@ -109,7 +115,7 @@ func (f *Feature) refuseRemoval(ctx context.Context, peerID string) error {
 	guard, name := f.deletionGuard(), f.mesh.PeerName(peerID)
 	state.Each(f.r.State(), "", func(file state.File) bool {
 		if file.Orphan && guard.Keeps(itemOf(file), compliance.Removal) == compliance.Deletable {
-			withdrawn = append(withdrawn, claimedFile{fileid.Public(file.ID), file.Owner})
+			withdrawn = append(withdrawn, claimed(file))
 		}
 		return true
 	})

@@ -284,7 +284,8 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	}
 	held := compliance.Held(tx)
 	for _, id := range body.Ids {
-		if f, _ := Get(tx, id); !held[f.Owner] {
+		f, _ := Get(tx, id)
+		if heldAlias := user.IsReserved(tx, f.Owner) && held[user.OriginalJID(f.Owner)]; !held[f.Owner] && !heldAlias {
 			drop(tx, id)
 		}
 	}
