@@ -107,6 +107,9 @@ func setAside(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(aside, 0o700); err != nil {
 		return err
 	}
+	if names, err = fs.List(dir); err != nil { // writing the marker consumes the temporary file of an interrupted attempt
+		return err
+	}
 	for _, name := range names {
 		if name == resyncFile || name == resyncBegunFile {
 			continue
