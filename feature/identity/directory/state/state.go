@@ -231,27 +231,23 @@ func forget(tx *fsm.Tx, name string) error {
 	return nil
 }
 
-const keptGroups = "groups" // ID → the group's name if the deletion removed its last member
+const keptGroups = "groups" // ID → name
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	for _, g := range Of(tx, jid.MustParse(name)) {
-		var emptied []byte
-		if len(g.Members) == 1 {
-			emptied = []byte(g.Name)
-		}
-		user.Keep(tx, alias, keptGroups, g.ID, emptied)
+		user.Keep(tx, alias, keptGroups, g.ID, []byte(g.Name))
 	}
 	return nil
 }
 
-// restoreUser may exceed MaxMembers, because a group can be the side of an ethical wall.
+// restoreUser may exceed MaxMembers, and recreates a group that has lost its last member, because a group can be the
+// side of an ethical wall.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
 	for _, k := range user.TakeKept(tx, alias, keptGroups) {
 		g, _ := Get(tx, k.Key)
-		if next := (Group{ID: k.Key, Name: cmp.Or(g.Name, string(k.Value)), Members: append(slices.Clone(g.Members), name)}); next.Name != "" {
-			slices.Sort(next.Members)
-			replace(tx, &g, &next)
-		}
+		next := Group{ID: k.Key, Name: cmp.Or(g.Name, string(k.Value)), Members: append(slices.Clone(g.Members), name)}
+		slices.Sort(next.Members)
+		replace(tx, &g, &next)
 	}
 	return nil
 }
