@@ -74,12 +74,5 @@ func restoreItem(tx *fsm.Tx, owner jid.JID, i Item, formerContact, formerOwner s
 		return nil
 	}
 	i.Request = user.RenameInStanza(user.RenameInStanza(i.Request, formerContact, i.Contact.String()), formerOwner, owner.String())
-	old, exists := Own(tx, owner, i.Contact)
-	if exists && !old.Hidden {
-		i.Name, i.Groups, i.Hidden = old.Name, old.Groups, false
-	}
-	i.Revision = old.Revision
-	b := openBook(tx, owner)
-	b.renaming = true
-	return b.put(old, i)
+	return putBack(tx, owner, i)
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/jid"
 )
 
 // While a local account has the JID of a peer cluster's user, the subscriptions with the peer's user are shelved.
@@ -36,18 +37,23 @@ func unshelveContact(tx *fsm.Tx, placeholder, name string) error {
 			putShelved(tx, holder, name, row)
 			continue
 		}
-		b, item := openBook(tx, mustParse(holder)), decodeItem(mustParse(name), row)
-		b.renaming = true
-		old, exists := Own(tx, b.user, item.Contact)
-		if exists && !old.Hidden {
-			item.Name, item.Groups, item.Hidden = old.Name, old.Groups, false
-		}
-		item.Revision = old.Revision
-		if err := b.put(old, item); err != nil {
+		if err := putBack(tx, mustParse(holder), decodeItem(mustParse(name), row)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// putBack writes an item that was set aside. If the owner has added the contact again, that item's name and groups stay.
+func putBack(tx *fsm.Tx, owner jid.JID, item Item) error {
+	b := openBook(tx, owner)
+	b.renaming = true
+	old, exists := Own(tx, owner, item.Contact)
+	if exists && !old.Hidden {
+		item.Name, item.Groups, item.Hidden = old.Name, old.Groups, false
+	}
+	item.Revision = old.Revision
+	return b.put(old, item)
 }
 
 // moveShelved gives a local user's shelved items to the user's new JID, or deletes them if that is "".
