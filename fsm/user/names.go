@@ -70,7 +70,7 @@ func eachTenure(r fsm.Reader, name string, fn func(tenure) bool) {
 	r.ScanBack(names, ReleaseKey(name), nil, func(k, v []byte) bool { return fn(decodeTenure(name, k, v)) })
 }
 
-// lastTenure returns the JID's latest ended tenure, whose row is nil if there is none.
+// lastTenure returns the JID's latest row in names. Its Tenure is nil if there is none.
 func lastTenure(r fsm.Reader, name string) (last tenure) {
 	eachTenure(r, name, func(t tenure) bool { last = t; return false })
 	return last

@@ -110,7 +110,7 @@ func (h Hooks) remoteRename(tx *fsm.Tx, r *userpb.Rename) (postponed bool, err e
 	return false, nil
 }
 
-// unlist takes a renamed or deleted user's JID out of the peer's directory, so that its next holder is listed anew.
+// unlist removes a renamed or deleted user's JID from the peer's directory, so that its next holder gets a new entry.
 func (h Hooks) unlist(tx *fsm.Tx, peer string, r *userpb.Rename) error {
 	if tx.Version() < SinceAccountIDs || h.Directory == nil || r.From == "" {
 		return nil
