@@ -29,6 +29,7 @@ func (s fakeRecorder) Lookup(uint64) (Recorded, bool) { return Recorded{}, false
 
 func (s fakeRecorder) Confirm(_ Progress, done func()) { go done() }
 
+func (s fakeRecorder) Forget(_, _ uint64)   {}
 func (s fakeRecorder) Has(uint64) bool      { return true }
 func (s fakeRecorder) Claims(uint64) uint64 { return 0 }
 

@@ -116,6 +116,9 @@ func (s *Session) Discard(cond stanza.StreamCondition, text string) {
 		ending = nil
 	}
 	s.state = finished // makes a later call to End reroute undelivered stanzas itself, without waiting for a home node
+	if _, _, exists := s.t.node.Locate(s.user); !exists && s.record != nil && s.t.Recorder != nil {
+		s.t.Recorder.Forget(s.id, s.claims) // otherwise the home node's job
+	}
 	s.mu.Unlock()
 	s.finish()
 	if ending != nil && !s.Moved() {

@@ -21,6 +21,8 @@ type Recorder interface {
 	Flush(ctx context.Context) error
 	// Lookup returns a session's record from this node's replica of the state.
 	Lookup(session uint64) (Recorded, bool)
+	// Forget deletes a session's record, unless the session has a later claim number. It never blocks.
+	Forget(session, claims uint64)
 	// Has reports whether that replica has a session's record.
 	Has(session uint64) bool
 	// Claims returns a session's claim number from that replica, also for a while after the session has ended.

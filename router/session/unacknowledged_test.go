@@ -74,6 +74,7 @@ type records struct {
 }
 
 func (*records) Confirm(Progress, func()) {}
+func (*records) Forget(_, _ uint64)       {}
 func (*records) Has(uint64) bool          { return true }
 func (*records) Claims(uint64) uint64     { return 0 }
 

@@ -235,6 +235,7 @@ func TestLegacyHome(t *testing.T) {
 // progress is a Recorder that stores the last confirmed handled count.
 type progress struct{ handled uint64 }
 
+func (*progress) Forget(_, _ uint64)             {}
 func (*progress) Has(uint64) bool                { return true }
 func (*progress) Claims(uint64) uint64           { return 0 }
 func (*progress) Record(Recorded)                {}

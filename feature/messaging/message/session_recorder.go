@@ -63,6 +63,9 @@ func (r recorder) Lookup(session uint64) (router.Recorded, bool) {
 // Claims implements router.Recorder.
 func (r recorder) Claims(session uint64) uint64 { return state.Claims(r.messages, session) }
 
+// Forget implements router.Recorder.
+func (r recorder) Forget(session, claims uint64) { r.c.forget(session, claims) }
+
 // Has implements router.Recorder.
 func (r recorder) Has(session uint64) bool { return state.Recorded(r.messages, session) }
 
