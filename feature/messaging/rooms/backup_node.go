@@ -24,6 +24,7 @@ type copied struct {
 	Heard uint64 `json:"heard,omitempty"` // number of the last message that the client has confirmed
 
 	Changed time.Time `json:"changed,omitzero"` // when the occupant's presence was last broadcast
+	Unsure  bool      `json:"unsure,omitempty"` // that was shortly before the room's node was partitioned
 
 	// Of somebody at another server there is no session that has it.
 	Mark       string `json:"mark,omitempty"`
@@ -160,9 +161,10 @@ func (f *Feature) copiesOf(room jid.JID) ([]copied, departures) {
 // handOver keeps for a while what clients have heard of a room that has its home elsewhere now.
 func (f *Feature) handOver(r *room) {
 	name, all := r.jid.String(), map[string]copied{}
+	partitioned, _ := f.r.Isolated()
 	for who, s := range r.seats {
 		had := copyOf(s) // no session has a remote occupant's seat, and there may be no backup
-		had.Nick = ""
+		had.Nick, had.Unsure = "", partitioned && time.Since(had.Changed) < flightWindow
 		all[who.String()] = had
 	}
 	f.mu.Lock()

@@ -76,7 +76,7 @@ func (f *Feature) begin(c *router.Ctx) {
 	r.held++
 	var found []guest
 	var departed departures
-	heard, listed := map[string]uint64{}, map[string]bool{}
+	heard, listed, unsure := map[string]uint64{}, map[string]bool{}, map[string]bool{}
 	changed := map[string]time.Time{} // by full JID, from the backup
 	nicks := map[string]string{}      // by full JID, from the backup
 	handedOver := false
@@ -93,6 +93,7 @@ func (f *Feature) begin(c *router.Ctx) {
 			for _, had := range part.Copies {
 				heard[had.JID] = max(heard[had.JID], had.Heard)
 				listed[had.JID] = listed[had.JID] || had.Nick != ""
+				unsure[had.JID] = unsure[had.JID] || had.Unsure
 				nicks[had.JID] = cmp.Or(had.Nick, nicks[had.JID])
 				if handedOver = handedOver || had.Nick == ""; !had.Changed.Before(changed[had.JID]) {
 					changed[had.JID] = had.Changed
@@ -106,10 +107,8 @@ func (f *Feature) begin(c *router.Ctx) {
 		return nil
 	}, func(c *router.Ctx, _ error) {
 		r.departed = departed
-		r.seat(c, found, heard)
-		if !handedOver {
-			r.repeatPresence(c, changed)
-		}
+		r.seat(c, found, heard, changed)
+		r.repeatPresence(c, changed, unsure, handedOver)
 		r.missing(c, nicks)
 		r.release(c)
 		r.emptied(c)
@@ -128,13 +127,16 @@ func (f *Feature) left(c *router.Ctx) {
 }
 
 // seat puts those into the room who were in it at its last home, and gives them what they missed.
-func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
+func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64, changed map[string]time.Time) {
 	slices.SortFunc(found, func(a, b guest) int { return cmp.Or(cmp.Compare(a.Mark, b.Mark), cmp.Compare(a.Session, b.Session)) })
 	stored, _ := state.Get(c.State(), r.jid)
 	for _, g := range found {
 		who, err := jid.Parse(g.JID)
 		m, ok := parseSessionAttr(g.Mark)
 		if err != nil || !ok || r.seats[who] != nil {
+			continue
+		}
+		if g.Away && !c.Router().IsUser(who.Bare()) {
 			continue
 		}
 		v := later(m.version, version{claims: g.Claims})
@@ -160,6 +162,9 @@ func (r *room) seat(c *router.Ctx, found []guest, heard map[string]uint64) {
 		}
 		o := r.add(c, s, m.nick, is, m.role)
 		o.id = cmp.Or(g.occupantID, o.id)
+		if at := changed[g.JID]; at.After(o.changed.Time) { // for clients that were away then
+			o.changed.Time = at
+		}
 		if len(g.Presence) > 0 {
 			o.inner = r.sanitize(stanza.WithInner(stanza.KindPresence, "", "", who, r.jid, g.Presence)).Inner
 		}
@@ -368,11 +373,16 @@ func (r *room) expect(c *router.Ctx, s *seat) {
 		if !s.away || r.seats[s.jid] != s {
 			return
 		}
-		if rec, _, ok := message.SessionByID(c.Messages(), s.session); ok && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
+		rec, _, recorded := message.SessionByID(c.Messages(), s.session)
+		if recorded && (rec.Claims <= s.version.claims || rec.Marks[attrKey(r.jid)] != "") {
 			r.expect(c, s)
 			return
 		}
+		occupant := r.jid.WithResource(s.who.nick)
 		r.drop(c, s)
+		if recorded { // it was resumed from a record that predates its join
+			r.notifyRemoved(c, membership(router.Member{Session: rec.ID, Claims: rec.Claims, JID: s.jid}, rec.Node, occupant, "", nil))
+		}
 	})
 }
 

@@ -147,19 +147,19 @@ const flightWindow = 8 * time.Second
 
 // repeatPresence broadcasts the changes again that may have been lost with the room's previous node. Sessions that keep
 // their home do not resynchronize. changed has the backup's dates; a seat that it lacks is newer than the copy.
-func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time) {
-	if len(changed) == 0 {
-		return
-	}
+// After an orderly handover nothing was lost, but a lost session's record may have been committed after its removal.
+func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, unsure map[string]bool, handedOver bool) {
+	failed := !handedOver && len(changed) > 0
 	for _, nick := range slices.Sorted(maps.Keys(r.departed)) {
 		left := r.departed[nick]
-		if who, err := jid.Parse(left.User); err == nil && time.Since(left.Time) < flightWindow && r.nicks[nick] == nil {
+		if who, err := jid.Parse(left.User); failed && err == nil && time.Since(left.Time) < flightWindow && r.nicks[nick] == nil {
 			r.spread(c, slices.DeleteFunc(r.everybody(), func(s *seat) bool { return r.f.r.Separated(who, s.who.user) }), r.departedView(c, nick, who))
 		}
 	}
 	recent := func(s *seat) bool {
 		at, copied := changed[s.jid.String()]
-		return !copied || time.Since(at) < flightWindow
+		return unsure[s.jid.String()] || failed && (!copied || time.Since(at) < flightWindow) ||
+			s.away && (!copied || r.departed[s.who.nick].Time.After(at))
 	}
 	for _, o := range r.occupants {
 		if !r.told(o) || !slices.ContainsFunc(o.seats, recent) {
