@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // arrivals is what a session remembers of the sequence in which it received stanzas.
@@ -47,6 +48,8 @@ func (d *device) checkUnavailable(from, kind string) {
 		s.gone = filter(s.gone, func(jid string) bool { return jid != from })
 	case kind != "unavailable":
 	case d.w.peer != nil && slices.Contains(d.w.released, bare(from)): // peering.md: both clusters may withdraw it
+	case slices.Contains(s.gone, from) && d.w.peer != nil && slices.Contains(d.w.peer.machines, s.nodes[0]) && !d.w.calmFor(time.Minute):
+		// The peer gave up on the main cluster, which withdraws the presence again when it returns.
 	case slices.Contains(s.gone, from):
 		d.w.violate("cache.unavailable", "%v received unavailable presence from %s twice in a row", d, from)
 	default:

@@ -71,6 +71,7 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			}
 		case seen && w.facts().walled(d.account, other.account):
 			report("wall.presence", "%v sees %v as %q", d, other, status)
+		case seen && w.importedApproval(other, d):
 		case seen && !slices.Contains(d.account.blocked, other.account): // XEP-0191 leaves the blocking user's view to the client
 			check := "leak.presence"
 			if w.tradedName(d.account) || w.tradedName(other.account) {
@@ -84,6 +85,14 @@ func (w *world) checkPresence(report reporter, d *device, online []*device) {
 			report("cache.presence", "%v sees %s as %q, which is offline", d, jid, status)
 		}
 	}
+}
+
+// importedApproval reports whether an imported roster grants presence to a user of the other cluster, whose own item
+// was removed when the exported account was erased.
+func (w *world) importedApproval(contact, watcher *device) bool {
+	subscription := contact.roster.items[userJID(watcher.name)].subscription
+	return contact.account.origin != nil && w.clusterOf(contact.account) != w.clusterOf(watcher.account) &&
+		(subscription == "from" || subscription == "both")
 }
 
 // tradedName reports whether an account and another one were both renamed, have held the same JID, and one of them has moved.
