@@ -43,7 +43,7 @@ var nested = []log.Kind{log.SecretPut, log.ChangeIf, log.UserAdmit, log.UserDepa
 const ConfigurationSince = 6
 
 // configuration lists the further entry types that muster config apply commits together.
-var configuration = []log.Kind{log.DomainAdd, log.DomainRemove, log.RoleSet, log.WallPut, log.WallGroup, log.DirectoryGroup}
+var configuration = []log.Kind{log.DomainAdd, log.DomainRemove, log.RoleSet, log.WallPut, log.WallGroup, log.DirectoryGroup, log.UserGroupUpdate}
 
 // CanWrap reports whether If may wrap an entry type at a cluster version.
 func CanWrap(kind log.Kind, version log.ClusterVersion) bool {

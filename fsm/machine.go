@@ -73,6 +73,9 @@ type Module struct {
 	// PeerDirectory is set by the module that stores the peer clusters' users.
 	PeerDirectory PeerDirectory
 
+	// Upgraded migrates the module's rows in the entry that raises the control log's version from an earlier one. It may be nil.
+	Upgraded func(tx *Tx, from log.ClusterVersion)
+
 	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module
 	// that stores credentials or roles sets it, so that a restore does not revive them.
 	Revoked func(h History, c Change) Revocation

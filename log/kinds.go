@@ -90,6 +90,7 @@ func Changes() []Change {
 		{7, "An email address that help desk sets, or that LDAP withdraws, is not a login name. The next LDAP synchronization updates each user with an address once."},
 		{7, "Messages to a renamed user's old JID bounce with <gone/>, and muster config apply refuses to pass rights to the JID's next holder."},
 		{7, "An imported account keeps its LDAP entry and suspension."},
+		{7, "Roster groups and wall groups become user groups of any size. They can hold roles, room memberships and legal holds, and keep users who move to a peer."},
 		{7, "Deleted users can be restored, once account.deleted_retention is set."},
 		{7, "When a deleted user's JID is reused, that user's messages in other users' archives move to an alias such as aberg#deleted-7f3a09c1@example.com."},
 	}
@@ -269,6 +270,8 @@ const (
 	UserRevoke        Kind = 440
 	SSOBind           Kind = 441
 	UserRestore       Kind = 442
+	UserGroupUpdate   Kind = 450
+	UserGroupSource   Kind = 451
 )
 
 // KindInfo describes one kind of log entry.
@@ -353,7 +356,7 @@ var kinds = []KindInfo{
 	{SyncConfirm, "sync.confirm", "feature/telephony/cucm/state", Control, 2, false, true},
 	{SyncConfig, "sync.config", "feature/telephony/cucm/state", Control, 5, false, true},
 	{SyncDND, "sync.dnd", "feature/telephony/cucm/state", Control, 5, false, true},
-	{DirectoryGroup, "directory.group", "feature/identity/directory/state", Control, 2, false, false},
+	{DirectoryGroup, "directory.group", "feature/identity/groups/state", Control, 2, false, false},
 	{DirectoryLosses, "directory.losses", "feature/identity/directory/state", Control, 6, false, false},
 	{FilePut, "file.put", "feature/filetransfer/files/state", Control, 2, false, false},
 	{FileRemove, "file.remove", "feature/filetransfer/files/state", Control, 2, false, false},
@@ -454,6 +457,8 @@ var kinds = []KindInfo{
 	{UserRevoke, "user.revoke", "fsm/user", Control, 7, false, false},
 	{SSOBind, "sso.bind", "feature/identity/sso/state", Control, 7, false, false},
 	{UserRestore, "user.restore", "fsm/user", Control, 7, false, false},
+	{UserGroupUpdate, "usergroup.update", "feature/identity/groups/state", Control, 7, false, false},
+	{UserGroupSource, "usergroup.source", "feature/identity/groups/state", Control, 7, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -117,6 +117,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	}))
 	wall, wallMember := object{"name": "deal", "side_a": []string{"domain:a.test"}, "side_b": []string{"domain:b.test"}}, object{"group": "research", "users": []string{bob}}
 	withWall, withWallMember := first("wall.set", wall), first("wall.add-members", wallMember)
+	userGroup, roomGroup := object{"group": "desk", "users": []string{bob}}, object{"room": lobby, "group": "empty"}
 	const bot = "ci-bot@x.test"
 	ofBot, hookID := object{"bot": bot}, object{"id": "hook"}
 	newHook := object{"name": "CI", "to": bob, "bot": bot}
@@ -404,6 +405,18 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"room.migrate":        {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import " + roomDump, prepare: first("room.destroy", team)}},
 		"room.migrate-check":  {{in: object{"room": team["room"], "definition": "{}"}, cli: "user import --dry-run " + roomDump, prepare: first("room.destroy", team)}},
 		"user.import-check":   {{in: object{"user": carol, "password": testSecret, "recreate": true}, prepare: noCarol}},
+		"usergroup.list":      {{prepare: first("usergroup.add", userGroup), shows: "desk"}},
+		"usergroup.members":   {{in: object{"group": "desk"}, prepare: first("usergroup.add", userGroup), shows: bob}},
+		"usergroup.of":        {{in: object{"user": bob}, prepare: first("usergroup.add", userGroup), shows: "desk"}},
+		"usergroup.add":       {{in: object{"group": "new", "users": []string{bob}}, prepare: first("usergroup.delete", object{"group": "new"})}},
+		"usergroup.remove":    {{in: userGroup, prepare: first("usergroup.add", userGroup)}},
+		"usergroup.set":       {{in: object{"group": "desk", "create_rooms": "false"}, prepare: first("usergroup.add", userGroup)}},
+		"usergroup.delete":    {{in: object{"group": "new"}, prepare: first("usergroup.add", object{"group": "new"})}},
+		"room.add-group":      {{in: roomGroup, prepare: first("usergroup.add", object{"group": "empty"})}},
+		"room.remove-group": {{in: roomGroup, prepare: func(w *accessCase) {
+			first("usergroup.add", object{"group": "empty"})(w)
+			first("room.add-group", roomGroup)(w)
+		}}},
 		"roster.group-add":    {{in: wallMember, prepare: first("roster.group-delete", object{"group": "research"})}},
 		"roster.group-remove": {{in: wallMember, prepare: first("roster.group-add", wallMember)}},
 		"roster.group-delete": {{in: object{"group": "research"}, prepare: first("roster.group-add", wallMember)}},

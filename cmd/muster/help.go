@@ -20,7 +20,7 @@ var tasks = []task{
 	{"Cluster", "cluster node publisher group assign ha upgrade services override"},
 	{"Monitor", "status check alarm job log replication report diagnose utils"},
 	{"Back up", "backup restore"},
-	{"Users", "user roster sessions login scheme"},
+	{"Users", "user usergroup roster sessions login scheme"},
 	{"Access", "role token totp sso ldap audit"},
 	{"Messaging", "message room bot webhook file pubsub push calls turn"},
 	{"Presence", "presence calendar endpoint pws application"},

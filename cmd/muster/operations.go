@@ -70,6 +70,7 @@ var groupHelp = map[string]string{
 	"policy":      "Test the external compliance servers that apply message policies.",
 	"move":        "Show and cancel moves of users to peer clusters.",
 	"scheme":      "Preview and change the IM address scheme.",
+	"usergroup":   "Manage user groups for ethical walls, retention, holds, roles, rooms and rosters.",
 	"wall":        "Manage ethical walls and their groups.",
 	"phone":       "Manage users' SIP credentials and directory numbers.",
 	"callcontrol": "Place and end calls on users' desk phones, and show the state of remote call control.",

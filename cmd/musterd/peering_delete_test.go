@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/internal/simnode"
 	blocking "muster/feature/contacts/blocking/state"
+	groups "muster/feature/identity/groups/state"
 	moves "muster/feature/peering/move/state"
 	peers "muster/feature/peering/state"
 	"muster/fsm/user"
@@ -165,7 +166,7 @@ func TestLocalDuplicateHasItsOwnRights(t *testing.T) {
 			c.Must(resolve)
 			time.Sleep(10 * time.Second)
 			expectRights(t, a.Login("alice", fmt.Sprint("desk", i), nil), true)
-			if got := blocking.Members(controlOf(c), "traders"); !slices.Equal(got, []string{mover, "alicia@sim.test"}) {
+			if got := groups.JIDs(controlOf(c), groups.WallID("traders")); !slices.Equal(got, []string{mover, "alicia@sim.test"}) {
 				t.Errorf("the wall group has %v", got)
 			}
 		}

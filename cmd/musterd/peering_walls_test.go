@@ -9,7 +9,7 @@ import (
 	"muster/cmd/internal/simnode"
 	"muster/feature/compliance/walls"
 	blocking "muster/feature/contacts/blocking/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	"muster/feature/peering/move"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -87,8 +87,8 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 		bob, dave := b.Login("bob", "desk", nil), c.Login("dave@c.example", "desk", nil)
 		subscribeBoth(bob, dave)
 		showAndSee(b, dave, bob, "working")
-		a.Must(directory.ChangeEntry("7", "Trading", []string{"alice@sim.test"}, nil))
-		b.Must(directory.ChangeEntry("7", "Trading", []string{"bob@sim.test"}, nil))
+		a.Must(directory.RosterEntry("7", "Trading", []string{"alice@sim.test"}, nil))
+		b.Must(directory.RosterEntry("7", "Trading", []string{"bob@sim.test"}, nil))
 		large := make([]string, 5000) // several entries
 		for i := range large {
 			large[i] = fmt.Sprintf("u%d@bank.example", i)
@@ -99,7 +99,7 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 		awaitWall("bob", "dave@c.example", true, a, b, c)
 		awaitWall("bob", "hall@conference-c.c.example", false, b)
 		seesStatus(b, bob, dave, "")
-		b.Must(directory.ChangeEntry("7", "Trading", nil, []string{"bob@sim.test"}))
+		b.Must(directory.RosterEntry("7", "Trading", nil, []string{"bob@sim.test"}))
 		awaitWall("bob", "dave@c.example", false, a, b, c)
 		seesStatus(b, bob, dave, "working")
 	})

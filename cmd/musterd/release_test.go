@@ -18,7 +18,7 @@ import (
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	files "muster/feature/filetransfer/files/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	bots "muster/feature/messaging/bots/state"
 	messagestate "muster/feature/messaging/message/state"
@@ -205,7 +205,7 @@ func checkSixthFormat(t *testing.T, r *rig) {
 	if hooks := bots.All(s); bots.BotID(s, bot) == 0 || len(hooks) != 1 || hooks[0].Account != bot || hooks[0].Target != frank {
 		t.Errorf("the bots are %v, with the webhooks %v", bots.Bots(s), hooks)
 	}
-	if group, _ := directory.Get(s, directory.LocalID("Traders")); !slices.Equal(group.Members, []string{"erin.new@" + domain, frank}) {
+	if group, _ := directory.RosterOf(s, directory.LocalID("Traders")); !slices.Equal(group.Members, []string{"erin.new@" + domain, frank}) {
 		t.Errorf("the roster group is %+v", group)
 	}
 	for name, body := range map[string]string{"erin.new": "first holder", "erin": "second holder"} {

@@ -63,7 +63,7 @@ func fileTime(text string) int64 {
 // Polls reports whether the settings allow reading the account state of a domain's users.
 func (d *Directory) Polls(domain string) bool { return d.Serves(domain) && d.plan().searchable() }
 
-func (p *plan) searchable() bool { return p.base != "" && (p.pattern == "" || p.account != "") }
+func (p *plan) searchable() bool { return len(p.bases) > 0 && (p.pattern == "" || p.account != "") }
 
 // Accounts returns the state of the users' LDAP entries. Users who match several entries are omitted.
 // Any failure is an error with code Unavailable, never a missing entry.
@@ -97,7 +97,7 @@ func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(j
 	}
 	entries := map[jid.JID][]*ldap.Entry{}
 	if p.whose.attribute != "" && len(domains) == 1 {
-		found, err := l.Search(ldap.NewSearchRequest(p.base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 2*accountBatch, 0, false,
+		found, err := p.searchUsers(l, ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 2*accountBatch, 0, false,
 			"(|"+strings.Join(filters, "")+")", slices.Concat([]string{p.whose.attribute}, statusAttributes, further), nil))
 		if err != nil && !isLimit(err) {
 			return err
@@ -114,7 +114,7 @@ func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(j
 		}
 		search := p.search(who)
 		search.Attributes = append(search.Attributes, further...)
-		switch found, err := l.Search(search); {
+		switch found, err := p.searchUsers(l, search); {
 		case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), err == nil && len(found.Entries) > 1:
 		case err != nil:
 			return err

@@ -20,28 +20,28 @@ import (
 
 // plan is what the settings say, with the servers and their connections. New settings make a new one.
 type plan struct {
-	text       string // of all settings that it was made from
-	servers    []*server
-	base       string
-	filter     string
-	name       string // attribute that must be the name that was searched for; "": any person found will do
-	exactURI   bool   // name holds the directory URI
-	pattern    string
-	account    string
-	timeout    time.Duration
-	domains    []string
-	fields     map[person.Field][]string // attributes of people
-	whose      identity                  // where an entry has its person's user name
-	groups     string                    // filter
-	groupsBase string
-	active     string // filter that leaves out closed accounts
-	prefix     bool   // only beginnings of names are searched for
-	untrusting error  // why no server can be trusted; nil: some can
+	text                 string // of all settings that it was made from
+	servers              []*server
+	bases                []string // of users
+	filter               string
+	name                 string // attribute that must be the name that was searched for; "": any person found will do
+	exactURI             bool   // name holds the directory URI
+	pattern              string
+	account              string
+	timeout              time.Duration
+	domains              []string
+	fields               map[person.Field][]string // attributes of people
+	whose                identity                  // where an entry has its person's user name
+	groups, policyGroups string                    // filters
+	groupBases           []string
+	active               string // filter that leaves out closed accounts
+	prefix               bool   // only beginnings of names are searched for
+	untrusting           error  // why no server can be trusted; nil: some can
 }
 
 // planOf reads the settings.
 func (d *Directory) planOf(live *config.Live, text string) *plan {
-	p := &plan{text: text, base: live.String(setBase), filter: live.String(setFilter), pattern: live.String(setUserDN), account: live.String(setBindDN),
+	p := &plan{text: text, filter: live.String(setFilter), pattern: live.String(setUserDN), account: live.String(setBindDN),
 		timeout: live.Duration(setTimeout), domains: split(live.String(setDomains))}
 	kind := presets[live.String(setKind)]
 	p.active, p.prefix, p.fields = kind.active, kind.prefix, maps.Clone(kind.fields)
@@ -51,7 +51,9 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 	if live.String(user.Scheme) == user.SchemeDirectoryURI {
 		p.matchURI(live.String(setURIAttribute))
 	}
-	p.groups, p.groupsBase = live.String(setGroups), cmp.Or(live.String(setGroupsBase), p.base)
+	base, extra := live.String(setBase), splitBases(live.String(setExtraBases))
+	p.bases, p.groupBases = distinctBases(base, extra), distinctBases(cmp.Or(live.String(setGroupsBase), base), extra)
+	p.groups, p.policyGroups = live.String(setGroups), live.String(setPolicyGroups)
 	p.whose = identityOf(p.filter)
 	own, _ := readAttributes(live.String(setAttributes)) // checked when it was set
 	maps.Copy(p.fields, own)
@@ -70,7 +72,8 @@ func (d *Directory) planOf(live *config.Live, text string) *plan {
 func textOf(live *config.Live) string {
 	return strings.Join([]string{live.String(setServers), live.String(setKind), live.String(setBase), live.String(setFilter), live.String(setUserDN),
 		live.String(setBindDN), live.String(setAuthorities), live.Duration(setTimeout).String(), live.String(setDomains), live.String(setAttributes),
-		live.String(setGroups), live.String(setGroupsBase), live.String(user.Scheme), live.String(setURIAttribute)}, "\x00")
+		live.String(setGroups), live.String(setPolicyGroups), live.String(setGroupsBase), live.String(setExtraBases),
+		live.String(user.Scheme), live.String(setURIAttribute)}, "\x00")
 }
 
 func (p *plan) serves(domain string) bool {
@@ -83,14 +86,14 @@ func fill(text string, who jid.JID, escape func(string) string) string {
 	return strings.NewReplacer("{user}", escape(name), "{domain}", escape(who.Domain), "{address}", escape(name+"@"+who.Domain)).Replace(text)
 }
 
-// search returns the request that finds a person.
+// search returns the request that finds a user, for searchUsers.
 func (p *plan) search(who jid.JID) *ldap.SearchRequest {
 	attributes := append([]string{"displayName", "cn", "mail"}, statusAttributes...)
 	if p.name != "" {
 		attributes = append(attributes, p.name)
 	}
 	const twoAreTooMany = 2
-	return ldap.NewSearchRequest(p.base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, twoAreTooMany, int(max(p.timeout/time.Second, 1)), false,
+	return ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, twoAreTooMany, int(max(p.timeout/time.Second, 1)), false,
 		fill(p.filter, who, ldap.EscapeFilter), attributes, nil)
 }
 

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"math/big"
 	"net"
 	"slices"
@@ -36,6 +37,9 @@ type fake struct {
 	mute   bool     // it takes connections, and says nothing
 	result int      // if set, the result code of every bind and search
 	conns  []net.Conn
+
+	scoped         bool // a subtree search finds only entries under its base
+	valuesPerRange int  // of the attribute member; 0: all at once
 }
 
 type fakePerson struct {
@@ -195,12 +199,18 @@ func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 		if scope == ldap.ScopeBaseObject && folded(p.dn) != folded(base) || len(p.attributes) == 0 || !fits(op.Children[6], p.attributes) {
 			continue
 		}
+		if f.scoped && !isUnder(folded(p.dn), []string{base}) {
+			continue
+		}
 		if sent++; most > 0 && sent > most {
 			f.answer(c, id, ldap.ApplicationSearchResultDone, ldap.LDAPResultSizeLimitExceeded, "")
 			return
 		}
 		list := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, "")
 		for name, value := range p.attributes {
+			if name == "member" && f.valuesPerRange > 0 {
+				name, value = f.rangeOf(op.Children[7], value)
+			}
 			a := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, "")
 			a.AppendChild(ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, name, ""))
 			set := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSet, nil, "")
@@ -216,6 +226,18 @@ func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 		f.send(c, id, r)
 	}
 	f.answer(c, id, ldap.ApplicationSearchResultDone, 0, "")
+}
+
+// rangeOf returns the part of the attribute member that a request asks for, as in [MS-ADTS] section 3.1.1.3.1.3.3.
+func (f *fake) rangeOf(requested *ber.Packet, value string) (name, part string) {
+	first, values := 0, strings.Split(value, "\n")
+	for _, a := range requested.Children {
+		_, _ = fmt.Sscanf(a.Value.(string), "member;range=%d-", &first)
+	}
+	if end := first + f.valuesPerRange; end < len(values) {
+		return fmt.Sprintf("member;range=%d-%d", first, end-1), strings.Join(values[first:end], "\n")
+	}
+	return fmt.Sprintf("member;range=%d-*", first), strings.Join(values[first:], "\n")
 }
 
 // fits evaluates a filter as directories do. Classes are not kept here: everybody is of each.

@@ -2,10 +2,12 @@ package ldap
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"muster/internal/fault"
+	"muster/internal/model/person"
 	"muster/internal/testutil/loopback"
 )
 
@@ -19,10 +21,10 @@ func employ(n int) []fakePerson {
 		members = append(members, all[len(all)-1].dn)
 	}
 	return append(all,
-		fakePerson{dn: "cn=inner,dc=corp", attributes: map[string]string{"cn": "other"}},
+		fakePerson{dn: "cn=inner,dc=corp", attributes: map[string]string{"cn": "other", "objectClass": "groupOfNames"}},
 		fakePerson{dn: "cn=team,dc=corp", attributes: map[string]string{"cn": "team", "entryUUID": "1", "entryCSN": "a", "member": strings.Join(members, "\n")}},
 		fakePerson{dn: "cn=unix,dc=corp", attributes: map[string]string{"cn": "team", "entryUUID": "2", "memberUid": "p0\np1"}},
-		fakePerson{dn: "cn=huge,dc=corp", attributes: map[string]string{"cn": "team", "entryUUID": "3", "member;range=0-1499": "cn=x"}})
+		fakePerson{dn: "cn=huge,dc=corp", attributes: map[string]string{"cn": "team", "entryUUID": "3", "member;range=0-1499": "uid=p0,ou=people,dc=corp"}})
 }
 
 func TestGroups(t *testing.T) {
@@ -43,11 +45,11 @@ func TestGroups(t *testing.T) {
 				}
 				var text []string
 				for _, g := range all {
-					text = append(text, fmt.Sprintf("%s %s %d %v", g.ID, g.Name, len(g.People), g.TooMany))
+					text = append(text, fmt.Sprintf("%s %s %d %v", g.ID, g.Name, len(g.Members), g.Unread))
 				}
 				return strings.Join(text, ", ")
 			}
-			if got, want := read(false), fmt.Sprintf("1 team %d false, 2 team 2 false, 3 team 0 true", tt.people); got != want {
+			if got, want := read(false), fmt.Sprintf("1 team %d false, 2 team 2 false, 3 team 1 true", tt.people); got != want {
 				t.Errorf("%s: %s", tt.name, got)
 			}
 			f.mu.Lock()
@@ -82,6 +84,102 @@ func TestGroupsThatCannotBeRead(t *testing.T) {
 		}
 		if err := checkGroups("(cn=team"); err == nil {
 			t.Error("half a filter is taken")
+		}
+	})
+}
+
+// describe lists a group's members with their paths.
+func describe(g person.Group) string {
+	var all []string
+	for _, m := range g.Members {
+		all = append(all, fmt.Sprint(m.JID.Local, m.Path, map[bool]string{true: "primary"}[m.Primary], map[bool]string{true: "disabled"}[m.Disabled]))
+	}
+	slices.Sort(all)
+	return strings.Join(all, " ")
+}
+
+func TestMembershipIsComplete(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		const domainSID, otherSID = "\x01\x05corp", "\x01\x05else"
+		entries := []fakePerson{{dn: bindDN, password: "search"}}
+		add := func(dn string, pairs ...string) {
+			attributes := map[string]string{}
+			for pair := range slices.Chunk(pairs, 2) {
+				attributes[pair[0]] = pair[1]
+			}
+			entries = append(entries, fakePerson{dn: dn, attributes: attributes})
+		}
+		dns := func(names ...string) string { return "cn=" + strings.Join(names, ",dc=corp\ncn=") + ",dc=corp" }
+		for _, name := range []string{"a", "b", "c", "d", "e"} {
+			add(dns(name), "sAMAccountName", name, "userAccountControl", map[bool]string{true: "514", false: "512"}[name == "e"])
+		}
+		add(dns("p"), "sAMAccountName", "p", "objectSid", domainSID+"\x09\x00\x00\x00", "primaryGroupID", "7")
+		add(dns("q"), "sAMAccountName", "q", "objectSid", otherSID+"\x09\x00\x00\x00", "primaryGroupID", "7")
+		add("cn=a,dc=elsewhere", "sAMAccountName", "outsider")
+		add(dns("trading"), "cn", "trading", "objectClass", "group", "uSNChanged", "1", "member", dns("a", "equities", "printer")+"\ncn=a,dc=elsewhere")
+		add(dns("equities"), "cn", "equities", "objectClass", "group", "uSNChanged", "1", "member", dns("a", "b", "c", "d", "e", "london"))
+		add(dns("london"), "cn", "london", "objectClass", "group", "uSNChanged", "1", "objectSid", domainSID+"\x07\x00\x00\x00", "member", dns("trading"))
+		add(dns("printer"), "cn", "printer", "objectClass", "computer")
+		f, authority := newFake(t, valid(), entries...)
+		f.valuesPerRange = 2
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.kind", activeDirectory, "directory.policy_groups", "(cn=trading)")
+		read := func() person.Group {
+			t.Helper()
+			all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {})
+			if err != nil || len(all) != 1 || all[0].Rostered {
+				t.Fatalf("%+v, %v", all, err)
+			}
+			return all[0]
+		}
+		if g := read(); describe(g) != "a[] b[equities] c[equities] d[equities] e[equities]disabled p[equities london]primary" || g.Problem != "" || len(g.Others) != 2 {
+			t.Errorf("members: %s; %+v", describe(g), g)
+		}
+		change := func(name string, fn func(*fakePerson)) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			fn(&f.people[slices.IndexFunc(f.people, func(p fakePerson) bool { return p.dn == dns(name) })])
+		}
+		change("equities", func(p *fakePerson) { p.attributes["uSNChanged"], p.attributes["member"] = "2", dns("b") })
+		if g := read(); describe(g) != "a[] b[equities]" {
+			t.Errorf("after a change of the nested group: %s", describe(g))
+		}
+		change("equities", func(p *fakePerson) { p.dn, p.attributes["cn"] = dns("shares"), "shares" })
+		change("trading", func(p *fakePerson) { p.attributes["member"] = dns("a", "shares") }) // its uSNChanged stays
+		if g := read(); describe(g) != "a[] b[shares]" || g.Problem != "" {
+			t.Errorf("after a rename of the nested group: %s; %s", describe(g), g.Problem)
+		}
+		change("shares", func(p *fakePerson) { p.attributes = nil })
+		if g := read(); describe(g) != "a[]" || !strings.Contains(g.Problem, "cn=shares,dc=corp does not exist or is not readable") {
+			t.Errorf("with a hidden group: %s; %s", describe(g), g.Problem)
+		}
+	})
+}
+
+func TestSeveralBases(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		entry := func(name, unit string) fakePerson {
+			return fakePerson{dn: "uid=" + name + ",ou=" + unit + ",dc=corp", password: "x", attributes: map[string]string{"uid": name}}
+		}
+		f, authority := newFake(t, valid(), fakePerson{dn: bindDN, password: "search"}, entry("eve", "emea"), entry("amy", "apac"), entry("out", "other"), entry("twin", "emea"), entry("twin", "apac"))
+		f.scoped = true
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.base", "ou=emea,dc=corp",
+			"directory.extra_bases", "OU=APAC, DC=corp ;uid=eve,ou=emea,dc=corp;")
+		if all, err := w.ReadUsers(t.Context(), []string{"corp.test"}); err != nil || len(all) != 4 {
+			t.Errorf("users: %+v, %v", all, err)
+		}
+		for name, want := range map[string]fault.Code{"out": fault.Unauthorized, "twin": fault.Unavailable} {
+			if _, err := w.check(name, "x"); !fault.Is(err, want) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		w.set("directory.extra_bases", "ou=nope,dc=corp;ou=apac,dc=corp")
+		if _, err := w.check("amy", "x"); err != nil {
+			t.Errorf("a missing base stops the logins of another: %v", err)
+		}
+		if _, err := w.ReadUsers(t.Context(), []string{"corp.test"}); !strings.Contains(fault.Public(err), "ou=nope,dc=corp does not exist") {
+			t.Errorf("a partial list of users: %v", err)
 		}
 	})
 }

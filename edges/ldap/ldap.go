@@ -8,7 +8,6 @@ package ldap
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -61,7 +60,7 @@ type Directory struct {
 	cards  cards
 
 	reading reading
-	roll    roll
+	groups  groupCache
 
 	mu      sync.Mutex
 	current *plan
@@ -162,7 +161,7 @@ func (d *Directory) find(ctx context.Context, p *plan, who jid.JID) (name string
 	}
 	var found *ldap.SearchResult
 	err = d.ask(ctx, p, d.login(p), func(l *link) (err error) {
-		found, err = l.Search(p.search(who))
+		found, err = p.searchUsers(l, p.search(who))
 		return err
 	})
 	return p.choose(who, found, err)
@@ -174,7 +173,7 @@ func (p *plan) choose(who jid.JID, found *ldap.SearchResult, err error) (string,
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded) || err == nil && len(found.Entries) > 1:
 		return "", Person{}, fault.New(fault.Unavailable, "directory.find", who.String(), "several LDAP entries match this user name: ask your administrator")
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject):
-		return "", Person{}, &fault.Error{Code: fault.Unavailable, Op: "directory.find", Subject: who.String(), Text: unusable, Err: errors.New("directory.base " + p.base + " does not exist")}
+		return "", Person{}, &fault.Error{Code: fault.Unavailable, Op: "directory.find", Subject: who.String(), Text: unusable, Err: err}
 	case fault.Is(err, fault.Internal): // not one of ours
 		return "", Person{}, &fault.Error{Code: fault.Unavailable, Op: "directory.find", Subject: who.String(), Text: unusable, Err: err}
 	case err != nil:

@@ -136,7 +136,7 @@ func TestReferredMemberIsSkipped(t *testing.T) {
 	loopback.Simulate(t, func(t *testing.T) {
 		w, _, _ := twoServers(t)
 		groups, err := w.ReadGroups(t.Context(), []string{"corp.test"}, true, func(int, int) {})
-		if err != nil || len(groups) != 1 || len(groups[0].People) != 1 {
+		if err != nil || len(groups) != 1 || len(groups[0].Members) != 1 || !strings.Contains(groups[0].Problem, "another domain") {
 			t.Errorf("got %+v, %v", groups, err)
 		}
 		if s := w.system.Status(); s.State != outside.Healthy || !strings.Contains(s.LastRefusal, "cn=eva") {

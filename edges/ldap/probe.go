@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,10 +73,10 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 			return
 		}
 	}
-	if p.groups != "" || p.groupsBase != p.base {
+	if p.groups+p.policyGroups != "" || !slices.Equal(p.groupBases, p.bases) {
 		err := tell.step("group search base", func() (string, error) {
-			_, err := p.probe(l, setGroupsBase.Name(), p.groupsBase, cmp.Or(p.groups, "(objectClass=*)"))
-			return p.groupsBase, err
+			_, err := p.probeAll(l, setGroupsBase.Name(), p.groupBases, cmp.Or(p.groups, p.policyGroups, anyEntry))
+			return strings.Join(p.groupBases, "; "), err
 		})
 		if err != nil {
 			return
@@ -97,11 +98,29 @@ func (d *Directory) examine(ctx context.Context, p *plan, s *server, tell report
 
 // checkUserBase fails unless the user filter matches at least one entry under the search base.
 func (p *plan) checkUserBase(l *link) (string, error) {
-	found, err := p.probe(l, setBase.Name(), p.base, strings.NewReplacer("{user}", "*", "{address}", "*", "{domain}", "*").Replace(p.filter))
+	bases := strings.Join(p.bases, "; ")
+	found, err := p.probeAll(l, setBase.Name(), p.bases, p.allUsers())
 	if err == nil && !found {
-		err = fmt.Errorf("no entry under %q matches %s: check directory.base and directory.filter", p.base, p.filter)
+		err = fmt.Errorf("no entry under %q matches %s: check directory.base and directory.filter", bases, p.filter)
 	}
-	return p.base, err
+	return bases, err
+}
+
+// probeAll is probe for several bases, or for the root if there is none.
+func (p *plan) probeAll(l *link, setting string, bases []string, filter string) (anywhere bool, err error) {
+	if len(bases) == 0 {
+		return p.probe(l, setting, "", filter)
+	} else if len(bases) > 1 {
+		setting += " or " + setExtraBases.Name()
+	}
+	for _, base := range bases {
+		found, err := p.probe(l, setting, base, filter)
+		if err != nil {
+			return false, err
+		}
+		anywhere = anywhere || found
+	}
+	return anywhere, nil
 }
 
 // probe searches for one entry. setting names the base in errors.
@@ -137,7 +156,7 @@ func (d *Directory) findOn(p *plan, l *link, who jid.JID) (string, error) {
 		}
 		return name, nil
 	}
-	found, err := l.Search(p.search(who))
+	found, err := p.searchUsers(l, p.search(who))
 	if ldap.IsErrorWithCode(err, ldap.LDAPResultOperationsError) && p.account == "" {
 		return "", fault.New(fault.Unavailable, "directory.find", who.String(), "the LDAP server does not allow anonymous searches: set directory.bind_dn, and set its password with muster ldap password ("+err.Error()+")")
 	}

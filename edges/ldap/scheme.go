@@ -26,7 +26,7 @@ const sipAttribute = "msRTCSIP-PrimaryUserAddress"
 
 // matchURI makes the plan find users by directory URI. A filter or DN template that uses {address} already does.
 func (p *plan) matchURI(attribute string) {
-	if strings.Contains(p.pattern, "{user}") && p.base != "" {
+	if strings.Contains(p.pattern, "{user}") && len(p.bases) > 0 {
 		p.pattern = ""
 	}
 	if !strings.Contains(p.filter, "{user}") {

@@ -28,13 +28,13 @@ const (
 // any other word for names. It returns at most most.
 func (d *Directory) Find(ctx context.Context, domain string, terms map[string]string, most int) (found []person.Card, err error) {
 	p := d.plan()
-	if !p.serves(domain) || p.base == "" {
+	if !p.serves(domain) || len(p.bases) == 0 {
 		return nil, nil
 	}
-	search := ldap.NewSearchRequest(p.base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 0, int(readTime/time.Second), false, p.matching(domain, terms), p.attributes(), nil)
+	search := ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 0, int(readTime/time.Second), false, p.matching(domain, terms), p.attributes(), nil)
 	err = d.read(ctx, p, func(l *link) error {
 		found = nil
-		return pages(l, search, func(e *ldap.Entry) bool {
+		return pagesUnder(l, p.bases, search, func(e *ldap.Entry) bool {
 			if who, ok := p.whose.address(e, domain); ok {
 				found = append(found, p.card(e, who))
 			}
@@ -88,7 +88,7 @@ func forget(l *link, search *ldap.SearchRequest, paging *ldap.ControlPaging, las
 // Card returns what the directory tells of somebody, with the picture. Faults: NotFound, or that it cannot say now.
 func (d *Directory) Card(ctx context.Context, who jid.JID) (person.Card, error) {
 	p := d.plan()
-	if !p.serves(who.Domain) || p.base == "" {
+	if !p.serves(who.Domain) || len(p.bases) == 0 {
 		return person.Card{}, unknown(who)
 	}
 	if card, fresh := d.cards.get(who); fresh {
@@ -98,7 +98,7 @@ func (d *Directory) Card(ctx context.Context, who jid.JID) (person.Card, error) 
 	search.Attributes = append(p.attributes(), search.Attributes...)
 	var card person.Card
 	err := d.read(ctx, p, func(l *link) error {
-		found, err := l.Search(search)
+		found, err := p.searchUsers(l, search)
 		if err != nil || len(found.Entries) != 1 || !p.same(found.Entries[0], who) {
 			return err
 		}

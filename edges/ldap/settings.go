@@ -37,6 +37,10 @@ var (
 		"LDAP attributes for user search and vCards, as comma-separated FIELD=ATTRIBUTE pairs such as phone=ipPhone. Fields: name, first, last, email, phone, mobile, title, department, company, photo. Omit the attribute to hide a field.")
 	setGroups = config.String("directory.groups", "", checkGroups, config.Cluster,
 		"LDAP filter for groups whose members appear in each other's rosters: (cn=team-*). Empty: no shared groups.")
+	setPolicyGroups = config.String("directory.policy_groups", "", checkGroups, config.Cluster,
+		"LDAP filter for further groups to synchronize, for ethical walls, retention, holds, roles and rooms: (cn=desk-*). They do not appear in rosters. Empty: none.")
+	setExtraBases = config.String("directory.extra_bases", "", checkBases, config.Cluster,
+		"Further LDAP search bases for users and groups, separated by semicolons: ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com. Empty: none.")
 	setGroupsBase = config.String("directory.groups_base", "", nil, config.Cluster,
 		"LDAP search base for groups: ou=groups,dc=example,dc=com. Empty: use directory.base.")
 )

@@ -31,8 +31,7 @@ func (d *Directory) ReadUsers(ctx context.Context, domains []string) ([]person.E
 		all = nil // a paged search cannot continue on another connection
 		index := map[string]int{}
 		for filter, of := range p.userFilters(domains) { // order: entries are merged by ID
-			search := ldap.NewSearchRequest(p.base, ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil)
-			err := pages(l, search, func(e *ldap.Entry) bool {
+			err := pagesUnder(l, p.bases, subtreeSearch(filter, attributes), func(e *ldap.Entry) bool {
 				entry := p.userEntry(e, of)
 				if i, seen := index[entry.ID]; seen {
 					all[i].JIDs = append(all[i].JIDs, entry.JIDs...)

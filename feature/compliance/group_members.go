@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/internal/phrase"
 )
 
@@ -31,20 +31,21 @@ func (f *Feature) followGroups(ctx context.Context) error {
 		if rule.Scope != state.Group {
 			continue
 		}
-		group, _ := directory.Get(f.r.State(), rule.Name)
 		var left, due []string
-		joined, dueSince := slices.Clone(group.Members), state.DeletionTime(f.r.State(), time.Now()).Add(-f.grace())
+		users, dueSince := groups.Users(f.r.State(), rule.Name), state.DeletionTime(f.r.State(), time.Now()).Add(-f.grace())
+		noted := map[string]bool{}
 		for _, m := range state.Members(f.r.State(), rule.Name) {
-			switch at, is := slices.BinarySearch(joined, m.JID); {
+			switch _, is := slices.BinarySearch(users, m.JID); {
 			case !m.Until.IsZero():
 			case !is:
 				left = append(left, m.JID)
 			default:
-				if joined = slices.Delete(joined, at, at+1); !m.Since.IsZero() && !m.Since.After(dueSince) {
+				if noted[m.JID] = true; !m.Since.IsZero() && !m.Since.After(dueSince) {
 					due = append(due, m.JID)
 				}
 			}
 		}
+		joined := slices.DeleteFunc(users, func(name string) bool { return noted[name] })
 		if err := f.changeMembers(ctx, rule, joined, left); err != nil {
 			return err
 		}

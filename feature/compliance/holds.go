@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
+	groups "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
@@ -48,13 +49,14 @@ func (f *Feature) actor(ctx context.Context) (name string, byToken bool) {
 // NewHold is the input of compliance.hold.
 type NewHold struct {
 	Name   string   `json:"name" arg:"" help:"Name of the hold, such as a case number."`
-	JIDs   []string `json:"jids" arg:"" help:"JIDs of the users and MUC rooms."`
+	JIDs   []string `json:"jids" arg:"" optional:"" help:"JIDs of the users and MUC rooms."`
+	Group  string   `json:"group" help:"Name or ID of a user group whose present and future members the hold covers."`
 	Reason string   `json:"reason" help:"Reason for the hold."`
 }
 
 // AuditSubject implements operation.Described.
 func (h *NewHold) AuditSubject() string {
-	return strings.TrimSpace(h.Name + " " + strings.Join(h.JIDs, " ") + " " + h.Reason)
+	return strings.TrimSpace(h.Name + " " + strings.Join(h.JIDs, " ") + " " + strings.TrimSpace(h.Group+" "+h.Reason))
 }
 
 func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
@@ -72,13 +74,52 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 	}
 	by, _ := f.actor(ctx)
 	in.Name, in.JIDs = strings.TrimSpace(in.Name), all
-	if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, all)); err != nil {
+	var ids []string
+	if in.Group != "" {
+		g, err := f.heldGroup(in.Group)
+		if err != nil {
+			return nil, err
+		}
+		ids, all = []string{g.ID}, append(slices.Clip(all), groups.Users(f.r.State(), g.ID)...)
+	}
+	if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
 		return nil, err
 	}
 	if len(unknown) > 0 {
 		return &Done{textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}, nil
 	}
 	return &Done{textHeld.Text(in.Name)}, nil
+}
+
+func (f *Feature) heldGroup(name string) (groups.Group, error) {
+	r := f.r.State()
+	g, err := groups.One(name, groups.Named(r, name))
+	switch {
+	case !groups.Unified(r):
+		return g, invalid("group", "a hold on a group requires cluster version 7; run muster cluster version raise")
+	case err == nil && len(groups.Users(r, g.ID)) == 0:
+		return g, invalid("group", "the user group "+g.Name+" has no members on this cluster")
+	}
+	return g, err
+}
+
+// extendHolds adds the users who have joined the groups of holds.
+func (f *Feature) extendHolds(ctx context.Context) error {
+	for _, h := range state.Holds(f.r.State()) {
+		var joined []string
+		for _, id := range h.Groups {
+			joined = append(joined, slices.DeleteFunc(groups.Users(f.r.State(), id), func(name string) bool {
+				_, held := slices.BinarySearch(h.JIDs, name)
+				return held
+			})...)
+		}
+		if len(joined) > 0 {
+			if err := f.r.Propose(ctx, state.ExtendEntry(h.Name, joined)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Release is the input of compliance.release.
@@ -108,12 +149,13 @@ type HoldLine struct {
 	Created time.Time `json:"created"`
 	By      string    `json:"by"`
 	Reason  string    `json:"reason"`
+	Groups  []string  `json:"groups,omitempty"`
 }
 
 func (f *Feature) listHolds(context.Context, *None) (*HoldList, error) {
 	out := &HoldList{Holds: []HoldLine{}}
 	for _, h := range state.Holds(f.r.State()) {
-		out.Holds = append(out.Holds, HoldLine{h.Name, h.JIDs, h.Secured, h.Time, h.By, h.Reason})
+		out.Holds = append(out.Holds, HoldLine{h.Name, h.JIDs, h.Secured, h.Time, h.By, h.Reason, groups.Names(f.r.State(), h.Groups)})
 	}
 	return out, nil
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -28,11 +28,11 @@ const (
 func (f *Feature) maintenance() router.Job {
 	var x expiry
 	return router.Job{Name: "compliance", Every: maintainEvery, MaxRetry: 10 * time.Second, Event: "compliance_maintenance_interrupted",
-		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, directory.Groups, config.SettingTable, config.DomainTable, cluster.InfoTable},
+		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, groups.Groups, groups.Rosters, config.SettingTable, config.DomainTable, cluster.InfoTable},
 		Begin:  func() func() { return func() { x = expiry{} } },
 		Step: func(ctx context.Context) (bool, error) {
 			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
-			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.secureHolds, expire} {
+			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.extendHolds, f.secureHolds, expire} {
 				if err := task(ctx); err != nil {
 					x = expiry{}
 					return false, err

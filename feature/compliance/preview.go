@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/feature/compliance/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -134,8 +134,7 @@ func (f *Feature) previewLimit(ctx context.Context, in *Proposal) (*Deletions, e
 		starts = now
 	}
 	if isRule && rule.Scope == state.Group {
-		group, _ := directory.Get(f.r.State(), rule.Name)
-		joined[rule.Name] = group.Members
+		joined[rule.Name] = groups.Users(f.r.State(), rule.Name)
 	}
 	limits[i].Wanted = proposed.Wanted
 	if d := f.estimate(ctx, limits, i, starts, joined); d.deletes() {

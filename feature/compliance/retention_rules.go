@@ -2,12 +2,13 @@ package compliance
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"muster/feature/compliance/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -28,7 +29,7 @@ var (
 // NewRule is the input of compliance.retain.
 type NewRule struct {
 	Scope  string `json:"scope" arg:"" enum:"domain,group" help:"Kind of rule."`
-	Name   string `json:"name" arg:"" help:"The domain, or the name of the LDAP group."`
+	Name   string `json:"name" arg:"" help:"The domain, or the name or ID of the user group."`
 	Period string `json:"period" arg:"" help:"Period such as 90d, 6mo or 7y, forever, or default to remove the rule."`
 }
 
@@ -57,12 +58,13 @@ func (f *Feature) ruleFor(scope, name string) (state.Rule, error) {
 		return state.Rule{Scope: scope, Name: j.Domain, Title: j.Domain}, nil
 	}
 	var found []state.Rule
-	directory.Scan(f.r.State(), func(g directory.Group) bool {
-		if g.ID == name || strings.EqualFold(g.Name, name) {
-			found = append(found, state.Rule{Scope: scope, Name: g.ID, Title: g.Name})
-		}
-		return true
-	})
+	named := groups.Named(f.r.State(), name)
+	if others := slices.DeleteFunc(slices.Clone(named), groups.Group.IsWallGroup); len(others) > 0 { // a wall group of the same name needs its ID
+		named = others
+	}
+	for _, g := range named {
+		found = append(found, state.Rule{Scope: scope, Name: g.ID, Title: g.Name})
+	}
 	for _, r := range state.Rules(f.r.State()) {
 		if len(found) == 0 && r.Scope == scope && (r.Name == name || strings.EqualFold(r.Title, name)) {
 			found = append(found, r)
@@ -70,7 +72,7 @@ func (f *Feature) ruleFor(scope, name string) (state.Rule, error) {
 	}
 	switch len(found) {
 	case 0:
-		return state.Rule{}, fault.New(fault.NotFound, "compliance.retain", name, "there is no group "+name+"; list the groups with muster ldap groups")
+		return state.Rule{}, fault.New(fault.NotFound, "compliance.retain", name, "there is no group "+name+"; list the groups with muster usergroup list")
 	case 1:
 		return found[0], nil
 	}

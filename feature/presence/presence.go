@@ -18,7 +18,7 @@ import (
 	"muster/feature/compliance/capture"
 	"muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -69,7 +69,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnReload(f.audience.forgetAll)
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
-	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(state.Lists, f.blockingChanged)
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.OnWalls(f.wallsChanged)

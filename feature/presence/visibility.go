@@ -7,7 +7,7 @@ import (
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -39,12 +39,10 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 		config.RecordOrigin(tx, log.ClusterVersion(body.Version))
 	}
 	row.Id, row.Name, row.CaCert = body.Id, body.Name, body.CaCert
-	putVersion(tx, &row, body.Version)
 	row.Created, row.Balance = tx.Time().UnixNano(), nil
 	row.LastNode++
 	row.Publisher = row.LastNode
-	tx.Save(InfoTable, nil, &row)
-	tx.SetVersion(log.ClusterVersion(body.Version))
+	putVersion(tx, &row, body.Version)
 	tx.ForgetJumps() // a restore has its own grace period
 	addMember(tx, row.LastNode, body.Node)
 	assignAllUsers(tx) // no call to reconcileFailovers is needed: no node has started yet, so there are no failovers
@@ -52,13 +50,21 @@ func initCluster(tx *fsm.Tx, e *log.Entry) error {
 	return nil
 }
 
-// putVersion sets the cluster version in the given row. When an existing cluster first reaches version 6 or later,
+// putVersion saves the row with a cluster version, and has the modules migrate. When an existing cluster first reaches version 6 or later,
 // putVersion also records the time. feature/compliance uses that time to report a gap in older compliance records.
 func putVersion(tx *fsm.Tx, row *clusterpb.InfoRow, version uint32) {
 	if row.Version != 0 && row.Version < 6 && version >= 6 {
 		row.Upgraded = tx.Time().UnixNano()
 	}
+	from := log.ClusterVersion(row.Version)
 	row.Version = version
+	tx.Save(InfoTable, nil, row)
+	tx.SetVersion(log.ClusterVersion(version))
+	for _, m := range tx.Modules() {
+		if m.Upgraded != nil {
+			m.Upgraded(tx, from)
+		}
+	}
 }
 
 func checkInit(tx *fsm.Tx, body *clusterpb.Init) error {
@@ -201,8 +207,6 @@ func setVersion(tx *fsm.Tx, e *log.Entry) error {
 		}
 	}
 	putVersion(tx, &row, body.Version)
-	tx.Save(InfoTable, nil, &row)
-	tx.SetVersion(log.ClusterVersion(body.Version))
 	return nil
 }
 

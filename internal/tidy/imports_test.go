@@ -38,14 +38,14 @@ feature/compliance/walls -> feature/contacts/blocking/state: walls are stored be
 feature/compliance/walls -> feature/contacts/blocking/reach: wall.check also explains blocks and privacy lists
 feature/compliance/walls -> feature/peering: walls apply on peer clusters
 feature/compliance/walls -> feature/peering/state: a removed peer's users leave the LDAP groups of walls
-feature/compliance/walls -> feature/identity/directory/state: walls separate LDAP groups
+feature/compliance/walls -> feature/identity/groups/state: walls separate user groups
 feature/contacts/blocking -> feature/contacts/roster/state: blocking a watcher looks like going offline to it
 feature/presence/last -> feature/contacts/roster/state: last activity is for subscribers
 feature/presence/last -> feature/contacts/blocking/state: last activity is not for blocked contacts
 feature/presence/composed -> feature/contacts/roster/state: phones of contacts may watch
 feature/presence/composed -> feature/contacts/blocking/state: phones of blocked contacts may not
 feature/presence/composed -> feature/telephony/dialplan: a line's presence is that of who has it
-feature/presence/composed -> feature/identity/directory/state: people of a shared group are contacts
+feature/presence/composed -> feature/identity/groups/state: people of a shared group are contacts
 feature/clients/jabber -> feature/telephony/cucm/state: service profiles and primary lines come from CUCM
 feature/clients/jabber -> feature/telephony/phones/state: a line may be set locally
 feature/clients/jabber -> feature/contacts/roster/state: the SOAP service lists and changes the roster
@@ -86,9 +86,9 @@ feature/clients/bookmarks -> feature/clients/private/state: older clients keep b
 feature/messaging/pubsub -> feature/contacts/roster/state: what is published is for contacts
 feature/messaging/pubsub -> feature/contacts/blocking/state: nothing is published to blocked contacts
 feature/messaging/pubsub -> feature/clients/disco: what a client wants is in its capabilities, which have one hash
-feature/contacts/roster -> feature/identity/directory/state: colleagues of a company's group are contacts
-feature/presence -> feature/identity/directory/state: colleagues of a company's group see each other
-feature/messaging/pubsub -> feature/identity/directory/state: colleagues of a company's group see what each other publishes
+feature/contacts/roster -> feature/identity/groups/state: colleagues of a company's group are contacts
+feature/presence -> feature/identity/groups/state: colleagues of a company's group see each other
+feature/messaging/pubsub -> feature/identity/groups/state: colleagues of a company's group see what each other publishes
 feature/contacts/roster -> feature/contacts/blocking/state: a subscription to a blocked contact is refused
 feature/messaging/archive -> feature/contacts/roster/state: users may have archived what they exchange with contacts
 feature/messaging/message -> feature/contacts/roster/state: a rename reaches the archives of contacts and the servers of federated ones
@@ -100,8 +100,18 @@ feature/identity/scheme -> feature/telephony/cucm/state: the user IDs and direct
 feature/telephony/cucm -> feature/identity/scheme/state: synchronization pauses during a scheme change
 feature/identity/directory -> feature/identity/scheme/state: a user who is not renamed yet is not missing from LDAP
 feature/identity/directory -> feature/telephony/cucm/state: LDAP user synchronization leaves CUCM users alone
-feature/identity/directory -> feature/compliance/state: a group with a retention rule cannot be deleted
-feature/identity/directory -> feature/contacts/blocking/state: a group that a wall uses cannot be deleted
+feature/identity/directory -> feature/contacts/blocking/state: a new wall needs the members who have no account yet
+feature/identity/directory -> feature/identity/groups: LDAP is a source of user groups
+feature/identity/directory -> feature/identity/groups/state: LDAP is a source of user groups
+feature/telephony/cucm -> feature/identity/groups: CUCM is a source of user groups
+feature/telephony/cucm -> feature/identity/groups/state: CUCM is a source of user groups
+feature/identity/groups -> feature/compliance/state: a group with a retention rule or a hold is in use
+feature/identity/groups -> feature/contacts/blocking/state: a group that a wall uses fails closed
+feature/identity/groups -> feature/messaging/rooms/state: a group of a room is in use
+feature/identity/groups -> feature/identity/roles/state: a group's role ends in the transaction that ends the membership
+feature/contacts/blocking -> feature/identity/groups/state: wall groups are user groups
+feature/messaging/rooms -> feature/identity/groups/state: the members of a group are members of its rooms
+feature/messaging/push -> feature/identity/groups/state: the members of a room's groups are notified
 feature/identity/directory -> feature/peering: a peer's renamed user gets no second account
 feature/identity/directory -> feature/peering/state: no account is created while a peer has another address scheme
 feature/contacts/roster -> feature/peering/state: contacts on peer clusters learn renames
@@ -133,7 +143,7 @@ feature/operations/migration -> feature/compliance/capture: legal holds cover im
 feature/peering/move -> feature/compliance/capture: legal holds cover the history of an arriving user
 feature/compliance/capture -> feature/messaging/message/state: a legal hold copies history from the archive
 feature/compliance -> feature/messaging/message/state: a legal hold copies history from the archive
-feature/compliance -> feature/identity/directory/state: retention by group
+feature/compliance -> feature/identity/groups/state: retention by group
 feature/messaging/rooms -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients
 feature/contacts/search -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients
 feature/messaging/pubsub -> feature/identity/roles/state: a second factor removes administrator rights from XMPP clients

@@ -11,9 +11,10 @@ import (
 
 // Config is the simulated CUCM's configuration besides users and phones.
 type Config struct {
-	Profiles  []Profile
-	LDAPHosts []string // authenticate end users over LDAPS; none: LDAP authentication is off
-	Groups    []Group
+	Profiles   []Profile
+	LDAPHosts  []string // authenticate end users over LDAPS; none: LDAP authentication is off
+	Groups     []Group
+	UserGroups map[string][]string // access control groups: user IDs by name
 
 	BrokenUser string // getUser fails for this user ID, and listUser omits it
 }

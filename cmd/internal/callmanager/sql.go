@@ -58,6 +58,9 @@ func (s *Simulation) query(sql string) (string, error) {
 	if _, name, ok := strings.Cut(s.dropped, "."); ok && strings.Contains(sql, s.dropped+" ") {
 		return "", refused{-noColumn, "Column (" + name + ") not found in any table in the query (or SLV is undefined)."}
 	}
+	if table, _, _ := strings.Cut(m[4], " "); table == "dirgroup" || table == "enduserdirgroupmap" {
+		return s.queryUserGroups(table, m)
+	}
 	q := &query{tables: map[string]string{}}
 	if err := q.from(m[4]); err != nil {
 		return "", err

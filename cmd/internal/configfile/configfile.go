@@ -19,7 +19,7 @@ import (
 )
 
 // sections are the top-level keys of the file, in the order of the export.
-var sections = []anySection{domains, settings, secrets, roles, redundancyGroups, rosterGroups, wallGroups, walls}
+var sections = []anySection{domains, settings, secrets, roles, redundancyGroups, userGroups, rosterGroups, wallGroups, groupRights, walls}
 
 // Cluster is the cluster to configure.
 type Cluster struct {

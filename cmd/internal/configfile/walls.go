@@ -9,6 +9,7 @@ import (
 
 	wallfeature "muster/feature/compliance/walls"
 	"muster/feature/contacts/blocking/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/internal/jid"
 )
 
@@ -16,8 +17,10 @@ var wallGroups = section[[]string]{
 	name: "wall_groups",
 	read: func(_ context.Context, s *session) (map[string][]string, error) {
 		items := map[string][]string{}
-		for _, name := range state.Groups(s.State) {
-			items[name] = state.Members(s.State, name)
+		for _, g := range groups.All(s.State) {
+			if g.IsWallGroup() {
+				items[g.Name] = groups.JIDs(s.State, g.ID)
+			}
 		}
 		return items, nil
 	},

@@ -29,6 +29,7 @@ import (
 	"muster/feature/identity/account"
 	"muster/feature/identity/aliases"
 	"muster/feature/identity/directory"
+	usergroups "muster/feature/identity/groups"
 	"muster/feature/identity/register"
 	"muster/feature/identity/roles"
 	"muster/feature/identity/scheme"
@@ -180,6 +181,7 @@ func Features(release string) []router.Feature {
 		jobs.New(),
 		clock.New(),
 		logs.New(),
+		usergroups.New(),
 		ldap,
 		cucm.New().UsePresence(presences),
 		scheme.New(),

@@ -6,6 +6,7 @@ import (
 
 	"muster/cmd/internal/callmanager"
 	"muster/cmd/internal/nodetest"
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/presence/composed"
 	"muster/feature/telephony/cucm"
 	"muster/feature/telephony/cucm/state"
@@ -128,4 +129,29 @@ func testRefusedCUCMUserIsSkipped(t *testing.T) {
 	p.cm.Configure(func(c *callmanager.Config) { c.BrokenUser = "" })
 	p.wake()
 	p.await("the user is not retried", func() bool { return !p.problem(skipped) })
+}
+
+func TestCUCMUserGroups(t *testing.T) { nodetest.Run(t, testCUCMUserGroups) }
+
+func testCUCMUserGroups(t *testing.T) {
+	p := beside(t, callmanager.Options{Named: []string{"ann", "ben"}})
+	configure := func(members ...string) {
+		p.cm.Configure(func(c *callmanager.Config) {
+			c.UserGroups = map[string][]string{"Sales Desk": members, "Other": {"ann"}}
+		})
+	}
+	await := func(want string) {
+		p.await("the group does not have "+want, func() bool {
+			all := groups.All(p.State())
+			return len(all) == 1 && all[0].Source() == "CUCM" && strings.Join(groups.JIDs(p.State(), all[0].ID), " ") == want
+		})
+	}
+	configure("ann", "ben")
+	p.set("callmanager.user_groups", "sales desk, Missing")
+	p.wake()
+	await("ann@x.test ben@x.test")
+	p.await("the missing group is not reported", func() bool { return p.problem("no access control group Missing") })
+	configure("ben")
+	p.wake()
+	await("ben@x.test")
 }

@@ -24,7 +24,7 @@ import (
 	"muster/edges/http/adminapi"
 	record "muster/feature/compliance/state"
 	blocking "muster/feature/contacts/blocking/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	ssostate "muster/feature/identity/sso/state"
 	message "muster/feature/messaging/message/state"
@@ -358,7 +358,7 @@ func TestRestoreTestIsComplete(t *testing.T) {
 func (l *lab) fill() map[string]func() bool {
 	l.set("directory.servers", "ldaps://"+l.listenClosed())
 	l.set("directory.groups", "(cn=*)")
-	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.ChangeEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
+	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.RosterEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
 	l.set("compliance.enabled", "true")
 	l.commit(record.GapEntry(record.Gap{Kind: record.AcceptedLoss, Start: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), End: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}))
 	l.fillSecrets()

@@ -14,7 +14,7 @@ import (
 
 	"muster/feature/compliance"
 	record "muster/feature/compliance/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm/cluster"
@@ -272,7 +272,7 @@ func TestLegalHoldAndRetention(t *testing.T) {
 		chatTo(carol, "bob@example.com", "still not held")
 
 		w.must(config.SetEntry("compliance.enabled", "true", 0))
-		w.must(directory.ChangeEntry("g1", "Traders", []string{"carol@example.com"}, nil))
+		w.must(directory.RosterEntry("g1", "Traders", []string{"carol@example.com"}, nil))
 		w.mustOfficer("retain", map[string]any{"scope": "domain", "name": domain, "period": "1d"}, nil)
 		w.mustOfficer("retain", map[string]any{"scope": "group", "name": "traders", "period": "forever"}, nil)
 		chatTo(carol, "dave@example.com", "by a trader")

@@ -18,7 +18,7 @@ import (
 	record "muster/feature/compliance/state"
 	uploads "muster/feature/filetransfer/files"
 	files "muster/feature/filetransfer/files/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	retention "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm/cluster"
@@ -233,9 +233,9 @@ func (w *deletionWorld) fill() {
 	w.peer.writeMessageLog(linking("plain", at("pat"), peerAttachment))
 	w.peer.writeMessageLog(linking("held", at("holly"), peerHeld))
 	w.peer.mustOfficer("hold", map[string]any{"name": "case", "jids": []string{at("holly")}}, nil)
-	w.must(directory.ChangeEntry("g2", "Interns", []string{at("otto")}, nil))
+	w.must(directory.RosterEntry("g2", "Interns", []string{at("otto")}, nil))
 	w.must(record.RuleEntry(record.Rule{Scope: record.Group, Name: "g2", Title: "Interns", Period: time.Second}))
-	w.must(directory.ChangeEntry("g1", "Traders", []string{at("tara")}, nil))
+	w.must(directory.RosterEntry("g1", "Traders", []string{at("tara")}, nil))
 	w.mustOfficer("retain", map[string]any{"scope": "group", "name": "Traders", "period": "forever"}, nil)
 	w.mustOfficer("hold", map[string]any{"name": "case", "jids": []string{at("hal")}}, nil)
 }

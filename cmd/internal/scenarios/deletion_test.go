@@ -15,7 +15,7 @@ import (
 	record "muster/feature/compliance/state"
 	uploads "muster/feature/filetransfer/files"
 	files "muster/feature/filetransfer/files/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/operations/migration"
 	"muster/feature/peering"
@@ -46,9 +46,9 @@ var deletionPaths = []struct {
 	}},
 	{name: "members:Interns", deletes: []string{plainRecord}, run: func(w *deletionWorld) {
 		everyone := []string{at("ann"), at("ben"), at("hal"), at("tara")}
-		w.must(directory.ChangeEntry("g2", "Interns", nil, everyone))
+		w.must(directory.RosterEntry("g2", "Interns", nil, everyone))
 		time.Sleep(time.Second)
-		w.must(directory.ChangeEntry("g2", "Interns", everyone, nil))
+		w.must(directory.RosterEntry("g2", "Interns", everyone, nil))
 	}},
 	{name: "deleting all users", deletes: []string{plainMessage, offlineMessage, plainFile}, run: (*deletionWorld).deleteUsers},
 	{name: "the end of account.deleted_retention", deletes: []string{plainMessage, offlineMessage, plainFile}, run: func(w *deletionWorld) {
@@ -305,11 +305,11 @@ func TestPeerKeepsFileOfUnrecordedSender(t *testing.T) {
 func TestCanceledJoin(t *testing.T) {
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		w.addUser("newt", false)
-		w.must(directory.ChangeEntry("g2", "Interns", []string{at("newt")}, nil))
+		w.must(directory.RosterEntry("g2", "Interns", []string{at("newt")}, nil))
 		if time.Sleep(time.Minute); w.alarmed() {
 			t.Error("an alarm for a member without records")
 		}
-		w.must(directory.ChangeEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
+		w.must(directory.RosterEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
 		time.Sleep(time.Minute)
 		var pending compliance.Deletions
 		err := w.call("retention.pending", nil, &pending)

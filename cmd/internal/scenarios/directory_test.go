@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"muster/feature/identity/directory"
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -119,10 +119,10 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 				w.addUser(staff[i].Local, false)
 			}
 		}
-		all := person.Group{ID: "1", Name: "All", People: staff}
+		all := person.Group{ID: "1", Name: "All", Rostered: true, Members: membersOf(staff...)}
 		members := func(want int, problem string) {
 			t.Helper()
-			g, _ := state.Get(w.nodes[2].machine, "1")
+			g, _ := state.RosterOf(w.nodes[2].machine, "1")
 			said, _ := w.do("directory.groups", nil).(*directory.Groups)
 			if said == nil || len(g.Members) != want || !strings.Contains(said.Text+said.Problem, problem) {
 				t.Errorf("%d people are in the group, want %d and %q: %+v", len(g.Members), want, problem, said)
@@ -137,8 +137,8 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		members(30, "is away")
 		w.change("x", false)
 		members(30, "30 of 30 group memberships")
-		w.change("x", false, person.Group{ID: "1", Name: "All", TooMany: true})
-		members(30, "too large")
+		w.change("x", false, person.Group{ID: "1", Name: "All", Rostered: true, Unread: true})
+		members(30, "were synchronized")
 		w.change("x", false)
 		w.do("directory.sync", []string{"agree=true"})
 		time.Sleep(5 * time.Second)
@@ -146,12 +146,12 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 		w.change("x", false, all)
 		w.die(1)
 		w.down(1)
-		w.change("x", false, person.Group{ID: "1", Name: "All", People: staff[:29]})
-		if g, _ := state.Get(w.nodes[2].machine, "1"); len(g.Members) != 29 {
+		w.change("x", false, person.Group{ID: "1", Name: "All", Rostered: true, Members: membersOf(staff[:29]...)})
+		if g, _ := state.RosterOf(w.nodes[2].machine, "1"); len(g.Members) != 29 {
 			t.Errorf("without the first node %d people are in the group", len(g.Members))
 		}
 		w.change("", false)
-		if g, _ := state.Get(w.nodes[2].machine, "1"); len(g.Members) != 0 {
+		if g, _ := state.RosterOf(w.nodes[2].machine, "1"); len(g.Members) != 0 {
 			t.Errorf("groups that nobody wants any more have %d people", len(g.Members))
 		}
 	})
@@ -160,7 +160,7 @@ func TestGroupsFollowTheDirectory(t *testing.T) {
 // group has the people of a company's group be these.
 func (w *world) group(name string, people []string) {
 	var joined []string
-	g, _ := state.Get(w.machine, name)
+	g, _ := state.RosterOf(w.machine, name)
 	left := slices.Clone(g.Members)
 	for _, p := range people {
 		who := p + "@" + domain
@@ -169,5 +169,5 @@ func (w *world) group(name string, people []string) {
 		}
 		left = slices.DeleteFunc(left, func(m string) bool { return m == who })
 	}
-	w.must(state.ChangeEntry(name, name, joined, left))
+	w.must(state.RosterEntry(name, name, joined, left))
 }

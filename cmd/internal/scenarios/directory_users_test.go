@@ -11,7 +11,7 @@ import (
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/identity/directory"
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -196,9 +196,9 @@ func TestLocalRosterGroups(t *testing.T) {
 				t.Errorf("roster: %+v, want %d contacts", got, want)
 			}
 		}
-		w.change("x", false, person.Group{ID: "1", Name: "Staff", People: users[1:]})
+		w.change("x", false, person.Group{ID: "1", Name: "Staff", Rostered: true, Members: membersOf(users[1:]...)})
 		for name, code := range map[string]fault.Code{"staff": fault.Conflict, " ": fault.BadRequest, "a\x00": fault.BadRequest, "New": fault.NotFound} {
-			if _, err := state.SetLocalEntry(w.machine, name, []string{"nobody@" + domain}); !fault.Is(err, code) {
+			if _, err := w.tryOperation("roster.group-add", &groups.NewMembers{Group: name, Users: []string{"nobody@" + domain}}); !fault.Is(err, code) {
 				t.Errorf("%q: %v, want %v", name, err, code)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups/state"
 	"muster/router/stanza"
 )
 
@@ -38,9 +38,9 @@ func TestRosterAfterResumption(t *testing.T) {
 	}
 	batch := func(c *managedClient) {
 		both := []string{at("alice"), at("bob")}
-		c.w.must(state.ChangeEntry("1", "Old", both, nil))
-		if _, err := c.w.Propose(c.w.t.Context(), state.ChangeEntry("2", "New", both, nil),
-			state.ChangeEntry("1", "Old", nil, both), state.ChangeEntry("3", "Other", both[:1], nil)); err != nil {
+		c.w.must(state.RosterEntry("1", "Old", both, nil))
+		if _, err := c.w.Propose(c.w.t.Context(), state.RosterEntry("2", "New", both, nil),
+			state.RosterEntry("1", "Old", nil, both), state.RosterEntry("3", "Other", both[:1], nil)); err != nil {
 			c.w.t.Fatal(err)
 		}
 	}

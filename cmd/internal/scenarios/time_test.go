@@ -8,7 +8,7 @@ import (
 	"time"
 
 	files "muster/feature/filetransfer/files/state"
-	directory "muster/feature/identity/directory/state"
+	directory "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/operations/clock"
 	"muster/fsm/cluster"
@@ -38,7 +38,7 @@ func TestDeletionWaitsAfterAJump(t *testing.T) {
 			deletes: []string{plainMessage, plainRoom, offlineMessage, plainRecord, plainFile, plainAttachment}},
 		"pending change": {settings: []string{"compliance.retention", "1s"}, deletes: []string{plainRecord}},
 		"new members": {deletes: []string{plainRecord}, prepare: func(w *deletionWorld) {
-			w.must(directory.ChangeEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
+			w.must(directory.RosterEntry("g2", "Interns", []string{at("ann"), at("ben")}, nil))
 		}},
 		"orphans": {files: fileSetup{rowless: true}, settings: []string{"files.orphan_retention", "1h"}, deletes: []string{plainFile}},
 		"quarantine": {files: fileSetup{age: 7*24*time.Hour - time.Hour}, deletes: []string{plainFile}, prepare: func(w *deletionWorld) {

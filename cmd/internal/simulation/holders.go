@@ -13,6 +13,7 @@ import (
 	"muster/cmd/internal/simulation/datacenter"
 	roster "muster/feature/contacts/roster/state"
 	files "muster/feature/filetransfer/files/state"
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -67,13 +68,17 @@ func revocable(control fsm.Reader, name string) bool {
 	return user.FormerPeer(control, userJID(name)) != ""
 }
 
-// onlyAddress reports whether a row grants nothing: a withdrawn file, a roster item without a subscription, or an index of those.
+// onlyAddress reports whether a row grants nothing: a withdrawn file, a restricted group member, a roster item without a subscription, or an index of those.
 func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte) bool {
 	if t.Name() == "roster.shelved" {
 		t = roster.Rosters // it has the same rows
 	}
 	if _, _, item, ok := roster.DecodeChange(fsm.Change{Table: t, Key: key, After: value}); ok {
 		return item.Sub == roster.None && !item.Approved
+	}
+	if t == groups.Members || t.Name() == "groups.memberships" {
+		parts := fsm.SplitKey(key)
+		return !groups.Grants(control, parts[0], parts[1]) && !groups.Grants(control, parts[1], parts[0])
 	}
 	if t.Name() == "files.files" {
 		file, _ := files.Get(control, string(key))

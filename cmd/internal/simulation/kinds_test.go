@@ -22,6 +22,7 @@ var unwrittenKinds = map[string]string{
 	"node.update":             "a machine keeps its IP address and its listeners",
 	"sync.dnd":                "it needs a client of a CUCM user, and only local users log in",
 	"directory.losses":        "it needs an LDAP server, and the simulated network has none",
+	"usergroup.source":        "only a failing synchronization writes it, and the model has no LDAP server",
 	"user.directory":          "it needs an LDAP server, and the simulated network has none",
 	"file.forget":             "files.log retains transfers for 30 days, which only a clock that is far ahead exceeds",
 	"file.judge":              "the content scanner's client does not dial through package sockets",

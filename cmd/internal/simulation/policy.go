@@ -6,15 +6,34 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	groups "muster/feature/identity/groups/state"
 	"muster/internal/fault"
 )
 
 // party returns how a wall names a group.
 func party(kind, group string) string {
-	if kind == "roster-group" {
+	switch kind {
+	case "roster-group":
 		return "ldap:" + group
+	case "user-group":
+		return "group:" + groupName(kind, group)
 	}
 	return "group:" + group
+}
+
+// groupName returns the name of a group. Wall groups and roster groups share theirs.
+func groupName(kind, group string) string {
+	if kind == "user-group" {
+		return "u" + group
+	}
+	return group
+}
+
+func groupID(kind, group string) string {
+	if kind == "wall-group" {
+		return groups.WallID(group)
+	}
+	return groups.LocalID(groupName(kind, group))
 }
 
 // group adds a user to a group of the main cluster, or removes the user.
@@ -26,9 +45,11 @@ func (w *world) group(args []string) bool {
 	operation := either(args[3], "wall.add-members", "wall.remove-members")
 	if kind == "roster-group" {
 		operation = either(args[3], "roster.group-add", "roster.group-remove")
+	} else if kind == "user-group" {
+		operation = either(args[3], "usergroup.add", "usergroup.remove")
 	}
 	return w.change(func() error {
-		err := w.do(w.main, operation, input{"group": group, "users": []string{w.jid(a)}}, nil)
+		err := w.do(w.main, operation, input{"group": groupName(kind, group), "users": []string{w.jid(a)}}, nil)
 		return either(args[3], err, tolerate(fault.NotFound, err))
 	}, func(f facts) { f.put(a.named(groupFact, party(kind, group)), args[3]) })
 }
@@ -66,7 +87,7 @@ func (w *world) configExport([]string) bool {
 	if w.do(w.main, "config.export", nil, &out) != nil {
 		return false
 	}
-	sections := map[string]any{"roles": input{}, "roster_groups": input{}, "wall_groups": input{}, "walls": input{}}
+	sections := map[string]any{"roles": input{}, "user_groups": input{}, "roster_groups": input{}, "wall_groups": input{}, "walls": input{}}
 	if err := yaml.Unmarshal([]byte(out.YAML), &sections); err != nil {
 		w.violate("loss.config", "the export is not YAML: %v", err)
 	}

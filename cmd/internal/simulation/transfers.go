@@ -25,11 +25,6 @@ func (w *world) move(args []string) bool {
 	return w.change(func() error { return w.moveUser(args[0], from, to) }, func(f facts) {
 		f.put(a.fact(atPeerFact), atPeer)
 		delete(f, a.fact(roleFact))
-		for _, group := range aGroup.values { // shared roster groups do not move, but walls apply on the target too (moving-users.md)
-			if !f.has(fact{kind: wallFact, name: "roster-group"}) {
-				delete(f, a.named(groupFact, party("roster-group", group)))
-			}
-		}
 	})
 }
 
@@ -88,6 +83,17 @@ func (w *world) importUser([]string) bool {
 	if e == nil || w.facts().name(e.account) != "" || w.holder(e.facts.name(e.account)) != nil {
 		return false
 	}
+	var list struct{ Groups []struct{ ID string } }
+	if w.do(w.main, "usergroup.list", nil, &list) != nil {
+		return false
+	}
+	staysWalled := func(key fact) bool { // the export names the groups of walls, and the import finds those that still exist
+		return key.kind == groupFact && slices.ContainsFunc(aKind.values, func(kind string) bool {
+			return e.facts.has(fact{kind: wallFact, name: kind}) && slices.ContainsFunc(aGroup.values, func(group string) bool {
+				return key.name == party(kind, group) && slices.Contains(list.Groups, struct{ ID string }{groupID(kind, group)})
+			})
+		})
+	}
 	name := e.facts.name(e.account)
 	a := w.newAccount(name)
 	for _, d := range w.devices {
@@ -108,7 +114,7 @@ func (w *world) importUser([]string) bool {
 		return nil
 	}, func(f facts) {
 		for key, value := range e.facts {
-			if key.of == e.account.number && slices.Contains([]factKind{nameFact, passwordFact, disabledFact, noteFact, contactFact}, key.kind) {
+			if key.of == e.account.number && (staysWalled(key) || slices.Contains([]factKind{nameFact, passwordFact, disabledFact, noteFact, contactFact}, key.kind)) {
 				key.of = a.number
 				f[key] = value
 			}

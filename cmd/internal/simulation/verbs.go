@@ -72,7 +72,7 @@ var (
 	aRoom     = oneOf("r1 r2")
 	aContact  = oneOf("x y z")
 	aGroup    = oneOf("g1 g2")
-	aKind     = oneOf("wall-group roster-group")
+	aKind     = oneOf("wall-group roster-group user-group")
 	yesOrNo   = oneOf("yes yes yes no")
 	aNode     = matching(`n\d`, "n1 n2 n3 leader follower")
 	someNodes = matching(`n\d(,n\d)*`, "n1 n2 n3 leader follower peer n1,n2 n1,n3 n2,n3 followers all")

@@ -111,7 +111,7 @@ func showHolds(q *request) error {
 	var page struct {
 		Holds []struct {
 			Name, By, Reason string
-			JIDs             []string
+			JIDs, Groups     []string
 			Secured          bool
 			Created          time.Time
 		}
@@ -124,7 +124,7 @@ func showHolds(q *request) error {
 
 func placeHold(q *request) error {
 	return q.complianceChange("compliance.hold", map[string]any{"name": q.PostFormValue("name"), "jids": splitList(q.PostFormValue("jids")),
-		"reason": q.PostFormValue("reason")}, "/holds", showHolds)
+		"group": q.PostFormValue("group"), "reason": q.PostFormValue("reason")}, "/holds", showHolds)
 }
 
 func releaseHold(q *request) error {

@@ -32,8 +32,8 @@ var integrations = []integration{
 		name: "ldap", area: "directory", switches: []string{"directory.servers"}, alarms: []string{"directory"},
 		sections: []section{
 			{"connection", []string{"directory.kind", "directory.servers", "directory.authorities", "directory.bind_dn", "secret.ldap"}},
-			{"users", []string{"directory.base", "directory.filter", "directory.users_interval", "directory.make_accounts"}},
-			{"groups", []string{"directory.groups_base", "directory.groups"}},
+			{"users", []string{"directory.base", "directory.extra_bases", "directory.filter", "directory.users_interval", "directory.make_accounts"}},
+			{"groups", []string{"directory.groups_base", "directory.groups", "directory.policy_groups"}},
 		},
 		system: "ldap",
 		status: "directory.groups", test: "directory.test", testInput: "user",

@@ -76,6 +76,7 @@ type roomPage struct {
 	Created             time.Time
 	Password            bool
 	Federated           bool
+	Groups              []string
 	Affiliations        []roomMember // of this page
 
 	Options        []roomOption `json:"-"`

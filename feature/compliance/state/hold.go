@@ -15,10 +15,13 @@ import (
 // Limits of legal holds.
 const (
 	MaxHolds    = 1000
-	MaxHoldJIDs = 20_000 // of one hold
+	MaxHoldJIDs = 20_000 // of one hold without groups
 	MaxName     = 200    // bytes of a hold's name
 	MaxReason   = 1000   // bytes of the reason for a hold or an export
 )
+
+// SinceGroupHolds is the cluster version from which a hold can follow user groups.
+const SinceGroupHolds log.ClusterVersion = 7
 
 // Hold is a legal hold. It is on JIDs, not accounts: it covers every past and future holder of each.
 type Hold struct {
@@ -26,13 +29,20 @@ type Hold struct {
 	JIDs         []string // bare, sorted; a renamed user's former and new JIDs are added
 	By           string
 	Time         time.Time
-	Revision     uint64 // log index of its last change
-	Secured      bool   // the history of its JIDs has been copied from the message archive
+	Revision     uint64   // log index of its last change
+	Secured      bool     // the history of its JIDs has been copied from the message archive
+	Groups       []string // IDs of the user groups whose members are added, also later; nobody is removed
 }
 
 // PlaceEntry creates a hold, or adds JIDs to the hold with that name. Either way it has to be secured. Faults: BadRequest, TooLarge.
-func PlaceEntry(name, reason, by string, jids []string) *log.Entry {
-	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Hold: &compliancepb.Hold{Name: fsm.Text(name), Reason: fsm.Text(reason), By: fsm.Text(by), Jids: jids}})
+// Groups require cluster version 7.
+func PlaceEntry(name, reason, by string, jids []string, groups ...string) *log.Entry {
+	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Hold: &compliancepb.Hold{Name: fsm.Text(name), Reason: fsm.Text(reason), By: fsm.Text(by), Jids: jids, Groups: groups}})
+}
+
+// ExtendEntry adds the new members of a hold's groups, unless it has been released.
+func ExtendEntry(name string, jids []string) *log.Entry {
+	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Action: compliancepb.HoldChange_EXTEND, Hold: &compliancepb.Hold{Name: name, Jids: jids}})
 }
 
 // SecureEntry marks a hold as secured, unless it has changed since that revision.
@@ -48,7 +58,7 @@ func ReleaseEntry(name string) *log.Entry {
 // Holds returns all holds in order of name.
 func Holds(control fsm.Reader) (all []Hold) {
 	eachHold(control, func(h *compliancepb.Hold) {
-		all = append(all, Hold{h.Name, h.Reason, h.Jids, h.By, timeOf(h.Time), h.Revision, h.Secured})
+		all = append(all, Hold{h.Name, h.Reason, h.Jids, h.By, timeOf(h.Time), h.Revision, h.Secured, h.Groups})
 	})
 	return all
 }
@@ -94,6 +104,10 @@ func changeHold(tx *fsm.Tx, e *log.Entry) error {
 			row.Secured = true
 			tx.Save(HoldTable, []byte(name), &row)
 		}
+	case body.Action == compliancepb.HoldChange_EXTEND && tx.Version() >= SinceGroupHolds:
+		if exists {
+			return place(tx, body.Hold, &row)
+		}
 	case !exists:
 		return fault.New(fault.NotFound, "compliance.hold", name, "there is no legal hold with this name")
 	default:
@@ -122,7 +136,10 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	if in.Reason != "" {
 		row.Reason = in.Reason
 	}
-	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs {
+	if tx.Version() >= SinceGroupHolds {
+		row.Groups = slices.Compact(slices.Sorted(slices.Values(append(row.Groups, in.Groups...))))
+	}
+	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs && len(row.Groups) == 0 { // a group's size must not leave members without the hold
 		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
 	}
 	row.Revision, row.Secured = tx.Index(), false

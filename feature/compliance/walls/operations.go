@@ -2,11 +2,11 @@ package walls
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"muster/feature/contacts/blocking/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
+	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -20,12 +20,12 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("wall.list", operation.Compliance, "List the ethical walls and wall groups.", f.listWalls),
 		operation.Change("wall.set", operation.Compliance, "Create or replace an ethical wall between two sets of groups or domains.", f.setWall),
 		operation.Change("wall.delete", operation.Compliance, "Delete an ethical wall. Presence across it is restored.", f.deleteWall),
-		operation.New("wall.members", operation.Compliance, "List the members of a wall group.", f.listMembers),
+		operation.New("wall.members", operation.Compliance, "List the members of a wall group, or of another group that a wall uses.", f.listMembers),
 		operation.Change("wall.add-members", operation.Compliance, "Add users to a wall group, and create the group if it is new.", f.addMembers),
 		operation.Change("wall.remove-members", operation.Compliance, "Remove users from a wall group.", f.removeMembers),
 		operation.Change("wall.delete-group", operation.Compliance, "Delete a wall group that no wall uses.", f.deleteGroup),
 		operation.Sensitive("wall.check", operation.Compliance, "Show whether one JID can reach another, and which wall, block or privacy list prevents it.", f.check),
-		operation.New("wall.status", operation.Reader, "Check that the LDAP groups of all ethical walls are synchronized.", f.wallStatus),
+		operation.New("wall.status", operation.Reader, "Check that no side of an ethical wall is empty or incomplete.", f.wallStatus),
 	}
 }
 
@@ -35,7 +35,7 @@ type Nothing struct{}
 // WallInput is the input of wall.set.
 type WallInput struct {
 	Name   string   `json:"name" arg:"" help:"Name of the wall."`
-	SideA  []string `json:"side_a" help:"Parties on one side: group:NAME (a wall group), ldap:NAME or domain:NAME."`
+	SideA  []string `json:"side_a" help:"Parties on one side: group:NAME (a wall group or any other user group), ldap:NAME or domain:NAME."`
 	SideB  []string `json:"side_b" help:"Parties on the other side, in the same form."`
 	Reason string   `json:"reason" help:"Why the wall exists. Users do not see it."`
 }
@@ -78,21 +78,24 @@ type Membership struct {
 	Users []string `json:"users" arg:"" help:"JIDs of local or federated users."`
 }
 
-func (f *Feature) describe(w state.Wall) WallInfo {
-	var sides [2][]string
-	for i, parties := range w.Sides {
-		for _, p := range parties {
-			if g, ok := directory.Get(f.r.State(), p.ID); ok {
-				p.Name = g.Name
-			}
-			sides[i] = append(sides[i], p.String())
+// names returns parties as administrators write them, with the present names of their groups.
+func names(r fsm.Reader, parties []state.Party) (all []string) {
+	for _, p := range parties {
+		if g, ok := groups.Get(r, p.ID); ok && !(p.AsGroup && (p.Name == g.ID || strings.EqualFold(p.Name, g.Name))) {
+			p.Name = g.Name
 		}
+		all = append(all, p.String())
 	}
-	return WallInfo{w.Name, sides[0], sides[1], w.Reason}
+	return all
 }
 
-func (f *Feature) groupInfo(group string) *GroupInfo {
-	return &GroupInfo{group, len(state.Members(f.r.State(), group))}
+func (f *Feature) describe(w state.Wall) WallInfo {
+	return WallInfo{w.Name, names(f.r.State(), w.Sides[0]), names(f.r.State(), w.Sides[1]), w.Reason}
+}
+
+func (f *Feature) groupInfo(name string) *GroupInfo {
+	g, _ := groups.Get(f.r.State(), groups.WallID(name))
+	return &GroupInfo{name, g.Members}
 }
 
 func (f *Feature) listWalls(context.Context, *Nothing) (*WallList, error) {
@@ -100,8 +103,10 @@ func (f *Feature) listWalls(context.Context, *Nothing) (*WallList, error) {
 	for _, w := range state.AllWalls(f.r.State()) {
 		out.Walls = append(out.Walls, f.describe(w))
 	}
-	for _, group := range state.Groups(f.r.State()) {
-		out.Groups = append(out.Groups, *f.groupInfo(group))
+	for _, g := range groups.All(f.r.State()) {
+		if g.IsWallGroup() {
+			out.Groups = append(out.Groups, GroupInfo{g.Name, g.Members})
+		}
 	}
 	return out, nil
 }
@@ -115,23 +120,36 @@ func (f *Feature) propose(ctx context.Context, e *log.Entry) error {
 	return err
 }
 
-// parties resolves one entry of a side. Several LDAP groups may have the same name; it stands for all of them.
+// parties resolves one entry of a side. A name stands for the wall group that has it, or else for all groups that do.
 func (f *Feature) parties(ctx context.Context, text string) (all []state.Party, err error) {
+	r := operation.Pending(ctx, f.r.State())
 	kind, name, _ := strings.Cut(text, ":")
 	switch kind, name = strings.ToLower(strings.TrimSpace(kind)), strings.TrimSpace(name); kind {
 	case state.LocalGroup:
-		return []state.Party{{Kind: kind, Name: name}}, nil
+		if _, ok := groups.Get(r, groups.WallID(name)); ok || !groups.Unified(r) {
+			return []state.Party{{Kind: kind, Name: name}}, nil
+		}
+		for _, g := range groups.Named(r, name) {
+			if g.IsWallGroup() {
+				all = append(all, state.Party{Kind: kind, Name: g.Name})
+			} else {
+				all = append(all, state.Party{Kind: state.LDAPGroup, Name: name, ID: g.ID, AsGroup: true})
+			}
+		}
+		if all == nil {
+			return nil, fault.New(fault.NotFound, "wall.set", name, "there is no wall group "+name+"; create it with muster wall add-members, or choose a group from muster usergroup list")
+		}
+		return all, nil
 	case state.Domain:
 		if j, err := jid.Parse(name); err == nil && j.IsDomain() && !strings.Contains(name, "*") {
 			return []state.Party{{Kind: kind, Name: j.Domain}}, nil
 		}
 	case state.LDAPGroup:
-		directory.Scan(operation.Pending(ctx, f.r.State()), func(g directory.Group) bool {
-			if strings.EqualFold(g.Name, name) {
+		for _, g := range groups.Named(r, name) {
+			if !g.IsWallGroup() {
 				all = append(all, state.Party{Kind: kind, Name: g.Name, ID: g.ID})
 			}
-			return true
-		})
+		}
 		if all == nil {
 			return nil, fault.New(fault.NotFound, "wall.set", name, "the LDAP group "+name+" is not synchronized; see muster ldap groups")
 		}
@@ -166,11 +184,18 @@ func (f *Feature) deleteWall(ctx context.Context, in *WallName) (*WallName, erro
 }
 
 func (f *Feature) listMembers(_ context.Context, in *GroupName) (*Membership, error) {
-	if !slices.Contains(state.Groups(f.r.State()), in.Group) {
+	r := f.r.State()
+	g, ok := groups.Get(r, groups.WallID(in.Group))
+	if others := groups.Named(r, in.Group); !ok && len(others) == 1 && wallsName(f.walls(), others[0].ID) {
+		g, ok = others[0], true
+	}
+	if !ok {
 		return nil, fault.New(fault.NotFound, "wall.members", in.Group, "there is no ethical wall group with this name")
 	}
-	return &Membership{in.Group, append([]string{}, state.Members(f.r.State(), in.Group)...)}, nil
+	return &Membership{in.Group, append([]string{}, groups.JIDs(r, g.ID)...)}, nil
 }
+
+func wallsName(w *walls, id string) bool { return w != nil && w.groups[id] }
 
 func (f *Feature) changeMembers(ctx context.Context, in *Membership, add bool) (*GroupInfo, error) {
 	var users []jid.JID
@@ -207,11 +232,20 @@ type WallStatus struct {
 	Text   string `json:"text"`
 	Failed bool   `json:"failed"`
 	Walls  int    `json:"walls"`
+
+	Problems []Problem `json:"problems,omitempty"`
+}
+
+// Problem is a reason why a side of a wall may lack members.
+type Problem struct {
+	Wall    string `json:"wall"`
+	Party   string `json:"party"`
+	Problem string `json:"problem"`
 }
 
 var (
 	textWallsComplete   = phrase.New("wall.complete", "Ethical walls in force: %d.")
-	textWallsIncomplete = phrase.New("wall.incomplete", "LDAP groups in ethical walls that are not synchronized: %d. The alarm wall-incomplete names them.")
+	textWallsIncomplete = phrase.New("wall.incomplete", "Empty sides and incomplete groups in ethical walls: %d. The alarm wall-incomplete names them.")
 )
 
 func (f *Feature) wallStatus(context.Context, *Nothing) (*WallStatus, error) {
@@ -219,8 +253,8 @@ func (f *Feature) wallStatus(context.Context, *Nothing) (*WallStatus, error) {
 	switch {
 	case w == nil:
 		return &WallStatus{Text: textWallsComplete.Text(0)}, nil
-	case len(w.missing) > 0:
-		return &WallStatus{textWallsIncomplete.Text(len(w.missing)), true, len(w.all)}, nil
+	case len(w.problems) > 0:
+		return &WallStatus{textWallsIncomplete.Text(len(w.problems)), true, len(w.all), w.problems}, nil
 	}
 	return &WallStatus{Text: textWallsComplete.Text(len(w.all)), Walls: len(w.all)}, nil
 }

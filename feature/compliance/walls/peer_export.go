@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/feature/contacts/blocking/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/cluster"
@@ -24,7 +25,7 @@ const (
 // export is what a cluster reports to its peers. It never includes another cluster's walls.
 type export struct {
 	Walls []state.Wall
-	// Members has, by party key, the members of the wall groups in Walls, and this cluster's users in the LDAP groups of any wall in the mesh.
+	// Members has, by party key, the members of the wall groups in Walls, and this cluster's members of the other groups of any wall in the mesh.
 	Members  map[string][]string
 	Enforces bool // the cluster applies its peers' walls
 }
@@ -38,8 +39,8 @@ func exportOf(r fsm.Reader) export {
 	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: storesPeerWalls(r)}
 	for _, w := range meshWalls(r) {
 		for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
-			if _, done := out.Members[p.Key()]; !done && (p.Kind == state.LDAPGroup || p.Kind == state.LocalGroup && w.peerID == "") {
-				out.Members[p.Key()], _ = membersOf(r, p)
+			if _, done := out.Members[p.Key()]; !done && isLocalParty(&w, p) {
+				out.Members[p.Key()] = groups.JIDs(r, p.GroupID())
 			}
 		}
 	}

@@ -3,10 +3,12 @@ package walls
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -21,7 +23,16 @@ type Pair struct {
 
 // Reachability is the output of wall.check.
 type Reachability struct {
-	Checks []Finding `json:"checks"`
+	Checks []Finding   `json:"checks"`
+	Sides  []Placement `json:"sides,omitempty"`
+}
+
+// Placement explains why a JID is on one side of the wall that separates the two.
+type Placement struct {
+	JID   string `json:"jid"`
+	Side  string `json:"side"` // A or B
+	Party string `json:"party"`
+	Path  string `json:"path"`
 }
 
 // Finding is the result for one kind of traffic.
@@ -33,6 +44,7 @@ type Finding struct {
 
 var (
 	textByWall       = phrase.New("wall.by-wall", "the ethical wall %s separates them")
+	textByPeer       = phrase.New("wall.by-peer", "a peer cluster reports this member; run the test there for the path")
 	textByBlock      = phrase.New("wall.by-block", "%s blocks %s")
 	textByList       = phrase.New("wall.by-list", "a privacy list of %s denies it")
 	textUnsubscribed = phrase.New("wall.unsubscribed", "%s has not approved a subscription")
@@ -86,6 +98,9 @@ func (f *Feature) check(_ context.Context, in *Pair) (*Reachability, error) {
 		presence = textUnsubscribed.Text(to.Bare().String())
 	}
 	out := &Reachability{}
+	if w := f.walls(); w != nil && w.Separates(from, to) {
+		out.Sides = append(f.placements(w.between(from, to), from), f.placements(w.between(from, to), to)...)
+	}
 	for _, c := range [][2]string{
 		{"messages", cmp.Or(why(from, to, state.Other), why(to, from, state.Message))},
 		{"subscription", cmp.Or(why(from, to, state.Other), why(to, from, state.Other))},
@@ -94,4 +109,35 @@ func (f *Feature) check(_ context.Context, in *Pair) (*Reachability, error) {
 		out.Checks = append(out.Checks, Finding{c[0], c[1] == "", c[1]})
 	}
 	return out, nil
+}
+
+// placements returns the groups that put a JID behind a wall, or else its domains.
+func (f *Feature) placements(w *wall, j jid.JID) []Placement {
+	r, name := f.r.State(), j.Bare().String()
+	reported := reportedMembers(r)
+	var byGroup, byDomain []Placement
+	for i, parties := range w.Sides {
+		for n, label := range names(r, parties) {
+			p, at := parties[n], Placement{JID: name, Side: string("AB"[i]), Party: label}
+			switch m, member := groups.MemberOf(r, p.GroupID(), name); {
+			case p.Kind == state.Domain:
+				if j.Domain == p.Name || strings.HasSuffix(j.Domain, "."+p.Name) {
+					byDomain = append(byDomain, at)
+				}
+			case member && isLocalParty(w, p):
+				g, _ := groups.Get(r, p.GroupID())
+				if at.Path = groups.Path(g, m); m.Restricted {
+					at.Path += " (" + groups.Status(r, m) + ")"
+				}
+				byGroup = append(byGroup, at)
+			case slices.Contains(reported[groupOf(w.peerID, p.Key())], name):
+				at.Path = textByPeer.Text()
+				byGroup = append(byGroup, at)
+			}
+		}
+	}
+	if len(byGroup) > 0 {
+		return byGroup
+	}
+	return byDomain
 }

@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"muster/feature/contacts/blocking/state"
-	directory "muster/feature/identity/directory/state"
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/peering"
 	peers "muster/feature/peering/state"
 	"muster/fsm"
@@ -48,9 +48,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 var (
 	alarmWall = monitor.DeclareAlarm("wall-incomplete", monitor.Warning,
-		"An ethical wall names an LDAP group that is not synchronized, so the wall is not enforced for that group's members.",
-		"Check the group with `muster ldap groups`, or change the wall with `muster wall set`.")
-	textWall = phrase.New("alarm.wall-incomplete", "ethical walls name LDAP groups that are not synchronized, so their members are not separated: %s; check muster ldap groups")
+		"A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but new ones may be missing.",
+		"Find the cause with `muster wall status`, and repair the group or change the wall with `muster wall set`.")
+	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s")
+	textNoGroup   = phrase.New("wall.no-group", "the group does not exist")
+	textEmptySide = phrase.New("wall.empty-side", "this side has no members")
 )
 
 // side is a position at a wall.
@@ -88,9 +90,10 @@ type walls struct {
 	all        []wall
 	users      map[jid.JID][]side // sorted by wall
 	domains    map[string][]side
+	groups     map[string]bool // IDs of the parties
 	imDomain   func(string) bool
 	peerDomain func(string) bool // an IM domain of a peer cluster
-	missing    []string          // "wall: ldap:group"
+	problems   []Problem         // of this cluster's walls, and of the groups that it contributes to its peers' walls
 }
 
 func join(sides []side, s side) []side {
@@ -103,33 +106,65 @@ func join(sides []side, s side) []side {
 
 // compile reads all walls; nil if there are none.
 func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
-	w := &walls{all: meshWalls(r), users: map[jid.JID][]side{}, domains: map[string][]side{}, imDomain: imDomain, peerDomain: peerDomain}
+	w := &walls{all: meshWalls(r), users: map[jid.JID][]side{}, domains: map[string][]side{}, groups: map[string]bool{},
+		imDomain: imDomain, peerDomain: peerDomain}
 	if len(w.all) == 0 {
 		return nil
 	}
-	reported := reportedMembers(r)
+	reported, known := reportedMembers(r), map[string][]jid.JID{}
 	for n, wall := range w.all {
 		for i, parties := range wall.Sides {
-			s := side{n, 1 << i}
+			s, empty := side{n, 1 << i}, true
 			for _, p := range parties {
-				members := slices.Clip(reported[groupOf(wall.peerID, p.Key())])
-				if wall.peerID == "" || p.Kind == state.LDAPGroup {
-					local, found := membersOf(r, p)
-					if members = append(members, local...); !found && wall.peerID == "" {
-						w.missing = append(w.missing, wall.Name+": "+p.String())
-					}
-				}
-				for _, text := range members {
-					j := jid.MustParse(text)
-					w.users[j] = join(w.users[j], s)
-				}
 				if p.Kind == state.Domain {
-					w.domains[p.Name] = join(w.domains[p.Name], s)
+					w.domains[p.Name], empty = join(w.domains[p.Name], s), false
+					continue
 				}
+				key := wall.peerID + "\x00" + p.Key()
+				if _, ok := known[key]; !ok {
+					known[key] = meshMembers(r, reported, &wall, p)
+				}
+				for _, j := range known[key] {
+					w.users[j], empty = join(w.users[j], s), false
+				}
+				w.groups[p.GroupID()] = true
+				w.checkGroup(r, &wall, p)
+			}
+			if empty && wall.peerID == "" {
+				w.problems = append(w.problems, Problem{wall.Name, strings.Join(names(r, parties), ", "), textEmptySide.Text()})
 			}
 		}
 	}
 	return w
+}
+
+// isLocalParty reports whether this cluster's group of a party counts for a wall.
+func isLocalParty(w *wall, p state.Party) bool {
+	return p.Kind == state.LDAPGroup || p.Kind == state.LocalGroup && w.peerID == ""
+}
+
+// meshMembers returns the members of a party on this cluster and on its peers.
+func meshMembers(r fsm.Reader, reported map[group][]string, w *wall, p state.Party) (all []jid.JID) {
+	members := slices.Clip(reported[groupOf(w.peerID, p.Key())])
+	if isLocalParty(w, p) {
+		members = append(members, groups.JIDs(r, p.GroupID())...)
+	}
+	for _, text := range members {
+		all = append(all, jid.MustParse(text))
+	}
+	return all
+}
+
+// checkGroup records why a party's members may be incomplete. A peer's wall may name a group that this cluster does not synchronize.
+func (w *walls) checkGroup(r fsm.Reader, of *wall, p state.Party) {
+	g, found := groups.Get(r, p.GroupID())
+	problem := groups.Problem(r, g)
+	if !found {
+		problem = textNoGroup.Text()
+	}
+	if problem != "" && isLocalParty(of, p) && (found || of.peerID == "") {
+		w.problems = append(w.problems, Problem{of.label(), names(r, []state.Party{p})[0], problem})
+	}
 }
 
 // group identifies a party's members in the mesh.
@@ -156,17 +191,6 @@ func reportedMembers(r fsm.Reader) map[group][]string {
 		}
 	})
 	return all
-}
-
-func membersOf(r fsm.Reader, p state.Party) (members []string, found bool) {
-	switch p.Kind {
-	case state.LocalGroup:
-		return state.Members(r, p.Name), true
-	case state.LDAPGroup:
-		g, ok := directory.Get(r, p.ID)
-		return g.Members, ok
-	}
-	return nil, true
 }
 
 // sidesOf returns a JID's positions. At each wall the most specific party counts: a group, then the domain, then its
@@ -260,26 +284,30 @@ func (f *Feature) watchWalls(reg *router.Registry) {
 	const always = ^uint64(0)
 	f.refreshWalls(always)
 	reg.OnReload(func() { f.refreshWalls(always) })
-	for _, t := range []*fsm.Table{state.Walls, state.WallMembers, state.PeerWalls, state.PeerWallMembers, peers.PeerTable} {
+	for _, t := range []*fsm.Table{state.Walls, groups.WallMembers, groups.Sources, state.PeerWalls, state.PeerWallMembers, peers.PeerTable} {
 		reg.Watch(t, func(ch fsm.Change) { f.refreshWalls(ch.Index) })
 	}
-	reg.Watch(directory.Groups, func(ch fsm.Change) {
-		names := func(wall wall) bool {
-			return slices.ContainsFunc(slices.Concat(wall.Sides[0], wall.Sides[1]), func(p state.Party) bool { return p.ID == string(ch.Key) })
-		}
-		if w := f.walls(); w != nil && slices.ContainsFunc(w.all, names) {
+	groupChanged := func(ch fsm.Change) {
+		if w := f.walls(); w != nil && w.groups[string(ch.Key)] {
 			f.refreshWalls(ch.Index)
 		}
-	})
+	}
+	reg.Watch(groups.Groups, groupChanged)
+	reg.Watch(groups.Rosters, groupChanged) // below groups.Since
 }
 
 // Alarms implements monitor.Reporter.
 func (f *Feature) Alarms() []monitor.Alarm {
 	w := f.walls()
-	if w == nil || len(w.missing) == 0 {
+	if w == nil || len(w.problems) == 0 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmWall, Severity: monitor.Warning, Reason: textWall.Text(strings.Join(w.missing[:min(len(w.missing), 10)], ", "))}}
+	const listed = 5
+	var texts []string
+	for _, p := range w.problems[:min(len(w.problems), listed)] {
+		texts = append(texts, p.Wall+": "+p.Party+": "+p.Problem)
+	}
+	return []monitor.Alarm{{Name: alarmWall, Severity: monitor.Warning, Reason: textWall.Text(strings.Join(texts, "; "))}}
 }
 
 // Metrics implements metric.Source.

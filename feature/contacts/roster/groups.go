@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm/cluster"
 	"muster/router"
 	"muster/router/stanza"

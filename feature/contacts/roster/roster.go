@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -62,7 +62,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.StreamFeature(b.Bytes())
 	reg.Watch(state.Rosters, f.changed)
 	reg.Watch(user.Table, f.userChanged)
-	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
 	reg.FilterOut(observeReply)
 	reg.OnBind(catchUp)

@@ -5,7 +5,7 @@ import "muster/monitor"
 // The alarms of this package.
 var (
 	alarmGroups = monitor.DeclareAlarm("directory-groups", monitor.Warning,
-		"LDAP groups cannot be synchronized, or the removal of unusually many group members awaits confirmation. Rosters keep the previous groups.",
+		"LDAP groups cannot be synchronized, or the removal of unusually many group members awaits confirmation. The previous members stay. It is also raised for a group that is too large for rosters.",
 		"Check the synchronization status with `muster ldap groups`. Confirm an intended removal with `muster ldap sync --agree`.")
 	alarmAccounts = monitor.DeclareAlarm("directory-accounts", monitor.Warning,
 		"Polling LDAP for disabled and deleted accounts failed, or unusually many users are missing from LDAP. The affected users are not suspended and stay logged in.",

@@ -1,5 +1,5 @@
 // Package directory integrates the LDAP directory: it provides the administrative operations for LDAP authentication,
-// synchronizes accounts and their status, and maintains LDAP and local roster groups. Package node provides the
+// synchronizes accounts and their status, and synchronizes LDAP groups. Package node provides the
 // LDAP client, which the c2s edge also uses.
 //
 // Invariants: the search account's password is encrypted before it is written to the log, and appears in no response.
@@ -12,9 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 
+	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/identity/directory/state"
 	"muster/feature/peering"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -52,6 +54,7 @@ type Feature struct {
 	syncing   syncing
 	confirmed confirmations
 	newcomers atomic.Bool // there are accounts that the last reading did not know
+	reused    atomic.Bool // one of them has a JID that the client's cache may attribute to an earlier holder
 }
 
 var (
@@ -82,6 +85,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(callSessions, f.unavailableUsers)
 	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
+	for _, t := range []*fsm.Table{blocking.Walls, blocking.PeerWalls, cluster.InfoTable} { // they decide which members are stored
+		reg.Watch(t, f.readSoon)
+	}
 	reg.Watch(user.Table, func(c fsm.Change) {
 		if c.After == nil {
 			f.confirmed.byUser.Delete(string(c.Key))
@@ -94,15 +100,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 func (f *Feature) Operations() []operation.Operation {
 	return []operation.Operation{
 		operation.New("directory.test", operation.HelpDesk, "Test LDAP authentication and show each step's result and duration.", f.test),
-		operation.New("directory.groups", operation.HelpDesk, "List the LDAP groups shared in rosters and their synchronization status.", f.groups),
+		operation.New("directory.groups", operation.HelpDesk, "List the synchronized LDAP groups and their synchronization status.", f.groups),
 		operation.Change("directory.sync", operation.Administrator, "Synchronize LDAP groups now.", f.sync),
 		operation.New("directory.preview", operation.Administrator, "Show what LDAP user synchronization would change, without changing anything.", f.preview),
 		operation.Change("directory.sync-users", operation.Administrator, "Synchronize users from LDAP now.", f.syncUsersNow),
 		operation.New("directory.users", operation.HelpDesk, "Show the progress or last result of LDAP user synchronization.", f.userStatus),
-		operation.New("roster.groups", operation.HelpDesk, "List the shared roster groups, or the members of one.", f.sharedGroups),
-		operation.Change("roster.group-add", operation.Administrator, "Add users to a local shared roster group, and create the group if necessary.", f.addMembers),
-		operation.Change("roster.group-remove", operation.Administrator, "Remove users from a local shared roster group.", f.removeMembers),
-		operation.Change("roster.group-delete", operation.Administrator, "Delete a local shared roster group. Personal roster entries are retained.", f.deleteGroup),
 		operation.New("directory.suspended", operation.HelpDesk, "List users who are suspended because their LDAP entry is disabled, missing or replaced.", f.listSuspended),
 		operation.Change("directory.poll", operation.Administrator, "Poll LDAP for disabled accounts and changed passwords now.", f.pollNow),
 		operation.Change("directory.accept", operation.Administrator, "Reactivate a user whose LDAP entry was deleted and re-created. The account keeps its data and role.", f.accept),

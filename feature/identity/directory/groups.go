@@ -1,20 +1,20 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups"
+	"muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/model/person"
-	"muster/log"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -30,9 +30,6 @@ var interval = config.Duration("directory.groups_interval", 5*time.Minute, 10*ti
 const (
 	tryAgain      = 30 * time.Second // after a reading that failed
 	newcomerPause = 10 * time.Second // between readings because of new accounts
-	fewMoves      = 20               // people who may leave groups at once, however few there are
-	mostLeaving   = 5                // one of so many may
-	maxBatch      = 20               // groups in one record of the log
 )
 
 // reading is how the node that reads the groups fares.
@@ -109,6 +106,7 @@ type groupSchedule struct {
 	*Feature
 	wanted     string    // the group settings at the last attempt; "": synchronization is off
 	next, soon time.Time // of the next attempt: as scheduled, and if there are new accounts
+	failed     bool      // the last attempt did
 }
 
 // unknownGroups differs from all group settings, because the groups of a removed setting may still have to be deleted.
@@ -149,9 +147,10 @@ func (s *groupSchedule) step(ctx context.Context) (bool, error) {
 	}
 	s.wanted = unknownGroups                                  // so that a panic is retried
 	err := s.read(ctx, text != "", now, agreed || text == "") // whoever switches them off wants them gone
+	err = cmp.Or(err, s.report(ctx, err))
 	s.reading.trouble(err)
 	pause := s.router.Live().Duration(interval)
-	if err != nil {
+	if err != nil && !fault.Is(err, fault.TooLarge) {
 		pause = min(pause, tryAgain)
 	}
 	s.wanted, s.next, s.soon = text, time.Now().Add(pause), time.Now().Add(newcomerPause)
@@ -170,115 +169,63 @@ func (f *Feature) isReader(yes bool) {
 	f.reading.here = yes
 }
 
-// read brings the log up to the directory's groups; without any it has none.
+// read makes the stored groups equal to those in LDAP; with synchronization off, there are none.
 func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
-	var groups []person.Group
+	var reported []person.Group
 	if on {
 		f.reading.set(func(p *Progress) { p.State, p.People, p.Groups = reads, 0, 0 })
 		var err error
-		groups, err = f.client.ReadGroups(ctx, config.Domains(f.router.State()), anew, func(people, groups int) {
+		reported, err = f.client.ReadGroups(ctx, config.Domains(f.router.State()), f.reused.Swap(false) || anew, func(people, groups int) {
 			f.reading.set(func(p *Progress) { p.People, p.Groups = people, groups })
 		})
 		if err != nil {
 			return err
 		}
 	}
-	d := compare(f.router.State(), groups)
-	if !agreed && d.left > fewMoves && d.left*mostLeaving > d.members {
-		return fault.New(fault.Conflict, "directory.groups", "", textDirectoryGroupsLosses.Text(d.left, d.members))
+	plan := groups.Compare(f.router.State(), state.LDAP, reported, agreed)
+	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
+	err := plan.Write(ctx, f.router, "muster ldap sync --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
+	if err != nil {
+		return err
 	}
-	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, len(d.entries), 0 })
-	for batch := range slices.Chunk(d.entries, maxBatch) {
-		if err := f.router.Propose(ctx, batch...); err != nil {
-			return err
+	oversized := plan.Oversized
+	for _, g := range state.All(f.router.State()) {
+		if g.Oversized && g.Source() == state.LDAP {
+			oversized = append(oversized, g.Name)
 		}
-		f.reading.set(func(p *Progress) { p.Written += len(batch) })
 	}
-	if len(d.tooMany) > 0 {
-		return fault.New(fault.TooLarge, "directory.groups", "", textDirectoryGroupsTooLarge.Text(state.MaxMembers, strings.Join(d.tooMany[:min(len(d.tooMany), 5)], ", ")))
+	if len(oversized) > 0 {
+		return fault.New(fault.TooLarge, "directory.groups", "", textDirectoryGroupsTooLarge.Text(state.MaxRosterMembers, strings.Join(oversized[:min(len(oversized), 5)], ", ")))
 	}
 	return nil
 }
 
-// difference is what has to be written.
-type difference struct {
-	entries []*log.Entry // one for each group that changed
-	members int          // places in groups that there are
-	left    int          // of which so many are lost
-	tooMany []string     // groups that are too large
-}
-
-// compare returns how the log's groups differ from the directory's. Who has no account is not in them.
-func compare(r fsm.Reader, groups []person.Group) (d difference) {
-	old := map[string]state.Group{}
-	places := map[string]int{} // of each person
-	state.Scan(r, func(g state.Group) bool {
-		if g.IsLocal() {
-			for _, who := range g.Members {
-				places[who]++
-			}
-			return true
-		}
-		old[g.ID] = g
-		d.members += len(g.Members)
-		return true
-	})
-	for _, g := range groups {
-		have := old[g.ID]
-		delete(old, g.ID)
-		if g.TooMany {
-			d.tooMany = append(d.tooMany, g.Name)
-			continue
-		}
-		var members []string
-		for _, who := range g.People {
-			if address := who.String(); user.Exists(r, address) && places[address] < state.MaxGroups {
-				members = append(members, address)
-			}
-		}
-		slices.Sort(members)
-		members = slices.Compact(members)
-		if len(members) > state.MaxMembers {
-			d.tooMany = append(d.tooMany, g.Name)
-			continue
-		}
-		for _, who := range members {
-			places[who]++
-		}
-		d.change(have, g.ID, g.Name, members)
+// report records a failure that has outlasted one retry, or its end. The limits of rosters do not affect memberships.
+func (s *groupSchedule) report(ctx context.Context, err error) error {
+	if fault.Is(err, fault.TooLarge) || err == nil {
+		s.failed = false
+		return groups.ReportSource(ctx, s.router, state.LDAP, nil)
 	}
-	for _, id := range sorted(old) {
-		d.change(old[id], id, old[id].Name, nil)
+	if !s.failed {
+		s.failed = true
+		return nil
 	}
-	return d
-}
-
-// change adds the entry that makes a group of the log what it is to be.
-func (d *difference) change(old state.Group, id, name string, members []string) {
-	next := state.Group{Members: members}
-	joined := slices.DeleteFunc(slices.Clone(members), old.Has)
-	left := slices.DeleteFunc(slices.Clone(old.Members), next.Has)
-	if len(joined)+len(left) > 0 || len(members) > 0 && old.Name != name {
-		d.left += len(left)
-		d.entries = append(d.entries, state.ChangeEntry(id, name, joined, left))
-	}
-}
-
-func sorted(groups map[string]state.Group) []string {
-	ids := make([]string, 0, len(groups))
-	for id := range groups { // order: sorted below
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
+	return groups.ReportSource(ctx, s.router, state.LDAP, err)
 }
 
 // accountChanged has the groups read soon when somebody gets an account: the person may be in some.
 func (f *Feature) accountChanged(ch fsm.Change) {
 	if ch.Before == nil && ch.After != nil {
-		f.newcomers.Store(true)
-		f.reading.wake.Send()
+		if _, reused := user.PreviousHolder(f.router.State(), string(ch.Key)); reused {
+			f.reused.Store(true)
+		}
+		f.readSoon(ch)
 	}
+}
+
+func (f *Feature) readSoon(fsm.Change) {
+	f.newcomers.Store(true)
+	f.reading.wake.Send()
 }
 
 func (f *Feature) groupAlarms() []monitor.Alarm {

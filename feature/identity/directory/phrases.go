@@ -6,9 +6,9 @@ import "muster/internal/phrase"
 var (
 	textDirectoryAccountsFailed     = phrase.New("alarm.directory-accounts.failed", "LDAP account polling failed: %s. Users disabled in LDAP keep their sessions; diagnose with muster ldap test")
 	textDirectoryAccountsMissing    = phrase.New("alarm.directory-accounts.missing", "%d users are missing from LDAP and keep their sessions; check directory.base and directory.filter, or run muster ldap poll --confirm")
-	textDirectoryGroups             = phrase.New("alarm.directory-groups", "LDAP groups in rosters may be out of date: %s")
+	textDirectoryGroups             = phrase.New("alarm.directory-groups", "LDAP groups may be out of date: %s")
 	textDirectoryGroupsNoNode       = phrase.New("directory.groups-no-node", "No node is synchronizing LDAP groups. Try again in a moment.")
-	textDirectoryGroupsOff          = phrase.New("directory.groups-off", "No LDAP groups are configured. To add groups to rosters, set directory.groups.")
+	textDirectoryGroupsOff          = phrase.New("directory.groups-off", "No LDAP groups are configured. Set directory.groups or directory.policy_groups.")
 	textDirectoryGroupsStale        = phrase.New("directory.groups-stale", "LDAP groups may be out of date.")
 	textDirectoryGroupsSynchronized = phrase.New("directory.groups-synchronized", "LDAP groups were synchronized at %s UTC.")
 	textDirectoryOff                = phrase.New("directory.off", "LDAP is not configured. Set directory.servers to turn it on.")
@@ -16,14 +16,13 @@ var (
 	textDirectoryTestFailed         = phrase.New("directory.test-failed", "The LDAP test failed.")
 	textDirectoryTestPartial        = phrase.New("directory.test-partial", "The LDAP test failed for some servers.")
 	textDirectoryTestPassed         = phrase.New("directory.test-passed", "All checks passed.")
-	textDirectoryGroupsLosses       = phrase.New("directory.groups-losses", "%d of %d group memberships would be removed, which suggests an error in LDAP or in directory.groups. Nothing was changed. To confirm, run muster ldap sync --agree")
 	textDirectoryGroupsStarted      = phrase.New("directory.groups-started", "Group synchronization has started. Follow it with muster ldap groups.")
-	textDirectoryGroupsTooLarge     = phrase.New("directory.groups-too-large", "too large for a roster (limit: %d members) and not updated: %s. Exclude them from directory.groups")
-	textDirectoryGroupsWriting      = phrase.New("directory.groups-writing", "Updating rosters: %d of %d groups.")
+	textDirectoryGroupsTooLarge     = phrase.New("directory.groups-too-large", "too large for a roster (limit: %d members), so rosters show no new members of: %s. Move them from directory.groups to directory.policy_groups")
+	textDirectoryGroupsWriting      = phrase.New("directory.groups-writing", "Updating groups: %d of %d changes.")
 	textDirectoryPasswordSet        = phrase.New("directory.password-set", "The password is set. Verify it with muster ldap test.")
 )
 
-// Messages of user synchronization and local groups.
+// Messages of user synchronization.
 var (
 	textUsersAmbiguous      = phrase.New("directory.users-ambiguous", "several LDAP entries have the name %s: narrow directory.filter")
 	textUsersDone           = phrase.New("directory.users-done", "Users were synchronized at %s UTC. LDAP entries: %d, created: %d, updated: %d, renamed: %d, skipped: %d.")
@@ -43,10 +42,4 @@ var (
 	textUsersRunning        = phrase.New("directory.users-running", "Synchronization is running. LDAP entries: %d, created: %d, updated: %d, renamed: %d. Follow it with muster ldap users.")
 	textUsersSchemeChanging = phrase.New("directory.users-scheme-changing", "user synchronization is paused until the IM address scheme change is complete on all clusters")
 	textUsersUnconfigured   = phrase.New("directory.users-unconfigured", "user synchronization requires cluster version 6, directory.servers and directory.base; with directory.user_dn it also requires directory.bind_dn")
-	textGroupDeleted        = phrase.New("roster.group-deleted", "The shared roster group %s is deleted.")
-	textGroupInRule         = phrase.New("roster.group-in-rule", "the shared roster group %s has a retention rule, so it cannot be deleted or emptied: first run muster compliance retain group NAME default")
-	textGroupInWall         = phrase.New("roster.group-in-wall", "the shared roster group %s is used by the ethical wall %s, so it cannot be deleted or emptied: change or delete the wall first")
-	textGroupMembers        = phrase.New("roster.group-members", "Members of the shared roster group %s: %d.")
-	textGroupNoMember       = phrase.New("roster.group-no-member", "%s is not in the shared roster group %s")
-	textGroupUnknown        = phrase.New("roster.group-unknown", "there is no local shared roster group %s")
 )

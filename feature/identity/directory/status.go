@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
@@ -35,12 +35,11 @@ type InLists struct {
 
 func (f *Feature) groups(ctx context.Context, _ *Nothing) (*Groups, error) {
 	out := &Groups{Groups: []InLists{}}
-	state.Scan(f.router.State(), func(g state.Group) bool {
-		if !g.IsLocal() {
-			out.Groups = append(out.Groups, InLists{g.Name, len(g.Members)})
+	for _, g := range state.All(f.router.State()) {
+		if g.Source() == state.LDAP && g.Members > 0 && !g.Gone {
+			out.Groups = append(out.Groups, InLists{g.Name, len(state.Users(f.router.State(), g.ID))})
 		}
-		return true
-	})
+	}
 	p := f.reader(ctx, nil)
 	if p == nil {
 		out.Text = textDirectoryGroupsNoNode.Text()
@@ -86,12 +85,12 @@ func (f *Feature) nodeName() string {
 
 // Order is what is wanted of a reading.
 type Order struct {
-	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit."`
+	Agree bool `json:"agree" help:"Apply the changes even if the number of removed group members exceeds the safety limit, and remove the unconfirmed members of ethical walls."`
 }
 
 func (f *Feature) sync(ctx context.Context, in *Order) (*Done, error) {
 	if f.client == nil || f.client.GroupsWanted() == "" {
-		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: set directory.groups to a filter such as (cn=team-*)")
+		return nil, fault.New(fault.NotAcceptable, "directory.sync", "", "no LDAP groups are configured: set directory.groups or directory.policy_groups to a filter such as (cn=team-*)")
 	}
 	if f.reader(ctx, &order{in.Agree}) == nil {
 		return nil, fault.New(fault.Unavailable, "directory.sync", "", "no node is synchronizing LDAP groups: try again in a moment")

@@ -92,8 +92,13 @@ func (f *Feature) set(ctx context.Context, in *Given) (*Given, error) {
 	if err != nil {
 		return nil, err
 	}
-	if one, ok := user.Get(operation.Pending[fsm.Reader](ctx, f.router.State()), u.Bare().String()); ok && one.Admin && in.Role != "none" {
+	one, ok := user.Get(operation.Pending[fsm.Reader](ctx, f.router.State()), u.Bare().String())
+	if ok && one.Admin && in.Role != "none" {
 		return nil, fault.New(fault.NotAcceptable, "role.set", one.Name, one.Name+" is an administrator and already has all rights: first run muster user admin --revoke")
+	}
+	r, name := f.router.State(), u.Bare().String()
+	if stored, _ := user.Get(r, name); in.Role == "none" && !stored.Admin && state.Direct(r, name) == "" && state.FromGroups(r, name) != "" {
+		return nil, fault.New(fault.NotAcceptable, "role.set", name, name+" has the role through a group: find it with muster usergroup of, and remove the user from it")
 	}
 	return in, f.router.Propose(ctx, state.SetEntry(u.Bare().String(), words[in.Role]))
 }
@@ -103,7 +108,8 @@ type Nothing struct{}
 
 // List is who may do what.
 type List struct {
-	Roles []Given `json:"roles"`
+	Roles      []Given `json:"roles"`
+	FromGroups []Given `json:"from_groups,omitempty"`
 }
 
 func (f *Feature) list(context.Context, *Nothing) (*List, error) {
@@ -119,6 +125,11 @@ func (f *Feature) list(context.Context, *Nothing) (*List, error) {
 			out.Roles = append(out.Roles, Given{name, string(role)})
 		}
 		return true
+	})
+	state.EachFromGroups(r, func(name string, role operation.Role) {
+		if u, _ := user.Get(r, name); !u.Admin {
+			out.FromGroups = append(out.FromGroups, Given{name, string(role)})
+		}
 	})
 	return out, nil
 }

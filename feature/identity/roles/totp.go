@@ -161,7 +161,7 @@ func (f *Feature) listTOTP(ctx context.Context, in *Nothing) (*TOTPList, error) 
 		return nil, err
 	}
 	out := &TOTPList{Users: []TOTPLine{}}
-	for _, h := range holders.Roles {
+	for _, h := range append(holders.Roles, holders.FromGroups...) {
 		t := state.TOTPOf(f.router.State(), h.User)
 		line := TOTPLine{User: h.User, Role: h.Role, Enrolled: t.Enrolled()}
 		if time.Now().Before(t.LockedUntil) {

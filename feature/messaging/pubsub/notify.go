@@ -8,7 +8,7 @@ import (
 	"time"
 
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
 	"muster/internal/jid"

@@ -19,7 +19,7 @@ import (
 
 	"muster/feature/compliance/capture"
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -100,7 +100,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Watch(state.People, f.departed)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
-	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(company.Rosters, f.groupChanged)
 	f.setupService(reg)
 	return nil
 }

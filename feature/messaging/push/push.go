@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/push/state"
 	"muster/feature/messaging/push/web"
@@ -110,6 +111,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Services, f.followed.changed)
 	reg.Watch(user.RemoteTable, f.followed.changed)
 	reg.Watch(rooms.Affiliations, f.followed.changed)
+	reg.Watch(rooms.MemberGroups, f.followed.changed)
+	reg.Watch(groups.Groups, f.followed.changed)
 	return nil
 }
 

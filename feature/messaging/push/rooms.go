@@ -2,6 +2,7 @@ package push
 
 import (
 	"cmp"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -67,7 +68,7 @@ func (m roomMessage) forAbsent() *stanza.Packet {
 func (f *followed) of(r fsm.Reader, room jid.JID, onPeer func(jid.JID) bool) web.Members {
 	return f.remembered(room, func() web.Members {
 		all := web.Members{}
-		for _, p := range rooms.People(r, room) {
+		for _, p := range rooms.Everybody(r, room, math.MaxInt) {
 			who, err := jid.Parse(p.JID)
 			if err == nil && who.Local != "" && p.Affiliation >= rooms.Member && (len(state.List(r, who))+len(state.Browsers(r, who)) > 0 || onPeer(who)) {
 				all[who] = p.Nick

@@ -134,7 +134,7 @@ func (r *room) people(c *router.Ctx) []state.Person {
 	if !r.row && !r.founder.IsZero() {
 		return []state.Person{{JID: r.founder.String(), Affiliation: state.Owner}}
 	}
-	return state.People(c.State(), r.jid)
+	return state.Everybody(c.State(), r.jid, maxListedFromGroups)
 }
 
 // affiliate checks a change of an affiliation.

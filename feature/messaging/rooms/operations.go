@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -26,6 +27,8 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.Change("room.create", operation.Administrator, "Create a persistent MUC room.", f.opCreate),
 		operation.Change("room.destroy", operation.Administrator, "Delete a room and its message archive permanently.", f.opDestroy),
 		operation.Change("room.affiliation", operation.Administrator, "Set a user's affiliation with a room: owner, admin, member, outcast or none.", f.opAffiliation),
+		operation.Change("room.add-group", operation.Administrator, "Make the present and future members of a user group members of a room.", f.opAddGroup),
+		operation.Change("room.remove-group", operation.Administrator, "Remove a user group from the members of a room.", f.opRemoveGroup),
 		operation.Change("room.federation", operation.Administrator, "Open a MUC room to federated users, or close it again.", f.opFederation),
 	}
 }
@@ -137,6 +140,7 @@ type RoomDetails struct {
 	MaxOccupants    int          `json:"max_occupants"` // 0: the cluster's limit
 	Federated       bool         `json:"federated"`
 	Invited         []string     `json:"invited,omitempty"` // federated users
+	Groups          []string     `json:"groups,omitempty"`  // user groups whose members are members
 	Created         time.Time    `json:"created"`
 	Affiliations    []RoomPerson `json:"affiliations"`
 }
@@ -163,6 +167,7 @@ func (f *Feature) opShow(_ context.Context, q *RoomName) (*RoomDetails, error) {
 		PrivateMessages: pmNames[min(int(r.Config.PrivateMessages), pmNobody)], MaxOccupants: int(r.Config.MaxOccupants),
 		MentionAll: grantNames[min(r.Config.MentionAll, byNobody)], PinMessages: grantNames[min(r.Config.Pin, byNobody)],
 		Anonymous: r.Config.Anonymous, Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []RoomPerson{}}
+	out.Groups = groups.Names(f.r.State(), state.GroupsOf(f.r.State(), room))
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, RoomPerson{p.JID, p.Affiliation.String(), p.Nick})
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
@@ -344,7 +345,7 @@ func (r *room) found(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 		return stanza.NewError(stanza.ServiceUnavailable, "rooms require a newer cluster version: an administrator must run muster cluster version raise")
 	case !c.Router().IsLocal(p.From) && !c.Router().IsMeshUser(p.From.Bare()):
 		return stanza.NewError(stanza.NotAllowed, "there is no such room, and only local users may create one")
-	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From):
+	case r.f.r.Live().String(creators) != "everyone" && !isAdmin(c, p.From) && !groups.CreatesRooms(c.State(), p.From.Bare().String()):
 		return stanza.NewError(stanza.NotAllowed, "only administrators may create rooms")
 	case r.f.temporary() >= int(r.f.r.Live().Int(maxTemporary)):
 		return stanza.NewError(stanza.ResourceConstraint, "the limit of temporary rooms is reached: join an existing room, or try again later")

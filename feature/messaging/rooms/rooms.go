@@ -27,6 +27,7 @@ import (
 
 	usernames "muster/auth/names"
 	"muster/feature/compliance/capture"
+	groups "muster/feature/identity/groups/state"
 	rolestate "muster/feature/identity/roles/state"
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/rooms/state"
@@ -43,7 +44,7 @@ var (
 	hostNames = config.String("rooms.names", "conference", checkNames, config.Cluster,
 		"Subdomains of each IM domain that host MUC rooms. The first is advertised to clients.").List(config.Spaces)
 	creators = config.Enum("rooms.create", "everyone", []string{"everyone", "administrators"}, config.Cluster,
-		"Who may create MUC rooms from a client.")
+		"Who may create MUC rooms from a client. administrators includes the user groups that have this right (muster usergroup set --create-rooms true).")
 	maxPersistent = config.Int(state.LimitSetting, 5000, 1, 100_000, config.Cluster,
 		"Maximum persistent MUC rooms in the cluster.")
 	maxOccupants = config.Int("rooms.max_occupants", 1000, 2, 10_000, config.Cluster,
@@ -86,6 +87,8 @@ type Components interface {
 
 // Feature serves rooms.
 type Feature struct {
+	groupChanges groupChanges
+
 	calls    Calls // may be nil
 	recorder *capture.Recorder
 
@@ -189,6 +192,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OrderServiceMessages(f)
 	reg.Watch(state.Rooms, f.roomChanged)
 	reg.Watch(state.Affiliations, f.personChanged)
+	reg.Watch(state.MemberGroups, f.roomGroupsChanged)
+	reg.Watch(groups.Members, f.groupMemberChanged)
 	reg.Watch(cluster.NodeTable, f.nodeChanged)
 	reg.Watch(rolestate.TOTPTable, f.totpChanged)
 	f.watchHolders(reg)

@@ -127,7 +127,7 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 		case kept == compliance.OnHold && !in.Force:
 			return refuse(fault.NotAllowed, name+" is under a legal hold, which does not apply on "+peer.Name+"; place the hold there, then use --force")
 		case walls != nil && walls.Covers(jid.MustParse(name)) && !in.Force:
-			return refuse(fault.NotAllowed, name+" is behind an ethical wall, which must also apply on "+peer.Name+"; check muster wall list and the wall's LDAP groups there, then use --force")
+			return refuse(fault.NotAllowed, name+" is behind an ethical wall, which must also apply on "+peer.Name+"; check muster wall list there, then use --force")
 		default:
 			entries = append(entries, state.StartEntry(rand.Uint64()|1, name, peer.ID, peer.Name, false))
 		}

@@ -27,7 +27,7 @@ import (
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -99,7 +99,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		}
 	})
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
-	reg.Watch(company.Groups, f.groupChanged)
+	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(blocking.PrivacyTable, f.rulesChanged)
 	reg.Watch(blocking.Lists, f.rulesChanged)
 	reg.OnWalls(func(router.Walls) { f.lookAtWatched() })

@@ -27,6 +27,8 @@ const ldapSetting = "directory.servers"
 type configReader struct {
 	due      time.Time
 	problems []string // of the last read
+
+	userGroups string // callmanager.user_groups at the last read
 }
 
 // syncConfig reads CUCM's configuration if that is due, stores it, and applies that of the main CUCM cluster.
@@ -37,12 +39,20 @@ func (f *follower) syncConfig(ctx context.Context, src Source) error {
 	ctx = operation.As(ctx, operation.Caller{Name: "call manager", Surface: "system"})
 	stored := state.GetConfig(f.r.State(), f.name)
 	now := stored
+	if wanted := setUserGroups.Get(f.r.State(), 0); wanted != f.config.userGroups {
+		f.config.userGroups, f.config.due = wanted, time.Time{}
+	}
 	if !time.Now().Before(f.config.due) {
 		f.begins("reading service profiles, LDAP hosts and redundancy groups", 0)
 		var err error
 		if now, f.config.problems, err = readConfig(ctx, src, stored); err != nil {
 			return err
 		}
+		more, err := f.syncUserGroups(ctx, src)
+		if err != nil {
+			return err
+		}
+		f.config.problems = append(f.config.problems, more...)
 	}
 	problems := slices.Clone(f.config.problems)
 	var entries []*log.Entry

@@ -74,6 +74,7 @@ type Source interface {
 	Profiles(ctx context.Context, refused func(uuid, name string, err error)) ([]cucm.Profile, error)
 	LDAP(ctx context.Context) (cucm.LDAP, error)
 	Groups(ctx context.Context) ([]cucm.Group, error)
+	UserGroups(ctx context.Context, names []string) ([]cucm.UserGroup, error)
 	SetDND(ctx context.Context, uuid string, on bool) error // fault NotAcceptable: refused for this user
 	Position(ctx context.Context) (Position, error)
 	Changes(ctx context.Context, from Position) (cucm.Changes, error) // fault Gone: everybody has to be read again
@@ -143,6 +144,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
 	if f.cm = router.Part[CallManager](reg.Env()); f.cm != nil {
 		reg.Schedule(router.Job{Name: "sync", Where: jobs.ControlLeader, Run: f.run, OwnAlarm: true})
+		reg.Schedule(router.Job{Name: "sync-groups", Where: jobs.ControlLeader, Every: configEvery, Delayed: true, Step: f.retireUserGroups})
 	}
 	return nil
 }

@@ -44,6 +44,9 @@ func (f *follower) follow(ctx context.Context) {
 		if time.Since(since) < retryFirst {
 			failures = 1 // the session had succeeded before this failure
 		}
+		if failures > 1 {
+			_ = f.reportUserGroups(ctx, err) // the next failure repeats it
+		}
 		pause := outside.Backoff{First: retryFirst, Max: retryMost}.Delay(failures, nil)
 		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", pause)
 		f.wait(ctx, func() time.Duration { return pause })

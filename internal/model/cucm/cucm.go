@@ -84,3 +84,9 @@ type Group struct {
 	Servers []string
 	HA      bool
 }
+
+// UserGroup is an access control group.
+type UserGroup struct {
+	UUID, Name string
+	Members    []string // UUIDs of end users
+}

@@ -2,7 +2,11 @@
 // them in; user search and vCards display them.
 package person
 
-import "muster/internal/jid"
+import (
+	"hash/fnv"
+
+	"muster/internal/jid"
+)
 
 // Field is something that a directory knows of people. Its name stands in directory.attributes.
 type Field string
@@ -33,12 +37,32 @@ type Card struct {
 	Photo []byte           // an image file; nil for none
 }
 
-// Group is a group of the directory.
+// Group is a group as LDAP or CUCM reports it.
 type Group struct {
-	ID      string // never changes
-	Name    string
-	People  []jid.JID // a JID for each member and IM domain, with or without an account
-	TooMany bool      // for a roster: People is empty
+	ID       string // never changes
+	Name     string
+	Rostered bool     // its members are to appear in each other's rosters
+	Members  []Member // one for each user and IM domain, with or without an account
+	Others   []uint64 // the Entry of each member that is neither a user nor a group
+	Empty    []string // names of the groups within it, itself included, that list nobody
+	Problem  string   // why members may be missing
+	Unread   bool     // nothing is known of its members
+}
+
+// Member is a direct or nested member of a group.
+type Member struct {
+	JID      jid.JID
+	Path     []string // names of the nested groups that lead to the user, outermost first
+	Primary  bool     // the innermost group is the user's primary group
+	Disabled bool     // in Active Directory
+	Entry    uint64   // identifies the entry in LDAP or CUCM through renames; 0: unknown
+}
+
+// EntryOf returns Member.Entry for the permanent ID of an entry.
+func EntryOf(id string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(id)) // never fails
+	return h.Sum64()
 }
 
 // Entry is a user's LDAP entry, as user synchronization reads it.

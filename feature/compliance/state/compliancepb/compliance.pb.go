@@ -29,6 +29,7 @@ const (
 	HoldChange_PLACE   HoldChange_Action = 0
 	HoldChange_SECURE  HoldChange_Action = 1
 	HoldChange_RELEASE HoldChange_Action = 2
+	HoldChange_EXTEND  HoldChange_Action = 3 // from cluster version 7
 )
 
 // Enum value maps for HoldChange_Action.
@@ -37,11 +38,13 @@ var (
 		0: "PLACE",
 		1: "SECURE",
 		2: "RELEASE",
+		3: "EXTEND",
 	}
 	HoldChange_Action_value = map[string]int32{
 		"PLACE":   0,
 		"SECURE":  1,
 		"RELEASE": 2,
+		"EXTEND":  3,
 	}
 )
 
@@ -464,6 +467,7 @@ type Hold struct {
 	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`         // Unix nanoseconds
 	Revision      uint64                 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"` // log index at which it last gained a JID
 	Secured       bool                   `protobuf:"varint,7,opt,name=secured,proto3" json:"secured,omitempty"`
+	Groups        []string               `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"` // IDs of the user groups whose members it gains; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +549,13 @@ func (x *Hold) GetSecured() bool {
 		return x.Secured
 	}
 	return false
+}
+
+func (x *Hold) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
 }
 
 // HoldChange is the body of compliance.hold.
@@ -1220,7 +1231,7 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\x06Expire\x12\x18\n" +
 	"\anumbers\x18\x01 \x03(\x04R\anumbers\"\x1e\n" +
 	"\x04Drop\x12\x16\n" +
-	"\x06before\x18\x01 \x01(\x04R\x06before\"\xa0\x01\n" +
+	"\x06before\x18\x01 \x01(\x04R\x06before\"\xb8\x01\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -1228,16 +1239,19 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x12\n" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x04R\brevision\x12\x18\n" +
-	"\asecured\x18\a \x01(\bR\asecured\"\xb5\x01\n" +
+	"\asecured\x18\a \x01(\bR\asecured\x12\x16\n" +
+	"\x06groups\x18\b \x03(\tR\x06groups\"\xc1\x01\n" +
 	"\n" +
 	"HoldChange\x12D\n" +
 	"\x06action\x18\x01 \x01(\x0e2,.muster.feature.compliance.HoldChange.ActionR\x06action\x123\n" +
-	"\x04hold\x18\x02 \x01(\v2\x1f.muster.feature.compliance.HoldR\x04hold\",\n" +
+	"\x04hold\x18\x02 \x01(\v2\x1f.muster.feature.compliance.HoldR\x04hold\"8\n" +
 	"\x06Action\x12\t\n" +
 	"\x05PLACE\x10\x00\x12\n" +
 	"\n" +
 	"\x06SECURE\x10\x01\x12\v\n" +
-	"\aRELEASE\x10\x02\"v\n" +
+	"\aRELEASE\x10\x02\x12\n" +
+	"\n" +
+	"\x06EXTEND\x10\x03\"v\n" +
 	"\x04Rule\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

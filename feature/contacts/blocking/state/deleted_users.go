@@ -8,14 +8,10 @@ import (
 	"muster/fsm/user"
 )
 
-const (
-	keptWalls    = "walls"
-	keptBlockers = "blockers" // user who blocks the bare JID → that JID
-)
+const keptBlockers = "blockers" // user who blocks the bare JID → that JID
 
-// retainUser sets a deleted user's lists and wall group memberships aside. Other users' lists keep the JID.
+// retainUser sets a deleted user's lists aside. Other users' lists keep the JID.
 func retainUser(tx *fsm.Tx, name, alias string) error {
-	keepWalls(tx, name, alias)
 	for _, key := range blockers.Rows(tx, name) {
 		if parts := fsm.SplitKey(key); parts[1] == name {
 			user.Keep(tx, alias, keptBlockers, parts[0], []byte(name))
@@ -26,7 +22,7 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 
 // restoreUser also extends to a new JID the blocks of the old one that have lasted since before the deletion.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
-	restoreWalls(tx, alias, name)
+	restorePeerWalls(tx, alias, name)
 	for _, k := range user.TakeKept(tx, alias, keptBlockers) {
 		blocker := k.PresentJID(tx)
 		row, blocks := tx.Get(Lists, fsm.Key(blocker, string(k.Value)))
@@ -38,22 +34,9 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 	return moveLists(tx, alias, name)
 }
 
-func keepWalls(tx *fsm.Tx, name, alias string) {
-	for _, group := range Groups(tx) {
-		if value, ok := tx.Get(WallMembers, fsm.Key(group, name)); ok {
-			user.Keep(tx, alias, keptWalls, group, value)
-		}
-	}
-}
-
-func restoreWalls(tx *fsm.Tx, alias, name string) {
-	groups := Groups(tx)
-	for _, k := range user.TakeKept(tx, alias, keptWalls) {
-		if slices.Contains(groups, k.Key) {
-			tx.Put(WallMembers, fsm.Key(k.Key, name), k.Value)
-		}
-	}
-	if original := user.OriginalJID(alias); original != name { // until the peers list the new JID
+// restorePeerWalls covers a user who returns under a new JID, until the peers list that JID.
+func restorePeerWalls(tx *fsm.Tx, alias, name string) {
+	if original := user.OriginalJID(alias); original != name {
 		renamePeerMember(tx, original, name)
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"muster/feature/contacts/blocking/state/blockingpb"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/user"
 )
@@ -41,29 +42,23 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 		}
 		p.save(tx, string(key))
 	}
-	for _, group := range Groups(tx) {
-		tx.Move(WallMembers, fsm.Key(group, from), fsm.Key(group, to))
+	for _, group := range earlierGroups(tx) {
+		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
 	}
 	renamePeerMember(tx, from, to)
 	return moveLists(tx, from, to)
 }
 
 // shelveWalls keeps the wall group memberships of a peer cluster's user. They restrict, so the local duplicate has them too.
-// A deleted user's memberships also stay with the JID.
 func shelveWalls(tx *fsm.Tx, from, to string) error {
-	switch {
-	case user.IsReserved(tx, to):
-		keepWalls(tx, from, to)
-		return nil
-	case user.IsReserved(tx, from):
-		restoreWalls(tx, from, to)
-		return nil
+	if user.IsReserved(tx, from) {
+		restorePeerWalls(tx, from, to)
 	}
-	for _, group := range Groups(tx) {
-		if value, ok := tx.Get(WallMembers, fsm.Key(group, from)); ok {
-			tx.Put(WallMembers, fsm.Key(group, to), value)
+	for _, group := range earlierGroups(tx) {
+		if value, ok := tx.Get(groups.WallMembers, fsm.Key(group, from)); ok {
+			tx.Put(groups.WallMembers, fsm.Key(group, to), value)
 			if !user.Exists(tx, from) {
-				tx.Delete(WallMembers, fsm.Key(group, from))
+				tx.Delete(groups.WallMembers, fsm.Key(group, from))
 			}
 		}
 	}

@@ -7,6 +7,7 @@ package state
 
 import (
 	"muster/feature/contacts/blocking/state/blockingpb"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -36,7 +37,7 @@ var fromList = []byte{1}
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/blocking/state",
-		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, WallGroups, WallMembers, PeerWalls, PeerWallMembers},
+		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: putList, log.PrivacyDefault: setDefault,
 			log.WallPut: putWall, log.WallGroup: changeGroup, log.WallPeer: changePeerWalls,
@@ -132,8 +133,8 @@ func DecodeChange(c fsm.Change) (u, blocked jid.JID, added, ok bool) {
 func DeleteUser(tx *fsm.Tx, name string) error {
 	if tx.Version() >= 5 {
 		tx.Delete(PrivacyTable, []byte(name))
-		for _, group := range Groups(tx) {
-			tx.Delete(WallMembers, fsm.Key(group, name))
+		for _, group := range earlierGroups(tx) {
+			tx.Delete(groups.WallMembers, fsm.Key(group, name))
 		}
 	}
 	return unblockAll(tx, name)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/blocking/state/blockingpb"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -22,12 +23,8 @@ const (
 	MaxWallText    = 200    // bytes of a name or reason
 )
 
-// Tables of walls.
-var (
-	Walls       = fsm.NewTable("blocking.walls").Since(5)        // name → wall
-	WallGroups  = fsm.NewTable("blocking.wall-groups").Since(5)  // name → empty
-	WallMembers = fsm.NewTable("blocking.wall-members").Since(5) // group, bare JID → empty
-)
+// Walls is the table of ethical walls.
+var Walls = fsm.NewTable("blocking.walls").Since(5) // name → wall
 
 // The kinds of parties.
 const (
@@ -39,11 +36,25 @@ const (
 // Party is a group or domain on one side of a wall.
 type Party struct {
 	Kind, Name string
-	ID         string // of an LDAP group, which may be renamed
+	ID         string // for LDAPGroup, which stands for any group but a wall group
+	AsGroup    bool   `json:",omitempty"` // an LDAPGroup that was given as group:NAME
+}
+
+// GroupID returns the ID of the party's user group; "" for a domain.
+func (p Party) GroupID() string {
+	if p.Kind == LocalGroup {
+		return groups.WallID(p.Name)
+	}
+	return p.ID
 }
 
 // String returns the party as administrators write it.
-func (p Party) String() string { return p.Kind + ":" + p.Name }
+func (p Party) String() string {
+	if p.AsGroup {
+		return LocalGroup + ":" + p.Name
+	}
+	return p.Kind + ":" + p.Name
+}
 
 // Wall separates everyone on one side from everyone on the other. Peer clusters exchange it as JSON, so its field names and those of Party never change.
 type Wall struct {
@@ -59,7 +70,7 @@ func encodeWall(w Wall) *blockingpb.Wall {
 	var sides [2][]*blockingpb.Party
 	for i, side := range w.Sides {
 		for _, p := range side {
-			sides[i] = append(sides[i], &blockingpb.Party{Kind: p.Kind, Name: fsm.Text(p.Name), Id: p.ID})
+			sides[i] = append(sides[i], &blockingpb.Party{Kind: p.Kind, Name: fsm.Text(p.Name), Id: p.ID, AsGroup: p.AsGroup})
 		}
 	}
 	return &blockingpb.Wall{Name: fsm.Text(w.Name), SideA: sides[0], SideB: sides[1], Reason: fsm.Text(w.Reason)}
@@ -69,7 +80,7 @@ func decodeWall(row *blockingpb.Wall) Wall {
 	w := Wall{Name: row.Name, Reason: row.Reason}
 	for i, side := range [][]*blockingpb.Party{row.SideA, row.SideB} {
 		for _, p := range side {
-			w.Sides[i] = append(w.Sides[i], Party{p.Kind, p.Name, p.Id})
+			w.Sides[i] = append(w.Sides[i], Party{p.Kind, p.Name, p.Id, p.AsGroup})
 		}
 	}
 	return w
@@ -96,20 +107,18 @@ func DeleteGroupEntry(group string) *log.Entry {
 	return log.New(log.WallGroup, &blockingpb.GroupChange{Group: fsm.Text(group), Delete: true})
 }
 
-// Groups returns the names of the groups, in order.
-func Groups(r fsm.Reader) (names []string) {
-	for _, key := range fsm.Keys(r, WallGroups, nil) {
+// earlierGroups returns the names of the wall groups below groups.Since.
+func earlierGroups(r fsm.Reader) (names []string) {
+	for _, key := range fsm.Keys(r, groups.WallGroups, nil) {
 		names = append(names, string(key))
 	}
 	return names
 }
 
-// Members returns the bare JIDs in a group, in order.
-func Members(r fsm.Reader, group string) (all []string) {
-	for _, key := range fsm.Keys(r, WallMembers, fsm.Prefix(group)) {
-		all = append(all, string(key[len(group)+1:]))
-	}
-	return all
+func hasGroup(r fsm.Reader, name string) bool {
+	_, earlier := r.Get(groups.WallGroups, []byte(name))
+	_, unified := r.Get(groups.Groups, []byte(groups.WallID(name)))
+	return earlier || unified
 }
 
 func checkName(op, name string) error {
@@ -148,9 +157,8 @@ func putWall(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.TooLarge, op, w.Name, "a cluster is limited to 1000 walls")
 	}
 	for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
-		_, exists := tx.Get(WallGroups, []byte(p.Name))
 		switch {
-		case p.Kind == LocalGroup && !exists:
+		case p.Kind == LocalGroup && !hasGroup(tx, p.Name):
 			return noGroup(op, p.Name)
 		case p.Kind != LocalGroup && p.Kind != LDAPGroup && p.Kind != Domain, p.Name == "":
 			return fault.New(fault.BadRequest, op, w.Name, "malformed party")
@@ -169,15 +177,13 @@ func changeGroup(tx *fsm.Tx, e *log.Entry) error {
 	if err := checkName(op, body.Group); err != nil {
 		return err
 	}
-	switch _, exists := tx.Get(WallGroups, []byte(body.Group)); {
-	case !exists && len(body.Add) == 0:
+	switch {
+	case !hasGroup(tx, body.Group) && len(body.Add) == 0:
 		return noGroup(op, body.Group)
 	case body.Delete:
 		return deleteGroup(tx, body.Group)
 	case len(body.Add)+len(body.Remove) > MaxGroupChange:
 		return fault.New(fault.TooLarge, op, body.Group, "one change is limited to 10000 members")
-	case !exists:
-		tx.Put(WallGroups, []byte(body.Group), nil)
 	}
 	for _, text := range body.Add {
 		j, err := jid.Parse(text)
@@ -187,10 +193,18 @@ func changeGroup(tx *fsm.Tx, e *log.Entry) error {
 		case user.IsLocal(tx, j) && !user.Exists(tx, text):
 			return fault.New(fault.NotFound, op, text, "there is no user "+text)
 		}
-		tx.Put(WallMembers, fsm.Key(body.Group, text), nil)
+	}
+	if groups.Unified(tx) {
+		return groups.Update{ID: groups.WallID(body.Group), Name: body.Group, Put: groups.Plain(body.Add...), Remove: body.Remove}.Apply(tx)
+	}
+	if !hasGroup(tx, body.Group) {
+		tx.Put(groups.WallGroups, []byte(body.Group), nil)
+	}
+	for _, text := range body.Add {
+		tx.Put(groups.WallMembers, fsm.Key(body.Group, text), nil)
 	}
 	for _, text := range body.Remove {
-		tx.Delete(WallMembers, fsm.Key(body.Group, text))
+		tx.Delete(groups.WallMembers, fsm.Key(body.Group, text))
 	}
 	return nil
 }
@@ -201,9 +215,12 @@ func deleteGroup(tx *fsm.Tx, group string) error {
 			return fault.New(fault.Conflict, "wall.group", group, "the wall "+w.Name+" uses this group; change or delete the wall first")
 		}
 	}
-	for _, key := range fsm.Keys(tx, WallMembers, fsm.Prefix(group)) {
-		tx.Delete(WallMembers, key)
+	if groups.Unified(tx) {
+		return groups.Update{ID: groups.WallID(group), Delete: true}.Apply(tx)
 	}
-	tx.Delete(WallGroups, []byte(group))
+	for _, key := range fsm.Keys(tx, groups.WallMembers, fsm.Prefix(group)) {
+		tx.Delete(groups.WallMembers, key)
+	}
+	tx.Delete(groups.WallGroups, []byte(group))
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	company "muster/feature/identity/directory/state"
+	company "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/internal/jid"
 )
@@ -38,7 +38,7 @@ func with(i Item, groups []string) Item {
 
 // Items returns the contacts of a user by address, without the hidden ones.
 func Items(r fsm.Reader, user jid.JID) []Item {
-	groups := company.Of(r, user)
+	groups := company.RostersOf(r, user)
 	if len(groups) == 0 {
 		return OwnItems(r, user)
 	}

@@ -1,3 +1,6 @@
+// Package state stores the counts of the bulk-deletion guard of LDAP user synchronization.
+//
+// Callers: the directory feature proposes and reads.
 package state
 
 import (
@@ -5,17 +8,27 @@ import (
 	"time"
 
 	"muster/feature/identity/directory/state/directorypb"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/log"
 )
 
-// SinceUserSync is the cluster version that adds LDAP user synchronization and local groups.
+// SinceUserSync is the cluster version that adds LDAP user synchronization.
 const SinceUserSync log.ClusterVersion = 6
 
 // MaxLossWindow is how long suspensions are counted for the bulk-deletion guard.
 const MaxLossWindow = 30 * 24 * time.Hour
 
-var lossesKey = []byte("losses")
+// The counts are one row of a table of the groups module.
+var (
+	head      = groups.Revisions
+	lossesKey = []byte("losses")
+)
+
+// Module returns the module of LDAP user synchronization.
+func Module() fsm.Module {
+	return fsm.Module{Name: "feature/identity/directory/state", Handlers: map[log.Kind]fsm.Handler{log.DirectoryLosses: recordLosses}}
+}
 
 // LossesEntry records how many users who are missing from LDAP were just suspended, and how many await confirmation.
 // A confirmation restarts the count.

@@ -21,7 +21,7 @@ func laterRevocation(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 		}
 	case name == "":
 	case c.Table == roles:
-		switch had := Get(h.Restored, name); had {
+		switch had := Direct(h.Restored, name); had {
 		case "":
 		case operation.Role(c.After):
 			if c.Before != nil || string(c.Key) == name { // else the row has only followed a rename

@@ -6,6 +6,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -33,7 +34,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/roles/state",
-		Tables:      []*fsm.Table{roles, ended, tokens, TOTPTable},
+		Tables:      []*fsm.Table{roles, derived, ended, tokens, TOTPTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: set, log.ConsoleEnd: end, log.APIToken: putToken, log.APITokenRevoke: revokeToken, log.TOTPChange: changeTOTP},
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(roles, TOTPTable),
@@ -53,13 +54,18 @@ func EndEntry(session []byte, until time.Time) *log.Entry {
 	return log.New(log.ConsoleEnd, &rolespb.End{Session: session, Until: until.Unix()})
 }
 
-// Get returns the role that a user was given; "" if there is none. Administrators are those of fsm/user.
+// Get returns the role that a user has, directly or through a group; "" if there is none. Administrators are those of fsm/user.
 func Get(r fsm.Reader, name string) operation.Role {
+	return cmp.Or(Direct(r, name), FromGroups(r, name))
+}
+
+// Direct returns the role that was assigned to the user itself, which takes precedence.
+func Direct(r fsm.Reader, name string) operation.Role {
 	role, _ := r.Get(roles, []byte(name))
 	return operation.Role(role)
 }
 
-// Each calls fn for all who were given a role, in order of address.
+// Each calls fn for all who were given a role directly, in order of address.
 func Each(r fsm.Reader, fn func(name string, role operation.Role) bool) {
 	r.Scan(roles, nil, nil, func(k, v []byte) bool { return fn(string(k), operation.Role(v)) })
 }
@@ -79,7 +85,7 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if old := Get(tx, body.User); old != "" && old != operation.Role(body.Role) {
+	if old := Get(tx, body.User); old != "" && old != cmp.Or(operation.Role(body.Role), FromGroups(tx, body.User)) {
 		if err := user.RevokeRole(tx, body.User); err != nil {
 			return err
 		}

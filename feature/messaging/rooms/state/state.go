@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	bots "muster/feature/messaging/bots/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
@@ -56,7 +57,7 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
-		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table},
+		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup},
 		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: set, log.RoomDestroy: destroy},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
@@ -108,7 +109,7 @@ type Kick = roomspb.Kick
 
 // Person is what somebody is to a room.
 type Person struct {
-	JID         string // bare address, or a domain
+	JID         string // bare JID or domain; for PersonOf also ByGroup
 	Affiliation Affiliation
 	Nick        string // reserved for them; "": none
 	Reason      string
@@ -138,13 +139,16 @@ type Change struct {
 	// From PinsSince on: archive IDs of messages.
 	Pin   string
 	Unpin []string
+
+	// From groups.Since on: IDs of user groups.
+	AddGroup, RemoveGroup string
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
 // or is to be created and exists; TooLarge; BadRequest.
 func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
-		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin}
+		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -222,6 +226,14 @@ func set(tx *fsm.Tx, e *log.Entry) error {
 		}
 		if setPins(&row, &body); len(row.Pins) > MaxPins {
 			return refuse(fault.TooLarge, "the room has the maximum number of pinned messages; unpin one first")
+		}
+	}
+	if tx.Version() >= groups.Since && body.AddGroup+body.RemoveGroup != "" {
+		if !have && body.Config == nil {
+			return refuse(fault.NotFound, "there is no such room")
+		}
+		if setGroups(tx, &body); len(GroupsOf(tx, jid.MustParse(body.Room))) > MaxGroups {
+			return refuse(fault.TooLarge, "a room is limited to 100 groups")
 		}
 	}
 	had := row.Owners
@@ -382,6 +394,9 @@ func destroy(tx *fsm.Tx, e *log.Entry) error {
 	}
 	for _, p := range people(tx, body.Room) {
 		forgetOne(tx, body.Room, &row, &roomspb.Affiliation{Jid: p.JID, Affiliation: uint32(p.Affiliation), Nick: p.Nick})
+	}
+	for _, id := range GroupsOf(tx, jid.MustParse(body.Room)) {
+		removeGroup(tx, body.Room, id)
 	}
 	tx.Delete(Rooms, []byte(body.Room))
 	bots.TargetDeleted(tx, body.Room)

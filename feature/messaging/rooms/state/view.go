@@ -1,9 +1,11 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -60,9 +62,14 @@ func Scan(r fsm.Reader, after string, fn func(Room) bool) {
 	})
 }
 
-// Affiliated returns the rooms in which a user is a member, admin or owner by their own JID, in order of JID.
+// Affiliated returns the rooms in which a user is a member, admin or owner by their own JID or a group, in order of JID.
 func Affiliated(r fsm.Reader, who jid.JID) (all []Room) {
-	for _, name := range roomsOf(r, who.Bare().String()) {
+	names := roomsOf(r, who.Bare().String())
+	for _, id := range groups.Of(r, who.Bare().String()) {
+		names = append(names, WithGroup(r, id)...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		if room, ok := Get(r, jid.MustParse(name)); ok && PersonOf(r, room.JID, who).Affiliation >= Member {
 			all = append(all, room)
 		}
@@ -85,13 +92,16 @@ func Persistent(r fsm.Reader) int {
 	return int(row.Count)
 }
 
-// PersonOf returns what a user is to a room: by their own address, or else by their domain.
+// PersonOf returns what a user is to a room: by their own JID, or else by their domain, or else by a group.
 func PersonOf(r fsm.Reader, room, who jid.JID) Person {
 	for _, name := range []string{who.Bare().String(), who.Domain} {
 		var a roomspb.Affiliation
 		if fsm.Load(r, Affiliations, fsm.Key(room.Bare().String(), name), &a) {
 			return person(&a)
 		}
+	}
+	if inGroupOf(r, room, who) {
+		return Person{JID: ByGroup, Affiliation: Member}
 	}
 	return Person{JID: who.Bare().String(), Affiliation: None}
 }

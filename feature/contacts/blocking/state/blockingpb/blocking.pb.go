@@ -426,7 +426,8 @@ type Party struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // group, ldap, domain
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // of an LDAP group
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`                           // of an LDAP group
+	AsGroup       bool                   `protobuf:"varint,4,opt,name=as_group,json=asGroup,proto3" json:"as_group,omitempty"` // from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +481,13 @@ func (x *Party) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *Party) GetAsGroup() bool {
+	if x != nil {
+		return x.AsGroup
+	}
+	return false
 }
 
 type Wall struct {
@@ -823,11 +831,12 @@ const file_feature_contacts_blocking_state_blockingpb_blocking_proto_rawDesc = "
 	"\n" +
 	"SetDefault\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"?\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"Z\n" +
 	"\x05Party\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"\xa0\x01\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x19\n" +
+	"\bas_group\x18\x04 \x01(\bR\aasGroup\"\xa0\x01\n" +
 	"\x04Wall\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06side_a\x18\x02 \x03(\v2\x1e.muster.feature.blocking.PartyR\x05sideA\x125\n" +

@@ -23,282 +23,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-type Change struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Joined        []string               `protobuf:"bytes,3,rep,name=joined,proto3" json:"joined,omitempty"`
-	Left          []string               `protobuf:"bytes,4,rep,name=left,proto3" json:"left,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Change) Reset() {
-	*x = Change{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Change) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Change) ProtoMessage() {}
-
-func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Change.ProtoReflect.Descriptor instead.
-func (*Change) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *Change) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Change) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Change) GetJoined() []string {
-	if x != nil {
-		return x.Joined
-	}
-	return nil
-}
-
-func (x *Change) GetLeft() []string {
-	if x != nil {
-		return x.Left
-	}
-	return nil
-}
-
-type GroupRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"` // in order
-	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GroupRow) Reset() {
-	*x = GroupRow{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GroupRow) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GroupRow) ProtoMessage() {}
-
-func (x *GroupRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GroupRow.ProtoReflect.Descriptor instead.
-func (*GroupRow) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *GroupRow) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *GroupRow) GetMembers() []string {
-	if x != nil {
-		return x.Members
-	}
-	return nil
-}
-
-func (x *GroupRow) GetRevision() uint64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-type PersonRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Groups        []*Membership          `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`      // in order of id
-	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // when the person last joined or left one
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PersonRow) Reset() {
-	*x = PersonRow{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PersonRow) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PersonRow) ProtoMessage() {}
-
-func (x *PersonRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PersonRow.ProtoReflect.Descriptor instead.
-func (*PersonRow) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *PersonRow) GetGroups() []*Membership {
-	if x != nil {
-		return x.Groups
-	}
-	return nil
-}
-
-func (x *PersonRow) GetRevision() uint64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-type Membership struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Membership) Reset() {
-	*x = Membership{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Membership) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Membership) ProtoMessage() {}
-
-func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Membership.ProtoReflect.Descriptor instead.
-func (*Membership) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *Membership) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Membership) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type Head struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // the last that was given
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Head) Reset() {
-	*x = Head{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Head) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Head) ProtoMessage() {}
-
-func (x *Head) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Head.ProtoReflect.Descriptor instead.
-func (*Head) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Head) GetRevision() uint64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
 // RecordLosses is the body of directory.losses.
 type RecordLosses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -311,7 +35,7 @@ type RecordLosses struct {
 
 func (x *RecordLosses) Reset() {
 	*x = RecordLosses{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[5]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +47,7 @@ func (x *RecordLosses) String() string {
 func (*RecordLosses) ProtoMessage() {}
 
 func (x *RecordLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[5]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +60,7 @@ func (x *RecordLosses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLosses.ProtoReflect.Descriptor instead.
 func (*RecordLosses) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{5}
+	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *RecordLosses) GetSuspended() uint32 {
@@ -370,7 +94,7 @@ type LossesRow struct {
 
 func (x *LossesRow) Reset() {
 	*x = LossesRow{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[6]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +106,7 @@ func (x *LossesRow) String() string {
 func (*LossesRow) ProtoMessage() {}
 
 func (x *LossesRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[6]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +119,7 @@ func (x *LossesRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossesRow.ProtoReflect.Descriptor instead.
 func (*LossesRow) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{6}
+	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *LossesRow) GetRecent() []*Suspension {
@@ -422,7 +146,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[7]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +158,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[7]
+	mi := &file_feature_identity_directory_state_directorypb_directory_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +171,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{7}
+	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Suspension) GetTime() int64 {
@@ -468,25 +192,7 @@ var File_feature_identity_directory_state_directorypb_directory_proto protorefle
 
 const file_feature_identity_directory_state_directorypb_directory_proto_rawDesc = "" +
 	"\n" +
-	"<feature/identity/directory/state/directorypb/directory.proto\x12\x18muster.feature.directory\"X\n" +
-	"\x06Change\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06joined\x18\x03 \x03(\tR\x06joined\x12\x12\n" +
-	"\x04left\x18\x04 \x03(\tR\x04left\"T\n" +
-	"\bGroupRow\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\amembers\x18\x02 \x03(\tR\amembers\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"e\n" +
-	"\tPersonRow\x12<\n" +
-	"\x06groups\x18\x01 \x03(\v2$.muster.feature.directory.MembershipR\x06groups\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"0\n" +
-	"\n" +
-	"Membership\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\"\n" +
-	"\x04Head\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"^\n" +
+	"<feature/identity/directory/state/directorypb/directory.proto\x12\x18muster.feature.directory\"^\n" +
 	"\fRecordLosses\x12\x1c\n" +
 	"\tsuspended\x18\x01 \x01(\rR\tsuspended\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\rR\x04held\x12\x1c\n" +
@@ -511,25 +217,19 @@ func file_feature_identity_directory_state_directorypb_directory_proto_rawDescGZ
 	return file_feature_identity_directory_state_directorypb_directory_proto_rawDescData
 }
 
-var file_feature_identity_directory_state_directorypb_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_feature_identity_directory_state_directorypb_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_feature_identity_directory_state_directorypb_directory_proto_goTypes = []any{
-	(*Change)(nil),       // 0: muster.feature.directory.Change
-	(*GroupRow)(nil),     // 1: muster.feature.directory.GroupRow
-	(*PersonRow)(nil),    // 2: muster.feature.directory.PersonRow
-	(*Membership)(nil),   // 3: muster.feature.directory.Membership
-	(*Head)(nil),         // 4: muster.feature.directory.Head
-	(*RecordLosses)(nil), // 5: muster.feature.directory.RecordLosses
-	(*LossesRow)(nil),    // 6: muster.feature.directory.LossesRow
-	(*Suspension)(nil),   // 7: muster.feature.directory.Suspension
+	(*RecordLosses)(nil), // 0: muster.feature.directory.RecordLosses
+	(*LossesRow)(nil),    // 1: muster.feature.directory.LossesRow
+	(*Suspension)(nil),   // 2: muster.feature.directory.Suspension
 }
 var file_feature_identity_directory_state_directorypb_directory_proto_depIdxs = []int32{
-	3, // 0: muster.feature.directory.PersonRow.groups:type_name -> muster.feature.directory.Membership
-	7, // 1: muster.feature.directory.LossesRow.recent:type_name -> muster.feature.directory.Suspension
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 0: muster.feature.directory.LossesRow.recent:type_name -> muster.feature.directory.Suspension
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_feature_identity_directory_state_directorypb_directory_proto_init() }
@@ -543,7 +243,7 @@ func file_feature_identity_directory_state_directorypb_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_identity_directory_state_directorypb_directory_proto_rawDesc), len(file_feature_identity_directory_state_directorypb_directory_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

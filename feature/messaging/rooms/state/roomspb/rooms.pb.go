@@ -446,8 +446,11 @@ type Set struct {
 	Invite    string  `protobuf:"bytes,9,opt,name=invite,proto3" json:"invite,omitempty"`              // bare JID of a federated user who was invited
 	Kicks     []*Kick `protobuf:"bytes,10,rep,name=kicks,proto3" json:"kicks,omitempty"`
 	// From cluster version 6: archive IDs of messages.
-	Pin           string   `protobuf:"bytes,11,opt,name=pin,proto3" json:"pin,omitempty"`
-	Unpin         []string `protobuf:"bytes,12,rep,name=unpin,proto3" json:"unpin,omitempty"`
+	Pin   string   `protobuf:"bytes,11,opt,name=pin,proto3" json:"pin,omitempty"`
+	Unpin []string `protobuf:"bytes,12,rep,name=unpin,proto3" json:"unpin,omitempty"`
+	// From cluster version 7: IDs of user groups whose members are members of the room.
+	AddGroup      string `protobuf:"bytes,13,opt,name=add_group,json=addGroup,proto3" json:"add_group,omitempty"`
+	RemoveGroup   string `protobuf:"bytes,14,opt,name=remove_group,json=removeGroup,proto3" json:"remove_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +567,20 @@ func (x *Set) GetUnpin() []string {
 		return x.Unpin
 	}
 	return nil
+}
+
+func (x *Set) GetAddGroup() string {
+	if x != nil {
+		return x.AddGroup
+	}
+	return ""
+}
+
+func (x *Set) GetRemoveGroup() string {
+	if x != nil {
+		return x.RemoveGroup
+	}
+	return ""
 }
 
 // Kick voids a session's membership as of a version.
@@ -903,7 +920,7 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xc8\x03\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x88\x04\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -917,7 +934,9 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x05kicks\x18\n" +
 	" \x03(\v2\x1a.muster.feature.rooms.KickR\x05kicks\x12\x10\n" +
 	"\x03pin\x18\v \x01(\tR\x03pin\x12\x14\n" +
-	"\x05unpin\x18\f \x03(\tR\x05unpinB\t\n" +
+	"\x05unpin\x18\f \x03(\tR\x05unpin\x12\x1b\n" +
+	"\tadd_group\x18\r \x01(\tR\baddGroup\x12!\n" +
+	"\fremove_group\x18\x0e \x01(\tR\vremoveGroupB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
 	"_federated\"b\n" +

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"muster/feature/identity/directory/state"
+	"muster/feature/identity/groups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
@@ -20,9 +20,11 @@ import (
 
 var people = []string{"alice@example.com", "bob@example.com", "carol@example.com"}
 
-func rig(tb testing.TB) *fsmtest.Rig {
+func rig(tb testing.TB) *fsmtest.Rig { return rigAt(tb, log.NewestVersion) }
+
+func rigAt(tb testing.TB, version log.ClusterVersion) *fsmtest.Rig {
 	r := fsmtest.New(tb, cluster.Module(), config.Module(), user.Module(state.Module().UserDeleted), state.Module())
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
+	r.Must(cluster.InitEntry(cluster.Init{Version: version, ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
 	r.Must(config.AddDomainEntry("example.com"))
 	for _, p := range people {
 		r.Must(user.CreateEntry(user.User{Name: p}))
@@ -37,48 +39,48 @@ func shared(r *fsmtest.Rig, a, b int) string {
 func TestGroups(t *testing.T) {
 	r := rig(t)
 	alice := jid.MustParse(people[0])
-	r.Must(state.ChangeEntry("1", "Sales", []string{people[1], people[0], "nobody@example.com"}, nil))
-	r.Must(state.ChangeEntry("2", "All", people, nil))
-	if g, ok := state.Get(r.M, "1"); !ok || !slices.Equal(g.Members, people[:2]) {
+	r.Must(state.RosterEntry("1", "Sales", []string{people[1], people[0], "nobody@example.com"}, nil))
+	r.Must(state.RosterEntry("2", "All", people, nil))
+	if g, ok := state.RosterOf(r.M, "1"); !ok || !slices.Equal(g.Members, people[:2]) {
 		t.Errorf("%+v", g)
 	}
 	if got := shared(r, 0, 1) + " " + shared(r, 0, 2) + " " + shared(r, 0, 0); got != "All,Sales All " {
 		t.Errorf("shared: %q", got)
 	}
 	before := state.Revision(r.M, alice)
-	r.Must(state.ChangeEntry("2", "All", people, nil))
+	r.Must(state.RosterEntry("2", "All", people, nil))
 	if now := state.Revision(r.M, alice); now != before || before == 0 {
 		t.Errorf("nothing changed, and the revision rose from %d to %d", before, now)
 	}
-	r.Must(state.ChangeEntry("2", "Everybody", nil, []string{people[2]}))
+	r.Must(state.RosterEntry("2", "Everybody", nil, []string{people[2]}))
 	if now := state.Revision(r.M, alice); now <= before || shared(r, 0, 1) != "Everybody,Sales" || shared(r, 0, 2) != "" {
 		t.Errorf("revision %d after %d, shared %q", now, before, shared(r, 0, 1))
 	}
-	r.Must(state.ChangeEntry("1", "Sales", nil, people))
-	if _, ok := state.Get(r.M, "1"); ok || len(state.Of(r.M, alice)) != 1 {
+	r.Must(state.RosterEntry("1", "Sales", nil, people))
+	if _, ok := state.RosterOf(r.M, "1"); ok || len(state.RostersOf(r.M, alice)) != 1 {
 		t.Error("a group without people is still there")
 	}
 	r.Verify()
 }
 
 func TestRefused(t *testing.T) {
-	r := rig(t)
-	r.Refused(state.ChangeEntry("", "x", people, nil), fault.BadRequest)
-	r.Refused(state.ChangeEntry("1", "", people, nil), fault.BadRequest)
-	r.Refused(state.ChangeEntry("1", strings.Repeat("x", state.MaxName+1), people, nil), fault.BadRequest)
+	r := rigAt(t, state.Since-1)
+	r.Refused(state.RosterEntry("", "x", people, nil), fault.BadRequest)
+	r.Refused(state.RosterEntry("1", "", people, nil), fault.BadRequest)
+	r.Refused(state.RosterEntry("1", strings.Repeat("x", state.MaxName+1), people, nil), fault.BadRequest)
 	r.Refused(&log.Entry{Kind: log.DirectoryGroup, Body: []byte{0xff}}, fault.BadRequest)
-	for i := range state.MaxGroups + 1 {
-		r.Must(state.ChangeEntry(fmt.Sprint(i), "x", people[:1], nil))
+	for i := range state.MaxRosterGroups + 1 {
+		r.Must(state.RosterEntry(fmt.Sprint(i), "x", people[:1], nil))
 	}
-	if n := len(state.Of(r.M, jid.MustParse(people[0]))); n != state.MaxGroups {
+	if n := len(state.RostersOf(r.M, jid.MustParse(people[0]))); n != state.MaxRosterGroups {
 		t.Errorf("somebody is in %d groups", n)
 	}
 	var many []string
-	for i := range state.MaxMembers + 1 {
+	for i := range state.MaxRosterMembers + 1 {
 		many = append(many, fmt.Sprintf("p%d@example.com", i))
 		r.Must(user.CreateEntry(user.User{Name: many[i]}))
 	}
-	r.Refused(state.ChangeEntry("many", "x", many, nil), fault.TooLarge)
+	r.Refused(state.RosterEntry("many", "x", many, nil), fault.TooLarge)
 }
 
 // TestRowsAgree plays random changes, and demands that people's rows say what the groups say, and
@@ -96,7 +98,7 @@ func TestRowsAgree(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 12).Draw(rt, "steps") {
 			before := view(r)
-			entry := state.ChangeEntry(rapid.SampledFrom([]string{"1", "2"}).Draw(rt, "id"), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "name"), some("joined"), some("left"))
+			entry := state.RosterEntry(rapid.SampledFrom([]string{"1", "2"}).Draw(rt, "id"), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "name"), some("joined"), some("left"))
 			if rapid.IntRange(0, 9).Draw(rt, "delete") == 0 {
 				name := rapid.SampledFrom(people).Draw(rt, "who")
 				r.Must(user.EraseEntry(name))
@@ -133,7 +135,7 @@ func view(r *fsmtest.Rig) map[string]string {
 				continue
 			}
 			var names []string
-			state.Scan(r.M, func(g state.Group) bool {
+			state.EachRoster(r.M, func(g state.Roster) bool {
 				if g.Has(a) && g.Has(b) {
 					names = append(names, g.Name)
 				}

@@ -7,14 +7,14 @@ import (
 	"muster/internal/jid"
 )
 
-// Change is what an entry did to a group.
+// Change is what an entry did to the roster view of a group.
 type Change struct {
-	Before, After Group // without members: there was, or is, no such group
+	Before, After Roster // without members: there was, or is, no such group
 }
 
 // DecodeChange reads a change of a group. ok is false for one of another table.
 func DecodeChange(c fsm.Change) (ch Change, ok bool) {
-	if c.Table != Groups {
+	if c.Table != Rosters {
 		return ch, false
 	}
 	if c.Before != nil {
@@ -30,7 +30,7 @@ func DecodeChange(c fsm.Change) (ch Change, ok bool) {
 // name. The person's own address may be among them.
 func (ch *Change) Each(fn func(person jid.JID, contacts []jid.JID)) {
 	var moved, all []jid.JID
-	for _, g := range []*Group{&ch.Before, &ch.After} {
+	for _, g := range []*Roster{&ch.Before, &ch.After} {
 		other := &ch.After
 		if g == other {
 			other = &ch.Before

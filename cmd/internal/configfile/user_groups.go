@@ -1,0 +1,122 @@
+package configfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/feature/identity/groups"
+	"muster/feature/identity/groups/state"
+)
+
+// userGroups are the local groups that are neither rostered nor wall groups.
+var userGroups = section[[]string]{
+	name: "user_groups",
+	read: func(_ context.Context, s *session) (map[string][]string, error) {
+		return localGroups(s, func(g state.Group) bool { return !g.Rostered }), nil
+	},
+	canonical: canonicalGroup,
+	check:     checkGroupNames,
+	differ:    differMembers,
+	grantees:  addedMembers,
+	put: func(ctx context.Context, s *session, name string, old, members []string) error {
+		g, exists := state.Get(s.State, state.LocalID(name))
+		if g.Rostered {
+			return errors.New(name + " is a shared roster group: first run muster usergroup set --rosters false")
+		} else if exists {
+			name = g.ID
+		}
+		err := s.Executor.Call(ctx, "usergroup.add", groups.Users{Group: name, Users: without(members, old)}, nil)
+		if left := without(old, members); err == nil && len(left) > 0 {
+			err = s.Executor.Call(ctx, "usergroup.remove", groups.Users{Group: name, Users: left}, nil)
+		}
+		return err
+	},
+	remove: func(ctx context.Context, s *session, name string, _ []string) error {
+		return s.Executor.Call(ctx, "usergroup.delete", groups.Name{Group: state.LocalID(name)}, nil)
+	},
+}
+
+func localGroups(s *session, wanted func(state.Group) bool) map[string][]string {
+	items := map[string][]string{}
+	for _, g := range state.All(s.State) {
+		if g.Source() == state.Local && !g.IsWallGroup() && wanted(g) {
+			items[g.Name] = state.JIDs(s.State, g.ID)
+		}
+	}
+	return items
+}
+
+func canonicalGroup(s *session, name *string, members *[]string) error {
+	if g, ok := state.Get(s.State, state.LocalID(*name)); ok {
+		*name = g.Name
+	}
+	return wallGroups.canonical(s, name, members)
+}
+
+func checkGroupNames(items map[string][]string) error {
+	seen := map[string]bool{}
+	for name := range items {
+		if seen[state.LocalID(name)] {
+			return errors.New("the group " + name + " is listed twice; names ignore letter case")
+		}
+		seen[state.LocalID(name)] = true
+	}
+	return nil
+}
+
+type rights struct {
+	Role        string `yaml:"role,omitempty"`
+	CreateRooms bool   `yaml:"create_rooms,omitempty"`
+}
+
+func (r rights) describe() string {
+	if r == (rights{}) {
+		return ""
+	}
+	return fmt.Sprintf("role=%s create_rooms=%t", cmp.Or(r.Role, "none"), r.CreateRooms)
+}
+
+var groupRights = section[rights]{
+	name: "group_rights",
+	read: func(_ context.Context, s *session) (map[string]rights, error) {
+		items := map[string]rights{}
+		for _, g := range state.All(s.State) {
+			if g.Role != "" || g.CreatesRooms {
+				items[uniqueName(s, g)] = rights{strings.ReplaceAll(string(g.Role), " ", "-"), g.CreatesRooms}
+			}
+		}
+		return items, nil
+	},
+	canonical: func(s *session, name *string, r *rights) error {
+		if *r == (rights{}) || r.Role != "" && !slices.Contains(roleNames[1:], r.Role) {
+			return errors.New("a group needs create_rooms: true, or one of the roles " + strings.Join(roleNames[1:], ", "))
+		}
+		if found := state.Named(s.State, *name); len(found) == 1 {
+			*name = uniqueName(s, found[0])
+		}
+		return nil
+	},
+	differ: func(old, wanted rights) string { return transition(old.describe(), wanted.describe()) },
+	put:    setRights,
+	remove: func(ctx context.Context, s *session, name string, old rights) error {
+		return setRights(ctx, s, name, old, rights{})
+	},
+}
+
+// uniqueName returns a group's name, or its ID if other groups have that name too.
+func uniqueName(s *session, g state.Group) string {
+	if len(state.Named(s.State, g.Name)) > 1 {
+		return g.ID
+	}
+	return g.Name
+}
+
+func setRights(ctx context.Context, s *session, name string, _, r rights) error {
+	in := groups.Properties{Group: name, Role: cmp.Or(r.Role, "none"), CreateRooms: strconv.FormatBool(r.CreateRooms)}
+	return s.Executor.Call(ctx, "usergroup.set", in, nil)
+}

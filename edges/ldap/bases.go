@@ -1,0 +1,89 @@
+package ldap
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/go-ldap/ldap/v3"
+)
+
+// splitBases splits a list of DNs at semicolons and line breaks. A semicolon within a DN is escaped (RFC 4514 section 2.4).
+func splitBases(text string) (all []string) {
+	for _, dn := range strings.FieldsFunc(strings.NewReplacer(`\\`, `\5c`, `\;`, `\3b`).Replace(text), func(r rune) bool { return r == ';' || r == '\n' }) {
+		if dn = strings.TrimSpace(dn); dn != "" {
+			all = append(all, dn)
+		}
+	}
+	return all
+}
+
+func checkBases(text string) error {
+	if slices.ContainsFunc(splitBases(text), func(dn string) bool { return !strings.Contains(dn, "=") }) {
+		return errors.New("must be DNs separated by semicolons, such as ou=emea,dc=example,dc=com;ou=apac,dc=example,dc=com")
+	}
+	return nil
+}
+
+// distinctBases returns the bases without those that are empty or lie under another, so that no entry is found twice.
+func distinctBases(first string, further []string) (all []string) {
+	for _, base := range append([]string{first}, further...) {
+		if base != "" && !isUnder(folded(base), all) {
+			all = append(slices.DeleteFunc(all, func(other string) bool { return isUnder(folded(other), []string{base}) }), base)
+		}
+	}
+	return all
+}
+
+// isUnder reports whether a folded DN is one of the bases or lies below it.
+func isUnder(key string, bases []string) bool {
+	return slices.ContainsFunc(bases, func(base string) bool { return key == folded(base) || strings.HasSuffix(key, ","+folded(base)) })
+}
+
+// subtreeSearch returns a request without a base and without limits.
+func subtreeSearch(filter string, attributes []string) *ldap.SearchRequest {
+	return ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil)
+}
+
+// pagesUnder is pages for several bases. It stops at the first that fails, so a result without an error is complete.
+func pagesUnder(l *link, bases []string, search *ldap.SearchRequest, fn func(*ldap.Entry) bool) error {
+	more := true
+	for i := 0; more && i < len(bases); i++ {
+		search.BaseDN = bases[i]
+		if err := pages(l, search, func(e *ldap.Entry) bool { more = fn(e); return more }); err != nil {
+			return missingBase(bases[i], err)
+		}
+	}
+	return nil
+}
+
+// searchUsers searches all user bases. A base that does not exist is an error only if no other has a match.
+func (p *plan) searchUsers(l *link, search *ldap.SearchRequest) (*ldap.SearchResult, error) {
+	if len(p.bases) == 0 {
+		return l.Search(search)
+	}
+	all := new(ldap.SearchResult)
+	var missing error
+	for _, search.BaseDN = range p.bases {
+		switch found, err := l.Search(search); {
+		case ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject):
+			missing = missingBase(search.BaseDN, err)
+		case err != nil:
+			return found, err
+		default:
+			all.Entries = append(all.Entries, found.Entries...)
+		}
+	}
+	if len(all.Entries) > 0 {
+		return all, nil
+	}
+	return all, missing
+}
+
+// missingBase names the base in the error of a search that did not find it.
+func missingBase(base string, err error) error {
+	if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
+		return ldap.NewError(ldap.LDAPResultNoSuchObject, errors.New("the search base "+base+" does not exist"))
+	}
+	return err
+}

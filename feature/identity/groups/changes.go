@@ -1,0 +1,233 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/fsm/config"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/operation"
+)
+
+const maxLocalName = 256 // bytes
+
+// Name is the input of usergroup.delete.
+type Name struct {
+	Group string `json:"group" arg:"" help:"Name or ID of the user group."`
+}
+
+// Users is the input of usergroup.add and usergroup.remove.
+type Users struct {
+	Group string   `json:"group" arg:"" help:"Name or ID of the user group."`
+	Users []string `json:"users" arg:"" optional:"" account:"short" help:"JIDs of the users."`
+}
+
+// Properties is the input of usergroup.set.
+type Properties struct {
+	Group       string `json:"group" arg:"" help:"Name or ID of the user group."`
+	Role        string `json:"role" enum:"none,reader,auditor,compliance,help-desk" help:"Administrative role of the members. A user's own role takes precedence."`
+	CreateRooms string `json:"create_rooms" enum:"true,false" help:"Whether the members may create MUC rooms while rooms.create is administrators."`
+	Rosters     string `json:"rosters" enum:"true,false" help:"Whether the members of a local group appear in each other's rosters."`
+}
+
+// Done is the result of a change.
+type Done struct {
+	Text string `json:"text"`
+}
+
+// parseUsers normalizes JIDs. A name without a domain requires a cluster with one IM domain.
+func parseUsers(r fsm.Reader, given []string) (names []string, err error) {
+	for _, text := range given {
+		if text = strings.TrimSpace(text); !strings.Contains(text, "@") {
+			domains := config.Domains(r)
+			if len(domains) != 1 {
+				return nil, fault.New(fault.BadRequest, "usergroup", text, "the cluster does not have exactly one domain: use the form name@domain")
+			}
+			text += "@" + domains[0]
+		}
+		who, err := jid.Parse(text)
+		if err != nil || who.Local == "" || !who.IsBare() {
+			return nil, fault.New(fault.BadRequest, "usergroup", text, jid.ExplainUser(text))
+		}
+		names = append(names, who.String())
+	}
+	return names, nil
+}
+
+// checkAccounts requires users of this cluster or of a peer.
+func checkAccounts(r fsm.Reader, names []string) error {
+	for _, name := range names {
+		if !user.Exists(r, name) && (!state.Unified(r) || user.RemoteTransport(r, jid.MustParse(name)) != user.PeerTransport) {
+			return fault.New(fault.NotFound, "usergroup", name, "no user "+name)
+		}
+	}
+	return nil
+}
+
+func checkName(name string) error {
+	unprintable := func(r rune) bool { return unicode.IsControl(r) || r == 0xfffe || r == 0xffff }
+	if name == "" || len(name) > maxLocalName || !utf8.ValidString(name) || strings.ContainsFunc(name, unprintable) {
+		return fault.New(fault.BadRequest, "usergroup", name, fmt.Sprintf("a group name must have 1 to %d bytes and no control characters", maxLocalName))
+	}
+	return nil
+}
+
+// unifiedState returns the state that a change is validated against.
+func (f *Feature) unifiedState(ctx context.Context) (fsm.Reader, error) {
+	r := operation.Pending(ctx, f.r.State())
+	if !state.Unified(r) {
+		return nil, fault.New(fault.NotAcceptable, "usergroup", "", textVersion.Text())
+	}
+	return r, nil
+}
+
+func errNotLocal(g state.Group) error {
+	return fault.New(fault.NotAllowed, "usergroup", g.Name, textNotLocal.Text(g.Name, string(g.Source())))
+}
+
+func (f *Feature) update(ctx context.Context, u state.Update) (*Done, error) {
+	for _, e := range split(u) {
+		if err := f.r.Propose(ctx, e); err != nil {
+			return nil, err
+		}
+	}
+	g, _ := state.Get(f.r.State(), u.ID)
+	if g.Oversized {
+		return &Done{textOversized.Text(g.Name, g.Members)}, nil
+	}
+	return &Done{textMembers.Text(g.Name, g.Members)}, nil
+}
+
+func (f *Feature) add(ctx context.Context, in *Users) (*Done, error) {
+	r, err := f.unifiedState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g, err := find(ctx, r, in.Group)
+	if fault.Is(err, fault.NotFound) {
+		g = state.Group{ID: state.LocalID(in.Group), Name: strings.TrimSpace(in.Group)}
+		err = checkName(g.Name)
+	}
+	if err != nil {
+		return nil, err
+	} else if g.Source() != state.Local {
+		return nil, errNotLocal(g)
+	}
+	names, err := parseUsers(r, in.Users)
+	if err == nil {
+		err = checkAccounts(r, names)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.update(ctx, state.Update{ID: g.ID, Name: g.Name, Put: state.Plain(names...)})
+}
+
+// remove takes only restricted members from a synchronized group.
+func (f *Feature) remove(ctx context.Context, in *Users) (*Done, error) {
+	r, err := f.unifiedState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g, err := find(ctx, r, in.Group)
+	if err != nil {
+		return nil, err
+	}
+	names, err := parseUsers(r, in.Users)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		return nil, fault.New(fault.BadRequest, "usergroup", g.Name, "name the users to remove; muster usergroup members lists them")
+	}
+	for _, name := range names {
+		switch m, ok := state.MemberOf(r, g.ID, name); {
+		case !ok:
+			return nil, fault.New(fault.NotFound, "usergroup", name, textNoMember.Text(name, g.Name))
+		case g.Source() != state.Local && !m.Restricted:
+			return nil, errNotLocal(g)
+		}
+	}
+	return f.update(ctx, state.Update{ID: g.ID, Remove: names})
+}
+
+func choice(word string) *bool {
+	if word == "" {
+		return nil
+	}
+	return new(word == "true")
+}
+
+func roleOf(word string) operation.Role {
+	if word == "none" {
+		return ""
+	}
+	return operation.Role(strings.ReplaceAll(word, "-", " "))
+}
+
+func (f *Feature) set(ctx context.Context, in *Properties) (*List, error) {
+	r, err := f.unifiedState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g, err := find(ctx, r, in.Group)
+	if err != nil {
+		return nil, err
+	}
+	u := state.Update{ID: g.ID, CreatesRooms: choice(in.CreateRooms), Rostered: choice(in.Rosters)}
+	if in.Role != "" {
+		u.Role = new(roleOf(in.Role))
+	}
+	switch {
+	case u.Rostered != nil && g.Source() != state.Local:
+		return nil, fault.New(fault.NotAllowed, "usergroup", g.Name, "rosters show local groups, and the LDAP groups that match directory.groups")
+	case in.Rosters == "true" && !g.Rostered && g.Members > state.MaxRosterMembers:
+		return nil, fault.New(fault.TooLarge, "usergroup", g.Name, fmt.Sprintf("rosters show only groups of up to %d members", state.MaxRosterMembers))
+	}
+	if err := f.r.Propose(ctx, u.Entry()); err != nil {
+		return nil, err
+	}
+	r = f.r.State()
+	g, _ = state.Get(r, g.ID)
+	return &List{[]Line{lineOf(ctx, r, g, usesOf(r, []state.Group{g})[g.ID])}}, nil
+}
+
+// checkUnused refuses to delete a group that something names. The group's own rights end with it.
+func checkUnused(r fsm.Reader, g state.Group) error {
+	if used := usesOf(r, nil)[g.ID]; len(used) > 0 {
+		return fault.New(fault.Conflict, "usergroup", g.Name, textInUse.Text(g.Name, describeUses(used)))
+	}
+	return nil
+}
+
+func (f *Feature) delete(ctx context.Context, in *Name) (*Done, error) {
+	r, err := f.unifiedState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g, err := find(ctx, r, in.Group)
+	if err != nil {
+		return nil, err
+	} else if g.Source() != state.Local && !g.Gone {
+		return nil, errNotLocal(g)
+	} else if err := checkUnused(r, g); err != nil {
+		return nil, err
+	}
+	return &Done{textDeleted.Text(g.Name)}, f.r.Propose(ctx, state.Update{ID: g.ID, Delete: true}.Entry())
+}
+
+func without(all, others []string) []string {
+	sorted := slices.Sorted(slices.Values(others))
+	return slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		_, found := slices.BinarySearch(sorted, name)
+		return found
+	})
+}

@@ -1,0 +1,101 @@
+// Package groups administers user groups, and synchronizes those of LDAP and CUCM for the features that read them there.
+//
+// Scenarios: testdata and cmd/internal/scenarios/groups_test.go.
+package groups
+
+import (
+	"strings"
+	"sync"
+
+	"muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/internal/process/metric"
+	"muster/monitor"
+	"muster/router"
+)
+
+// Feature has the operations on groups.
+type Feature struct {
+	r *router.Router
+
+	mu      sync.Mutex
+	index   uint64 // of the control log, when summary was computed
+	summary summary
+}
+
+// summary is the state of all groups, for alarms and metrics.
+type summary struct {
+	groups, memberships int
+	problems            []string
+}
+
+// New returns the feature.
+func New() *Feature { return &Feature{} }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "groups" }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r = reg.Router()
+	return nil
+}
+
+var alarmIncomplete = monitor.DeclareAlarm("usergroup-incomplete", monitor.Warning,
+	"A user group that a retention rule, legal hold, role or MUC room uses was deleted in its source, or cannot be read completely.",
+	"Find the cause with `muster usergroup list`, and repair the group in LDAP or CUCM, or stop using it.")
+
+const listedProblems = 5
+
+func (f *Feature) summarize() summary {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r := f.r.State()
+	if index := r.Index(); index != f.index {
+		f.index, f.summary = index, summaryOf(r)
+	}
+	return f.summary
+}
+
+func summaryOf(r fsm.Reader) (s summary) {
+	all := state.All(r)
+	var used uses
+	for _, g := range all {
+		s.groups, s.memberships = s.groups+1, s.memberships+g.Members
+		problem := state.Problem(r, g)
+		if problem == "" || len(s.problems) == listedProblems {
+			continue
+		}
+		if used == nil {
+			used = usesOf(r, all)
+		}
+		for _, u := range used[g.ID] {
+			if u.kind != byWall { // those have their own alarm
+				s.problems = append(s.problems, g.Name+": "+problem)
+				break
+			}
+		}
+	}
+	return s
+}
+
+// Alarms implements monitor.Reporter.
+func (f *Feature) Alarms() []monitor.Alarm {
+	problems := f.summarize().problems
+	if len(problems) == 0 {
+		return nil
+	}
+	return []monitor.Alarm{{Name: alarmIncomplete, Severity: monitor.Warning, Reason: textIncomplete.Text(strings.Join(problems, "; "))}}
+}
+
+// Metrics implements metric.Source.
+func (f *Feature) Metrics() []metric.Sample {
+	s := f.summarize()
+	return []metric.Sample{
+		metric.Gauge("muster_usergroups", "User groups from all sources.", float64(s.groups)),
+		metric.Gauge("muster_usergroup_memberships", "Memberships in user groups, including nested ones.", float64(s.memberships)),
+	}
+}

@@ -1,0 +1,124 @@
+package state
+
+import (
+	"muster/feature/identity/groups/state/groupspb"
+	roles "muster/feature/identity/roles/state"
+	"muster/fsm"
+	"muster/fsm/user"
+)
+
+// Memberships follow the account through renames, deletions and moves, so a member's JID always stands for one account.
+
+// eachMembership lets fn change each of a user's groups.
+func eachMembership(tx *fsm.Tx, name string, fn func(id string, row *groupspb.GroupRow, m Member)) {
+	for _, id := range Of(tx, name) {
+		row, _ := loadGroup(tx, id)
+		m, _ := MemberOf(tx, id, name)
+		fn(id, row, m)
+		save(tx, id, row)
+	}
+}
+
+// createUser gives a user who returns from a peer cluster the rosters and roles of the groups that kept the user.
+func createUser(tx *fsm.Tx, name string) error {
+	if len(Of(tx, name)) == 0 {
+		return nil
+	}
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, _ Member) { project(tx, id, row) })
+	return deriveRoles(tx, name)
+}
+
+func departUser(tx *fsm.Tx, name string) error {
+	roles.ForgetGroups(tx, name)
+	return leaveRosters(tx, name)
+}
+
+func deleteUser(tx *fsm.Tx, name string) error {
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, _ Member) { removeMember(tx, id, row, name) })
+	return departUser(tx, name)
+}
+
+func renameUser(tx *fsm.Tx, from, to string) error {
+	renameInRosters(tx, from, to)
+	if err := moveMemberships(tx, from, to); err != nil || len(Of(tx, to)) == 0 {
+		return err
+	}
+	return deriveRoles(tx, to)
+}
+
+func moveMemberships(tx *fsm.Tx, from, to string) error {
+	eachMembership(tx, from, func(id string, row *groupspb.GroupRow, m Member) {
+		removeMember(tx, id, row, from)
+		m.JID = to
+		putMember(tx, id, row, m)
+	})
+	return nil
+}
+
+// restrictUser handles the deletion of a peer cluster's user. Walls keep the JID, because the peer may restore the
+// user long before this cluster learns of it.
+func restrictUser(tx *fsm.Tx, name string) error {
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
+		if m.Restricted = true; user.IsStandIn(name) {
+			removeMember(tx, id, row, name)
+		} else {
+			putMember(tx, id, row, m)
+		}
+	})
+	return createUser(tx, name)
+}
+
+const keptGroups = "groups" // ID → Kept
+
+func retainUser(tx *fsm.Tx, name, alias string) error {
+	for _, id := range Of(tx, name) {
+		row, _ := loadGroup(tx, id)
+		m, _ := MemberOf(tx, id, name)
+		m.JID = ""
+		kept := &groupspb.Kept{Member: m.encode(), Group: &groupspb.GroupRow{Name: row.Name, Rostered: row.Rostered, Created: row.Created}}
+		user.Keep(tx, alias, keptGroups, id, fsm.Encode(kept))
+	}
+	return nil
+}
+
+// restoreUser errs on the side of walls: it recreates a roster group that ended with its last other member, and
+// restricts the user in a new local group of the same name.
+func restoreUser(tx *fsm.Tx, alias, name string) error {
+	for _, k := range user.TakeKept(tx, alias, keptGroups) {
+		var kept groupspb.Kept
+		fsm.Decode(Members, k.Value, &kept)
+		m := memberOf(kept.Member)
+		row, exists := loadGroup(tx, k.Key)
+		switch g := groupOf(k.Key, row); {
+		case !exists && (g.Source() != Local || !kept.Group.Rostered):
+			continue
+		case !exists:
+			row = kept.Group
+		case g.Source() != Local && (g.Role != "" || g.Gone): // until a synchronization confirms it
+			m.Restricted = true
+		case g.Source() == Local && row.Created != kept.Group.Created:
+			m.Restricted = true
+		}
+		m.JID = name
+		putMember(tx, k.Key, row, m)
+		save(tx, k.Key, row)
+	}
+	return createUser(tx, name)
+}
+
+// shelveUser implements fsm.Module.RightsShelved. A local duplicate of a peer's user is subject to that user's walls.
+func shelveUser(tx *fsm.Tx, from, to string) error {
+	switch {
+	case user.IsReserved(tx, to):
+		return retainUser(tx, from, to)
+	case user.IsReserved(tx, from):
+		return restoreUser(tx, from, to)
+	case !user.Exists(tx, from):
+		return moveMemberships(tx, from, to)
+	}
+	eachMembership(tx, from, func(id string, row *groupspb.GroupRow, m Member) {
+		m.JID = to
+		putMember(tx, id, row, m)
+	})
+	return restrictUser(tx, from)
+}

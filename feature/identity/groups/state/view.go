@@ -1,0 +1,175 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"muster/feature/identity/groups/state/groupspb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+)
+
+// Get returns a group.
+func Get(r fsm.Reader, id string) (Group, bool) {
+	if row, ok := loadGroup(r, id); ok {
+		return groupOf(id, row), true
+	}
+	return earlierGroup(r, id)
+}
+
+// All returns the groups in order of ID.
+func All(r fsm.Reader) (all []Group) {
+	if !Unified(r) {
+		return earlierGroups(r)
+	}
+	r.Scan(Groups, nil, nil, func(k, v []byte) bool {
+		var row groupspb.GroupRow
+		fsm.Decode(Groups, v, &row)
+		all = append(all, groupOf(string(k), &row))
+		return true
+	})
+	return all
+}
+
+// Named returns the group with an ID, or else all groups with a name in any letter case.
+func Named(r fsm.Reader, name string) []Group {
+	name = strings.TrimSpace(name)
+	if g, ok := Get(r, name); ok {
+		return []Group{g}
+	}
+	return slices.DeleteFunc(All(r), func(g Group) bool { return !strings.EqualFold(g.Name, name) })
+}
+
+// One returns the only one of the groups that a name has matched. Faults: NotFound, Conflict.
+func One(name string, found []Group) (Group, error) {
+	if len(found) == 1 {
+		return found[0], nil
+	} else if len(found) == 0 {
+		return Group{}, fault.New(fault.NotFound, "usergroup", name, "there is no user group "+name+"; list the groups with muster usergroup list")
+	}
+	ids := make([]string, len(found))
+	for i, g := range found {
+		ids[i] = g.ID + " (" + string(g.Source()) + ")"
+	}
+	return Group{}, fault.New(fault.Conflict, "usergroup", name, "several groups are named "+name+"; give one of their IDs instead: "+strings.Join(ids, ", "))
+}
+
+// EachMember calls fn for a group's members whose JID sorts after a given one, until it returns false.
+func EachMember(r fsm.Reader, id, after string, fn func(Member) bool) {
+	if !Unified(r) {
+		for _, name := range earlierMembers(r, id) {
+			if name > after && !fn(Member{JID: name}) {
+				return
+			}
+		}
+		return
+	}
+	r.Scan(Members, fsm.Prefix(id), fsm.Prefix(id, after), func(k, v []byte) bool { return fn(decodeMember(string(k[len(id)+1:]), v)) })
+}
+
+// JIDs returns the sorted JIDs of all members of a group, including the restricted ones.
+func JIDs(r fsm.Reader, id string) (all []string) {
+	if !Unified(r) {
+		return earlierMembers(r, id)
+	}
+	r.Scan(Members, fsm.Prefix(id), nil, func(k, _ []byte) bool {
+		all = append(all, string(k[len(id)+1:]))
+		return true
+	})
+	return all
+}
+
+// MemberOf returns a user's membership in a group.
+func MemberOf(r fsm.Reader, id, name string) (Member, bool) {
+	if v, ok := r.Get(Members, fsm.Key(id, name)); ok {
+		return decodeMember(name, v), true
+	}
+	return Member{JID: name}, !Unified(r) && slices.Contains(earlierMembers(r, id), name)
+}
+
+// Grants reports whether a user has the rights of a group.
+func Grants(r fsm.Reader, id, name string) bool {
+	m, ok := MemberOf(r, id, name)
+	return ok && !m.Restricted
+}
+
+// Of returns the IDs of a user's groups, including those in which the user is restricted. It requires Since.
+func Of(r fsm.Reader, name string) (ids []string) {
+	for _, key := range fsm.Keys(r, memberships, fsm.Prefix(name)) {
+		ids = append(ids, string(key[len(name)+1:]))
+	}
+	return ids
+}
+
+// CreatesRooms reports whether one of a user's groups may create MUC rooms.
+func CreatesRooms(r fsm.Reader, name string) bool {
+	return slices.ContainsFunc(Of(r, name), func(id string) bool {
+		row, _ := loadGroup(r, id)
+		return row.CreatesRooms && Grants(r, id, name)
+	})
+}
+
+// Problem returns why a group's members may differ from those in its source, or "".
+func Problem(r fsm.Reader, g Group) string {
+	if g.Gone {
+		return "it was deleted in " + string(g.Source()) + ", or is no longer selected for synchronization"
+	}
+	if problem := SourceProblem(r, g.Source()); problem != "" {
+		return problem
+	}
+	return g.Problem
+}
+
+// SourceProblem returns why a source's synchronization fails, or "".
+func SourceProblem(r fsm.Reader, source Source) string {
+	problem, _ := r.Get(Sources, []byte(source))
+	return string(problem)
+}
+
+// DecodeMember returns the group and the JID of a change of Members, and whether it gave or took the group's rights.
+func DecodeMember(c fsm.Change) (id, name string, changesRights bool) {
+	parts := fsm.SplitKey(c.Key)
+	grants := func(value []byte) bool { return value != nil && !decodeMember("", value).Restricted }
+	return parts[0], parts[1], grants(c.Before) != grants(c.After)
+}
+
+// Path explains a membership: the user, and the groups from the innermost to g.
+func Path(g Group, m Member) string {
+	steps := append([]string{g.Name}, m.Path...)
+	if m.Primary {
+		steps[len(steps)-1] += " (primary group)"
+	}
+	slices.Reverse(steps)
+	return m.JID + " > " + strings.Join(steps, " > ")
+}
+
+// Status says what a membership means.
+func Status(r fsm.Reader, m Member) string {
+	switch {
+	case m.Restricted && !user.Exists(r, m.JID) && !user.HeldByPeer(r, m.JID):
+		return "walls only: no account"
+	case m.Restricted:
+		return "walls only: unconfirmed"
+	}
+	return "member"
+}
+
+// Users returns the sorted JIDs of a group's members who have an account on this cluster, including the restricted ones.
+// A group that its source has deleted has none.
+func Users(r fsm.Reader, id string) []string {
+	if g, _ := Get(r, id); g.Gone {
+		return nil
+	}
+	return slices.DeleteFunc(JIDs(r, id), func(name string) bool { return !user.Exists(r, name) })
+}
+
+// Names returns the names of groups. A deleted group's ID stands for its name.
+func Names(r fsm.Reader, ids []string) (names []string) {
+	for _, id := range ids {
+		g, _ := Get(r, id)
+		names = append(names, cmp.Or(g.Name, id))
+	}
+	return names
+}

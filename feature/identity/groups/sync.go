@@ -1,0 +1,302 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/model/person"
+	"muster/log"
+	"muster/router"
+)
+
+const (
+	fewLeavers    = 20   // memberships that one synchronization may always remove
+	leaverShare   = 5    // beyond that, it may remove one in so many
+	membersPerLog = 2000 // in one entry, and about as many in one record
+	groupsPerLog  = 200  // entries in one record
+)
+
+// Plan has the entries that make the stored groups of a source equal to what the source reports.
+type Plan struct {
+	// Additions come first, so that a user who changes sides is never outside a wall.
+	additions, removals []state.Update
+
+	unified              bool
+	memberships, leavers int
+	Oversized            []string // below state.Since: the groups that are too large to be stored
+}
+
+// Compare plans a synchronization. confirmed also removes the members whose removal is in doubt.
+func Compare(r fsm.Reader, source state.Source, reported []person.Group, confirmed bool) *Plan {
+	stored := state.All(r)
+	c := comparison{Plan: &Plan{unified: state.Unified(r)}, r: r, uses: usesOf(r, stored), confirmed: confirmed, accounts: map[string]bool{}}
+	unreported := map[string]state.Group{}
+	for _, g := range stored {
+		if g.Source() == source {
+			unreported[g.ID] = g
+			c.memberships += g.Members
+		}
+	}
+	for _, g := range reported {
+		c.group(unreported[g.ID], g)
+		delete(unreported, g.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(unreported)) {
+		c.vanished(unreported[id])
+	}
+	if confirmed {
+		c.leavers = 0
+	}
+	return c.Plan
+}
+
+type comparison struct {
+	*Plan
+	r         fsm.Reader
+	uses      uses
+	confirmed bool
+	accounts  map[string]bool // caches hasAccount
+}
+
+// hasAccount reports whether a JID is that of a local user or of a peer cluster's user.
+func (c *comparison) hasAccount(name string) bool {
+	has, known := c.accounts[name]
+	if !known {
+		has = user.Exists(c.r, name) || c.unified && (user.HeldByPeer(c.r, name) || user.Departing(c.r, name))
+		c.accounts[name] = has
+	}
+	return has
+}
+
+// failsClosed reports whether a group keeps the members whose removal is in doubt.
+func (c *comparison) failsClosed(id string) bool {
+	return c.unified && (c.uses.has(id, byWall) || c.uses.has(id, byRule))
+}
+
+func (c *comparison) group(old state.Group, g person.Group) {
+	if !c.unified {
+		c.rosterGroup(old, g)
+		return
+	}
+	add, problem := state.Update{ID: g.ID, Name: g.Name}, g.Problem
+	if !g.Unread {
+		var leavers []state.Member
+		add.Put, leavers = c.members(g)
+		problem = cmp.Or(problem, c.leave(g, leavers))
+	}
+	if len(add.Put) > 0 || old.Name != g.Name || old.Rostered != g.Rostered || old.Problem != problem || old.Gone {
+		add.Rostered, add.Problem, add.Gone = &g.Rostered, &problem, new(false)
+		c.additions = append(c.additions, add)
+	}
+}
+
+// members returns the members that are new or have changed, and the stored ones that the source no longer lists.
+func (c *comparison) members(g person.Group) (put, leavers []state.Member) {
+	wanted, walled := make(map[string]state.Member, len(g.Members)), c.uses.has(g.ID, byWall)
+	unowned := map[uint64][]string{} // by entry: its JIDs without an account
+	owned := map[uint64]bool{}
+	for _, m := range g.Members {
+		name := m.JID.String()
+		has := c.hasAccount(name)
+		if has {
+			owned[m.Entry] = true
+		} else {
+			unowned[m.Entry] = append(unowned[m.Entry], name)
+		}
+		if has || walled { // the wall applies from the moment the account is created
+			wanted[name] = state.Member{JID: name, Restricted: !has, Disabled: m.Disabled, Path: m.Path, Primary: m.Primary, Entry: m.Entry}
+		}
+	}
+	var renamed []string
+	state.EachMember(c.r, g.ID, "", func(have state.Member) bool {
+		switch want, listed := wanted[have.JID]; {
+		case listed && same(have, want):
+			delete(wanted, have.JID)
+		case listed:
+		case have.Entry != 0 && len(unowned[have.Entry]) > 0 && !owned[have.Entry] && c.hasAccount(have.JID):
+			renamed = append(renamed, unowned[have.Entry]...) // only the entry or only the account has its new name so far
+		default:
+			leavers = append(leavers, have)
+		}
+		return true
+	})
+	for _, name := range renamed {
+		delete(wanted, name)
+	}
+	return slices.SortedFunc(maps.Values(wanted), func(a, b state.Member) int { return cmp.Compare(a.JID, b.JID) }), leavers
+}
+
+func same(a, b state.Member) bool {
+	return a.Restricted == b.Restricted && a.Disabled == b.Disabled && a.Primary == b.Primary && a.Entry == b.Entry && slices.Equal(a.Path, b.Path)
+}
+
+// leave removes or restricts the members whom the source no longer lists. It returns what an administrator has to confirm.
+// A server that denies access to the member attribute returns an empty group without an error.
+func (c *comparison) leave(g person.Group, leavers []state.Member) (problem string) {
+	from := map[string]int{} // leavers by the group that listed them
+	for _, m := range leavers {
+		from[innermost(g.Name, m)]++
+	}
+	closed, others := c.failsClosed(g.ID) && !c.confirmed, map[uint64]bool{}
+	for _, entry := range g.Others {
+		others[entry] = entry != 0
+	}
+	u, lost := state.Update{ID: g.ID}, 0
+	for _, m := range leavers {
+		parent := innermost(g.Name, m)
+		emptied := len(g.Members) == 0 || from[parent] > 1 && slices.Contains(g.Empty, parent)
+		if closed && emptied {
+			problem = textEmptied.Text(parent)
+		}
+		switch {
+		case !closed || g.Problem == "" && !emptied && !others[m.Entry]:
+			if u.Remove = append(u.Remove, m.JID); !m.Restricted {
+				lost++
+			}
+		case !m.Restricted:
+			m.Restricted = true
+			u.Put = append(u.Put, m)
+		}
+	}
+	c.remove(u, lost)
+	return problem
+}
+
+func innermost(group string, m state.Member) string {
+	if len(m.Path) == 0 {
+		return group
+	}
+	return m.Path[len(m.Path)-1]
+}
+
+func (c *comparison) remove(u state.Update, leavers int) {
+	if c.leavers += leavers; len(u.Put)+len(u.Remove) > 0 || u.Delete || u.Gone != nil {
+		c.removals = append(c.removals, u)
+	}
+}
+
+// vanished deletes a group that the source no longer has. One that is in use stays and grants nothing; a wall keeps its members.
+func (c *comparison) vanished(g state.Group) {
+	u := state.Update{ID: g.ID}
+	switch {
+	case !c.unified:
+		u.Name, u.Remove = g.Name, state.JIDs(c.r, g.ID)
+	case len(c.uses[g.ID]) == 0:
+		u.Delete = true
+	default:
+		state.EachMember(c.r, g.ID, "", func(m state.Member) bool {
+			if !c.uses.has(g.ID, byWall) {
+				u.Remove = append(u.Remove, m.JID)
+			} else if !m.Restricted {
+				m.Restricted = true
+				u.Put = append(u.Put, m)
+			}
+			return true
+		})
+		if !g.Gone {
+			u.Gone = new(true)
+		}
+	}
+	if g.Gone {
+		g.Members = 0
+	}
+	c.remove(u, g.Members)
+}
+
+// rosterGroup is group below state.Since, where only small rostered groups can be stored.
+func (c *comparison) rosterGroup(old state.Group, g person.Group) {
+	stored, _ := state.RosterOf(c.r, g.ID)
+	var next state.Roster
+	for _, m := range g.Members {
+		if name := m.JID.String(); !m.Disabled && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
+			next.Members = append(next.Members, name)
+		}
+	}
+	if next.Members = slices.Compact(slices.Sorted(slices.Values(next.Members))); len(next.Members) > state.MaxRosterMembers {
+		c.Oversized = append(c.Oversized, g.Name)
+		return
+	}
+	u := state.Update{ID: g.ID, Name: g.Name, Put: state.Plain(slices.DeleteFunc(slices.Clone(next.Members), stored.Has)...),
+		Remove: slices.DeleteFunc(stored.Members, next.Has)}
+	if !g.Unread && (len(u.Put)+len(u.Remove) > 0 || len(next.Members) > 0 && old.Name != g.Name) {
+		c.leavers += len(u.Remove)
+		c.removals = append(c.removals, u)
+	}
+}
+
+// Changes returns the number of updates in the plan.
+func (p *Plan) Changes() int { return len(p.additions) + len(p.removals) }
+
+// Write proposes the plan, and reports the number of updates written so far. If unusually many members would leave,
+// it applies only the additions and fails with Conflict, naming the command that confirms the rest; without a command, there is no such limit.
+func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand string, progress func(written int)) error {
+	updates, refusal := slices.Concat(p.additions, p.removals), error(nil)
+	if confirmCommand != "" && p.leavers > fewLeavers && p.leavers*leaverShare > p.memberships {
+		updates, refusal = p.additions, fault.New(fault.Conflict, "usergroup.sync", "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
+	}
+	var batch []*log.Entry
+	members := 0
+	for i, u := range updates {
+		for n, e := range p.entries(u) {
+			if len(batch) == groupsPerLog || members >= membersPerLog || n > 0 {
+				if err := r.Propose(ctx, batch...); err != nil {
+					return err
+				}
+				batch, members = nil, 0
+				progress(i)
+			}
+			batch, members = append(batch, e), members+min(len(u.Put)+len(u.Remove), membersPerLog)
+		}
+	}
+	if len(batch) > 0 {
+		if err := r.Propose(ctx, batch...); err != nil {
+			return err
+		}
+	}
+	progress(len(updates))
+	return refusal
+}
+
+func (p *Plan) entries(u state.Update) []*log.Entry {
+	if p.unified {
+		return split(u)
+	}
+	var joined []string
+	for _, m := range u.Put {
+		joined = append(joined, m.JID)
+	}
+	return []*log.Entry{state.RosterEntry(u.ID, u.Name, joined, u.Remove)}
+}
+
+// split returns the entries of an update of any size. Rosters show a new group only with its last members, so that a large one never appears.
+func split(u state.Update) (entries []*log.Entry) {
+	for len(u.Put)+len(u.Remove) > membersPerLog {
+		part := state.Update{ID: u.ID, Name: u.Name}
+		n := min(len(u.Put), membersPerLog)
+		part.Put, u.Put = u.Put[:n], u.Put[n:]
+		n = min(len(u.Remove), membersPerLog-n)
+		part.Remove, u.Remove = u.Remove[:n], u.Remove[n:]
+		entries = append(entries, part.Entry())
+	}
+	return append(entries, u.Entry())
+}
+
+// ReportSource records why a source's groups cannot be synchronized, or with nil that they can, so that every node can report it.
+func ReportSource(ctx context.Context, r *router.Router, source state.Source, failure error) error {
+	problem := ""
+	if failure != nil {
+		problem = strings.TrimSuffix(fault.Public(failure), ".")
+	}
+	// A failure's text may vary, as with port numbers, so only the first is stored.
+	if !state.Unified(r.State()) || (problem == "") == (state.SourceProblem(r.State(), source) == "") {
+		return nil
+	}
+	return r.Propose(ctx, state.SourceEntry(source, problem))
+}

@@ -1,0 +1,52 @@
+package groups
+
+import (
+	"muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/internal/jid"
+	"muster/internal/migrate"
+	"muster/router/stanza"
+	"muster/router/userdata"
+)
+
+const wallsElement = "walls"
+
+// UserData implements userdata.Declarer. A move needs no data: the source cluster's groups keep the user.
+func (*Feature) UserData() []userdata.Kind {
+	return []userdata.Kind{{Name: "ethical walls", First: true, Export: exportWalls,
+		Import: map[string]func(*userdata.Import, *stanza.Element){migrate.NSAccount + " " + wallsElement: userdata.Each(importWall)}}}
+}
+
+// exportWalls writes the user's groups that are the side of a wall.
+func exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
+	ids := state.Of(r, who.String())
+	if len(ids) == 0 {
+		return
+	}
+	walled, open := wallUses(r), false
+	for _, id := range ids {
+		if g, _ := state.Get(r, id); walled.has(id, byWall) {
+			if !open {
+				b.Open(wallsElement, migrate.NSAccount)
+			}
+			open = true
+			b.Leaf("group", "", "id", id, "name", g.Name)
+		}
+	}
+	if open {
+		b.Close()
+	}
+}
+
+// importWall restricts the membership, so that a file can grant no role or room.
+func importWall(im *userdata.Import, el *stanza.Element) {
+	id, name := el.Attr("id"), im.User.String()
+	it := userdata.Item{Kind: migrate.Other, What: "ethical wall group " + el.Attr("name")}
+	if _, exists := state.Get(im.State, id); !exists || !state.Unified(im.State) {
+		im.Skip(it, "this cluster has no such user group, so its ethical walls do not apply to the user")
+	} else if _, member := state.MemberOf(im.State, id, name); member {
+		im.Report.Have(migrate.Other)
+	} else if it, fresh := im.Fresh(it.Kind, it.What, []byte(id)); fresh {
+		im.Add(it, state.Update{ID: id, Put: []state.Member{{JID: name, Restricted: true}}}.Entry())
+	}
+}

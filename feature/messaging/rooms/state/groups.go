@@ -1,0 +1,89 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/rooms/state/roomspb"
+	"muster/fsm"
+	"muster/internal/jid"
+)
+
+// The members of a room's user groups are members of the room. No affiliation is stored for them, so it ends with the
+// membership in the group.
+
+// MaxGroups is the number of user groups that one room may have.
+const MaxGroups = 100
+
+// ByGroup is Person.JID for an affiliation through a group. It is no valid JID.
+const ByGroup = "@group"
+
+// Tables of the user groups of rooms.
+var (
+	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → empty
+	byGroup      = fsm.NewTable("rooms.group-rooms").Since(groups.Since) // group ID, room → empty
+)
+
+func setGroups(tx *fsm.Tx, body *roomspb.Set) {
+	if body.RemoveGroup != "" {
+		removeGroup(tx, body.Room, body.RemoveGroup)
+	}
+	if body.AddGroup != "" {
+		tx.Put(MemberGroups, fsm.Key(body.Room, body.AddGroup), nil)
+		tx.Put(byGroup, fsm.Key(body.AddGroup, body.Room), nil)
+	}
+}
+
+func removeGroup(tx *fsm.Tx, room, id string) {
+	tx.Delete(MemberGroups, fsm.Key(room, id))
+	tx.Delete(byGroup, fsm.Key(id, room))
+}
+
+func secondParts(r fsm.Reader, t *fsm.Table, first string) (all []string) {
+	for _, key := range fsm.Keys(r, t, fsm.Prefix(first)) {
+		all = append(all, string(key[len(first)+1:]))
+	}
+	return all
+}
+
+// GroupsOf returns the IDs of a room's groups.
+func GroupsOf(r fsm.Reader, room jid.JID) []string {
+	return secondParts(r, MemberGroups, room.Bare().String())
+}
+
+// WithGroup returns the JIDs of the rooms that have a group.
+func WithGroup(r fsm.Reader, id string) []string { return secondParts(r, byGroup, id) }
+
+// EachGroup calls fn for each group of each room.
+func EachGroup(r fsm.Reader, fn func(id, room string)) {
+	for _, key := range fsm.Keys(r, byGroup, nil) {
+		parts := fsm.SplitKey(key)
+		fn(parts[0], parts[1])
+	}
+}
+
+func inGroupOf(r fsm.Reader, room, who jid.JID) bool {
+	return slices.ContainsFunc(GroupsOf(r, room), func(id string) bool { return groups.Grants(r, id, who.Bare().String()) })
+}
+
+// Everybody returns People, followed by at most limit users who are members only through a group.
+func Everybody(r fsm.Reader, room jid.JID, limit int) []Person {
+	all, ids := People(r, room), GroupsOf(r, room)
+	if len(ids) == 0 {
+		return all
+	}
+	listed, banned, own := map[string]bool{}, map[string]bool{}, len(all)
+	for _, p := range all {
+		listed[p.JID], banned[p.JID] = true, p.Affiliation == Outcast
+	}
+	for _, id := range ids {
+		groups.EachMember(r, id, "", func(m groups.Member) bool {
+			if _, domain, _ := strings.Cut(m.JID, "@"); !m.Restricted && !listed[m.JID] && !banned[domain] && len(all)-own < limit {
+				listed[m.JID], all = true, append(all, Person{JID: m.JID, Affiliation: Member})
+			}
+			return len(all)-own < limit
+		})
+	}
+	return all
+}

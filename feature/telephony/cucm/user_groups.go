@@ -1,0 +1,115 @@
+package cucm
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"muster/feature/identity/groups"
+	groupstate "muster/feature/identity/groups/state"
+	"muster/feature/telephony/cucm/state"
+	"muster/fsm/config"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/internal/model/person"
+	"muster/router"
+)
+
+var setUserGroups = config.String("callmanager.user_groups", "", nil, config.Cluster,
+	"Names of the CUCM access control groups to synchronize as user groups, separated by commas. Empty: none.")
+
+// userGroupNames splits the setting, whose names may contain spaces.
+func userGroupNames(text string) (names []string) {
+	for _, name := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if name = strings.TrimSpace(name); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// syncUserGroups makes the stored groups of this CUCM cluster follow its access control groups, and returns what an
+// administrator should know.
+func (f *follower) syncUserGroups(ctx context.Context, src Source) (problems []string, err error) {
+	if !groupstate.Unified(f.r.State()) {
+		return nil, nil
+	}
+	names := userGroupNames(f.config.userGroups)
+	reported, err := f.readUserGroups(ctx, src, names)
+	if fault.Is(err, fault.NotAcceptable) || fault.Is(err, fault.TooLarge) {
+		return []string{"access control groups cannot be read, so their last known members are kept: " + fault.Public(err)}, f.reportUserGroups(ctx, err)
+	}
+	if err == nil {
+		err = storeUserGroups(ctx, f.r, groupstate.CUCMSource(f.name), reported)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(reported, func(g person.Group) bool { return strings.EqualFold(g.Name, name) }) {
+			problems = append(problems, "CUCM has no access control group "+name+" (callmanager.user_groups)")
+		}
+	}
+	return problems, nil
+}
+
+func storeUserGroups(ctx context.Context, r *router.Router, source groupstate.Source, reported []person.Group) error {
+	if err := groups.Compare(r.State(), source, reported, false).Write(ctx, r, "", func(int) {}); err != nil {
+		return err
+	}
+	return groups.ReportSource(ctx, r, source, nil)
+}
+
+// reportUserGroups records that the groups cannot be synchronized, if there are any to synchronize.
+func (f *follower) reportUserGroups(ctx context.Context, failure error) error {
+	if setUserGroups.Get(f.r.State(), 0) == "" {
+		return nil
+	}
+	return groups.ReportSource(ctx, f.r, groupstate.CUCMSource(f.name), failure)
+}
+
+// retireUserGroups ends the groups of the CUCM clusters that are no longer configured.
+func (f *Feature) retireUserGroups(ctx context.Context) (bool, error) {
+	done := map[groupstate.Source]bool{groupstate.Local: true, groupstate.LDAP: true}
+	for name := range f.cm.All() { // order: a set
+		done[groupstate.CUCMSource(name)] = true
+	}
+	for _, g := range groupstate.All(f.r.State()) {
+		if !done[g.Source()] {
+			done[g.Source()] = true
+			if err := storeUserGroups(ctx, f.r, g.Source(), nil); err != nil {
+				return false, err
+			}
+		}
+	}
+	return false, nil
+}
+
+func (f *follower) readUserGroups(ctx context.Context, src Source, names []string) (all []person.Group, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	f.begins("reading access control groups", 0)
+	found, err := src.UserGroups(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	jids := map[string]jid.JID{} // by UUID
+	state.Each(f.r.State(), func(address string, p state.Person) {
+		if p.Source == f.name {
+			jids[p.UUID] = jid.MustParse(address)
+		}
+	})
+	for _, g := range found {
+		out := person.Group{ID: groupstate.CUCMID(f.name, g.UUID), Name: g.Name}
+		for _, uuid := range g.Members {
+			if who, ok := jids[uuid]; ok {
+				out.Members = append(out.Members, person.Member{JID: who, Entry: person.EntryOf(uuid)})
+			} else { // for example a user who has moved to a peer cluster
+				out.Others = append(out.Others, person.EntryOf(uuid))
+			}
+		}
+		all = append(all, out)
+	}
+	return all, nil
+}
