@@ -206,6 +206,8 @@ func (ws *writes) try(batch []*write) (left []*write) {
 			continue
 		case w.input != 0 && fault.Is(err, fault.Unavailable):
 			res.Err = unwritten{err}
+		case w.c.Actor.service != nil && fault.Is(err, fault.Unavailable): // only the code crosses an RPC to the sender's actor, which may postpone the message
+			res.Err = &fault.Error{Code: fault.NoQuorum, Op: "router.write", Text: fault.Public(err), Err: err}
 		}
 		if w.end(res) {
 			woken = w.c.Actor
