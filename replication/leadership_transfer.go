@@ -35,6 +35,12 @@ func (g *Group) TransferLeadershipTo(ctx context.Context, node uint32) error {
 // campaignWait limits Campaign's wait for a busy main loop, since another node may be elected meanwhile.
 const campaignWait = 100 * time.Millisecond
 
+// handover records the last step of a leadership transfer.
+type handover struct {
+	term uint64
+	at   time.Time
+}
+
 // Campaign starts an election immediately, without a pre-vote, if this node is still in the given term and does not lead
 // it. It reports whether it did. Call it on a voter that knows that the leader is down. An unnecessary election does
 // not endanger Raft's safety; it only deposes the current leader.
@@ -42,6 +48,9 @@ func (g *Group) Campaign(term uint64) bool {
 	role := g.raft.State()
 	if role == raft.Leader || g.raft.CurrentTerm() != term {
 		return false
+	}
+	if h := g.trans.handover.Load(); h != nil && h.term == term && time.Since(h.at) < g.cfg.Timing.Election {
+		return false // this node stepped down for that candidate, whose vote request is on its way
 	}
 	if role == raft.Candidate && !g.offer(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(""), Term: term}) { // only a follower obeys at once
 		return false
@@ -140,6 +149,7 @@ func (g *Group) transferOnce(ctx context.Context, term uint64, node uint32) bool
 	if !pollUntil(ctx, g.cfg.Timing.Election, func() bool { return ended() || t.hasWholeLog(node, term) }) || ended() {
 		return ended()
 	}
+	t.handover.Store(&handover{term, time.Now()})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // send in the background, because the RPC timeout is longer than the election timeout

@@ -47,7 +47,8 @@ type trackingTransport struct {
 	ackedHeartbeats chan *raft.AppendEntriesRequest // queues an already answered heartbeat for the Raft library's main loop
 	leaderHeard     atomic.Int64                    // when a leader's request last arrived, in nanoseconds since t.opened
 
-	transferring atomic.Bool // true while a leadership transfer is in progress
+	transferring atomic.Bool              // true while a leadership transfer is in progress
+	handover     atomic.Pointer[handover] // the latest election that this node asked another to start
 
 	mu           sync.Mutex
 	lastAck      map[uint32]time.Duration // send time of each follower's last acknowledged request, relative to t.opened
