@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Foreign clients on a cluster of three, with nodes killed. `make interop`.
 #
-#   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, SIP_FEDERATION=no Kamailio and SIPp as federated servers, TURN=no coturn's clients, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, PEERING=no peer clusters, MIGRATION=no imports from ejabberd and Prosody
+#   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, SAMBA=no groups and walls from Samba's Active Directory (needs root), CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, SIP_FEDERATION=no Kamailio and SIPp as federated servers, TURN=no coturn's clients, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, PEERING=no peer clusters, MIGRATION=no imports from ejabberd and Prosody
 #
 # With --install it only installs what the tests need, and with --install-slixmpp only the Python packages.
 # Without a file it brings a cluster of its own up in a scratch folder, and down again.
@@ -83,6 +83,7 @@ fi
 if [ "$CLUSTER" = --install ]; then
 	packages coturn profanity tmux slapd ldap-utils sip-tester baresip-core prosody lua-unbound ejabberd openssh-server kamailio kamailio-tls-modules kamailio-presence-modules
 	packages prometheus-alertmanager
+	[ "${SAMBA:-yes}" = no ] || packages samba-ad-dc samba-ad-provision samba-dsdb-modules samba-vfs-modules ldb-tools
 	bring_minio
 	exec "$HERE/smack/run.sh" --install
 fi
@@ -116,6 +117,9 @@ fi
 if [ "${DIRECTORY:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/directory.py" "$CLUSTER" || status=1
 	"$VENV/bin/python" "$HERE/colleagues.py" "$CLUSTER" || status=1
+fi
+if [ "${SAMBA:-yes}" != no ]; then
+	"$VENV/bin/python" "$HERE/active_directory.py" || status=1
 fi
 if [ "${CALLMANAGER:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/callmanager.py" "$CLUSTER" || status=1
