@@ -411,8 +411,11 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"usergroup.add":       {{in: object{"group": "new", "users": []string{bob}}, prepare: first("usergroup.delete", object{"group": "new"})}},
 		"usergroup.remove":    {{in: userGroup, prepare: first("usergroup.add", userGroup)}},
 		"usergroup.set":       {{in: object{"group": "desk", "create_rooms": "false"}, prepare: first("usergroup.add", userGroup)}},
-		"usergroup.delete":    {{in: object{"group": "new"}, prepare: first("usergroup.add", object{"group": "new"})}},
-		"room.add-group":      {{in: roomGroup, prepare: first("usergroup.add", object{"group": "empty"})}},
+		"usergroup.delete":    {{in: object{"group": "new"}, prepare: first("usergroup.add", object{"group": "new", "users": []string{bob}})}},
+		"room.add-group": {{in: roomGroup, prepare: func(c *accessCase) {
+			first("usergroup.add", object{"group": "empty"})(c)
+			first("room.remove-group", roomGroup)(c)
+		}}},
 		"room.remove-group": {{in: roomGroup, prepare: func(w *accessCase) {
 			first("usergroup.add", object{"group": "empty"})(w)
 			first("room.add-group", roomGroup)(w)

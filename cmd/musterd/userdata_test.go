@@ -47,6 +47,7 @@ func portableModules(t *testing.T) (portable []fsm.Module) {
 		switch {
 		case m.UserDeleted != nil && len(declared[m.Name]) == 0:
 			t.Errorf("%s has UserDeleted, so its feature must implement userdata.Declarer", m.Name)
+		case m.Name == "feature/identity/groups/state": // a move leaves the rows on the source; the simulation tests that, and the import
 		case m.UserDeleted != nil && slices.ContainsFunc(declared[m.Name], func(k userdata.Kind) bool { return k.Stays == "" }):
 			portable = append(portable, m)
 		}

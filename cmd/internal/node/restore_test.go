@@ -112,7 +112,7 @@ var restoredViews = map[string]restoredView{
 	"roster":         {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
 	"blocking":       {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
 	"privacy lists":  {"blocking.privacy", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:privacy'><list name='invisible'/></query>"), "presence-out"},
-	"ethical walls": {"blocking.walls blocking.wall-groups blocking.wall-members", func(l *lab) string {
+	"ethical walls": {"blocking.walls", func(l *lab) string {
 		return viaOperation("wall.list", "{}")(l) + viaOperation("wall.status", "{}")(l)
 	}, "in force: 1"},
 	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
@@ -134,6 +134,7 @@ var restoredViews = map[string]restoredView{
 	"PWS":              {"pws.applications pws.sessions pws.endpoints pws.subscriptions", viaOperation("pws.subscriptions", "{}"), "lea@x.test"},
 	"file log":         {"files.trail", firstMatch(`contract.txt`, viaOperation("file.log", "{}")), "contract.txt"},
 	"roles":            {"roles.roles", viaOperation("role.list", "{}"), "carol@x.test"},
+	"user groups":      {"groups.groups groups.members groups.memberships roles.derived rooms.groups rooms.group-rooms", only(`"used_by": ?"[^"]*"`, viaOperation("usergroup.list", "{}")), "role reader"},
 	"second factors":   {"roles.totp", viaOperation("totp.list", "{}"), "true"},
 	"API tokens":       {"roles.tokens", only(`"(name|owner|role|expires)": ?[^,]*`, viaOperation("token.list", "{}")), "plain"},
 	"bots":             {"bots.accounts bots.credentials bots.jids message.keys message.key-order", viaOperation("webhook.list", "{}"), "ci-bot@x.test"},
@@ -158,10 +159,12 @@ var restoredViews = map[string]restoredView{
 
 // otherTables are the tables that no view reads, with what covers them or why a restore does not carry them.
 var otherTables = map[string]string{
-	"files.files":      "the downloads",
-	"push.services":    "the push notification",
-	"token.clients":    "the FAST token",
-	"token.users":      "the FAST token",
+	"files.files":   "the downloads",
+	"push.services": "the push notification",
+	"token.clients": "the FAST token",
+	"token.users":   "the FAST token",
+	"blocking.wall-groups blocking.wall-members": "empty from cluster version 7",
+	"groups.sources":   "written again by the next synchronization",
 	"sso.cutoffs":      "written only by a revocation, which TestSSO covers",
 	"roles.ended":      "the console session that was logged out",
 	"restore.info":     "written by the restore; TestTrialRestore",
@@ -387,6 +390,8 @@ func (l *lab) fill() map[string]func() bool {
 	l.commit(roles.EnrollEntry("carol@x.test", make([]byte, roles.SeedSize), 1))
 	l.set("rooms.node_names", "true")
 	l.commit(rooms.SetEntry(rooms.Change{Room: jid.MustParse(labRoom), Limit: 10, People: []rooms.Person{{JID: labUser.String(), Affiliation: rooms.Member, Nick: "Lea"}}}))
+	l.commit(directory.Update{ID: directory.LocalID("desk"), Name: "desk", Role: new(operation.Reader), Put: directory.Plain("carol@x.test")}.Entry(),
+		rooms.SetEntry(rooms.Change{Room: jid.MustParse(labRoom), AddGroup: directory.LocalID("desk")}))
 	l.commit(config.SetEntry("backup.keep", "3", l.Identity().NodeID),
 		notify.NoteEntry([]notify.Alarm{{Name: "test-alarm", Severity: "warning", Reason: "a test", Since: time.Now(), Nodes: []string{"n1"}, Stage: 1}}, nil))
 

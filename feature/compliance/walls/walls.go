@@ -50,7 +50,7 @@ var (
 	alarmWall = monitor.DeclareAlarm("wall-incomplete", monitor.Warning,
 		"A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but new ones may be missing.",
 		"Find the cause with `muster wall status`, and repair the group or change the wall with `muster wall set`.")
-	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s")
+	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s. See muster wall status for all affected groups")
 	textNoGroup   = phrase.New("wall.no-group", "the group does not exist")
 	textEmptySide = phrase.New("wall.empty-side", "this side has no members")
 )
@@ -304,8 +304,10 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	}
 	const listed = 5
 	var texts []string
-	for _, p := range w.problems[:min(len(w.problems), listed)] {
-		texts = append(texts, p.Wall+": "+p.Party+": "+p.Problem)
+	for i, p := range w.problems {
+		if len(texts) < listed && !slices.ContainsFunc(w.problems[:i], func(earlier Problem) bool { return earlier.Problem == p.Problem }) {
+			texts = append(texts, p.Wall+": "+p.Party+": "+p.Problem)
+		}
 	}
 	return []monitor.Alarm{{Name: alarmWall, Severity: monitor.Warning, Reason: textWall.Text(strings.Join(texts, "; "))}}
 }

@@ -139,6 +139,9 @@ func (s *groupSchedule) step(ctx context.Context) (bool, error) {
 	}
 	now, agreed := s.reading.take()
 	text := s.client.GroupsWanted()
+	if latest := time.Now().Add(s.router.Live().Duration(interval)); latest.Before(s.next) { // the interval was shortened
+		s.next = latest
+	}
 	if s.newcomers.Swap(false) && s.soon.Before(s.next) {
 		s.next = s.soon
 	}

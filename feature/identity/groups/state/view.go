@@ -152,6 +152,8 @@ func Status(r fsm.Reader, m Member) string {
 		return "walls only: no account"
 	case m.Restricted:
 		return "walls only: unconfirmed"
+	case m.Disabled:
+		return "member, disabled in LDAP"
 	}
 	return "member"
 }
