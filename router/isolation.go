@@ -40,7 +40,7 @@ func (r *Router) selfChanged(n cluster.Node) {
 		r.fenced.Store(0)
 		r.leaderless.Store(false) // the rejoin was committed, so the cluster has a leader; resume service without waiting for LeaderContact, because other nodes already route here
 		r.updateIsolation()
-		r.sessions.LinkReset(r.node) // rooms consider these sessions lost until they attach again
+		r.sessions.ReattachLocal() // rooms consider these sessions lost until they attach again
 	}
 }
 

@@ -44,12 +44,12 @@ func (p *plan) memberOf(e *ldap.Entry) *memberEntry {
 	return &memberEntry{id: person.EntryOf(idOf(e)), name: e.GetEqualFoldAttributeValue(p.whose.attribute), disabled: p.active != "" && flags&accountDisabled != 0}
 }
 
-// resolveMembers identifies the members of some groups, and returns the nested groups that this synchronization has not read yet.
-func (r *groupReading) resolveMembers(parents []string) (map[string]*ldap.Entry, error) {
+// resolveMembers identifies the unknown members, and returns the nested groups that this synchronization has not read yet.
+func (r *groupReading) resolveMembers() (map[string]*ldap.Entry, error) {
 	unknown, nested := map[string]string{}, map[string]*ldap.Entry{} // by folded DN
 	newcomers := 0
-	for _, parent := range parents {
-		for _, m := range r.current[parent].members {
+	for _, g := range r.current { // order: any; forgetMembers may concern the groups of earlier levels too
+		for _, m := range g.members {
 			if r.entries[m.key] == nil && r.current[m.key] == nil && unknown[m.key] == "" {
 				if unknown[m.key] = m.dn; r.groups[m.key] == nil {
 					newcomers++

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -134,7 +133,7 @@ func (r *groupReading) read() error {
 			}
 		}
 		var err error
-		if found, err = r.resolveMembers(slices.Collect(maps.Keys(found))); err != nil {
+		if found, err = r.resolveMembers(); err != nil {
 			return err
 		}
 	}
@@ -152,11 +151,23 @@ func (r *groupReading) refresh(key string, e *ldap.Entry) (err error) {
 		} else if err != nil {
 			return err
 		}
+		r.forgetMembers(r.groups[key], g)
 	}
 	r.groups[key], r.current[key] = g, g
 	delete(r.entries, key)
 	r.progress(len(r.entries), len(r.current))
 	return nil
+}
+
+// forgetMembers has the members of a changed group looked up again, because a DN can pass to another user. In a large
+// group, that covers only the new ones.
+func (r *groupReading) forgetMembers(old, g *groupEntry) {
+	for i := 0; old != nil && i < len(g.members); i++ {
+		_, had := slices.BinarySearchFunc(old.members, g.members[i].key, func(m memberDN, key string) int { return cmp.Compare(m.key, key) })
+		if !had || len(g.members) <= singly {
+			delete(r.entries, g.members[i].key)
+		}
+	}
 }
 
 // result flattens the selected groups.
@@ -215,7 +226,7 @@ func (r *groupReading) flatten(root *groupEntry, jidsOf func(name string) []jid.
 		for _, e := range r.primary[g.primaryKey] {
 			add(e, true)
 		}
-		if len(g.members)+len(g.names)+len(r.primary[g.primaryKey]) == 0 {
+		if len(g.members)+len(g.names) == 0 {
 			out.Empty = append(out.Empty, g.name)
 		}
 		out.Problem = cmp.Or(out.Problem, g.unread, r.problems[g.primaryKey])

@@ -216,6 +216,13 @@ func (t *Table) LinkReset(peer uint32) {
 	}
 }
 
+// ReattachLocal reattaches the sessions whose home is this node.
+func (t *Table) ReattachLocal() {
+	for _, s := range t.All() {
+		s.attachIf(func() bool { return s.homeNode == t.self && s.state == attached })
+	}
+}
+
 // sincePromote is the first cluster version in which a home node can be asked to prioritize an attach request
 // (frame.KindPromote).
 const sincePromote = log.ClusterVersion(5)

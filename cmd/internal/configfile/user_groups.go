@@ -29,6 +29,8 @@ var userGroups = section[[]string]{
 			return errors.New(name + " is a shared roster group: first run muster usergroup set --rosters false")
 		} else if exists {
 			name = g.ID
+		} else if len(state.Named(s.State, name)) > 0 {
+			return errors.New("a wall group or a synchronized group is named " + name + ": choose another name")
 		}
 		err := s.Executor.Call(ctx, "usergroup.add", groups.Users{Group: name, Users: without(members, old)}, nil)
 		if left := without(old, members); err == nil && len(left) > 0 {

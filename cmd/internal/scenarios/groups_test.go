@@ -46,10 +46,10 @@ func ldapGroup(name string, members ...string) person.Group {
 func walledWorld(t *testing.T) (w *world, research person.Group) {
 	w = newWorld(t)
 	for _, name := range []string{"theo", "tara", "tim", "rita"} {
-		w.addUser(name, false)
+		w.must(user.CreateEntry(user.User{Name: local(name).String(), IM: true}))
 	}
 	research = ldapGroup("research", "rita")
-	w.change("x", false, ldapGroup("trading", "theo", "equities/tara", "equities/tim", "tina"), research)
+	w.change("x", false, ldapGroup("trading", "theo", "europe/equities/tara", "europe/equities/tim", "tina"), research)
 	w.do("wall.set", []string{"name=deal", "side_a=group:trading", "side_b=ldap:research"})
 	time.Sleep(time.Minute)
 	return w, research
@@ -74,6 +74,8 @@ func TestWallFailsClosed(t *testing.T) {
 	partial := ldapGroup("trading", "theo", "tina")
 	unreadable, emptied, unread := partial, partial, ldapGroup("trading")
 	unreadable.Problem, emptied.Empty = "equities is not readable", []string{"equities"}
+	outer := partial
+	outer.Empty = []string{"europe"}
 	unread.Unread, unread.Problem = true, "access denied"
 	for name, tt := range map[string]struct {
 		down    bool
@@ -83,6 +85,7 @@ func TestWallFailsClosed(t *testing.T) {
 		"LDAP is down":               {true, nil, "is away"},
 		"a nested group is hidden":   {false, []person.Group{unreadable}, "not readable"},
 		"a nested group looks empty": {false, []person.Group{emptied}, "equities has become empty"},
+		"an outer group looks empty": {false, []person.Group{outer}, "europe has become empty"},
 		"the group looks empty":      {false, []person.Group{ldapGroup("trading")}, "has become empty"},
 		"the group is refused":       {false, []person.Group{unread}, "access denied"},
 		"the group is deleted":       {false, nil, "deleted in LDAP"},
@@ -117,7 +120,7 @@ func TestUnconfirmedMemberHasNoRights(t *testing.T) {
 		}
 		w.do("directory.sync", []string{"agree=true"})
 		time.Sleep(time.Minute)
-		w.wantWall("", "this side has no members")
+		w.wantWall("", "a side has no members")
 	})
 }
 
@@ -148,7 +151,7 @@ func TestGroupsExplainThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := walledWorld(t)
 		defer w.close()
-		const path = "tara@example.com > equities > trading"
+		const path = "tara@example.com > equities > europe > trading"
 		if got := w.do("wall.check", []string{"from=tara", "to=rita"}).(*walls.Reachability).Sides; len(got) != 2 || got[0] != (walls.Placement{JID: "tara@example.com", Side: "A", Party: "group:trading", Path: path}) {
 			t.Errorf("wall.check: %+v", got)
 		}
@@ -217,7 +220,7 @@ func TestGroupsMigrate(t *testing.T) {
 		for _, name := range []string{"theo", "tara", "rita"} {
 			w.addUser(name, false)
 		}
-		trading := ldapGroup("trading", "equities/theo")
+		trading := ldapGroup("trading", "theo")
 		trading.Rostered = true
 		w.change("x", false, trading)
 		w.do("roster.group-add", []string{"group=Desk", "users=tara"})
@@ -259,6 +262,23 @@ func TestRestoredUserGainsNothingFromANewGroup(t *testing.T) {
 		w.must(user.RestoreEntry(user.DeletedWith(w.machine, alice)[0].Alias, ""))
 		if role := roles.Get(w.machine, alice); role != operation.Reader {
 			t.Errorf("role %q", role)
+		}
+	})
+}
+
+func TestLocalAccountGetsNoRoleFromLDAP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, research := walledWorld(t)
+		defer w.close()
+		w.do("usergroup.set", []string{"group=trading", "role=compliance"})
+		w.addUser("tina", false)
+		impostor := local("tina").String()
+		w.change("x", false, ldapGroup("trading", "theo", "tina"), research)
+		if theo, tina := roles.Get(w.machine, local("theo").String()), roles.Get(w.machine, impostor); theo != operation.Compliance || tina != "" {
+			t.Errorf("the LDAP user has the role %q, the local account %q", theo, tina)
+		}
+		if _, err := w.tryOperation("wall.add-members", &walls.Membership{Group: "Trading", Users: []string{impostor}}); !fault.Is(err, fault.Conflict) {
+			t.Errorf("a wall group that would replace the wall's LDAP group: %v", err)
 		}
 	})
 }

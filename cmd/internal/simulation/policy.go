@@ -12,13 +12,10 @@ import (
 
 // party returns how a wall names a group.
 func party(kind, group string) string {
-	switch kind {
-	case "roster-group":
+	if kind == "roster-group" {
 		return "ldap:" + group
-	case "user-group":
-		return "group:" + groupName(kind, group)
 	}
-	return "group:" + group
+	return "group:" + groupID(kind, group) // by name, a missing wall group would stand for the roster group
 }
 
 // groupName returns the name of a group. Wall groups and roster groups share theirs.

@@ -2,6 +2,7 @@ package walls
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"muster/feature/contacts/blocking/state"
@@ -207,12 +208,32 @@ func (f *Feature) changeMembers(ctx context.Context, in *Membership, add bool) (
 		users = append(users, j.Bare())
 	}
 	group := strings.TrimSpace(in.Group)
+	if err := checkNotShadowing(operation.Pending(ctx, f.r.State()), group); err != nil {
+		return nil, err
+	}
 	e := state.GroupEntry(group, nil, users)
 	if add {
 		e = state.GroupEntry(group, users, nil)
 	}
 	err := f.propose(ctx, e)
 	return f.groupInfo(group), err
+}
+
+// checkNotShadowing refuses a new wall group that group:NAME would then stand for, instead of the group that a wall has.
+func checkNotShadowing(r fsm.Reader, name string) error {
+	if _, exists := groups.Get(r, groups.WallID(name)); exists {
+		return nil
+	}
+	for _, w := range state.AllWalls(r) {
+		if slices.ContainsFunc(names(r, slices.Concat(w.Sides[0], w.Sides[1])), func(party string) bool {
+			kind, used, _ := strings.Cut(party, ":")
+			_, isWallGroup := groups.Get(r, groups.WallID(used))
+			return kind == state.LocalGroup && strings.EqualFold(used, name) && !isWallGroup
+		}) {
+			return fault.New(fault.Conflict, "wall.group", name, name+" is a user group in the wall "+w.Name+", not a wall group: change it in its source or with muster usergroup, or choose another name")
+		}
+	}
+	return nil
 }
 
 func (f *Feature) addMembers(ctx context.Context, in *Membership) (*GroupInfo, error) {
@@ -248,13 +269,17 @@ var (
 	textWallsIncomplete = phrase.New("wall.incomplete", "Empty sides and incomplete groups in ethical walls: %d. The alarm wall-incomplete names them.")
 )
 
-func (f *Feature) wallStatus(context.Context, *Nothing) (*WallStatus, error) {
+func (f *Feature) wallStatus(ctx context.Context, _ *Nothing) (*WallStatus, error) {
 	w := f.walls()
 	switch {
 	case w == nil:
 		return &WallStatus{Text: textWallsComplete.Text(0)}, nil
 	case len(w.problems) > 0:
-		return &WallStatus{textWallsIncomplete.Text(len(w.problems)), true, len(w.all), w.problems}, nil
+		out := &WallStatus{Text: textWallsIncomplete.Text(len(w.problems)), Failed: true, Walls: len(w.all)}
+		if operation.CallerOf(ctx).May(operation.Compliance) {
+			out.Problems = w.problems
+		}
+		return out, nil
 	}
 	return &WallStatus{Text: textWallsComplete.Text(len(w.all)), Walls: len(w.all)}, nil
 }

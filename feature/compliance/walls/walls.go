@@ -52,7 +52,7 @@ var (
 		"Find the cause with `muster wall status`, and repair the group or change the wall with `muster wall set`.")
 	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s. See muster wall status for all affected groups")
 	textNoGroup   = phrase.New("wall.no-group", "the group does not exist")
-	textEmptySide = phrase.New("wall.empty-side", "this side has no members")
+	textEmptySide = phrase.New("wall.empty-side", "a side has no members")
 )
 
 // side is a position at a wall.
@@ -306,7 +306,10 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	var texts []string
 	for i, p := range w.problems {
 		if len(texts) < listed && !slices.ContainsFunc(w.problems[:i], func(earlier Problem) bool { return earlier.Problem == p.Problem }) {
-			texts = append(texts, p.Wall+": "+p.Party+": "+p.Problem)
+			if p.Problem != textEmptySide.Text() { // that side may have wall groups, which not every reader of alarms may know
+				p.Wall += ": " + p.Party
+			}
+			texts = append(texts, p.Wall+": "+p.Problem)
 		}
 	}
 	return []monitor.Alarm{{Name: alarmWall, Severity: monitor.Warning, Reason: textWall.Text(strings.Join(texts, "; "))}}

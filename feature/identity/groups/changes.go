@@ -221,6 +221,11 @@ func (f *Feature) delete(ctx context.Context, in *Name) (*Done, error) {
 	} else if err := checkUnused(r, g); err != nil {
 		return nil, err
 	}
+	if g.Role != "" { // in the same transaction, each member's lookup would pass the deleted rows of all others
+		if err := f.r.Propose(ctx, state.Update{ID: g.ID, Role: new(operation.Role)}.Entry()); err != nil {
+			return nil, err
+		}
+	}
 	return &Done{textDeleted.Text(g.Name)}, f.r.Propose(ctx, state.Update{ID: g.ID, Delete: true}.Entry())
 }
 

@@ -95,6 +95,9 @@ func (f *Feature) addToRoster(ctx context.Context, in *NewMembers) (*Done, error
 	if err := checkRoster(r, g, exists, without(users, members), len(members)-len(left)); err != nil {
 		return nil, err
 	}
+	if in.Replace { // a list of all members does not confirm the restricted ones
+		users = without(users, members)
+	}
 	return f.changeRoster(ctx, g, slices.DeleteFunc(users, func(name string) bool { return state.Grants(r, g.ID, name) }), left)
 }
 

@@ -88,7 +88,7 @@ func (c *comparison) group(old state.Group, g person.Group) {
 	add, problem := state.Update{ID: g.ID, Name: g.Name}, g.Problem
 	if !g.Unread {
 		var leavers []state.Member
-		add.Put, leavers = c.members(g)
+		add.Put, leavers = c.members(old, g)
 		problem = cmp.Or(problem, c.leave(g, leavers))
 	}
 	if len(add.Put) > 0 || old.Name != g.Name || old.Rostered != g.Rostered || old.Problem != problem || old.Gone {
@@ -98,7 +98,7 @@ func (c *comparison) group(old state.Group, g person.Group) {
 }
 
 // members returns the members that are new or have changed, and the stored ones that the source no longer lists.
-func (c *comparison) members(g person.Group) (put, leavers []state.Member) {
+func (c *comparison) members(old state.Group, g person.Group) (put, leavers []state.Member) {
 	wanted, walled := make(map[string]state.Member, len(g.Members)), c.uses.has(g.ID, byWall)
 	unowned := map[uint64][]string{} // by entry: its JIDs without an account
 	owned := map[uint64]bool{}
@@ -110,8 +110,13 @@ func (c *comparison) members(g person.Group) (put, leavers []state.Member) {
 		} else {
 			unowned[m.Entry] = append(unowned[m.Entry], name)
 		}
+		want := state.Member{JID: name, Restricted: !has, Disabled: m.Disabled, Path: m.Path, Primary: m.Primary, Entry: m.Entry}
+		if old.Role != "" && old.Source() == state.LDAP {
+			u, _ := user.Get(c.r, name)
+			want.LocalPassword = u.HasPassword()
+		}
 		if has || walled { // the wall applies from the moment the account is created
-			wanted[name] = state.Member{JID: name, Restricted: !has, Disabled: m.Disabled, Path: m.Path, Primary: m.Primary, Entry: m.Entry}
+			wanted[name] = want
 		}
 	}
 	var renamed []string
@@ -120,6 +125,7 @@ func (c *comparison) members(g person.Group) (put, leavers []state.Member) {
 		case listed && same(have, want):
 			delete(wanted, have.JID)
 		case listed:
+		case user.IsPlaceholder(have.JID) && owned[have.Entry]: // a peer's user whose JID a local account has too
 		case have.Entry != 0 && len(unowned[have.Entry]) > 0 && !owned[have.Entry] && c.hasAccount(have.JID):
 			renamed = append(renamed, unowned[have.Entry]...) // only the entry or only the account has its new name so far
 		default:
@@ -134,15 +140,18 @@ func (c *comparison) members(g person.Group) (put, leavers []state.Member) {
 }
 
 func same(a, b state.Member) bool {
-	return a.Restricted == b.Restricted && a.Disabled == b.Disabled && a.Primary == b.Primary && a.Entry == b.Entry && slices.Equal(a.Path, b.Path)
+	return a.Restricted == b.Restricted && a.Disabled == b.Disabled && a.Primary == b.Primary && a.Entry == b.Entry && a.LocalPassword == b.LocalPassword &&
+		slices.Equal(a.Path, b.Path)
 }
 
 // leave removes or restricts the members whom the source no longer lists. It returns what an administrator has to confirm.
 // A server that denies access to the member attribute returns an empty group without an error.
 func (c *comparison) leave(g person.Group, leavers []state.Member) (problem string) {
-	from := map[string]int{} // leavers by the group that listed them
+	from := map[string]int{} // leavers by each group whose member attribute led to them
 	for _, m := range leavers {
-		from[innermost(g.Name, m)]++
+		for _, name := range listedBy(g.Name, m) {
+			from[name]++
+		}
 	}
 	closed, others := c.failsClosed(g.ID) && !c.confirmed, map[uint64]bool{}
 	for _, entry := range g.Others {
@@ -150,10 +159,13 @@ func (c *comparison) leave(g person.Group, leavers []state.Member) (problem stri
 	}
 	u, lost := state.Update{ID: g.ID}, 0
 	for _, m := range leavers {
-		parent := innermost(g.Name, m)
-		emptied := len(g.Members) == 0 || from[parent] > 1 && slices.Contains(g.Empty, parent)
-		if closed && emptied {
-			problem = textEmptied.Text(parent)
+		path := listedBy(g.Name, m)
+		at := slices.IndexFunc(path, func(name string) bool { return from[name] > 1 && slices.Contains(g.Empty, name) })
+		emptied := len(g.Members) == 0 || at >= 0
+		if closed && emptied && at >= 0 {
+			problem = textEmptied.Text(path[at])
+		} else if closed && emptied {
+			problem = textEmptied.Text(g.Name)
 		}
 		switch {
 		case !closed || g.Problem == "" && !emptied && !others[m.Entry]:
@@ -169,11 +181,13 @@ func (c *comparison) leave(g person.Group, leavers []state.Member) (problem stri
 	return problem
 }
 
-func innermost(group string, m state.Member) string {
-	if len(m.Path) == 0 {
-		return group
+// listedBy returns the groups whose member attributes lead to a member, outermost first.
+func listedBy(group string, m state.Member) []string {
+	path := append([]string{group}, m.Path...)
+	if m.Primary {
+		return path[:len(path)-1]
 	}
-	return m.Path[len(m.Path)-1]
+	return path
 }
 
 func (c *comparison) remove(u state.Update, leavers int) {
@@ -210,12 +224,12 @@ func (c *comparison) vanished(g state.Group) {
 	c.remove(u, g.Members)
 }
 
-// rosterGroup is group below state.Since, where only small rostered groups can be stored.
+// rosterGroup is group below state.Since, where only small rostered groups can be stored. Nested members could make one too large.
 func (c *comparison) rosterGroup(old state.Group, g person.Group) {
 	stored, _ := state.RosterOf(c.r, g.ID)
 	var next state.Roster
 	for _, m := range g.Members {
-		if name := m.JID.String(); !m.Disabled && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
+		if name := m.JID.String(); !m.Disabled && !m.Primary && len(m.Path) == 0 && c.hasAccount(name) && (stored.Has(name) || !state.InMaxRosters(c.r, name)) {
 			next.Members = append(next.Members, name)
 		}
 	}

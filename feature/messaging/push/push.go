@@ -112,7 +112,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(user.RemoteTable, f.followed.changed)
 	reg.Watch(rooms.Affiliations, f.followed.changed)
 	reg.Watch(rooms.MemberGroups, f.followed.changed)
-	reg.Watch(groups.Groups, f.followed.changed)
+	reg.Watch(groups.Groups, func(ch fsm.Change) {
+		if len(rooms.WithGroup(f.r.State(), string(ch.Key))) > 0 {
+			f.followed.changed(ch)
+		}
+	})
 	return nil
 }
 

@@ -162,6 +162,8 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 		return p, stanza.NewError(stanza.NotAllowed, "only owners may ban room admins and owners")
 	case by == state.Admin && (have.Affiliation >= state.Admin || is >= state.Admin): // sections 10.5 and 10.8
 		return p, stanza.NewError(stanza.Forbidden, "only owners may change the admin and owner lists")
+	case is == state.None && have.JID == state.ByGroup:
+		return p, stanza.NewError(stanza.NotAllowed, textMemberByGroup)
 	case r.f.isRoom(who):
 		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}

@@ -18,6 +18,8 @@ const (
 	maxAnnounced        = 20   // group changes of one log record that are announced one by one
 )
 
+const textMemberByGroup = "this user is a member through a user group: remove the user from that group, or ban the user"
+
 var (
 	textGroupAdded     = phrase.New("room.group-added", "The members of %s are members of the room.")
 	textGroupAddedOpen = phrase.New("room.group-added-open", "The members of %s are members of the room. It is not members-only, so other users can join and read it too.")
@@ -58,6 +60,9 @@ func (f *Feature) opAddGroup(ctx context.Context, q *RoomGroup) (*GroupResult, e
 	g, err := groups.One(q.Group, groups.Named(f.r.State(), q.Group))
 	if err != nil {
 		return nil, err
+	}
+	if g.IsWallGroup() {
+		return nil, fault.New(fault.NotAllowed, "room.add-group", g.Name, "compliance officers can change a wall group, so it cannot grant rights; create a group with muster usergroup add")
 	}
 	text := textGroupAddedOpen
 	if room.Config.MembersOnly {

@@ -302,6 +302,9 @@ func (f *Feature) opAffiliation(ctx context.Context, q *RoomAffiliation) (*Done,
 			return nil, err
 		}
 	}
+	if is == state.None && state.PersonOf(f.r.State(), room, who).JID == state.ByGroup {
+		return nil, fault.New(fault.NotAllowed, "room.affiliation", q.JID, textMemberByGroup)
+	}
 	return &Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, People: []state.Person{{JID: who.Bare().String(), Affiliation: is}}}))
 }
 

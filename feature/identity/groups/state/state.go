@@ -119,7 +119,9 @@ type Member struct {
 	Disabled   bool     // in Active Directory, so rosters do not show the user
 	Path       []string // names of the nested groups that lead to the user, outermost first
 	Primary    bool     // the innermost group is the user's primary group
-	Entry      uint64   // identifies the user's LDAP entry
+	Entry      uint64   // identifies the user's entry in LDAP or CUCM
+	// LocalPassword means that the account does not authenticate against LDAP, so an LDAP group gives it no role.
+	LocalPassword bool
 }
 
 func loadGroup(r fsm.Reader, id string) (*groupspb.GroupRow, bool) {
@@ -139,11 +141,11 @@ func decodeMember(name string, value []byte) Member {
 }
 
 func memberOf(m *groupspb.Member) Member {
-	return Member{m.Jid, m.Restricted, m.Disabled, m.Path, m.Primary, m.Entry}
+	return Member{m.Jid, m.Restricted, m.Disabled, m.Path, m.Primary, m.Entry, m.LocalPassword}
 }
 
 func (m Member) encode() *groupspb.Member {
-	out := &groupspb.Member{Jid: m.JID, Restricted: m.Restricted, Disabled: m.Disabled, Primary: m.Primary, Entry: m.Entry}
+	out := &groupspb.Member{Jid: m.JID, Restricted: m.Restricted, Disabled: m.Disabled, Primary: m.Primary, Entry: m.Entry, LocalPassword: m.LocalPassword}
 	for _, name := range m.Path {
 		out.Path = append(out.Path, fsm.Text(name))
 	}

@@ -79,8 +79,8 @@ func validate(u *groupspb.Update) error {
 		return refuse(fault.BadRequest, "a member must be a bare JID")
 	case role != "" && !slices.Contains(rolesByPrecedence, role):
 		return refuse(fault.BadRequest, "a group cannot have the role "+string(role))
-	case (role != "" || u.GetRostered()) && Group{ID: u.Id}.IsWallGroup():
-		return refuse(fault.BadRequest, "compliance officers can change a wall group, so it cannot have a role or appear in rosters; create a group with muster usergroup add")
+	case (role != "" || u.GetRostered() || u.GetCreatesRooms()) && Group{ID: u.Id}.IsWallGroup():
+		return refuse(fault.BadRequest, "compliance officers can change a wall group, so it cannot grant rights or appear in rosters; create a group with muster usergroup add")
 	}
 	return nil
 }
@@ -159,15 +159,17 @@ func removeMember(tx *fsm.Tx, id string, row *groupspb.GroupRow, name string) {
 	}
 }
 
-// deriveRoles gives users the roles of their present groups.
+// deriveRoles gives users the roles of their present groups. An account with a local password gets none from LDAP,
+// because help desk can create one under the name of any LDAP user.
 func deriveRoles(tx *fsm.Tx, names ...string) error {
 	for _, name := range names {
-		if !user.Exists(tx, name) {
+		u, exists := user.Get(tx, name)
+		if !exists {
 			continue
 		}
 		var held []operation.Role
 		for _, id := range Of(tx, name) {
-			if row, _ := loadGroup(tx, id); row.Role != "" && Grants(tx, id, name) {
+			if row, _ := loadGroup(tx, id); row.Role != "" && Grants(tx, id, name) && (!u.HasPassword() || groupOf(id, row).Source() != LDAP) {
 				held = append(held, operation.Role(row.Role))
 			}
 		}

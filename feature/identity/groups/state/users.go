@@ -19,8 +19,19 @@ func eachMembership(tx *fsm.Tx, name string, fn func(id string, row *groupspb.Gr
 	}
 }
 
-// createUser gives a user who returns from a peer cluster the rosters and roles of the groups that kept the user.
+// createUser applies the groups that kept a user who returns from a peer cluster. That cluster could set the password,
+// so an administrator or a synchronization has to confirm the membership in a group with a role.
 func createUser(tx *fsm.Tx, name string) error {
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
+		if m.Restricted = true; row.Role != "" {
+			putMember(tx, id, row, m)
+		}
+	})
+	return derive(tx, name)
+}
+
+// derive updates the rosters and the role that follow from a user's groups.
+func derive(tx *fsm.Tx, name string) error {
 	if len(Of(tx, name)) == 0 {
 		return nil
 	}
@@ -65,7 +76,7 @@ func restrictUser(tx *fsm.Tx, name string) error {
 			putMember(tx, id, row, m)
 		}
 	})
-	return createUser(tx, name)
+	return derive(tx, name)
 }
 
 const keptGroups = "groups" // ID → Kept
@@ -103,7 +114,7 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 		putMember(tx, k.Key, row, m)
 		save(tx, k.Key, row)
 	}
-	return createUser(tx, name)
+	return derive(tx, name)
 }
 
 // shelveUser implements fsm.Module.RightsShelved. A local duplicate of a peer's user is subject to that user's walls.

@@ -154,6 +154,8 @@ func Status(r fsm.Reader, m Member) string {
 		return "walls only: unconfirmed"
 	case m.Disabled:
 		return "member, disabled in LDAP"
+	case m.LocalPassword:
+		return "member, without the role: local password"
 	}
 	return "member"
 }
