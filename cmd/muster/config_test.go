@@ -119,6 +119,15 @@ func testConfigFile(t *testing.T) {
 		s.must("config", "apply", "--accept-new-holders", file(texts[0]))
 		contains(t, s.must("config", "apply", file(texts[0])), "No changes.")
 	})
+	nodetest.Step(t, "a group keeps its rights when rosters show it", func() {
+		for _, text := range []string{"user_groups: {Team: [%s]}\nroster_groups: {}", "roster_groups: {Team: [%s]}\nuser_groups: {}", "user_groups: {Team: [%s]}\nroster_groups: {}"} {
+			path := file(strings.Replace(text, "%s", bob, 1) + "\ngroup_rights: {team: {role: auditor, create_rooms: true}}")
+			s.must("config", "apply", "--prune", path)
+			contains(t, s.must("config", "apply", "--prune", path), "No changes.")
+			contains(t, s.must("role", "list"), bob)
+		}
+		s.must("config", "apply", "--prune", file("user_groups: {}\ngroup_rights: {}"))
+	})
 	nodetest.Step(t, "retention", func() {
 		r.send(r.bind(alice), "<message type='chat' id='m1' to='"+bob+"'><body>hello</body></message>")
 		r.await("the message", func() (found bool) {

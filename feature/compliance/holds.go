@@ -85,6 +85,13 @@ func (f *Feature) placeHold(ctx context.Context, in *NewHold) (*Done, error) {
 	if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, all, ids...)); err != nil {
 		return nil, err
 	}
+	if len(ids) > 0 { // later members are added by their own entries
+		if now := groups.Users(f.r.State(), ids[0]); !slices.Equal(now, all[len(in.JIDs):]) && len(now) > 0 {
+			if err := f.r.Propose(ctx, state.PlaceEntry(in.Name, in.Reason, by, now)); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if len(unknown) > 0 {
 		return &Done{textHeldUnknown.Text(in.Name, strings.Join(unknown[:min(len(unknown), 20)], ", "))}, nil
 	}
@@ -101,25 +108,6 @@ func (f *Feature) heldGroup(name string) (groups.Group, error) {
 		return g, invalid("group", "the user group "+g.Name+" has no members on this cluster")
 	}
 	return g, err
-}
-
-// extendHolds adds the users who have joined the groups of holds.
-func (f *Feature) extendHolds(ctx context.Context) error {
-	for _, h := range state.Holds(f.r.State()) {
-		var joined []string
-		for _, id := range h.Groups {
-			joined = append(joined, slices.DeleteFunc(groups.Users(f.r.State(), id), func(name string) bool {
-				_, held := slices.BinarySearch(h.JIDs, name)
-				return held
-			})...)
-		}
-		if len(joined) > 0 {
-			if err := f.r.Propose(ctx, state.ExtendEntry(h.Name, joined)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Release is the input of compliance.release.

@@ -32,7 +32,7 @@ func (f *Feature) maintenance() router.Job {
 		Begin:  func() func() { return func() { x = expiry{} } },
 		Step: func(ctx context.Context) (bool, error) {
 			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
-			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.extendHolds, f.secureHolds, expire} {
+			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.secureHolds, expire} {
 				if err := task(ctx); err != nil {
 					x = expiry{}
 					return false, err

@@ -100,6 +100,8 @@ type session struct {
 	Cluster
 	Request
 	dryRun bool
+
+	listedGroups []string // IDs of the local groups in the file, which may move between user_groups and roster_groups
 }
 
 func (c Cluster) export(ctx context.Context, _ *adminapi.None) (*Export, error) {

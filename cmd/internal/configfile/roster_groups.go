@@ -3,6 +3,7 @@ package configfile
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
@@ -23,9 +24,15 @@ var rosterGroups = section[[]string]{
 	differ:   differMembers,
 	grantees: addedMembers,
 	put: func(ctx context.Context, s *session, name string, _, members []string) error {
+		if err := setRostered(ctx, s, state.LocalID(name), true); err != nil {
+			return err
+		}
 		return s.Executor.Call(ctx, "roster.group-add", groups.NewMembers{Group: name, Users: members, Replace: true}, nil)
 	},
 	remove: func(ctx context.Context, s *session, name string, _ []string) error {
+		if slices.Contains(s.listedGroups, state.LocalID(name)) {
+			return nil
+		}
 		return s.Executor.Call(ctx, "roster.group-delete", groups.GroupName{Group: name}, nil)
 	},
 }

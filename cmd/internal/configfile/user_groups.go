@@ -23,14 +23,16 @@ var userGroups = section[[]string]{
 	check:     checkGroupNames,
 	differ:    differMembers,
 	grantees:  addedMembers,
-	put: func(ctx context.Context, s *session, name string, old, members []string) error {
+	put: func(ctx context.Context, s *session, name string, _, members []string) error {
 		g, exists := state.Get(s.State, state.LocalID(name))
-		if g.Rostered {
-			return errors.New(name + " is a shared roster group: first run muster usergroup set --rosters false")
-		} else if exists {
+		old := state.JIDs(s.State, g.ID)
+		if exists {
 			name = g.ID
 		} else if len(state.Named(s.State, name)) > 0 {
 			return errors.New("a wall group or a synchronized group is named " + name + ": choose another name")
+		}
+		if err := setRostered(ctx, s, g.ID, false); err != nil {
+			return err
 		}
 		err := s.Executor.Call(ctx, "usergroup.add", groups.Users{Group: name, Users: without(members, old)}, nil)
 		if left := without(old, members); err == nil && len(left) > 0 {
@@ -39,8 +41,19 @@ var userGroups = section[[]string]{
 		return err
 	},
 	remove: func(ctx context.Context, s *session, name string, _ []string) error {
+		if slices.Contains(s.listedGroups, state.LocalID(name)) {
+			return nil
+		}
 		return s.Executor.Call(ctx, "usergroup.delete", groups.Name{Group: state.LocalID(name)}, nil)
 	},
+}
+
+// setRostered changes whether an existing group appears in rosters.
+func setRostered(ctx context.Context, s *session, id string, rostered bool) error {
+	if g, exists := state.Get(s.State, id); !exists || g.Rostered == rostered {
+		return nil
+	}
+	return s.Executor.Call(ctx, "usergroup.set", groups.Properties{Group: id, Rosters: strconv.FormatBool(rostered)}, nil)
 }
 
 func localGroups(s *session, wanted func(state.Group) bool) map[string][]string {
@@ -54,6 +67,7 @@ func localGroups(s *session, wanted func(state.Group) bool) map[string][]string 
 }
 
 func canonicalGroup(s *session, name *string, members *[]string) error {
+	s.listedGroups = append(s.listedGroups, state.LocalID(*name))
 	if g, ok := state.Get(s.State, state.LocalID(*name)); ok {
 		*name = g.Name
 	}
@@ -112,7 +126,7 @@ var groupRights = section[rights]{
 
 // uniqueName returns a group's name, or its ID if other groups have that name too.
 func uniqueName(s *session, g state.Group) string {
-	if len(state.Named(s.State, g.Name)) > 1 {
+	if len(state.Named(s.State, g.Name)) > 1 || g.Gone {
 		return g.ID
 	}
 	return g.Name

@@ -201,9 +201,10 @@ func TestHoldFollowsAGroup(t *testing.T) {
 		w.addUser("bob", false)
 		w.do("usergroup.add", []string{"group=Desk", "users=alice"})
 		w.mustOfficer("hold", map[string]any{"name": "case", "group": "desk"}, nil)
-		w.do("usergroup.add", []string{"group=Desk", "users=bob"})
-		w.do("usergroup.remove", []string{"group=Desk", "users=alice"})
-		time.Sleep(time.Minute)
+		bob := local("bob").String()
+		if _, err := w.Propose(t.Context(), state.Update{ID: "local:desk", Put: state.Plain(bob)}.Entry(), state.Update{ID: "local:desk", Remove: []string{bob}}.Entry()); err != nil {
+			t.Fatal(err)
+		}
 		if held := compliance.Held(w.machine); len(held) != 2 {
 			t.Errorf("held: %v", held)
 		}

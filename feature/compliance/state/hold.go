@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/compliance/state/compliancepb"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -22,6 +23,8 @@ const (
 
 // SinceGroupHolds is the cluster version from which a hold can follow user groups.
 const SinceGroupHolds log.ClusterVersion = 7
+
+var groupHolds = fsm.NewTable("compliance.group-holds").Since(SinceGroupHolds) // group ID, hold → empty
 
 // Hold is a legal hold. It is on JIDs, not accounts: it covers every past and future holder of each.
 type Hold struct {
@@ -38,11 +41,6 @@ type Hold struct {
 // Groups require cluster version 7.
 func PlaceEntry(name, reason, by string, jids []string, groups ...string) *log.Entry {
 	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Hold: &compliancepb.Hold{Name: fsm.Text(name), Reason: fsm.Text(reason), By: fsm.Text(by), Jids: jids, Groups: groups}})
-}
-
-// ExtendEntry adds the new members of a hold's groups, unless it has been released.
-func ExtendEntry(name string, jids []string) *log.Entry {
-	return log.New(log.ComplianceHold, &compliancepb.HoldChange{Action: compliancepb.HoldChange_EXTEND, Hold: &compliancepb.Hold{Name: name, Jids: jids}})
 }
 
 // SecureEntry marks a hold as secured, unless it has changed since that revision.
@@ -104,14 +102,13 @@ func changeHold(tx *fsm.Tx, e *log.Entry) error {
 			row.Secured = true
 			tx.Save(HoldTable, []byte(name), &row)
 		}
-	case body.Action == compliancepb.HoldChange_EXTEND && tx.Version() >= SinceGroupHolds:
-		if exists {
-			return place(tx, body.Hold, &row)
-		}
 	case !exists:
 		return fault.New(fault.NotFound, "compliance.hold", name, "there is no legal hold with this name")
 	default:
 		tx.Delete(HoldTable, []byte(name))
+		for _, id := range row.Groups {
+			tx.Delete(groupHolds, fsm.Key(id, name))
+		}
 		if tx.Version() >= GuardSince {
 			tx.Save(released, []byte(name), &compliancepb.Hold{Time: max(tx.Time().UnixNano(), row.Time)})
 		}
@@ -138,6 +135,9 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	}
 	if tx.Version() >= SinceGroupHolds {
 		row.Groups = slices.Compact(slices.Sorted(slices.Values(append(row.Groups, in.Groups...))))
+		for _, id := range in.Groups {
+			tx.Put(groupHolds, fsm.Key(id, row.Name), nil)
+		}
 	}
 	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs && len(row.Groups) == 0 { // a group's size must not leave members without the hold
 		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
@@ -145,6 +145,23 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	row.Revision, row.Secured = tx.Index(), false
 	tx.Save(HoldTable, []byte(row.Name), row)
 	return nil
+}
+
+// HoldMembers extends the holds of a user group to those who join it, in the same transaction.
+func HoldMembers(tx *fsm.Tx, group string, joined []string) {
+	for _, key := range fsm.Keys(tx, groupHolds, fsm.Prefix(group)) {
+		var row compliancepb.Hold
+		fsm.Load(tx, HoldTable, key[len(group)+1:], &row)
+		missing := slices.DeleteFunc(slices.Clone(joined), func(name string) bool {
+			_, held := slices.BinarySearch(row.Jids, name)
+			return held || !user.Exists(tx, name)
+		})
+		if len(missing) > 0 {
+			addJIDs(tx, &row, missing)
+			row.Revision, row.Secured = tx.Index(), false
+			tx.Save(HoldTable, []byte(row.Name), &row)
+		}
+	}
 }
 
 func wellFormed(h *compliancepb.Hold) bool {

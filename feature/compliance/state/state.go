@@ -89,7 +89,7 @@ func MessageModule() fsm.Module {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts},
+		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts, groupHolds},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: changeHold, log.ComplianceRule: setRule,
 			log.ComplianceMembers: setMembers, log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
 			log.ComplianceLimits: storeLimits, log.ComplianceFact: storeFact, log.HoldAdopt: adoptHold},

@@ -203,6 +203,17 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	return nil
 }
 
+// prepareWalls adds the newest LDAP users to the groups of walls before their accounts are created. The groups job reports any failure.
+func (f *Feature) prepareWalls(ctx context.Context) {
+	r := f.router.State()
+	if f.client == nil || f.client.GroupsWanted() == "" || f.router.Walls() == nil || !state.Unified(r) {
+		return
+	}
+	if reported, err := f.client.ReadGroups(ctx, config.Domains(r), false, func(int, int) {}); err == nil {
+		_ = groups.Compare(r, state.LDAP, reported, false).Restrictions().Write(ctx, f.router, "", func(int) {})
+	}
+}
+
 // report records a failure that has outlasted one retry, or its end. The limits of rosters do not affect memberships.
 func (s *groupSchedule) report(ctx context.Context, err error) error {
 	if fault.Is(err, fault.TooLarge) || err == nil {

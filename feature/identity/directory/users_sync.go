@@ -107,6 +107,9 @@ func (s *syncRun) apply(ctx context.Context) error {
 	}
 	peerErr := s.dropPeerUsers(ctx, pl)
 	s.skipped = append(s.skipped, pl.skipped...)
+	if len(pl.creations) > 0 {
+		s.prepareWalls(ctx)
+	}
 	for batch := range slices.Chunk(pl.creations, recordBatch) {
 		if err := s.create(ctx, batch); err != nil {
 			return err

@@ -145,30 +145,22 @@ func same(a, b state.Member) bool {
 }
 
 // leave removes or restricts the members whom the source no longer lists. It returns what an administrator has to confirm.
-// A server that denies access to the member attribute returns an empty group without an error.
 func (c *comparison) leave(g person.Group, leavers []state.Member) (problem string) {
-	from := map[string]int{} // leavers by each group whose member attribute led to them
-	for _, m := range leavers {
-		for _, name := range listedBy(g.Name, m) {
-			from[name]++
-		}
-	}
 	closed, others := c.failsClosed(g.ID) && !c.confirmed, map[uint64]bool{}
 	for _, entry := range g.Others {
 		others[entry] = entry != 0
 	}
 	u, lost := state.Update{ID: g.ID}, 0
 	for _, m := range leavers {
-		path := listedBy(g.Name, m)
-		at := slices.IndexFunc(path, func(name string) bool { return from[name] > 1 && slices.Contains(g.Empty, name) })
-		emptied := len(g.Members) == 0 || at >= 0
-		if closed && emptied && at >= 0 {
-			problem = textEmptied.Text(path[at])
-		} else if closed && emptied {
-			problem = textEmptied.Text(g.Name)
+		if others[m.Entry] && !user.Exists(c.r, m.JID) && c.hasAccount(m.JID) {
+			continue // the source still lists the user, who is outside this cluster's scope since moving to a peer
 		}
-		switch {
-		case !closed || g.Problem == "" && !emptied && !others[m.Entry]:
+		doubt := ""
+		if closed {
+			doubt = cmp.Or(g.Problem, doubtOf(g, m, others[m.Entry]))
+		}
+		switch problem = cmp.Or(problem, doubt); {
+		case doubt == "":
 			if u.Remove = append(u.Remove, m.JID); !m.Restricted {
 				lost++
 			}
@@ -181,13 +173,22 @@ func (c *comparison) leave(g person.Group, leavers []state.Member) (problem stri
 	return problem
 }
 
-// listedBy returns the groups whose member attributes lead to a member, outermost first.
-func listedBy(group string, m state.Member) []string {
-	path := append([]string{group}, m.Path...)
+// doubtOf returns why a member who is missing from a complete result may not have left, or "". A server that denies
+// access to an attribute omits it without an error.
+func doubtOf(g person.Group, m state.Member, stillListed bool) string {
+	path := append([]string{g.Name}, m.Path...)
 	if m.Primary {
-		return path[:len(path)-1]
+		path = path[:len(path)-1]
 	}
-	return path
+	switch at := slices.IndexFunc(path, func(name string) bool { return slices.Contains(g.Empty, name) }); {
+	case at >= 0:
+		return textEmptied.Text(path[at])
+	case len(g.Members) == 0:
+		return textEmptied.Text(g.Name)
+	case stillListed:
+		return textNoUser.Text(m.JID)
+	}
+	return ""
 }
 
 func (c *comparison) remove(u state.Update, leavers int) {
@@ -243,6 +244,17 @@ func (c *comparison) rosterGroup(old state.Group, g person.Group) {
 		c.leavers += len(u.Remove)
 		c.removals = append(c.removals, u)
 	}
+}
+
+// Restrictions returns the part of the plan that puts JIDs without an account behind walls.
+func (p *Plan) Restrictions() *Plan {
+	part := &Plan{unified: p.unified}
+	for _, u := range p.additions {
+		if put := slices.DeleteFunc(slices.Clone(u.Put), func(m state.Member) bool { return !m.Restricted }); len(put) > 0 {
+			part.additions = append(part.additions, state.Update{ID: u.ID, Put: put})
+		}
+	}
+	return part
 }
 
 // Changes returns the number of updates in the plan.

@@ -42,11 +42,15 @@ func exportWalls(r fsm.Reader, who jid.JID, b *stanza.Builder) {
 func importWall(im *userdata.Import, el *stanza.Element) {
 	id, name := el.Attr("id"), im.User.String()
 	it := userdata.Item{Kind: migrate.Other, What: "ethical wall group " + el.Attr("name")}
-	if _, exists := state.Get(im.State, id); !exists || !state.Unified(im.State) {
+	g, exists := state.Get(im.State, id)
+	if !exists && id == state.LocalID(el.Attr("name")) && wallUses(im.State).has(id, byWall) { // a peer's wall counts this cluster's group with that ID too
+		g.Name, exists = el.Attr("name"), true
+	}
+	if !exists || !state.Unified(im.State) {
 		im.Skip(it, "this cluster has no such user group, so its ethical walls do not apply to the user")
 	} else if _, member := state.MemberOf(im.State, id, name); member {
 		im.Report.Have(migrate.Other)
 	} else if it, fresh := im.Fresh(it.Kind, it.What, []byte(id)); fresh {
-		im.Add(it, state.Update{ID: id, Put: []state.Member{{JID: name, Restricted: true}}}.Entry())
+		im.Add(it, state.Update{ID: id, Name: g.Name, Put: []state.Member{{JID: name, Restricted: true}}}.Entry())
 	}
 }

@@ -29,7 +29,6 @@ const (
 	HoldChange_PLACE   HoldChange_Action = 0
 	HoldChange_SECURE  HoldChange_Action = 1
 	HoldChange_RELEASE HoldChange_Action = 2
-	HoldChange_EXTEND  HoldChange_Action = 3 // from cluster version 7
 )
 
 // Enum value maps for HoldChange_Action.
@@ -38,13 +37,11 @@ var (
 		0: "PLACE",
 		1: "SECURE",
 		2: "RELEASE",
-		3: "EXTEND",
 	}
 	HoldChange_Action_value = map[string]int32{
 		"PLACE":   0,
 		"SECURE":  1,
 		"RELEASE": 2,
-		"EXTEND":  3,
 	}
 )
 
@@ -1240,18 +1237,16 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x04R\brevision\x12\x18\n" +
 	"\asecured\x18\a \x01(\bR\asecured\x12\x16\n" +
-	"\x06groups\x18\b \x03(\tR\x06groups\"\xc1\x01\n" +
+	"\x06groups\x18\b \x03(\tR\x06groups\"\xb5\x01\n" +
 	"\n" +
 	"HoldChange\x12D\n" +
 	"\x06action\x18\x01 \x01(\x0e2,.muster.feature.compliance.HoldChange.ActionR\x06action\x123\n" +
-	"\x04hold\x18\x02 \x01(\v2\x1f.muster.feature.compliance.HoldR\x04hold\"8\n" +
+	"\x04hold\x18\x02 \x01(\v2\x1f.muster.feature.compliance.HoldR\x04hold\",\n" +
 	"\x06Action\x12\t\n" +
 	"\x05PLACE\x10\x00\x12\n" +
 	"\n" +
 	"\x06SECURE\x10\x01\x12\v\n" +
-	"\aRELEASE\x10\x02\x12\n" +
-	"\n" +
-	"\x06EXTEND\x10\x03\"v\n" +
+	"\aRELEASE\x10\x02\"v\n" +
 	"\x04Rule\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

@@ -3,7 +3,7 @@
 // Callers: the groups feature proposes. Walls, retention rules, legal holds, rooms and rosters read.
 //
 // Invariants: members and memberships have the same rows; a member who is not restricted is a local, peer or federated
-// user; the roster view and the roles from groups change in the transaction that changes the members.
+// user; the roster view, legal holds and roles change in the transaction that changes the members.
 package state
 
 import (

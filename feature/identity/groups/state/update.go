@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	compliance "muster/feature/compliance/state"
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
 	"muster/fsm"
@@ -110,12 +111,14 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	for _, name := range changed {
 		removeMember(tx, u.Id, row, name)
 	}
+	removed := len(changed)
 	for _, m := range u.Put {
 		if !u.Delete && (m.Restricted || user.Exists(tx, m.Jid) || !user.IsLocal(tx, jid.MustParse(m.Jid))) {
 			putMember(tx, u.Id, row, memberOf(m))
 			changed = append(changed, m.Jid)
 		}
 	}
+	compliance.HoldMembers(tx, u.Id, changed[removed:])
 	project(tx, u.Id, row)
 	if u.Delete {
 		tx.Delete(Groups, []byte(u.Id))

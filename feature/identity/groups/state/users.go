@@ -1,6 +1,7 @@
 package state
 
 import (
+	compliance "muster/feature/compliance/state"
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
 	"muster/fsm"
@@ -30,12 +31,15 @@ func createUser(tx *fsm.Tx, name string) error {
 	return derive(tx, name)
 }
 
-// derive updates the rosters and the role that follow from a user's groups.
+// derive updates the holds, rosters and role that follow from a user's groups.
 func derive(tx *fsm.Tx, name string) error {
 	if len(Of(tx, name)) == 0 {
 		return nil
 	}
-	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, _ Member) { project(tx, id, row) })
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, _ Member) {
+		compliance.HoldMembers(tx, id, []string{name})
+		project(tx, id, row)
+	})
 	return deriveRoles(tx, name)
 }
 

@@ -33,13 +33,15 @@ func All(r fsm.Reader) (all []Group) {
 	return all
 }
 
-// Named returns the group with an ID, or else all groups with a name in any letter case.
+// Named returns the group with an ID, or else all groups with a name in any letter case. A deleted group yields to those that exist.
 func Named(r fsm.Reader, name string) []Group {
 	name = strings.TrimSpace(name)
 	if g, ok := Get(r, name); ok {
 		return []Group{g}
 	}
-	return slices.DeleteFunc(All(r), func(g Group) bool { return !strings.EqualFold(g.Name, name) })
+	all := slices.DeleteFunc(All(r), func(g Group) bool { return !strings.EqualFold(g.Name, name) })
+	replaced := slices.ContainsFunc(all, func(g Group) bool { return !g.Gone && !g.IsWallGroup() })
+	return slices.DeleteFunc(all, func(g Group) bool { return g.Gone && replaced })
 }
 
 // One returns the only one of the groups that a name has matched. Faults: NotFound, Conflict.
@@ -114,7 +116,7 @@ func CreatesRooms(r fsm.Reader, name string) bool {
 // Problem returns why a group's members may differ from those in its source, or "".
 func Problem(r fsm.Reader, g Group) string {
 	if g.Gone {
-		return "it was deleted in " + string(g.Source()) + ", or is no longer selected for synchronization"
+		return "it was deleted in " + string(g.Source()) + ", or is no longer selected for synchronization; select it again, or replace it where it is used"
 	}
 	if problem := SourceProblem(r, g.Source()); problem != "" {
 		return problem
