@@ -11,6 +11,7 @@ import (
 
 	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
+	"muster/internal/operation"
 )
 
 // userGroups are the local groups that are neither rostered nor wall groups.
@@ -120,6 +121,9 @@ var groupRights = section[rights]{
 	differ: func(old, wanted rights) string { return transition(old.describe(), wanted.describe()) },
 	put:    setRights,
 	remove: func(ctx context.Context, s *session, name string, old rights) error {
+		if len(state.Named(operation.Pending(ctx, s.State), name)) == 0 { // the file also removes the group
+			return nil
+		}
 		return setRights(ctx, s, name, old, rights{})
 	},
 }
