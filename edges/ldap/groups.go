@@ -20,6 +20,9 @@ import (
 // fullAfter is the lifetime of the cache. A member's user name can change without a change of any group.
 const fullAfter = time.Hour
 
+// groupTimeouts multiplies directory.timeout for the members of one group, which can take megabytes.
+const groupTimeouts = 10
+
 // groupCache holds what earlier synchronizations have read, so that the next one reads only changed groups.
 type groupCache struct {
 	mu      sync.Mutex // held during a synchronization
@@ -145,7 +148,9 @@ func (r *groupReading) read() error {
 func (r *groupReading) refresh(key string, e *ldap.Entry) (err error) {
 	g := r.groups[key]
 	if g == nil || g.stamp == "" || g.stamp != stampOf(e) || g.id != idOf(e) || g.unread != "" {
-		if g, err = readGroup(r.link, e); isWithheld(err) {
+		r.link.SetTimeout(groupTimeouts * r.plan.timeout)
+		g, err = readGroup(r.link, e)
+		if r.link.SetTimeout(r.plan.timeout); isWithheld(err) {
 			r.skip(e.DN, err)
 			g.unread = unreadable(e.DN, err)
 		} else if err != nil {

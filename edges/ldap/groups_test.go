@@ -183,3 +183,15 @@ func TestSeveralBases(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupOfSeveralMegabytes(t *testing.T) {
+	t.Parallel()
+	loopback.Simulate(t, func(t *testing.T) {
+		members := strings.Repeat(strings.Repeat("x", 1000)+"\n", 3000) + "ann"
+		f, authority := newFake(t, valid(), fakePerson{dn: bindDN, password: "search"}, fakePerson{dn: "cn=all,dc=corp", attributes: map[string]string{"cn": "all", "memberUid": members}})
+		w := newWorld(t, "directory.authorities", authority, "directory.servers", "ldap://127.0.0.1:"+f.port, "directory.policy_groups", "(cn=all)")
+		if all, err := w.ReadGroups(t.Context(), []string{"corp.test"}, false, func(int, int) {}); err != nil || len(all) != 1 || len(all[0].Members) != 2 {
+			t.Errorf("%d groups, %v", len(all), err)
+		}
+	})
+}

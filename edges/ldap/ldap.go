@@ -30,7 +30,7 @@ const (
 	maxChecks = 32               // at once, from one node
 	maxWait   = 5 * time.Second  // for one of these places
 	maxTime   = 20 * time.Second // for a log-in, whatever the number of servers
-	maxAnswer = 1 << 20          // bytes of one message of a server
+	maxAnswer = 32 << 20         // bytes of one message of a server; OpenLDAP returns all members of a group in one
 )
 
 func init() { ber.MaxPacketLengthBytes = maxAnswer }
