@@ -235,6 +235,27 @@ func TestCampaignAfterTheTimeout(t *testing.T) {
 	})
 }
 
+// TestNoCampaignAgainstAHandover: a leader may step down before the candidate's vote request has raised its term.
+func TestNoCampaignAgainstAHandover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		lead := c.makeLeader(1)
+		time.Sleep(time.Second)
+		if err := lead.TransferLeadershipTo(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		c.until("the election", time.Second, c.nodes[2].IsLeader)
+		term := lead.raft.CurrentTerm()
+		lead.trans.handover.Store(&handover{term, lead.trans.handover.Load().at}) // as if its term had not risen
+		if lead.Campaign(term) {
+			t.Error("it campaigned against the target of its transfer")
+		}
+		if time.Sleep(lead.cfg.Timing.Election); !lead.Campaign(term) {
+			t.Error("it does not campaign after an election timeout either")
+		}
+	})
+}
+
 func TestIntactVoters(t *testing.T) {
 	of := func(voters int, all ...Status) []Status {
 		for i := range all {

@@ -89,12 +89,15 @@ func TestScripts(t *testing.T) {
 				t.Errorf("%s no longer breaks %s. If the fault is fixed, delete the script's expect line", path, s.Expect.Checks[0])
 			case s.Expect != nil:
 				fmt.Printf("expected failure: %s (%s with seed %d)\n", nameOf(path), s.Expect.Checks[0], s.Seed)
-			default:
+			case len(s.Steps) < unshrunkSteps:
 				checkApplied(t, path, o)
 			}
 		})
 	}
 }
+
+// unshrunkSteps is the length of a whole seed's script. Which of its incidental steps apply changes with any timing.
+const unshrunkSteps = 100
 
 // checkApplied fails a script that passed without ever applying one of its verbs.
 func checkApplied(t *testing.T, path string, o outcome) {
