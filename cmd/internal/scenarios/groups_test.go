@@ -190,6 +190,13 @@ func TestLargeGroupIsNoRoster(t *testing.T) {
 		if n := groups.Compare(w.machine, state.LDAP, []person.Group{all, team}, false).Changes(); n != 0 {
 			t.Errorf("an unchanged synchronization has %d changes", n)
 		}
+		for i := range all.Members[3:] {
+			all.Members[3+i].Path = []string{"nested"}
+		}
+		w.change("x", false, all, team)
+		if shown, _ := state.RosterOf(w.machine, all.ID); len(shown.Members) != 3 {
+			t.Errorf("rosters show %d users of a large group with 3 direct members", len(shown.Members))
+		}
 	})
 }
 

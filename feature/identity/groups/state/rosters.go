@@ -194,18 +194,25 @@ func renameInRosters(tx *fsm.Tx, from, to string) {
 	}
 }
 
-// project updates a group's roster view. One that outgrows MaxRosterMembers keeps those who were shown, and gains nobody.
+// project updates a group's roster view. One that outgrows MaxRosterMembers shows only its direct members. If those
+// are too many as well, it keeps the users who were shown, and gains nobody.
 func project(tx *fsm.Tx, id string, row *groupspb.GroupRow) {
 	old, _ := RosterOf(tx, id)
 	next := Roster{ID: id, Name: row.Name}
 	shown := func(m Member) bool { return !m.Restricted && !m.Disabled && user.Exists(tx, m.JID) }
-	if row.Rostered {
+	collect := func(nested bool) (all []string) {
 		EachMember(tx, id, "", func(m Member) bool {
-			if shown(m) {
-				next.Members = append(next.Members, m.JID)
+			if (nested || len(m.Path) == 0 && !m.Primary) && shown(m) {
+				all = append(all, m.JID)
 			}
-			return len(next.Members) <= MaxRosterMembers
+			return len(all) <= MaxRosterMembers
 		})
+		return all
+	}
+	if row.Rostered {
+		if next.Members = collect(true); len(next.Members) > MaxRosterMembers {
+			next.Members = collect(false)
+		}
 	}
 	if row.Oversized = len(next.Members) > MaxRosterMembers; row.Oversized {
 		next.Members = slices.DeleteFunc(slices.Clone(old.Members), func(who string) bool {
