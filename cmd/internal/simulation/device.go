@@ -182,9 +182,12 @@ func (d *device) resume(s *stream) error {
 	d.stream, session.resumed = s, true
 	pending := session.unacked
 	d.acknowledged(reply)
-	for _, o := range pending[:len(pending)-len(session.unacked)] { // the reply to a leave can be lost with the connection (availability.md)
-		maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) bool { return o.xml == d.roomPresence(room, "no") })
-	}
+	maps.DeleteFunc(session.rooms, func(room string, _ *occupancy) (left bool) { // the reply to a leave can be lost with the connection (availability.md)
+		for _, o := range pending[:len(pending)-len(session.unacked)] {
+			left = o.xml == d.roomPresence(room, "no") || left && o.xml != d.roomPresence(room, "yes")
+		}
+		return left
+	})
 	for _, o := range session.unacked {
 		if s.write(o.xml); o.token != nil {
 			o.token.resent = true

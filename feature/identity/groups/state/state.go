@@ -43,7 +43,7 @@ func Module() fsm.Module {
 		UserRetained:   retainUser,
 		UserRestored:   restoreUser,
 		ContactRenamed: fsm.ForContacts(moveMemberships),
-		ContactDeleted: fsm.AsForUsers(restrictUser),
+		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 		RightsShelved:  shelveUser,
 		Upgraded:       migrate,
 		Revoked:        laterRevocation,
@@ -122,6 +122,8 @@ type Member struct {
 	Entry      uint64   // identifies the user's entry in LDAP or CUCM
 	// LocalPassword means that the account does not authenticate against LDAP, so an LDAP group gives it no role.
 	LocalPassword bool
+
+	deleted uint64 // log index at which a peer cluster deleted the user
 }
 
 func loadGroup(r fsm.Reader, id string) (*groupspb.GroupRow, bool) {
@@ -141,11 +143,11 @@ func decodeMember(name string, value []byte) Member {
 }
 
 func memberOf(m *groupspb.Member) Member {
-	return Member{m.Jid, m.Restricted, m.Disabled, m.Path, m.Primary, m.Entry, m.LocalPassword}
+	return Member{m.Jid, m.Restricted, m.Disabled, m.Path, m.Primary, m.Entry, m.LocalPassword, m.Deleted}
 }
 
 func (m Member) encode() *groupspb.Member {
-	out := &groupspb.Member{Jid: m.JID, Restricted: m.Restricted, Disabled: m.Disabled, Primary: m.Primary, Entry: m.Entry, LocalPassword: m.LocalPassword}
+	out := &groupspb.Member{Jid: m.JID, Restricted: m.Restricted, Disabled: m.Disabled, Primary: m.Primary, Entry: m.Entry, LocalPassword: m.LocalPassword, Deleted: m.deleted}
 	for _, name := range m.Path {
 		out.Path = append(out.Path, fsm.Text(name))
 	}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	compliance "muster/feature/compliance/state"
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
@@ -23,6 +25,7 @@ func eachMembership(tx *fsm.Tx, name string, fn func(id string, row *groupspb.Gr
 // createUser applies the groups that kept a user who returns from a peer cluster. That cluster could set the password,
 // so an administrator or a synchronization has to confirm the membership in a group with a role.
 func createUser(tx *fsm.Tx, name string) error {
+	dropPredecessor(tx, name)
 	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
 		if m.Restricted = true; row.Role != "" {
 			putMember(tx, id, row, m)
@@ -62,6 +65,7 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 }
 
 func moveMemberships(tx *fsm.Tx, from, to string) error {
+	dropPredecessor(tx, to)
 	eachMembership(tx, from, func(id string, row *groupspb.GroupRow, m Member) {
 		removeMember(tx, id, row, from)
 		m.JID = to
@@ -70,17 +74,30 @@ func moveMemberships(tx *fsm.Tx, from, to string) error {
 	return nil
 }
 
-// restrictUser handles the deletion of a peer cluster's user. Walls keep the JID, because the peer may restore the
-// user long before this cluster learns of it.
-func restrictUser(tx *fsm.Tx, name string) error {
+// deletePeerUser leaves the JID behind its walls until it has another holder, because the peer may restore the user
+// long before this cluster learns of it.
+func deletePeerUser(tx *fsm.Tx, name string) error {
 	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
-		if m.Restricted = true; user.IsStandIn(name) {
+		if m.Restricted, m.deleted = true, cmp.Or(m.deleted, tx.Index()); user.IsStandIn(name) {
 			removeMember(tx, id, row, name)
 		} else {
 			putMember(tx, id, row, m)
 		}
 	})
-	return derive(tx, name)
+	return nil
+}
+
+// dropPredecessor ends the memberships of the deleted peer user who had a JID. A removed peer's user counts as deleted
+// only in the entry that takes the JID over; the new account may be the same person, and keeps the walls.
+func dropPredecessor(tx *fsm.Tx, name string) {
+	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
+		if m.deleted == tx.Index() {
+			m.deleted = 0
+			putMember(tx, id, row, m)
+		} else if m.deleted != 0 {
+			removeMember(tx, id, row, name)
+		}
+	})
 }
 
 const keptGroups = "groups" // ID → Kept
@@ -99,6 +116,7 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 // restoreUser errs on the side of walls: it recreates a roster group that ended with its last other member, and
 // restricts the user in a new local group of the same name.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
+	dropPredecessor(tx, name)
 	for _, k := range user.TakeKept(tx, alias, keptGroups) {
 		var kept groupspb.Kept
 		fsm.Decode(Members, k.Value, &kept)
@@ -132,8 +150,10 @@ func shelveUser(tx *fsm.Tx, from, to string) error {
 		return moveMemberships(tx, from, to)
 	}
 	eachMembership(tx, from, func(id string, row *groupspb.GroupRow, m Member) {
-		m.JID = to
+		shelved := m
+		shelved.JID, m.Restricted = to, true
+		putMember(tx, id, row, shelved)
 		putMember(tx, id, row, m)
 	})
-	return restrictUser(tx, from)
+	return derive(tx, from)
 }

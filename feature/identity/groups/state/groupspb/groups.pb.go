@@ -150,6 +150,7 @@ type Member struct {
 	Primary       bool                   `protobuf:"varint,5,opt,name=primary,proto3" json:"primary,omitempty"`
 	Entry         uint64                 `protobuf:"fixed64,6,opt,name=entry,proto3" json:"entry,omitempty"`
 	LocalPassword bool                   `protobuf:"varint,7,opt,name=local_password,json=localPassword,proto3" json:"local_password,omitempty"`
+	Deleted       uint64                 `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"` // only in rows: log index at which the member, a peer cluster's user, was deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -231,6 +232,13 @@ func (x *Member) GetLocalPassword() bool {
 		return x.LocalPassword
 	}
 	return false
+}
+
+func (x *Member) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
 }
 
 type GroupRow struct {
@@ -754,7 +762,7 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\x0e_creates_roomsB\n" +
 	"\n" +
 	"\b_problemB\a\n" +
-	"\x05_gone\"\xc1\x01\n" +
+	"\x05_gone\"\xdb\x01\n" +
 	"\x06Member\x12\x10\n" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12\x1e\n" +
 	"\n" +
@@ -764,7 +772,8 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x03(\tR\x04path\x12\x18\n" +
 	"\aprimary\x18\x05 \x01(\bR\aprimary\x12\x14\n" +
 	"\x05entry\x18\x06 \x01(\x06R\x05entry\x12%\n" +
-	"\x0elocal_password\x18\a \x01(\bR\rlocalPassword\"\x8f\x02\n" +
+	"\x0elocal_password\x18\a \x01(\bR\rlocalPassword\x12\x18\n" +
+	"\adeleted\x18\b \x01(\x04R\adeleted\"\x8f\x02\n" +
 	"\bGroupRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brostered\x18\x02 \x01(\bR\brostered\x12\x12\n" +
