@@ -189,6 +189,10 @@ class Microsoft(Process):
         site.set("routes", f"{domain}=tcp://127.0.0.1:{self.port}")
         site.set("peer_networks", f"{domain}=127.0.0.1")
         site.set("domains", f"{domain}=microsoft" if routing == "interdomain" else "")
+        if routing == "basic":  # it is refused while users that earlier tests deleted can be restored
+            while deleted := json.loads(site.muster("user", "deleted", "--json"))["users"]:
+                for user_line in deleted:
+                    site.muster("user", "purge", user_line["alias"])
         site.set("intradomain", "" if routing == "interdomain" else f"{domain}={routing}")
         await site.listed(domain, routing)
         if routing == "advanced":
