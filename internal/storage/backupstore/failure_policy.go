@@ -56,5 +56,12 @@ func (t tracked) List(ctx context.Context, dir string, deep bool, fn func(Object
 }
 
 func (t tracked) Delete(ctx context.Context, name string) error {
-	return t.do(ctx, func(ctx context.Context, _ string) error { return t.Store.Delete(ctx, name) })
+	var locked error // a valid answer, not a failure of the server
+	err := t.do(ctx, func(ctx context.Context, _ string) (err error) {
+		if err = t.Store.Delete(ctx, name); errors.Is(err, ErrLocked) {
+			locked, err = err, nil
+		}
+		return err
+	})
+	return cmp.Or(err, locked)
 }

@@ -32,13 +32,16 @@ type Store interface {
 	Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	// List calls fn for the objects in a directory ("": the top), and if deep is set, for those below it.
 	List(ctx context.Context, dir string, deep bool, fn func(Object)) error
-	// Delete deletes an object.
+	// Delete deletes an object. The error wraps ErrLocked if that is not possible yet.
 	Delete(ctx context.Context, name string) error
 	// Close releases connections.
 	Close()
 	// String returns the path or URL.
 	String() string
 }
+
+// ErrLocked means that Object Lock protects an object for now. It is no failure: delete the object later.
+var ErrLocked = bucket.ErrLocked
 
 // Object is a stored file.
 type Object struct {

@@ -230,7 +230,7 @@ func (b *Bucket) Remove(ctx context.Context, key string) error {
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
-	return err
+	return b.explainLock(ctx, key, err)
 }
 
 // Reach reports why the bucket cannot be used just now; nil if it can.
