@@ -98,23 +98,11 @@ func (c criteria) query(control fsm.Reader) (q state.Query, err error) {
 	return q, err
 }
 
-// namesOf returns j and every other JID that its account has had. A JID that no account has now may be a former one.
 func namesOf(control fsm.Reader, j string) []state.Party {
 	if j == "" {
 		return nil
 	}
-	all := state.Names(control, j)
-	if user.Exists(control, j) {
-		return all
-	}
-	for _, present := range state.PresentNames(control, j) {
-		for _, name := range state.Names(control, present) {
-			if name.JID != j && !slices.Contains(all, name) {
-				all = append(all, name)
-			}
-		}
-	}
-	return all
+	return state.Participant(control, j)
 }
 
 // parseUser is parseJID for a criterion that names one party. It refuses a name that could be a mistyped user ID or

@@ -90,7 +90,7 @@ func (s source) staysOf(ctx context.Context, names []state.Party, within *select
 	var joined []state.Stay
 	for _, stay := range all {
 		switch n := len(joined) - 1; {
-		case !stay.Until.After(within.Start), !within.End.IsZero() && !stay.From.Before(within.End):
+		case !stay.Until.After(stay.From), !stay.Until.After(within.Start), !within.End.IsZero() && !stay.From.Before(within.End):
 		case n < 0 || joined[n].Room != stay.Room || joined[n].Until.Before(stay.From):
 			joined = append(joined, stay)
 		case stay.Until.After(joined[n].Until):

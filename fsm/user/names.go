@@ -40,6 +40,13 @@ func (u User) ID() ID {
 // values must not change. Use ID for anything new.
 func (u User) Incarnation() uint64 { return uint64(u.Created.UnixNano()) }
 
+// ExistsSince returns the time before which nothing can be the account's. It bounds data that carries neither an ID nor
+// a tick: that of earlier releases and of outside systems. It does not distinguish accounts; use ID for that.
+func (u User) ExistsSince() time.Time { return u.Created }
+
+// ExistedAt reports whether a time is not before ExistsSince.
+func (u User) ExistedAt(t time.Time) bool { return !t.Before(u.Created) }
+
 // tenure is a row of names.
 type tenure struct {
 	*userpb.Tenure

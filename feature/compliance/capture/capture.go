@@ -64,7 +64,7 @@ func (rec *Recorder) Attachment(c *router.Ctx, p *stanza.Packet) []byte {
 	if !rec.Covers(p.From, p.To) {
 		return nil
 	}
-	return state.Attachment(rec.walled(rec.describe(c, p), p))
+	return state.Attachment(rec.walled(rec.describe(c, p), p).Identified(c.State()))
 }
 
 // Transient returns the entry that records a message that enters the cluster and is not stored; nil: none.
@@ -93,7 +93,7 @@ func inputEntry(c *router.Ctx, r state.Record, p *stanza.Packet) *log.Entry {
 	if c.Session != nil {
 		session, input = c.Session.ID, c.Session.Input()
 	}
-	return Entry(r, p, session, input)
+	return Entry(r.Identified(c.State()), p, session, input)
 }
 
 func (rec *Recorder) describe(c *router.Ctx, p *stanza.Packet) state.Record {

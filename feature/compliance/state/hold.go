@@ -180,50 +180,6 @@ func addJIDs(tx *fsm.Tx, row *compliancepb.Hold, jids []string) {
 	row.Jids = slices.Compact(row.Jids)
 }
 
-// Names returns a JID and the JIDs that its holders had before they were renamed.
-func Names(control fsm.Reader, j string) []Party { return namesUntil(control, Party{JID: j}) }
-
-// namesUntil is Names without the users who got the JID after the party's end.
-func namesUntil(control fsm.Reader, last Party) []Party {
-	all := []Party{last}
-	for i := 0; i < len(all); i++ {
-		p := all[i]
-		control.Scan(formerNames, fsm.Prefix(p.JID), nil, func(k, old []byte) bool {
-			former := Party{string(old), timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:])))}
-			if (p.Until.IsZero() || !former.Until.After(p.Until)) && !slices.Contains(all, former) {
-				all = append(all, former)
-			}
-			return true
-		})
-	}
-	return all
-}
-
-// PresentName returns the JID that the user has now who had j at a time.
-func PresentName(control fsm.Reader, j string, at time.Time) string {
-	for {
-		var next Party // the first rename of j after that time
-		var candidates []string
-		control.Scan(formerNames, fsm.Prefix("", j), nil, func(k, _ []byte) bool {
-			candidates = append(candidates, fsm.SplitKey(k)[2])
-			return true
-		})
-		for _, to := range candidates {
-			control.Scan(formerNames, fsm.Prefix(to), nil, func(k, old []byte) bool {
-				renamed := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:])))
-				if string(old) == j && renamed.After(at) && (next.JID == "" || renamed.Before(next.Until)) {
-					next = Party{to, renamed}
-				}
-				return true
-			})
-		}
-		if next.JID == "" {
-			return j
-		}
-		j, at = next.JID, next.Until
-	}
-}
-
 // laterNames returns the JIDs to which the holders of a JID were renamed. The message archive has their history under those.
 func laterNames(tx *fsm.Tx, j string) []string {
 	all := []string{j}

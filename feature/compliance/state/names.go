@@ -9,6 +9,77 @@ import (
 	"muster/fsm/user"
 )
 
+// Names returns a JID and the JIDs that its holders had before they were renamed.
+func Names(control fsm.Reader, j string) []Party { return namesUntil(control, Party{JID: j}) }
+
+// namesUntil is Names without the users who got the JID after the party's end.
+func namesUntil(control fsm.Reader, last Party) []Party {
+	all := []Party{last}
+	for i := 0; i < len(all); i++ {
+		p := all[i]
+		control.Scan(formerNames, fsm.Prefix(p.JID), nil, func(k, old []byte) bool {
+			former := Party{JID: string(old), Until: timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:])))}
+			if (p.Until.IsZero() || !former.Until.After(p.Until)) && !slices.Contains(all, former) {
+				all = append(all, former)
+			}
+			return true
+		})
+	}
+	return all
+}
+
+// Participant returns the parties that a search for a JID covers: first the JID itself with all its holders, then their
+// former JIDs. If no local account has the JID, their later JIDs follow.
+func Participant(control fsm.Reader, j string) []Party {
+	names, accounts := Names(control, j), []string{j}
+	for _, h := range user.FormerHolders(control, j) {
+		accounts = append(accounts, h.Name)
+	}
+	if !user.Exists(control, j) {
+		for _, present := range PresentNames(control, j) {
+			names, accounts = append(names, Names(control, present)...), append(accounts, present)
+		}
+	}
+	all := []Party{{JID: j}}
+	for _, name := range names {
+		for _, p := range tenuresOf(control, name, accounts) {
+			if p.JID != j && !slices.Contains(all, p) {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// tenuresOf narrows a former JID to the tenures of some accounts. One that they left before cluster version 7 is unchanged.
+func tenuresOf(control fsm.Reader, p Party, accounts []string) (all []Party) {
+	for _, h := range user.FormerHolders(control, p.JID) {
+		if slices.Contains(accounts, h.Name) {
+			all = append(all, Party{p.JID, p.Until, h.Tenure})
+		}
+	}
+	if all == nil || p.Until.IsZero() {
+		return []Party{p}
+	}
+	return all
+}
+
+// PresentName returns the JID that the user has now who had j at a time.
+func PresentName(control fsm.Reader, j string, at time.Time) string {
+	for {
+		var next Party // the first rename of j after that time
+		eachRename(control, j, func(to string, renamed time.Time) {
+			if renamed.After(at) && (next.JID == "" || renamed.Before(next.Until)) {
+				next = Party{JID: to, Until: renamed}
+			}
+		})
+		if next.JID == "" {
+			return j
+		}
+		j, at = next.JID, next.Until
+	}
+}
+
 // PresentNames returns the JIDs that the users have now who were renamed from j, without aliases and placeholders.
 func PresentNames(control fsm.Reader, j string) (all []string) {
 	eachRename(control, j, func(to string, at time.Time) { all = append(all, PresentName(control, to, at)) })
@@ -36,12 +107,12 @@ func LastRenamed(control fsm.Reader, j string, before time.Time) (last time.Time
 
 // FormerNames returns the JIDs that one account had before its present one, oldest first, each with the time of its
 // rename. Unlike Names, it leaves out the other holders of those JIDs.
-func FormerNames(control fsm.Reader, present string, created time.Time) (all []Party) {
-	for next := (Party{JID: present}); ; {
+func FormerNames(control fsm.Reader, u user.User) (all []Party) {
+	for next := (Party{JID: u.Name}); ; {
 		var last Party
 		control.Scan(formerNames, fsm.Prefix(next.JID), nil, func(k, old []byte) bool {
-			if at := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:]))); at.After(created) && (next.Until.IsZero() || at.Before(next.Until)) {
-				last = Party{string(old), at}
+			if at := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:]))); u.ExistedAt(at) && (next.Until.IsZero() || at.Before(next.Until)) {
+				last = Party{JID: string(old), Until: at}
 			}
 			return true
 		})

@@ -8,13 +8,29 @@ import (
 	"time"
 
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/storage/fileid"
 )
 
 // Party is a bare JID during the time in which it belonged to a user.
 type Party struct {
-	JID   string
-	Until time.Time // exclusive; zero: still
+	JID    string
+	Until  time.Time   // exclusive; zero: still
+	Tenure user.Tenure // if not zero, it replaces Until for records that identify their accounts
+}
+
+// in reports whether the party is a record's sender, recipient or room.
+func (p Party) in(r *Record) bool {
+	is := func(name string, tick uint64) bool {
+		switch {
+		case name != p.JID || name == "":
+			return false
+		case tick != 0 && p.Tenure.Until != 0:
+			return p.Tenure.Contains(tick)
+		}
+		return p.Until.IsZero() || r.Time.Before(p.Until)
+	}
+	return is(r.Sender(), r.SenderTick) || is(r.Recipient(), r.RecipientTick) || is(r.Room, 0)
 }
 
 // Query selects records. Zero fields restrict nothing, except Max. Matches is the definition.
@@ -51,9 +67,7 @@ type Store interface {
 // Matches reports whether a record belongs to the result, on a page behind After.
 func (q *Query) Matches(r *Record) bool {
 	parties := r.Parties()
-	took := func(p Party) bool {
-		return slices.Contains(parties, p.JID) && (p.Until.IsZero() || r.Time.Before(p.Until))
-	}
+	took := func(p Party) bool { return p.in(r) }
 	switch {
 	case len(q.Participant) > 0 && !slices.ContainsFunc(q.Participant, took),
 		q.With != "" && !slices.Contains(parties, q.With) && !slices.ContainsFunc(q.WithNames, took),

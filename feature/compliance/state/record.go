@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/compliance/state/compliancepb"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -52,6 +53,8 @@ type Record struct {
 	Room             string // bare JID of the MUC room; "": none
 	RealFrom, RealTo string // real JID of the occupant in From or To; "": not an occupant, or of a remote room
 	XML              []byte // the canonical stanza as delivered; empty for an upload or download
+
+	SenderTick, RecipientTick uint64 // identify the accounts of Sender and Recipient (user.HolderTick); 0: only Time does
 
 	Archive               uint64 // number in the message archive; 0: not stored there
 	SenderID, RecipientID string // IDs in the archives of Sender and Recipient; "": not in that archive
@@ -101,6 +104,12 @@ func (r *Record) Sender() string { return realOf(r.RealFrom, r.From) }
 // Recipient returns the real bare JID of the recipient, which may be a room.
 func (r *Record) Recipient() string { return realOf(r.RealTo, r.To) }
 
+// Identified returns the record of a present event with the accounts that its JIDs name.
+func (r Record) Identified(control fsm.Reader) Record {
+	r.SenderTick, r.RecipientTick = user.HolderTick(control, r.Sender()), user.HolderTick(control, r.Recipient())
+	return r
+}
+
 func realOf(real, shown string) string {
 	if real != "" {
 		return Bare(real)
@@ -135,7 +144,8 @@ func fileSubject(id string) string { return "/" + id }
 
 func (r *Record) encode() *compliancepb.Record {
 	pb := &compliancepb.Record{Type: string(r.Type), From: r.From, To: r.To, Room: r.Room, RealFrom: r.RealFrom, RealTo: r.RealTo, Xml: r.XML,
-		Archive: r.Archive, SenderId: r.SenderID, RecipientId: fsm.Text(r.RecipientID), Key: r.Key, Files: r.Files, Preserved: r.Preserved}
+		Archive: r.Archive, SenderId: r.SenderID, RecipientId: fsm.Text(r.RecipientID), Key: r.Key, Files: r.Files, Preserved: r.Preserved,
+		SenderTick: r.SenderTick, RecipientTick: r.RecipientTick}
 	if !r.Time.IsZero() {
 		pb.Time = max(r.Time.UnixMicro(), 1)
 	}
@@ -148,7 +158,7 @@ func (r *Record) encode() *compliancepb.Record {
 func recordOf(n uint64, pb *compliancepb.Record) Record {
 	r := Record{Number: n, Time: time.UnixMicro(pb.Time).UTC(), Type: Type(pb.Type), From: pb.From, To: pb.To, Room: pb.Room,
 		RealFrom: pb.RealFrom, RealTo: pb.RealTo, XML: pb.Xml, Archive: pb.Archive, SenderID: pb.SenderId, RecipientID: pb.RecipientId,
-		Key: pb.Key, Files: pb.Files, Preserved: pb.Preserved}
+		Key: pb.Key, Files: pb.Files, Preserved: pb.Preserved, SenderTick: pb.SenderTick, RecipientTick: pb.RecipientTick}
 	if t := pb.Transfer; t != nil {
 		r.Transfer = &Transfer{t.Name, t.Size, t.Digest, t.Ip}
 	}

@@ -124,7 +124,7 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 			all = append(all, Member{JID: j})
 		}
 		for _, m := range all {
-			for _, name := range namesUntil(control, Party{m.JID, m.Until}) {
+			for _, name := range namesUntil(control, Party{JID: m.JID, Until: m.Until}) {
 				p.users[name.JID] = append(p.users[name.JID], membership{d, m.From, name.Until})
 			}
 		}

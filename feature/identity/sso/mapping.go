@@ -75,7 +75,7 @@ func (f *Feature) activeUser(who jid.JID, issued time.Time) (user.User, error) {
 		return u, fault.New(fault.Forbidden, "sso.user", who.String(), textNoUser.Text(who.String()))
 	case !u.Active():
 		return u, fault.New(fault.Forbidden, "sso.user", u.Name, textDisabled.Text())
-	case issued.Unix() < u.Created.Unix() || issued.Before(state.Cutoff(f.router.State(), u.Name)):
+	case issued.Unix() < u.ExistsSince().Unix() || issued.Before(state.Cutoff(f.router.State(), u.Name)):
 		return u, fault.New(fault.Gone, "sso.user", u.Name, textPredates.Text())
 	}
 	return u, nil

@@ -16,13 +16,14 @@ import (
 // time in which the account's first JID was another user's. The creation time alone would not do: it is also the time
 // at which a user moved here from a peer cluster.
 func formerJIDs(control fsm.Reader, u user.User) []compliance.Party {
-	all, first := compliance.FormerNames(control, u.Name, u.Created), u.Name
+	all, first := compliance.FormerNames(control, u), u.Name
 	if len(all) > 0 {
 		first = all[0].JID
 	}
-	released, _ := compliance.LastRenamed(control, first, u.Created)
-	for _, left := range []time.Time{archive.HolderChanged(control, u.Name), user.LastLeft(control, first, u.Created.Add(time.Microsecond))} {
-		if left.After(released) && !left.After(u.Created.Add(time.Microsecond)) {
+	released, _ := compliance.LastRenamed(control, first, u.ExistsSince())
+	latest := u.ExistsSince().Add(time.Microsecond)
+	for _, left := range []time.Time{archive.HolderChanged(control, u.Name), user.LastLeft(control, first, latest)} {
+		if left.After(released) && !left.After(latest) {
 			released = left
 		}
 	}

@@ -63,7 +63,7 @@ func (f *Feature) holder(owner string) (since time.Time, ok bool) {
 		return time.Time{}, true // the outbound queue bounces these first
 	}
 	u, ok := user.Get(f.r.State(), owner)
-	return u.Created, ok
+	return u.ExistsSince(), ok
 }
 
 // nodeGone is RetentionConfig.Gone.

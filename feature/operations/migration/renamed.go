@@ -20,7 +20,7 @@ func FormerHolders(r fsm.Reader, j jid.JID) (holders []jid.JID, renamed bool) {
 		}
 		renamed = true
 		u, exists := user.Get(r, name)
-		hadJID := func(p compliance.Party) bool { return p.JID == j.String() && !u.Created.After(p.Until) }
+		hadJID := func(p compliance.Party) bool { return p.JID == j.String() && u.ExistedAt(p.Until) }
 		if !user.IsLocal(r, now) || exists && slices.ContainsFunc(compliance.Names(r, name), hadJID) {
 			holders = append(holders, now)
 		}

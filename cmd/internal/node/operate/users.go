@@ -111,7 +111,7 @@ func (o *Operator) ShowUser(ctx context.Context, name string) (adminapi.User, er
 		out.Phones = append(out.Phones, adminapi.Phone{Number: l.Number, Partition: l.Partition, Device: l.Device, Description: l.Description, Presence: l.Presence})
 	}
 	access := o.p.Logins(ctx, adminapi.LoginQuery{User: u.Name})
-	before := func(v adminapi.Visit) bool { return v.At.Before(u.Created.Truncate(time.Second)) } // of an earlier user of that name
+	before := func(v adminapi.Visit) bool { return v.At.Before(u.ExistsSince().Truncate(time.Second)) } // of an earlier user of that name
 	access.Logins, access.Refusals = slices.DeleteFunc(access.Logins, before), slices.DeleteFunc(access.Refusals, before)
 	out.Access, out.Waiting = &access, o.p.Router.Unsettled(u.Name)
 	return out, nil

@@ -91,6 +91,8 @@ type Record struct {
 	Files         []string               `protobuf:"bytes,14,rep,name=files,proto3" json:"files,omitempty"`
 	Transfer      *Transfer              `protobuf:"bytes,15,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	Preserved     bool                   `protobuf:"varint,16,opt,name=preserved,proto3" json:"preserved,omitempty"`
+	SenderTick    uint64                 `protobuf:"varint,17,opt,name=sender_tick,json=senderTick,proto3" json:"sender_tick,omitempty"` // in user.names; from cluster version 7
+	RecipientTick uint64                 `protobuf:"varint,18,opt,name=recipient_tick,json=recipientTick,proto3" json:"recipient_tick,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +237,20 @@ func (x *Record) GetPreserved() bool {
 		return x.Preserved
 	}
 	return false
+}
+
+func (x *Record) GetSenderTick() uint64 {
+	if x != nil {
+		return x.SenderTick
+	}
+	return 0
+}
+
+func (x *Record) GetRecipientTick() uint64 {
+	if x != nil {
+		return x.RecipientTick
+	}
+	return 0
 }
 
 type Transfer struct {
@@ -1197,7 +1213,7 @@ var File_feature_compliance_state_compliancepb_compliance_proto protoreflect.Fil
 
 const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\n" +
-	"6feature/compliance/state/compliancepb/compliance.proto\x12\x19muster.feature.compliance\"\xa5\x03\n" +
+	"6feature/compliance/state/compliancepb/compliance.proto\x12\x19muster.feature.compliance\"\xed\x03\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
@@ -1215,7 +1231,10 @@ const file_feature_compliance_state_compliancepb_compliance_proto_rawDesc = "" +
 	"\x04once\x18\r \x01(\fR\x04once\x12\x14\n" +
 	"\x05files\x18\x0e \x03(\tR\x05files\x12?\n" +
 	"\btransfer\x18\x0f \x01(\v2#.muster.feature.compliance.TransferR\btransfer\x12\x1c\n" +
-	"\tpreserved\x18\x10 \x01(\bR\tpreserved\"Z\n" +
+	"\tpreserved\x18\x10 \x01(\bR\tpreserved\x12\x1f\n" +
+	"\vsender_tick\x18\x11 \x01(\x04R\n" +
+	"senderTick\x12%\n" +
+	"\x0erecipient_tick\x18\x12 \x01(\x04R\rrecipientTick\"Z\n" +
 	"\bTransfer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x16\n" +
