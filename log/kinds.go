@@ -272,6 +272,8 @@ const (
 	UserRestore       Kind = 442
 	UserGroupUpdate   Kind = 450
 	UserGroupSource   Kind = 451
+	BackupAttach      Kind = 470
+	BackupProgress    Kind = 471
 )
 
 // KindInfo describes one kind of log entry.
@@ -459,6 +461,8 @@ var kinds = []KindInfo{
 	{UserRestore, "user.restore", "fsm/user", Control, 7, false, false},
 	{UserGroupUpdate, "usergroup.update", "feature/identity/groups/state", Control, 7, false, false},
 	{UserGroupSource, "usergroup.source", "feature/identity/groups/state", Control, 7, false, false},
+	{BackupAttach, "backup.attach", "feature/operations/backups/state", Control, 7, false, false},
+	{BackupProgress, "backup.progress", "feature/operations/backups/state", Control, 7, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

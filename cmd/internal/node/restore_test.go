@@ -196,6 +196,8 @@ var otherTables = map[string]string{
 
 	"message.boundary message.edits": "they serve PostgreSQL (TestDatabase in feature/compliance/postgres); a restored cluster does not use the time of the oldest deleted message",
 
+	"backups.attachments backups.progress": "written by stored backups; TestRestoresShareTheRepository",
+
 	"integrations.suspensions": "ends within outbound.credentials_pause",
 
 	"cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.stopped cluster.overrides cluster.history": "the nodes are new",

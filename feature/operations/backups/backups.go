@@ -13,14 +13,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	compliance "muster/feature/compliance/state"
+	"muster/feature/operations/backups/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/restore"
@@ -40,10 +42,6 @@ import (
 var (
 	setFolder = config.String("backup.folder", "", checkFolder, config.Node,
 		"Directory in which a node stores backups; the service user needs write access. Empty: the data directory's path with -backups appended.")
-	setDaily = config.String("backup.daily", "", checkClock, config.Node,
-		"Time of the scheduled full backup as HH:MM, in the node's time zone. Set the encryption passphrase first with muster backup passphrase. Empty: no scheduled backups and no log archiving.")
-	setKeep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
-		"Number of full backups to retain in backup.folder or backup.destination. Older ones are deleted, with their archived log, after each new backup.")
 	setFiles = config.Bool("backup.files", false, config.Node,
 		"Whether stored backups include uploaded files. Each file is stored once and shared by all retained backups. Files in files.bucket are not included.")
 )
@@ -51,15 +49,6 @@ var (
 func checkFolder(text string) error {
 	if text != "" && (text[0] != '/' || len(text) > 1000) {
 		return errors.New("must be a path that begins with /")
-	}
-	return nil
-}
-
-var clockPattern = regexp.MustCompile(`^([01][0-9]|2[0-3]):[0-5][0-9]$`)
-
-func checkClock(text string) error {
-	if text != "" && !clockPattern.MatchString(text) {
-		return errors.New("must be a time of the day, such as 02:30")
 	}
 	return nil
 }
@@ -135,6 +124,15 @@ func New() *Feature {
 // Name implements router.Feature.
 func (*Feature) Name() string { return "backups" }
 
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
+
+func (f *Feature) keep() int {
+	text, _, _ := config.Effective(f.r.State(), "backup.keep", f.r.Node())
+	n, _ := strconv.Atoi(text) // the setting's check holds it
+	return n
+}
+
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
@@ -206,11 +204,11 @@ func (f *Feature) failure() error {
 
 // due reports whether the store lacks the scheduled backup, or a base for the archived log. maxAge applies to a cached listing.
 func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) bool {
-	at := f.r.Live().String(setDaily)
+	at := f.r.Live().String(state.Daily)
 	if at == "" || f.host == nil || f.guarded() || !f.writesDaily() {
 		return false
 	}
-	days := int(f.r.Live().Int(setFullDays))
+	days := int(f.r.Live().Int(state.FullDays))
 	oldest := latest(now, at).AddDate(0, 0, 1-days) // by name: the destination has its own clock
 	files, err := f.stored(ctx, maxAge)
 	switch {
@@ -317,7 +315,7 @@ func (f *Feature) write(ctx context.Context, passphrase string) (err error) {
 	if written = err == nil; !written || f.guarded() {
 		return err
 	}
-	return backupstore.Prune(ctx, store, f.owner(), int(f.r.Live().Int(setKeep)), f.host.Pool(), compliance.DeletionTime(f.r.State(), time.Now()))
+	return backupstore.Prune(ctx, store, f.owner(), f.keep(), f.host.Pool(), compliance.DeletionTime(f.r.State(), time.Now()))
 }
 
 var errWriting = fault.New(fault.Conflict, "backup.write", "", textBackupWriting.Text())

@@ -3,6 +3,8 @@ package backups
 import (
 	"testing"
 	"time"
+
+	"muster/fsm/config"
 )
 
 // TestLatest: a backup is due since the clock showed its time, today or yesterday.
@@ -21,8 +23,8 @@ func TestLatest(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	for text, ok := range map[string]bool{"": true, "02:30": true, "23:59": true, "24:00": false, "2:30": false, "02:60": false, "02:30 ": false} {
-		if (checkClock(text) == nil) != ok {
-			t.Errorf("clock %q: %v", text, checkClock(text))
+		if (config.ValidateSetting("backup.daily", text) == nil) != ok {
+			t.Errorf("clock %q: %v", text, config.ValidateSetting("backup.daily", text))
 		}
 	}
 	for text, ok := range map[string]bool{"": true, "/backup": true, "backup": false} {

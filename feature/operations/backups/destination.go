@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -106,7 +107,7 @@ func (f *Feature) writesDaily() bool {
 		return !me.Witness
 	}
 	for _, n := range cluster.Nodes(f.r.State()) {
-		if n.Up && !n.Witness && setDaily.Get(f.r.State(), n.ID) != "" {
+		if n.Up && !n.Witness && state.Daily.Get(f.r.State(), n.ID) != "" {
 			return n.ID == f.r.Node()
 		}
 	}

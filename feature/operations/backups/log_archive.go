@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/outside"
@@ -18,8 +19,6 @@ import (
 var (
 	setLogInterval = config.Duration("backup.log_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Recovery point objective (RPO) of continuous backup: the maximum time until a change is written to the archived log at the backup location. Requires backup.daily. 0: no log archiving or point-in-time restore.")
-	setFullDays = config.Int("backup.full_days", 1, 1, 365, config.Cluster,
-		"Number of days between scheduled full backups. Changes between full backups are saved by log archiving (backup.log_interval).")
 	setVerifyInterval = config.Duration("backup.verify_interval", 7*24*time.Hour, 0, 365*24*time.Hour, config.Cluster,
 		"Interval between automatic integrity checks of the latest full backup and the archived log. 0: no automatic checks.")
 )
@@ -77,7 +76,7 @@ func (f *Feature) location() string { return cmp.Or(f.destination(), f.folder())
 
 // archives reports whether this node takes part in log archiving.
 func (f *Feature) archives() bool {
-	if live := f.r.Live(); live.String(setDaily) == "" || live.Duration(setLogInterval) == 0 {
+	if live := f.r.Live(); live.String(state.Daily) == "" || live.Duration(setLogInterval) == 0 {
 		return false
 	}
 	info, _ := cluster.Get(f.r.State())

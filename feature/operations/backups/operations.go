@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
@@ -57,7 +58,7 @@ func (f *Feature) answerList([]byte) []byte {
 	if f.host == nil {
 		return nil
 	}
-	out := backupfile.Folder{Node: f.node(), Path: f.folder(), Daily: f.r.Live().String(setDaily), Keep: int(f.r.Live().Int(setKeep))}
+	out := backupfile.Folder{Node: f.node(), Path: f.folder(), Daily: f.r.Live().String(state.Daily), Keep: f.keep()}
 	if f.destination() != "" {
 		out.Daily = ""
 	}
@@ -92,7 +93,7 @@ func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folder {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	out := backupfile.Folder{Node: f.node(), Path: url, Keep: int(f.r.Live().Int(setKeep))}
+	out := backupfile.Folder{Node: f.node(), Path: url, Keep: f.keep()}
 	var err error
 	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
 		out.Problem = fault.Explain(err)

@@ -1,0 +1,74 @@
+package state
+
+import (
+	"errors"
+	"regexp"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+)
+
+const (
+	day     = 24 * time.Hour
+	maxDays = 36500 // of a retention period; backup.keep times backup.full_days could overflow a Duration
+)
+
+// The schedule of full backups.
+var (
+	Daily = config.String("backup.daily", "", checkClock, config.Node,
+		"Time of the scheduled full backup as HH:MM, in the node's time zone. Set the encryption passphrase first with muster backup passphrase. Empty: no scheduled backups and no log archiving.")
+	FullDays = config.Int("backup.full_days", 1, 1, 365, config.Cluster,
+		"Number of days between scheduled full backups. Changes between full backups are saved by log archiving (backup.log_interval).")
+)
+
+var (
+	retention = config.Duration("backup.retention", 14*day, 0, maxDays*day, config.Cluster,
+		"Period for which scheduled backups and the archived log stay restorable. Manual backups stay until they are deleted. 0, or unset while backup.keep is set: retain by backup.keep.").OnUpgrade(0)
+	keep = config.Int("backup.keep", 14, 1, 10_000, config.Node,
+		"Number of scheduled full backups to retain, and separately of those from muster backup write. Extra backups never shorten the restorable period. Applies if backup.retention is 0, or if only this setting is set.")
+)
+
+var clockPattern = regexp.MustCompile(`^([01][0-9]|2[0-3]):[0-5][0-9]$`)
+
+func checkClock(text string) error {
+	if text != "" && !clockPattern.MatchString(text) {
+		return errors.New("must be a time of the day, such as 02:30")
+	}
+	return nil
+}
+
+// Retention returns the period that must stay restorable in a node's repository. count is backup.keep if the period
+// derives from it, and otherwise 0.
+func Retention(r fsm.Reader, node uint32) (period time.Duration, count int) {
+	isSet := func(name string) bool {
+		_, source, _ := config.Effective(r, name, node)
+		return source != "default"
+	}
+	if period = retention.Get(r, node); period > 0 && (isSet(retention.Name()) || !isSet(keep.Name())) {
+		return period, 0
+	}
+	n := keep.Get(r, node)
+	return time.Duration(min((n-1)*FullDays.Get(r, node), maxDays)) * day, int(n)
+}
+
+// Scheduled returns the nodes that have a backup schedule, by ID. A witness has none.
+func Scheduled(r fsm.Reader) (nodes []cluster.Node) {
+	for _, n := range cluster.Nodes(r) {
+		if !n.Witness && Daily.Get(r, n.ID) != "" {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// RestoreWindow returns how far back scheduled backups reach: the longest retention period, plus the interval by which
+// the oldest full backup can precede it. It is 0 if no node has a schedule.
+func RestoreWindow(r fsm.Reader) (window time.Duration) {
+	for _, n := range Scheduled(r) {
+		period, _ := Retention(r, n.ID)
+		window = max(window, period+time.Duration(FullDays.Get(r, n.ID))*day)
+	}
+	return window
+}
