@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/storage/backupstore"
+	"muster/replication/pki"
+)
+
+// Input is where a backup is read from.
+type Input struct {
+	Path   string
+	Stream io.Reader // if not nil, the backup is read from this stream, in one pass, instead of from Path
+
+	// Store is the backup store that Stream comes from. It is used to find the pool, the directory of uploaded files
+	// that backups share. For a backup read from Path, the pool is next to the file.
+	Store backupstore.Store
+	// AllowMissing accepts the backup even if some of its separately stored uploaded files are missing or damaged.
+	AllowMissing bool
+
+	// Replay selects whether the archived log in the backup's store is applied to the backup. Until is the time to
+	// restore, with a precision of one second. If Until is zero, the whole archived log is applied.
+	Replay Replay
+	Until  time.Time
+
+	// Spare is the number of bytes that must remain free after unpacking.
+	Spare int64
+
+	// LegacyPassphrase, if not empty, is tried when the passphrase is wrong. It is the passphrase as earlier releases
+	// parsed it from the same passphrase file.
+	LegacyPassphrase pki.Secret
+}
+
+// pool returns the store that holds the backup's separately stored uploaded files, or nil if that store is unknown.
+func (in Input) pool() backupstore.Store {
+	if in.Stream == nil {
+		return backupstore.Directory{Path: filepath.Dir(in.Path)}
+	}
+	return in.Store
+}
+
+// open returns a reader for the backup. Reading a stalled stream is aborted when ctx ends.
+func (in Input) open(ctx context.Context) (io.ReadCloser, error) {
+	if in.Stream == nil {
+		f, err := os.Open(in.Path)
+		if err != nil {
+			return nil, &fault.Error{Code: fault.NotFound, Op: "backup.open", Subject: in.Path, Text: "the backup cannot be read", Err: err}
+		}
+		return f, nil
+	}
+	r, w := io.Pipe()
+	go func() {
+		_, err := io.Copy(w, in.Stream)
+		w.CloseWithError(err) // nil signals EOF
+	}()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	return r, nil
+}

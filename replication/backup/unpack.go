@@ -1,0 +1,150 @@
+package backup
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/internal/fault"
+	"muster/log"
+	"muster/replication/pki"
+	"muster/store"
+)
+
+// unpacked is a backup that is being verified or restored.
+type unpacked struct {
+	dirs  folders
+	sink  *sink
+	m     *sealedManifest
+	key   pki.Secret // the cluster key
+	meter *meter
+
+	chain    *chainReader // reads the archived log that follows the backup; nil if no log is replayed
+	replayed *LogReport
+	omitted  map[string]bool // IDs (see poolID) of the uploaded files that the log archive left out, and that may therefore be missing
+
+	repeats     bool         // whether to collect revocations
+	revocations []*log.Entry // repeat those that the archived log holds after the restored time
+}
+
+func (b *unpacked) pooled() bool { return b.m.Uploads != nil && !b.m.embeds() }
+
+// unpack decrypts and authenticates a backup. It creates the directories in b.dirs, extracts the state checkpoints into
+// them, and passes any embedded uploaded files to b.sink.
+func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, progress Progress) error {
+	f, err := in.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	o, err := newOpener(f, passphrase)
+	if err == nil {
+		o.legacyPassphrase = in.LegacyPassphrase
+		b.m, err = readManifest(o)
+	}
+	if err == nil {
+		b.meter = &meter{ctx: ctx, total: b.m.Total(), progress: progress}
+		err = b.readContent(o, in)
+	}
+	if err != nil {
+		return readFault(in.Path, err)
+	}
+	return nil
+}
+
+func (b *unpacked) readContent(r io.Reader, in Input) (err error) {
+	m := b.m
+	if b.key, err = hex.DecodeString(m.ClusterKey); err != nil || len(b.key) != pki.KeySize {
+		return errManifest
+	}
+	if err := b.planReplay(b.meter.ctx, in); err != nil {
+		return err
+	}
+	need := m.Total() + in.Spare
+	if m.Uploads != nil && b.sink.dir == "" {
+		need -= m.Uploads.Bytes
+	}
+	for i, dir := range b.dirs.of(&m.Manifest) {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		if i == 0 {
+			if err := checkFreeSpace(dir, need); err != nil {
+				return err
+			}
+		}
+		for _, file := range m.parts()[i].Files {
+			if err := copyOut(io.TeeReader(r, b.meter), filepath.Join(dir, file.Name), file.Size); err != nil {
+				return err
+			}
+		}
+	}
+	for i := int64(0); m.embeds() && i < m.Uploads.Count; i++ {
+		if err := b.sink.extract(r, b.meter); err != nil {
+			return err
+		}
+	}
+	if n, err := r.Read(make([]byte, 1)); n != 0 || err != io.EOF {
+		return errCorrupt
+	}
+	return nil
+}
+
+// checkFreeSpace fails if the disk that holds dir has fewer free bytes than the given number.
+func checkFreeSpace(dir string, need int64) error {
+	use, err := vfs.Default.GetDiskUsage(dir)
+	if err != nil || use.AvailBytes >= uint64(need) { // if the free space is unknown, try anyway
+		return nil
+	}
+	return &fault.Error{Code: fault.Unavailable, Op: "backup.read", Subject: dir, Err: syscall.ENOSPC,
+		Text: fmt.Sprintf("unpacking the backup needs %d MB in %s, but only %d MB are free; nothing was changed", need/1e6+1, dir, use.AvailBytes/1e6)}
+}
+
+func readFault(path string, err error) error {
+	switch err.(type) {
+	case *fault.Error, *partialDamage:
+		return err
+	}
+	text := "the backup could not be unpacked"
+	var file *os.PathError
+	switch {
+	case errors.Is(err, context.Canceled):
+		text = "interrupted before the whole backup was read; nothing was changed"
+	case store.Full(err) && errors.As(err, &file):
+		text = "the backup could not be unpacked: the disk of " + filepath.Dir(file.Path) + " is full"
+	}
+	return &fault.Error{Code: fault.CodeOf(err), Op: "backup.read", Subject: path, Text: text, Err: err}
+}
+
+func copyOut(r io.Reader, path string, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(f, io.LimitReader(r, size))
+	if err == nil && n != size {
+		err = errCorrupt
+	}
+	if serr := f.Sync(); err == nil {
+		err = serr
+	}
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	return err
+}
+
+// truncationError returns the error for a short read: errCorrupt at the end of the input, otherwise err.
+func truncationError(err error) error {
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return errCorrupt
+	}
+	return err
+}
