@@ -146,9 +146,9 @@ wan: build ## Measure the bandwidth between sites, in network namespaces (needs 
 soak: build ## Mixed load with node restarts; fails if memory, descriptors or disk keep growing: DURATION=1h
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 0 -run '^TestSoak$$' ./cmd/musterd/crashtest -soak $(or $(DURATION),1h)
 
-bench-growth: build ## Restart, node replacement, backup and restore with a large archive: SIZES='2 20' in GB, BODY= in bytes
+bench-growth: build ## Restart, node replacement, backup and restore with a large archive: SIZES='2 20' in GB, BODY= in bytes, BYTES=1 for backup sizes only
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -short -count=1 -v -timeout 0 -run '^TestGrowth$$' ./cmd/musterd/crashtest \
-		-growth '$(or $(SIZES),2 20)' $(if $(BODY),-growth-body $(BODY))
+		-growth '$(or $(SIZES),2 20)' $(if $(BODY),-growth-body $(BODY)) $(if $(BYTES),-growth-bytes)
 
 scale: USERS := $(or $(filter-out 0,$(USERS)),$(if $(SHORT),600,37500))
 scale: CONTACTS ?= $(if $(SHORT),10,50)

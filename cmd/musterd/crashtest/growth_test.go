@@ -19,6 +19,7 @@ import (
 var (
 	growthSizes = flag.String("growth", "", "archive sizes for TestGrowth in GB, separated by spaces; empty skips it")
 	growthBody  = flag.Int("growth-body", 16_000, "body size of the messages that fill the archive, in bytes")
+	growthBytes = flag.Bool("growth-bytes", false, "measure only the sizes of full backups, which need no idle machine")
 )
 
 const (
@@ -31,10 +32,11 @@ const (
 // growth is a cluster of three with a large message archive.
 type growth struct {
 	*testCluster
-	bytes   int64
-	devices []*device
-	backups string // directory
-	report  *table
+	bytes    int64
+	messages int // in the archive at first
+	devices  []*device
+	backups  string // directory
+	report   *table
 }
 
 // TestGrowth measures the operations whose cost may depend on the archive's size. docs/bench.md describes the method.
@@ -61,6 +63,12 @@ func TestGrowth(t *testing.T) {
 
 func (g *growth) run() {
 	g.prepare()
+	if *growthBytes {
+		g.removeThird()
+		g.record("full backup", g.measure(func() { g.fullBackup() }), "-", "")
+		g.laterBackups()
+		return
+	}
 	g.underChat("chat only", func() string { time.Sleep(10 * time.Second); return "" })
 	g.underChat("restart", g.restart)
 	g.removeThird()
@@ -72,6 +80,7 @@ func (g *growth) run() {
 	g.removeThird() // makes room for the backup
 	g.underChat("full backup", g.fullBackup)
 	g.underChat("incremental backup", g.incrementalBackup)
+	g.laterBackups()
 
 	const last = "the last message before the loss"
 	g.check(inSession(g.nodes[0], g.devices[0].user, "last", func(v *visit) error { v.chat(v, last); return nil }))
@@ -90,8 +99,8 @@ func (g *growth) prepare() {
 	g.nodes[0].set("replication.transfer_rate", "0")
 	g.end()
 	begun := time.Now()
-	messages := g.fill()
-	fmt.Printf("filled %s with %d messages in %.0f s\n", megabytes(treeBytes(g.dir)), messages, time.Since(begun).Seconds())
+	g.messages = g.fill()
+	fmt.Printf("filled %s with %d messages in %.0f s\n", megabytes(treeBytes(g.dir)), g.messages, time.Since(begun).Seconds())
 	for _, n := range g.nodes {
 		n.start()
 	}
@@ -147,11 +156,8 @@ func (g *growth) fullBackup() string {
 		g.t.Fatal(errs)
 	}
 	n.mustMuster("settings", "set", "--node", n.name, "backup.daily", begun.Add(12*time.Hour).Format("15:04"))
-	g.await("the full backup", meterStep, func() bool {
-		files, _ := filepath.Glob(filepath.Join(g.backups, "*.mbk"))
-		return len(files) > 0
-	})
-	return "backup of " + megabytes(treeBytes(g.backups))
+	g.awaitBackups(1)
+	return "backup of " + megabytes(g.backupBytes())
 }
 
 // incrementalBackup waits for some log segments. Its wall time is set by their interval; the note has their cost.
