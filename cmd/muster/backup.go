@@ -26,6 +26,7 @@ import (
 type backupCmd struct {
 	Create backupCreateCmd `cmd:"" default:"withargs" help:"Write a backup of the running cluster to a file. This is the default subcommand."`
 	Verify backupVerifyCmd `cmd:"" help:"Verify a backup with its archived log and uploaded files, without a running node."`
+	Export backupExportCmd `cmd:"" help:"Copy a stored full backup into a single file that restores on its own, without a running node."`
 	List   backupListCmd   `cmd:"" help:"List stored backups with their restorable time ranges and verification results."`
 	Check  backupCheckCmd  `cmd:"" help:"Verify a stored backup and show its contents."`
 
@@ -136,17 +137,22 @@ func (c *backupCreateCmd) inFolder(a *app) (s adminapi.Status, err error) {
 
 // check refuses what would be in the way, before anybody has typed a passphrase.
 func (c *backupCreateCmd) check(a *app) error {
-	if c.File == pipe {
+	if word := mistyped(c.File, "verify", "create", "restore"); word != "" {
+		return fault.New(fault.BadRequest, "backup", c.File, fmt.Sprintf("there is no command %s, did you mean %q? To write a backup file with that name, use ./%s", c.File, word, c.File))
+	}
+	return checkBackupOutput(a, c.File)
+}
+
+// checkBackupOutput refuses a terminal and an existing file.
+func checkBackupOutput(a *app, file string) error {
+	if file == pipe {
 		if f, ok := a.out.(*os.File); ok && isTerminal(f) {
 			return fault.New(fault.BadRequest, "backup", "", "refusing to write a backup to a terminal; redirect the output or name a file")
 		}
 		return nil
 	}
-	if word := mistyped(c.File, "verify", "create", "restore"); word != "" {
-		return fault.New(fault.BadRequest, "backup", c.File, fmt.Sprintf("there is no command %s, did you mean %q? To write a backup file with that name, use ./%s", c.File, word, c.File))
-	}
-	if _, err := os.Lstat(c.File); err == nil {
-		return fault.New(fault.Conflict, "backup", c.File, c.File+" exists already; choose another name")
+	if _, err := os.Lstat(file); err == nil {
+		return fault.New(fault.Conflict, "backup", file, file+" exists already; choose another name")
 	}
 	return nil
 }

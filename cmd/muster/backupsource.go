@@ -16,6 +16,11 @@ import (
 type backupSource struct {
 	File  string  `arg:"" help:"Backup file, or - for standard input. For a directory, S3 URL or SFTP URL, the latest backup there is used, with its archived log; append /NAME to choose another."`
 	Until *string `placeholder:"TIME" help:"Replay the archived log up to this second, such as 2027-03-05T14:29:59 (local time unless it has an offset), or latest."`
+	backupAccess
+}
+
+// backupAccess holds the flags that open a backup and its location.
+type backupAccess struct {
 	passphraseFlag
 
 	S3Key        string `name:"s3-key" placeholder:"ID" help:"S3 access key ID."`

@@ -8,6 +8,8 @@
 //     running, and the two checkpoints are milliseconds apart.
 //   - Nothing is readable without the passphrase.
 //   - A modified or truncated file, or a wrong passphrase, is rejected before anything is changed.
+//   - A deduplicated backup gets its file only after its SSTables are in the pool.
+//   - A failure to read from a store is never reported as damage.
 //   - Files of any size are streamed in chunks.
 //   - A restored cluster has a new ID and CA but the same cluster key, from which credentials derive. Its logs continue
 //     above the backup's indexes, so revisions and IDs cached by clients stay valid.

@@ -21,7 +21,7 @@ func init() { UseTestCost() }
 
 func seal(t testing.TB, plain []byte) []byte {
 	var b bytes.Buffer
-	s, err := newSealer(&b, pass, argonCost{1, 64, 1})
+	s, err := newSealer(&b, magic, pass, argonCost{1, 64, 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
+	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
@@ -85,11 +86,11 @@ func sealedSize(plain int64) int64 {
 	return int64(headerSize) + plain + chunks*tagSize
 }
 
-func newSealer(w io.Writer, passphrase pki.Secret, cost argonCost) (*sealer, error) {
+func newSealer(w io.Writer, version string, passphrase pki.Secret, cost argonCost) (*sealer, error) {
 	if err := checkPassphrase(passphrase); err != nil {
 		return nil, err
 	}
-	h := append(make([]byte, 0, headerSize), magic...)
+	h := append(make([]byte, 0, headerSize), version...)
 	h = binary.BigEndian.AppendUint32(h, cost.time)
 	h = binary.BigEndian.AppendUint32(h, cost.memory)
 	h = append(h, cost.threads)
@@ -149,7 +150,8 @@ func (s *sealer) flush(last bool) error {
 	if s.count >= maxChunks {
 		return fault.New(fault.TooLarge, "backup.write", "", "the backup is too large for the encrypted backup format")
 	}
-	_, err := s.w.Write(s.gcm.Seal(nil, nonce(s.header, s.count, last), s.buf, s.header))
+	s.buf = s.gcm.Seal(s.buf[:0], nonce(s.header, s.count, last), s.buf, s.header)
+	_, err := s.w.Write(s.buf)
 	s.buf, s.count = s.buf[:0], s.count+1
 	return err
 }
@@ -161,7 +163,7 @@ type opener struct {
 	gcm              cipher.AEAD
 	legacyPassphrase pki.Secret // fallback to try if the passphrase is wrong; see Input.LegacyPassphrase
 	header           []byte
-	plain            []byte
+	buf, plain       []byte // plain is the unread part of buf
 	count            uint64
 	last             bool
 }
@@ -173,7 +175,7 @@ func newOpener(r io.Reader, passphrase pki.Secret) (*opener, error) {
 		return nil, errEmpty
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, err
-	case err != nil || string(h[:len(magic)]) != magic:
+	case err != nil || string(h[:len(magic)]) != magic && string(h[:len(magic)]) != backupstore.DeduplicatedMagic:
 		return nil, fault.New(fault.BadRequest, "backup.open", "", textBackupUnreadable.Text())
 	}
 	gcm, err := cipherOf(h, passphrase)
@@ -196,7 +198,10 @@ func (o *opener) Read(p []byte) (int, error) {
 }
 
 func (o *opener) next() error {
-	sealed := make([]byte, chunkSize+tagSize)
+	if o.buf == nil {
+		o.buf = make([]byte, chunkSize+tagSize)
+	}
+	sealed := o.buf
 	n, err := io.ReadFull(o.r, sealed)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return err

@@ -2,6 +2,8 @@ package backup
 
 import (
 	"context"
+	"encoding/hex"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,11 +19,13 @@ type Input struct {
 	Path   string
 	Stream io.Reader // if not nil, the backup is read from this stream, in one pass, instead of from Path
 
-	// Store is the backup store that Stream comes from. It is used to find the pool, the directory of uploaded files
-	// that backups share. For a backup read from Path, the pool is next to the file.
+	// Store is the backup store that Stream comes from. It is used to find the pool, the directory of SSTables and
+	// uploaded files that backups share. For a backup read from Path, the pool is next to the file.
 	Store backupstore.Store
 	// AllowMissing accepts the backup even if some of its separately stored uploaded files are missing or damaged.
 	AllowMissing bool
+	// MarkDamage records damaged objects of the pool in the store, so that the next backup replaces them.
+	MarkDamage bool
 
 	// Replay selects whether the archived log in the backup's store is applied to the backup. Until is the time to
 	// restore, with a precision of one second. If Until is zero, the whole archived log is applied.
@@ -36,7 +40,7 @@ type Input struct {
 	LegacyPassphrase pki.Secret
 }
 
-// pool returns the store that holds the backup's separately stored uploaded files, or nil if that store is unknown.
+// pool returns the store that holds the backup's pool, or nil if that store is unknown.
 func (in Input) pool() backupstore.Store {
 	if in.Stream == nil {
 		return backupstore.Directory{Path: filepath.Dir(in.Path)}
@@ -56,8 +60,30 @@ func (in Input) open(ctx context.Context) (io.ReadCloser, error) {
 	r, w := io.Pipe()
 	go func() {
 		_, err := io.Copy(w, in.Stream)
+		if errors.Is(err, io.ErrUnexpectedEOF) { // a closed connection, which must not pass for a truncated file
+			err = fault.New(fault.Unavailable, "backup.read", in.Path, "the transfer of the backup was interrupted; try again")
+		}
 		w.CloseWithError(err) // nil signals EOF
 	}()
 	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
 	return r, nil
+}
+
+// decrypt reads the manifest and the cluster key from the backup file r, and returns a reader for the rest.
+func (in Input) decrypt(r io.Reader, passphrase pki.Secret) (content io.Reader, m *sealedManifest, clusterKey pki.Secret, err error) {
+	o, err := newOpener(r, passphrase)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	o.legacyPassphrase = in.LegacyPassphrase
+	if m, err = readManifest(o); err != nil {
+		return nil, nil, nil, err
+	}
+	if clusterKey, err = hex.DecodeString(m.ClusterKey); err != nil || len(clusterKey) != pki.KeySize {
+		return nil, nil, nil, errManifest
+	}
+	if m.Deduplicated() && in.pool() == nil {
+		return nil, nil, nil, errNeedsPool
+	}
+	return o, m, clusterKey, nil
 }

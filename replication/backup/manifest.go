@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"time"
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/storage/backupstore"
+	"muster/replication/pki"
 )
 
 // Limits for reading a backup.
@@ -39,6 +42,8 @@ type State struct {
 	Index  uint64            `json:"index"` // index of the last log entry applied to the checkpoint
 	Tables []fsm.TableDigest `json:"tables"`
 	Files  []File            `json:"files"`
+
+	Pooled map[string]string `json:"pooled,omitempty"` // pool IDs, by name, of the files that are not in the backup file
 }
 
 // File describes one file of a state machine checkpoint.
@@ -56,14 +61,29 @@ func (s *State) Size() (n int64) {
 }
 
 // Total is the size of all states and uploaded files in bytes.
-func (m *Manifest) Total() (n int64) {
-	for _, p := range m.parts() {
-		n += p.Size()
-	}
+func (m *Manifest) Total() int64 {
+	n := m.stateSize()
 	if m.Uploads != nil {
 		n += m.Uploads.Bytes
 	}
 	return n
+}
+
+func (m *Manifest) stateSize() (n int64) {
+	for _, p := range m.parts() {
+		n += p.Size()
+	}
+	return n
+}
+
+// Deduplicated reports whether the backup's SSTables are in the pool, so that its file cannot be restored alone.
+func (m *Manifest) Deduplicated() bool {
+	return slices.ContainsFunc(m.parts(), func(s *State) bool { return len(s.Pooled) > 0 })
+}
+
+// inline returns the files that the backup file itself contains, in order.
+func (s *State) inline() []File {
+	return slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool { return s.Pooled[f.Name] != "" })
 }
 
 // embeds reports whether uploaded files are stored in the backup file itself, after the state checkpoints.
@@ -94,6 +114,32 @@ const (
 var safeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
 
 var errManifest = fault.New(fault.BadRequest, "backup.open", "", "the backup's manifest is malformed")
+
+// encode returns the bytes that readManifest reads. It refuses a manifest beyond that function's limits.
+func (m *sealedManifest) encode() ([]byte, error) {
+	doc, err := json.Marshal(m)
+	if len(doc) > maxManifest || slices.ContainsFunc(m.parts(), func(s *State) bool { return len(s.Files) > maxFiles }) {
+		err = fault.New(fault.TooLarge, "backup.write", "", "the database has too many files for a backup; shorten the retention period of the message archive")
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(doc))), doc...), err
+}
+
+// begin starts a backup file with the manifest.
+func (m *sealedManifest) begin(to io.Writer, passphrase pki.Secret) (*sealer, error) {
+	head, err := m.encode()
+	if err != nil {
+		return nil, err
+	}
+	version := magic
+	if m.Deduplicated() {
+		version = backupstore.DeduplicatedMagic
+	}
+	w, err := newSealer(to, version, passphrase, cost)
+	if err == nil {
+		_, err = w.Write(head)
+	}
+	return w, err
+}
 
 func readManifest(r io.Reader) (*sealedManifest, error) {
 	bad := errManifest
@@ -135,6 +181,11 @@ func (s *State) valid() bool {
 			return false
 		}
 		seen[f.Name] = true
+	}
+	for name, id := range s.Pooled {
+		if !seen[name] || !isSSTableID(id) {
+			return false
+		}
 	}
 	return len(s.Files) <= maxFiles
 }

@@ -18,7 +18,7 @@ import (
 	"muster/replication/pki"
 )
 
-// The backups in a backup store share one directory of uploaded files, the pool. The pool's file names and encryption
+// The backups in a backup store share one directory of SSTables and uploaded files, the pool. The pool's file names and encryption
 // keys derive from the cluster key, which backups contain only in their encrypted manifests. The pool therefore reveals
 // no download URL, and a new passphrase does not invalidate it.
 //
@@ -33,7 +33,7 @@ func derive(clusterKey pki.Secret, parts ...string) []byte {
 	return mac.Sum(nil)
 }
 
-// PoolOf derives from a cluster key the name of the directory in which that cluster's backups share uploaded files.
+// PoolOf derives from a cluster key the name of the directory in which that cluster's backups share files.
 func PoolOf(clusterKey pki.Secret) backupstore.Pool {
 	return backupstore.Pool("muster-files-" + hex.EncodeToString(derive(clusterKey, "name")[:6]))
 }
@@ -50,7 +50,7 @@ func poolCipher(clusterKey pki.Secret, id string, header []byte) (cipher.AEAD, e
 	return cipher.NewGCM(block)
 }
 
-// Store writes a backup to a backup store. Uploaded files go into a directory that all backups share (the pool), unless
+// Store writes a backup to a backup store. Uploaded files, and with src.Deduplicate the SSTables, go into the pool, unless
 // they are already there.
 func Store(ctx context.Context, to backupstore.Store, name string, passphrase pki.Secret, src Source, progress Progress) (*Manifest, error) {
 	j, err := start(ctx, passphrase, src, progress)
@@ -61,7 +61,12 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 	if err := j.link(ctx, to, name); err != nil {
 		return nil, writeFault(err)
 	}
-	if j.m.Uploads != nil {
+	if src.Deduplicate {
+		if err := j.identifySSTables(); err != nil {
+			return nil, writeFault(err)
+		}
+	}
+	if j.m.Uploads != nil || j.m.Deduplicated() {
 		err := inspect(j.dirs.control, src.Machines.Control, func(control *fsm.Machine) error { return j.fillPool(to, name, control) })
 		if err != nil {
 			return nil, writeFault(err)
@@ -74,32 +79,63 @@ func Store(ctx context.Context, to backupstore.Store, name string, passphrase pk
 	return &j.m.Manifest, writeFault(err)
 }
 
-// fillPool writes the list of uploaded files that the backup references to the shared pool directory. It then copies
-// the files that are not in the pool yet.
+// fillPool stores the backup's SSTables and uploaded files. The index comes first: it protects them from expiry, also
+// after an interruption, so the next attempt sends only the rest.
 func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) error {
-	ctx, key, set, uploads := j.meter.ctx, j.src.Identity.ClusterKey, j.m.Uploads, j.src.Machines.Uploads
-	pool := PoolOf(key)
-	set.Pool = string(pool)
-	err := backupstore.Write(ctx, to, pool.Index(backup), set.Count*(backupstore.IDSize+1), func(w io.Writer) error {
-		out := bufio.NewWriter(w)
-		_ = uploads.each(control, func(u Upload) error { // a write error can be ignored here, because out.Flush returns it too
-			_, err := out.WriteString(poolID(key, u) + "\n")
-			return err
-		})
-		return out.Flush()
-	})
+	ctx := j.meter.ctx
+	if err := j.writeIndex(to, backup, control); err != nil {
+		return err
+	}
+	pool, err := openPool(ctx, to, j.src.Identity.ClusterKey)
 	if err != nil {
 		return err
 	}
-	stored := map[string]int64{}
-	if err := to.List(ctx, string(pool), true, func(o backupstore.Object) { stored[o.Name] = o.Size }); err != nil {
+	if err := j.storeSSTables(pool, j.meter); err != nil {
 		return err
 	}
-	return uploads.each(control, func(u Upload) (err error) {
-		id, done := poolID(key, u), j.meter.done+u.Size
-		if stored[pool.Object(id)] != sealedSize(u.Size) {
-			err = backupstore.Write(ctx, to, pool.Object(id), sealedSize(u.Size), func(w io.Writer) error { return j.sealUpload(w, id, u) })
+	if err := j.storeUploads(pool, control); err != nil || !j.m.Deduplicated() {
+		return err
+	}
+	// An expiry that began before the index existed may have deleted an SSTable that was counted as stored.
+	if err := pool.list(ctx); err != nil {
+		return err
+	}
+	return j.storeSSTables(pool, &meter{ctx: ctx})
+}
+
+func (j *job) writeIndex(to backupstore.Store, backup string, control fsm.Reader) error {
+	key, tables := j.src.Identity.ClusterKey, j.m.sstables(j.dirs)
+	count := int64(len(tables))
+	if j.m.Uploads != nil {
+		count += j.m.Uploads.Count
+	}
+	return backupstore.Write(j.meter.ctx, to, PoolOf(key).Index(backup), count*(backupstore.IDSize+1), func(w io.Writer) error {
+		out := bufio.NewWriter(w) // Flush returns the first write error
+		for _, t := range tables {
+			fmt.Fprintln(out, t.id)
 		}
+		if j.m.Uploads != nil {
+			_ = j.src.Machines.Uploads.each(control, func(u Upload) error {
+				_, err := fmt.Fprintln(out, poolID(key, u))
+				return err
+			})
+		}
+		return out.Flush()
+	})
+}
+
+func (j *job) storeUploads(pool *poolWriter, control fsm.Reader) error {
+	ctx, set := j.meter.ctx, j.m.Uploads
+	if set == nil {
+		return nil
+	}
+	set.Pool = string(PoolOf(pool.key))
+	return j.src.Machines.Uploads.each(control, func(u Upload) error {
+		done := j.meter.done + u.Size
+		err := pool.ensure(ctx, poolID(pool.key, u), u.Size, func(w io.Writer) error {
+			_, err := j.src.OpenUpload.fetch(ctx, io.MultiWriter(w, j.meter), u)
+			return err
+		})
 		if unreadable(err) {
 			set.omit(err)
 		} else if err != nil {
@@ -107,31 +143,6 @@ func (j *job) fillPool(to backupstore.Store, backup string, control fsm.Reader) 
 		}
 		return j.meter.advance(done - j.meter.done)
 	})
-}
-
-func (j *job) sealUpload(w io.Writer, id string, u Upload) error {
-	return sealObject(w, j.src.Identity.ClusterKey, id, func(w io.Writer) error {
-		_, err := j.src.OpenUpload.fetch(j.meter.ctx, io.MultiWriter(w, j.meter), u)
-		return err
-	})
-}
-
-// sealObject encrypts an uploaded file or a log archive segment to w. The content callback writes the plaintext. If the
-// callback fails, the last chunk is not written, so the backup store never completes the object.
-func sealObject(w io.Writer, clusterKey pki.Secret, id string, content func(io.Writer) error) error {
-	header := append([]byte(poolMagic), pki.NewSecret(headerSize-len(poolMagic))...)
-	gcm, err := poolCipher(clusterKey, id, header)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(header); err != nil {
-		return err
-	}
-	s := &sealer{w: w, gcm: gcm, header: header}
-	if err := content(s); err != nil {
-		return err
-	}
-	return s.Close()
 }
 
 // readPool reads a backup's uploaded files from the shared pool directory and passes them to b.sink. It fails if files
@@ -148,8 +159,10 @@ func (b *unpacked) readPool(in Input, control fsm.Reader, uploads Uploads) error
 	err := uploads.each(control, func(u Upload) error {
 		id, done := poolID(b.key, u), b.meter.done+u.Size
 		err := error(errLocked)
-		if from != nil {
-			err = readObject(b.meter.ctx, from, b.key, pool.Object(id), id, func(r io.Reader) error { return b.sink.put(io.TeeReader(r, b.meter), u) })
+		if b.sink.has(u) {
+			err = nil
+		} else if from != nil {
+			err = b.poolReader(in).read(b.meter.ctx, id, func(r io.Reader) error { return b.sink.put(io.TeeReader(r, b.meter), u) })
 		}
 		switch {
 		case lostObject(err) && b.omitted[id]:
@@ -167,41 +180,4 @@ func (b *unpacked) readPool(in Input, control fsm.Reader, uploads Uploads) error
 			"which must be next to the backup (for example %s); muster restore --allow-missing-files restores everything else", missing, set.Count, pool, strings.Join(lost, ", ")))
 	}
 	return err
-}
-
-// readObject reads an uploaded file or a log archive segment from the backup store, and passes the decrypted content to
-// fn.
-func readObject(ctx context.Context, from backupstore.Store, clusterKey pki.Secret, name, id string, fn func(io.Reader) error) error {
-	object, size, err := from.Get(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer object.Close()
-	if size < sealedSize(0) {
-		return errCorrupt
-	}
-	r, header := bufio.NewReaderSize(&download{object, size}, chunkSize+tagSize+1), make([]byte, headerSize)
-	if _, err := io.ReadFull(r, header); err != nil {
-		return err
-	}
-	gcm, err := poolCipher(clusterKey, id, header)
-	if err != nil {
-		return err
-	}
-	return fn(&opener{r: r, gcm: gcm, header: header})
-}
-
-// download reads an object of known size from a backup store. It reports an early end as a connection failure, so that
-// the object is not mistaken for a truncated one.
-type download struct {
-	r    io.Reader
-	left int64 // number of bytes not read yet
-}
-
-func (d *download) Read(p []byte) (int, error) {
-	n, err := d.r.Read(p)
-	if d.left -= int64(n); err != nil && d.left > 0 {
-		err = fault.New(fault.Unavailable, "backup.read", "", "reading from the backup location was interrupted: "+err.Error())
-	}
-	return n, err
 }

@@ -151,7 +151,7 @@ func (b *unpacked) replay(ctx context.Context, in Input, machines Machines, allF
 		r.target = target{until: last.Time(), floor: last, ceiling: last, bounded: true}
 	}
 	if b.omitted = map[string]bool{}; allFiles {
-		r.files = &verifier{store: b.chain.store, key: b.key}
+		r.files = &verifier{poolReader: b.poolReader(in)}
 	}
 	defer r.close()
 	for i, open := range []OpenMachine{machines.Control, machines.Message} {

@@ -22,7 +22,7 @@ import (
 type RestoreOptions struct {
 	Input      Input // location of the backup to restore
 	Passphrase pki.Secret
-	Dir        string         // data directory of the new node; must be empty
+	Dir        string         // data directory of the new node; empty, or left by an interrupted restore
 	Node       cluster.Member // the new cluster's first node
 	Name       string         // the new cluster's name; "" keeps the old one
 	NewKey     bool           // replace the cluster key, which invalidates every credential derived from it
@@ -36,26 +36,26 @@ type RestoreOptions struct {
 // Restore bootstraps a new single-node cluster from a backup. Users, rosters, settings, archives and offline messages
 // are restored with their IDs, and the cluster key is retained. The old nodes are deleted, all users are homed on the
 // new node, and client sessions end. If the backup has no messages, the message log starts empty. Other nodes join as
-// usual. If verification fails, the directory is left unchanged.
+// usual. If verification fails, the directory is left unchanged. After an interruption, another call reuses what was
+// downloaded from the pool.
 func Restore(ctx context.Context, opts RestoreOptions) (*Report, *pki.Identity, error) {
-	if err := replication.CreateDataDir(opts.Dir); err != nil {
+	w, err := openWorkspace(opts.Dir)
+	if err != nil {
 		return nil, nil, err
 	}
+	defer w.lock.Close()
 	files := opts.Machines.Uploads.sinkIn(opts.Dir)
-	r, id, err := restore(ctx, opts, files)
+	r, id, err := restore(ctx, opts, w, files)
 	if err != nil {
-		files.discard()
-		_ = os.RemoveAll(replication.LogDir(opts.Dir, replication.ControlLog))
-		_ = os.RemoveAll(replication.LogDir(opts.Dir, replication.MessageLog))
-		return nil, nil, err
+		return nil, nil, w.abort(err, files)
 	}
 	return r, id, nil
 }
 
-func restore(ctx context.Context, opts RestoreOptions, files *sink) (*Report, *pki.Identity, error) {
+func restore(ctx context.Context, opts RestoreOptions, w *workspace, files *sink) (*Report, *pki.Identity, error) {
 	dirs := folders{control: filepath.Join(replication.LogDir(opts.Dir, replication.ControlLog), "restoring"),
 		message: filepath.Join(replication.LogDir(opts.Dir, replication.MessageLog), "restoring")}
-	b := &unpacked{dirs: dirs, sink: files, repeats: !opts.UndoRevocations}
+	b := &unpacked{dirs: dirs, sink: files, downloads: w, repeats: !opts.UndoRevocations}
 	if b.repeats && opts.Input.Replay == NoReplay {
 		opts.Input.Replay = replayRevocations
 	}
@@ -94,6 +94,9 @@ func restore(ctx context.Context, opts RestoreOptions, files *sink) (*Report, *p
 		return nil, nil, err
 	}
 	if err := seedMessageLog(opts, dirs.message, m.Messages, f); err != nil {
+		return nil, nil, err
+	}
+	if err := w.finish(); err != nil {
 		return nil, nil, err
 	}
 	return report, f.Identity, f.Identity.Save(opts.Dir)

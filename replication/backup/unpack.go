@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +25,8 @@ type unpacked struct {
 	key   pki.Secret // the cluster key
 	meter *meter
 
+	downloads *workspace // nil during a verification
+
 	chain    *chainReader // reads the archived log that follows the backup; nil if no log is replayed
 	replayed *LogReport
 	omitted  map[string]bool // IDs (see poolID) of the uploaded files that the log archive left out, and that may therefore be missing
@@ -36,6 +37,10 @@ type unpacked struct {
 
 func (b *unpacked) pooled() bool { return b.m.Uploads != nil && !b.m.embeds() }
 
+func (b *unpacked) poolReader(in Input) poolReader {
+	return poolReader{in.pool(), b.key, in.MarkDamage}
+}
+
 // unpack decrypts and authenticates a backup. It creates the directories in b.dirs, extracts the state checkpoints into
 // them, and passes any embedded uploaded files to b.sink.
 func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, progress Progress) error {
@@ -44,14 +49,10 @@ func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, 
 		return err
 	}
 	defer f.Close()
-	o, err := newOpener(f, passphrase)
-	if err == nil {
-		o.legacyPassphrase = in.LegacyPassphrase
-		b.m, err = readManifest(o)
-	}
-	if err == nil {
+	var content io.Reader
+	if content, b.m, b.key, err = in.decrypt(f, passphrase); err == nil {
 		b.meter = &meter{ctx: ctx, total: b.m.Total(), progress: progress}
-		err = b.readContent(o, in)
+		err = b.readContent(content, in)
 	}
 	if err != nil {
 		return readFault(in.Path, err)
@@ -59,16 +60,17 @@ func (b *unpacked) unpack(ctx context.Context, in Input, passphrase pki.Secret, 
 	return nil
 }
 
-func (b *unpacked) readContent(r io.Reader, in Input) (err error) {
+func (b *unpacked) readContent(r io.Reader, in Input) error {
 	m := b.m
-	if b.key, err = hex.DecodeString(m.ClusterKey); err != nil || len(b.key) != pki.KeySize {
-		return errManifest
-	}
 	if err := b.planReplay(b.meter.ctx, in); err != nil {
 		return err
 	}
-	need := m.Total() + in.Spare
-	if m.Uploads != nil && b.sink.dir == "" {
+	downloaded, err := b.downloads.retain(m.sstables(b.dirs))
+	if err != nil {
+		return err
+	}
+	need := m.Total() + in.Spare - downloaded
+	if m.Uploads != nil && (b.sink.dir == "" || downloaded > 0) { // a resumed restore may have them; the sink checks for each
 		need -= m.Uploads.Bytes
 	}
 	for i, dir := range b.dirs.of(&m.Manifest) {
@@ -80,7 +82,7 @@ func (b *unpacked) readContent(r io.Reader, in Input) (err error) {
 				return err
 			}
 		}
-		for _, file := range m.parts()[i].Files {
+		for _, file := range m.parts()[i].inline() {
 			if err := copyOut(io.TeeReader(r, b.meter), filepath.Join(dir, file.Name), file.Size); err != nil {
 				return err
 			}
@@ -92,9 +94,9 @@ func (b *unpacked) readContent(r io.Reader, in Input) (err error) {
 		}
 	}
 	if n, err := r.Read(make([]byte, 1)); n != 0 || err != io.EOF {
-		return errCorrupt
+		return truncationError(err)
 	}
-	return nil
+	return b.fetchSSTables(in)
 }
 
 // checkFreeSpace fails if the disk that holds dir has fewer free bytes than the given number.
@@ -108,15 +110,14 @@ func checkFreeSpace(dir string, need int64) error {
 }
 
 func readFault(path string, err error) error {
-	switch err.(type) {
-	case *fault.Error, *partialDamage:
+	if _, explained := errors.AsType[*fault.Error](err); explained {
 		return err
 	}
 	text := "the backup could not be unpacked"
 	var file *os.PathError
 	switch {
 	case errors.Is(err, context.Canceled):
-		text = "interrupted before the whole backup was read; nothing was changed"
+		text = "interrupted before the whole backup was read; nothing was restored"
 	case store.Full(err) && errors.As(err, &file):
 		text = "the backup could not be unpacked: the disk of " + filepath.Dir(file.Path) + " is full"
 	}

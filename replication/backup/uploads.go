@@ -143,13 +143,18 @@ func (zeros) Read(p []byte) (int, error) {
 
 // embed writes one file into the backup.
 func (s *UploadSet) embed(w io.Writer, meter *meter, open OpenUpload, u Upload) error {
+	return s.embedFrom(w, meter, u, unreadable, func(w io.Writer) (int64, error) { return open.fetch(meter.ctx, w, u) })
+}
+
+// embedFrom embeds what fetch writes. The file is omitted if fetch fails with an error that omits accepts.
+func (s *UploadSet) embedFrom(w io.Writer, meter *meter, u Upload, omits func(error) bool, fetch func(io.Writer) (int64, error)) error {
 	head := append([]byte{byte(len(u.Name))}, u.Name...)
 	if _, err := w.Write(append(binary.BigEndian.AppendUint64(head, uint64(u.Size)), u.Digest...)); err != nil {
 		return err
 	}
 	content, valid := io.MultiWriter(w, meter), byte(1)
-	n, err := open.fetch(meter.ctx, content, u)
-	if unreadable(err) {
+	n, err := fetch(content)
+	if omits(err) {
 		s.omit(err)
 		valid = 0
 		_, err = io.CopyN(content, zeros{}, u.Size-n)
@@ -182,6 +187,11 @@ func (s *sink) discard() {
 	if s.created {
 		_ = os.RemoveAll(s.dir)
 	}
+}
+
+// has reports whether an interrupted restore has left an intact copy of a file.
+func (s *sink) has(u Upload) bool {
+	return s.dir != "" && s.open() == nil && s.shelf.Verify(blob.Ref{Name: u.Name, Size: u.Size, Digest: u.Digest}, func(int) error { return nil }) == nil
 }
 
 // put stores a file if its content is intact.

@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"muster/internal/fault"
 	"muster/internal/storage/backupstore"
 	"muster/replication/pki"
 )
 
-// Verify checks the integrity of this cluster's retained log archive, its latest full backup and their uploaded files.
+// Verify checks the integrity of this cluster's retained log archive, its latest full backup, their uploaded files, and
+// the SSTables of all deduplicated backups.
 // It unpacks nothing, so it needs no disk space.
 //
 // It writes the result, including any damage found, to the backup store. An error means that no result was stored.
@@ -29,6 +31,7 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 		return err
 	}
 	result := backupstore.Verification{Time: now, Damaged: map[string]backupstore.Damage{}}
+	intact := map[string]bool{}
 	for _, t := range catalog.Timelines(a.identity.ClusterID) {
 		chain, err := openChain(ctx, s, key, t)
 		if err != nil {
@@ -36,7 +39,7 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 		}
 		bases := catalog.BasesOf(t, chain.head)
 		for i, b := range bases {
-			v := verifier{store: s, key: key}
+			v := verifier{poolReader: poolReader{s, key, true}, intact: intact}
 			if err := v.segments(ctx, chain.from(b), bases[i+1:]); err != nil {
 				return err
 			}
@@ -49,6 +52,9 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 				if err := v.base(ctx, b, passphrase); err != nil {
 					return err
 				}
+			}
+			if err := v.sstables(ctx, b.Backup); err != nil {
+				return err
 			}
 			if v.damage.Problem != "" {
 				result.Damaged[b.Backup] = v.damage
@@ -72,8 +78,8 @@ func (a *Archiver) Verify(ctx context.Context, s backupstore.Store, passphrase s
 
 // verifier looks for damage in one full backup and in the log that was archived after that backup.
 type verifier struct {
-	store  backupstore.Store
-	key    pki.Secret
+	poolReader
+	intact map[string]bool // results by ID: backups share SSTables, and each is read once
 	damage backupstore.Damage
 }
 
@@ -101,7 +107,7 @@ func (v *verifier) segments(ctx context.Context, chain *chainReader, later []bac
 func (v *verifier) files(ctx context.Context, ids []string, omitted int64) error {
 	for _, id := range ids {
 		name := PoolOf(v.key).Object(id)
-		switch err := readObject(ctx, v.store, v.key, name, id, func(r io.Reader) error { return drain(ctx, r) }); {
+		switch err := v.authenticate(ctx, id); {
 		case fault.Is(err, fault.NotFound) && omitted > 0:
 			omitted--
 		case lostObject(err):
@@ -109,6 +115,51 @@ func (v *verifier) files(ctx context.Context, ids []string, omitted int64) error
 		case err != nil:
 			return err
 		}
+	}
+	return nil
+}
+
+func (v *verifier) authenticate(ctx context.Context, id string) error {
+	return v.read(ctx, id, func(r io.Reader) error { return drain(ctx, r) })
+}
+
+// index returns the IDs in a backup's index that belong to SSTables, or else the others.
+func (v *verifier) index(ctx context.Context, backup string, sstables bool) (ids []string, err error) {
+	err = backupstore.ReadIndex(ctx, v.store, PoolOf(v.key).Index(backup), func(id string) {
+		if isSSTableID(id) == sstables {
+			ids = append(ids, id)
+		}
+	})
+	return ids, err
+}
+
+// sstables checks the pooled SSTables of a backup, whatever its passphrase.
+func (v *verifier) sstables(ctx context.Context, backup string) error {
+	if pooled, err := backupstore.Deduplicated(ctx, v.store, backup); err != nil || !pooled {
+		return err
+	}
+	ids, err := v.index(ctx, backup, true)
+	if lostObject(err) || err == nil && len(ids) == 0 {
+		v.lost(PoolOf(v.key).Index(backup))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var lost []string
+	for _, id := range ids {
+		if _, known := v.intact[id]; !known {
+			err := v.authenticate(ctx, id)
+			if err != nil && !lostObject(err) {
+				return err
+			}
+			v.intact[id] = err == nil
+		}
+		if !v.intact[id] {
+			lost = append(lost, id)
+		}
+	}
+	if err := lostSSTables(v.key, lost...); err != nil && !v.damage.Unpacked {
+		v.damage = backupstore.Damage{Problem: fault.Explain(err), Broken: true}
 	}
 	return nil
 }
@@ -125,13 +176,24 @@ func (v *verifier) base(ctx context.Context, b backupstore.Base, passphrase stri
 		v.damage = backupstore.Damage{Problem: fault.Explain(err), Broken: true}
 		return nil
 	}
-	if err != nil || m.Uploads == nil {
+	if err != nil {
 		return err
 	}
-	var ids []string
-	index := PoolOf(v.key).Index(b.Backup)
-	if err = backupstore.ReadIndex(ctx, v.store, index, func(id string) { ids = append(ids, id) }); lostObject(err) {
-		v.lost(index)
+	if m.Deduplicated() { // the index is not authenticated, but expiry and verification rely on it
+		listed, err := v.index(ctx, b.Backup, true)
+		if err != nil && !lostObject(err) {
+			return err
+		}
+		if !slices.EqualFunc(m.sstables(folders{}), listed, func(t sstable, id string) bool { return t.id == id }) {
+			v.lost(PoolOf(v.key).Index(b.Backup))
+		}
+	}
+	if m.Uploads == nil {
+		return nil
+	}
+	ids, err := v.index(ctx, b.Backup, false)
+	if lostObject(err) {
+		v.lost(PoolOf(v.key).Index(b.Backup))
 	} else if err != nil {
 		return err
 	}
@@ -141,12 +203,12 @@ func (v *verifier) base(ctx context.Context, b backupstore.Base, passphrase stri
 // authenticate checks a backup's integrity by decrypting all of it, and returns its manifest. It writes nothing to
 // disk.
 func authenticate(ctx context.Context, s backupstore.Store, name, passphrase string) (*sealedManifest, error) {
-	r, size, err := s.Get(ctx, name)
+	r, _, err := s.Get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	o, err := newOpener(&download{r, size}, pki.Secret(passphrase))
+	o, err := newOpener(r, pki.Secret(passphrase))
 	if err != nil {
 		return nil, err
 	}

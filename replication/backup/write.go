@@ -2,9 +2,8 @@ package backup
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -35,7 +34,8 @@ type Source struct {
 	Uploaded   func(UploadSet)  // called with the final counts of uploaded files before the last byte is written; may be nil
 	Begin      func(size int64) // called with the file's total size before the first byte is written; may be nil
 
-	Archiver *Archiver // used to link the backup to the log archive in the same backup store; may be nil
+	Deduplicate bool      // whether Store puts the SSTables into the pool
+	Archiver    *Archiver // used to link the backup to the log archive in the same backup store; may be nil
 }
 
 // tempPrefix is the name prefix of checkpoint directories in Source.Temp.
@@ -82,8 +82,7 @@ type job struct {
 	passphrase pki.Secret
 	dirs       folders
 	m          *sealedManifest
-	doc        []byte // JSON encoding of the manifest, as written to the backup
-	embedded   int64  // number of bytes that the uploaded files add if they are stored in the backup file
+	embedded   int64 // number of bytes that the uploaded files add if they are stored in the backup file
 	meter      *meter
 }
 
@@ -104,16 +103,18 @@ func start(ctx context.Context, passphrase pki.Secret, src Source, progress Prog
 
 func (j *job) close() { _ = os.RemoveAll(j.dirs.root) }
 
-// finalizeManifest encodes the manifest and returns the size of the backup file.
+// finalizeManifest completes the manifest and returns the size of the backup file.
 func (j *job) finalizeManifest() (size int64, err error) {
 	if j.m.embeds() {
 		j.m.Format, size = formatUploads, j.embedded
 	}
 	for _, part := range j.m.parts() {
-		size += part.Size()
+		for _, f := range part.inline() {
+			size += f.Size
+		}
 	}
-	j.doc, err = json.Marshal(j.m)
-	return sealedSize(4 + int64(len(j.doc)) + size), writeFault(err)
+	head, err := j.m.encode()
+	return sealedSize(int64(len(head)) + size), writeFault(err)
 }
 
 // folders holds the directories of the two logs' state files.
@@ -144,7 +145,7 @@ func takeCheckpoints(src Source) (folders, error) {
 }
 
 func writeFault(err error) error {
-	if _, ok := err.(*fault.Error); ok || err == nil {
+	if _, ok := errors.AsType[*fault.Error](err); ok || err == nil {
 		return err
 	}
 	return &fault.Error{Code: fault.CodeOf(err), Op: "backup.write", Text: "the backup could not be written completely", Err: err}
@@ -218,15 +219,12 @@ func inspect(dir string, open OpenMachine, fn func(*fsm.Machine) error) error {
 }
 
 func (j *job) write(to io.Writer) error {
-	w, err := newSealer(to, j.passphrase, cost)
+	w, err := j.m.begin(to, j.passphrase)
 	if err != nil {
 		return err
 	}
-	if _, err := w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(j.doc))), j.doc...)); err != nil {
-		return err
-	}
 	for i, dir := range j.dirs.of(&j.m.Manifest) {
-		for _, f := range j.m.parts()[i].Files {
+		for _, f := range j.m.parts()[i].inline() {
 			if err := copyIn(io.MultiWriter(w, j.meter), filepath.Join(dir, f.Name), f.Size); err != nil {
 				return err
 			}

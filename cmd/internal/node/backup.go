@@ -113,13 +113,14 @@ func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, 
 		if base {
 			src.Archiver = k.archiver()
 		}
+		src.Deduplicate = k.n.live.Bool(deduplicateBackups)
 		return backup.Store(ctx, to, name, pki.Secret(passphrase), src, progress)
 	})
 }
 
 // CheckBackup implements backups.Host. It unpacks the backup in the system's temporary folder, and leaves the node its reserve.
 func (k archivist) CheckBackup(ctx context.Context, r io.Reader, from backupstore.Store, name, passphrase string, progress func(done, total int64)) (backupfile.Contents, backupfile.Result, error) {
-	m, err := backup.Verify(ctx, backup.Input{Path: name, Stream: r, Store: from, Spare: k.Spare(), Replay: backup.ReplayIfPresent}, pki.Secret(passphrase), BackupMachines(), progress)
+	m, err := backup.Verify(ctx, backup.Input{Path: name, Stream: r, Store: from, MarkDamage: true, Spare: k.Spare(), Replay: backup.ReplayIfPresent}, pki.Secret(passphrase), BackupMachines(), progress)
 	if err != nil {
 		return backupfile.Contents{}, backup.Classify(err), err
 	}

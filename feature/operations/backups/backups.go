@@ -64,6 +64,8 @@ type Host interface {
 	Spare() int64
 	// Pool is where this cluster's stored backups share uploaded files.
 	Pool() backupstore.Pool
+	// SingleFile turns the content of a stored backup into a file that restores on its own, and returns its size.
+	SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error)
 	// SFTPKeySeed is the seed of the cluster's Ed25519 client key.
 	SFTPKeySeed() []byte
 	// Archiver returns the node's log archiver.

@@ -231,7 +231,7 @@ func (f *Feature) Kept(ctx context.Context, name string) (io.ReadCloser, int64, 
 	if err != nil {
 		return nil, 0, err
 	}
-	return file, file.size, nil
+	return f.download(ctx, file)
 }
 
 // CheckHanded checks a backup that somebody hands over and that is not kept. It

@@ -1,0 +1,21 @@
+package node
+
+import (
+	"context"
+	"io"
+
+	"muster/fsm/config"
+	"muster/internal/storage/backupstore"
+	"muster/replication/backup"
+	"muster/replication/pki"
+)
+
+var deduplicateBackups = config.Bool("backup.deduplicate", true, config.Cluster,
+	"Whether stored full backups share unchanged database files (SSTables), so that each uploads only what changed. "+
+		"A stored .mbk file then needs the muster-files directory next to it; muster backup export creates a single file. "+
+		"Off by default on clusters created before release 1.7.").OnUpgrade(false)
+
+// SingleFile implements backups.Host.
+func (archivist) SingleFile(ctx context.Context, r io.Reader, size int64, from backupstore.Store, passphrase string) (io.ReadCloser, int64, error) {
+	return backup.SingleFile(ctx, r, size, from, pki.Secret(passphrase))
+}
