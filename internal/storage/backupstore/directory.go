@@ -43,20 +43,29 @@ func (d Directory) Put(_ context.Context, name string, size int64, r io.Reader) 
 }
 
 // Get implements Store.
-func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, int64, error) {
+func (d Directory) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	return openResuming(ctx, d, name, firstRetryTime) // a network file system waits for its server by itself
+}
+
+func (Directory) transient(error) bool { return false }
+
+func (d Directory) open(_ context.Context, name string, offset int64) (io.ReadCloser, version, error) {
 	f, err := os.OpenInRoot(d.Path, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fault.New(fault.NotFound, "backup.open", name, name+" does not exist in "+d.Path)
+		return nil, version{}, fault.New(fault.NotFound, "backup.open", name, name+" does not exist in "+d.Path)
 	}
 	if err != nil {
-		return nil, 0, d.failed("read", name, err)
+		return nil, version{}, d.failed("read", name, err)
 	}
 	info, err := f.Stat()
+	if err == nil {
+		_, err = f.Seek(offset, io.SeekStart)
+	}
 	if err != nil {
 		f.Close()
-		return nil, 0, d.failed("read", name, err)
+		return nil, version{}, d.failed("read", name, err)
 	}
-	return f, info.Size(), nil
+	return f, fileVersion(info), nil
 }
 
 // List implements Store.
@@ -70,8 +79,10 @@ func (d Directory) readDir(dir string) (all []fs.FileInfo, err error) {
 		return nil, d.failed("read", dir, err)
 	}
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // otherwise it was deleted meanwhile
+		if info, err := e.Info(); err == nil {
 			all = append(all, info)
+		} else if !errors.Is(err, fs.ErrNotExist) { // not just deleted meanwhile
+			return nil, d.failed("read", path.Join(dir, e.Name()), err)
 		}
 	}
 	return all, nil

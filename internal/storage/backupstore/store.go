@@ -28,7 +28,8 @@ import (
 type Store interface {
 	// Put stores exactly size bytes, or nothing.
 	Put(ctx context.Context, name string, size int64, r io.Reader) error
-	// Get opens an object and returns its size. Fault: NotFound.
+	// Get opens an object and returns its size. Fault: NotFound. The reader resumes after a closed connection, and
+	// returns io.EOF only after that many bytes; if it gives up, its fault is Unavailable.
 	Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	// List calls fn for the objects in a directory ("": the top), and if deep is set, for those below it.
 	List(ctx context.Context, dir string, deep bool, fn func(Object)) error
@@ -84,7 +85,7 @@ func Open(r Remote) (Store, error) {
 		if _, _, _, err := fileserver.Parse(r.URL); err != nil {
 			return nil, invalid
 		}
-		s = &sftpStore{place: fileserver.Place{Address: r.URL, HostKeys: r.HostKeys, HostKeySetting: r.HostKeySetting, Password: r.Secret, Key: r.Key, Identity: r.Identity, Shared: true}}
+		s = &transfer{backend: &sftpStore{place: fileserver.Place{Address: r.URL, HostKeys: r.HostKeys, HostKeySetting: r.HostKeySetting, Password: r.Secret, Key: r.Key, Identity: r.Identity, Shared: true}}}
 	} else {
 		name, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
 		if prefix != "" {
@@ -95,7 +96,7 @@ func Open(r Remote) (Store, error) {
 		if err != nil {
 			return nil, invalid
 		}
-		s = &s3Store{url: r.URL, bucket: b, prefix: prefix}
+		s = &transfer{backend: &s3Store{url: r.URL, bucket: b, prefix: prefix}}
 	}
 	if r.Protected {
 		s = protected{s}

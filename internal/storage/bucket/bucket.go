@@ -8,13 +8,12 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -122,90 +121,16 @@ func (c lively) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Part is a part of a file that can be read again.
-type Part interface {
-	io.ReadSeekCloser
-	io.ReaderAt
-}
-
-// Put keeps a file. part returns n bytes from an offset on when they are there.
-func (b *Bucket) Put(ctx context.Context, key string, size int64, part func(at, n int64) (Part, error)) error {
-	if size <= partSize {
-		return b.one(part, 0, size, func(body io.Reader, sum string) error {
-			_, err := b.core.PutObject(ctx, b.name, key, body, size, "", sum, minio.PutObjectOptions{ContentType: "application/octet-stream", DisableContentSha256: true})
-			return err
-		})
-	}
-	id, err := b.core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ContentType: "application/octet-stream"})
-	if err != nil {
-		return b.failed("put", err)
-	}
-	if err = b.parts(ctx, key, id, size, part); err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stallTime)
-		defer cancel()
-		_ = b.core.AbortMultipartUpload(ctx, b.name, key, id) // else Sweep finds it
-	}
-	return err
-}
-
-func (b *Bucket) parts(ctx context.Context, key, id string, size int64, part func(at, n int64) (Part, error)) error {
-	length := sizeOfParts(size)
-	var done []minio.CompletePart
-	for at := int64(0); at < size; at += length {
-		n := min(length, size-at)
-		err := b.one(part, at, n, func(body io.Reader, sum string) error {
-			got, err := b.core.PutObjectPart(ctx, b.name, key, id, len(done)+1, body, n, minio.PutObjectPartOptions{Sha256Hex: sum, DisableContentSha256: true})
-			done = append(done, minio.CompletePart{PartNumber: len(done) + 1, ETag: got.ETag})
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	_, err := b.core.CompleteMultipartUpload(ctx, b.name, key, id, done, minio.PutObjectOptions{})
-	return b.failed("put", err)
-}
-
-// sizeOfParts returns how long each part of a file is: whole MiB, and not more parts than may be.
-func sizeOfParts(size int64) int64 {
-	least := (size + maxParts - 1) / maxParts
-	return max(partSize, (least+1<<20-1)>>20<<20)
-}
-
-// one sends a part, signed with its sum, so that the store notices what changed on the way. (The client calls it
-// DisableContentSha256 that it does not make one itself.)
-func (b *Bucket) one(part func(at, n int64) (Part, error), at, n int64, send func(body io.Reader, sum string) error) error {
-	p, err := part(at, n)
-	if err != nil {
-		return err
-	}
-	defer p.Close()
-	sum := sha256.New()
-	if _, err := io.Copy(sum, p); err != nil {
-		return err
-	}
-	if _, err := p.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	return b.failed("put", send(p, hex.EncodeToString(sum.Sum(nil))))
-}
-
 // Get opens a file of a known size from an offset on. NotFound: there is none of that size.
 func (b *Bucket) Get(ctx context.Context, key string, size, from int64) (io.ReadCloser, error) {
 	if from >= size {
 		return io.NopCloser(strings.NewReader("")), nil
 	}
-	var o minio.GetObjectOptions
-	if from > 0 {
-		if err := o.SetRange(from, 0); err != nil {
-			return nil, fault.Wrap(err, fault.BadRequest, "bucket.get", key)
-		}
-	}
-	body, info, _, err := b.core.GetObject(download(ctx), b.name, key, o)
+	body, stored, _, err := b.GetFrom(ctx, key, from)
 	if err != nil {
-		return nil, b.failed("get", err)
+		return nil, err
 	}
-	if info.Size != size-from {
+	if stored != size {
 		_ = body.Close()
 		return nil, outside.Refused.Mark(fault.New(fault.NotFound, "bucket.get", key, "the S3 object does not have the expected size"))
 	}
@@ -337,6 +262,19 @@ func classOf(op string, answer minio.ErrorResponse) outside.Class {
 		return outside.Temporary
 	}
 	return class
+}
+
+// Transient reports whether a request failed on the network or at a busy server, so that repeating it may help.
+func Transient(err error) bool {
+	if !fault.Is(err, fault.Unavailable) || outside.ClassOf(err) != outside.Temporary {
+		return false
+	}
+	answer, _ := errors.AsType[minio.ErrorResponse](err)
+	switch answer.StatusCode {
+	case 0, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return answer.Code == "RequestTimeout" || answer.Code == "IncompleteBody"
 }
 
 // reasons are what a store's refusals mean for who set it up.

@@ -15,8 +15,9 @@ import (
 // ErrLocked is in the error of Remove if a retention period or legal hold protects the object.
 var ErrLocked = errors.New("the object is locked")
 
-// lockRefusal matches the error codes and messages that name a lock. S3 has no standard code for it.
-var lockRefusal = regexp.MustCompile(`(?i)object.?lock|\bWORM\b|retention|immutable|(legal|active).?hold`)
+// lockRefusal matches the error codes and messages that name a lock. S3 has no standard code for it,
+// and a message may quote a bucket name, so single words count only in the code.
+var lockRefusal = regexp.MustCompile(`(?i)^\w*(locked|retention|immutable|hold)|object lock|WORM protected|retention (period|policy)|legal hold`)
 
 // explainLock replaces a refused deletion with ErrLocked if the response or the object's metadata shows a lock.
 // Any other refusal, such as a missing permission, does not end by itself and stays a failure.

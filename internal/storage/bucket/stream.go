@@ -1,28 +1,42 @@
 package bucket
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"muster/internal/fault"
 )
 
-// PutStream stores size bytes from a reader that cannot seek. It buffers one part at a time.
-func (b *Bucket) PutStream(ctx context.Context, key string, size int64, r io.Reader) error {
-	buf := make([]byte, min(size, sizeOfParts(size)))
-	return b.Put(ctx, key, size, func(_, n int64) (Part, error) {
-		_, err := io.ReadFull(r, buf[:n])
-		return memory{bytes.NewReader(buf[:n])}, err
-	})
+// GetFrom opens an object at an offset, and returns its whole size and its ETag. Fault: NotFound.
+func (b *Bucket) GetFrom(ctx context.Context, key string, offset int64) (_ io.ReadCloser, size int64, etag string, err error) {
+	var o minio.GetObjectOptions
+	if offset > 0 {
+		if err := o.SetRange(offset, 0); err != nil {
+			return nil, 0, "", fault.Wrap(err, fault.BadRequest, "bucket.get", key)
+		}
+	}
+	body, info, _, err := b.core.GetObject(download(ctx), b.name, key, o)
+	if size = offset + info.Size; err == nil && info.Size < 0 { // a proxy has removed Content-Length
+		size, err = b.sizeOf(ctx, key, info.ETag, offset)
+		if err != nil {
+			_ = body.Close()
+		}
+	}
+	return body, size, info.ETag, b.failed("get", err)
 }
 
-// GetAll opens an object and returns its size. Fault: NotFound.
-func (b *Bucket) GetAll(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	body, info, _, err := b.core.GetObject(download(ctx), b.name, key, minio.GetObjectOptions{})
-	return body, info.Size, b.failed("get", err)
+// sizeOf asks for the size of an object whose download has none. It cannot show that a range was honored.
+func (b *Bucket) sizeOf(ctx context.Context, key, etag string, offset int64) (int64, error) {
+	info, err := b.core.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
+	if err == nil && (info.Size < 0 || info.ETag != etag || offset > 0) {
+		err = errors.New("the response has no Content-Length")
+	}
+	return info.Size, err
 }
 
 // List calls fn for the objects below a prefix. Unless deep is set, it skips those whose key has a further slash.

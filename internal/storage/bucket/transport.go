@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,6 +35,9 @@ type transport struct {
 
 var errSlowDown = errors.New("the server is busy and has asked for a pause (Retry-After)")
 
+// errNotS3 replaces a response that the client would take for a missing object.
+var errNotS3 = errors.New("HTTP status 404 with an HTML page instead of an S3 error, probably from a proxy")
+
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if left := t.pause(0); left > 0 {
@@ -50,6 +54,11 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		cancel()
 		return nil, err
+	}
+	if ctx.Value(downloadKey{}) != nil && res.StatusCode == http.StatusNotFound && strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
+		_ = res.Body.Close()
+		cancel()
+		return nil, errNotS3
 	}
 	t.pause(outside.RetryAfter(outside.FromStatus(res.StatusCode, res.Header, nil)))
 	res.Body = canceling{res.Body, cancel}

@@ -1,7 +1,7 @@
 // Package fileserver is an SFTP client that stores and reads copies of files.
 //
 // Callers: feature/filetransfer/files for its compliance copies, and internal/storage/backupstore. Invariants: a server with an unexpected
-// host key receives neither data nor a password; a copy gets its final name only when it is complete; memory use does
+// host key receives neither data nor a password; a copy gets its final name only when it is complete and flushed; memory use does
 // not grow with file size; a stalled server causes an error within minutes.
 package fileserver
 
@@ -10,10 +10,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"net/url"
@@ -21,7 +19,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -106,13 +103,12 @@ func KeyLine(key ed25519.PrivateKey, comment string) (string, error) {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public))) + " " + comment, nil
 }
 
-// Server is a connection to the server. One goroutine uses it.
+// Server is a connection to the server. It is safe for concurrent use.
 type Server struct {
-	dir  string
-	ssh  *ssh.Client
-	sftp *sftp.Client
-
-	protected, shared bool
+	dir   string
+	ssh   *ssh.Client
+	sftp  *sftp.Client
+	place Place
 }
 
 // Dial connects. did is told of each step and returns its error; nil: nobody is told.
@@ -165,7 +161,7 @@ func Dial(ctx context.Context, p Place, did func(step string, err error) error) 
 		}
 		return nil, did("log in as "+user, err)
 	}
-	s := &Server{dir: dir, protected: p.Protected, shared: p.Shared, ssh: ssh.NewClient(c, channels, requests)}
+	s := &Server{dir: dir, place: p, ssh: ssh.NewClient(c, channels, requests)}
 	if err := errors.Join(did("verify the host key", nil), did("log in as "+user, nil)); err != nil {
 		return nil, err
 	}
@@ -213,70 +209,9 @@ func algorithms(known []ssh.PublicKey) (all []string) {
 	return all
 }
 
-// Write writes a copy, with folders as its name needs them, in place of one of that name.
-func (s *Server) Write(name string, size int64, at time.Time, content io.Reader) error {
-	if s.protected {
-		return errProtected
-	}
-	defer s.limit(size).Stop()
-	place := path.Join(s.dir, name)
-	folder := path.Dir(place)
-	if err := s.sftp.MkdirAll(folder); err != nil {
-		return failed(folder, err)
-	}
-	part := path.Join(folder, "."+path.Base(name)[:min(len(path.Base(name)), 60)]+".part")
-	if s.shared {
-		part += "-" + rand.Text()
-	}
-	f, err := s.sftp.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return failed(part, err)
-	}
-	read := &counted{Reader: content, size: size}
-	_, err = f.ReadFrom(read)
-	if close := f.Close(); err == nil {
-		err = close
-	}
-	if broken := read.err.Load(); broken != nil { // the source's word, not the server's
-		_ = s.sftp.Remove(part)
-		return *broken
-	}
-	if n := read.n.Load(); err == nil && n != size {
-		err = fmt.Errorf("the source had %d of %d bytes", n, size)
-	}
-	if err == nil {
-		err = s.whole(part, size)
-	}
-	if err == nil {
-		_ = s.sftp.Chtimes(part, at, at) // for people's eyes
-		err = s.rename(part, place)
-	}
-	if err != nil {
-		_ = s.sftp.Remove(part) // else the next attempt writes over it
-	}
-	return failed(place, err)
-}
-
-func (s *Server) whole(name string, size int64) error {
-	info, err := s.sftp.Stat(name)
-	if err == nil && info.Size() != size {
-		err = fmt.Errorf("the server has %d of %d bytes", info.Size(), size)
-	}
-	return err
-}
-
-// rename moves a file over another one, also where the server cannot do that at once.
-func (s *Server) rename(from, to string) error {
-	if err := s.sftp.PosixRename(from, to); err == nil {
-		return nil
-	}
-	_ = s.sftp.Remove(to) // else the next line says it
-	return s.sftp.Rename(from, to)
-}
-
 // Remove removes a copy.
 func (s *Server) Remove(name string) error {
-	if s.protected {
+	if s.place.Protected {
 		return errProtected
 	}
 	defer s.limit(0).Stop()
@@ -311,25 +246,6 @@ func refusal(err error) bool {
 	}
 	_, network := errors.AsType[*os.SyscallError](err)
 	return !network && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR))
-}
-
-// counted notes what was read, and whether it was the reader that failed. Its size lets the client send several pieces at once.
-type counted struct {
-	io.Reader
-	size int64
-	n    atomic.Int64
-	err  atomic.Pointer[error]
-}
-
-func (c *counted) Size() int64 { return c.size }
-
-func (c *counted) Read(b []byte) (int, error) {
-	n, err := c.Reader.Read(b)
-	c.n.Add(int64(n))
-	if err != nil && err != io.EOF {
-		c.err.Store(&err)
-	}
-	return n, err
 }
 
 // lively is a connection on which something has to move.

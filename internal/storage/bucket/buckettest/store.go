@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"crypto/md5" // what the protocol's tags are
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
@@ -136,6 +137,8 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusForbidden, "AccessDenied")
 	case len(body) > 0 && len(claimed) == 64 && claimed != hex.EncodeToString(sum[:]):
 		refuse(w, http.StatusBadRequest, "XAmzContentSHA256Mismatch")
+	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != contentMD5(body): // as with Object Lock
+		refuse(w, http.StatusBadRequest, "BadDigest")
 	case query.Has("location"):
 		answer(w, `<LocationConstraint xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></LocationConstraint>`)
 	case key == "":
@@ -157,6 +160,11 @@ func refuse(w http.ResponseWriter, status int, code string) {
 }
 
 func answer(w io.Writer, text string) { _, _ = io.WriteString(w, xml.Header+text) }
+
+func contentMD5(b []byte) string {
+	sum := md5.Sum(b)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
 
 func tag(b []byte) string { return fmt.Sprintf(`"%x"`, md5.Sum(b)) }
 
