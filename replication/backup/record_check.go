@@ -63,6 +63,7 @@ func (a *Archiver) RecordCheck(ctx context.Context, s backupstore.Store, name, p
 		}
 		damaged[name] = d
 	}
+	a.spreadDamage(ctx, s, catalog.Bases, outcome, damaged)
 	v.Damaged = damaged
 	err = v.Write(ctx, s, base.Timeline.ClusterID())
 	return err == nil && base.Timeline.Of(a.identity.ClusterID) && a.Status().Store == s.String(), err
