@@ -128,6 +128,10 @@ pictures: build ## Regenerate the operator guide's screenshots from a demo clust
 crash: build ## Test crashes, upgrades, restores and hostile input on real clusters; SHORT=1 for the short form (installs PostgreSQL and Exim)
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags crash -count=1 -v -timeout 30m ./cmd/musterd/crashtest ./feature/compliance/postgres ./feature/compliance/journal $(if $(SHORT),-short)
 
+destinations: build ## Back up to and restore from MinIO and OpenSSH, with connections cut (installs both; needs micromamba or conda)
+	testdata/destinations.sh --install
+	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -short -count=1 -v -timeout 30m -run '^TestDestinations$$' ./cmd/musterd/crashtest
+
 postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C: PGDIR= PGPORT=
 	testdata/postgres.sh $(or $(PGDIR),/tmp/muster-postgres) $(or $(PGPORT),15432)
 

@@ -29,7 +29,7 @@ const (
 	growthSegments   = 4 // incremental backups to average
 )
 
-// growth is a cluster of three with a large message archive.
+// growth is a cluster with a large message archive.
 type growth struct {
 	*testCluster
 	bytes    int64
@@ -62,7 +62,7 @@ func TestGrowth(t *testing.T) {
 }
 
 func (g *growth) run() {
-	g.prepare()
+	g.prepare("one", "two", "three")
 	if *growthBytes {
 		g.removeThird()
 		g.record("full backup", g.measure(func() { g.fullBackup() }), "-", "")
@@ -92,8 +92,8 @@ func (g *growth) run() {
 	g.findArchived(heir, "<before/>", last)
 }
 
-func (g *growth) prepare() {
-	g.found(g.t, "one", "two", "three")
+func (g *growth) prepare(nodes ...string) {
+	g.found(g.t, nodes...)
 	g.devices = g.crowd(growthClients)
 	g.nodes[0].set("ha.fallback_delay", "0s")
 	g.nodes[0].set("replication.transfer_rate", "0")
@@ -108,7 +108,7 @@ func (g *growth) prepare() {
 		n.awaitReady(g.timeout())
 	}
 	g.awaitVoters()
-	g.findArchived(g.nodes[1], "", oldestID)
+	g.findArchived(g.nodes[len(nodes)-1], "", oldestID)
 }
 
 func (g *growth) restart() string {
@@ -147,17 +147,21 @@ func (g *growth) replace() string {
 
 // fullBackup turns on scheduled backups, which begin with a full one.
 func (g *growth) fullBackup() string {
-	n, begun := g.nodes[0], time.Now()
 	g.check(os.Mkdir(g.backups, 0o700))
-	n.set("backup.folder", g.backups)
+	g.nodes[0].set("backup.folder", g.backups)
+	g.schedule()
+	g.awaitBackups(1)
+	return "backup of " + megabytes(g.backupBytes())
+}
+
+func (g *growth) schedule() {
+	n := g.nodes[0]
 	n.set("backup.verify_interval", "0s")
 	n.set("backup.log_interval", "10s")
 	if _, errs, status := n.musterIn(growthPassphrase, "backup", "passphrase"); status != 0 {
 		g.t.Fatal(errs)
 	}
-	n.mustMuster("settings", "set", "--node", n.name, "backup.daily", begun.Add(12*time.Hour).Format("15:04"))
-	g.awaitBackups(1)
-	return "backup of " + megabytes(g.backupBytes())
+	n.mustMuster("settings", "set", "--node", n.name, "backup.daily", time.Now().Add(12*time.Hour).Format("15:04"))
 }
 
 // incrementalBackup waits for some log segments. Its wall time is set by their interval; the note has their cost.
@@ -184,8 +188,7 @@ func (g *growth) destroy() {
 }
 
 func (g *growth) restore(n *node) {
-	key := filepath.Join(g.dir, "passphrase")
-	g.check(os.WriteFile(key, []byte(growthPassphrase), 0o600))
+	key := g.file("passphrase", growthPassphrase)
 	var out bytes.Buffer
 	cmd := exec.Command(filepath.Join(n.bin, "muster"), "--config", n.config, "restore", "-q", g.backups, "--passphrase-file", key)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &out, &out, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

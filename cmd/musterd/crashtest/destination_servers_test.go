@@ -1,0 +1,102 @@
+//go:build chaos && linux
+
+package crashtest
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"muster/internal/testutil/cutproxy"
+	"muster/internal/testutil/freeport"
+)
+
+// destination is a real S3 or SFTP server behind a proxy.
+type destination struct {
+	*cutproxy.Proxy
+	url         string
+	flags       []string // for muster restore
+	checkStored func()   // checks what only this kind of server shows
+}
+
+// serve runs a server of testdata/destinations.sh until the test ends, and returns its address.
+func (g *growth) serve(kind, dir string) string {
+	address := freeport.Address(g.t)
+	output, err := os.Create(filepath.Join(g.dir, kind+".log"))
+	g.check(err)
+	defer output.Close()
+	cmd := exec.Command("../../../testdata/destinations.sh", kind, dir, address)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	g.check(cmd.Start())
+	g.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	g.await("the server; see "+output.Name(), meterStep, func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	})
+	return address
+}
+
+// minioDestination is a bucket with Object Lock and a default retention period in compliance mode.
+func (g *growth) minioDestination(n *node) destination {
+	const key, secret, bucket = "muster", "muster-secret", "vault"
+	ctx, address := g.t.Context(), g.serve("s3", g.backups)
+	s3, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(key, secret, "")})
+	g.check(err)
+	g.await("the bucket", time.Second, func() bool { return s3.MakeBucket(ctx, bucket, minio.MakeBucketOptions{ObjectLocking: true}) == nil })
+	g.check(s3.SetObjectLockConfig(ctx, bucket, new(minio.Compliance), new(uint(1)), new(minio.Days)))
+	n.set("backup.s3_key", key)
+	if _, errs, status := n.musterIn(secret+"\n", "backup", "secret"); status != 0 {
+		g.t.Fatal(errs)
+	}
+	proxy := cutproxy.New(g.t, address)
+	return destination{proxy, "http://" + proxy.Address + "/" + bucket + "/muster", []string{"--s3-key", key, "--secret-file", g.file("secret", secret)}, func() {
+		for o := range s3.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{Recursive: true}) {
+			g.check(o.Err)
+			if mode, _, err := s3.GetObjectRetention(ctx, bucket, o.Key, ""); err != nil || *mode != minio.Compliance {
+				g.t.Errorf("%s is not locked: %v", o.Key, err)
+			}
+		}
+	}}
+}
+
+func (g *growth) opensshDestination(n *node) destination {
+	me, err := user.Current()
+	g.check(err)
+	g.file("authorized_keys", regexp.MustCompile(`ssh-ed25519 \S+`).FindString(n.mustMuster("file", "key"))+"\n")
+	g.check(os.Mkdir(g.backups, 0o700))
+	proxy := cutproxy.New(g.t, g.serve("sftp", g.dir))
+	hostKey, err := os.ReadFile(filepath.Join(g.dir, "host.pub"))
+	g.check(err)
+	n.set("backup.sftp_host_key", string(hostKey))
+	flags := []string{"--sftp-host-key", string(hostKey), "--sftp-identity", filepath.Join(g.dir, "client")}
+	return destination{proxy, "sftp://" + me.Username + "@" + proxy.Address + g.backups, flags, func() {
+		requests, err := os.ReadFile(filepath.Join(g.dir, "requests"))
+		g.check(err)
+		renames := regexp.MustCompile(`rename old (".*?")`).FindAllSubmatchIndex(requests, -1)
+		if len(renames) == 0 {
+			g.t.Error("the server has logged no rename")
+		}
+		for _, at := range renames {
+			if name := requests[at[2]:at[3]]; !bytes.Contains(requests[:at[0]], fmt.Appendf(nil, "fsync %s", name)) {
+				g.t.Errorf("%s was renamed before it was flushed", name)
+			}
+		}
+	}}
+}
+
+// file writes a file into the cluster's directory and returns its path.
+func (g *growth) file(name, content string) string {
+	name = filepath.Join(g.dir, name)
+	g.check(os.WriteFile(name, []byte(content), 0o600))
+	return name
+}
