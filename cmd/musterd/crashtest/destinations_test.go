@@ -52,7 +52,7 @@ func (r remoteBackups) run() {
 	})
 	r.n.set("backup.deduplicate", "false")
 	r.withCuts("a single-file backup", func() {
-		r.await("the end of the previous backup", time.Second, func() bool { _, _, status := r.n.muster("backup", "write"); return status == 0 })
+		r.writeBackup()
 		single = r.awaitStored(2)
 	})
 	r.withCuts("a check", func() { r.n.mustMuster("backup", "check", "-q", deduplicated) })

@@ -16,7 +16,6 @@ import (
 
 const (
 	growthRounds = 3               // later full backups: a compaction can make one larger than the others
-	growthBatch  = 200             // messages per session, which must end within transactionTime
 	growthQuiet  = 5 * time.Second // without a change of the SSTables, after which compactions count as finished
 )
 
@@ -30,7 +29,7 @@ func (g *growth) laterBackups() {
 		g.awaitCompactions(n)
 		before := g.backupBytes()
 		spent := g.measure(func() {
-			n.mustMuster("backup", "write")
+			g.writeBackup()
 			g.awaitBackups(number)
 		})
 		added := g.backupBytes() - before
@@ -41,11 +40,13 @@ func (g *growth) laterBackups() {
 
 // addMessages sends messages like those of fill through the cluster, spread over all users.
 func (g *growth) addMessages(count int) {
-	size := min(growthBatch, count/len(g.devices)+1)
+	size := count/len(g.devices) + 1
 	for i := 0; count > 0; i, count = i+1, count-size {
 		from, to := g.devices[i%len(g.devices)].user, g.devices[(i+1)%len(g.devices)].user
 		g.check(inSession(g.nodes[0], to, "reader", func(reader *visit) error {
 			return inSession(g.nodes[0], from, "writer", func(writer *visit) error {
+				deadline := time.Now().Add(g.timeout())
+				_, _ = reader.conn.SetDeadline(deadline), writer.conn.SetDeadline(deadline)
 				for range min(size, count) {
 					writer.chat(reader, randomText(*growthBody))
 				}
@@ -67,6 +68,10 @@ func (g *growth) awaitCompactions(n *node) {
 		})
 		return last == before
 	})
+}
+
+func (g *growth) writeBackup() {
+	g.await("the end of the previous backup", time.Second, func() bool { _, _, status := g.nodes[0].muster("backup", "write"); return status == 0 })
 }
 
 func (g *growth) awaitBackups(count int) {

@@ -62,13 +62,14 @@ func TestGrowth(t *testing.T) {
 }
 
 func (g *growth) run() {
-	g.prepare("one", "two", "three")
 	if *growthBytes {
-		g.removeThird()
+		g.prepare("one")
 		g.record("full backup", g.measure(func() { g.fullBackup() }), "-", "")
 		g.laterBackups()
 		return
 	}
+	g.prepare("one", "two", "three")
+	g.findArchived(g.nodes[1], "", oldestID)
 	g.underChat("chat only", func() string { time.Sleep(10 * time.Second); return "" })
 	g.underChat("restart", g.restart)
 	g.removeThird()
@@ -108,7 +109,6 @@ func (g *growth) prepare(nodes ...string) {
 		n.awaitReady(g.timeout())
 	}
 	g.awaitVoters()
-	g.findArchived(g.nodes[len(nodes)-1], "", oldestID)
 }
 
 func (g *growth) restart() string {
@@ -239,8 +239,13 @@ func (g *growth) record(name string, c cost, slowest, note string) {
 
 func megabytes(n int64) string { return fmt.Sprintf("%.0f MB", float64(n)/1e6) }
 
-// timeout allows an operation to proceed at 10 MB/s.
-func (g *growth) timeout() time.Duration { return readyTime + time.Duration(g.bytes/10e6)*time.Second }
+// timeout allows an operation to proceed at 10 MB/s, or at 1 MB/s if only sizes are measured.
+func (g *growth) timeout() time.Duration {
+	if *growthBytes {
+		return readyTime + time.Duration(g.bytes/1e6)*time.Second
+	}
+	return readyTime + time.Duration(g.bytes/10e6)*time.Second
+}
 
 func (g *growth) await(what string, step time.Duration, done func() bool) {
 	g.t.Helper()
