@@ -41,7 +41,7 @@ type passphraseFlag struct {
 type backupCreateCmd struct {
 	File string `arg:"" help:"Backup file to create, or - for standard output. If it is a directory, the file name is generated."`
 	passphraseFlag
-	Keep       int  `placeholder:"N" help:"After a backup to a directory, delete all but this cluster's latest N backups."`
+	Keep       int  `placeholder:"N" help:"After a backup to a directory, delete all but this cluster's latest N backup files. Backups that nodes have stored there are not affected."`
 	Files      bool `help:"Include uploaded files."`
 	NoMessages bool `help:"Omit message archives and offline messages."`
 	Quiet      bool `short:"q" help:"Do not show progress."`

@@ -38,9 +38,9 @@ func (c *backupListCmd) Run(a *app) error {
 		fmt.Fprintln(a.out, "No stored backups. Write one with muster backup write, or schedule them with muster settings set backup.daily 02:30.")
 		return nil
 	}
-	t := newTable(a.out, "BACKUP", "LOCATION", "SIZE", "WRITTEN", "CHECKED", "RESTORABLE")
+	t := newTable(a.out, "BACKUP", "LOCATION", "SIZE", "WRITTEN", "CHECKED", "RESTORABLE", "KIND")
 	for _, b := range kept.Backups {
-		t.row(b.Name, b.Location(), humanBytes(b.Bytes), clock(b.Written), checkedSoFar(b), restorableRange(b))
+		t.row(b.Name, b.Location(), humanBytes(b.Bytes), clock(b.Written), checkedSoFar(b), restorableRange(b), cmp.Or(string(b.Kind), "file"))
 	}
 	return cmp.Or(t.flush(), incomplete)
 }

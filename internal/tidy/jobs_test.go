@@ -12,12 +12,8 @@ import (
 
 // ownLoops lists the jobs that may set Run, with the reason.
 var ownLoops = map[string]string{
-	"calendar":               "holds EWS streaming connections, and keeps several requests in flight",
-	"sync":                   "holds an AXL session and a position in the change queue of each CUCM cluster",
-	"backups":                "not yet a step: backups that an administrator starts run in the loop's context",
-	"backups/log":            "not yet a step: it shares its state with the other backup loops",
-	"backups/restore-points": "not yet a step: it is converted together with backups/log",
-	"backups/verify":         "not yet a step: it shares its state with the other backup loops",
+	"calendar": "holds EWS streaming connections, and keeps several requests in flight",
+	"sync":     "holds an AXL session and a position in the change queue of each CUCM cluster",
 }
 
 // TestJobsUseTheRunner: a job with its own loop can report a success that it did not have.

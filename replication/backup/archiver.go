@@ -34,12 +34,14 @@ type Log interface {
 // Every node runs an Archiver. While the node that last wrote the head is active, the others stand by. Otherwise
 // another node continues from the head.
 //
-// Archive, CopyUploads, Retain and Release must be called from a single goroutine.
+// Archive, CopyUploads, Expect, Retain and Release must be called from a single goroutine.
 type Archiver struct {
 	logs     [2]Log
 	identity *pki.Identity
 	now      func() (time.Time, error)
 	uploads  uploadCopier
+
+	known backupstore.Timeline // the latest that the store must have
 
 	stuck      time.Time // since when this node has been unable to continue the log archive without a gap
 	stuckAt    uint64    // the archive's Head.ID when this node got stuck; a different ID restarts the wait
@@ -76,9 +78,17 @@ func (a *Archiver) update(fn func(*backupstore.LogStatus)) {
 // limit for old records (replication.Limits.LogBudget) still applies.
 func (a *Archiver) Retain() { a.retain(backupstore.Cut{1, 1}) }
 
+// Expect names a timeline that was archived to the store, so that its loss counts as a gap, also after a restart.
+func (a *Archiver) Expect(t backupstore.Timeline) {
+	if t.Of(a.identity.ClusterID) {
+		a.known = max(a.known, t)
+	}
+}
+
 // Release ends archiving. It lets both logs be compacted again and clears the cached state of the backup store.
 func (a *Archiver) Release() {
 	a.retain(backupstore.Cut{})
+	a.known = ""
 	a.uploads.reset()
 	a.update(func(s *backupstore.LogStatus) {
 		*s = backupstore.LogStatus{Segments: s.Segments, Bytes: s.Bytes, Busy: s.Busy}
@@ -150,6 +160,7 @@ func (r *round) standby() bool {
 // publish updates Archiver.Status with the archive's current end. It also lets the archived records be compacted, and
 // drops their restore points from memory.
 func (r *round) publish() {
+	r.Expect(r.timeline)
 	r.retain(r.head.End)
 	r.pendingPoints(r.head.Point, backupstore.Cut{})
 	var base backupstore.Base
@@ -237,7 +248,10 @@ func (r *round) commit(ctx context.Context, s *segment, next backupstore.Head, f
 	if current, err := r.timeline.ReadHead(ctx, r.store); err != nil || current.ID != r.head.ID {
 		return false, err
 	}
-	next.Sequence, next.ID, next.Node = name.Sequence, name.ID, r.identity.NodeID
+	if err := r.checkLastSegment(ctx); err != nil {
+		return false, err
+	}
+	next.Sequence, next.ID, next.Last, next.Node = name.Sequence, name.ID, name.Name(), r.identity.NodeID
 	if next.Written, err = r.now(); err != nil {
 		return false, err
 	}

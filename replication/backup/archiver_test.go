@@ -252,11 +252,47 @@ func TestMissingLogDirectory(t *testing.T) {
 	}
 }
 
+func TestDeletedArchiveIsRebuilt(t *testing.T) {
+	h := newHistory(t)
+	for _, want := range []gapError{gapDeleted, gapCursor} {
+		h.segments(2)
+		old := h.a.Status().Timeline
+		h.check(os.RemoveAll(filepath.Join(h.dir.Path, map[gapError]string{gapDeleted: old.Dir(), gapCursor: backupstore.LogDir}[want])))
+		h.a = h.archiver(1) // restarted
+		h.a.Expect(old)
+		if h.archive(); h.a.Status().Timeline <= old || h.a.Status().Head.Gap != string(want) {
+			t.Errorf("want %q: %+v", want, h.a.Status())
+		}
+	}
+}
+
+func (h *history) expire(keep int) {
+	owner := backupstore.Owner{Name: "acme", ID: h.a.identity.ClusterID, Sources: []string{h.id.ClusterID}}
+	plan, err := backupstore.Policy{Owner: owner, Keep: keep, Unadopted: true, Now: h.now}.Plan(h.t.Context(), h.dir)
+	h.check(err)
+	_, err = plan.Apply(h.t.Context(), h.dir, PoolOf(h.id.ClusterKey), h.now)
+	h.check(err)
+}
+
+func TestManualBackupOutlivesItsLog(t *testing.T) {
+	h := newHistory(t)
+	h.check(backupstore.Record{Backup: h.first, Kind: "manual", Taken: h.now}.Write(t.Context(), h.dir))
+	h.segments(2)
+	h.base()
+	h.segments(1)
+	h.expire(1)
+	r, err := Verify(t.Context(), Input{Path: filepath.Join(h.dir.Path, h.first), Replay: ReplayIfPresent}, pass, testMachines, nil)
+	if err != nil || r.Log != nil || len(h.segmentFiles()) != 1 || !h.listedUntil(h.first).IsZero() {
+		t.Errorf("got %+v, %v, with the segments %v", r, err, h.segmentFiles())
+	}
+	h.refuses(latest, "no archived log")
+}
+
 func TestPruningKeepsChains(t *testing.T) {
 	h := newHistory(t)
 	prune := func(keep, segments int) {
 		t.Helper()
-		h.check(backupstore.Prune(t.Context(), h.dir, backupstore.Owner{Name: "acme", ID: h.a.identity.ClusterID, Sources: []string{h.id.ClusterID}}, keep, PoolOf(h.id.ClusterKey), h.now))
+		h.expire(keep)
 		if left := h.segmentFiles(); len(left) != segments {
 			t.Errorf("left %v, want %d", left, segments)
 		}

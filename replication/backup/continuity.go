@@ -24,6 +24,7 @@ func (e gapError) Unwrap() error {
 var (
 	gapCompacted = gapError(textGapCompacted.Text())
 	gapDiverged  = gapError(textGapDiverged.Text())
+	gapDeleted   = gapError(textGapDeleted.Text())
 	gapCursor    = gapError(textGapCursor.Text())
 )
 
@@ -71,9 +72,9 @@ func (a *Archiver) anchorsAt(cut backupstore.Cut) (anchors [2]backupstore.Anchor
 // checkContinuity returns a gapError unless the archived records are a prefix of this node's logs.
 func (r *round) checkContinuity() error {
 	switch {
-	case r.timeline == "" && r.Status().Store != r.store.String():
+	case r.timeline == "" && r.known == "":
 		return gapError("")
-	case r.head.Written.IsZero():
+	case r.head.Written.IsZero(), r.timeline < r.known:
 		return gapCursor
 	case !r.goal.Cut.Covers(r.head.End):
 		return gapDiverged
@@ -92,6 +93,20 @@ func (r *round) checkContinuity() error {
 		}
 	}
 	return nil
+}
+
+// checkLastSegment returns a gapError if the segment that the head names is gone, as after its directory was deleted.
+func (r *round) checkLastSegment(ctx context.Context) error {
+	if r.head.Last == "" {
+		return nil
+	}
+	last, _, err := r.store.Get(ctx, r.head.Last)
+	if fault.Is(err, fault.NotFound) {
+		return gapDeleted
+	} else if err == nil {
+		last.Close()
+	}
+	return err
 }
 
 // startTimeline starts a new gapless history (timeline) in the log archive, at r.goal. Nothing can be restored from the
@@ -119,7 +134,7 @@ func (r *round) startTimeline(ctx context.Context, gap gapError) (err error) {
 			return err
 		}
 	}
-	r.timeline = backupstore.NewTimeline(r.identity.ClusterID, r.timeline)
+	r.timeline = backupstore.NewTimeline(r.identity.ClusterID, max(r.timeline, r.known))
 	if r.head, err = r.timeline.ReadHead(ctx, r.store); err == nil { // another node has already started the new timeline
 		if r.goal, err = r.markPoint(ctx); err != nil {
 			return err

@@ -19,5 +19,6 @@ var (
 
 	textGapCompacted = phrase.New("backup.gap.compacted", "Raft log records were compacted or damaged before they were archived")
 	textGapDiverged  = phrase.New("backup.gap.diverged", "the Raft logs differ from the archived ones, as after a VM snapshot rollback or a quorum recovery")
+	textGapDeleted   = phrase.New("backup.gap.deleted", "archived log segments were deleted")
 	textGapCursor    = phrase.New("backup.gap.cursor", "the cursor in muster-log/heads was deleted or damaged")
 )

@@ -61,7 +61,7 @@ func (b *unpacked) planReplay(ctx context.Context, in Input) error {
 		if err != nil && in.Replay != replayRevocations {
 			return err
 		}
-		if err == nil && (len(chain.chain) > 0 || !chain.head.Written.IsZero()) {
+		if err == nil && (len(chain.chain) > 0 || !chain.head.Written.IsZero()) && !c.Expired(ctx, in.pool(), chain.chain) {
 			b.chain = chain.from(c.Base)
 		}
 	}

@@ -62,7 +62,10 @@ func TestPointInTimeRestore(t *testing.T) {
 		}
 
 		conf := l.elsewhere()
-		l.check(backupstore.Prune(t.Context(), store, backupstore.Owner{Name: "test", ID: l.Identity().ClusterID}, 2, backup.PoolOf(l.Identity().ClusterKey), time.Now()))
+		plan, err := backupstore.Policy{Owner: backupstore.Owner{Name: "test", ID: l.Identity().ClusterID}, Keep: 2, Now: time.Now()}.Plan(t.Context(), store)
+		l.check(err)
+		_, err = plan.Apply(t.Context(), store, backup.PoolOf(l.Identity().ClusterKey), time.Now())
+		l.check(err)
 		stream, _, err := store.Get(t.Context(), base)
 		l.check(err)
 		defer stream.Close()

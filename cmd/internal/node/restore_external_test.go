@@ -67,6 +67,13 @@ func namesIn(t *testing.T, s backupstore.Store) map[string]time.Time {
 	return all
 }
 
+// contentOf is namesIn without the repository's ID and catalog.
+func contentOf(t *testing.T, s backupstore.Store) map[string]time.Time {
+	all := namesIn(t, s)
+	maps.DeleteFunc(all, func(name string, _ time.Time) bool { return strings.HasPrefix(name, backupstore.RepositoryDir) })
+	return all
+}
+
 // TestTrialRestore: a restored cluster leaves the bucket, the SFTP server, CUCM and the backup destination alone, also
 // across a restart, and catches up when the restore is confirmed.
 func TestTrialRestore(t *testing.T) { nodetest.Run(t, testTrialRestore) }
@@ -176,7 +183,7 @@ func testStoredBackups(l *lab, store backupstore.Store) {
 	l.set("backup.keep", "1")
 	l.admin("POST", "/operations/backup.test", "{}")
 	pooled := func() (names []string) {
-		for name := range namesIn(t, store) {
+		for name := range contentOf(t, store) {
 			if strings.Count(name, "/") == 2 && !strings.Contains(name, "/index/") {
 				names = append(names, name)
 			}
@@ -203,7 +210,7 @@ func testStoredBackups(l *lab, store backupstore.Store) {
 	}
 	l.admin("POST", "/operations/file.delete", toJSON(map[string][]string{"files": {gone}}))
 	name := l.storeBackup()
-	if all := namesIn(t, store); len(all) != 3 || all[first].IsZero() {
+	if all := contentOf(t, store); len(all) != 3 || all[first].IsZero() {
 		t.Errorf("the store has %v, want one backup, its index and one file", all)
 	}
 	if check := l.admin("POST", "/operations/backup.check", toJSON(map[string]string{"name": name, "passphrase": labPassphrase})); !strings.Contains(check, "uploaded files") {

@@ -35,16 +35,18 @@ type Backups interface {
 }
 
 type backupsPage struct {
+	Node        string // that serves the page
 	Folders     []backupfile.Folder
 	All         []backupfile.File
 	Passphrase  bool // daily backups have one
 	Daily, Keep string
 	FullDays    string
-	Restored    bool // the restore awaits confirmation
+	Retention   string // "": backup.keep applies
+	Restored    bool   // the restore awaits confirmation
 }
 
 func showBackups(q *request) error {
-	page := backupsPage{Folders: q.c.o.Backups.Folders(q.Context()), Passphrase: q.c.o.Backups.HasPassphrase()}
+	page := backupsPage{Node: q.c.o.Node, Folders: q.c.o.Backups.Folders(q.Context()), Passphrase: q.c.o.Backups.HasPassphrase()}
 	page.Restored = restore.Pending(q.c.o.State)
 	if i := slices.IndexFunc(page.Folders, func(f backupfile.Folder) bool { return f.Node == q.c.o.Node }); i > 0 {
 		page.Folders[0], page.Folders[i] = page.Folders[i], page.Folders[0] // shared backups link to this node, which offers the download
@@ -53,6 +55,9 @@ func showBackups(q *request) error {
 	page.Daily, _, _ = config.Effective(q.c.o.State, "backup.daily", 0)
 	page.Keep, _, _ = config.Effective(q.c.o.State, "backup.keep", 0)
 	page.FullDays, _, _ = config.Effective(q.c.o.State, "backup.full_days", 0)
+	if len(page.Folders) > 0 && page.Folders[0].Keep == 0 {
+		page.Retention = config.Display("backup.retention", page.Folders[0].Retention.String())
+	}
 	return q.page("backups", page)
 }
 
@@ -90,11 +95,11 @@ func confirmRestore(q *request) error {
 
 // setDaily says when nodes write backups, and with which passphrase.
 func setDaily(q *request) error {
-	daily, keep, passphrase := q.PostFormValue("daily"), q.PostFormValue("keep"), q.PostFormValue("secret")
+	daily, passphrase := q.PostFormValue("daily"), q.PostFormValue("secret")
 	if q.PostFormValue("stop") != "" {
 		daily = ""
 	}
-	err := q.setDaily(daily, keep, passphrase)
+	err := q.setDaily(daily, passphrase)
 	if err != nil {
 		return q.again(showBackups, err)
 	}
@@ -104,7 +109,7 @@ func setDaily(q *request) error {
 	return q.done(Root+"backups", "backup.scheduled", daily)
 }
 
-func (q *request) setDaily(daily, keep, passphrase string) error {
+func (q *request) setDaily(daily, passphrase string) error {
 	switch {
 	case passphrase != q.PostFormValue("secretagain"):
 		return fault.New(fault.BadRequest, "backup.daily", "", q.texts.say("backup.differ"))
@@ -115,12 +120,12 @@ func (q *request) setDaily(daily, keep, passphrase string) error {
 			return err
 		}
 	}
-	values := map[string]string{"backup.keep": keep, "backup.daily": daily}
-	if days := q.PostFormValue("days"); days != "" {
-		values["backup.full_days"] = days
-	}
-	for name, value := range values { // order: each is checked for itself
-		if have, _, _ := config.Effective(q.c.o.State, name, 0); have == value || name != "backup.daily" && daily == "" {
+	for _, s := range [][2]string{{"backup.retention", q.PostFormValue("retention")}, {"backup.keep", q.PostFormValue("keep")}, {"backup.full_days", q.PostFormValue("days")}, {"backup.daily", daily}} {
+		name, value := s[0], s[1]
+		have, source, _ := config.Effective(q.c.o.State, name, 0)
+		// The default retention period must be set explicitly to take precedence over backup.keep.
+		replacesKeep := name == "backup.retention" && source == "default" && q.PostFormValue("keep") != ""
+		if config.Display(name, have) == value && !replacesKeep || name != "backup.daily" && (daily == "" || value == "") {
 			continue
 		}
 		if err := q.setSetting(name, value, ""); err != nil {

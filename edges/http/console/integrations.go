@@ -209,7 +209,7 @@ var integrations = []integration{
 		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
 		system: "backup",
 		sections: []section{
-			{"connection", []string{"backup.destination", "secret.backup", "backup.files"}},
+			{"connection", []string{"backup.destination", "secret.backup", "backup.files", "backup.deduplicate"}},
 			{"s3", []string{"backup.s3_key", "backup.s3_region", "backup.s3_authorities"}},
 			{"sftp", []string{"backup.sftp_host_key"}},
 		},

@@ -22,6 +22,12 @@ var (
 	alarmDamaged = monitor.DeclareAlarm("backup-damaged", monitor.Warning,
 		"The scheduled verification or `muster backup check` found a missing or damaged full backup, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
 		"Check the backup storage. Replace the damaged file from a copy, or delete the affected `.mbk` file once a later full backup is complete.")
+	alarmMissing = monitor.DeclareAlarm("backup-repository-missing", monitor.Warning,
+		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no backups there.",
+		"Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node.")
+	alarmStale = monitor.DeclareAlarm("backup-stale", monitor.Warning,
+		"The last restorable moment is older than the backup schedule allows, for example because the only node with a schedule is down or was removed.",
+		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue.")
 	alarmUnconfirmed = monitor.DeclareAlarm("restore-unconfirmed", monitor.Warning,
 		"The cluster was restored from a backup. Until you confirm the restore, the cluster does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
 		"If this cluster replaces the original cluster, run `muster backup confirm-restore`. Do not confirm a trial restore.")
@@ -30,11 +36,13 @@ var (
 // Their reasons.
 var (
 	reasonFailed      = phrase.New("alarm.backup-failed", "the backup to %s failed: %s. Diagnose with muster backup test, then run muster backup write")
-	reasonNotPruned   = phrase.New("alarm.backup-failed.retention", "the backup was written, but old backups in %s cannot be deleted: %s")
+	reasonNotPruned   = phrase.New("alarm.backup-failed.retention", "old backups in %s cannot be deleted: %s. Fix the cause, then run muster backup expire")
 	reasonIncomplete  = phrase.New("alarm.backup-incomplete", "the latest backup lacks uploaded files that no node could supply (%d); start the nodes that are down and back up again")
 	reasonLogBehind   = phrase.New("alarm.backup-log-behind", "log archiving to %s has been behind since %s, so later changes may not be restorable: %s. Diagnose with muster backup test")
 	reasonLogGap      = phrase.New("alarm.backup-log-gap", "the archived log in %s has a gap before %s: %s. It continues from a new full backup; muster backup list shows the restorable ranges")
 	reasonDamaged     = phrase.New("alarm.backup-damaged", "verification of %s and its archived log in %s failed: %s. Check the storage and muster backup list")
+	reasonMissing     = phrase.New("alarm.backup-repository-missing", "%s lacks backup repository %s, so this node stores no backups there. Mount the storage or, if the repository is lost, run muster backup init")
+	reasonStale       = phrase.New("alarm.backup-stale", "the backups in %s are not current, so recent changes would be lost with the cluster: %s")
 	reasonUnconfirmed = phrase.New("alarm.restore-unconfirmed", "this cluster was restored from a backup of %s taken at %s; deletions in S3, SFTP file copies, CUCM write-back "+
 		"and scheduled backups are suspended. If it replaces the original, run muster backup confirm-restore")
 )

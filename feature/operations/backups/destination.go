@@ -5,12 +5,9 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"io"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -100,68 +97,6 @@ func (f *Feature) store() (backupstore.Store, error) {
 	return backupstore.Tracked(store, f.system), nil
 }
 
-// writesDaily reports whether this node writes the scheduled backups: every node to its own directory, but only
-// one to a destination, the first that is up and has a schedule. A witness writes none.
-func (f *Feature) writesDaily() bool {
-	if me, _ := cluster.NodeByID(f.r.State(), f.r.Node()); f.destination() == "" {
-		return !me.Witness
-	}
-	for _, n := range cluster.Nodes(f.r.State()) {
-		if n.Up && !n.Witness && state.Daily.Get(f.r.State(), n.ID) != "" {
-			return n.ID == f.r.Node()
-		}
-	}
-	return false
-}
-
-// listing caches the backups at the destination, because the scheduler and the console ask every few seconds.
-type listing struct {
-	mu    sync.Mutex
-	url   string
-	at    time.Time
-	files []backupfile.File
-	err   error
-}
-
-// How old a cached listing may be.
-const (
-	shownAge     = 10 * time.Second // for administrators
-	scheduledAge = 10 * time.Minute // for the scheduler
-)
-
-// stored returns the backups in the store, the latest first.
-func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfile.File, error) {
-	url := f.destination()
-	if url == "" {
-		return backupstore.Backups(ctx, f.directory())
-	}
-	l := &f.listing
-	l.mu.Lock()
-	files, err, fresh := l.files, l.err, l.url == url && time.Since(l.at) < maxAge
-	l.mu.Unlock()
-	if fresh {
-		return slices.Clone(files), err
-	}
-	store, err := f.store()
-	if files = nil; err == nil {
-		defer store.Close()
-		files, err = backupstore.BackupsWithRanges(ctx, store)
-	}
-	if err != nil {
-		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: textBackupUnlisted.Text(url, fault.Explain(err)), Err: err}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.url, l.at, l.files, l.err = url, time.Now(), files, err
-	return slices.Clone(files), err
-}
-
-func (l *listing) invalidate() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.at = time.Time{}
-}
-
 // opened is a stored backup that is being read.
 type opened struct {
 	io.ReadCloser
@@ -205,6 +140,7 @@ func (f *Feature) setSecret(ctx context.Context, in *DestinationSecret) (*Done, 
 		return nil, errNoFolder
 	}
 	defer f.listing.invalidate()
+	defer f.wakeSchedule.Send()
 	defer f.system.Resume() // the same password, for an account that was unlocked
 	return &Done{"The secret is stored. Check it with muster backup test."}, f.r.StoreSecret(ctx, destinationSecret, in.Secret)
 }
@@ -234,6 +170,9 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
 	if _, err := backupstore.Backups(ctx, store); err != nil {
 		return failed("list", err)
 	}
+	if _, err := f.identify(ctx, store); err != nil {
+		return nil, err
+	}
 	if f.guarded() {
 		return &Done{"This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed."}, nil
 	}
@@ -249,7 +188,9 @@ func (f *Feature) test(ctx context.Context, _ *Nothing) (*Done, error) {
 	if err != nil {
 		return failed("read from", err)
 	}
-	if err := store.Delete(ctx, name); err != nil {
+	if err := store.Delete(ctx, name); errors.Is(err, backupstore.ErrLocked) {
+		return &Done{"This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}, nil
+	} else if err != nil {
 		return failed("delete from", err)
 	}
 	return &Done{"This node can list, write, read and delete files in " + store.String() + "."}, nil

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/feature/operations/backups/state"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/internal/outside"
-	"muster/internal/process/pause"
+	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/log"
 	"muster/router/jobs"
@@ -37,6 +36,7 @@ const (
 
 // Archiver copies both logs to a store. replication/backup.Archiver documents the methods.
 type Archiver interface {
+	Expect(t backupstore.Timeline)
 	Retain()
 	Release()
 	MarkPoint(ctx context.Context) error
@@ -50,13 +50,16 @@ type Archiver interface {
 
 // logState is the state of log archiving on this node. Feature.mu guards it.
 type logState struct {
-	since     time.Time // when archiving to the current location began; zero: it is off
-	err       error     // of the latest round
-	verifyErr error     // why the latest scheduled verification has no result
-	stale     bool      // this node has changed the store since the round began
+	location        string
+	repository      string    // ID, as of the latest round
+	round, verified time.Time // when this node last began a round, and completed a verification
+
+	since time.Time // when archiving to the current location began; zero: it is off
+	err   error     // of the latest round
+	stale bool      // this node has changed the store since the round began
 
 	baseReason string // of the latest full backup
-	baseTime   time.Time
+	base       backupstore.Record
 }
 
 func (f *Feature) logState() logState {
@@ -71,54 +74,38 @@ func (f *Feature) updateLog(fn func(*logState)) {
 	fn(&f.archive)
 }
 
-// location returns the directory or URL of this node's stored backups.
-func (f *Feature) location() string { return cmp.Or(f.destination(), f.folder()) }
-
 // archives reports whether this node takes part in log archiving.
 func (f *Feature) archives() bool {
-	if live := f.r.Live(); live.String(state.Daily) == "" || live.Duration(setLogInterval) == 0 {
-		return false
-	}
-	info, _ := cluster.Get(f.r.State())
-	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
-	return info.Version >= archiveSince && !me.Witness && !f.guarded() && f.hasPassphrase()
+	return f.scheduled() && f.r.Live().Duration(setLogInterval) > 0 && f.version() >= archiveSince && f.hasPassphrase()
 }
 
-// markPoints records a restore point every second, also while a round waits for the store.
-func (f *Feature) markPoints(ctx context.Context) {
-	for pause.UntilTick(ctx, time.Second) == nil {
-		var err error
-		if f.archives() {
-			err = f.host.Archiver().MarkPoint(ctx)
-		}
-		jobs.Report(ctx, err)
+// markPoint records a restore point. It is a job of its own, so that it also runs while a round waits for the store.
+func (f *Feature) markPoint(ctx context.Context) (bool, error) {
+	if !f.archives() {
+		return false, nil
 	}
+	return false, f.host.Archiver().MarkPoint(ctx)
 }
 
 // archiveLogs runs a round twice per backup.log_interval, which leaves half of it for the transfer.
-func (f *Feature) archiveLogs(ctx context.Context) {
-	var location string
-	var last time.Time
-	for ; ctx.Err() == nil; _ = pause.UntilTick(ctx, time.Second) {
-		if wanted := f.archiveLocation(); wanted != location {
-			location, last = wanted, time.Time{}
-			f.switchArchive(location != "")
-		}
-		state, interval := f.logState(), f.r.Live().Duration(setLogInterval)
-		period := interval / 2
-		if state.err != nil {
-			period = min(period, archiveRetry)
-		}
-		switch {
-		case location == "":
-		case state.stale || time.Since(last).Round(time.Second) >= period:
-			last = time.Now()
-			f.archiveRound(ctx, max(interval*3/4, minTakeover))
-		case state.err == nil && f.r.Live().Bool(setFiles):
-			_ = f.host.Archiver().CopyUploads(ctx, f.store) // the next round repeats it
-		}
-		jobs.Report(ctx, f.logState().err)
+func (f *Feature) archiveLogs(ctx context.Context) (bool, error) {
+	if wanted := f.archiveLocation(); wanted != f.logState().location {
+		f.switchArchive(wanted)
 	}
+	switch s, interval := f.logState(), f.r.Live().Duration(setLogInterval); {
+	case s.location == "":
+		return false, nil
+	case s.stale || s.err != nil || s.repository != f.attachment(f.r.Node()).Repository || time.Since(s.round).Round(time.Second) >= interval/2:
+		f.updateLog(func(s *logState) { s.stale, s.round = false, time.Now() })
+		err := f.archiveRound(ctx, max(interval*3/4, minTakeover))
+		if f.updateLog(func(s *logState) { s.err = err }); err == nil && s.err != nil {
+			f.wakeVerify.Send()
+		}
+		return false, err
+	case f.r.Live().Bool(setFiles):
+		_ = f.host.Archiver().CopyUploads(ctx, func() (backupstore.Store, error) { return f.openRepository(ctx, f.identify) }) // the next round repeats it
+	}
+	return false, jobs.ErrSkipped
 }
 
 func (f *Feature) archiveLocation() string {
@@ -128,40 +115,46 @@ func (f *Feature) archiveLocation() string {
 	return f.location()
 }
 
-func (f *Feature) switchArchive(on bool) {
-	var state logState
-	if f.host.Archiver().Release(); on {
+// switchArchive starts archiving afresh, or ends it if location is empty.
+func (f *Feature) switchArchive(location string) {
+	next := logState{location: location}
+	if f.host.Archiver().Release(); location != "" {
 		f.host.Archiver().Retain()
-		state.since = time.Now()
+		next.since = time.Now()
 	}
-	f.updateLog(func(s *logState) { *s = state })
+	f.updateLog(func(s *logState) { *s = next })
 }
 
-func (f *Feature) archiveRound(ctx context.Context, takeover time.Duration) {
-	f.updateLog(func(s *logState) { s.stale = false })
-	a, failing := f.host.Archiver(), f.logState().err != nil
+func (f *Feature) archiveRound(ctx context.Context, takeover time.Duration) error {
+	repo, err := f.openRepository(ctx, f.attach)
+	if err != nil {
+		return err
+	}
+	defer repo.Close()
+	if s := f.logState(); s.repository != "" && s.repository != repo.id {
+		f.switchArchive(s.location)
+	}
+	f.updateLog(func(s *logState) { s.repository = repo.id })
+	a := f.host.Archiver()
+	a.Expect(backupstore.Timeline(state.ProgressOf(f.r.State(), repo.id).Timeline))
 	before := a.Status().Timeline
-	store, err := f.store()
-	if err == nil {
-		defer store.Close()
-		err = a.Archive(ctx, store, takeover, f.r.Live().Bool(setFiles))
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	if err != nil && !failing {
-		f.r.Logger().Warn("backup_log_failed", "error", err)
-	}
-	if status := a.Status(); status.Timeline != before && status.Timeline != "" {
+	err = a.Archive(ctx, repo.Store, takeover, f.r.Live().Bool(setFiles))
+	status := a.Status()
+	if status.Timeline != before && status.Timeline != "" {
 		f.r.Logger().Info("backup_log_timeline", "timeline", status.Timeline, "gap", status.Head.Gap)
 	}
-	f.updateLog(func(s *logState) { s.err = err })
+	// A node that stands by reports only its new base backup, which the archiving node sees a round later.
+	if status.Timeline == "" || status.Head.Node != f.r.Node() && (err != nil || !state.ProgressOf(f.r.State(), repo.id).Restorable.IsZero()) {
+		return err
+	}
+	return cmp.Or(err, f.report(ctx, state.Progress{Repository: repo.id, Restorable: restorable(status), Timeline: string(status.Timeline)}))
 }
 
-// awaitsTimeline reports whether archiving has only just begun.
+// awaitsTimeline reports whether archiving to this repository has only just begun.
 func (f *Feature) awaitsTimeline() bool {
-	since := f.logState().since
-	return f.archives() && f.host.Archiver().Status().Timeline == "" && (since.IsZero() || time.Since(since) < timelineWait)
+	s := f.logState()
+	switching := s.location != f.location() || s.repository != "" && s.repository != f.attachment(f.r.Node()).Repository
+	return f.archives() && (switching || f.host.Archiver().Status().Timeline == "" && time.Since(s.since) < timelineWait)
 }
 
 // baseReason identifies why the timeline needs a full backup out of schedule. It is "" if it needs none.
@@ -177,9 +170,11 @@ func (f *Feature) baseReason() string {
 	return fmt.Sprintln(status.Timeline, status.Head.Start, base.Backup, files, fingerprint)
 }
 
-func (f *Feature) baseDue() bool {
-	reason, state := f.baseReason(), f.logState()
-	return reason != "" && (reason != state.baseReason || time.Since(state.baseTime) > baseRepeat)
+// baseDue reports whether the timeline needs a full backup that is not among the stored ones yet.
+func (f *Feature) baseDue(stored []backupfile.File) bool {
+	reason, s := f.baseReason(), f.logState()
+	return reason != "" && (reason != s.baseReason || time.Since(s.base.Taken) > baseRepeat ||
+		!slices.ContainsFunc(stored, func(b backupfile.File) bool { return b.Name == s.base.Backup }))
 }
 
 // verifyDue reports whether this node must run the scheduled verification. ran is when it last completed one.
@@ -188,37 +183,30 @@ func (f *Feature) verifyDue(ran time.Time) bool {
 	if len(status.Verification.Damaged) > 0 {
 		interval = min(interval, damagedCheck)
 	}
-	return interval > 0 && status.Base.Backup != "" && f.writesDaily() && f.baseReason() == "" &&
-		time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
+	if interval == 0 || status.Base.Backup == "" || !f.runsSchedule() || f.baseReason() != "" {
+		return false
+	}
+	// A gap may come from deleted segments, which the restorable ranges reflect only after a verification.
+	gap := status.Head.Gap != "" && status.Verification.Time.Before(status.Head.Started) && ran.Before(status.Head.Started) && time.Since(status.Head.Started) > 0
+	return gap || time.Since(status.Verification.Time).Abs() >= interval && time.Since(ran) >= interval
 }
 
-var verifyRetries = outside.Backoff{First: 10 * time.Second, Max: time.Hour}
-
-// verifyLogs runs the scheduled verifications.
-func (f *Feature) verifyLogs(ctx context.Context) {
-	var ran, next time.Time
-	for failures := 0; pause.UntilTick(ctx, step) == nil; jobs.Report(ctx, f.logState().verifyErr) {
-		if !f.verifyDue(ran) {
-			f.updateLog(func(s *logState) { s.verifyErr = nil })
-			continue
-		}
-		if f.logState().err != nil { // retry as soon as the store works again
-			next = time.Time{}
-			continue
-		}
-		if time.Now().Before(next) {
-			continue
-		}
-		err := f.verify(ctx)
-		if err == nil {
-			ran, failures = time.Now(), 0
-		} else {
-			failures++
-			next = time.Now().Add(verifyRetries.Delay(failures, err))
-		}
-		f.listing.invalidate()
-		f.updateLog(func(s *logState) { s.verifyErr, s.stale = err, true })
+// verifyScheduled runs the scheduled verification if it is due.
+func (f *Feature) verifyScheduled(ctx context.Context) (bool, error) {
+	switch s := f.logState(); {
+	case s.location == "" || !f.verifyDue(s.verified):
+		return false, nil
+	case s.err != nil:
+		return false, jobs.ErrSkipped
 	}
+	err := f.verify(ctx)
+	f.listing.invalidate()
+	f.updateLog(func(s *logState) {
+		if s.stale = true; err == nil {
+			s.verified = time.Now()
+		}
+	})
+	return false, err
 }
 
 func (f *Feature) verify(ctx context.Context) error {
@@ -226,10 +214,10 @@ func (f *Feature) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	store, err := f.store()
+	repo, err := f.openRepository(ctx, f.identify)
 	if err != nil {
 		return err
 	}
-	defer store.Close()
-	return f.host.Archiver().Verify(ctx, store, passphrase)
+	defer repo.Close()
+	return f.host.Archiver().Verify(ctx, repo.Store, passphrase)
 }

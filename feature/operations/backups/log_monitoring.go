@@ -1,14 +1,12 @@
 package backups
 
 import (
-	"context"
 	"time"
 
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 	"muster/internal/storage/backupstore"
 	"muster/monitor"
-	"muster/monitor/health"
 )
 
 const (
@@ -48,7 +46,7 @@ func (f *Feature) logAlarms() (all []monitor.Alarm) {
 	if !status.Head.Written.IsZero() {
 		archived = status.Head.Point.Time()
 	}
-	if min(time.Since(archived).Abs(), time.Since(state.since)) > f.allowedLag() {
+	if min(time.Since(archived).Abs(), time.Since(state.since)) > f.allowedLag() && !isMissing(state.err) {
 		raise(alarmLogBehind, archived, reasonLogBehind.Text(f.location(), archived.UTC().Format(time.RFC3339), state.lagCause()))
 	}
 	if h := status.Head; h.Gap != "" && (status.Base.Backup == "" || time.Since(h.Started) < gapNotice) {
@@ -64,11 +62,11 @@ func (f *Feature) failures() (all []string) {
 		if a.Name == alarmLogBehind {
 			err = nil
 		}
-		if a.Name != alarmUnconfirmed {
+		if a.Name != alarmUnconfirmed && a.Name != alarmMissing { // the listing reports the latter
 			all = append(all, a.Reason)
 		}
 	}
-	if err != nil {
+	if err != nil && !isMissing(err) {
 		all = append(all, fault.Explain(err))
 	}
 	return all
@@ -89,29 +87,9 @@ func (f *Feature) logMetrics() []metric.Sample {
 	s := f.host.Archiver().Status()
 	unix := func(t time.Time) float64 { return float64(max(t.Unix(), 0)) }
 	return []metric.Sample{
-		metric.Gauge("muster_backup_restorable_timestamp_seconds", "Unix time up to which the archived log can be restored. 0: no full backup precedes it yet.", unix(restorable(s))),
 		metric.Gauge("muster_backup_verified_timestamp_seconds", "Unix time of the latest scheduled backup verification. 0: none yet.", unix(s.Verification.Time)),
 		metric.Counter("muster_backup_log_segments_total", "Log segments that this node has archived.", float64(s.Segments)),
 		metric.Counter("muster_backup_log_bytes_total", "Stored bytes of the log segments that this node has archived.", float64(s.Bytes)),
 		metric.Counter("muster_backup_log_seconds_total", "Time that this node has spent archiving log segments.", s.Busy.Seconds()),
 	}
-}
-
-var ruleRestorable = health.Declare(health.Rule{Name: "backup-log", Group: health.Data, Severity: health.Warning, Page: "backups",
-	Passed: "The backups in %s are current", Failed: "The backups in %s are not current",
-	Problem: "Recent changes would be lost with the cluster.", Fix: "Run muster backup test, and check muster backup list for a complete full backup."})
-
-// Checks implements health.Checker.
-func (f *Feature) Checks() []health.Check {
-	return []health.Check{{Name: "backups", Run: func(context.Context) ([]health.Result, error) {
-		state := f.logState()
-		if state.since.IsZero() {
-			return nil, nil
-		}
-		until, cause := restorable(f.host.Archiver().Status()), state.lagCause()
-		if state.err == nil && f.baseReason() != "" {
-			cause = textLogNoBase.Text()
-		}
-		return []health.Result{ruleRestorable.Result(time.Since(until).Abs() <= f.allowedLag(), f.location()).Because(cause)}, nil
-	}}}
 }

@@ -30,6 +30,9 @@ func (f *Feature) Operations() []operation.Operation {
 		operation.New("backup.list", operation.Administrator, "List stored backups with their restorable time ranges and verification results.", f.list),
 		operation.New("backup.check", operation.Administrator, "Verify a stored backup and show its contents.", f.checkKept),
 		operation.Change("backup.write", operation.Administrator, "Start writing a backup to this node's backup directory or to backup.destination.", f.writeNow),
+		operation.Change("backup.expire", operation.Administrator, "Delete expired backups and their archived log from this node's backup repository.", f.expireNow),
+		operation.Change("backup.delete", operation.Administrator, "Delete a backup from this node's backup repository.", f.deleteBackup),
+		operation.Change("backup.init", operation.Administrator, "Create a backup repository at this node's backup location, or accept the one that is there, in place of a lost one.", f.initRepository),
 		operation.Change("backup.passphrase", operation.Administrator, "Set the passphrase that encrypts scheduled and stored backups.", f.setPassphrase),
 		operation.Change("backup.confirm-restore", operation.Administrator, "Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", f.confirmRestore),
 		operation.Change("backup.forget", operation.Administrator, "Delete the stored backup passphrase.", f.forgetPassphrase),
@@ -47,6 +50,9 @@ type Kept struct {
 	Text    string            `json:"text,omitempty"`
 	Backups []backupfile.File `json:"backups"`
 
+	// Repositories lists the IDs of the repositories in use.
+	Repositories []string `json:"repositories,omitempty"`
+
 	// RestoredFrom lists the IDs of the clusters whose backups this one has inherited.
 	RestoredFrom []string `json:"restored_from,omitempty"`
 
@@ -58,14 +64,15 @@ func (f *Feature) answerList([]byte) []byte {
 	if f.host == nil {
 		return nil
 	}
-	out := backupfile.Folder{Node: f.node(), Path: f.folder(), Daily: f.r.Live().String(state.Daily), Keep: f.keep()}
+	out := backupfile.Folder{Node: f.node(), Path: f.folder(), Daily: f.r.Live().String(state.Daily), Repository: f.attachment(f.r.Node()).Repository}
 	if f.destination() != "" {
-		out.Daily = ""
+		out.Daily, out.Repository = "", ""
 	}
+	out.Retention, out.Keep = state.Retention(f.r.State(), f.r.Node())
 	out.Failures = f.failures()
 	var err error
 	if out.Backups, err = f.local(); err != nil {
-		out.Problem = fault.Explain(err)
+		out.Problem, out.Missing = fault.Explain(err), isMissing(err)
 	}
 	answer, _ := json.Marshal(out) // texts and numbers always can be
 	return answer
@@ -93,10 +100,10 @@ func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 func (f *Feature) remoteFolder(ctx context.Context, url string) backupfile.Folder {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	out := backupfile.Folder{Node: f.node(), Path: url, Keep: f.keep()}
+	out := backupfile.Folder{Node: f.node(), Path: url, Repository: f.attachment(f.r.Node()).Repository}
 	var err error
 	if out.Backups, err = f.stored(ctx, shownAge); err != nil {
-		out.Problem = fault.Explain(err)
+		out.Problem, out.Missing = fault.Explain(err), isMissing(err)
 	}
 	f.annotate(out.Backups)
 	for i := range out.Backups {
@@ -110,6 +117,9 @@ func (f *Feature) list(ctx context.Context, _ *Nothing) (*Kept, error) {
 	out := &Kept{Backups: backupfile.Latest(folders), RestoredFrom: f.owner().Sources}
 	var problems []string
 	for _, one := range folders {
+		if one.Repository != "" && !slices.Contains(out.Repositories, one.Repository) {
+			out.Repositories = append(out.Repositories, one.Repository)
+		}
 		if one.Problem != "" {
 			problems = append(problems, one.Node+": "+one.Problem)
 		}
@@ -311,23 +321,27 @@ type Done struct {
 
 // WriteNow begins to write a backup into this node's folder. Folders tells how far that is, and an alarm if it fails.
 func (f *Feature) WriteNow(passphrase string) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	switch {
-	case f.ctx == nil || f.host == nil:
+	case f.host == nil:
 		return errNoFolder
 	case f.destination() != "" && f.guarded():
 		return backupstore.ErrProtected
-	case f.writes != nil:
-		return errWriting
 	case passphrase != "" && len(passphrase) < backupfile.MinPassphrase:
 		return errShort
 	case passphrase == "" && !f.hasPassphrase():
 		return errNoPassphrase
 	}
-	ctx := f.ctx
-	f.work.Go(func() { _ = f.write(ctx, passphrase) }) // an alarm tells
-	return nil
+	reserved := make(chan error, 1)
+	started := f.background(func(ctx context.Context) {
+		record, err := f.reserve(backupfile.Manual)
+		if reserved <- err; err == nil {
+			_ = f.write(ctx, record, passphrase) // it raises an alarm
+		}
+	})
+	if !started {
+		return errNoFolder
+	}
+	return <-reserved
 }
 
 var (
@@ -340,7 +354,12 @@ func (f *Feature) hasPassphrase() bool {
 	return err == nil && text != ""
 }
 
-func (f *Feature) writeNow(_ context.Context, in *Written) (*Done, error) {
+func (f *Feature) writeNow(ctx context.Context, in *Written) (*Done, error) {
+	if f.host != nil && f.destination() == "" { // a destination may be slow, and is checked in the background
+		if _, err := f.identify(ctx, f.directory()); isMissing(err) {
+			return nil, err
+		}
+	}
 	if err := f.WriteNow(in.Passphrase); err != nil {
 		return nil, err
 	}
@@ -360,6 +379,7 @@ func (f *Feature) SetPassphrase(ctx context.Context, passphrase string) error {
 	if len(passphrase) < backupfile.MinPassphrase {
 		return errShort
 	}
+	defer f.wakeSchedule.Send()
 	return f.r.StoreSecret(ctx, secretName, passphrase)
 }
 

@@ -131,10 +131,23 @@ type File struct {
 
 	Restorable *Range `json:"restorable,omitempty"` // with the archived log; nil: only the backup itself
 
+	Kind  Kind      `json:"kind,omitempty"` // "": not in the repository's catalog
+	Taken time.Time `json:"taken,omitzero"` // when it was started; unlike Written, it survives copying
+
 	Owner   string   `json:"owner,omitempty"`   // tag of the cluster that wrote it; "": unknown
 	Foreign bool     `json:"foreign,omitempty"` // it belongs to another cluster
 	Nodes   []string `json:"nodes,omitempty"`   // that share its directory, if there are several
 }
+
+// Kind says why a stored backup was written, which decides when it expires.
+type Kind string
+
+// The kinds.
+const (
+	Scheduled Kind = "scheduled"
+	Manual    Kind = "manual"
+	Adopted   Kind = "adopted" // it precedes the repository, and may be either
+)
 
 // Location returns the URL or the nodes that hold the backup.
 func (f File) Location() string { return cmp.Or(f.Remote, strings.Join(f.Nodes, ", "), f.Node) }
@@ -193,9 +206,13 @@ type Folder struct {
 	Node    string `json:"node"`
 	Path    string `json:"path"`
 	Daily   string `json:"daily"` // when the node writes a backup every day; "": never
-	Keep    int    `json:"keep"`
 	Problem string `json:"problem,omitempty"`
 	Backups []File `json:"backups"`
+
+	Retention  time.Duration `json:"retention,omitempty"`
+	Keep       int           `json:"keep"`                 // backup.keep, if Retention derives from it
+	Repository string        `json:"repository,omitempty"` // ID
+	Missing    bool          `json:"missing,omitempty"`    // the location lacks that ID
 
 	Failures []string `json:"failures,omitempty"` // of the node's backups and log archiving
 }

@@ -31,23 +31,35 @@ func (b Base) Name() string {
 	return baseDir + "/" + strings.ReplaceAll(fmt.Sprintf(baseFormat, b.Timeline, b.Cut[0], b.Cut[1], b.From, b.Files, b.Passphrase, strings.TrimSuffix(b.Backup, backupfile.Ending)), " ", "_")
 }
 
+// Expired reports whether expiry has removed the link and the archived log after the backup, as it does for an old
+// manual backup. chain is what remains of the timeline.
+func (b Base) Expired(ctx context.Context, s Store, chain Chain) bool {
+	if len(chain) == 0 || b.Cut.Covers(chain[0].Start) && chain[0].After < b.From {
+		return false
+	}
+	_, c, err := Inventory(ctx, s)
+	return err == nil && len(c.Bases) > 0 && !slices.ContainsFunc(c.Bases, func(o Base) bool { return o.Timeline == b.Timeline && o.From <= b.From })
+}
+
 func parseBase(name string) (b Base, ok bool) {
 	_, err := fmt.Sscanf(strings.ReplaceAll(path.Base(name), "_", " "), baseFormat, &b.Timeline, &b.Cut[0], &b.Cut[1], &b.From, &b.Files, &b.Passphrase, &b.Backup)
 	b.Backup += backupfile.Ending
 	return b, err == nil && b.Timeline.valid() && b.Name() == name
 }
 
-// Catalog lists a store's timelines and base backups. Reading it does not list segments or uploaded files.
+// Catalog lists a store's full backups and timelines. Reading it does not list segments or uploaded files.
 type Catalog struct {
 	Bases []Base // whose backup exists, the oldest first
 
+	records   []Record
+	broken    map[string]bool        // by base backup; set with the ranges
 	timelines map[Timeline]time.Time // when the head was written
 	dangling  map[Base]time.Time     // links without a backup, and when they were written
 }
 
-// ReadCatalog reads the catalog of a store that holds the given backups.
-func ReadCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catalog, error) {
-	c := Catalog{timelines: map[Timeline]time.Time{}, dangling: map[Base]time.Time{}}
+// readCatalog reads the catalog of a store that holds the given backups.
+func readCatalog(ctx context.Context, s Store, backups []backupfile.File) (Catalog, error) {
+	c := Catalog{broken: map[string]bool{}, timelines: map[Timeline]time.Time{}, dangling: map[Base]time.Time{}}
 	exists := map[string]bool{}
 	for _, b := range backups {
 		exists[b.Name] = true
@@ -126,6 +138,11 @@ func (v Verification) Write(ctx context.Context, s Store, clusterID string) erro
 // BackupsWithRanges is Backups with the restorable time ranges. A range ends at the next base backup, at the end of
 // the timeline, or at damage that a verification has found.
 func BackupsWithRanges(ctx context.Context, s Store) ([]backupfile.File, error) {
+	all, _, err := inventoryWithRanges(ctx, s)
+	return all, err
+}
+
+func inventoryWithRanges(ctx context.Context, s Store) ([]backupfile.File, Catalog, error) {
 	all, c, err := Inventory(ctx, s)
 	ranges := map[string]*backupfile.Range{}
 	for t := range c.timelines {
@@ -136,7 +153,7 @@ func BackupsWithRanges(ctx context.Context, s Store) ([]backupfile.File, error) 
 	for i := range all {
 		all[i].Restorable = ranges[all[i].Name]
 	}
-	return all, err
+	return all, c, err
 }
 
 func (c Catalog) addRanges(ctx context.Context, s Store, t Timeline, ranges map[string]*backupfile.Range) error {
@@ -151,7 +168,7 @@ func (c Catalog) addRanges(ctx context.Context, s Store, t Timeline, ranges map[
 	for _, b := range slices.Backward(c.BasesOf(t, h)) {
 		until := end
 		if d := verified.Damaged[b.Backup]; d.Broken {
-			until = min(until, d.Until.Unix())
+			until, c.broken[b.Backup] = min(until, d.Until.Unix()), true
 		}
 		if until >= b.From && ranges[b.Backup] == nil {
 			ranges[b.Backup] = &backupfile.Range{From: time.Unix(b.From, 0).UTC(), Until: time.Unix(until, 0).UTC()}

@@ -29,7 +29,7 @@ func TestPruneSkipsLockedBackup(t *testing.T) {
 	s3.Deny(func(r *http.Request) bool {
 		return r.Method == http.MethodDelete && strings.HasSuffix(r.URL.Path, locked)
 	})
-	err = Prune(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now())
+	err = keepLatest(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now())
 	if got := names(t, s, "", true); outside.ClassOf(err) != outside.Refused || !slices.Equal(got, []string{locked, latest, pool.Object(file), pool.Index(locked)}) {
 		t.Errorf("%v, left %v", err, got)
 	}

@@ -3,41 +3,20 @@ package backupstore
 import (
 	"context"
 	"math"
-	"slices"
-	"time"
 
 	"muster/internal/fault"
-	"muster/internal/storage/backupfile"
-	"muster/internal/storage/bucket"
 )
 
-// logPruner deletes the parts of the log archive that no backup needs. It goes by references alone, so it is safe for
+// pruneLog deletes the parts of the log archive that no backup needs. It goes by references alone, so it is safe for
 // the timelines of any cluster.
-type logPruner struct {
-	store    Store
-	pool     Pool
-	retained map[string]bool // by pool index; false: deleted just now
-	skipped  *bucket.Skipped
-	now      time.Time
-}
-
-func (p logPruner) deleted(backup string) bool {
-	keep, known := p.retained[p.pool.Index(backup)]
-	return known && !keep
-}
-
-func (p logPruner) prune(ctx context.Context, backups []backupfile.File) error {
-	c, err := ReadCatalog(ctx, p.store, slices.DeleteFunc(backups, func(b backupfile.File) bool { return p.deleted(b.Name) }))
-	if err != nil {
-		return err
-	}
+func (e *expiry) pruneLog(ctx context.Context, c Catalog) (err error) {
 	for t, written := range c.timelines {
 		needed := c.BasesOf(t, Head{})
 		var obsolete []string
 		for b, linked := range c.dangling {
 			switch {
 			case b.Timeline != t:
-			case p.deleted(b.Backup) || !recent(linked, p.now):
+			case e.deleted(b.Backup) || !recent(linked, e.now):
 				obsolete = append(obsolete, b.Name())
 			default: // it may still be written
 				needed = append(needed, b)
@@ -45,14 +24,14 @@ func (p logPruner) prune(ctx context.Context, backups []backupfile.File) error {
 		}
 		first := uint64(0) // a new timeline has no link yet
 		if len(needed) > 0 {
-			first, err = p.firstNeeded(ctx, t, needed)
-		} else if len(obsolete) > 0 || !recent(written, p.now) {
+			first, err = e.firstNeeded(ctx, t, needed)
+		} else if len(obsolete) > 0 || !recent(written, e.now) {
 			if first = math.MaxUint64; !written.IsZero() {
 				obsolete = append(obsolete, t.HeadName())
 			}
 		}
 		if err == nil {
-			err = p.deleteBefore(ctx, t, first, obsolete)
+			err = e.deleteBefore(ctx, t, first, obsolete)
 		}
 		if err != nil {
 			return err
@@ -62,14 +41,14 @@ func (p logPruner) prune(ctx context.Context, backups []backupfile.File) error {
 }
 
 // firstNeeded returns the sequence number of the first segment that one of the bases needs.
-func (p logPruner) firstNeeded(ctx context.Context, t Timeline, bases []Base) (uint64, error) {
-	h, err := t.ReadHead(ctx, p.store)
+func (e *expiry) firstNeeded(ctx context.Context, t Timeline, bases []Base) (uint64, error) {
+	h, err := t.ReadHead(ctx, e.store)
 	if fault.Is(err, fault.NotFound) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}
-	chain, err := t.Chain(ctx, p.store, h)
+	chain, err := t.Chain(ctx, e.store, h)
 	if err != nil || len(chain) == 0 {
 		return 0, err
 	}
@@ -82,32 +61,23 @@ func (p logPruner) firstNeeded(ctx context.Context, t Timeline, bases []Base) (u
 
 // deleteBefore deletes the segments before first. If all are gone, it deletes the objects in then, by which a later
 // run would find the timeline.
-func (p logPruner) deleteBefore(ctx context.Context, t Timeline, first uint64, then []string) error {
+func (e *expiry) deleteBefore(ctx context.Context, t Timeline, first uint64, then []string) error {
 	var old []string
-	err := p.store.List(ctx, t.Dir(), false, func(o Object) {
+	err := e.store.List(ctx, t.Dir(), false, func(o Object) {
 		g, ok := t.parseSegment(o.Name)
 		if ok {
-			p.retained[p.pool.Index(g.IndexName())] = g.Sequence >= first
+			e.retained[e.pool.Index(g.IndexName())] = g.Sequence >= first
 		}
-		if ok && g.Sequence < first || temporary(o) && !recent(o.Modified, p.now) {
+		if ok && g.Sequence < first || temporary(o) && !recent(o.Modified, e.now) {
 			old = append(old, o.Name)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	for _, names := range [][]string{old, then} {
-		refused := false
-		for _, name := range names {
-			err := p.store.Delete(ctx, name)
-			if err != nil && !p.skipped.Add(err) {
-				return err
-			}
-			refused = refused || err != nil
-		}
-		if refused {
-			break
-		}
+	gone, err := e.delete(ctx, old...)
+	if gone {
+		_, err = e.delete(ctx, then...)
 	}
-	return nil
+	return err
 }

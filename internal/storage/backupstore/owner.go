@@ -3,6 +3,7 @@ package backupstore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -21,72 +22,68 @@ type Owner struct {
 // Foreign reports whether a backup is known to belong to another cluster. Only a backup without an owner goes by its name.
 func (o Owner) Foreign(b backupfile.File) bool {
 	if b.Owner == "" {
-		return generated(b) && !backupfile.Named(b.Name, o.Name)
+		return !b.Taken.IsZero() && !backupfile.Named(b.Name, o.Name)
 	}
 	wrote := func(id string) bool { return backupfile.Tag(id) == b.Owner }
 	return !wrote(o.ID) && !slices.ContainsFunc(o.Sources, wrote)
 }
 
-func generated(b backupfile.File) bool { return !backupfile.TimeOf(b.Name).IsZero() }
+// lineageFormat names the empty object that says that one cluster replaces another, by their tags.
+const lineageFormat = "muster-%s-replaces-%s"
 
-// lineagePrefix, followed by a source's tag, names the empty object that says that the cluster replaces that source.
-func (o Owner) lineagePrefix() string { return "muster-" + backupfile.Tag(o.ID) + "-replaces-" }
-
-func (o Owner) storedSources(ctx context.Context, s Store) (tags []string, err error) {
-	err = s.List(ctx, "", false, func(object Object) {
-		if tag, ok := strings.CutPrefix(object.Name, o.lineagePrefix()); ok {
-			tags = append(tags, tag)
+// readLineage returns, for each restored cluster, the clusters that it replaces.
+func readLineage(ctx context.Context, s Store) (map[string][]string, error) {
+	replaced := map[string][]string{}
+	err := s.List(ctx, "", false, func(o Object) {
+		heir, source, _ := strings.Cut(strings.TrimPrefix(o.Name, "muster-"), "-replaces-")
+		if isHex(heir+source) && o.Name == fmt.Sprintf(lineageFormat, heir, source) {
+			replaced[heir] = append(replaced[heir], source)
 		}
 	})
-	return tags, err
+	return replaced, err
 }
 
-// RecordLineage tells later restores which clusters this one replaces. An unconfirmed restored cluster must not call it.
+// WithLineage adds the clusters that the store records as replaced by this one to its sources.
+func (o Owner) WithLineage(ctx context.Context, s Store) (Owner, error) {
+	replaced, err := readLineage(ctx, s)
+	o.Sources = slices.Concat(o.Sources, replaced[backupfile.Tag(o.ID)])
+	return o, err
+}
+
+// RecordLineage records which clusters this one replaces: its sources, and their earlier restores, whose timelines it
+// supersedes. An unconfirmed restored cluster must not call it.
 func (o Owner) RecordLineage(ctx context.Context, s Store) error {
 	if len(o.Sources) == 0 {
 		return nil
 	}
-	stored, err := o.storedSources(ctx, s)
+	replaced, err := readLineage(ctx, s)
+	own := backupfile.Tag(o.ID)
+	var missing, earlier []string
 	for _, id := range o.Sources {
-		if tag := backupfile.Tag(id); err == nil && !slices.Contains(stored, tag) {
-			err = s.Put(ctx, o.lineagePrefix()+tag, 0, strings.NewReader(""))
+		if tag := backupfile.Tag(id); !slices.Contains(replaced[own], tag) {
+			missing = append(missing, tag)
+		}
+	}
+	for _, heir := range slices.Sorted(maps.Keys(replaced)) {
+		if slices.ContainsFunc(replaced[heir], func(tag string) bool { return slices.Contains(missing, tag) }) {
+			earlier = append(earlier, heir)
+		}
+	}
+	for _, tag := range append(earlier, missing...) { // in this order, a retry finds the same
+		if err == nil {
+			err = putEmpty(ctx, s, fmt.Sprintf(lineageFormat, own, tag))
 		}
 	}
 	return err
 }
 
-// Inventory returns a store's backups and its catalog. A backup without a tag gets the owner of its timeline.
-func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error) {
-	all, err := Backups(ctx, s)
-	if err != nil {
-		return all, Catalog{}, err
-	}
-	c, err := ReadCatalog(ctx, s, all)
-	owners := map[string]string{}
-	for _, b := range c.Bases {
-		owners[b.Backup] = backupfile.Tag(b.Timeline.ClusterID())
-	}
-	for i, b := range all {
-		all[i].Owner = cmp.Or(b.Owner, owners[b.Name])
-	}
-	return all, c, err
-}
-
-// chronological returns the backups with generated names, the oldest first.
+// chronological returns the backups whose time is known, the oldest first.
 func chronological(all []backupfile.File) []backupfile.File {
-	all = slices.DeleteFunc(slices.Clone(all), func(b backupfile.File) bool { return !generated(b) })
+	all = slices.DeleteFunc(slices.Clone(all), func(b backupfile.File) bool { return b.Taken.IsZero() })
 	slices.SortFunc(all, func(a, b backupfile.File) int {
-		return cmp.Or(backupfile.TimeOf(a.Name).Compare(backupfile.TimeOf(b.Name)), cmp.Compare(a.Owner, b.Owner))
+		return cmp.Or(a.Taken.Compare(b.Taken), cmp.Compare(a.Owner, b.Owner))
 	})
 	return all
-}
-
-// expired returns all but the cluster's latest keep backups. Those without an owner are retained while another
-// cluster of the same name has backups in the store. Postdated ones are retained, and displace no other.
-func (o Owner) expired(all []backupfile.File, keep int, now time.Time) []backupfile.File {
-	contested := slices.ContainsFunc(all, func(b backupfile.File) bool { return o.Foreign(b) && backupfile.Named(b.Name, o.Name) })
-	ours := slices.DeleteFunc(chronological(all), func(b backupfile.File) bool { return o.Foreign(b) || contested && b.Owner == "" || Postdated(b, now) })
-	return ours[:max(0, len(ours)-keep)]
 }
 
 // LatestBackup returns the latest backup of an inventory. It fails unless that backup's cluster owns all others, and if it is Postdated.
@@ -100,7 +97,7 @@ func LatestBackup(ctx context.Context, s Store, all []backupfile.File) (name str
 	}
 	label, _ := backupfile.Parse(latest.Name)
 	o := Owner{Name: label.Cluster, ID: latest.Owner}
-	if o.Sources, err = o.storedSources(ctx, s); err != nil || !slices.ContainsFunc(all, o.Foreign) {
+	if o, err = o.WithLineage(ctx, s); err != nil || !slices.ContainsFunc(all, o.Foreign) {
 		return latest.Name, err
 	}
 	candidates := map[[2]string]string{}

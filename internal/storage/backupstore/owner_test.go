@@ -45,9 +45,11 @@ func TestOwnership(t *testing.T) {
 	put(t, s, Base{Timeline: NewTimeline(namesake.ID, ""), Backup: linked}.Name(), "")
 	own, other := write(ours, 2), write(namesake, 2)
 	latest(own, other)
-	check(t, Prune(ctx, s, ours, 1, "pool", time.Now()))
+	check(t, keepLatest(ctx, s, ours, 1, "pool", time.Now()))
 	left(untagged, manual, linked, own, other)
-	check(t, Thin(ctx, s, namesake, 1))
+	check(t, Thin(ctx, s, namesake, 1)) // a node has stored the linked one
+	left(untagged, manual, linked, own, other)
+	check(t, keepLatest(ctx, s, namesake, 1, "pool", time.Now()))
 	left(untagged, manual, own, other)
 	check(t, s.Delete(ctx, other))
 	check(t, Thin(ctx, s, ours, 1))
@@ -57,7 +59,7 @@ func TestOwnership(t *testing.T) {
 	latest(own, inherited)
 	check(t, heir.RecordLineage(ctx, s))
 	latest(inherited)
-	check(t, Prune(ctx, s, heir, 1, "pool", time.Now()))
+	check(t, keepLatest(ctx, s, heir, 1, "pool", time.Now()))
 	left(manual, inherited, "muster-cccccccc-replaces-aaaaaaaa")
 	latest(inherited, write(ours, 4)) // the original still runs
 }
@@ -81,7 +83,7 @@ func TestPostdatedBackupDisplacesNoOther(t *testing.T) {
 		all = append(all, backupfile.Name(owner.Name, now.AddDate(0, 0, days)))
 		put(t, s, all[len(all)-1], "")
 	}
-	check(t, Prune(t.Context(), s, owner, 1, "pool", now))
+	check(t, keepLatest(t.Context(), s, owner, 1, "pool", now))
 	if left := names(t, s, "", false); !slices.Equal(left, all[1:]) {
 		t.Errorf("left %v, want %v", left, all[1:])
 	}

@@ -108,13 +108,13 @@ func TestPrune(t *testing.T) {
 	for _, name := range []string{abandoned, other} {
 		check(t, os.Chtimes(filepath.Join(s.Path, pool.Index(name)), time.Time{}, time.Now().Add(-2*unfinishedTime)))
 	}
-	check(t, Prune(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now()))
+	check(t, keepLatest(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now()))
 	want := []string{latest, other, "notes.txt", pool.Object(id("2")), pool.Object(id("3")), pool.Object(id("4")), pool.Object(id("5")), pool.Index(latest), pool.Index(running), pool.Index(other)}
 	if got := names(t, s, "", true); !slices.Equal(got, want) {
 		t.Errorf("left %v\nwant %v", got, want)
 	}
 	put(t, s, pool.Index(latest), "damaged")
-	if err := Prune(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now()); err == nil || !slices.Equal(names(t, s, "", true), want) {
+	if err := keepLatest(t.Context(), s, Owner{Name: "acme"}, 1, pool, time.Now()); err == nil || !slices.Equal(names(t, s, "", true), want) {
 		t.Errorf("with a damaged index: %v, left %v", err, names(t, s, "", true))
 	}
 }

@@ -84,8 +84,9 @@ type Head struct {
 	Started time.Time `json:"started"`
 	Gap     string    `json:"gap,omitempty"` // why the previous timeline ended
 
-	Sequence uint64    `json:"sequence"` // of the last segment; 0: none yet
-	ID       uint64    `json:"id"`       // of the last segment
+	Sequence uint64    `json:"sequence"`       // of the last segment; 0: none yet
+	ID       uint64    `json:"id"`             // of the last segment
+	Last     string    `json:"last,omitempty"` // name of the last segment; earlier releases omit it
 	End      Cut       `json:"end"`
 	Terms    [2]uint64 `json:"terms"`   // of the records at End
 	Anchors  [2]Anchor `json:"anchors"` // the last records with entries

@@ -1,0 +1,145 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"muster/feature/operations/backups/state"
+	"muster/fsm/cluster"
+	"muster/internal/fault"
+	"muster/internal/process/metric"
+	"muster/monitor"
+	"muster/monitor/health"
+)
+
+const (
+	fullBackupTime = 12 * time.Hour  // that a full backup may take before it counts as overdue
+	maxStaleDelay  = 2 * time.Minute // that a node which has just started gets to catch up before backup-stale
+)
+
+// freshness is how current the backups are. It is computed from the control log and the clock, so it depends on no job.
+type freshness struct {
+	location   string
+	restorable time.Time // zero: nothing
+	stopped    string    // why no node can back up; "": one can
+}
+
+// freshness judges this node's repository or, if the node has no schedule, the most current one of the others.
+// ok is false if the cluster expects no backups.
+func (f *Feature) freshness() (out freshness, ok bool) {
+	if f.host == nil || f.guarded() {
+		return out, false
+	}
+	nodes := state.Scheduled(f.r.State())
+	switch {
+	case len(nodes) == 0:
+		return f.orphaned()
+	case !f.hasPassphrase():
+		out.stopped = textBackupNoPassphrase.Text()
+	case f.scheduled():
+		nodes = []cluster.Node{{ID: f.r.Node()}}
+	case !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Up }):
+		out.stopped = textNodesDown.Text()
+	}
+	if out.location = f.location(); !f.usesIDs() { // only the nodes that archive know the moment
+		if !f.archives() {
+			return out, out.stopped != ""
+		}
+		out.restorable = restorable(f.host.Archiver().Status())
+		return out, true
+	}
+	for i, n := range nodes {
+		a := f.attachment(n.ID)
+		if p := state.ProgressOf(f.r.State(), a.Repository); i == 0 || p.Restorable.After(out.restorable) {
+			out.location, out.restorable = cmp.Or(a.Location, out.location), p.Restorable
+		}
+	}
+	return out, true
+}
+
+// orphaned reports whether the last schedule ended with its node, by a removal or a restore, instead of being turned off.
+func (f *Feature) orphaned() (out freshness, ok bool) {
+	for _, a := range state.Attachments(f.r.State()) {
+		p := state.ProgressOf(f.r.State(), a.Repository)
+		if cmp.Or(p.Node, a.Node) == a.Node && !p.Restorable.Before(out.restorable) {
+			out, ok = freshness{a.Location, p.Restorable, textNodeRemoved.Text()}, !f.isMember(a.Node) && state.Daily.Get(f.r.State(), a.Node) != ""
+		}
+	}
+	return out, ok && f.hasPassphrase()
+}
+
+// overdue reports whether the last restorable moment is older than the settings allow.
+func (f *Feature) overdue(s freshness) bool {
+	allowed := f.allowedLag()
+	if f.r.Live().Duration(setLogInterval) == 0 {
+		allowed = time.Duration(f.r.Live().Int(state.FullDays))*24*time.Hour + fullBackupTime
+	}
+	return time.Since(s.restorable).Abs() > allowed
+}
+
+// cause explains why the backups are not current.
+func (f *Feature) cause(s freshness) string {
+	switch err := cmp.Or(f.r.Jobs().Status(jobRepository).Failure(), f.logState().err); {
+	case s.stopped != "":
+		return s.stopped
+	case err != nil:
+		return fault.Explain(err)
+	case s.restorable.IsZero():
+		return textNoFullBackup.Text()
+	}
+	return textLastMoment.Text(s.restorable.UTC().Format(time.RFC3339))
+}
+
+func (f *Feature) missingAlarms() []monitor.Alarm {
+	if s := f.r.Jobs().Status(jobRepository); isMissing(s.Failure()) {
+		return []monitor.Alarm{{Name: alarmMissing, Severity: monitor.Warning, Since: s.FailingSince, Reason: fault.Explain(s.Failure())}}
+	}
+	return nil
+}
+
+// staleAlarms raises backup-stale, unless one of this node's other alarms already says that backups have stopped.
+func (f *Feature) staleAlarms(others []monitor.Alarm) []monitor.Alarm {
+	s, expected := f.freshness()
+	stale, delay := expected && f.overdue(s), min(f.allowedLag(), maxStaleDelay)
+	if s.restorable.IsZero() && s.stopped == "" {
+		delay = fullBackupTime
+	}
+	f.mu.Lock()
+	if !stale {
+		f.staleSince = time.Time{}
+	} else if f.staleSince.IsZero() {
+		f.staleSince = time.Now()
+	}
+	since := f.staleSince
+	f.mu.Unlock()
+	if !stale || time.Since(since) < delay || slices.ContainsFunc(others, func(a monitor.Alarm) bool { return a.Name == alarmLogBehind || a.Name == alarmMissing }) {
+		return nil
+	}
+	return []monitor.Alarm{{Name: alarmStale, Severity: monitor.Warning, Since: since, Reason: reasonStale.Text(s.location, f.cause(s))}}
+}
+
+func (f *Feature) freshnessMetrics() []metric.Sample {
+	s, expected := f.freshness()
+	if !expected {
+		return nil
+	}
+	return []metric.Sample{metric.Gauge("muster_backup_restorable_timestamp_seconds", "Unix time of the last moment that scheduled backups can restore. 0: no full backup is complete yet.", float64(max(s.restorable.Unix(), 0)))}
+}
+
+var ruleRestorable = health.Declare(health.Rule{Name: "backup-log", Group: health.Data, Severity: health.Warning, Page: "backups",
+	Passed: "The backups in %s are current", Failed: "The backups in %s are not current",
+	Problem: "Recent changes would be lost with the cluster.", Fix: "Run muster backup test, and check muster backup list for a complete full backup."})
+
+// Checks implements health.Checker.
+func (f *Feature) Checks() []health.Check {
+	return []health.Check{{Name: "backups", Run: func(context.Context) ([]health.Result, error) {
+		s, expected := f.freshness()
+		if !expected {
+			return nil, nil
+		}
+		current := s.stopped == "" && !f.overdue(s) && f.missingAlarms() == nil
+		return []health.Result{ruleRestorable.Result(current, s.location).Because(f.cause(s)).Explaining(alarmStale)}, nil
+	}}}
+}

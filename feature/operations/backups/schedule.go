@@ -1,0 +1,159 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/feature/operations/backups/state"
+	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/config"
+	"muster/internal/process/pause"
+	"muster/internal/storage/backupfile"
+	"muster/internal/storage/backupstore"
+	"muster/router"
+	"muster/router/jobs"
+)
+
+const (
+	jobRepository = "backups/repository"
+
+	step = 2 * time.Second // between checks whether work is due
+)
+
+// declareJobs declares the steps of backing up. Each is placed on every node, because a node may have a repository of
+// its own. runsSchedule selects one node per repository.
+func (f *Feature) declareJobs(reg *router.Registry) {
+	each := func(period time.Duration) func(time.Duration) time.Duration {
+		return func(time.Duration) time.Duration { return pause.NextTick(period) }
+	}
+	settings := []*fsm.Table{config.SettingTable}
+	for _, j := range []router.Job{
+		{Name: "backups", Step: f.writeScheduled, Begin: f.acceptWork, Pause: each(step), Wake: f.wakeSchedule, Tables: settings, FirstRetry: 2 * time.Minute, MaxRetry: time.Hour, OwnAlarm: true},
+		{Name: "backups/log", Step: f.archiveLogs, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: archiveRetry, Event: "backup_log_failed", OwnAlarm: true},
+		{Name: "backups/restore-points", Step: f.markPoint, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: time.Second},
+		{Name: "backups/verify", Step: f.verifyScheduled, Pause: each(step), Wake: f.wakeVerify, Tables: settings, FirstRetry: 10 * time.Second, MaxRetry: time.Hour},
+		{Name: "backups/expire", Step: f.expireScheduled, Pause: each(time.Minute), FirstRetry: time.Minute, OwnAlarm: true},
+		{Name: jobRepository, Step: f.probeStep(), Pause: each(time.Second), MaxRetry: archiveRetry},
+	} {
+		j.Where = jobs.EveryNode
+		reg.Schedule(j)
+	}
+}
+
+// acceptWork lets administrators start background work, until end cancels it.
+func (f *Feature) acceptWork() (end func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ctx = ctx
+	return func() {
+		f.mu.Lock()
+		f.ctx = nil
+		f.mu.Unlock()
+		cancel()
+		f.work.Wait()
+	}
+}
+
+// scheduled reports whether this node has a schedule that is in force.
+func (f *Feature) scheduled() bool {
+	if f.r.Live().String(state.Daily) == "" {
+		return false
+	}
+	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
+	return !me.Witness && !f.guarded()
+}
+
+// runsSchedule reports whether this node writes, verifies and expires the full backups of its repository. That is the
+// first node that is up and can open it. A stable choice matters, because nodes share no SSTables.
+func (f *Feature) runsSchedule() bool {
+	if !f.scheduled() {
+		return false
+	}
+	id, remote := f.attachment(f.r.Node()).Repository, f.destination() != ""
+	sharing := slices.DeleteFunc(state.Scheduled(f.r.State()), func(n cluster.Node) bool {
+		sameFolder := id != "" && f.attachment(n.ID).Repository == id && state.Daily.Get(f.r.State(), n.ID) == f.r.Live().String(state.Daily)
+		return !remote && !sameFolder
+	})
+	if len(sharing) <= 1 {
+		return true
+	}
+	up := slices.DeleteFunc(sharing, func(n cluster.Node) bool { return !n.Up })
+	able := slices.IndexFunc(up, func(n cluster.Node) bool { return !f.attachment(n.ID).Failing })
+	return len(up) > 0 && up[max(able, 0)].ID == f.r.Node()
+}
+
+// writeScheduled writes a full backup if one is due.
+func (f *Feature) writeScheduled(ctx context.Context) (bool, error) {
+	now, runs := time.Now(), f.runsSchedule()
+	if runs && f.due(ctx, now, scheduledAge) && f.due(ctx, now, 0) {
+		record, err := f.reserve(backupfile.Scheduled)
+		if err == nil {
+			err = f.write(ctx, record, "")
+		}
+		if errors.Is(err, errWriting) {
+			err = jobs.ErrSkipped
+		}
+		return false, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !runs && f.failedKind == backupfile.Scheduled {
+		f.failed = nil // another node has taken over, or the schedule is off
+	}
+	if f.failed != nil {
+		return false, jobs.ErrSkipped
+	}
+	return false, nil
+}
+
+// due reports whether the repository lacks the scheduled backup, or a base for the archived log. maxAge applies to a cached listing.
+func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) bool {
+	oldest := latest(now, f.r.Live().String(state.Daily)).AddDate(0, 0, 1-int(f.r.Live().Int(state.FullDays)))
+	files, err := f.stored(ctx, maxAge)
+	switch {
+	case isMissing(err): // it has its own alarm
+		f.reprobe.Store(true)
+		return false
+	case err != nil:
+		// The attempt raises backup-failed. If the last known base is recent, backup-log-behind reports the outage.
+		return f.host.Archiver().Status().Base.From < oldest.Unix()
+	case f.awaitsRepository(), f.awaitsTimeline():
+		return false
+	}
+	return f.baseDue(files) || f.lastScheduled(files, now).Before(oldest)
+}
+
+// awaitsRepository reports whether this node has yet to find out which nodes share its location.
+func (f *Feature) awaitsRepository() bool {
+	a := f.attachment(f.r.Node())
+	return f.usesIDs() && a.Repository == "" && !a.Failing
+}
+
+// lastScheduled returns the time of this cluster's latest intact backup that is not a manual one.
+func (f *Feature) lastScheduled(files []backupfile.File, now time.Time) (last time.Time) {
+	owner, damaged, adopted := f.owner(), f.unrecordedDamage(), f.usesIDs()
+	for _, b := range files {
+		own := b.Owner == backupfile.Tag(owner.ID) || b.Owner == "" && !owner.Foreign(b) && f.version() < archiveSince
+		manual := b.Kind == backupfile.Manual || b.Kind == "" && adopted
+		if own && !manual && b.Taken.After(last) && !backupstore.Postdated(b, now) && damaged[b.Name].Problem == "" {
+			last = b.Taken
+		}
+	}
+	return last
+}
+
+// latest returns when a clock showed a time last.
+func latest(now time.Time, clock string) time.Time {
+	var hour, minute int
+	_, _ = fmt.Sscanf(clock, "%d:%d", &hour, &minute) // the setting's check holds it
+	at := time.Date(now.Year(), now.Month(), now.Day(), hour, minute, 0, 0, now.Location())
+	if at.After(now) {
+		at = time.Date(now.Year(), now.Month(), now.Day()-1, hour, minute, 0, 0, now.Location())
+	}
+	return at
+}

@@ -1,0 +1,93 @@
+package backupstore
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/internal/fault"
+	"muster/internal/storage/backupfile"
+)
+
+const recordDir = RepositoryDir + "/catalog"
+
+// Record is the catalog's entry for a full backup. It is written first, and takes effect when the backup exists.
+type Record struct {
+	Backup string
+	Kind   backupfile.Kind
+	Owner  string // tag of the cluster ID; "": unknown
+	Taken  time.Time
+
+	pool Pool // in which the backup has an index; "": none, or not known
+}
+
+func (r Record) name() string {
+	return fmt.Sprintf("%s/%d_%s_%s_%s_%s", recordDir, r.Taken.Unix(), r.Kind, r.Owner, r.pool, strings.TrimSuffix(r.Backup, backupfile.Ending))
+}
+
+func parseRecord(name string) (Record, bool) {
+	fields := strings.SplitN(path.Base(name), "_", 5)
+	if len(fields) < 5 {
+		return Record{}, false
+	}
+	taken, err := strconv.ParseInt(fields[0], 10, 64)
+	r := Record{Backup: fields[4] + backupfile.Ending, Kind: backupfile.Kind(fields[1]), Owner: fields[2], Taken: time.Unix(taken, 0).UTC(), pool: Pool(fields[3])}
+	return r, err == nil && r.Kind != "" && isHex(r.Owner) && backupfile.Valid(r.Backup) && r.name() == name
+}
+
+// Write adds the record to the catalog.
+func (r Record) Write(ctx context.Context, s Store) error { return putEmpty(ctx, s, r.name()) }
+
+// NotePool records that a complete backup has an index in the pool, if it has one. Expiry then notices its loss.
+func (r Record) NotePool(ctx context.Context, s Store, pool Pool) error {
+	index, _, err := s.Get(ctx, pool.Index(r.Backup))
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	index.Close()
+	r.pool = pool
+	return r.Write(ctx, s)
+}
+
+// Inventory returns a store's backups, the latest first, and its catalog. A backup without a record has no Kind.
+func Inventory(ctx context.Context, s Store) ([]backupfile.File, Catalog, error) {
+	all, err := Backups(ctx, s)
+	if err != nil {
+		return all, Catalog{}, err
+	}
+	c, err := readCatalog(ctx, s, all)
+	if err != nil {
+		return all, c, err
+	}
+	byBackup := map[string]Record{}
+	err = s.List(ctx, recordDir, false, func(o Object) {
+		if r, ok := parseRecord(o.Name); ok {
+			if c.records = append(c.records, r); byBackup[r.Backup].Kind != backupfile.Manual {
+				byBackup[r.Backup] = r
+			}
+		}
+	})
+	for i, b := range all {
+		r, ok := byBackup[b.Name]
+		if !ok {
+			r = c.guessRecord(b)
+		}
+		all[i].Kind, all[i].Owner, all[i].Taken = r.Kind, r.Owner, r.Taken
+	}
+	return all, c, err
+}
+
+// baseOf returns the link of a backup to the archived log.
+func (c Catalog) baseOf(backup string) (Base, bool) {
+	i := slices.IndexFunc(c.Bases, func(b Base) bool { return b.Backup == backup })
+	if i < 0 {
+		return Base{}, false
+	}
+	return c.Bases[i], true
+}
