@@ -39,6 +39,11 @@ func EraseEntry(name string) *log.Entry {
 	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name)})
 }
 
+// PurgeEntry is EraseEntry at an administrator's explicit request (see Tombstone.Final).
+func PurgeEntry(name string) *log.Entry {
+	return log.New(log.UserDelete, &userpb.Delete{Name: fsm.Text(name), Final: true})
+}
+
 // RestoreEntry returns the log entry that brings a deleted account back, under its JID unless to is set. Its credentials
 // stay revoked, except for the password. The entry fails like RenameEntry.
 func RestoreEntry(alias, to string) *log.Entry {
@@ -89,9 +94,12 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	name := body.Name
+	name, kind := body.Name, plainTombstone
+	if body.Final && tx.Version() >= SinceAccountIDs {
+		kind = finalTombstone
+	}
 	if d, ok := GetDeleted(tx, name); ok && body.Retention == 0 {
-		return h.purge(tx, d)
+		return h.purge(tx, d, kind)
 	}
 	row, err := load(tx, e, name)
 	if err != nil {
@@ -125,7 +133,7 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry) error {
 		if retained {
 			putClosing(tx, name)
 		} else {
-			putTombstone(tx, name, false)
+			putTombstone(tx, name, kind)
 		}
 	}
 	if err := h.unshelve(tx, name); err != nil || IsLocal(tx, j) {
@@ -187,13 +195,13 @@ func (h Hooks) restore(tx *fsm.Tx, e *log.Entry) error {
 	return h.transfer(tx, d.Name, alias, to)
 }
 
-func (h Hooks) purge(tx *fsm.Tx, d Deleted) error {
+func (h Hooks) purge(tx *fsm.Tx, d Deleted, kind tombstoneKind) error {
 	tx.Delete(DeletedTable, []byte(d.Alias))
 	dropKept(tx, d.Alias)
 	if VacatedBy(tx, d.Name) == d.ID() {
-		putTombstone(tx, d.Name, false)
+		putTombstone(tx, d.Name, kind)
 	} else {
-		putTombstone(tx, d.Alias, false)
+		putTombstone(tx, d.Alias, kind)
 	}
 	return run(tx, d.Alias, slices.Concat(h.Deleting, h.Delete))
 }

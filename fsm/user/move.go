@@ -98,7 +98,7 @@ func EndMove(tx *fsm.Tx, name, movedTo string) {
 		return
 	}
 	if _, deleted := tx.Get(TombstoneTable, []byte(name)); !deleted {
-		putTombstone(tx, name, true)
+		putTombstone(tx, name, keepQueueTombstone)
 	}
 	if movedTo != "" {
 		tx.Put(departed, []byte(name), []byte(movedTo))

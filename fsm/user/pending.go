@@ -49,6 +49,18 @@ func Vacating(r fsm.Reader, name string) bool {
 	return slices.ContainsFunc(pendingOf(r, name), func(p *userpb.Rename) bool { return p.From == name })
 }
 
+// Destination returns the JID or alias that the stored messages which name a JID will have after all pending renames.
+func Destination(r fsm.Reader, name string) string {
+	for queue := pendingOf(r, name); len(queue) > 0; {
+		p := queue[0]
+		if queue = queue[1:]; p.From == name {
+			name, queue = p.To, pendingOf(r, p.To)
+			queue = queue[1+slices.IndexFunc(queue, func(q *userpb.Rename) bool { return q.Index == p.Index && q.From == p.From }):]
+		}
+	}
+	return name
+}
+
 // PendingRenames returns the renames that are due, oldest first.
 func PendingRenames(r fsm.Reader) (all []Rename) {
 	r.Scan(RenameTable, nil, nil, func(k, v []byte) bool {

@@ -15,7 +15,7 @@ import (
 
 // Tables of tombstones. Their keys are JIDs or aliases, and their values begin with the log index of the deletion.
 var (
-	TombstoneTable = fsm.NewTable("user.tombstones").Since(SinceEpochs)  // one more byte follows if Tombstone.KeepQueue is set
+	TombstoneTable = fsm.NewTable("user.tombstones").Since(SinceEpochs)  // a tombstoneKind follows
 	ClosingTable   = fsm.NewTable("user.closing").Since(SinceAccountIDs) // those with Tombstone.KeepMessages
 )
 
@@ -27,16 +27,22 @@ type Tombstone struct {
 
 	KeepMessages bool // the account can be restored, or its messages await the purge under its alias
 	KeepQueue    bool // whether to keep the JID's outbound queue, whose messages must still be sent to the peer cluster that hosts the user
+	Final        bool // an explicit purge: the external archive retains nothing for a restore of the cluster
 
 	MessageIndex uint64 // for PurgedEntry: the message log's index after the purge
 }
 
-func putTombstone(tx *fsm.Tx, name string, keepQueue bool) {
-	value := binary.BigEndian.AppendUint64(nil, tx.Index())
-	if keepQueue {
-		value = append(value, 1)
-	}
-	tx.Put(TombstoneTable, []byte(name), value)
+// tombstoneKind is the end of a value in TombstoneTable.
+type tombstoneKind string
+
+const (
+	plainTombstone     tombstoneKind = ""
+	keepQueueTombstone tombstoneKind = "\x01"
+	finalTombstone     tombstoneKind = "\x02"
+)
+
+func putTombstone(tx *fsm.Tx, name string, kind tombstoneKind) {
+	tx.Put(TombstoneTable, []byte(name), append(binary.BigEndian.AppendUint64(nil, tx.Index()), kind...))
 	release(tx, name)
 }
 
@@ -57,8 +63,9 @@ func moveTombstone(tx *fsm.Tx, from, to string) {
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
 	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
 		r.Scan(t, nil, nil, func(k, v []byte) bool {
-			if len(all) < limit {
-				all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepMessages: t == ClosingTable, KeepQueue: len(v) > 8})
+			if kind := tombstoneKind(v[8:]); len(all) < limit {
+				all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepMessages: t == ClosingTable,
+					KeepQueue: kind == keepQueueTombstone, Final: kind == finalTombstone})
 			}
 			return len(all) < limit
 		})
@@ -68,8 +75,8 @@ func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
 
 // Purging reports whether a JID's queue may still hold offline messages of a deleted account.
 func Purging(r fsm.Reader, name string) bool {
-	v, _ := r.Get(TombstoneTable, []byte(name))
-	return len(v) == 8
+	v, ok := r.Get(TombstoneTable, []byte(name))
+	return ok && tombstoneKind(v[8:]) != keepQueueTombstone
 }
 
 var federatedContacts = fsm.NewTable("user.federated-contacts").Since(SinceHandover) // JID with a tombstone, contact → empty

@@ -128,7 +128,7 @@ func (f *Feature) purge(ctx context.Context, in *Purge) (*Purged, error) {
 	if reason := protection(compliance.NewGuard(r.State(), nil, time.Now()), name, target); reason != compliance.Deletable {
 		return nil, fault.New(fault.NotAllowed, "user.purge", name, name+" cannot be erased: "+string(reason))
 	}
-	return &Purged{textPurged.Text(name)}, r.Propose(ctx, user.EraseEntry(target))
+	return &Purged{textPurged.Text(name)}, r.Propose(ctx, user.PurgeEntry(target))
 }
 
 func protection(g *compliance.Guard, names ...string) compliance.Reason {

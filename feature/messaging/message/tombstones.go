@@ -60,7 +60,7 @@ func (t *Retention) purgeTombstone(ctx context.Context, dead user.Tombstone, bef
 // purgeOwner removes an owner's messages with numbers below noted, except those since a time, if that is not zero.
 // If the tombstone has an index, it also removes those that were in flight at the deletion.
 func (t *Retention) purgeOwner(ctx context.Context, dead user.Tombstone, noted uint64, since time.Time) error {
-	owner, keepQueue, before := dead.Name, dead.KeepQueue, noted
+	owner, before := dead.Name, noted
 	if !since.IsZero() {
 		before = min(before, state.FirstSince(t.Messages, since))
 	}
@@ -74,19 +74,15 @@ func (t *Retention) purgeOwner(ctx context.Context, dead user.Tombstone, noted u
 		}
 		defer t.bounceRemoved(owner, slices.DeleteFunc(late, func(m state.Message) bool { return dead.KeepQueue || !slices.Contains(queued, m.Number) }))
 	}
-	if own, shared := t.splitQueue(owner, before); shared && !keepQueue {
-		keepQueue = true
+	if own, shared := t.splitQueue(owner, before); shared && !dead.KeepQueue {
+		dead.KeepQueue = true
 		for part := range slices.Chunk(own, state.MaxSweep) {
 			if err := t.remove(ctx, keeps(compliance.Removal), func() *log.Entry { return state.TakenEntry([]state.Taken{{Owner: owner, Numbers: part}}, nil) }); err != nil {
 				return err
 			}
 		}
 	}
-	purge := state.PurgeEntry
-	if keepQueue {
-		purge = state.PurgeArchiveEntry
-	}
-	if err := t.remove(ctx, keeps(compliance.Removal), func() *log.Entry { return purge(owner, before) }); err != nil {
+	if err := t.remove(ctx, keeps(compliance.Removal), func() *log.Entry { return state.PurgeAccountEntry(dead, before) }); err != nil {
 		return err
 	}
 	if state.HasPast(t.Messages, owner) {

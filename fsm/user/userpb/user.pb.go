@@ -415,6 +415,7 @@ type Delete struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`            // from cluster version 7, also the alias of a deleted account
 	Retention     int64                  `protobuf:"varint,2,opt,name=retention,proto3" json:"retention,omitempty"` // nanoseconds for which the account can be restored; from cluster version 7
+	Final         bool                   `protobuf:"varint,3,opt,name=final,proto3" json:"final,omitempty"`         // see Tombstone.Final; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,6 +462,13 @@ func (x *Delete) GetRetention() int64 {
 		return x.Retention
 	}
 	return 0
+}
+
+func (x *Delete) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
 }
 
 // Deleted is a row of user.deleted. Times are Unix nanoseconds.
@@ -1482,10 +1490,11 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\bPassword\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06sha256\x18\x02 \x01(\v2\x19.muster.fsm.user.VerifierR\x06sha256\x12-\n" +
-	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\":\n" +
+	"\x04sha1\x18\x03 \x01(\v2\x19.muster.fsm.user.VerifierR\x04sha1\"P\n" +
 	"\x06Delete\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\tretention\x18\x02 \x01(\x03R\tretention\"\x7f\n" +
+	"\tretention\x18\x02 \x01(\x03R\tretention\x12\x14\n" +
+	"\x05final\x18\x03 \x01(\bR\x05final\"\x7f\n" +
 	"\aDeleted\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\aaccount\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\aaccount\x12\x12\n" +

@@ -132,6 +132,7 @@ type Edit struct {
 	Before    uint64  // of a purge: the first message that stays
 	RenamedTo string  // "": it is a purge
 	Tagging   Tagging // of a rename
+	Final     bool    // of a purge: nothing is retained for a restore of the cluster
 }
 
 func journal(tx *fsm.Tx, row *messagepb.EditRow) {
@@ -146,7 +147,7 @@ func EachEdit(r fsm.Reader, from uint64, fn func(Edit) bool) {
 	r.Scan(edits, nil, numberKey(from), func(k, v []byte) bool {
 		var row messagepb.EditRow
 		fsm.Decode(edits, v, &row)
-		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo, Tagging{row.Tag, row.TagDomains}})
+		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo, Tagging{row.Tag, row.TagDomains}, row.Final})
 	})
 }
 

@@ -24,6 +24,7 @@ import (
 	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -205,9 +206,9 @@ func PurgeEntry(owner string, before uint64) *log.Entry {
 	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep})
 }
 
-// PurgeArchiveEntry is PurgeEntry for an owner on a peer cluster: the inbox, which is the outbound queue, stays.
-func PurgeArchiveEntry(owner string, before uint64) *log.Entry {
-	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep, KeepQueue: true})
+// PurgeAccountEntry is PurgeEntry with the options of a tombstone, KeepQueue and Final.
+func PurgeAccountEntry(dead user.Tombstone, before uint64) *log.Entry {
+	return log.New(log.MessagePurge, &messagepb.Purge{Owner: dead.Name, Before: before, Most: MaxSweep, KeepQueue: dead.KeepQueue, Final: dead.Final})
 }
 
 // More reports whether the result of a Trim or Purge says that there is more to remove.

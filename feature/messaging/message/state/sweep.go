@@ -6,6 +6,7 @@ import (
 	compliance "muster/feature/compliance/state"
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/log"
 )
 
@@ -100,7 +101,7 @@ func purge(tx *fsm.Tx, e *log.Entry) error {
 		leave(tx, body.Owner, n)
 	}
 	if !more {
-		journal(tx, &messagepb.EditRow{Owner: body.Owner, Before: body.Before})
+		journal(tx, &messagepb.EditRow{Owner: body.Owner, Before: body.Before, Final: body.Final && tx.Version() >= user.SinceAccountIDs})
 	}
 	tx.SetResult(moreResult(more))
 	return nil

@@ -1189,6 +1189,7 @@ type Purge struct {
 	Most          uint32                 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
 	Before        uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`                        // number of the first message to stay
 	KeepQueue     bool                   `protobuf:"varint,4,opt,name=keep_queue,json=keepQueue,proto3" json:"keep_queue,omitempty"` // only the archive is purged; from cluster version 5
+	Final         bool                   `protobuf:"varint,5,opt,name=final,proto3" json:"final,omitempty"`                          // see user.Tombstone.Final; from cluster version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1247,6 +1248,13 @@ func (x *Purge) GetBefore() uint64 {
 func (x *Purge) GetKeepQueue() bool {
 	if x != nil {
 		return x.KeepQueue
+	}
+	return false
+}
+
+func (x *Purge) GetFinal() bool {
+	if x != nil {
+		return x.Final
 	}
 	return false
 }
@@ -1804,6 +1812,7 @@ type EditRow struct {
 	Time          int64                  `protobuf:"fixed64,4,opt,name=time,proto3" json:"time,omitempty"`                          // Unix nanoseconds
 	Tag           string                 `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`                              // with tag_domains: as in Rename
 	TagDomains    []string               `protobuf:"bytes,6,rep,name=tag_domains,json=tagDomains,proto3" json:"tag_domains,omitempty"`
+	Final         bool                   `protobuf:"varint,7,opt,name=final,proto3" json:"final,omitempty"` // as in Purge
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1878,6 +1887,13 @@ func (x *EditRow) GetTagDomains() []string {
 		return x.TagDomains
 	}
 	return nil
+}
+
+func (x *EditRow) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
 }
 
 // Hold marks a message that is held for an account that is moving here. It is also the body of message.end-hold.
@@ -2110,13 +2126,14 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04Trim\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x1c\n" +
-	"\tdelivered\x18\x03 \x03(\x04R\tdelivered\"h\n" +
+	"\tdelivered\x18\x03 \x03(\x04R\tdelivered\"~\n" +
 	"\x05Purge\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x1d\n" +
 	"\n" +
-	"keep_queue\x18\x04 \x01(\bR\tkeepQueue\"|\n" +
+	"keep_queue\x18\x04 \x01(\bR\tkeepQueue\x12\x14\n" +
+	"\x05final\x18\x05 \x01(\bR\x05final\"|\n" +
 	"\x04Past\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05other\x18\x02 \x01(\tR\x05other\x12\x12\n" +
@@ -2163,7 +2180,7 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x14\n" +
 	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1d\n" +
 	"\n" +
-	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"\x9d\x01\n" +
+	"floor_time\x18\x04 \x01(\x10R\tfloorTime\"\xb3\x01\n" +
 	"\aEditRow\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x1d\n" +
@@ -2172,7 +2189,8 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04time\x18\x04 \x01(\x10R\x04time\x12\x10\n" +
 	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x1f\n" +
 	"\vtag_domains\x18\x06 \x03(\tR\n" +
-	"tagDomains\";\n" +
+	"tagDomains\x12\x14\n" +
+	"\x05final\x18\a \x01(\bR\x05final\";\n" +
 	"\x04Hold\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12#\n" +
 	"\rkeep_received\x18\x02 \x01(\bR\fkeepReceived\"]\n" +
