@@ -138,8 +138,8 @@ postgres: ## Install PostgreSQL from Debian and run it on loopback until Ctrl-C:
 smtp: ## Install Exim from Debian and run it on loopback as an archiving service until Ctrl-C
 	testdata/smtp.sh /tmp/muster-smtp 12587 12465
 
-bench-postgres: ## Text searches in 1,000,000 messages in PostgreSQL (installs it)
-	$(GO) test -vet=off -tags crash -run '^$$' -bench Search -benchtime 1x -timeout 30m ./feature/compliance/postgres
+bench-postgres: ## Text searches and the recovery after a restore in PostgreSQL (installs it)
+	$(GO) test -vet=off -tags crash -run '^$$' -bench 'Search|Recovery' -benchtime 1x -timeout 30m ./feature/compliance/postgres
 
 chaos: build ## Inject process, disk and network faults under load; SHORT=1 for the short form, PEERS=1 to compare with ejabberd
 	MUSTER_BIN=$(CURDIR)/bin $(GO) test -vet=off -tags chaos -count=1 -v -timeout 90m -run '^TestChaos$(if $(PEERS),Peers,$(if $(SHORT),,(Sites)?))$$|^TestChaosSocketOwner$$' ./cmd/musterd/crashtest $(if $(SHORT),-short)

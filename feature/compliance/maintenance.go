@@ -20,6 +20,7 @@ import (
 const (
 	maintainEvery = time.Minute
 	holdSettles   = 3 * time.Second        // until all nodes record a new hold's messages themselves
+	holdPoll      = time.Second            // while the external store secures a hold
 	expiryPause   = 100 * time.Millisecond // between entries, so that messages are not delayed
 	expiryBudget  = 20_000                 // records examined between two looks at the policy
 )
@@ -27,24 +28,61 @@ const (
 // maintenance is the job that secures holds and expires records. One job does both, so nothing expires under a secured hold.
 func (f *Feature) maintenance() router.Job {
 	var x expiry
+	copied := map[string]uint64{}
 	return router.Job{Name: "compliance", Every: maintainEvery, MaxRetry: 10 * time.Second, Event: "compliance_maintenance_interrupted",
 		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, groups.Groups, groups.Rosters, config.SettingTable, config.DomainTable, cluster.InfoTable},
 		Begin:  func() func() { return func() { x = expiry{} } },
 		Step: func(ctx context.Context) (bool, error) {
+			var waiting bool
+			secure := func(ctx context.Context) (err error) { waiting, err = f.secureHolds(ctx, copied); return err }
 			expire := func(ctx context.Context) error { return f.expire(ctx, &x) }
-			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, f.secureHolds, expire} {
+			for _, task := range []func(context.Context) error{f.noteRecorded, f.noteDomains, f.followGroups, f.followLimits, secure, expire} {
 				if err := task(ctx); err != nil {
 					x = expiry{}
 					return false, err
 				}
 			}
+			if waiting {
+				return true, pause.For(ctx, holdPoll)
+			}
 			return false, nil
 		}}
 }
 
-// secureHolds copies the history of new holds from the message archive, in one pass for all of them.
-func (f *Feature) secureHolds(ctx context.Context) error {
+// HoldStore is a state.Store with archived messages that the nodes no longer have.
+type HoldStore interface {
+	// Secured reports whether those of some held JIDs have become records, which protect the files that they link to.
+	Secured(ctx context.Context, jids []string) (bool, error)
+}
+
+// secureHolds marks new holds as secured once their history is copied, on the nodes and in the external store.
+// copied has the revisions of the holds that wait only for the store.
+func (f *Feature) secureHolds(ctx context.Context, copied map[string]uint64) (waiting bool, err error) {
 	holds := slices.DeleteFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Secured })
+	if err := f.copyHistory(ctx, slices.DeleteFunc(slices.Clone(holds), func(h state.Hold) bool { return copied[h.Name] == h.Revision })); err != nil {
+		return false, err
+	}
+	clear(copied)
+	for _, h := range holds {
+		copied[h.Name] = h.Revision
+	}
+	for _, h := range holds {
+		secured := true
+		if store, ok := f.external().(HoldStore); ok {
+			secured, err = store.Secured(ctx, h.JIDs)
+		}
+		if waiting = waiting || !secured; secured {
+			err = f.r.Propose(ctx, state.SecureEntry(h.Name, h.Revision))
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return waiting, nil
+}
+
+// copyHistory copies the history of holds from the message archive, in one pass for all of them.
+func (f *Feature) copyHistory(ctx context.Context, holds []state.Hold) error {
 	if len(holds) == 0 {
 		return nil
 	}
@@ -60,9 +98,6 @@ func (f *Feature) secureHolds(ctx context.Context) error {
 	}
 	if err == nil {
 		_, err = f.recorder.Preserve(ctx, held, at)
-	}
-	for i := 0; err == nil && i < len(holds); i++ {
-		err = f.r.Propose(ctx, state.SecureEntry(holds[i].Name, holds[i].Revision))
 	}
 	return err
 }

@@ -156,6 +156,7 @@ feature/compliance/postgres -> feature/compliance/capture: blocking mode stores 
 feature/compliance/postgres -> feature/compliance/state: records are exported, searched and expired in PostgreSQL
 feature/compliance/postgres -> feature/messaging/message/state: archives continue in PostgreSQL
 feature/compliance/postgres -> feature/messaging/rooms/state: persistent rooms are shown in SQL views
+feature/compliance/postgres -> feature/operations/backups/state: deleted rows stay for the restore window
 feature/operations/migration -> feature/messaging/archive: an export includes the external archive
 feature/messaging/rooms -> feature/messaging/archive: rooms serve their archives
 feature/messaging/inbox -> feature/messaging/archive: previews are MAM results

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"muster/feature/compliance"
 	"muster/feature/compliance/postgres"
 	"muster/feature/compliance/postgres/postgrestest"
 	"muster/internal/testutil/freeport"
@@ -61,6 +62,7 @@ func TestPostgreSQL(t *testing.T) {
 	}
 	s.checkPaging()
 	s.checkHungDatabase()
+	s.checkHoldWaits()
 }
 
 func (s *databaseStage) underLoad(work func()) {
@@ -209,4 +211,19 @@ func (s *databaseStage) checkHungDatabase() {
 	if err != nil || refusal(answer) != "resource-constraint" {
 		s.t.Errorf("MAM without PostgreSQL: %s, %v", answer, err)
 	}
+}
+
+// checkHoldWaits checks that a hold on moved history is secured only once the database, which is down, has done its part.
+func (s *databaseStage) checkHoldWaits() {
+	s.nodes[0].must(http.MethodPost, "/operations/compliance.hold", compliance.NewHold{Name: "case", JIDs: []string{"pat@partner.example"}}, nil)
+	secured := func() bool {
+		var list struct{ Holds []compliance.HoldLine }
+		s.nodes[0].must(http.MethodPost, "/operations/compliance.holds", struct{}{}, &list)
+		return list.Holds[0].Secured
+	}
+	if eventually(8*time.Second, time.Second, secured) {
+		s.t.Error("a hold was secured without the database")
+	}
+	s.db.Restart()
+	s.await("the hold to be secured", secured)
 }

@@ -33,7 +33,8 @@ func Paths() []Path {
 	const (
 		records = "compliance/maintenance.go:expire compliance/maintenance.go:next"
 		purge   = "messaging/message/tombstones.go:purgeOwner"
-		sweep   = "compliance/postgres/retention.go:maintain compliance/postgres/retention.go:step compliance/postgres/edits.go:queueUnreferenced"
+		discard = "compliance/postgres/deletions.go:newDeleter compliance/postgres/deletions.go:discard"
+		sweep   = "compliance/postgres/retention.go:maintain compliance/postgres/retention.go:step compliance/postgres/deletions.go:unrecord " + discard
 	)
 	return []Path{
 		{Nodes, "archive.max_age", "messaging/message/retention.go:trimAge messaging/message/retention.go:trimPast messaging/message/retention.go:trim"},
@@ -53,7 +54,7 @@ func Paths() []Path {
 		{Nodes, "the bucket sweep", "filetransfer/files/bucket.go:sweepOnce filetransfer/files/bucket.go:strayObjects"},
 		{Database, "archive.max_age", sweep},
 		{Database, "compliance.retention", sweep},
-		{Database, "deleting all users", "compliance/postgres/edits.go:applyEdits"},
+		{Database, "deleting all users", discard},
 		{Database, "postgresql.local_retention", "compliance/postgres/offload.go:offload"},
 	}
 }

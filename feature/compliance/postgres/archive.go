@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -27,17 +28,14 @@ const (
 // Continues implements archive.External.
 func (f *Feature) Continues(r fsm.Reader, owner string) bool {
 	moved, _ := messagestate.Moved(r)
-	return f.configured() && moved.Number > 0 && !moved.Time.Before(f.visibleSince(owner))
+	return f.configured() && moved.Number > 0 && !moved.Time.Before(latest(f.visibleSince(owner), ownerOf(f.control, owner).since()))
 }
 
-// visibleSince returns the time before which an owner's moved messages have expired, or belong to an earlier account.
+// visibleSince returns the time before which an owner's moved messages have expired, or await a purge.
 func (f *Feature) visibleSince(owner string) time.Time {
 	since := beginning
 	if age := compliance.SettingLimit(f.control, compliance.MaxAge.Name(), time.Now()).InForce(); age > 0 {
 		since = compliance.DeletionTime(f.control, time.Now()).Add(-time.Duration(age))
-	}
-	if u, ok := user.Get(f.control, owner); ok && u.Created.Add(-clockSlack).After(since) {
-		since = u.Created.Add(-clockSlack)
 	}
 	if purging := user.MessagesSince(f.control, owner); purging.After(since) {
 		since = purging
@@ -52,7 +50,7 @@ func (f *Feature) ReadArchive(ctx context.Context, r fsm.Reader, owner string, w
 	}
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	a := &movedArchive{f: f, ctx: ctx, cancel: cancel, local: r, owner: owner, since: f.visibleSince(owner)}
+	a := &movedArchive{f: f, ctx: ctx, cancel: cancel, local: r, owner: owner, holder: ownerOf(f.control, owner), since: f.visibleSince(owner)}
 	err := work(ctx, messagestate.Extend(r, a))
 	if a.err != nil {
 		f.counts.failedReads.Add(1)
@@ -68,16 +66,42 @@ type movedArchive struct {
 	cancel context.CancelFunc
 	local  fsm.Reader
 	owner  string
+	holder owner
 	since  time.Time
 
 	checked     bool
 	schema      int
 	skipRenamed bool
+	disputed    bool   // rows without an ID may be another owner's
+	byID        bool   // rows with another ID are hidden
 	purged      uint64 // messages below it are hidden by a purge that PostgreSQL has yet to repeat
 	err         error  // the first failure
 }
 
-var errRenaming = errors.New("the owner's rename has not reached PostgreSQL yet")
+var (
+	errRenaming   = errors.New("the owner's rename has not reached PostgreSQL yet")
+	errRecovering = errors.New("the archive is still being recovered after a restore")
+)
+
+// restrict decides which of the rows under the owner's JID are the owner's.
+func (a *movedArchive) restrict(ctx context.Context, q querier, p *progress) error {
+	ours := p.owner.id == identityOf(a.f.control).id
+	settled := ours && p.recovery.stage != refiling && p.recovery.stage != undeleting
+	a.byID = p.identified && (!settled || a.holder.id != "" && !a.holder.room) // a room may outlive its row, and with it its ID
+	if settled {
+		return nil
+	} else if !p.identified {
+		return a.restrictToUndisputed(ctx, q, p)
+	}
+	var incomplete bool
+	err := q.QueryRow(ctx, `SELECT EXISTS (SELECT FROM muster.owners WHERE jid = $1 AND id <> $2 AND (ended_at IS NULL OR moves_to IS NOT NULL)),
+		EXISTS (SELECT FROM muster.owners WHERE id = $2 AND moves_to IS NOT NULL) OR EXISTS (SELECT FROM muster.deletions WHERE owner = $2 AND at >= $3)`,
+		a.owner, []byte(a.holder.id), p.recovery.since).Scan(&a.disputed, &incomplete)
+	if a.disputed = a.disputed || !ours && a.holder.id == ""; ours && incomplete {
+		return errRecovering
+	}
+	return err
+}
 
 // query runs work unless an earlier statement has failed, and reports success.
 func (a *movedArchive) query(work func(ctx context.Context, conn *pgx.Conn) error) bool {
@@ -99,18 +123,8 @@ func (a *movedArchive) query(work func(ctx context.Context, conn *pgx.Conn) erro
 				}
 				return true
 			})
-			if p.owner.id != identityOf(a.f.control).id { // the takeover has yet to disown rows
-				d := divergenceOf(a.f.control, a.local, p)
-				established, unknown, err := d.readable(ctx, conn, p, a.owner)
-				if err != nil {
-					return err
-				}
-				if a.skipRenamed = unknown; !established {
-					a.purged = math.MaxInt64
-				}
-				if until, ok := d.vacated(a.owner); ok && unknown {
-					a.since = latest(a.since, until)
-				}
+			if err := a.restrict(ctx, conn, p); err != nil {
+				return err
 			}
 			a.checked, a.schema = true, p.version
 		}
@@ -139,17 +153,20 @@ func (a *movedArchive) selection(s messagestate.Selection, columns string, limit
 	if s.Retractions {
 		common += " AND retraction"
 	}
-	withTo, withFrom := "", ""
+	owned := fmt.Sprintf("%t AND sent_at >= %s", !a.disputed, args.add(a.holder.since()))
+	if a.byID {
+		owned = "coalesce({side}_owner = " + args.add([]byte(a.holder.id)) + ", " + owned + ")"
+	}
+	var with string
 	if s.With != "" {
-		with := args.add(s.With)
-		withTo, withFrom = " AND coalesce(archive_to, recipient) = "+with, " AND coalesce(archive_from, sender) = "+with
+		with = " AND {jid} = " + args.add(s.With)
 	}
 	var branches []string
-	for _, owned := range []string{
-		"in_sender_archive AND sender = $1 AND archive_from IS NULL" + withTo, "in_sender_archive AND archive_from = $1" + withTo,
-		"in_recipient_archive AND recipient = $1 AND archive_to IS NULL" + withFrom, "in_recipient_archive AND archive_to = $1" + withFrom,
-	} {
-		branches = append(branches, "(SELECT "+columns+" FROM muster.messages WHERE "+owned+common+inOrder(s.Reverse, limit)+")")
+	for i, own := range sides {
+		for _, index := range []string{"{side} = $1 AND {renamed} IS NULL", "{renamed} = $1"} {
+			condition := own.sql("{archived} AND "+index+" AND "+owned) + sides[1-i].sql(with)
+			branches = append(branches, "(SELECT "+columns+" FROM muster.messages WHERE "+condition+common+inOrder(s.Reverse, limit)+")")
+		}
 	}
 	return `WITH bounds AS (SELECT
 			coalesce((SELECT sent_at FROM muster.messages WHERE number <= $2 AND ` + inSequence + ` ORDER BY number DESC LIMIT 1), '-infinity') AS first,

@@ -21,6 +21,9 @@ type batch struct {
 	rows  []row
 	next  uint64 // number from which the next batch is read
 	more  bool
+
+	index  uint64           // of the message log when it was read
+	owners map[string]owner // of the rows' archives, by JID; set by identify
 }
 
 // readBatch merges the compliance records and the archived messages from a number on. r must be consistent.
@@ -28,6 +31,7 @@ type batch struct {
 // The messages on the nodes already show the effect of all edits in r, so those must be repeated in PostgreSQL first:
 // otherwise a rename would also hit the messages of the JID's next holder.
 func readBatch(r fsm.Reader, from, fromEdit uint64) (b batch) {
+	b.index = r.Index()
 	message.EachEdit(r, fromEdit, func(e message.Edit) bool {
 		if b.more = len(b.edits) == batchEdits; !b.more {
 			b.edits = append(b.edits, e)

@@ -2,46 +2,54 @@ package postgres
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 )
 
-// Conditions on a row's owners in MAM. Each half has an index.
-const (
-	fromIsOwner = `(archive_from = $1 OR archive_from IS NULL AND sender = $1)`
-	toIsOwner   = `(archive_to = $1 OR archive_to IS NULL AND recipient = $1)`
-)
-
 // applyEdits repeats purges and renames. They change MAM only: compliance records are immutable.
-func applyEdits(ctx context.Context, tx pgx.Tx, guard *compliance.Guard, edits []message.Edit) error {
+func applyEdits(ctx context.Context, tx pgx.Tx, del *deleter, edits []message.Edit) error {
 	if len(edits) == 0 {
 		return nil
 	}
-	var batch pgx.Batch
-	held := guard.Held()
 	for _, e := range edits {
-		if t := e.Tagging; t.Tag != "" {
-			batch.Queue(`UPDATE muster.messages SET archive_tag = $2 WHERE `+fromIsOwner+` AND archive_tag IS NULL
-				AND (in_sender_archive OR in_recipient_archive) AND split_part(coalesce(archive_to, recipient), '@', 2) = ANY($3::text[])`, e.Owner, t.Tag, t.Domains)
+		if e.RenamedTo != "" {
+			queueRename(&del.Batch, e, del.undoable)
+		} else {
+			queuePurge(del, e)
 		}
-		if e.RenamedTo != "" { // a room's archive keeps the author's JID of the time
-			batch.Queue(`UPDATE muster.messages SET archive_from = nullif($2, sender) WHERE `+fromIsOwner+`
-				AND (in_sender_archive OR in_recipient_archive AND room IS NULL)`, e.Owner, e.RenamedTo)
-			batch.Queue(`UPDATE muster.messages SET archive_to = nullif($2, recipient) WHERE `+toIsOwner+`
-				AND (in_sender_archive OR in_recipient_archive)`, e.Owner, e.RenamedTo)
-			continue
-		}
-		before := min(e.Before, e.Number)
-		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false WHERE `+fromIsOwner+` AND in_sender_archive AND (number < $2 OR superseded)`, e.Owner, before)
-		batch.Queue(`UPDATE muster.messages SET in_recipient_archive = false WHERE `+toIsOwner+` AND in_recipient_archive AND (number < $2 OR superseded)`, e.Owner, before)
-		queueUnreferenced(&batch, `(`+fromIsOwner+` OR `+toIsOwner+`)`, held, e.Owner)
 	}
-	return tx.SendBatch(ctx, &batch).Close()
+	return del.send(ctx, tx)
+}
+
+func queueRename(batch *pgx.Batch, e message.Edit, identified bool) {
+	if t := e.Tagging; t.Tag != "" {
+		batch.Queue(senderSide.sql(`UPDATE muster.messages SET archive_tag = $2 WHERE {named} AND archive_tag IS NULL
+			AND (in_sender_archive OR in_recipient_archive) AND split_part(coalesce(archive_to, recipient), '@', 2) = ANY($3::text[])`), e.Owner, t.Tag, t.Domains)
+	}
+	set := `{renamed} = nullif($2, {side})`
+	if identified {
+		set += `, {side}_owner = {owner}`
+	}
+	for _, s := range sides {
+		batch.Queue(s.sql(`UPDATE muster.messages SET `+set+` WHERE {named} AND {follows} AND (in_sender_archive OR in_recipient_archive)`), e.Owner, e.RenamedTo)
+	}
+	if identified {
+		queueOwnerMove(batch, `true`, e.Owner, e.RenamedTo)
+	}
+}
+
+func queuePurge(del *deleter, e message.Edit) {
+	del.unarchive(`{named} AND (number < $2 OR superseded)`, e.Owner, min(e.Before, e.Number))
+	if del.undoable {
+		if e.Final { // also what had expired from the archive before
+			del.Queue(finalize(`owner = ANY(ARRAY(SELECT id FROM muster.owners WHERE jid = $1))`), e.Owner)
+		}
+		del.Queue(`UPDATE muster.owners SET ended_at = $2 WHERE jid = $1 AND ended_at IS NULL`, e.Owner, del.at)
+	}
+	del.discard(eitherSide(`{named}`), e.Owner)
 }
 
 // storeTags stores the tags that a rename added before the rows were exported. COPY omits the column, which earlier schemas lack.
@@ -56,16 +64,4 @@ func storeTags(ctx context.Context, tx pgx.Tx, rows []row) error {
 		return nil
 	}
 	return tx.SendBatch(ctx, &batch).Close()
-}
-
-// queueUnreferenced deletes the rows that meet a condition and are neither records nor in an archive. Under a legal hold they
-// become records instead.
-func queueUnreferenced(batch *pgx.Batch, condition string, held []string, args ...any) {
-	condition += ` AND NOT (recorded OR in_sender_archive OR in_recipient_archive)`
-	if len(held) > 0 {
-		a := arguments(slices.Clone(args))
-		batch.Queue(`UPDATE muster.messages SET recorded = true, preserved = true WHERE `+condition+
-			` AND ARRAY[sender, recipient, room, archive_from, archive_to] && (`+a.add(held)+`::text[] COLLATE "C")`, a...)
-	}
-	batch.Queue(`DELETE FROM muster.messages WHERE `+condition, args...)
 }

@@ -11,6 +11,8 @@ import (
 	message "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/fsm/restore"
+	"muster/fsm/user"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 )
@@ -39,8 +41,9 @@ type exporter struct {
 	storesHolds bool // the schema has muster.holds and muster.handovers
 	holdsSynced time.Time
 
-	caughtUp   uint64 // see catchUp
-	reindexing bool   // the last transaction left rows to reindex
+	recovering recovery // as of the last transaction
+	caughtUp   uint64   // see catchUp
+	reindexing bool     // the last transaction left rows to reindex
 }
 
 func (f *Feature) newExporter() *exporter {
@@ -130,6 +133,15 @@ func (e *exporter) propose(ctx context.Context, entries ...*log.Entry) error {
 // write runs work in a transaction that holds the lock on this cluster's muster.export, and saves the progress.
 // It sets up a database that is empty, and takes over that of the cluster's predecessor.
 func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
+	for {
+		if err := e.writeOnce(ctx, work); err != nil || e.recovering.stage != refiling {
+			return err
+		}
+	}
+}
+
+// writeOnce does a step of refiling instead of the work, unless that step is the last.
+func (e *exporter) writeOnce(ctx context.Context, work func(ctx context.Context, tx pgx.Tx, p *progress) error) error {
 	self, schema := identityOf(e.control), schemaFor(e.control)
 	e.storesHolds = schema > releasedSchema
 	var (
@@ -175,7 +187,7 @@ func (e *exporter) write(ctx context.Context, work func(ctx context.Context, tx 
 	if err := e.catchUp(ctx, exported); err != nil { // without the lock, which a partitioned node must not hold on to
 		return err
 	}
-	return e.write(ctx, work)
+	return e.writeOnce(ctx, work)
 }
 
 // transact is the part of write that has the lock.
@@ -187,12 +199,25 @@ func (e *exporter) transact(ctx context.Context, tx pgx.Tx, p *progress, self id
 	if err := p.stale.cover(ctx, tx, p.next); err != nil {
 		return err
 	}
-	if err := e.reconcile(ctx, tx, p, self); err != nil {
+	before := p.recovery
+	e.inserter.schema = p.version
+	if err = e.reconcile(ctx, tx, p, self); err == nil {
+		err = e.assignOwners(ctx, tx, p)
+	}
+	if err == nil && p.recovery.stage == refiling {
+		err = e.refile(ctx, tx, p)
+	}
+	if err == nil && p.recovery.stage != refiling {
+		err = work(ctx, tx, p)
+	}
+	if err == nil && p.recovery != before {
+		err = p.recovery.save(ctx, tx)
+	}
+	if err != nil {
 		return err
 	}
-	if err := work(ctx, tx, p); err != nil {
-		return err
-	}
+	e.recovering = p.recovery
+	e.recovery.Store(&p.recovery)
 	if p.stale.next, e.reindexing = p.next, !p.stale.since.IsZero(); p.stale != stale {
 		if err := p.stale.save(ctx, tx); err != nil {
 			return err
@@ -239,9 +264,9 @@ func (e *exporter) reconcile(ctx context.Context, tx pgx.Tx, p *progress, self i
 // exportBatch exports the next batch and moves the replicated cursor.
 func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 	var (
-		b      batch
-		cursor compliance.Cursor
-		lost   bool
+		b              batch
+		cursor         compliance.Cursor
+		lost, outdated bool
 	)
 	err = e.write(ctx, func(ctx context.Context, tx pgx.Tx, p *progress) error {
 		view, release, err := fsm.Consistent(e.messages)
@@ -254,6 +279,13 @@ func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 		}
 		if err := release(); err != nil {
 			return err
+		}
+		if p.identified {
+			if current, err := e.identify(ctx, &b); err != nil {
+				return err
+			} else if !current {
+				b, outdated = batch{next: p.next}, true
+			}
 		}
 		return e.store(ctx, tx, p, &b)
 	})
@@ -271,6 +303,9 @@ func (e *exporter) exportBatch(ctx context.Context) (more bool, err error) {
 	if lost {
 		return false, errLoss
 	}
+	if outdated && err == nil {
+		return true, pause.For(ctx, user.ReleaseLagRetry)
+	}
 	return b.more, err
 }
 
@@ -278,13 +313,16 @@ func (e *exporter) store(ctx context.Context, tx pgx.Tx, p *progress, b *batch) 
 	if len(b.edits) > 0 || time.Since(e.holdsSynced) >= 2*checkEvery { // maintenance does not run during a backfill
 		guard, err := e.guard(ctx, tx)
 		if err == nil {
-			err = applyEdits(ctx, tx, guard, b.edits)
+			err = applyEdits(ctx, tx, e.newDeleter(p, guard), b.edits)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if e.storesHolds {
+	if err := storeOwners(ctx, tx, b.owners); err != nil {
+		return err
+	}
+	if e.storesHolds && !p.identified {
 		if err := noteHandovers(ctx, tx, e.control, b); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 // inserter writes rows and their text index. It is not safe for concurrent use.
 type inserter struct {
+	schema   int
 	buffer   []byte
 	rejected func(r *row, reason error) // called for a row that is stored without its text columns
 }
@@ -23,17 +24,13 @@ func (w *inserter) insert(ctx context.Context, tx pgx.Tx, rows []row) error {
 	if err != nil || len(rows) == 0 {
 		return err
 	}
-	var months []time.Time
+	times := make([]time.Time, len(rows))
 	for i := range rows {
 		rows[i].prepare()
-		if month := monthOf(rows[i].Time); !slices.Contains(months, month) {
-			months = append(months, month)
-		}
+		times[i] = rows[i].Time
 	}
-	for _, month := range months {
-		if err := addPartition(ctx, tx, month); err != nil {
-			return err
-		}
+	if err := addPartitions(ctx, tx, times); err != nil {
+		return err
 	}
 	if err := w.copyHalving(ctx, tx, rows); err != nil {
 		return err
@@ -49,10 +46,10 @@ func (w *inserter) copyHalving(ctx context.Context, tx pgx.Tx, rows []row) error
 	err := pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
 		w.buffer = append(w.buffer[:0], copyHeader...)
 		for i := range rows {
-			w.buffer = rows[i].appendCopy(w.buffer)
+			w.buffer = rows[i].appendCopy(w.buffer, w.schema)
 		}
 		w.buffer = append(w.buffer, copyTrailer...)
-		_, err := savepoint.Conn().PgConn().CopyFrom(ctx, bytes.NewReader(w.buffer), copyMessages)
+		_, err := savepoint.Conn().PgConn().CopyFrom(ctx, bytes.NewReader(w.buffer), copyMessages(w.schema))
 		return err
 	})
 	switch {

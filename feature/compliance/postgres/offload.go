@@ -16,6 +16,9 @@ const (
 
 // offload removes the next exported messages beyond postgresql.local_retention from the nodes.
 func (e *exporter) offload(ctx context.Context) (more bool, err error) {
+	if e.recovering.stage != recovered { // the database may lack messages below the cursor
+		return false, nil
+	}
 	cursor := compliance.ExportCursor(e.messages)
 	moved, _ := message.Moved(e.messages)
 	var (

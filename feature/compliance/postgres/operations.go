@@ -52,7 +52,7 @@ type Status struct {
 }
 
 // jobStatus is what only the exporting node knows.
-type jobStatus struct{ Server, Problem string }
+type jobStatus struct{ Server, Problem, Recovery string }
 
 func (f *Feature) answerStatus([]byte) []byte {
 	job := f.jobs.Status(jobName)
@@ -60,6 +60,9 @@ func (f *Feature) answerStatus([]byte) []byte {
 		return nil
 	}
 	s := jobStatus{Server: f.client.lastServer()}
+	if r := f.recovery.Load(); r != nil {
+		s.Recovery = f.describeRecovery(*r)
+	}
 	if err := job.Failure(); err != nil {
 		s.Problem = err.Error()
 	}
@@ -79,7 +82,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 		var job jobStatus
 		if json.Unmarshal(answer, &job) == nil {
 			node, _ := cluster.NodeByID(f.control, id)
-			out.Node, out.Server, out.Problem = node.Name, job.Server, job.Problem
+			out.Node, out.Server, out.Problem, out.Text = node.Name, job.Server, job.Problem, job.Recovery
 		}
 	}
 	if moved, _ := message.Moved(f.messages); moved.Number > 0 {
@@ -94,6 +97,7 @@ func (f *Feature) status(ctx context.Context, _ *Nothing) (*Status, error) {
 		out.Text = textNoNode.Text()
 	case out.Problem != "":
 		out.Text = textFailing.Text()
+	case out.Text != "": // a recovery's progress
 	case lag > inStep:
 		out.Text = textCatchingUp.Text(out.Percent, at.UTC().Format(time.DateTime))
 	default:

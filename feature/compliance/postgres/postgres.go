@@ -12,9 +12,11 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	backups "muster/feature/operations/backups/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -32,6 +34,9 @@ type Feature struct {
 	router *router.Router
 	hub    *outside.Hub
 	vault  router.Secrets
+	logs   Logs
+
+	restoreWindow func(control fsm.Reader) time.Duration
 
 	control, messages fsm.Reader
 	log               router.Proposer                            // of messages
@@ -41,9 +46,10 @@ type Feature struct {
 	client            *client
 	jobs              *jobs.Runner
 
-	blocked atomic.Pointer[blockage] // nil: the last write succeeded
-	counts  counts
-	stopped atomic.Bool
+	blocked  atomic.Pointer[blockage] // nil: the last write succeeded
+	recovery atomic.Pointer[recovery] // as of this node's last transaction, for the status
+	counts   counts
+	stopped  atomic.Bool
 }
 
 var (
@@ -54,14 +60,14 @@ var (
 )
 
 // New returns the feature. It must be set up after all features whose filters may rewrite or reject a message.
-func New() *Feature { return &Feature{} }
+func New() *Feature { return &Feature{restoreWindow: backups.RestoreWindow} }
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "postgres" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
+	f.vault, f.hub, f.logs = reg.Env().Secrets, reg.Env().Outside, router.Part[Logs](reg.Env())
 	r := reg.Router()
 	f.router, f.control, f.messages, f.log, f.live, f.logger = r, r.State(), r.Messages(), r.MessageLog(), r.Live(), r.Logger()
 	f.change, f.jobs = r.Propose, r.Jobs()

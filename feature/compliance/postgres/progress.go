@@ -43,6 +43,9 @@ type progress struct {
 
 	stale staleText // saved with it, and set only for writers
 
+	identified bool // muster.owners says whose each row is
+	recovery   recovery
+
 	version int  // of the schema
 	emptied bool // somebody else deleted the newest messages
 }
@@ -72,8 +75,11 @@ func readProgress(ctx context.Context, q querier, lock bool) (*progress, error) 
 		return nil, err
 	case checkVersion(p.version) != nil:
 		return nil, checkVersion(p.version)
-	case newest == nil:
-		return &p, nil
+	case p.version >= ownerSchema:
+		p.identified, err = p.recovery.read(ctx, q)
+	}
+	if err != nil || newest == nil {
+		return &p, err
 	}
 	// A statement of its own sees what the previous holder of the lock committed. Without the lock, retention may have changed the row meanwhile.
 	err = q.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM muster.messages WHERE sent_at = $1) AND EXISTS (SELECT FROM muster.export WHERE newest_row = $1)`, *newest).Scan(&p.emptied)

@@ -11,16 +11,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	compliance "muster/feature/compliance/state"
-	messagestate "muster/feature/messaging/message/state"
 	"muster/fsm"
 	"muster/log"
 )
 
-// Bounds of one step of maintenance, during which the export waits.
-const (
-	sweepRows  = 5000
-	secureJIDs = 20
-)
+// sweepRows bounds one step of maintenance, during which the export waits.
+const sweepRows = 5000
 
 // maintain does one step of each task that follows the export. more says that one has work left.
 func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
@@ -36,10 +32,15 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 		if err := e.copyRollbacks(ctx, tx); err != nil {
 			return err
 		}
-		if more, err = e.adoptNext(ctx, tx); err != nil || more {
+		if p.recovery.stage != recovered {
+			roomsIndex = 0
+			more, err = e.recoverNext(ctx, tx, p)
 			return err
 		}
 		if more, err = e.secureHolds(ctx, tx, p, guard.Held()); err != nil || more {
+			return err
+		}
+		if more, err = e.adoptNext(ctx, tx, p); err != nil || more {
 			return err
 		}
 		if roomsIndex != e.roomsIndex {
@@ -47,7 +48,11 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 				return err
 			}
 		}
-		more, err = e.expire(ctx, tx, p, guard)
+		if more, err = e.expire(ctx, tx, p, guard); err != nil || !p.identified {
+			return err
+		}
+		left, err := removeDeleted(ctx, tx, guard.Now(), e.restoreWindow(e.control))
+		more = more || left
 		return err
 	})
 	if err != nil || more {
@@ -57,34 +62,6 @@ func (e *exporter) maintain(ctx context.Context) (more bool, err error) {
 	return false, e.expirePending(ctx)
 }
 
-// secureHolds makes records of the moved history of newly held JIDs. The nodes do the same for the history that they have.
-func (e *exporter) secureHolds(ctx context.Context, tx pgx.Tx, p *progress, held []string) (more bool, err error) {
-	released, err := tx.Exec(ctx, `DELETE FROM muster.held WHERE jid NOT IN (SELECT unnest($1::text[]))`, held)
-	if err != nil {
-		return false, err
-	}
-	rows, _ := tx.Query(ctx, `INSERT INTO muster.held (SELECT unnest($1::text[]) EXCEPT SELECT jid FROM muster.held LIMIT $2) RETURNING jid`, held, secureJIDs)
-	added, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil {
-		return false, err
-	}
-	if released.RowsAffected() > 0 {
-		p.policy = ""
-	}
-	moved, _ := messagestate.Moved(e.messages)
-	moved.Number = max(moved.Number, messagestate.Floor(e.messages))
-	var batch pgx.Batch
-	for _, j := range added {
-		// A private room message has a record apart from its archived copies.
-		batch.Queue(`UPDATE muster.messages m SET recorded = true, preserved = true WHERE NOT recorded AND (number < $2 OR superseded)
-			AND (sender = $1 OR recipient = $1 OR archive_from = $1 OR archive_to = $1)
-			AND (type <> 'private' OR NOT EXISTS (SELECT FROM muster.messages r
-				WHERE r.sent_at BETWEEN m.sent_at - interval '10 s' AND m.sent_at + interval '10 s' AND r.recorded AND r.archive = 0 AND NOT r.preserved
-				AND r.room = m.room AND m.sender IN (r.sender, r.room) AND m.recipient IN (r.recipient, r.room) AND r.body IS NOT DISTINCT FROM m.body))`, j, moved.Number)
-	}
-	return len(added) == secureJIDs, tx.SendBatch(ctx, &batch).Close()
-}
-
 // expire applies archive.max_age and the compliance retention periods. For each period it visits a row once, when the row
 // reaches that age. After a change of the policy it starts over, but only once it has caught up, so that it always gets there.
 func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *compliance.Guard) (more bool, err error) {
@@ -92,7 +69,7 @@ func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *co
 		return false, nil
 	}
 	now := guard.Now()
-	s := sweep{tx: tx, guard: guard, commit: e.change}
+	s := sweep{tx: tx, guard: guard, commit: e.change, newDeleter: func() *deleter { return e.newDeleter(p, guard) }}
 	if s.exported, _ = oldestUnexported(e.messages, p.next); s.exported.IsZero() {
 		s.exported = p.latest
 	}
@@ -101,6 +78,12 @@ func (e *exporter) expire(ctx context.Context, tx pgx.Tx, p *progress, guard *co
 			return false, err
 		}
 	}
+	compliance.Each(e.messages, compliance.JournalOf(e.messages).Limit(), func(r *compliance.Record) bool { // as on the nodes, none expires before it is journaled
+		if !r.Time.After(s.exported) {
+			s.exported = r.Time.Add(-time.Microsecond)
+		}
+		return false
+	})
 	for _, period := range guard.Periods() {
 		if err := s.step(ctx, period.String(), now.Add(-period)); err != nil {
 			return false, err
@@ -133,10 +116,11 @@ func policyHash(control fsm.Reader, now time.Time) string {
 
 // sweep is one step of expire.
 type sweep struct {
-	tx       pgx.Tx
-	guard    *compliance.Guard
-	commit   func(context.Context, ...*log.Entry) error // to the control log
-	exported time.Time                                  // older messages are all in the database
+	tx         pgx.Tx
+	guard      *compliance.Guard
+	newDeleter func() *deleter
+	commit     func(context.Context, ...*log.Entry) error // to the control log
+	exported   time.Time                                  // older messages are all in the database
 
 	visited, more bool
 }
@@ -183,21 +167,19 @@ func (s *sweep) step(ctx context.Context, rule string, until time.Time) error {
 	}
 	s.visited, s.more = true, s.more || tag.RowsAffected() == sweepRows
 	const visited = `sent_at BETWEEN $1 AND $2`
-	var batch pgx.Batch
+	batch := s.newDeleter()
 	if rule == "archive" {
-		batch.Queue(`UPDATE muster.messages SET in_sender_archive = false, in_recipient_archive = false
-			WHERE `+visited+` AND (in_sender_archive OR in_recipient_archive)`, from.Time, last.Time)
+		batch.unarchive(visited, from.Time, last.Time)
 	} else {
 		if err := s.noteExpiry(ctx, times); err != nil {
 			return err
 		}
-		batch.Queue(`UPDATE muster.messages m SET recorded = false FROM unnest($3::bigint[], $4::timestamptz[]) x(number, at)
-			WHERE `+visited+` AND m.sent_at = x.at AND m.number = x.number AND recorded`, from.Time, last.Time, numbers, times)
+		batch.unrecord(numbers, times)
 	}
-	queueUnreferenced(&batch, visited, s.guard.Held(), from.Time, last.Time)
+	batch.discard(visited, from.Time, last.Time)
 	batch.Queue(`DELETE FROM muster.text_blocks b WHERE starts_at <= $2 AND last_at >= $1
 		AND starts_at >= (SELECT coalesce(max(starts_at), '-infinity') FROM muster.text_blocks WHERE starts_at <= $1)
 		AND NOT EXISTS (SELECT FROM muster.messages WHERE sent_at BETWEEN b.starts_at AND b.last_at OFFSET 0)`, from.Time, last.Time)
 	batch.Queue(`INSERT INTO muster.swept VALUES ($1, $2, $3) ON CONFLICT (rule) DO UPDATE SET sent_at = $2, number = $3`, rule, last.Time, last.Number)
-	return s.tx.SendBatch(ctx, &batch).Close()
+	return batch.send(ctx, s.tx)
 }

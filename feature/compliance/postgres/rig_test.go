@@ -39,7 +39,8 @@ const (
 
 // rig is the feature on both state machines and a real database, without a router.
 type rig struct {
-	jumps []fsm.Jump // see probed
+	jumps  []fsm.Jump // see probed
+	window time.Duration
 
 	*Feature
 	t                  testing.TB
@@ -74,12 +75,13 @@ func newRig(t testing.TB, server *postgrestest.Server) *rig {
 }
 
 func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmtest.Store, now time.Time) *rig {
-	r := &rig{t: t, server: server, db: server.Connect(t, postgrestest.Name), now: now}
+	r := &rig{t: t, server: server, db: server.Connect(t, postgrestest.Name), now: now, window: 14 * day}
 	modules := []fsm.Module{compliance.Module(), rooms.Module(), restore.Module(), audit.Module()}
 	r.controls = fsmtest.Over(t, control, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
 	r.journals = fsmtest.OverLog(t, messages, log.Message, cluster.MessageModule(), message.Module(), message.PastModule(), compliance.MessageModule())
-	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: probed{r.controls.M, r}, messages: r.journals.M, log: r,
-		live: config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
+	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: probed{r.controls.M, r}, messages: r.journals.M, log: r, logs: r,
+		restoreWindow: func(fsm.Reader) time.Duration { return r.window },
+		live:          config.NewLive(r.controls.M, 1), logger: slog.New(slog.DiscardHandler)}
 	r.Feature.change = func(_ context.Context, entries ...*log.Entry) error { r.change(entries...); return nil }
 	r.jobs = jobs.NewRunner(r.control, r.logger)
 	r.client = newClient(nil, r.live, r.password)
@@ -103,12 +105,14 @@ func (r *rig) found(id string) {
 	r.configure()
 }
 
-func (r *rig) install(id string) {
-	r.change(cluster.InitEntry(cluster.Init{ID: id, Name: "acme", Version: log.NewestVersion, Node: firstNode}), config.AddDomainEntry("example.com"))
+func (r *rig) install(id string) { r.installAt(id, log.NewestVersion) }
+
+func (r *rig) installAt(id string, version log.ClusterVersion) {
+	r.change(cluster.InitEntry(cluster.Init{ID: id, Name: "acme", Version: version, Node: firstNode}), config.AddDomainEntry("example.com"))
 	for _, name := range []string{alice, bob, carol} {
 		r.change(user.CreateEntry(user.User{Name: name, IM: true}))
 	}
-	for v := log.ClusterVersion(2); v <= log.NewestVersion; v++ {
+	for v := log.ClusterVersion(2); v <= version; v++ {
 		r.apply(cluster.MessageVersionEntry(v))
 	}
 }
@@ -133,6 +137,9 @@ func (r *rig) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, e
 	}
 	return r.journals.Apply(entries...), nil
 }
+
+// CatchUpLogs implements Logs.
+func (*rig) CatchUpLogs(context.Context) error { return nil }
 
 // secure marks all holds as secured, as the compliance feature does.
 func (r *rig) secure() {

@@ -92,6 +92,9 @@ func reusesNumbers(messages fsm.Reader, from uint64, p *progress) (reused bool) 
 // fork supersedes the rows from a number on, and has the export continue there. Those that the nodes still have replace their rows.
 func (e *exporter) fork(ctx context.Context, tx pgx.Tx, p *progress, from uint64) error {
 	tag, err := tx.Exec(ctx, `UPDATE muster.messages SET superseded = true WHERE number >= $1 AND NOT superseded`, from)
+	if err == nil && p.identified {
+		_, err = tx.Exec(ctx, `UPDATE muster.deleted_messages SET superseded = true WHERE number >= $1 AND NOT superseded`, from)
+	}
 	if err != nil {
 		return err
 	}

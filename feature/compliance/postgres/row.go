@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 	compliance "muster/feature/compliance/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	"muster/fsm/user"
 	"muster/router/stanza"
 )
 
@@ -23,12 +25,13 @@ const (
 // row is a row of muster.messages: a compliance record, an archived message, or both.
 type row struct {
 	compliance.Record
-	recorded               bool
-	inSender, inRecipient  bool
-	archiveFrom, archiveTo string // "": as in the record
-	archiveTag             string // likewise
-	superseded             bool
-	rawOnly                bool
+	recorded                    bool
+	inSender, inRecipient       bool
+	archiveFrom, archiveTo      string  // "": as in the record
+	archiveTag                  string  // likewise
+	senderOwner, recipientOwner user.ID // of the JIDs in MAM; "": none
+	superseded                  bool
+	rawOnly                     bool
 
 	body, folded string // set by prepare
 }
@@ -84,6 +87,11 @@ func (r *row) archive(a *message.Archival) {
 	if r.Room == "" && !bytes.Equal(a.XML, r.XML) && message.TagOf(r.XML) == "" {
 		r.archiveTag = message.TagOf(a.XML)
 	}
+}
+
+// archiveJIDs returns the JIDs of the sender and the recipient in MAM.
+func (r *row) archiveJIDs() (from, to string) {
+	return cmp.Or(r.archiveFrom, r.Sender()), cmp.Or(r.archiveTo, r.Recipient())
 }
 
 // prepare extracts the text.
@@ -193,19 +201,50 @@ func (f *files) restore(r *compliance.Record) {
 }
 
 const (
-	copyMessages = `COPY muster.messages (sent_at, number, archive, recorded, preserved, in_sender_archive, in_recipient_archive, retraction,
+	firstColumns = `sent_at, number, archive, recorded, preserved, in_sender_archive, in_recipient_archive, retraction,
 		superseded, raw_only, type, sender, recipient, from_jid, to_jid, room, archive_from, archive_to, real_from, real_to, sender_id, recipient_id,
-		message_id, subject, thread, body, folded, stanza, files) FROM STDIN (FORMAT binary)`
-	copyColumns = 29
+		message_id, subject, thread, body, folded, stanza, files`
+	ownerColumns           = `sender_owner, recipient_owner, sender_tick, recipient_tick` // from ownerSchema on
+	firstCount, ownerCount = 29, 4
+
 	copyHeader  = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 	copyTrailer = "\xff\xff"
 	copyNull    = "\xff\xff\xff\xff"
 	copyEpoch   = 946_684_800_000_000 // 2000-01-01 in Unix microseconds
 )
 
+func copyMessages(schema int) string {
+	columns := firstColumns
+	if schema >= ownerSchema {
+		columns += ", " + ownerColumns
+	}
+	return `COPY muster.messages (` + columns + `) FROM STDIN (FORMAT binary)`
+}
+
 // appendCopy appends the row in COPY's binary format. This takes a fraction of the time of pgx's generic encoders.
-func (r *row) appendCopy(b []byte) []byte {
-	b = binary.BigEndian.AppendUint16(b, copyColumns)
+func (r *row) appendCopy(b []byte, schema int) []byte {
+	if schema < ownerSchema {
+		return r.appendFirstColumns(binary.BigEndian.AppendUint16(b, firstCount))
+	}
+	b = r.appendFirstColumns(binary.BigEndian.AppendUint16(b, firstCount+ownerCount))
+	for _, id := range [...]user.ID{r.senderOwner, r.recipientOwner} {
+		if id == "" {
+			b = append(b, copyNull...)
+		} else {
+			b = appendField(b, string(id))
+		}
+	}
+	for _, tick := range [...]uint64{r.SenderTick, r.RecipientTick} {
+		if tick == 0 {
+			b = append(b, copyNull...)
+		} else {
+			b = binary.BigEndian.AppendUint64(append(b, 0, 0, 0, 8), tick)
+		}
+	}
+	return b
+}
+
+func (r *row) appendFirstColumns(b []byte) []byte {
 	for _, n := range [...]uint64{uint64(r.Time.UnixMicro() - copyEpoch), r.Number, r.Archive} {
 		b = binary.BigEndian.AppendUint64(append(b, 0, 0, 0, 8), n)
 	}

@@ -5,12 +5,15 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	compliance "muster/feature/compliance/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
+	"muster/fsm/user"
 )
 
 //go:embed schema/*.sql
@@ -28,10 +31,16 @@ const handoverSchema = 3
 // tagSchema is the first schema with muster.messages.archive_tag.
 const tagSchema = 4
 
+// ownerSchema is the first schema with owners' IDs and reversible deletions.
+const ownerSchema = 5
+
 // schemaFor returns the newest schema that every node of the cluster accepts.
 func schemaFor(control fsm.Reader) int {
-	if !compliance.HasGuard(control) {
+	switch info, _ := cluster.Get(control); {
+	case info.Version < compliance.GuardSince:
 		return releasedSchema
+	case info.Version < user.SinceAccountIDs:
+		return tagSchema
 	}
 	return len(migrations)
 }
@@ -105,6 +114,20 @@ const partitionLayout = "messages_2006_01"
 func monthOf(t time.Time) time.Time {
 	t = t.UTC()
 	return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC)
+}
+
+// addPartitions creates the partitions that rows with these times need.
+func addPartitions(ctx context.Context, tx pgx.Tx, times []time.Time) error {
+	var months []time.Time
+	for _, at := range times {
+		if month := monthOf(at); !slices.Contains(months, month) {
+			if err := addPartition(ctx, tx, month); err != nil {
+				return err
+			}
+			months = append(months, month)
+		}
+	}
+	return nil
 }
 
 // addPartition creates a month's partition unless it exists. Attaching a table, unlike PARTITION OF, does not wait for readers.

@@ -74,14 +74,32 @@ func (f *Feature) Search(ctx context.Context, q compliance.Query) (page complian
 		if err != nil {
 			return err
 		}
-		page, err = search(ctx, conn, q)
-		page.Gaps = gaps
+		expired, err := f.unrecoveredGap(ctx, conn, p)
+		if err != nil {
+			return err
+		}
+		page, err = search(ctx, searcher{conn, p.version}, q)
+		page.Gaps = append(gaps, expired...)
 		return err
 	})
 	if err != nil {
 		return page, unavailable("compliance.search", textSearchFailed.Text(err.Error()), err)
 	}
 	return page, nil
+}
+
+// searcher is a connection to a database with a schema version.
+type searcher struct {
+	*pgx.Conn
+	schema int
+}
+
+// recordTable returns the FROM item that has recordColumns.
+func recordTable(schema int) string {
+	if schema < ownerSchema {
+		return `(SELECT *, NULL::bigint AS sender_tick, NULL::bigint AS recipient_tick FROM (SELECT ` + firstColumns + ` FROM muster.messages) m) messages`
+	}
+	return `muster.messages`
 }
 
 // window is a stretch of time, including both ends.
@@ -107,7 +125,7 @@ func windowOf(q *compliance.Query) window {
 }
 
 // search reads the index of the query's user or room if it has one, and otherwise the blocks that may contain its words.
-func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compliance.Page, err error) {
+func search(ctx context.Context, conn searcher, q compliance.Query) (page compliance.Page, err error) {
 	q.Max = max(q.Max, 1)
 	switch {
 	case len(q.Words) == 0 && q.Domain == "":
@@ -117,7 +135,7 @@ func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compl
 		return searchInSteps(ctx, conn, q)
 	}
 	for began, blocks := time.Now(), firstBlocks; ; blocks = min(4*blocks, maxBlocks) {
-		windows, reached, err := candidates(ctx, conn, &q, blocks)
+		windows, reached, err := candidates(ctx, conn.Conn, &q, blocks)
 		if err != nil {
 			return page, err
 		}
@@ -136,14 +154,14 @@ func search(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compl
 }
 
 // searchInSteps bounds each statement of a search whose conditions may reject most of the rows that it reads.
-func searchInSteps(ctx context.Context, conn *pgx.Conn, q compliance.Query) (page compliance.Page, err error) {
+func searchInSteps(ctx context.Context, conn searcher, q compliance.Query) (page compliance.Page, err error) {
 	for began := time.Now(); ; {
 		var (
 			args    arguments
 			reached compliance.Position
 		)
 		source, indexes := indexesFor(&q, &args)
-		from := union(source, indexes, "sent_at, number", rangeCondition(&q, &args)+inOrder(q.Reverse, 1)+" OFFSET "+strconv.Itoa(scannedRows))
+		from := conn.union(source, indexes, "sent_at, number", rangeCondition(&q, &args)+inOrder(q.Reverse, 1)+" OFFSET "+strconv.Itoa(scannedRows))
 		err := conn.QueryRow(ctx, "SELECT sent_at, number FROM "+from+inOrder(q.Reverse, 1), args...).Scan(&reached.Time, &reached.Number)
 		step := q
 		switch reached.Time = reached.Time.UTC(); {
@@ -166,10 +184,10 @@ func searchInSteps(ctx context.Context, conn *pgx.Conn, q compliance.Query) (pag
 }
 
 // union returns the FROM item m with the rows that each index has for the rest of a WHERE clause.
-func union(source string, indexes []string, columns, rest string) string {
+func (s searcher) union(source string, indexes []string, columns, rest string) string {
 	branches := make([]string, len(indexes))
 	for i, by := range indexes {
-		branches[i] = "(SELECT " + columns + " FROM muster.messages WHERE " + by + " AND " + rest + ")"
+		branches[i] = "(SELECT " + columns + " FROM " + recordTable(s.schema) + " WHERE " + by + " AND " + rest + ")"
 	}
 	return source + "(" + strings.Join(branches, " UNION ALL ") + ") m"
 }
@@ -212,16 +230,18 @@ func candidates(ctx context.Context, conn *pgx.Conn, q *compliance.Query, limit 
 	return windows, reached, err
 }
 
-const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_jid, room, real_from, real_to, sender_id, recipient_id, stanza, files`
+const recordColumns = `sent_at, number, archive, preserved, type, from_jid, to_jid, room, real_from, real_to, sender_id, recipient_id, stanza, files, sender_tick, recipient_tick`
 
 // recordValues is what scanRecord reads.
 const recordValues = `sent_at, number, archive, preserved, type, from_jid, to_jid, coalesce(room, ''),
-	coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files`
+	coalesce(real_from, ''), coalesce(real_to, ''), coalesce(sender_id, ''), coalesce(recipient_id, ''), stanza, files,
+	coalesce(sender_tick, 0), coalesce(recipient_tick, 0)`
 
 // scanRecord reads further columns into more.
 func scanRecord(rows pgx.Rows, more ...any) (r compliance.Record, err error) {
 	var links *files
-	err = rows.Scan(append([]any{&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links}, more...)...)
+	err = rows.Scan(append([]any{&r.Time, &r.Number, &r.Archive, &r.Preserved, &r.Type, &r.From, &r.To, &r.Room, &r.RealFrom, &r.RealTo, &r.SenderID, &r.RecipientID, &r.XML, &links,
+		&r.SenderTick, &r.RecipientTick}, more...)...)
 	if r.Time = r.Time.UTC(); links != nil {
 		links.restore(&r)
 	}
@@ -229,7 +249,7 @@ func scanRecord(rows pgx.Rows, more ...any) (r compliance.Record, err error) {
 }
 
 // searchRows adds matching records to a page, and reports whether that is full. windows, if any, restrict a query without an index.
-func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
+func searchRows(ctx context.Context, conn searcher, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
 	var args arguments
 	order := inOrder(q.Reverse, q.Max+1-len(page.Records))
 	source, indexes := indexesFor(q, &args)
@@ -243,7 +263,7 @@ func searchRows(ctx context.Context, conn *pgx.Conn, q *compliance.Query, window
 		condition += " AND sent_at BETWEEN w.first AND w.last"
 	}
 	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) `+recordValues+`
-		FROM `+union(source, indexes, recordColumns, condition+order)+order, args...)
+		FROM `+conn.union(source, indexes, recordColumns, condition+order)+order, args...)
 	defer rows.Close()
 	size := 0
 	for i := range page.Records {
@@ -317,17 +337,26 @@ func typeCondition(types []compliance.Type, args *arguments) string {
 	return "type = ANY(" + args.add(names) + ")"
 }
 
+// partyCondition selects the records of which a party is the sender, the recipient or the room.
+func partyCondition(p compliance.Party, args *arguments) string {
+	name, inTime := args.add(storable(p.JID))+"::text", "true"
+	if !p.Until.IsZero() {
+		inTime = "sent_at < " + args.add(ceilMicro(p.Until))
+	}
+	if p.Tenure.Until == 0 {
+		return name + " IN (sender, recipient, room) AND " + inTime
+	}
+	inTenure := "{side}_tick >= " + args.add(p.Tenure.From) + " AND {side}_tick < " + args.add(min(p.Tenure.Until, math.MaxInt64))
+	return eitherSide("{side} = "+name+" AND coalesce("+inTenure+", "+inTime+")") + " OR room = " + name + " AND " + inTime
+}
+
 // searchCondition is compliance.Query.Matches in SQL.
 func searchCondition(q *compliance.Query, args *arguments) string {
 	parts := []string{"recorded", rangeCondition(q, args)}
 	for _, names := range [][]compliance.Party{q.Participant, q.Others()} {
 		var alternatives []string
 		for _, p := range names {
-			took := args.add(storable(p.JID)) + "::text IN (sender, recipient, room)"
-			if !p.Until.IsZero() {
-				took += " AND sent_at < " + args.add(ceilMicro(p.Until))
-			}
-			alternatives = append(alternatives, took)
+			alternatives = append(alternatives, partyCondition(p, args))
 		}
 		if len(names) > 0 {
 			parts = append(parts, "("+strings.Join(alternatives, " OR ")+") IS TRUE")

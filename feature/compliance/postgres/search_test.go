@@ -5,12 +5,14 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	compliance "muster/feature/compliance/state"
+	"muster/fsm/user"
 )
 
 // testSearchReadsPart counts what PostgreSQL reads for a text that the Bloom filters cannot rule out.
@@ -49,7 +51,7 @@ func testSearchReadsPart(t *testing.T, r *rig) {
 					return err
 				}
 				for q, more := c.q, true; more; {
-					page, err := search(t.Context(), r.db, q)
+					page, err := search(t.Context(), searcher{r.db, len(migrations)}, q)
 					if err != nil {
 						return err
 					}
@@ -74,4 +76,21 @@ func testStoppedAttempts(t *testing.T, r *rig) {
 	r.drain()
 	r.wantRows("delivered")
 	r.wantFound(compliance.Query{With: alice}, "delivered stopped")
+}
+
+func testSearchByTenure(t *testing.T, r *rig) {
+	var middle time.Time
+	for i, tick := range []uint64{0, 4, 5, 9, 0, 8, 9} {
+		r.apply(compliance.RecordEntry(compliance.Record{Type: compliance.Chat, From: bob, To: alice, SenderTick: tick, RecipientTick: 5, XML: chatXML(bob, alice, "x")}, []byte{byte(i)}),
+			compliance.RecordEntry(compliance.Record{Type: compliance.Chat, From: alice, To: bob, RecipientTick: tick, XML: chatXML(alice, bob, "y")}, []byte{byte(i), 1}))
+		if i == 4 {
+			middle = r.now
+		}
+	}
+	r.drain()
+	q := compliance.Query{Participant: []compliance.Party{{JID: bob, Until: middle, Tenure: user.Tenure{From: 5, Until: 9}}}, Max: 100}
+	got, err := r.Search(t.Context(), q)
+	if want := compliance.Search(r.messages, q, 100).Records; err != nil || len(want) != 6 || !reflect.DeepEqual(got.Records, want) {
+		t.Errorf("found %+v, %v; want %+v", got.Records, err, want)
+	}
 }

@@ -31,8 +31,10 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 		return err
 	}
 	d := divergenceOf(e.control, e.messages, p)
-	if err := e.disown(ctx, tx, p, d); err != nil {
-		return err
+	if !p.identified {
+		if err := e.withholdDisputed(ctx, tx, p, d); err != nil {
+			return err
+		}
 	}
 	from, continues := d.number, false
 	if p.owner.id == self.id {
@@ -41,17 +43,27 @@ func (e *exporter) takeOver(ctx context.Context, tx pgx.Tx, p *progress, self id
 		}
 	} else if e.storesHolds {
 		var err error
-		if continues, err = sharesHistory(ctx, tx, e.messages, from, p.next); err != nil {
+		if continues, err = sharesHistory(ctx, tx, e.messages, d, p.next); err != nil {
 			return err
 		}
 	}
 	if _, err := tx.Exec(ctx, `DELETE FROM muster.rooms; DELETE FROM muster.held`); err != nil { // revisions repeat; secureHolds fills the list again
 		return err
 	}
-	if p.owner, p.policy, e.roomsIndex = self, "", 0; !continues {
-		return e.fork(ctx, tx, p, from)
+	p.owner, p.policy, e.roomsIndex = self, "", 0
+	resume := e.fork
+	if continues {
+		resume = e.continueArchive
 	}
-	if err := e.raiseFloor(ctx, tx, from); err != nil {
+	if err := resume(ctx, tx, p, from); err != nil {
+		return err
+	}
+	return e.beginRecovery(ctx, tx, p, d)
+}
+
+// continueArchive keeps the rows from a number on in their archives.
+func (e *exporter) continueArchive(ctx context.Context, tx pgx.Tx, p *progress, from uint64) error {
+	if err := e.raiseFloor(ctx, tx, from, p.next); err != nil {
 		return err
 	}
 	e.logger.Info("postgresql_archive_continued", "from", from, "next", p.next)
@@ -64,15 +76,16 @@ func (e *exporter) beginAdoption(ctx context.Context, tx pgx.Tx, from, end uint6
 	if err != nil || !e.storesHolds {
 		return err
 	}
-	a := compliance.Adoption{Next: from, End: max(end, pendingEnd)}
+	a := compliance.Adoption{Next: from, End: max(end, pendingEnd, from+1)} // never empty: it must outlast the recovery
 	if open, _ := compliance.AdoptionOf(e.control); open.Next < open.End {
 		a = compliance.Adoption{Next: min(a.Next, open.Next), End: max(a.End, open.End)}
 	}
 	return e.proposeControl(ctx, compliance.AdoptionEntry(a))
 }
 
-// sharesHistory reports whether the cluster is past the number next, and the database has the last of its messages from a number up to there.
-func sharesHistory(ctx context.Context, tx pgx.Tx, messages fsm.Reader, from, next uint64) (shares bool, err error) {
+// sharesHistory reports whether the cluster is past the number next, and the database has the last of its messages from the divergence up to there.
+// If that is in the backup, its row may also have been deleted.
+func sharesHistory(ctx context.Context, tx pgx.Tx, messages fsm.Reader, d divergence, next uint64) (shares bool, err error) {
 	if message.Last(messages)+1 < next {
 		return false, nil
 	}
@@ -83,20 +96,22 @@ func sharesHistory(ctx context.Context, tx pgx.Tx, messages fsm.Reader, from, ne
 		}
 		return n < next
 	}
-	message.EachArchival(messages, from, func(a *message.Archival) bool { return note(a.Number, a.Time) })
-	compliance.Each(messages, from, func(r *compliance.Record) bool { return r.Preserved && r.Number < next || note(r.Number, r.Time) })
+	message.EachArchival(messages, d.number, func(a *message.Archival) bool { return note(a.Number, a.Time) })
+	compliance.Each(messages, d.number, func(r *compliance.Record) bool { return r.Preserved && r.Number < next || note(r.Number, r.Time) })
 	if last.IsZero() {
 		return true, nil
 	}
-	err = tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM muster.messages WHERE sent_at = $1 AND number = $2 AND NOT superseded)`, last.Time, last.Number).Scan(&shares)
+	err = tx.QueryRow(ctx, `SELECT coalesce((SELECT NOT superseded FROM muster.messages WHERE sent_at = $1 AND number = $2),
+		$4 AND NOT EXISTS (SELECT FROM muster.messages WHERE number BETWEEN $3 AND $2 AND sent_at > $1))`,
+		last.Time, last.Number, d.number, last.Time.Before(d.passed)).Scan(&shares)
 	return shares, err
 }
 
 // raiseFloor has the archives continue in the database, if that has archived messages which the nodes lack.
-func (e *exporter) raiseFloor(ctx context.Context, tx pgx.Tx, from uint64) error {
+func (e *exporter) raiseFloor(ctx context.Context, tx pgx.Tx, from, end uint64) error {
 	var last compliance.Position
-	err := tx.QueryRow(ctx, `SELECT sent_at, number FROM muster.messages WHERE number >= $1 AND `+inSequence+`
-		AND (in_sender_archive OR in_recipient_archive) ORDER BY number DESC LIMIT 1`, from).Scan(&last.Time, &last.Number)
+	err := tx.QueryRow(ctx, `SELECT sent_at, number FROM muster.messages WHERE number >= $1 AND number < $2 AND `+inSequence+`
+		AND (in_sender_archive OR in_recipient_archive) ORDER BY number DESC LIMIT 1`, from, end).Scan(&last.Time, &last.Number)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil
 	}
@@ -120,7 +135,7 @@ func (e *exporter) unjournaledSince() *time.Time {
 }
 
 // adoptNext copies the next records back to the nodes: those with files, which they keep from being deleted, and those to be journaled.
-func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx) (more bool, err error) {
+func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx, p *progress) (more bool, err error) {
 	a, begun := compliance.AdoptionOf(e.control)
 	if begun && a.Next >= a.End {
 		return false, nil
@@ -131,19 +146,32 @@ func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx) (more bool, err err
 	if err != nil {
 		return false, err
 	}
-	rows, _ := tx.Query(ctx, `SELECT `+recordValues+`, superseded FROM muster.messages WHERE number >= $1 AND number < $2 AND recorded
+	rows, _ := tx.Query(ctx, `SELECT `+recordValues+`, superseded FROM `+recordTable(p.version)+` WHERE number >= $1 AND number < $2 AND recorded
 		AND (files IS NOT NULL OR sent_at >= $3 OR preserved AND $3 IS NOT NULL) ORDER BY number FETCH FIRST ($4::int) ROWS WITH TIES`,
 		a.Next, until, e.unjournaledSince(), adoptRecords)
-	records, err := pgx.CollectRows(rows, func(pgx.CollectableRow) (r row, err error) {
-		r.Record, err = scanRecord(rows, &r.superseded)
-		return r, err
-	})
+	records, err := collectRecords(rows)
 	if err != nil {
 		return false, err
 	}
 	if len(records) >= adoptRecords {
 		until = records[len(records)-1].Number + 1
 	}
+	if err := e.adopt(ctx, records); err != nil {
+		return false, err
+	}
+	return true, e.proposeControl(ctx, compliance.AdoptionEntry(compliance.Adoption{Next: until, End: a.End}))
+}
+
+// collectRecords reads recordValues and the column superseded.
+func collectRecords(rows pgx.Rows) ([]row, error) {
+	return pgx.CollectRows(rows, func(pgx.CollectableRow) (r row, err error) {
+		r.Record, err = scanRecord(rows, &r.superseded)
+		return r, err
+	})
+}
+
+// adopt copies the records to the nodes that those lack.
+func (e *exporter) adopt(ctx context.Context, records []row) error {
 	records = slices.DeleteFunc(records, func(r row) bool { return hasRecord(e.messages, r.Position()) })
 	for len(records) > 0 {
 		var entries []*log.Entry
@@ -155,8 +183,8 @@ func (e *exporter) adoptNext(ctx context.Context, tx pgx.Tx) (more bool, err err
 			entries, size = append(entries, entry(records[0].Record)), size+len(records[0].XML)
 		}
 		if err := e.propose(ctx, entries...); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, e.proposeControl(ctx, compliance.AdoptionEntry(compliance.Adoption{Next: until, End: a.End}))
+	return nil
 }

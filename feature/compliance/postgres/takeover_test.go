@@ -133,8 +133,8 @@ func testUnnamedHolds(t *testing.T, r *rig) {
 	r.put(chat(alice, alice, "held", true))
 	r.drain()
 	next := r.renumbered("c-2")
-	r.exec(`DROP TABLE muster.holds, muster.handovers; INSERT INTO muster.held VALUES ('` + alice + `');
-		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
+	r.useReleasedSchema()
+	r.exec(`INSERT INTO muster.held VALUES ('` + alice + `')`)
 	next.confirm()
 	next.wantHolds(unnamedHold, alice)
 }
@@ -154,13 +154,13 @@ func testChangedOwners(t *testing.T, r *rig) {
 
 	next.confirm()
 	next.wantArchive(alice, "first second hired")
-	next.wantArchive(bob, "")
+	next.wantArchive(bob, "first")
 	next.wantArchive(dave, "")
 	next.wantArchive(lobby, "")
 	next.wantFound(compliance.Query{With: alice}, "first second hired room")
 	next.put(chat(alice, bob, "new", true))
 	next.moveAll()
-	next.wantArchive(bob, "new")
+	next.wantArchive(bob, "first new")
 }
 
 func testRecreatedRoom(t *testing.T, r *rig) {
@@ -228,7 +228,7 @@ func testUnknownHandovers(t *testing.T, r *rig) {
 	next.wantRows("private note later")
 }
 
-// useReleasedSchema leaves the database as cluster version 5 writes it.
+// useReleasedSchema, at cluster version 6, leaves the database as cluster version 5 writes it.
 func (r *rig) useReleasedSchema() {
 	r.exec(`DROP TABLE muster.holds, muster.handovers;
 		CREATE OR REPLACE FUNCTION muster.schema_version() RETURNS integer LANGUAGE sql AS 'SELECT 1'`)
@@ -326,8 +326,9 @@ func testEarlierHandovers(t *testing.T, r *rig) {
 
 // configuredAfterBackup returns the restored copy of a cluster that gave bob's JID to carol, and only then got its database.
 func configuredAfterBackup(r *rig, restore func(*rig, string) *rig, beforeBackup ...message.Put) *rig {
+	info, _ := cluster.Get(r.control)
 	r = rigOver(r.t, r.server, fsmtest.NewStore(), fsmtest.NewStore(), r.now)
-	r.install("c-1")
+	r.installAt("c-1", info.Version)
 	for _, put := range beforeBackup {
 		r.put(put)
 	}
