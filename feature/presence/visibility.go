@@ -22,6 +22,9 @@ import (
 func (f *Feature) rosterChanged(ch fsm.Change) {
 	subject, before, after, _ := rosterstate.DecodeChange(ch)
 	defer f.contactsChanged(subject)
+	if after != nil && after.Sub.HasTo() && (before == nil || !before.Sub.HasTo()) {
+		f.showGrantedEarlier(subject, after.Contact, ch.Index)
+	}
 	had := before != nil && before.Sub.HasFrom()
 	has := after != nil && after.Sub.HasFrom()
 	watcher := contactOf(before, after)
@@ -40,6 +43,16 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 			return
 		}
 		f.review(c, subject, has)
+	})
+}
+
+// showGrantedEarlier shows a contact whose roster had the subscription before the log entry that added the watcher's
+// half, as after an import or a migration from a SIP server. The watcher's login in between did not list that contact.
+func (f *Feature) showGrantedEarlier(watcher, contact jid.JID, index uint64) {
+	f.reg.Router().Active(watcher, func(c *router.Ctx) {
+		if theirs, _ := rosterstate.Own(c.State(), contact, watcher); theirs.Sub.HasFrom() && theirs.Revision < index {
+			f.review(c, contact, true)
+		}
 	})
 }
 

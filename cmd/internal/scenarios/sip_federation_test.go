@@ -314,7 +314,10 @@ func TestSIPIntradomain(t *testing.T) {
 			g.gets("NOTIFY", "bob@", "active")
 			g.must(config.SetEntry("presence.auto_approve", "false", 0))
 
-			g.addUser("remy", false) // the user moves to this cluster
+			g.addUser("remy", false)       // the user moves to this cluster
+			early := g.login("remy/early") // before the roster is mirrored
+			early.send("<presence/>")
+			g.sees(early, "<presence", sipAlice+"/desk")
 			g.gets("NOTIFY", "alice@", "terminated")
 			g.gets("SUBSCRIBE", "expires:0")
 			g.sees(alice, remy+"/sip", "unavailable")
