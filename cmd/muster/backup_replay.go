@@ -32,42 +32,6 @@ func (s *backupSource) moment() (time.Time, error) {
 	return t.Truncate(time.Second), nil
 }
 
-// chooseBackup returns the full backup from which a moment, or the latest one, is restored.
-func chooseBackup(a *app, store backupstore.Store, until time.Time) (string, error) {
-	all, catalog, err := backupstore.Inventory(a.ctx, store)
-	if err != nil {
-		return "", err
-	}
-	latest, err := backupstore.LatestBackup(a.ctx, store, all)
-	if err != nil || len(catalog.Bases) == 0 {
-		return latest, err
-	}
-	if !until.IsZero() {
-		tooLate := map[string]bool{} // nodes that share a directory may each have linked the same name
-		var first int64
-		for _, b := range slices.Backward(catalog.Bases) {
-			if tooLate[b.Backup] {
-				continue
-			}
-			if b.From <= until.Unix() {
-				return b.Backup, nil
-			}
-			tooLate[b.Backup], first = true, b.From
-		}
-		return "", fault.New(fault.NotFound, "backup", store.String(), "the first restorable moment in "+store.String()+" is "+clock(time.Unix(first, 0)))
-	}
-	// The latest backup may be one that no log continues, such as one from muster backup DIRECTORY.
-	base := catalog.Bases[len(catalog.Bases)-1]
-	head, err := base.Timeline.ReadHead(a.ctx, store)
-	if err != nil && !fault.Is(err, fault.NotFound) {
-		return "", err
-	}
-	if head.Point.Time().After(backupfile.TimeOf(latest)) {
-		return base.Backup, nil
-	}
-	return latest, nil
-}
-
 // describeLog says how much of the archived log was replayed.
 func describeLog(r *backup.Report) string {
 	switch {

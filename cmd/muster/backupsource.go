@@ -49,7 +49,7 @@ func (s *backupSource) read(a *app, fn func(backup.Input, pki.Secret) error) err
 		defer store.Close()
 		if name == "" {
 			replay = backup.ReplayIfContinued
-			name, err = chooseBackup(a, store, until)
+			name, err = backupstore.Choose(a.ctx, store, until)
 		}
 	}
 	if err != nil {

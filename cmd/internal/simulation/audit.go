@@ -22,7 +22,7 @@ func (w *world) audit([]string) bool {
 	}
 	w.eventually(w.checkReachability)
 	w.closeTokens()
-	w.eventually(w.checkClients, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkHolders, w.checkReplicas)
+	w.eventually(w.checkClients, w.checkArchives, w.checkDelivered, w.checkAccess, w.checkRoles, w.checkFiles, w.checkFeatures, w.checkBackups, w.checkHolders, w.checkReplicas)
 	w.tryRevoked()
 	w.judgeSightings()
 	return true

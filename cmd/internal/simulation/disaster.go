@@ -46,9 +46,11 @@ func (w *world) restore([]string) bool {
 		w.violate("loss.restore", "%v", err)
 		return true
 	}
-	w.rollBack(w.backup.restorePoint, []*machine{m}, func() error { return w.do(w.main, "backup.confirm-restore", nil, nil) })
+	w.rollBack(w.backup.restorePoint, []*machine{m}, w.confirmRestore)
 	return true
 }
+
+func (w *world) confirmRestore() error { return w.do(w.main, "backup.confirm-restore", nil, nil) }
 
 // recover switches off all but the named nodes, and continues with those.
 func (w *world) recover(args []string) bool {
@@ -138,6 +140,7 @@ func (w *world) rollBack(point restorePoint, survivors []*machine, finish func()
 	}
 	*w.main = cluster{name: w.main.name, machines: survivors, installed: w.main.installed, history: len(w.versions), homes: map[string]*machine{}}
 	w.versions = append(w.versions, &version{facts: w.versions[point.version].facts, confirmed: time.Now()})
+	w.repository.rollBack(point.version)
 	w.backup, w.export, w.configFile, w.register.confirmed = nil, nil, nil, 0
 	if !w.settle() {
 		return

@@ -159,6 +159,10 @@ func init() {
 			{"backup", 1, preparing, nil, (*world).takeBackup},
 			{"restore", 1, 0, nil, (*world).restore},
 		}},
+		{"log archive", []verb{
+			{"schedule-backups", 1, preparing, nil, (*world).scheduleBackups},
+			{"rewind", 2, 0, nil, (*world).rewind},
+		}},
 		{"machines", []verb{
 			{"kill", 2, disrupting, takes(someNodes), (*world).kill},
 			{"poweroff", 2, disrupting, takes(someNodes, oneOf("0 50 100")), (*world).powerOff},

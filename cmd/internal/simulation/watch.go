@@ -43,6 +43,7 @@ func (w *world) watch() {
 	for {
 		time.Sleep(watchInterval)
 		w.observe()
+		w.noteMoments()
 		for _, c := range w.clusters() {
 			w.checkElections(c)
 			for _, m := range c.machines {

@@ -63,6 +63,7 @@ type world struct {
 	configFile *configFile
 	export     *export
 	backup     *backup
+	repository repository
 	uploads    []*upload
 	register   register
 }

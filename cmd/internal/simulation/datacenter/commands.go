@@ -11,16 +11,20 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/storage/backupstore"
 	"muster/log"
 	"muster/replication"
 	"muster/replication/backup"
 	"muster/replication/pki"
 )
 
-const (
-	commandTimeout = 20 * time.Second
-	passphrase     = "passphrase of the simulation"
-)
+const commandTimeout = 20 * time.Second
+
+// Passphrase encrypts all backups.
+const Passphrase = "passphrase of the simulation"
+
+// BackupFolder is a directory that all machines share. Its path is the same in every run.
+const BackupFolder = "/proc/self/cwd/backups"
 
 // command runs fn as a process of the CLI on this machine.
 func (m *Machine) command(fn func(ctx context.Context, data string) error) (err error) {
@@ -128,16 +132,29 @@ func (m *Machine) recoverRunning(confirm func(*replication.Recovery) error) erro
 func (m *Machine) Backup() ([]byte, error) {
 	var file bytes.Buffer
 	err := m.Call(commandTimeout, func(ctx context.Context, n *node.Node) error {
-		return n.Operator().Backup(ctx, &file, adminapi.BackupRequest{Passphrase: passphrase, Files: true}, func(int64) {})
+		return n.Operator().Backup(ctx, &file, adminapi.BackupRequest{Passphrase: Passphrase, Files: true}, func(int64) {})
 	})
 	return file.Bytes(), err
 }
 
-// Restore is muster restore.
+// Restore is muster restore with a file.
 func (m *Machine) Restore(file []byte) error {
+	return m.restore(backup.Input{Path: "backup", Stream: bytes.NewReader(file)})
+}
+
+// RestoreUntil is muster restore --until --undo-revocations --allow-missing-files with BackupFolder.
+func (m *Machine) RestoreUntil(until time.Time) error {
+	name, err := backupstore.Choose(context.Background(), backupstore.Directory{Path: BackupFolder}, until)
+	if err != nil {
+		return err
+	}
+	return m.restore(backup.Input{Path: BackupFolder + "/" + name, Replay: backup.ReplayRequired, Until: until, AllowMissing: true})
+}
+
+func (m *Machine) restore(in backup.Input) error {
 	return m.command(func(ctx context.Context, data string) error {
-		_, _, err := backup.Restore(ctx, backup.RestoreOptions{Input: backup.Input{Path: "backup", Stream: bytes.NewReader(file)},
-			Passphrase: pki.Secret(passphrase), Dir: data, Node: m.member(), Machines: node.BackupMachines()})
+		_, _, err := backup.Restore(ctx, backup.RestoreOptions{Input: in, Passphrase: pki.Secret(Passphrase), UndoRevocations: true,
+			Dir: data, Node: m.member(), Machines: node.BackupMachines()})
 		return err
 	})
 }
