@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -204,7 +206,7 @@ func turnAway(c *router.Ctx, p *stanza.Packet, why error) {
 func (f *Feature) tellPresence(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 	c.Call(p.To.Bare(), askPresence, q.encode(), func(c *router.Ctx, answer []byte, err error) {
 		switch {
-		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
+		case fault.Is(err, fault.Timeout) && try < presenceTries && !c.ReadOnly():
 			f.tellPresence(c, p, q, try+1)
 		case err != nil:
 			turnAway(c, p, err)
@@ -400,17 +402,21 @@ func (f *Feature) messageOut(c *router.Ctx, p *stanza.Packet) bool {
 	if (p.MessageType() != stanza.TypeGroupchat || !f.isRoom(p.To)) && !f.recordsPrivate(p) {
 		return false
 	}
-	f.say(c, p, f.keyed(c, questionOf(c, p)), 0)
+	f.say(c, p, f.keyed(c, questionOf(c, p)), false)
 	if p.MessageType() != stanza.TypeGroupchat {
 		c.Sent(p) // for carbons, as if it were routed
 	}
 	return true
 }
 
-// sayTries is how often a message is put to the room whose outcome is not known; each takes ten seconds.
-const sayTries = 6
+const (
+	presenceTries = 6 // retries of a presence RPC that timed out; each takes ten seconds
+	sayRetryDelay = 250 * time.Millisecond
+)
 
-func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
+// say submits a message to its room. After a timeout it is in doubt: it may still commit, so it must not bounce until
+// the log has answered (router/DESIGN.md, "Messages that cannot be stored").
+func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, inDoubt bool) {
 	about := askSay
 	if p.MessageType() != stanza.TypeGroupchat {
 		about = askPrivate
@@ -423,12 +429,10 @@ func (f *Feature) say(c *router.Ctx, p *stanza.Packet, q *question, try int) {
 		switch {
 		case err == nil:
 			c.Reply(refused)
-		case fault.Is(err, fault.Timeout) && try < sayTries && !c.ReadOnly():
-			f.say(c, p, q, try+1)
 		case committed(c, p, q):
-		case fault.Is(err, fault.Timeout) && c.ReadOnly(): // the quorum may have committed it, so it must not bounce
+		case fault.Is(err, fault.Timeout), inDoubt && fault.Is(err, fault.NoQuorum):
 			c.InDoubt()
-			f.say(c, p, q, try+1)
+			c.Async(func(ctx context.Context) error { return pause.For(ctx, sayRetryDelay) }, func(c *router.Ctx, _ error) { f.say(c, p, q, true) })
 		case about == askPrivate: // its carbon copies are out, so it must not be postponed
 			c.Reply(p.ErrorReply(stanza.FromFault(err)))
 		default:
