@@ -1,6 +1,8 @@
 package user
 
 import (
+	"math"
+
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
@@ -14,6 +16,9 @@ const firstTick = 1
 
 // Tenure is the range of ticks in which one account had a JID. Until is exclusive.
 type Tenure struct{ From, Until uint64 }
+
+// NoTenure contains no tick.
+var NoTenure = Tenure{firstTick, firstTick}
 
 // Contains reports whether a tick is in the range.
 func (t Tenure) Contains(tick uint64) bool { return t.From <= tick && tick < t.Until }
@@ -37,19 +42,18 @@ func HolderTick(r fsm.Reader, name string) uint64 {
 	return last.tick
 }
 
-// FormerHolder is an account that has left a JID.
-type FormerHolder struct {
+// Holder is an account that has or had a JID.
+type Holder struct {
 	Tenure
 	Name string // its present JID or alias
 }
 
-// FormerHolders returns the ended tenures of a JID since cluster version 7, latest first.
-func FormerHolders(r fsm.Reader, name string) (all []FormerHolder) {
+// Holders returns the tenures of a JID since cluster version 7, latest first. The first one is open, and may have no account.
+func Holders(r fsm.Reader, name string) []Holder {
+	all := []Holder{{Tenure{firstTick, math.MaxInt64}, name}}
 	eachTenure(r, name, func(t tenure) bool {
-		if n := len(all); n > 0 {
-			all[n-1].From = t.tick
-		}
-		all = append(all, FormerHolder{Tenure{firstTick, t.tick}, Follow(r, t.next(), t.tick)})
+		all[len(all)-1].From = t.tick
+		all = append(all, Holder{Tenure{firstTick, t.tick}, Follow(r, t.next(), t.tick)})
 		return true
 	})
 	return all

@@ -31,13 +31,15 @@ func namesUntil(control fsm.Reader, last Party) []Party {
 // Participant returns the parties that a search for a JID covers: first the JID itself with all its holders, then their
 // former JIDs. If no local account has the JID, their later JIDs follow.
 func Participant(control fsm.Reader, j string) []Party {
-	names, accounts := Names(control, j), []string{j}
-	for _, h := range user.FormerHolders(control, j) {
+	names := Names(control, j)
+	var accounts []string // by present JID or alias
+	for _, h := range user.Holders(control, j) {
 		accounts = append(accounts, h.Name)
 	}
 	if !user.Exists(control, j) {
 		for _, present := range PresentNames(control, j) {
-			names, accounts = append(names, Names(control, present)...), append(accounts, present)
+			names = append(names, Names(control, present)...)
+			accounts = append(accounts, user.Follow(control, present, user.HolderTick(control, present)))
 		}
 	}
 	all := []Party{{JID: j}}
@@ -51,15 +53,15 @@ func Participant(control fsm.Reader, j string) []Party {
 	return all
 }
 
-// tenuresOf narrows a former JID to the tenures of some accounts. One that they left before cluster version 7 is unchanged.
+// tenuresOf narrows a JID to the tenures of some accounts. If they left it before cluster version 7, the tenure is empty.
 func tenuresOf(control fsm.Reader, p Party, accounts []string) (all []Party) {
-	for _, h := range user.FormerHolders(control, p.JID) {
+	for _, h := range user.Holders(control, p.JID) {
 		if slices.Contains(accounts, h.Name) {
 			all = append(all, Party{p.JID, p.Until, h.Tenure})
 		}
 	}
-	if all == nil || p.Until.IsZero() {
-		return []Party{p}
+	if all == nil {
+		return []Party{{p.JID, p.Until, user.NoTenure}}
 	}
 	return all
 }

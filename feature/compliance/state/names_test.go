@@ -49,7 +49,21 @@ func TestParticipantIgnoresClocks(t *testing.T) {
 	settle(user.CreateEntry(user.User{Name: a}))
 	record("successors", a, pat)
 
+	const x, y, passed, last = "x@x.test", "y@x.test", "passed@x.test", "last@x.test"
+	for _, name := range []string{x, y} {
+		settle(user.CreateEntry(user.User{Name: name}))
+		record(name, name, "")
+		settle(user.RenameEntry(name, passed))
+		record(name+" renamed", passed, "")
+		if name == x {
+			remove(passed)
+		}
+	}
+	settle(user.RenameEntry(passed, last))
+
 	for name, want := range map[string][]string{
+		y:          {y, y + " renamed"},
+		last:       {y, y + " renamed"},
 		a:          {"predecessor", "before deletion", "restored", "in flight", "successors"},
 		b:          {"before deletion", "restored", "in flight", "renamed"},
 		renamedPat: {"predecessor", "before deletion", "restored", "in flight", "renamed"},
