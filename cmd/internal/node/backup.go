@@ -113,7 +113,7 @@ func (k archivist) StoreBackup(ctx context.Context, to backupstore.Store, name, 
 		if base {
 			src.Archiver = k.archiver()
 		}
-		src.Deduplicate = k.n.live.Bool(deduplicateBackups)
+		src.Deduplicate = base && k.n.live.Bool(deduplicateBackups) // a download can merge only with the stored passphrase
 		return backup.Store(ctx, to, name, pki.Secret(passphrase), src, progress)
 	})
 }
